@@ -11,57 +11,72 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Version is the version of this source tree.
+// Version is the VegaDB release version of this source tree.
 const Version = version.Release
 
-// Build returns Version with the commit that the program was built from, such as
-// "0.1.0-dev+2fe2daf6c01f", or else with a checksum of the program.
+// Build returns [Version] followed by the commit from which the binary was built, such as
+// "0.1.0-dev+2fe2daf6c01f". If the commit is unknown, a checksum of the binary is used in its
+// place.
 func Build() string { return version.Build() }
 
-// Config configures a node. Start with DefaultConfig and change the settings that you need;
-// docs/configuration.md describes them.
+// Config configures a node. Start from [DefaultConfig] and change the fields that you need.
+//
+// The embedded Server struct holds the same settings that vega-server accepts, which are described
+// in docs/configuration.md. The remaining fields are optional and connect the node to the program
+// that embeds it.
 type Config struct {
 	config.Server
-	// Import is a backup, an archive, or a snapshot file of Redis or Valkey, with which a new node starts.
-	// Its data directory must be new.
+	// Import optionally names a backup, an archive, or a Redis or Valkey snapshot file from which
+	// the node loads its initial data. It requires a new data directory.
 	Import string
-	// ImportTimeline chooses a timeline if Import is an archive that has forked. The error of Start lists them.
+	// ImportTimeline selects the timeline to import when Import names an archive whose history has
+	// forked. If a choice is required, the error returned by Start lists the available timelines.
 	ImportTimeline string
-	// RedisFiles is stored in a new data directory. vega-server describes the files of Redis here, so that
-	// it can notice a change at later starts. Other programs leave it nil.
+	// RedisFiles is recorded in the data directory when the directory is created. vega-server uses
+	// it to describe the Redis data files that it found, so that it can detect at a later startup
+	// that they have changed. Other programs should leave it nil.
 	RedisFiles []string
-	// ObjectStore opens a URL that begins with s3://. vega-server sets it, so that other programs need not
-	// link a library for S3. nil: such URLs are refused.
+	// ObjectStore opens the object storage location named by an s3:// URL. If it is nil, such URLs
+	// are rejected. vega-server supplies this function so that programs that embed a node do not
+	// have to link an S3 library.
 	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)
-	// Logger receives the node's log. Default: no log.
+	// Logger receives the node's log output. If it is nil, the output is discarded.
 	Logger *slog.Logger
-	// OnFatal is called when the node could lose data if it continued, for example after a failed fsync. It
-	// must end the process. Default: panic in a goroutine of the node.
+	// OnFatal is called when the node cannot continue without risking data loss, for example after
+	// a failed fsync. It must terminate the process. If it is nil, the node panics in one of its
+	// own goroutines.
 	OnFatal func(error)
-	// OnShutdown is called when a client sends SHUTDOWN. It must return immediately. Default: clients cannot
-	// stop the node.
+	// OnShutdown is called when a client sends the SHUTDOWN command. It must not block. If it is
+	// nil, clients cannot shut down the node.
 	OnShutdown func()
-	// OnSettings is called after a client has changed settings (CONFIG SET).
+	// OnSettings, if non-nil, is called with the previous and the new settings after a client has
+	// run CONFIG SET. If it returns an error, the change is rolled back.
 	OnSettings func(old, now *config.Server) error
-	// OnRewrite writes the current settings into the configuration file (CONFIG REWRITE). Default:
-	// there is no file.
+	// OnRewrite implements CONFIG REWRITE by saving the current settings to the configuration file.
+	// If it is nil, the node behaves as if it had been started without a configuration file.
 	OnRewrite func(now *config.Server) error
-	// OnWaitForCluster is called, perhaps repeatedly, while a new node cannot finish starting because
-	// it waits for the other nodes of Join. It must return immediately.
+	// OnWaitForCluster, if non-nil, is called when a new node cannot complete its startup because
+	// it is waiting for the nodes listed in Join. It may be called more than once and must not
+	// block.
 	OnWaitForCluster func()
-	// Machine replaces the disk, the clock and the network. It is for simulations in this module. With
-	// their own disk, they may also use settings outside their limits. nil: the real ones.
+	// Machine replaces the disk, the clock and the network for the simulations in this module. A
+	// simulation that supplies its own disk may also use settings outside their normal limits.
+	// Other programs should leave it nil, which selects the real implementations.
 	Machine *node.Machine
-	// MemoryBudget is the memory in bytes that the whole process may use, including the program
-	// that embeds the node. The node treats it like the limit of a container: it derives the
-	// limits that have their default values from it, and delays or rejects writes before the
-	// process exceeds it. The node never changes the settings of Go's runtime, so the program
-	// should also set GOMEMLIMIT. Zero means that only MemoryLimit and BufferLimit apply.
+	// MemoryBudget is the amount of memory, in bytes, that the whole process may use, including the
+	// program that embeds the node. The node treats it like a container's memory limit: it uses the
+	// budget to derive any limits that are left at their default values, and it delays or rejects
+	// writes before the process exceeds the budget. Zero means no budget, in which case only
+	// MemoryLimit and BufferLimit apply.
+	//
+	// The node never changes the settings of the Go runtime, so the program should also set
+	// GOMEMLIMIT.
 	MemoryBudget int64
-	// Budget replaces MemoryBudget in vega-server and in the simulator. Other programs leave it nil.
+	// Budget is used instead of MemoryBudget by vega-server and the simulator. Other programs
+	// should leave it nil.
 	Budget *footprint.Budget
 }
 
-// DefaultConfig returns the configuration that vega-server has without flags: a
-// durable node on 127.0.0.1:8342 with its data in ./vega-data.
+// DefaultConfig returns the configuration that vega-server uses when it is run without flags: a
+// durable node that listens on 127.0.0.1:8342 and stores its data in ./vega-data.
 func DefaultConfig() Config { return Config{Server: config.Default()} }

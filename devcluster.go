@@ -19,37 +19,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// DevCluster is a cluster of several nodes in this process, on loopback. It is for experiments and tests.
-// Its nodes are the same as those of vega-server.
+// A DevCluster is a cluster whose nodes all run in the current process and listen on the loopback
+// interface. It is intended for experiments and tests. The nodes run the same code as vega-server.
+//
+// Methods that operate on a single node identify it by its index in [DevCluster.Nodes], starting at 0.
+// They panic if the index is out of range.
 type DevCluster struct {
 	cfg DevConfig
-	dir string // has the nodes' data directories: cfg.Dir, or else a temporary directory
+	// dir is the parent of the nodes' data directories. It is cfg.Dir, or a temporary directory if
+	// that is empty.
+	dir string
 
 	mu    sync.Mutex
-	nodes []*Node // guarded by mu; nil: stopped
-	// stopped has each node's last incarnation, if any, whose ports Restart reuses. Guarded by mu.
+	nodes []*Node // guarded by mu; the entry for a stopped node is nil
+	// stopped maps a node's index to the instance that was stopped most recently, so that Restart
+	// can reuse its ports. Guarded by mu.
 	stopped map[int]*Node
 }
 
-// DevConfig configures a DevCluster.
+// DevConfig configures a [DevCluster]. The zero value runs nodes with the default settings on free
+// ports, and stores their data in a temporary directory.
 type DevConfig struct {
-	// Node is the configuration of all nodes. The addresses and the data directory are replaced, and the name
-	// gets the node's number: by default node1, node2, … If no setting is given, it is that of DefaultConfig.
+	// Node is the configuration template for every node. The cluster overrides the addresses and
+	// the data directory, and appends the node's number to the name, which gives node1, node2 and
+	// so on by default. If Node.Server is the zero value, the settings from DefaultConfig are used.
 	Node Config
-	// Dir contains the nodes' data directories, node1, node2, …, and is kept. If it is "", the cluster
-	// uses a temporary directory, which Close removes.
+	// Dir is the directory in which the nodes' data directories (node1, node2 and so on) are
+	// created. Close leaves it in place. If Dir is empty, the cluster uses a temporary directory,
+	// which Close removes.
 	Dir string
-	// Port is the client port of the first node. Each further node uses a port ten higher. The HTTP
-	// port is the client port plus 1, the peer port that plus 2, the Redis Cluster port that plus 3.
-	// If Port is 0, the nodes use any free ports.
+	// Port is the client port of the first node. The client port of each subsequent node is 10
+	// higher. A node's HTTP, peer and Redis Cluster ports are its client port plus 1, 2 and 3,
+	// respectively. If Port is zero, free ports are chosen automatically.
 	Port int
 }
 
-// devPortStep is the distance between the ports of two nodes.
+// devPortStep is the difference between the client ports of consecutive nodes.
 const devPortStep = 10
 
-// StartDevCluster starts n nodes and waits until they form a cluster in which every partition has its
-// replicas and a leader.
+// StartDevCluster starts a cluster of n nodes and waits until it has settled, meaning that every
+// partition has all of its replicas and a leader (see [DevCluster.WaitSettled]).
+//
+// If a node fails to start, or if ctx is done before the cluster settles, StartDevCluster stops the
+// nodes that it has started and returns an error. Otherwise, the caller should call
+// [DevCluster.Close] when finished.
 func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, error) {
 	if cfg.Node.Server == (config.Server{}) {
 		cfg.Node.Server = config.Default()
@@ -65,7 +78,7 @@ func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, er
 		return nil, err
 	}
 	if c.cfg.Node.ClusterSecretFile == "" && c.cfg.Node.PeerTLSCert == "" {
-		c.cfg.Node.ClusterSecretFile = filepath.Join(c.dir, "cluster.secret") // the first node creates it
+		c.cfg.Node.ClusterSecretFile = filepath.Join(c.dir, "cluster.secret") // created by the first node
 	}
 	for i := 0; i < n && err == nil; i++ {
 		_, err = c.Add()
@@ -79,7 +92,8 @@ func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, er
 	return c, nil
 }
 
-// Add starts one more node, which joins the others.
+// Add starts a new node and joins it to the cluster. It does not wait for replicas to move to the
+// new node; use [DevCluster.WaitSettled] for that.
 func (c *DevCluster) Add() (*Node, error) {
 	c.mu.Lock()
 	c.nodes = append(c.nodes, nil)
@@ -88,8 +102,9 @@ func (c *DevCluster) Add() (*Node, error) {
 	return c.Restart(i)
 }
 
-// Restart starts node i again after Stop or Crash, with its data. The node has the same addresses as
-// before, unless Port is 0 and another program has taken one of its ports in the meantime.
+// Restart starts node i again with its existing data after [DevCluster.Stop] or [DevCluster.Crash].
+// The node listens on the same addresses as before, unless [DevConfig.Port] is zero and another
+// process has since taken one of its ports.
 func (c *DevCluster) Restart(i int) (*Node, error) {
 	cfg := c.cfg.Node
 	cfg.InMemory = false
@@ -99,7 +114,7 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	if cfg.AdminAddr != "" {
 		cfg.AdminAddr = c.addr(i, 1)
 	}
-	standalone := i == 0 && cfg.PeerAddr == config.PeerNone // no other node can join it
+	standalone := i == 0 && cfg.PeerAddr == config.PeerNone // no peer port, so no other node can join
 	if !standalone {
 		cfg.PeerAddr = c.addr(i, app.PeerPortOffset)
 	}
@@ -107,8 +122,8 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 		cfg.RedisClusterAddr = config.RedisClusterAuto
 	}
 	if i > 0 {
-		cfg.SentinelAddr = "" // only one node can listen there
-		cfg.UnixSocket = ""   // that of the first node has all data
+		cfg.SentinelAddr = "" // only the first node can listen on this address
+		cfg.UnixSocket = ""   // the first node's socket serves all the data
 	}
 	for j, other := range c.Nodes() {
 		if other != nil && j != i {
@@ -129,7 +144,8 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	return node, nil
 }
 
-// atLastAddresses returns cfg with the ports that node i had before it stopped.
+// atLastAddresses returns cfg with the addresses that node i was using when it was last stopped. It
+// returns cfg unchanged if the node has never been stopped or if the cluster uses fixed ports.
 func (c *DevCluster) atLastAddresses(i int, cfg Config) Config {
 	c.mu.Lock()
 	last := c.stopped[i]
@@ -144,7 +160,8 @@ func (c *DevCluster) atLastAddresses(i int, cfg Config) Config {
 	return cfg
 }
 
-// addr returns the address of a port of node i, which is offset above its client port.
+// addr returns the listen address for the port of node i that is offset above the node's client
+// port.
 func (c *DevCluster) addr(i, offset int) string {
 	if c.cfg.Port == 0 {
 		return "127.0.0.1:0"
@@ -152,7 +169,8 @@ func (c *DevCluster) addr(i, offset int) string {
 	return fmt.Sprintf("127.0.0.1:%d", c.cfg.Port+i*devPortStep+offset)
 }
 
-// Stop stops node i in an orderly way; Restart starts it again with its data.
+// Stop gracefully shuts down node i, as [Node.Close] does. It does nothing if the node is not
+// running. Use [DevCluster.Restart] to start the node again with its data.
 func (c *DevCluster) Stop(ctx context.Context, i int) error {
 	if node := c.take(i); node != nil {
 		return node.Close(ctx)
@@ -160,9 +178,12 @@ func (c *DevCluster) Stop(ctx context.Context, i int) error {
 	return nil
 }
 
-// Crash stops node i as if its process had been killed. The node drops all connections without
-// replying and does not hand over its partitions, so the other nodes have to elect new leaders.
-// Its files remain, as after kill -9 and unlike after a power cut. Restart recovers from them.
+// Crash stops node i as if its process had been killed. The node closes all connections without
+// replying and does not transfer leadership of its partitions, so the remaining nodes have to elect
+// new leaders. Crash does nothing if the node is not running.
+//
+// Everything that the node has written to its files is preserved, as it would be after kill -9 but
+// not after a power failure. [DevCluster.Restart] recovers the node from those files.
 func (c *DevCluster) Crash(i int) error {
 	if node := c.take(i); node != nil {
 		return node.app.Crash()
@@ -182,7 +203,8 @@ func (c *DevCluster) take(i int) *Node {
 	return node
 }
 
-// Nodes returns the nodes in the order in which they were added. A stopped node is nil.
+// Nodes returns the cluster's nodes in the order in which they were added. The element for a
+// stopped node is nil.
 func (c *DevCluster) Nodes() []*Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -192,7 +214,7 @@ func (c *DevCluster) Nodes() []*Node {
 // Addrs returns the client addresses of the running nodes.
 func (c *DevCluster) Addrs() []string { return c.addrsOf((*Node).Addr) }
 
-// RedisClusterAddrs is Addrs for clients of Redis Cluster.
+// RedisClusterAddrs returns the addresses on which the running nodes accept Redis Cluster clients.
 func (c *DevCluster) RedisClusterAddrs() []string { return c.addrsOf((*Node).RedisClusterAddr) }
 
 func (c *DevCluster) addrsOf(addr func(*Node) string) (addrs []string) {
@@ -204,11 +226,16 @@ func (c *DevCluster) addrsOf(addr func(*Node) string) (addrs []string) {
 	return addrs
 }
 
-// WaitSettled waits until, according to every node, the cluster plans no further change: the splits that the
-// number of nodes causes are done, and every partition has its replicas and the leader that it will keep. A
-// partition with keys is split only after 10 seconds of observation.
+// WaitSettled blocks until every node reports that the cluster has no more changes planned. At that
+// point, any partition splits prompted by the number of nodes are complete, and every partition has
+// all of its replicas and its final leader. A partition that contains keys is split only after it
+// has been observed for 10 seconds.
 //
-// While a node is stopped, it only waits until every partition has a leader and a majority of its replicas.
+// If any node is stopped, WaitSettled waits only until every partition has a leader and a majority
+// of its replicas.
+//
+// If ctx is done first, WaitSettled returns an error that wraps ctx.Err() and describes the
+// condition that was not met.
 func (c *DevCluster) WaitSettled(ctx context.Context) error {
 	for {
 		err := c.converged(ctx)
@@ -221,6 +248,8 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 	}
 }
 
+// converged returns nil if the cluster has settled, as defined by WaitSettled. Otherwise, it
+// returns an error that describes the first unmet condition.
 func (c *DevCluster) converged(ctx context.Context) error {
 	nodes := c.Nodes()
 	for _, node := range nodes {
@@ -244,7 +273,8 @@ func (c *DevCluster) converged(ctx context.Context) error {
 	return nil
 }
 
-// Close stops all nodes, and removes their data if it was temporary.
+// Close gracefully shuts down all nodes in parallel. If the cluster uses a temporary directory,
+// Close then removes it.
 func (c *DevCluster) Close(ctx context.Context) error {
 	errs := make([]error, len(c.Nodes()))
 	var all sync.WaitGroup

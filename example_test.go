@@ -8,12 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-// This node keeps its data in memory, and listens on a free port. Connect any Redis client to node.Addr().
+// This example starts a node that keeps its data in memory and listens on a free port. Any Redis
+// client can connect to node.Addr().
 func ExampleStart() {
 	cfg := vegadb.DefaultConfig()
 	cfg.InMemory = true
 	cfg.Addr = "127.0.0.1:0"
-	cfg.AdminAddr = "" // no HTTP
+	cfg.AdminAddr = "" // disable the admin HTTP API
 	node, err := vegadb.Start(cfg)
 	if err != nil {
 		log.Fatal(err)
@@ -24,7 +25,8 @@ func ExampleStart() {
 	// Output: ready: true
 }
 
-// These three nodes use free ports and a temporary directory. Each address in cluster.Addrs() serves all keys.
+// This example starts a three-node cluster that uses free ports and a temporary directory. A client
+// can reach every key through any of the addresses in cluster.Addrs().
 func ExampleStartDevCluster() {
 	ctx := context.Background()
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{})

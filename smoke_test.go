@@ -19,8 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// These tests prove the main job from end to end in go test ./..., on a simulated clock, network and
-// disk. The integration tests do the same with real processes.
+// This file contains end-to-end smoke tests for durability and failover. They use a simulated
+// clock, network and disk, so that they can run as part of a plain "go test ./...". The integration
+// tests cover the same scenarios with real processes.
 
 func TestNode_RecoversItsDataAfterAPowerCut(t *testing.T) {
 	onNetwork(t, func(t *testing.T, network *simnet.Network) {
@@ -58,18 +59,19 @@ func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
 	})
 }
 
+// onNetwork runs test in a synctest bubble with a new simulated network.
 func onNetwork(t *testing.T, test func(*testing.T, *simnet.Network)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := simnet.New(1)
 		t.Cleanup(func() {
-			time.Sleep(time.Minute) // lets sleeping goroutines end
+			time.Sleep(time.Minute) // let sleeping goroutines exit
 			network.Close()
 		})
 		test(t, network)
 	})
 }
 
-// machine runs a node with one partition.
+// A machine is a simulated host that runs one node with a single partition.
 type machine struct {
 	network *simnet.Network
 	host    string
@@ -88,7 +90,7 @@ func newMachine(network *simnet.Network, number int) *machine {
 	cfg.Partitions = 1
 	cfg.LogSegmentBytes = 1 << 20
 	cfg.MaxValueBytes = 64 << 10
-	cfg.OnFatal = func(error) {} // a disk without power fails
+	cfg.OnFatal = func(error) {} // disk errors are expected after a power failure
 	return &machine{network: network, host: host, disk: vfs.NewMem(), cfg: cfg}
 }
 
@@ -103,14 +105,15 @@ func (m *machine) start(t *testing.T) {
 	t.Cleanup(m.cutPower)
 }
 
-// cutPower ends the node without a last message, and drops all that it has not synced to disk.
+// cutPower simulates a power failure. The node stops without sending any further messages, and all
+// data that it has not synced to disk is lost.
 func (m *machine) cutPower() {
 	if m.node == nil {
 		return
 	}
 	m.network.PowerOff(m.host)
 	m.disk = m.disk.CutPower(nil)
-	_ = m.node.Close(context.Background()) // only frees its goroutines and memory
+	_ = m.node.Close(context.Background()) // only to release goroutines and memory
 	m.node = nil
 }
 
@@ -128,7 +131,8 @@ func connect(t *testing.T, machines ...*machine) *client.Client {
 	return db
 }
 
-// awaitLeader waits until each machine has a replica, and returns the leader.
+// awaitLeader waits until every machine holds a voting replica of the partition, and returns the
+// machine that is the leader.
 func awaitLeader(t *testing.T, db *client.Client, machines []*machine) *machine {
 	t.Helper()
 	var st wire.ClusterStatus

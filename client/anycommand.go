@@ -14,20 +14,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Do executes a Redis command:
+// Do executes an arbitrary Redis command and returns its reply:
 //
 //	added, err := c.Do(ctx, "HSET", "user:1", "name", "Ann", "age", 36) // int64(2)
 //
-// An argument is a string, a []byte, a number or a bool (1 or 0). The reply is a string, int64, float64,
-// bool, []any or map[string]any; nil means that there is no value. An error reply is an *Error.
+// Each argument must be a string, a []byte, a number or a bool, which is sent as 1 or 0. The reply
+// is a string, int64, float64, bool, []any or map[string]any, or nil for a null reply. An error
+// reply is returned as an [*Error].
 //
-// Scripts, and commands whose keys are at fixed places, are like all other calls:
-// they are repeated until the deadline, and take effect once. They accept the options of reads or writes
-// among their arguments. EVAL_RO and its relatives also accept WithConsistency, but always run at a leader.
+// Scripts, and commands whose keys are at fixed argument positions, behave like the client's other
+// calls: they are retried until the deadline and take effect only once. Read or write options (see
+// [Option]) may be included in args. EVAL_RO, EVALSHA_RO and FCALL_RO also accept
+// [WithConsistency], but always run on a leader.
 //
-// Other commands (INFO, LMPOP, BLPOP) go to any node in Redis's protocol.
-// They are not repeated, so a lost reply causes ErrUnknownOutcome. Give a command that waits a context
-// with a later deadline. Commands that change their connection, such as MULTI or SELECT, are refused.
+// All other commands, such as INFO, LMPOP and BLPOP, are sent to an arbitrary node over the Redis
+// protocol. They accept no options and are not retried, so a lost reply to a write results in
+// [ErrUnknownOutcome]. For a blocking command, pass a context whose deadline is later than the
+// command's own timeout.
+//
+// Because connections are shared, commands that change the state of a connection, such as MULTI and
+// SELECT, are rejected with [ErrInvalidArgument].
 func (c *Client) Do(ctx context.Context, command string, args ...any) (any, error) {
 	words, opts, err := commandWords(command, args)
 	if err != nil {
@@ -46,14 +52,16 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 	return c.doInRESP(ctx, name, words)
 }
 
-// commandShape describes a command in knownCommands. first, last and step are the places of its keys, as
-// in COMMAND INFO; 0: Do does not send it in the native protocol.
+// commandShape describes a command in knownCommands. The fields first, last and step give the
+// positions of the command's keys, as in COMMAND INFO. They are zero for a command that Do does not
+// send over the native protocol.
 type commandShape struct {
 	first, last, step int
 	reads             bool
 }
 
-// byName turns the lists of commands of each shape into the shape of each command.
+// byName inverts a table that groups command names by shape, returning a map from each name to its
+// shape.
 func byName(lists map[commandShape][]string) map[string]commandShape {
 	shapes := map[string]commandShape{}
 	for shape, names := range lists {
@@ -64,7 +72,9 @@ func byName(lists map[commandShape][]string) map[string]commandShape {
 	return shapes
 }
 
-// connectionCommands change the state of their connection. The value is what to use instead. Read only.
+// connectionCommands lists the commands that Do rejects because they change the state of a
+// connection. Each name maps to the alternative that the error message suggests. It must not be
+// modified.
 var connectionCommands = map[string]string{
 	"multi": "Transact", "exec": "Transact", "discard": "Transact", "watch": "Transact", "unwatch": "Transact",
 	"subscribe": "Subscribe", "psubscribe": "SubscribePatterns", "ssubscribe": "a Redis client",
@@ -73,12 +83,14 @@ var connectionCommands = map[string]string{
 	"readonly": "WithConsistency", "readwrite": "WithConsistency", "monitor": "vega-client", "quit": "Close",
 }
 
-// invalidArgument returns the error for a call that the client refuses. key may be empty.
+// invalidArgument returns the error for a call that the client rejects without sending it. The key
+// may be empty.
 func invalidArgument(op, key, message string) error {
 	return &Error{Op: op, Key: key, Status: statusInvalidArgument, Message: message}
 }
 
-// commandWords converts the arguments of Do to text, and separates the options.
+// commandWords converts the arguments of Do to strings, and returns any options among them
+// separately. The first word is the command name.
 func commandWords(command string, args []any) (words []string, opts []Option, err error) {
 	words = append(make([]string, 0, 1+len(args)), command)
 	for i, arg := range args {
@@ -103,7 +115,7 @@ func wordOf(arg any) (word string, ok bool) {
 	case []byte:
 		return string(arg), true
 	case int, int8, int16, int32, int64, uint, uint8, uint16, uint32, uint64:
-		return fmt.Sprint(arg), true // not time.Duration: commands differ in their units
+		return fmt.Sprint(arg), true // excludes time.Duration, since the unit depends on the command
 	case float32:
 		return strconv.FormatFloat(float64(arg), 'f', -1, 32), true
 	case float64:
@@ -120,11 +132,11 @@ func wordOf(arg any) (word string, ok bool) {
 	return "", false
 }
 
-// keyPlaces returns the indexes of a command's keys; none if they are not known.
+// keyPositions returns the indexes of the command's keys in words, or nil if they are not known.
 func keyPlaces(name string, words []string) (places []int) {
 	shape := knownCommands[name]
 	if slices.Contains(scriptCommands, name) && len(words) > 2 {
-		n, _ := strconv.ParseUint(words[2], 10, 20) // the server reports an invalid number
+		n, _ := strconv.ParseUint(words[2], 10, 20) // the server will report an invalid number
 		shape = commandShape{first: 3, last: 2 + int(n), step: 1}
 	}
 	if shape.last < 0 {
@@ -136,13 +148,16 @@ func keyPlaces(name string, words []string) (places []int) {
 	return places
 }
 
-// canSendNatively reports whether the client knows where the keys of a command are.
+// canSendNatively reports whether a command can be sent over the native protocol, which requires
+// the client to know where its keys are.
 func (c *Client) canSendNatively(name string, places []int) bool {
-	// A script's database follows from its stored keys.
+	// The server infers a script's database from the prefix of its keys, so a script without keys
+	// can be sent natively only in database 0.
 	return len(places) > 0 || (slices.Contains(scriptCommands, name) && c.prefix == "")
 }
 
-// describe records the script and the keys of a command in the call, for routing.
+// describe records the command's script and keys in cl, so that the call can be routed to the right
+// node.
 func (c *Client) describe(cl *call, name string, words []string, places []int) {
 	if len(words) > 1 && slices.Contains(scriptCommands, name) {
 		c.noteScript(cl, viewOf(words[1]))
@@ -157,6 +172,8 @@ func (c *Client) describe(cl *call, name string, words []string, places []int) {
 	c.noteKeys(cl, keys)
 }
 
+// doNatively executes a command as a COMMAND request in the native protocol, with the usual routing
+// and retries. The positions argument holds the indexes of the command's keys in words.
 func (c *Client) doNatively(
 	ctx context.Context, name string, words []string, places []int, opts []Option,
 ) (any, error) {
@@ -172,7 +189,9 @@ func (c *Client) doNatively(
 	if len(places) == 0 {
 		cl.tag = nil
 	} else if cl.tag == nil {
-		cl.tag = []byte{} // the empty key has a partition, too
+		// A nil tag means that there is no key, but the empty key belongs to a partition like any
+		// other.
+		cl.tag = []byte{}
 	}
 	allowed := writeOptions
 	if knownCommands[name].reads {
@@ -180,7 +199,9 @@ func (c *Client) doNatively(
 		allowed = readOptions
 	}
 	isReadOnlyScript := strings.HasSuffix(name, "_ro") && slices.Contains(scriptCommands, name)
-	if isReadOnlyScript { // a script may use the leader's lease only if it has a level, even if that is the default
+	// A script may rely on the leader's lease only if its request specifies a consistency level,
+	// even if that level is the default.
+	if isReadOnlyScript {
 		cl.req.Flags |= wire.FlagConsistency
 		cl.req.Consistency = wire.ConsistencyDefault
 		allowed |= optConsistency
@@ -188,7 +209,7 @@ func (c *Client) doNatively(
 	if err := cl.apply(opts, allowed); err != nil {
 		return nil, err
 	}
-	if isReadOnlyScript { // only leaders run scripts
+	if isReadOnlyScript { // only leaders run scripts, so weaker levels do not apply
 		cl.req.Consistency = min(cl.req.Consistency, wire.Lease)
 	}
 	c.describe(cl, name, words, places)
@@ -205,6 +226,7 @@ func (c *Client) doNatively(
 	return reply, nil
 }
 
+// doInRESP executes a command over the Redis protocol and reports it to the observer.
 func (c *Client) doInRESP(ctx context.Context, name string, words []string) (reply any, err error) {
 	outcome := Outcome{}
 	if c.opts.Observer != nil {
@@ -223,7 +245,8 @@ func (c *Client) doInRESP(ctx context.Context, name string, words []string) (rep
 	return reply, err
 }
 
-// exchange sends a command once, and returns its reply and the node's address.
+// exchange sends a command over the Redis protocol, without retrying, and returns the reply and the
+// address of the node that it used.
 func (c *Client) exchange(ctx context.Context, name string, words []string) (reply any, node string, err error) {
 	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
@@ -240,14 +263,14 @@ func (c *Client) exchange(ctx context.Context, name string, words []string) (rep
 		}
 		return nil, rc.address, failed
 	}
-	if name == "client" || name == "vega" { // some subcommands change the connection
+	if name == "client" || name == "vega" { // some subcommands change the connection's state
 		rc.close()
 	} else {
 		c.keepRedisConn(rc)
 	}
 	reply, _ = goValue(raw)
 	if failed, ok := reply.(*Error); ok {
-		if wire.UnknownText(failed.Message) == failed.Message { // the node got no answer from the leader
+		if wire.UnknownText(failed.Message) == failed.Message { // the node received no reply from the leader
 			failed.Status = statusUnknownOutcome
 		}
 		return nil, rc.address, failed
@@ -255,7 +278,8 @@ func (c *Client) exchange(ctx context.Context, name string, words []string) (rep
 	return reply, rc.address, nil
 }
 
-// goValue converts the first reply in b as Do describes. rest is nil if the reply is malformed.
+// goValue converts the first RESP reply in b to a Go value, as documented for Do, and returns the
+// bytes that follow it. If the reply is malformed, rest is nil.
 func goValue(b []byte) (value any, rest []byte) {
 	r, rest, ok := resp.CutReply(b)
 	if !ok {
@@ -277,12 +301,12 @@ func goValue(b []byte) (value any, rest []byte) {
 	case '#':
 		return string(r.Bulk) == "t", rest
 	case ',':
-		f, _ := strconv.ParseFloat(string(r.Bulk), 64) // accepts inf and nan
+		f, _ := strconv.ParseFloat(string(r.Bulk), 64) // also accepts inf and nan
 		return f, rest
 	case '-', '!':
 		return commandError(string(r.Bulk)), rest
 	case '=':
-		_, text, _ := bytes.Cut(r.Bulk, []byte(":")) // after the name of its format
+		_, text, _ := bytes.Cut(r.Bulk, []byte(":")) // strip the verbatim string's format prefix
 		return string(text), rest
 	case '*', '~', '>':
 		return elements, rest

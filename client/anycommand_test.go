@@ -27,6 +27,8 @@ import (
 
 var update = flag.Bool("update", false, "write knowncommands.go anew")
 
+// The client's table of commands, knowncommands.go, is generated from the server's command table.
+// This test checks that the file is up to date, and regenerates it when run with -update.
 func TestKnownCommands_AreThoseOfTheServer(t *testing.T) {
 	const shape = "{first: %d, last: %d, step: %d, reads: %v}"
 	names := map[string][]string{}
@@ -178,6 +180,9 @@ func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
 	wantReply(t, zero, int64(0), "LLEN", "running")
 }
 
+// A client for database 3 uses every kind of call while another client writes to database 0.
+// Neither client may see or modify the other's keys, and the database prefix must not appear in
+// results.
 func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	ctx := t.Context()
 	address := vegadbtest.Start(t).Addr()
@@ -207,7 +212,8 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 		return err
 	}))
 
-	// KEYS uses SELECT, so the server confirms the client's prefix.
+	// KEYS runs over the Redis protocol after a SELECT, so it independently confirms that the
+	// client has used the right prefix.
 	keys, err := c.Do(ctx, "KEYS", "*")
 	must(t, err)
 	var scanned []any
@@ -230,7 +236,7 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 		if err != nil || change.Key == "unwatched" || change.LeftOut != isCollection {
 			t.Fatalf("Changes() yielded %+v, %v, want a watched key with LeftOut only for a collection", change, err)
 		}
-		if change.Key == "hash" { // there is no order between partitions
+		if change.Key == "hash" { // changes in different partitions are not ordered
 			break
 		}
 	}

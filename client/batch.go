@@ -8,61 +8,72 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Batch collects writes that are sent together. A batch is not one transaction: only writes to the same
-// partition are applied atomically. Keys with a common {tag}, such as "{user7}name" and "{user7}email", are
-// always in the same partition. The zero value is ready to use. Reset empties a Batch and keeps its memory.
-// A Batch is not safe for concurrent use.
+// A Batch collects writes so that [Client.Batch] can send them together.
+//
+// A batch is not a transaction: only writes to the same partition are applied atomically. Keys that
+// share a hash tag, such as "{user7}name" and "{user7}email", always belong to the same partition.
+//
+// The methods that add writes do not return errors. If one of them is given an invalid option,
+// Client.Batch returns the error and sends nothing.
+//
+// The zero value is an empty batch that is ready to use. A Batch is not safe for concurrent use.
 type Batch struct {
-	buf   []byte // WRITEBATCH body; the number of writes is filled in before sending
-	items []int  // start of each write in buf
-	err   error  // error of the first invalid write
+	buf   []byte // WRITEBATCH body; the item count is filled in before sending
+	items []int  // offset of each write in buf
+	err   error  // error from the first invalid write
 }
 
-// Len returns the number of writes.
+// Len returns the number of writes in the batch.
 func (b *Batch) Len() int { return len(b.items) }
 
-// Reset removes all writes.
+// Reset empties the batch, but retains its memory for reuse.
 func (b *Batch) Reset() {
 	b.buf = b.buf[:0]
 	b.items = b.items[:0]
 	b.err = nil
 }
 
-// Put adds a Put. It accepts the options of Client.Put, except WithPrevious and the options for a whole
-// batch (WithDurability, WithAcks, WithReceipt): pass those to Client.Batch.
+// Put adds a write that stores value under key. It accepts the same options as [Client.Put], except
+// for [WithPrevious] and the write options ([WithDurability], [WithAcks] and [WithReceipt]). The
+// write options apply to the whole batch, so pass them to [Client.Batch] instead.
 func (b *Batch) Put(key string, value []byte, opts ...Option) {
 	b.add(wire.OpPut, 0, &call{key: key, value: value}, opts, putOptions&^(writeOptions|optPrevious))
 }
 
-// Restore adds a write that replaces key by a value of any type. payload is what the command DUMP
-// has returned, of VegaDB, Redis or Valkey. Options: WithTTL, WithExpireAt, IfAbsent.
+// Restore adds a write that replaces key with a serialized value of any type. The payload must be
+// the result of a DUMP command on VegaDB, Redis or Valkey. Restore accepts [WithTTL],
+// [WithExpireAt] and [IfAbsent].
 func (b *Batch) Restore(key string, payload []byte, opts ...Option) {
 	b.add(wire.OpPut, wire.WriteDumped, &call{key: key, value: payload}, opts, optTTL|optExpireAt|optIfAbsent)
 }
 
-// CompareAndPut adds a CompareAndPut.
+// CompareAndPut adds a write that stores value under key only if the entry has the given version,
+// like [Client.CompareAndPut]. It accepts [WithTTL], [WithExpireAt] and [KeepTTL].
 func (b *Batch) CompareAndPut(key string, version uint64, value []byte, opts ...Option) {
 	b.add(wire.OpPut, wire.WriteIfVersion, &call{key: key, value: value, ifVersion: version},
 		opts, optTTL|optExpireAt|optKeepTTL)
 }
 
-// Delete adds a Delete. Option: IfVersion.
+// Delete adds a write that removes key. It accepts [IfVersion].
 func (b *Batch) Delete(key string, opts ...Option) {
 	b.add(wire.OpDelete, 0, &call{key: key}, opts, optIfVersion)
 }
 
-// Increment adds an Increment. Options: WithTTL, WithExpireAt.
+// Increment adds a write that increases the integer stored under key by delta, like
+// [Client.Increment]. The new value is returned in [Result.Int]. It accepts [WithTTL] and
+// [WithExpireAt].
 func (b *Batch) Increment(key string, delta int64, opts ...Option) {
 	b.add(wire.OpIncrement, 0, &call{key: key, delta: delta}, opts, optTTL|optExpireAt)
 }
 
-// Expire adds an Expire. Options: IfNoExpiry, IfExpiry, IfLater, IfEarlier.
+// Expire adds a write that sets the time to live of key. It accepts [IfNoExpiry], [IfExpiry],
+// [IfLater] and [IfEarlier].
 func (b *Batch) Expire(key string, ttl time.Duration, opts ...Option) {
 	b.add(wire.OpExpire, wire.WriteTTL, &call{key: key, expiry: ttlMs(ttl)},
 		opts, optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier)
 }
 
-// Persist adds a Persist.
+// Persist adds a write that removes the expiry from key.
 func (b *Batch) Persist(key string) {
 	b.add(wire.OpPersist, 0, &call{key: key}, nil, 0)
 }
@@ -84,21 +95,22 @@ func (b *Batch) add(op wire.Op, flags uint8, cl *call, opts []Option, allowed op
 	b.items = append(b.items, start)
 }
 
-// Result is the result of one item of a batch.
+// A Result holds the outcome of one item in a call to [Client.Batch] or [Client.GetBatch].
 type Result struct {
 	Status  Status
-	Value   []byte // GetBatch: the value; all results of a batch share memory
+	Value   []byte // value read by GetBatch; shares memory with the other results
 	Version uint64 // version of the entry that was read or written
-	Int     int64  // Increment: the new value
+	Int     int64  // new value after an Increment
 
-	denial *Error // set if the user has no right to the item
+	denial *Error // set if the user does not have permission for the item
 }
 
 // Found reports whether the item succeeded and its key exists.
 func (r *Result) Found() bool { return r.Status.OK() }
 
-// Err returns nil or an error for errors.Is. For example, it returns ErrNotFound if the key of a GetBatch,
-// Delete, Expire or Persist does not exist.
+// Err returns nil if the item succeeded. Otherwise, it returns an error that can be tested with
+// [errors.Is]. For example, the error matches [ErrNotFound] if a GetBatch, Delete, Expire or
+// Persist item refers to a key that does not exist.
 func (r *Result) Err() error {
 	if r.Status.OK() {
 		return nil
@@ -109,17 +121,19 @@ func (r *Result) Err() error {
 	return &Error{Op: "batch item", Status: r.Status, Version: r.Version}
 }
 
-// BatchBuffer is memory that GetBatchInto reuses. The zero value is ready to use. It keeps up to
-// the size of the largest reply for each request of a batch, and must not be used by two calls at
-// the same time.
+// A BatchBuffer holds memory that [Client.GetBatchInto] reuses from one call to the next. For each
+// request that a batch is split into, it retains up to the size of the largest reply seen so far.
+//
+// The zero value is ready to use. A BatchBuffer must not be used by two calls at the same time.
 type BatchBuffer struct {
 	results []Result
-	// A batch has one reply from each node involved. The results point into the used replies.
+	// A batch receives one reply from each node involved. The current results point into the reply
+	// buffers in used, and the buffers in unused are free.
 	used, unused [][]byte
 }
 
-// begin ends the last use of the buffer and returns n empty results. Like the other methods, it
-// works on a nil buffer.
+// begin invalidates the previous results, frees their reply buffers for reuse and returns n zeroed
+// results. Like get and put, it may be called on a nil BatchBuffer.
 func (b *BatchBuffer) begin(n int) []Result {
 	if b == nil {
 		return make([]Result, n)
@@ -132,7 +146,7 @@ func (b *BatchBuffer) begin(n int) []Result {
 	return b.results
 }
 
-// get returns memory for one reply, or nil if there is none.
+// get returns an empty buffer for one reply, or nil if none is free.
 func (b *BatchBuffer) get() []byte {
 	if b == nil || len(b.unused) == 0 {
 		return nil
@@ -143,7 +157,8 @@ func (b *BatchBuffer) get() []byte {
 	return reply[:0]
 }
 
-// put stores the memory of a reply. get returns it again after the next begin.
+// put records that a reply buffer is in use. It becomes available to get after the next call to
+// begin.
 func (b *BatchBuffer) put(reply []byte) {
 	if b != nil && reply != nil {
 		b.used = append(b.used, reply)

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// spread spreads b.N calls over goroutines.
+// spread calls f a total of b.N times from the given number of goroutines, passing the goroutine's
+// index and the iteration number.
 func spread(b *testing.B, goroutines int, f func(g, i int)) {
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -48,8 +49,8 @@ func benchClient(b *testing.B) *Client {
 	return c
 }
 
-// goroutineCounts are the loads that matter: a single caller, a small service, and
-// many.
+// goroutineCounts returns the concurrency levels to benchmark: a single caller, a small service and
+// a heavily loaded one.
 func goroutineCounts() []int { return []int{1, 50, 1000} }
 
 func benchKeys() []string {
@@ -89,8 +90,9 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-// BenchmarkPutInCluster adds routing and, except in the plain case, a session to each write. The
-// server does nothing: any difference is the client's work, plus 32 bytes on the wire.
+// BenchmarkPutInCluster measures the cost of routing each write and, except in the plain case, of
+// assigning it a session. The fake server does no work, so any difference is due to the client and
+// to 32 extra bytes on the wire.
 func BenchmarkPutInCluster(b *testing.B) {
 	keys := benchKeys()
 	value := make([]byte, 64)
@@ -123,7 +125,7 @@ func BenchmarkPutInCluster(b *testing.B) {
 	}
 }
 
-// BenchmarkGetBatch counts batches of 100, not keys.
+// BenchmarkGetBatch reports the time per batch of 100 keys, not per key.
 func BenchmarkGetBatch(b *testing.B) {
 	keys := benchKeys()
 	c := benchClient(b)
@@ -135,7 +137,7 @@ func BenchmarkGetBatch(b *testing.B) {
 	})
 }
 
-// BenchmarkWriteBatch counts batches of 100, not keys.
+// BenchmarkWriteBatch reports the time per batch of 100 writes, not per write.
 func BenchmarkWriteBatch(b *testing.B) {
 	keys := benchKeys()
 	value := make([]byte, 64)

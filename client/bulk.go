@@ -6,18 +6,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A large script or transaction can delay other requests for longer than their timeout. A node reports such a bulk
-// job in its replies to PING, so that a proxy can tell it from a failure. See docs/decisions/0128.
+// A bulk job is a script or transaction so large that it can delay other requests beyond their
+// timeout. A node reports a running bulk job in its replies to PING, which lets a proxy distinguish
+// the delay from a node failure. See docs/decisions/0128.
 
-// bulkNoticeTime is how long such a report is valid. A proxy sends a PING every second.
+// bulkNoticeTime is how long a report of a bulk job remains valid. A proxy sends a PING every
+// second.
 const bulkNoticeTime = 5 * time.Second
 
+// A bulkNotice records when a node last reported a bulk job, and how long it asked clients to wait.
 type bulkNotice struct {
 	at   time.Time
 	wait time.Duration
 }
 
-// noteBulkJob records the report in a reply, if there is one.
+// recordBulkJob checks whether cl is a PING whose reply reports a bulk job, and records the report
+// if so.
 func (c *Client) noteBulkJob(cl *call) {
 	if cl.req.Op == wire.OpPing && cl.repliedWith(wire.OK) && cl.retryAfter() > 0 {
 		c.sweeper.bulk.Store(&bulkNotice{at: time.Now(), wait: cl.retryAfter()})
@@ -34,8 +38,11 @@ func (s *sweeper) bulkWait() time.Duration {
 // BulkWait implements rawclient.API.
 func (c rawClient) BulkWait() time.Duration { return c.sweeper.bulkWait() }
 
-// allowForBulkJob gives a proxy's call more time, once, if half of its timeout is over and a bulk job runs. It
-// returns true if such a call is late for an unknown reason, so that the node should get a PING.
+// allowForBulkJob extends the timeout of a proxied call that has used more than half of its time
+// while a bulk job is running. A call is extended in this way only once.
+//
+// It returns true if the call is late but no bulk job has been reported, in which case the caller
+// should PING the node to find out whether one is running.
 func (s *sweeper) allowForBulkJob(cl *call, now uint32) (unexplained bool) {
 	late := cl.mayExpire && int32(cl.expires-now) < int32(s.timeoutTicks/2)
 	if !late || !cl.raw || cl.state != callSent || cl.detached.behindBulkJob {

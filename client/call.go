@@ -10,69 +10,72 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// call is one request and its outcome. Calls are pooled. The caller takes a call, fills it, passes
-// it to a connection, and waits on done. One other goroutine completes the call: it stores the
-// outcome and sends to done exactly once. This is the connection's reader, the sweeper, or the code
-// that closes the connection. After that, the call belongs to the caller again.
+// A call holds one request and its outcome.
+//
+// The calling goroutine takes a call from the client's pool, fills in the request, submits it to a
+// connection and waits on done. Exactly one other goroutine then completes the call by storing the
+// outcome and sending on done once. That goroutine is the connection's reader, the sweeper (which
+// enforces timeouts), or whichever goroutine closes the connection. Ownership of the call then
+// returns to the caller.
 type call struct {
 	done chan struct{} // capacity 1
-	lane uint32        // fixed number that spreads calls over a node's connections
+	lane uint32        // fixed number that selects one of a node's connections
 
-	// The request. The caller writes it before submit.
+	// The request, which the caller fills in before calling conn.submit.
 	req             wire.Request
 	key             string
-	value           []byte // PUT: the value; batches and PING: the encoded body
+	value           []byte // the value for a PUT, or the encoded body for a batch or PING
 	expiry          uint64
 	ifVersion       uint64
 	delta           int64
 	cursor          uint64
 	limit           uint32
-	tag             []byte      // COMMAND: the key that determines the partition
-	name            string      // COMMAND: the Redis command, for error messages; may be empty
-	script          []byte      // COMMAND: source, digest or function of its script; nil: none, or not known
-	spans           bool        // COMMAND: its keys are known to be in several partitions
-	raw             bool        // value is the whole body of any operation: see Forward
-	partition       int         // target partition, or AnyPartition, or unplaced
-	slots           *ring.Table // the table that determined partition; nil: the caller has set it
-	placed          bool        // partition was computed from the key
-	tokenGeneration uint64      // see tokens.prepare; 0: the call renews no token
-	target          *node       // send only to this node; nil: the routes decide
-	singleAttempt   bool        // only one attempt, on the current connection
-	pin             *conn       // send only on this connection
+	tag             []byte      // for COMMAND, the key that determines the partition
+	name            string      // for COMMAND, the Redis command name used in errors, if any
+	script          []byte      // for COMMAND, the script's source, digest or function name, if known
+	spans           bool        // for COMMAND, whether the keys are known to span partitions
+	raw             bool        // value holds the entire encoded body, as for Forward
+	partition       int         // target partition, AnyPartition or unplaced
+	slots           *ring.Table // slot table used to compute partition; nil if the caller set it
+	placed          bool        // whether partition was computed from the key
+	tokenGeneration uint64      // set by tokens.prepare; 0 unless the call renews a token
+	target          *node       // if non-nil, the only node that may receive the call
+	singleAttempt   bool        // try only once, on the current connection
+	pin             *conn       // if non-nil, the only connection that may be used
 	receipt         *Receipt
 	previous        *Previous
-	dst             []byte   // buffer for the reply's body; nil: allocate one
-	detached        detached // set if no goroutine waits on done: see Send
+	dst             []byte   // buffer for the reply body; allocated if nil
+	detached        detached // used by Send, for which no goroutine waits on done
 
-	// The outcome. The goroutine that completes the call writes it.
+	// The outcome, which is written by the goroutine that completes the call.
 	try            retry.State
-	node           string // address of the node that was asked last
-	via            *conn  // connection that was used last
+	node           string // address of the node used for the last attempt
+	via            *conn  // connection used for the last attempt
 	version        uint64
-	reply          wire.Response // without Body; valid only if extra is set
-	hasReplyFields bool          // the reply contains more than a version
+	reply          wire.Response // reply header; valid only if hasReplyFields is set
+	hasReplyFields bool          // whether the reply has header fields other than the version
 	text           string        // the server's error message
-	leader         string        // leader that was named by a node which does not lead
+	leader         string        // leader address from a NOT_LEADER reply
 	cause          error
 
-	// Kept between attempts.
-	hint       *node         // next node to ask if the routes do not cover the call
-	rotation   uint32        // for choosing among replicas in turn
-	session    *session      // session of a write; nil: none, or the outcome is known
+	// State that is carried from one attempt to the next.
+	hint       *node         // node to try next if there is no route for the call
+	rotation   uint32        // round-robin counter for choosing a replica
+	session    *session      // the write's session; nil if it has none or its outcome is known
 	noSession  bool          // send without a session
-	unanswered []sentAttempt // earlier attempts in a session that may still be answered
+	unanswered []sentAttempt // earlier attempts of a session write whose replies may still arrive
 
-	// Position of the call. Guarded by the connection's mu.
+	// The call's state within its connection, guarded by the connection's mu.
 	state         callState
 	slot          uint32
-	position      uint64 // end of its frame in the connection's stream of bytes, once it is sent
-	expires       uint32 // sweeper tick at which it times out
+	position      uint64 // once sent, the end offset of the frame in the outgoing byte stream
+	expires       uint32 // sweeper tick at which the call times out
 	mayExpire     bool
-	sharesContext bool   // the connection cancels it with its context, see sharedContext
-	frame         []byte // a large request, already encoded
-	prev, next    *call  // neighbours in the waiting list
+	sharesContext bool   // the connection handles cancellation; see sharedContext
+	frame         []byte // encoded frame of a large request
+	prev, next    *call  // links in the connection's waiting list
 
-	body    []byte                   // buffer for the body of GETBATCH; kept for later calls
+	body    []byte                   // buffer for an encoded request body; retained for later calls
 	scratch [wire.EntryMetaSize]byte // buffer for short bodies
 }
 
@@ -80,16 +83,17 @@ type callState uint8
 
 const (
 	callIdle       callState = iota
-	callWaiting              // waits until the window has room
-	callSent                 // has a slot; its frame is buffered or sent
-	callCompleting           // a goroutine is completing it
+	callWaiting              // waiting for space in the connection's window
+	callSent                 // assigned to a slot, with its frame buffered or sent
+	callCompleting           // being completed by some goroutine
 )
 
-// largeFrame is the size from which a request is encoded outside the connection's lock and written
-// separately. So copying it delays no other request.
+// largeFrame is the body size, in bytes, at or above which a request is encoded outside the
+// connection's lock and written separately, so that copying it does not delay other requests.
 const largeFrame = 16 << 10
 
-// reset clears all references, so that a pooled call does not keep the caller's memory alive.
+// reset prepares cl for reuse. It clears all references so that a pooled call does not keep the
+// caller's memory alive.
 func (cl *call) reset() {
 	cl.req.Flags = 0
 	cl.req.OpFlags = 0
@@ -127,7 +131,8 @@ func (cl *call) reset() {
 	cl.unanswered = nil
 }
 
-// complete returns a call with its outcome to the caller.
+// complete signals that the outcome has been stored, and returns ownership of the call to its
+// caller.
 func (cl *call) complete() {
 	if cl.detached.to != nil {
 		cl.detached.client.deliver(cl)
@@ -136,7 +141,8 @@ func (cl *call) complete() {
 	cl.done <- struct{}{}
 }
 
-// ifSent chooses the outcome of an open call that ends without a reply. Needs the connection's mu.
+// ifSent returns sent if the call may have reached the server, and unsent otherwise. It selects the
+// outcome for a pending call that ends without a reply. The connection's mu must be held.
 func (cl *call) ifSent(sent, unsent retry.Outcome) retry.Outcome {
 	if cl.state == callSent {
 		return sent
@@ -144,31 +150,31 @@ func (cl *call) ifSent(sent, unsent retry.Outcome) retry.Outcome {
 	return unsent
 }
 
-// repliedWith reports whether a node has answered the last attempt with a status.
+// repliedWith reports whether the last attempt received a reply with the given status.
 func (cl *call) repliedWith(status wire.Status) bool {
 	return cl.try.Outcome == retry.Replied && cl.try.Status == status
 }
 
-// replyHas reports whether the last reply has an optional field.
+// replyHas reports whether the last reply includes the given optional header field.
 func (cl *call) replyHas(field wire.ReplyFlags) bool {
 	return cl.hasReplyFields && cl.reply.Flags&field != 0
 }
 
-// isBatch reports whether the call has many items, each with its own status.
+// isBatch reports whether the call consists of multiple items, each with its own status.
 func (cl *call) isBatch() bool { return cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch }
 
-// allowsFollower reports whether the call is a read that any replica may answer.
+// allowsFollower reports whether the call is a read that any replica may serve.
 func (cl *call) allowsFollower() bool {
 	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency >= wire.SessionReads &&
 		!cl.try.AtLeader && !cl.across()
 }
 
-// readsSession reports whether the call asks for session reads.
+// readsSession reports whether the call is a read at the SessionReads level.
 func (cl *call) readsSession() bool {
 	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads
 }
 
-// request describes the call for package retry.
+// request returns the properties of the call on which package retry bases its decisions.
 func (cl *call) request() retry.Request {
 	return retry.Request{
 		Writes: cl.req.Writes(), Numbered: cl.req.Flags&wire.FlagSession != 0, Own: cl.session != nil,
@@ -181,10 +187,10 @@ func (cl *call) boundToNode() bool {
 	return cl.pin != nil || (cl.partition < 0 && cl.isBatch())
 }
 
-// bodySize returns the approximate size of the request's body.
+// bodySize returns the approximate size of the request body, in bytes.
 func (cl *call) bodySize() int { return len(cl.key) + len(cl.value) + 3*8 }
 
-// appendFrame appends the encoded request.
+// appendFrame appends the complete encoded request to dst.
 func (cl *call) appendFrame(dst []byte) []byte {
 	start := len(dst)
 	dst = cl.appendBody(cl.req.AppendHeader(dst))
@@ -192,7 +198,7 @@ func (cl *call) appendFrame(dst []byte) []byte {
 	return dst
 }
 
-// appendBody appends the operation's body.
+// appendBody appends the encoded request body to dst.
 func (cl *call) appendBody(dst []byte) []byte {
 	if cl.raw {
 		return append(dst, cl.value...)
@@ -214,10 +220,11 @@ func (cl *call) appendBody(dst []byte) []byte {
 	return append(dst, cl.value...)
 }
 
-// setFrameID writes the request id into an encoded frame.
+// setFrameID overwrites the request ID in an encoded frame.
 func setFrameID(frame []byte, id uint32) { binary.LittleEndian.PutUint32(frame[8:], id) }
 
-// apply adds options to the request. It refuses options that are not in allowed.
+// apply applies opts to the request. It returns an error if an option is invalid or its kind is not
+// in allowed.
 func (cl *call) apply(opts []Option, allowed optionKind) error {
 	for i := range opts {
 		o := &opts[i]
@@ -233,7 +240,7 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 			cl.expiry = o.n
 		case optIfVersion:
 			cl.ifVersion = o.n
-		case optNode: // see applyAt
+		case optNode: // handled by applyAt
 		case optDatabase:
 			cl.value = []byte{byte(min(o.n, math.MaxUint8))}
 		case optPrefix:
@@ -263,8 +270,8 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 	return nil
 }
 
-// fillPrevious fills the variable of WithPrevious. The server sends the previous entry in every answer,
-// also if a condition was not met.
+// fillPrevious stores the previous entry in the variable passed to WithPrevious, if any. The server
+// includes that entry in its reply even when the write's condition was not met.
 func (cl *call) fillPrevious() error {
 	if cl.previous == nil || cl.try.Outcome != retry.Replied || cl.try.Status >= wire.InvalidArgument {
 		return nil
@@ -283,7 +290,8 @@ func (cl *call) opName() string {
 	return cmp.Or(cl.name, cl.req.Op.Name())
 }
 
-// errorKey returns the key for error messages. A SCAN has none.
+// errorKey returns the key to report in errors. It is empty for SCAN, which uses cl.key for its
+// prefix.
 func (cl *call) errorKey() string {
 	if cl.req.Op == wire.OpScan {
 		return ""

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// bubble runs f in a new synctest bubble with a client on a server over a pipe.
-// Time advances only while all goroutines are blocked.
+// bubble runs f in a new synctest bubble, with a client that is connected to a fake server through
+// a pipe. Inside the bubble, time advances only when all goroutines are blocked.
 func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change ...func(*Options)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -26,8 +26,8 @@ func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change
 	})
 }
 
-// swallow lets the server take requests of one operation without answering. The
-// returned function answers these requests.
+// swallow makes the server accept requests for op without replying. The returned function sends the
+// withheld replies.
 func swallow(s *fakeServer, op wire.Op) (answer func()) {
 	var mu sync.Mutex
 	var session *fakeSession
@@ -133,7 +133,8 @@ func TestCancel_EndsACallWhoseReplyIsOutstanding(t *testing.T) {
 			if !errors.Is(err, context.Canceled) {
 				t.Error(err)
 			}
-			// The connection stays open, and the late reply reaches no caller.
+			// The connection must stay open, and the late reply must not be delivered to another
+			// caller.
 			s.behave()
 			_, err = c.Put(context.Background(), "other", []byte("mine"))
 			must(t, err)
@@ -261,7 +262,7 @@ func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 		s.behave()
 		answer()
 		wg.Wait()
-		// A request above the limit is still sent, but alone.
+		// A request that exceeds the limit is still sent, once nothing else is in flight.
 		_, err := c.Put(context.Background(), "k", make([]byte, 100_000))
 		must(t, err)
 	}, func(o *Options) { o.MaxInFlightBytes = 2000 })
@@ -356,7 +357,7 @@ func TestTimeout_NegativeTimeoutMeansNone(t *testing.T) {
 		answer := swallow(s, wire.OpGet)
 		result := make(chan error)
 		go func() { _, err := c.Get(context.Background(), "k"); result <- err }()
-		time.Sleep(time.Hour) // PINGs keep the connection alive meanwhile
+		time.Sleep(time.Hour) // PINGs keep the connection alive
 		answer()
 		must(t, <-result)
 	}, func(o *Options) { o.Timeout = -1 })
@@ -374,7 +375,7 @@ func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 		if took := time.Since(began); took < 2*probeAfter || took > 3*probeAfter {
 			t.Errorf("given up after %v", took)
 		}
-		// The next connection answers.
+		// The server responds normally on the next connection.
 		_, err = c.Get(context.Background(), "k")
 		wantErr(t, err, ErrNotFound)
 	}, func(o *Options) { o.Timeout = time.Hour })

@@ -16,10 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// gapWait is how long a History waits for a node that does not answer, and may have the missing records.
+// gapWait is how long a historyReader waits for an unresponsive node that may hold missing records
+// before it reports a gap.
 const gapWait = 20 * time.Second
 
-// historyReader implements changelog.History with the operation HISTORY. It is safe for concurrent use.
+// historyReader reads a cluster's change log through the native HISTORY operation. It implements
+// changelog.History and is safe for concurrent use.
 type historyReader struct {
 	changelog.HistoryOptions
 	c *Client
@@ -27,22 +29,23 @@ type historyReader struct {
 	cannotSearch atomic.Bool
 
 	mu      sync.Mutex
-	cluster string // guarded by mu; the first digits of the cluster's id; "": not known yet
+	cluster string // guarded by mu; leading digits of the cluster ID, or "" until known
 }
 
-// History returns a new reader of the change log.
+// History returns a new reader for the change log.
 func (c rawClient) History(o changelog.HistoryOptions) changelog.History {
 	return &historyReader{HistoryOptions: o, c: c.Client}
 }
 
-// FormatPosition returns a position as text, with the cluster that has answered so far.
+// FormatPosition formats p as text. The text identifies the cluster that h has been reading from.
 func (h *historyReader) FormatPosition(p changelog.Position) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return p.Text(h.cluster)
 }
 
-// ParsePosition reads a result of FormatPosition. From now on, h refuses the replies of other clusters.
+// ParsePosition parses a position that was returned by FormatPosition. It also binds h to the
+// cluster named in the position, so that replies from any other cluster are rejected.
 func (h *historyReader) ParsePosition(text string) (changelog.Position, error) {
 	cluster, p, err := changelog.ParsePosition(text)
 	if err != nil {
@@ -55,7 +58,8 @@ func changeLogError(status wire.Status, message string) *Error {
 	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Message: message}
 }
 
-// expect returns an error unless a cluster is the one that h has known so far.
+// expect binds h to the given cluster if it is not bound yet. It returns an error if h is already
+// bound to a different cluster.
 func (h *historyReader) expect(cluster string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -66,7 +70,8 @@ func (h *historyReader) expect(cluster string) error {
 	return nil
 }
 
-// Read implements changelog.Source. A gap is also ErrCompacted.
+// Read implements changelog.Source. An error that reports a gap in the log also matches
+// ErrCompacted.
 func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
 	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.WaitMs), After: after}
 	if !h.cannotSearch.Load() {
@@ -77,7 +82,8 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 		h.cannotSearch.Store(true)
 		return h.Read(ctx, partition, after)
 	}
-	// Only the leader surely knows the timelines. They also tell a fork from a gap.
+	// Only the leader is guaranteed to know the partition's timeline history, which is also needed
+	// to distinguish a fork from a gap. Fetch it if the page does not include it.
 	if len(page.Lineage) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
 		ends, failure := h.EndsOf(ctx, []int{partition})
 		page.Lineage = ends[0].Lineage
@@ -86,23 +92,28 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 	return page, err
 }
 
-// isRejectedSearch reports whether an error may come from release 0.3.0, which cannot search.
+// isRejectedSearch reports whether err could have come from a node running release 0.3.0, which
+// does not support searching the change log.
 func isRejectedSearch(err error) bool {
 	rejection, ok := errors.AsType[*Error](err)
 	return ok && rejection.Status == Status(wire.InvalidArgument)
 }
 
-// Ends returns the newest place of every partition. Each is after all writes that were acknowledged before
-// the call. Together they may lie between the parts of a later one: see Newest.
+// Ends returns the current end of every partition's log. Each end follows all writes that were
+// acknowledged before the call.
+//
+// The ends are read independently, so the combined position may fall in the middle of a later
+// cross-partition write. Use Newest to obtain a position between transactions.
 func (h *historyReader) Ends(ctx context.Context) (changelog.Position, error) {
 	return h.EndsAfter(ctx, nil)
 }
 
-// EndsAfter is Ends with an error unless the cluster can continue after a position, which may be nil. A reader
-// calls it before it takes anything: one partition may have new writes while another one has lost old ones.
+// EndsAfter is like Ends, but also checks that the cluster can resume from the position from,
+// unless from is nil. A reader must make this check before consuming any changes, because one
+// partition may have new writes to offer even though another has lost old ones.
 func (h *historyReader) EndsAfter(ctx context.Context, from changelog.Position) (changelog.Position, error) {
 	t, err := h.c.Topology(ctx)
-	for from != nil && isTransient(err) && timeutil.Sleep(ctx, watchRetryPause) { // a reader waits for its cluster
+	for from != nil && isTransient(err) && timeutil.Sleep(ctx, watchRetryPause) { // wait for the cluster
 		t, err = h.c.Topology(ctx)
 	}
 	if err != nil {
@@ -122,7 +133,7 @@ func (h *historyReader) EndsAfter(ctx context.Context, from changelog.Position) 
 		wanted = nil
 		for _, end := range ends {
 			for _, child := range end.Children {
-				if child.Partition >= len(t.Partitions) { // the topology is older than the split
+				if child.Partition >= len(t.Partitions) { // the topology predates the split
 					wanted = append(wanted, child.Partition)
 				}
 			}
@@ -142,7 +153,7 @@ func (h *historyReader) EndsAfter(ctx context.Context, from changelog.Position) 
 	return newest, nil
 }
 
-// positionError returns the error for a position that the cluster cannot continue.
+// positionError returns the error for a position from which the cluster cannot resume.
 func positionError(cause error) error {
 	status := wire.InvalidArgument
 	if _, forked := errors.AsType[*changelog.TimelineError](cause); forked {
@@ -162,17 +173,19 @@ func (h *historyReader) EndsOf(ctx context.Context, partitions []int) ([]changel
 	})
 }
 
-// errReached ends a changelog.Follow.
+// errReached is returned from a callback to stop changelog.Follow at the desired position.
 var errReached = errors.New("the position is reached")
 
-// Newest returns a position between two transactions. It is after all writes that were acknowledged before the
-// call, and before all that begin after it.
+// Newest returns a position that does not split any transaction. The position follows all writes
+// that were acknowledged before the call, and precedes all writes that begin after it returns.
 func (h *historyReader) Newest(ctx context.Context) (changelog.Position, error) {
 	first, err := h.Ends(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// A batch with a part before the first ends has all its parts before the second ones.
+	// If any part of a cross-partition write precedes the first set of ends, then all of its parts
+	// precede the second set. Merging from the first set to the second therefore arrives at a
+	// transaction boundary.
 	second, err := h.Ends(ctx)
 	if err != nil {
 		return nil, err
@@ -213,11 +226,12 @@ func (h *historyReader) readPage(ctx context.Context, body wire.HistoryBody) (ch
 	return changelog.DecodePageLazily(&remotePage{fetch: fetch, piece: first.Data}, 0, int64(first.Size))
 }
 
-// remotePage reads a large page, and holds one piece of it at a time. It is not safe for concurrent use.
+// remotePage is an io.ReaderAt for a large page of the change log. It fetches the page on demand
+// and holds only one piece in memory at a time. It is not safe for concurrent use.
 type remotePage struct {
 	fetch func(offset int64) (wire.HistoryPiece, error)
 	piece []byte
-	start int64 // the offset of piece
+	start int64 // offset of piece within the page
 }
 
 func (p *remotePage) ReadAt(b []byte, offset int64) (n int, err error) {
@@ -249,7 +263,7 @@ func (h *historyReader) fetchPiece(
 	return piece, h.expect(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
 }
 
-// fetch returns all pieces of a reply.
+// fetch requests every piece of a reply and returns their concatenation.
 func (h *historyReader) fetch(ctx context.Context, flags uint8, body wire.HistoryBody) (all []byte, err error) {
 	for {
 		piece, err := h.fetchPiece(ctx, flags, body)
@@ -268,8 +282,12 @@ func (h *historyReader) fetch(ctx context.Context, flags uint8, body wire.Histor
 	}
 }
 
-// ask returns the body of a reply from the leader. If the leader lacks the records, another node may have them:
-// a replica that began earlier, or one that was removed.
+// query sends a HISTORY request to the partition's leader and returns the reply body, retrying
+// after transient errors.
+//
+// If the leader no longer has the records, query tries all other nodes, because an older replica or
+// a replica that has been removed may still have them. It reports a gap once every node has replied
+// without them, the gap is already known, or gapWait has passed.
 func (h *historyReader) ask(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
 	var missingSince time.Time
 	for {
@@ -278,7 +296,7 @@ func (h *historyReader) ask(ctx context.Context, flags uint8, body wire.HistoryB
 		switch {
 		case errors.Is(err, ErrCompacted):
 			unfiltered := body
-			unfiltered.Search = "" // the only node with the records may be unable to search
+			unfiltered.Search = "" // the only node with the records may not support searching
 			reply, allAnswered := h.askAll(ctx, flags, unfiltered)
 			if reply != nil {
 				return reply, nil
@@ -305,7 +323,7 @@ func (h *historyReader) timeout() time.Duration { return max(h.c.opts.Timeout, w
 func (h *historyReader) askLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(h.WaitMs)*time.Millisecond+h.timeout())
 	defer cancel()
-	h.c.searchPartition(ctx, int(body.Partition)) // it may have just been split off
+	h.c.searchPartition(ctx, int(body.Partition)) // the partition may have just been split off
 	var reply wire.Response
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flags, Body: body.Append(nil)}
 	if err := rawclient.Of(h.c).Forward(ctx, int(body.Partition), &req, &reply); err != nil {
@@ -317,7 +335,8 @@ func (h *historyReader) askLeader(ctx context.Context, flags uint8, body wire.Hi
 	return reply.Body, nil
 }
 
-// askAll returns the reply of any node that has the records; nil: none.
+// queryAll sends a HISTORY request to all nodes and returns the reply of one that has the records,
+// or nil if none does. It also reports whether every node gave a definitive reply.
 func (h *historyReader) askAll(
 	ctx context.Context, flags uint8, body wire.HistoryBody,
 ) (reply []byte, allAnswered bool) {

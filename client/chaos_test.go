@@ -23,15 +23,15 @@ const (
 	faultCrash
 	faultHang
 	faultDroppedConnections
-	faultNoHints       // switches leader hints and topology pushes on or off
-	faultStaleTopology // a node that is behind pushes an old topology
+	faultNoHints       // toggles leader hints and topology pushes
+	faultStaleTopology // a lagging node pushes an old topology
 	faultLostReplies   // writes are executed, but their replies are lost or replaced by UnknownOutcome
 	faultRefusals
 	faultKinds
 )
 
-// nemesis injects random faults until stop is closed, and then repairs the cluster. At most one node is down
-// and at most one hangs at a time.
+// nemesis injects random faults until stop is closed, and then repairs the cluster. At any time, at
+// most one node is down and at most one node is hung.
 func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 	nodes := len(fc.nodes)
 	partitions := len(fc.leaders)
@@ -116,9 +116,10 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 	}
 }
 
-// Each caller increments its own key while nemesis injects faults. An acknowledged increment must be applied
-// exactly once, an increment with an unknown outcome at most once, and reads must agree with that. The fake
-// cluster checks sequence numbers and acknowledgements.
+// Each caller increments its own key while nemesis injects faults. An acknowledged increment must
+// be applied exactly once, an increment with an unknown outcome must be applied at most once, and
+// all reads must be consistent with that. In addition, the fake cluster validates the client's
+// sequence numbers and acknowledgments.
 func TestChaos_IncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
@@ -132,8 +133,8 @@ func TestChaos_IncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
 	}
 }
 
-// runChaos runs 12 callers against nemesis for 20 seconds of fake time. It returns the number of increments
-// that were answered, and the number with an unknown outcome.
+// runChaos runs 12 callers against nemesis for 20 seconds of fake time. It returns the number of
+// increments that were acknowledged and the number whose outcome is unknown.
 func runChaos(t *testing.T, seed uint64) (answered, unknown int64) {
 	clusterBubble(t, 5, 10, func(t *testing.T, fc *fakeCluster, c *Client) {
 		stop := make(chan struct{})
@@ -154,20 +155,22 @@ func runChaos(t *testing.T, seed uint64) (answered, unknown int64) {
 	return answered, unknown
 }
 
-// runCounter reads and increments one key until stop is closed. It checks each value that it sees against two
-// bounds: low counts the increments that were certainly applied, and high those that may have been.
+// runCounter reads and increments one key until stop is closed. Every value that it observes must
+// be between two bounds: low counts the increments that have definitely been applied, and high also
+// includes those that may have been applied.
 func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan struct{}) (answered, unknown int64) {
 	var low, high int64
 	check := func(n int64, what string) {
 		if n < low || n > high {
 			t.Errorf("%s of %s shows %d, want %d to %d", what, key, n, low, high)
 		}
-		low = max(n, low) // high stays: a write with an unknown outcome may still take effect
+		low = max(n, low) // high is unchanged, because an unknown write may still take effect
 	}
 	for {
 		select {
 		case <-stop:
-			// Everything is repaired: each earlier request has ended, or will never be executed.
+			// The cluster has been repaired, so every earlier request has either finished or will
+			// never be executed.
 			n, err := c.Increment(context.Background(), key, 0)
 			must(t, err)
 			check(n, "the final read")
@@ -197,7 +200,7 @@ func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan
 			var results []Result
 			high += 2
 			results, err = c.Batch(ctx, &b)
-			lastErr := err // of the second increment, or of the whole batch if there are no results
+			lastErr := err // the second increment's error, or the batch's if there are no results
 			if results != nil {
 				lastErr = results[2].Err()
 			}
@@ -234,7 +237,8 @@ func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan
 	}
 }
 
-// isExpectedUnderFaults reports whether a fault, or a read before the first increment, explains err.
+// isExpectedUnderFaults reports whether err can be explained by an injected fault or by a read that
+// precedes the first increment.
 func isExpectedUnderFaults(err error) bool {
 	expected := []error{ErrUnknownOutcome, ErrUnavailable, ErrTimeout, ErrBusy, ErrNotFound}
 	return slices.ContainsFunc(expected, func(target error) bool { return errors.Is(err, target) })
@@ -246,7 +250,7 @@ func TestChaos_UnknownIncrementsStayRareWithSessions(t *testing.T) {
 		c := fc.open(t)
 		var wg sync.WaitGroup
 		stop := make(chan struct{})
-		wg.Go(func() { // connections break all the time, and every reply on them is lost
+		wg.Go(func() { // keep breaking connections, losing all replies in flight
 			for i := 0; ; i++ {
 				select {
 				case <-stop:

@@ -9,23 +9,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Entry is a key with its value, version and expiry.
+// An Entry is a key together with its value, version and expiry time.
 type Entry struct {
 	Key       string
 	Value     []byte
-	Version   uint64    // changes with every write of the entry
-	ExpiresAt time.Time // zero if it never expires
-	// Typed is set if the value is a hash, a list or of another type. Value is then the payload of
-	// the command DUMP. Only Scan with WithAllTypes sets it.
+	Version   uint64    // increases with every write to the entry
+	ExpiresAt time.Time // zero if the entry never expires
+	// Typed reports whether the value is a hash, a list or any other type that is not a plain
+	// value. In that case, Value holds the serialized form returned by the DUMP command. Only a
+	// Scan with WithAllTypes sets Typed.
 	Typed bool
 }
 
-// Get returns the value of key, or ErrNotFound.
+// Get returns the value stored under key. It returns [ErrNotFound] if the key does not exist. It
+// accepts the read options (see [Option]).
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, error) {
 	return c.get(ctx, key, nil, opts)
 }
 
-// get reads a value into dst, or into new memory if dst is nil. After an error it returns dst.
+// get reads the value of key into dst, or into a new slice if dst is nil. On error, it returns dst.
 func (c *Client) get(ctx context.Context, key string, dst []byte, opts []Option) ([]byte, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
 	defer c.release(cl)
@@ -36,14 +38,15 @@ func (c *Client) get(ctx context.Context, key string, dst []byte, opts []Option)
 	return cl.dst, nil
 }
 
-// GetInto is like Get, but stores the value in dst and returns the resulting slice. It overwrites dst from
-// the start and grows it if necessary. If dst is large enough, the call allocates no memory. Do not use dst
-// before GetInto returns.
+// GetInto is like [Client.Get], but stores the value in dst and returns the resulting slice. It
+// overwrites dst from the beginning, and allocates only if the capacity of dst is too small. The
+// caller must not access dst until GetInto returns.
 func (c *Client) GetInto(ctx context.Context, key string, dst []byte, opts ...Option) ([]byte, error) {
 	return c.get(ctx, key, dst[:0], opts)
 }
 
-// GetEntry returns the value, version and expiry of key, or ErrNotFound.
+// GetEntry returns the value, version and expiry time of key. It returns [ErrNotFound] if the key
+// does not exist. It accepts the read options (see [Option]).
 func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entry, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
 	defer c.release(cl)
@@ -59,9 +62,12 @@ func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entr
 	return Entry{Key: key, Value: value, Version: cl.version, ExpiresAt: expiryTime(meta.ExpireAt)}, nil
 }
 
-// Put stores value under key and returns the entry's new version. Options:
-// WithTTL, WithExpireAt, KeepTTL, IfAbsent, IfPresent, IfVersion, WithPrevious,
-// WithDurability, WithAcks, WithReceipt.
+// Put stores value under key and returns the entry's new version. By default, it replaces any
+// existing value and removes any expiry.
+//
+// Use [WithTTL], [WithExpireAt] or [KeepTTL] to control the expiry, and [IfAbsent], [IfPresent] or
+// [IfVersion] to make the write conditional. Put also accepts [WithPrevious] and the write options
+// (see [Option]).
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPut, c.stored(key))
 	defer c.release(cl)
@@ -69,7 +75,8 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Opti
 	return c.doWrite(ctx, cl, opts, putOptions)
 }
 
-// doWrite is doWith for a PUT, DELETE or EXPIRE. It returns the new version.
+// doWrite applies opts to a PUT, DELETE or EXPIRE call, executes it and returns the entry's new
+// version. Unlike doWith, it supports WithPrevious.
 func (c *Client) doWrite(ctx context.Context, cl *call, opts []Option, allowed optionKind) (version uint64, err error) {
 	if err := cl.apply(opts, allowed); err != nil {
 		return 0, err
@@ -90,13 +97,21 @@ func (c *Client) doWrite(ctx context.Context, cl *call, opts []Option, allowed o
 const putOptions = writeOptions | optTTL | optExpireAt | optKeepTTL |
 	optIfAbsent | optIfPresent | optIfVersion | optPrevious
 
-// CompareAndPut stores value only if the entry still has the given version; version 0 means "only if there
-// is no entry". It returns the new version, or ErrVersionMismatch with the current version in
-// Error.Version. Use it to change a value without losing the changes of others:
+// CompareAndPut stores value under key only if the entry still has the given version, and returns
+// the new version. A version of 0 requires that the key does not exist. If the version does not
+// match, CompareAndPut returns [ErrVersionMismatch], and [Error.Version] holds the current version.
+//
+// Use it to update a value without overwriting concurrent changes:
 //
 //	e, err := c.GetEntry(ctx, "profile")
-//	…
-//	_, err = c.CompareAndPut(ctx, "profile", e.Version, change(e.Value))   // on ErrVersionMismatch, start over
+//	...
+//	_, err = c.CompareAndPut(ctx, "profile", e.Version, change(e.Value))
+//	if errors.Is(err, client.ErrVersionMismatch) {
+//		// Another client changed the entry. Read it again and retry.
+//	}
+//
+// CompareAndPut accepts [WithTTL], [WithExpireAt], [KeepTTL], [WithPrevious] and the write options
+// (see [Option]).
 func (c *Client) CompareAndPut(
 	ctx context.Context, key string, version uint64, value []byte, opts ...Option,
 ) (newVersion uint64, err error) {
@@ -108,8 +123,8 @@ func (c *Client) CompareAndPut(
 	return c.doWrite(ctx, cl, opts, writeOptions|optTTL|optExpireAt|optKeepTTL|optPrevious)
 }
 
-// Delete removes the entry of key and reports whether there was one. Options:
-// IfVersion, WithPrevious, WithDurability, WithAcks, WithReceipt.
+// Delete removes key and reports whether it existed. Deleting a key that does not exist is not an
+// error. Delete accepts [IfVersion], [WithPrevious] and the write options (see [Option]).
 func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (deleted bool, err error) {
 	cl := c.begin(wire.OpDelete, c.stored(key))
 	defer c.release(cl)
@@ -120,8 +135,12 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (delete
 	return err == nil, err
 }
 
-// Increment adds delta, which may be negative, to the decimal integer in key, and returns the sum. If the
-// entry does not exist, it starts at 0. WithTTL and WithExpireAt apply only in that case.
+// Increment adds delta, which may be negative, to the decimal integer stored under key, and returns
+// the new value. It returns [ErrNotInteger] if the current value is not an integer, and
+// [ErrOverflow] if the result does not fit in an int64.
+//
+// A key that does not exist is treated as 0 and created. [WithTTL] and [WithExpireAt] take effect
+// only in that case. Increment also accepts the write options (see [Option]).
 func (c *Client) Increment(ctx context.Context, key string, delta int64, opts ...Option) (int64, error) {
 	cl := c.begin(wire.OpIncrement, c.stored(key))
 	defer c.release(cl)
@@ -137,7 +156,8 @@ func (c *Client) Increment(ctx context.Context, key string, delta int64, opts ..
 	return sum, nil
 }
 
-// expiryTime converts unix ms; 0 means "never".
+// expiryTime converts an expiry in Unix milliseconds to a time.Time. It returns the zero Time for
+// 0, which means that the entry never expires.
 func expiryTime(ms uint64) time.Time {
 	if ms == 0 {
 		return time.Time{}

@@ -17,13 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestMain ignores the goroutines that the server's libraries start in init.
+// TestMain checks for leaked goroutines, ignoring those that the server's dependencies start during
+// package initialization.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
 	goleak.VerifyTestMain(m, goleak.IgnoreCurrent())
 }
 
-// open connects to s with further options and closes the client at the end.
+// open returns a client that is connected to s, after applying the given changes to its options.
+// The client is closed when the test ends.
 func open(t testing.TB, s *fakeServer, change ...func(*Options)) *Client {
 	t.Helper()
 	opts := Options{Addresses: []string{s.address()}}
@@ -41,11 +43,12 @@ func open(t testing.TB, s *fakeServer, change ...func(*Options)) *Client {
 	return c
 }
 
-// eachServer runs f with a client of the fake server, which keeps the fake
-// honest, and of a real one, without and with TLS.
+// eachServer runs f against the fake server and, in integration tests, against a real node with and
+// without TLS. Running the same test against both verifies that the fake behaves like the real
+// server.
 func eachServer(t *testing.T, f func(t *testing.T, c *Client)) {
 	t.Run("fake", func(t *testing.T) { f(t, open(t, newFakeServer(t))) })
-	if StartRealNode == nil { // only the integration tests have real nodes
+	if StartRealNode == nil { // real nodes are available only in integration tests
 		return
 	}
 	real := func(t *testing.T, secure bool) {
@@ -59,11 +62,13 @@ func eachServer(t *testing.T, f func(t *testing.T, c *Client)) {
 	t.Run("real over TLS", func(t *testing.T) { real(t, true) })
 }
 
-// Helpers for the tests with a real server. Those are in package client_test, because package vegadb imports this one.
+// These helpers are exported for the tests that use a real server. Those tests must be in package
+// client_test to avoid an import cycle, because package vegadb imports this package.
 var (
 	Must    = must
 	WantErr = wantErr
-	// StartRealNode starts a node, with TLS on demand, and returns its address. Set by package client_test.
+	// StartRealNode starts a node, with TLS if secure is true, and returns its address and the
+	// client's TLS configuration. It is set by package client_test.
 	StartRealNode func(t *testing.T, secure bool) (address string, security *tls.Config)
 )
 
@@ -227,7 +232,7 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		if ttl != NoExpiry || err != nil {
 			t.Fatalf("TTL() = %v, %v, want NoExpiry", ttl, err)
 		}
-		version, err := c.Persist(ctx, "k") // changes nothing
+		version, err := c.Persist(ctx, "k") // no expiry to remove, so the version is unchanged
 		if version != first || err != nil {
 			t.Fatalf("persist: version %d, want %d, %v", version, first, err)
 		}
@@ -313,7 +318,7 @@ func TestOptions_HeaderOptionsReachTheServer(t *testing.T) {
 	if r = <-seen; r.Consistency != wire.Bounded || r.ConsistencyArg != 2000 || r.Flags&wire.FlagDeadline != 0 {
 		t.Fatalf("the server got %+v, want a bounded read of 2000 ms without a deadline", r)
 	}
-	// The pooled object keeps no state of the last call.
+	// A pooled call must not retain state from its previous use.
 	_, err = c.Get(context.Background(), "k", WithDurability(SyncAlways))
 	wantErr(t, err, ErrInvalidArgument)
 	_, err = c.Get(context.Background(), "k")
@@ -330,7 +335,7 @@ func TestBatch_AnswersEachItem(t *testing.T) {
 		if results, err := c.Batch(ctx, &b); results != nil || err != nil {
 			t.Fatalf("Batch() of no writes = %v, %v, want nil", results, err)
 		}
-		for range 2 { // a batch can be used again
+		for range 2 { // a batch can be reused
 			b.Reset()
 			b.Put("a", []byte("1"), WithTTL(time.Hour))
 			b.Delete("absent")

@@ -14,9 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Count returns the number of entries on all nodes, of all databases or that of WithDatabase. It
-// may include expired entries that are not deleted yet. During a split, it may count the moving
-// entries twice. The nodes count at slightly different times.
+// Count returns the number of entries in the whole cluster. It counts the database given by
+// [WithDatabase] or [Options.Database]; if the option is absent and Options.Database is 0, it
+// counts all databases. Count also accepts the read options (see [Option]).
+//
+// The result is approximate, because the nodes count at slightly different times. It may include
+// expired entries that have not been removed yet, and entries that are being moved by a partition
+// split may be counted twice.
 func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err error) {
 	err = c.onLeaders(ctx, c.inDatabase(opts), readOptions|optDatabase, 0, func(body []byte) error {
 		n, err := wire.DecodeInt(body)
@@ -26,13 +30,15 @@ func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err er
 	return total, err
 }
 
-// DatabaseCount has the number of entries in one database, and of those that have an expiry time.
+// DatabaseCount holds the number of entries in one database, and how many of those entries have an
+// expiry.
 type DatabaseCount = struct {
 	Entries  int64
 	Expiring int64
 }
 
-// CountByDatabase is Count for each database. The index of the result is the number of the database.
+// CountByDatabase is like [Client.Count], but returns a separate count for each database. The
+// result is indexed by database number. It accepts the read options (see [Option]).
 func (c *Client) CountByDatabase(ctx context.Context, opts ...Option) ([]DatabaseCount, error) {
 	sums := make([]DatabaseCount, database.Count)
 	add := func(body []byte) error { return wire.AddDatabaseCounts(sums, body) }
@@ -42,11 +48,12 @@ func (c *Client) CountByDatabase(ctx context.Context, opts ...Option) ([]Databas
 	return sums, nil
 }
 
-// listPartitions limits a COUNT to the partitions that its target leads according to the client.
-// So each partition is counted once, even if two nodes believe that they lead it.
+// listPartitions restricts a COUNT to the partitions that the client believes the target node
+// leads. This ensures that each partition is counted only once, even if two nodes both consider
+// themselves its leader.
 func listPartitions(cl *call, leaders []*node) {
 	if cl.target == nil {
-		return // a single server
+		return // standalone server
 	}
 	var partitions []int
 	for p, leader := range leaders {
@@ -58,28 +65,35 @@ func listPartitions(cl *call, leaders []*node) {
 	cl.value = append(wire.AppendCountList(nil, partitions), cl.value...)
 }
 
-// Flush deletes all entries on all nodes, or those of WithDatabase, at one moment. It needs the right to FLUSHALL.
-// It is not repeated after a lost connection to a router, or to a node older than 0.3.0.
+// Flush atomically deletes all entries in the whole cluster. Like [Client.Count], it is restricted
+// to one database by [WithDatabase] or a nonzero [Options.Database]. It also accepts the write
+// options (see [Option]). The user must have permission to run FLUSHALL.
+//
+// If the connection to a router, or to a node older than release 0.3.0, is lost during the call,
+// Flush is not retried.
 func (c *Client) Flush(ctx context.Context, opts ...Option) error {
 	cl := c.begin(wire.OpFlush, "")
 	defer c.release(cl)
-	cl.partition = 0 // any node could do it, and would ask the leader of this partition
+	cl.partition = 0 // any node would forward the request to this partition's leader
 	return c.doWith(ctx, cl, c.inDatabase(opts), writeOptions|optDatabase)
 }
 
-// Stats returns the statistics of one node as JSON. WithNode selects the node.
+// Stats returns the statistics of one node, encoded as JSON. Use [WithNode] to select the node; by
+// default, any node may reply.
 func (c *Client) Stats(ctx context.Context, opts ...Option) (json.RawMessage, error) {
 	return c.askNode(ctx, wire.OpStats, nil, opts)
 }
 
-// Ping checks that a node answers. Option: WithNode.
+// Ping checks that a node is responding. Use [WithNode] to select the node; by default, any node
+// may reply.
 func (c *Client) Ping(ctx context.Context, opts ...Option) error {
 	_, err := c.askNode(ctx, wire.OpPing, nil, opts)
 	return err
 }
 
-// Snapshot asks every node, or only that of WithNode, to write a snapshot. It returns when the snapshots
-// have begun, or with WithWait when they are complete. It needs the right to BGSAVE.
+// Snapshot instructs every node, or only the node given by [WithNode], to write a snapshot. It
+// returns once the snapshots have started or, with [WithWait], once they are complete. If several
+// nodes fail, their errors are joined. The user must have permission to run BGSAVE.
 func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 	first := c.begin(wire.OpSnapshot, "")
 	if err := c.applyAt(first, opts, optWait|optNode); err != nil {
@@ -104,7 +118,7 @@ func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 	return errors.Join(failed...)
 }
 
-// applyAt is like apply, for calls that accept WithNode.
+// applyAt is like call.apply, but also resolves WithNode to the call's target node.
 func (c *Client) applyAt(cl *call, opts []Option, allowed optionKind) error {
 	if err := cl.apply(opts, allowed); err != nil {
 		return err
@@ -121,7 +135,7 @@ func (c *Client) applyAt(cl *call, opts []Option, allowed optionKind) error {
 	return nil
 }
 
-// nodeNamed returns the node with this id or address; nil if there is none.
+// nodeNamed returns the node with the given ID or address, or nil if there is no such node.
 func (c *Client) nodeNamed(name string) *node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -133,7 +147,7 @@ func (c *Client) nodeNamed(name string) *node {
 			if r := c.routes.Load(); r != nil {
 				return r.nodes[i]
 			}
-			return c.seeds[c.preferred.Load()] // a single server
+			return c.seeds[c.preferred.Load()] // standalone server
 		}
 	}
 	if n := c.byAddress[name]; n != nil {
@@ -143,7 +157,7 @@ func (c *Client) nodeNamed(name string) *node {
 	return nil
 }
 
-// distinct returns the nodes without duplicates.
+// distinct returns nodes with duplicates and nil elements removed.
 func distinct(nodes []*node) (all []*node) {
 	for _, n := range nodes {
 		if n != nil && !slices.Contains(all, n) {
@@ -153,8 +167,8 @@ func distinct(nodes []*node) (all []*node) {
 	return all
 }
 
-// doAll executes calls in parallel and returns their errors. The caller must not release any of them
-// before it returns.
+// doAll executes calls in parallel and returns the error of each. The caller must not release any
+// of the calls until doAll returns.
 func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 	errs := make([]error, len(calls))
 	conns := make([]*conn, len(calls))
@@ -197,9 +211,11 @@ func (c *Client) releaseAll(calls []*call) {
 	}
 }
 
-// onLeaders sends COUNT to every node that leads a partition, and passes each reply to add when all have
-// succeeded. If a leader changes in between, a partition may be missing or counted twice. Then onLeaders
-// asks all leaders again.
+// onLeaders sends a COUNT to every node that leads a partition. Once all requests have succeeded,
+// it passes each reply to add.
+//
+// If a leader changes during the operation, a partition could be missed or counted twice, so
+// onLeaders discards the replies and queries all leaders again.
 func (c *Client) onLeaders(
 	ctx context.Context, opts []Option, allowed optionKind,
 	flags uint8, add func(reply []byte) error,
@@ -222,8 +238,8 @@ func (c *Client) onLeaders(
 	}
 }
 
-// onLeadersOnce is one attempt of onLeaders. If again is set, try again; err is the error to return if
-// there is no time left.
+// onLeadersOnce makes a single attempt for onLeaders. If again is true, the caller should retry,
+// and return err only if it runs out of time.
 func (c *Client) onLeadersOnce(
 	ctx context.Context,
 	opts []Option,
@@ -241,7 +257,7 @@ func (c *Client) onLeadersOnce(
 	defer func() { c.releaseAll(calls) }()
 	targets := distinct(leaders)
 	if r == nil {
-		targets = []*node{nil} // a single server: the routes decide
+		targets = []*node{nil} // on a standalone server, route picks the node
 	}
 	receipts := make([]Receipt, len(targets))
 	var receipt *Receipt
@@ -272,8 +288,8 @@ func (c *Client) onLeadersOnce(
 		repeatable := cl.singleAttempt && !cl.outcomeUnknown() && c.mayTryAgain(cl)
 		return repeatable && ctx.Err() == nil, err
 	}
-	// A node counts only the partitions that it leads, so a new partition could be missing: see
-	// discoverPartitions.
+	// A node counts only the partitions listed in the request, so a newly split partition could
+	// have been missed. See newpartitions.go.
 	if slices.ContainsFunc(calls, func(cl *call) bool { return !c.learnPartitions(ctx, cl) }) {
 		return true, &Error{Op: op.Name(), Status: statusUnavailable, Cause: errNoTopology}
 	}
@@ -291,8 +307,8 @@ func (c *Client) onLeadersOnce(
 	return false, nil
 }
 
-// leaders returns the leader of each partition. complete is false if one of them is unknown. Without
-// routes, it returns an empty list and true.
+// leaders returns the leader of each partition, and reports whether all leaders are known. If r is
+// nil, as it is for a standalone server, leaders returns nil and true.
 func (r *routes) leaders() (all []*node, complete bool) {
 	if r == nil {
 		return nil, true

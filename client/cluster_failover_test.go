@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// Node 1 dies, and its partitions fail over one second later. Writes to the other partitions must
+// not be delayed, and writes to its partitions must complete soon after the failover, with or
+// without topology pushes.
 func TestFailover_DeadNodeStallsOnlyItsPartitionsAndOnlyUntilANewLeaderIsKnown(t *testing.T) {
 	for _, pushing := range []bool{true, false} {
 		clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
@@ -62,7 +65,8 @@ func TestFailover_DeadNodeWithoutASuccessorIsUnavailableAtTheDeadline(t *testing
 
 func TestFailover_TheDeadlineDoesNotHideWhyAPartitionIsUnavailable(t *testing.T) {
 	const reason = "partition 1 has no majority"
-	// Without care, the deadline would fall into an attempt with each of these delays.
+	// With each of these delays, a naive client would be in the middle of an attempt when the
+	// deadline expires.
 	for _, delay := range []time.Duration{290 * time.Millisecond, 1100 * time.Millisecond, 4 * time.Second} {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
@@ -80,7 +84,7 @@ func TestFailover_TheDeadlineDoesNotHideWhyAPartitionIsUnavailable(t *testing.T)
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				err := call(ctx)
 				cancel()
-				time.Sleep(delay) // the node ends the last attempt
+				time.Sleep(delay) // let the node finish the last attempt
 				if e := wantErr(t, err, ErrUnavailable); e.Message != reason {
 					t.Errorf("%s, refused after %v: %v", name, delay, err)
 				}
@@ -133,7 +137,8 @@ func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 		if took := time.Since(began); took < silentAfter || took > silentAfter+200*time.Millisecond {
 			t.Errorf("moved after %v", took)
 		}
-		// New calls need not wait, and a request that the hung node executes late has no effect.
+		// New calls must not wait, and the request that the hung node eventually executes must have
+		// no effect.
 		began = time.Now()
 		if n, err := c.Increment(context.Background(), key, 1); n != 3 || err != nil || time.Since(began) != 0 {
 			t.Errorf("Increment() = %d, %v after %v, want 3 without a wait", n, err, time.Since(began))

@@ -35,7 +35,8 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 		if connections(3) != 1 {
 			t.Fatal("node 3 is not connected")
 		}
-		// Node 3 leaves during a call. The client keeps the connection until the call is answered.
+		// Node 3 leaves the cluster during a call. The client must keep the connection open until
+		// the reply arrives.
 		fc.hang(3)
 		result := make(chan error)
 		go func() { _, err := c.Get(context.Background(), fc.keyIn(3)); result <- err }()
@@ -74,7 +75,7 @@ func TestSeeds_AreDialledAgainWhenNoMemberIsReachable(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.setMembers(2, 1, 2)
 		fc.lead(1, 0, 1, 2)
-		time.Sleep(time.Second) // node 0, the only seed, is parked
+		time.Sleep(time.Second) // wait until node 0, the only seed, is parked
 		fc.kill(1)
 		fc.kill(2)
 		fc.mu.Lock()
@@ -110,9 +111,10 @@ func TestTopology_SingleServerBecomesACluster(t *testing.T) {
 		fc.pushing = false
 		fc.mu.Unlock()
 		fc.lead(1, 1)
-		_, err = c.Put(context.Background(), fc.keyIn(1), nil) // the refusal makes the client fetch the topology
+		_, err = c.Put(context.Background(), fc.keyIn(1), nil) // the rejection triggers a topology refresh
 		must(t, err)
-		// A batch that was meant for a single server is split when items are refused.
+		// A batch that was sent whole, as if to a standalone server, must be split when some of its
+		// items are rejected.
 		synctest.Wait()
 		c.mu.Lock()
 		c.routes.Store(nil)
@@ -211,7 +213,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		if n, err := c.Count(ctx, WithReceipt(&receipt)); n != 100 || err != nil || receipt.Node == "" {
 			t.Errorf("Count() = %d, %v with receipt %+v, want 100 and a node", n, err, receipt)
 		}
-		// The sum is correct even if a leader changes during the count.
+		// The total must be correct even if a leader changes during the count.
 		moved := false
 		fc.on(func(node int, _ *fakeSession, r *wire.Request) bool {
 			fc.mu.Lock()
@@ -226,7 +228,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		if n, err := c.Count(ctx); n != 100 || err != nil {
 			t.Errorf("Count() = %d, %v, want 100", n, err)
 		}
-		// It is also correct if a leader dies.
+		// It must also be correct if a leader dies.
 		fc.on(nil, nil)
 		fc.kill(2)
 		synctest.Wait()
@@ -250,6 +252,9 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 	})
 }
 
+// The connection breaks during a FLUSH, and the server may come back with different features. The
+// client may retry only if the server supports sessions for FLUSH both before and after
+// reconnecting.
 func TestFlush_IsRepeatedOnlyIfBothServersKnowItsSession(t *testing.T) {
 	const older = wire.FeaturePush | wire.FeatureSessions
 	const newer = older | wire.FeatureFlushSessions

@@ -42,7 +42,7 @@ func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 		if n := count(); n[0] != 60 || n[1] == 0 || n[2] == 0 || n[1]+n[2] != 60 {
 			t.Errorf("the nodes executed %v reads, want 60 on the leader and 60 spread over the followers", n)
 		}
-		// While the zone is down, other replicas answer.
+		// While the client's zone is down, replicas in other zones serve the reads.
 		fc.kill(1)
 		fc.kill(2)
 		synctest.Wait()
@@ -78,7 +78,8 @@ func TestRelaxedReads_ReplicaThatRefusesARelaxedReadSendsItToTheLeader(t *testin
 	})
 }
 
-// A replica that was paused still names a dead leader, which the other nodes replaced long ago.
+// A replica that was paused redirects reads to a dead leader, which the other nodes replaced long
+// ago. The client must keep using the leader from the topology.
 func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(0)
@@ -91,7 +92,7 @@ func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing
 			return true
 		}, nil)
 		began := time.Now()
-		for range 20 { // some of them ask node 1
+		for range 20 { // some of these reads go to node 1
 			if _, err := c.Put(context.Background(), key, nil); err != nil {
 				t.Error(err)
 				return
@@ -158,10 +159,10 @@ func TestSessionReads_AskForWhatTheClientHasSeen(t *testing.T) {
 		must(t, err)
 		read(key)
 		fc.mu.Lock()
-		fc.applied[0] += 100 // the writes of another client
+		fc.applied[0] += 100 // simulate writes by another client
 		newest := fc.applied[0]
 		fc.mu.Unlock()
-		read(key) // its reply has the index
+		read(key) // the reply carries the new index
 		read(key)
 		_, err = c.GetBatch(ctx, []string{key, other, key}, WithConsistency(SessionReads))
 		must(t, err)

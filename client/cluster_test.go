@@ -77,7 +77,8 @@ func TestRouting_RedirectIsFollowedImmediately(t *testing.T) {
 			t.Errorf("took %v, %d refusals", time.Since(began), fc.refusals())
 		}
 		time.Sleep(2 * retry.RefreshPauses.Last)
-		// The redirect has refreshed the whole topology, so the other partition needs no redirect.
+		// The redirect triggered a refresh of the whole topology, so the other partition needs no
+		// redirect.
 		_, err = c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
 		if n := fc.refusals(); n != 1 {
@@ -111,12 +112,13 @@ func TestRouting_TopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
 		synctest.Wait()
 		_, err := c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
-		// Nor does it replace a leader that the client has learned from a redirect.
+		// A stale topology must not replace a leader that the client has learned from a redirect
+		// either.
 		fc.mu.Lock()
 		before := fc.topology()
 		fc.mu.Unlock()
 		fc.pushing = false
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool { // no refresh
+		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool { // prevent topology refreshes
 			if r.Op == wire.OpTopology {
 				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "")
 			}
@@ -174,6 +176,8 @@ func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.
 	}
 }
 
+// After a split, the client has no valid token for the new partition. Its first session read there
+// must be linearizable, and later reads must carry the token from that reply.
 func TestRouting_SplitPartitionIsFoundWithItsSessions(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()

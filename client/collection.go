@@ -10,32 +10,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// collection is the common part of Hash, List, Set, SortedSet, Stream and JSON. Each method
-// passes the arguments of a Redis command and a parser of its reply to read or write. These use the
-// same sessions, retries and routes as all other calls.
+// collection holds the state that is common to the Hash, List, Set, SortedSet, Stream and JSON
+// handles.
+//
+// Each method of those types calls read or write with the arguments of a Redis command and a
+// function that parses its reply. The command is sent over the native protocol, so it uses the same
+// routing, retries and sessions as any other call.
 type collection struct {
 	c      *Client
-	txn    *Txn // records the versions of the keys that are read; nil: not in a transaction
+	txn    *Txn // transaction that records the versions read, or nil
 	key    string
 	opts   []Option
-	probes bool // its commands are the attempts of a blocking command
+	probes bool // commands are the non-blocking attempts made by popOrWait
 }
 
 func (c *Client) collection(key string, opts []Option) collection {
 	return collection{c: c, key: c.stored(key), opts: opts}
 }
 
-// read executes a command that only reads.
+// read executes a read-only command and parses its reply with as.
 func read[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
 	return runCommand(ctx, v, wire.CommandReads, as, args)
 }
 
-// write executes a command that may write.
+// write executes a command that may modify data and parses its reply with as.
 func write[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
 	return runCommand(ctx, v, 0, as, args)
 }
 
-// keyCount returns the number of keys of a collection's command. They are its first arguments.
+// keyCount returns the number of keys in a command issued by a collection. The keys directly follow
+// the command name.
 func keyCount(args []string) int {
 	switch args[0] {
 	case "SUNION", "SINTER", "SDIFF":
@@ -46,6 +50,9 @@ func keyCount(args []string) int {
 	return 1
 }
 
+// runCommand executes the Redis command in args and parses its reply with as. If args is nil, it
+// sends nothing and returns the zero value (see withList). Within a transaction, it also records
+// the version of the key that was read.
 func runCommand[T any](
 	ctx context.Context, v collection, opFlags uint8, as func(*reply) T, args []string,
 ) (value T, err error) {
@@ -79,7 +86,7 @@ func runCommand[T any](
 	return value, err
 }
 
-// setCommand makes a Redis command the body of the request. Its reply is in RESP version 2.
+// setCommand encodes a Redis command as the request body, and requests the reply in RESP2.
 func (cl *call) setCommand(args []string) { cl.setCommandFor(2, args) }
 
 func (cl *call) setCommandFor(respVersion uint8, args []string) {
@@ -90,7 +97,9 @@ func (cl *call) setCommandFor(respVersion uint8, args []string) {
 	cl.dst = cl.scratch[:0]
 }
 
-// applyMatching applies a collection's read options to a read, and its write options to a write.
+// applyMatching applies the options of a collection handle to one of its commands. A handle may
+// have both read and write options, so reads skip the write options and writes skip the read
+// options.
 func (cl *call) applyMatching(opts []Option) error {
 	matching := writeOptions
 	other := readOptions
@@ -108,14 +117,19 @@ func (cl *call) applyMatching(opts []Option) error {
 	return nil
 }
 
-// blockTimeout is how long one request waits at a server. Then the client sends another one, in
-// case the server has died without closing the connection.
+// blockTimeout is how long a single blocking request waits on the server. The client then sends a
+// new request, in case the server has died without closing the connection.
 const blockTimeout = 30 * time.Second
 
-// popOrWait executes a command that removes or reads elements. With the option WithWait it waits
-// until there are elements. It then sends the command that waits in Redis, such as BLPOP for LPOP, which
-// is not written to the log if it finds nothing. That command never waits in the native protocol. A separate
-// request waits for an element, so no element is sent to a client that has stopped waiting.
+// popOrWait executes a command that removes or reads elements. Without options, it simply runs
+// args.
+//
+// With WithWait, it waits until an element is available. It then runs blocking, the blocking Redis
+// variant of the command (such as BLPOP for LPOP), because that variant is not written to the log
+// when it finds nothing. In the native protocol, however, the command itself never blocks. Whenever
+// it finds nothing, popOrWait sends a separate read-only request that waits for an element, and
+// then tries again. This way, the server never removes an element for a client that has stopped
+// waiting.
 func popOrWait[T any](
 	ctx context.Context,
 	v collection,
@@ -135,11 +149,12 @@ func popOrWait[T any](
 	attempt := v
 	attempt.probes = true
 	awaited := blocking
-	if blocking[0] == "BLMOVE" { // only the leader of the source can wait for it
+	if blocking[0] == "BLMOVE" { // only the source's leader can wait for the source list
 		awaited = []string{"BLPOP", v.key, "0"}
 	}
 	for {
-		// Options.Timeout must not end the command: it may have taken an element just before a long failover.
+		// Options.Timeout must not apply here. The command may have removed an element just before
+		// a long failover, and giving up would lose that element.
 		limit, cancel := context.WithTimeout(ctx, retry.DefaultAges().Repeat)
 		value, err := runCommand(limit, attempt, opFlags, as, blocking)
 		cancel()
@@ -155,8 +170,8 @@ func popOrWait[T any](
 	}
 }
 
-// withList appends a list to a command's arguments. It returns nil for an empty list, and
-// runCommand then sends nothing.
+// withList returns args followed by list. If list is empty, it returns nil, which makes runCommand
+// skip the command.
 func withList(list []string, args ...string) []string {
 	if len(list) == 0 {
 		return nil
@@ -166,5 +181,5 @@ func withList(list []string, args ...string) []string {
 
 func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
-// noResult is for methods that return only an error.
+// noResult discards the empty result of a command, for methods that return only an error.
 func noResult(_ struct{}, err error) error { return err }

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// openReal returns a client of a new node.
+// openReal starts a real node and returns a client that is connected to it.
 func openReal(t testing.TB, change ...func(*vegadb.Config)) *Client {
 	t.Helper()
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t, change...).Addr()}})
@@ -28,7 +28,8 @@ func openReal(t testing.TB, change ...func(*vegadb.Config)) *Client {
 	return c
 }
 
-// steps collects the results of calls as text, to compare them with a list.
+// steps records the results of a sequence of calls as text, so that they can be compared with a
+// list of expected results.
 type steps struct{ got []string }
 
 func (s *steps) say(results ...any) {
@@ -223,8 +224,9 @@ func TestPop_WaitsForAnElement(t *testing.T) {
 	})
 }
 
-// timesOut checks that a call ends with ErrTimeout at its deadline. On a busy machine the deadline can pass while a write is on its way, whose
-// outcome is then rightly unknown. So the call gets more time, up to 13 s.
+// timesOut checks that call fails with ErrTimeout at its deadline. On a busy machine, the deadline
+// can pass while a write is in flight, in which case an unknown outcome is correct. When that
+// happens, timesOut tries again with twice the time, up to about 13 seconds.
 func timesOut(t *testing.T, call func(context.Context) error) {
 	t.Helper()
 	err := ErrUnknownOutcome

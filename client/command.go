@@ -9,24 +9,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// DoRaw is Do for programs that pass replies on: it returns the reply in RESP version 2 or 3, also if it
-// is an error. Keys are those that the server stores, whatever Options.Database is. For example:
+// DoRaw executes a Redis command and returns its undecoded reply in the given RESP version, which
+// must be 2 or 3. It is intended for programs that relay replies to other clients; most programs
+// should use [Client.Do] instead. An error reply from the command is returned as a reply rather
+// than as an error.
 //
 //	reply, err := c.DoRaw(ctx, [][]byte{[]byte("APPEND"), []byte("log"), []byte("x")}, false, 2)
 //
-// Only commands with keys are possible. args[1] must be a key, except in EVAL, FCALL and their
-// relatives; otherwise use DoKey.
+// DoRaw supports only commands that operate on keys. Except in EVAL, FCALL and their variants,
+// args[1] must be a key; use [Client.DoKey] if it is not. Keys are sent exactly as given,
+// regardless of [Options.Database].
 //
-// readOnly means that the command only reads, so the client may repeat it at any time. The server refuses
-// the call if the command can write. Options: those of reads or of writes.
+// Set readOnly if the command does not modify data, which allows the client to retry it at any
+// time. The server rejects the call if readOnly is set for a command that can write. DoRaw accepts
+// the read options if readOnly is set, and the write options otherwise (see [Option]).
 func (c *Client) DoRaw(
 	ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...Option,
 ) ([]byte, error) {
 	return c.DoKey(ctx, routingKey(args), args, readOnly, respVersion, opts...)
 }
 
-// DoKey is like DoRaw, for commands whose first argument is not a key. The command goes to the partition of
-// key. For a script without declared keys, key is nil: the nodes redirect it to the keys that it uses.
+// DoKey is like [Client.DoRaw], but sends the command to the partition that owns key. Use it for
+// commands whose first argument is not a key.
+//
+// For a script that declares no keys, pass a nil key. The cluster then redirects the script to the
+// node that owns the keys it accesses.
 func (c *Client) DoKey(
 	ctx context.Context, key []byte, args [][]byte, readOnly bool, respVersion int, opts ...Option,
 ) ([]byte, error) {
@@ -58,7 +65,7 @@ func (c *Client) DoKey(
 	return cl.dst, nil
 }
 
-// describeRaw is describe for the arguments of DoKey.
+// describeRaw is like describe, for the byte slice arguments of DoKey.
 func (c *Client) describeRaw(cl *call, args [][]byte) {
 	name := strings.ToLower(string(args[0]))
 	if shape := knownCommands[name]; shape.first == shape.last && !slices.Contains(scriptCommands, name) {
@@ -68,15 +75,15 @@ func (c *Client) describeRaw(cl *call, args [][]byte) {
 	c.describe(cl, name, words, keyPlaces(name, words))
 }
 
-// Admin sends an administrative request to a node and returns the reply, both as JSON. docs/protocol.md
-// describes the requests under ADMIN. WithNode selects the node; by default, any node is used. The user
-// must be an administrator.
+// Admin sends an administrative request to a node and returns the reply. Both are encoded as JSON,
+// in the format described under ADMIN in docs/protocol.md. Use [WithNode] to select the node; by
+// default, any node may be used. The user must be an administrator.
 func (c *Client) Admin(ctx context.Context, request []byte, opts ...Option) ([]byte, error) {
 	return c.askNode(ctx, wire.OpAdmin, request, opts)
 }
 
-// askNode sends a request that has no key to the node that WithNode names, or to any node, and returns
-// the body of the reply.
+// doOnNode sends a request that has no key to the node selected by WithNode, or to any node by
+// default, and returns the reply body.
 func (c *Client) askNode(ctx context.Context, op wire.Op, request []byte, opts []Option) ([]byte, error) {
 	cl := c.begin(op, "")
 	defer c.release(cl)

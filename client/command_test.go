@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// decodeCommand returns the arguments of a COMMAND.
+// decodeCommand decodes the body of a COMMAND request into its RESP version and arguments.
 func decodeCommand(t *testing.T, body []byte) (version uint8, args []string) {
 	var walk wire.CommandArgs
 	if err := walk.Decode(body); err != nil {

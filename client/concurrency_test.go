@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer is most useful with -race.
+// A thousand goroutines share two connections, and each must read back exactly the values that it
+// wrote. This test is most useful with -race.
 func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
@@ -50,8 +51,8 @@ func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 	wg.Wait()
 }
 
-// TestConcurrency_CancellingDoesNotAffectOtherCalls cancels at random moments, on purpose
-// including the very moment of the reply, over connections that break.
+// This test cancels calls at random moments, including just as their replies arrive, while the
+// connections keep breaking. Every call that succeeds must still see its own result.
 func TestConcurrency_CancellingDoesNotAffectOtherCalls(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.MaxInFlight = 50 })
@@ -99,7 +100,8 @@ func TestConcurrency_CancellingDoesNotAffectOtherCalls(t *testing.T) {
 					t.Error(err)
 				}
 				cancel()
-				// A write of unknown outcome may be executed late, and must not overlap with the next one.
+				// A write with an unknown outcome may be executed late, so switch to a new key to
+				// keep it from overwriting the next value.
 				if err != nil {
 					key = fmt.Sprint("key", g, "-", i)
 				}
@@ -146,7 +148,8 @@ func TestConcurrency_NoSlotIsLost(t *testing.T) {
 	}
 }
 
-// staticServer answers every request immediately and without allocating.
+// staticServer returns a fake server that replies to every request immediately and without
+// allocating.
 func staticServer(t testing.TB, value []byte) *fakeServer {
 	s := newFakeServer(t)
 	s.on(func(fs *fakeSession, r *wire.Request) bool {

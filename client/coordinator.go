@@ -7,17 +7,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The coordinator, which is the leader of partition 0, executes the writes whose keys are in several
-// partitions. Any node executes such a read. If the client knows the keys, it sets wire.CommandAcross
-// immediately. Otherwise a node answers NEEDS_COORDINATOR, and the client repeats the call with that flag and
-// with the same session and sequence number.
+// This file routes commands whose keys span several partitions. Such a write must be executed by
+// the coordinator, which is the leader of partition 0, whereas any node can execute such a read.
+//
+// If the client knows a command's keys, it sets wire.CommandAcross on the first attempt. Otherwise,
+// a node replies with NEEDS_COORDINATOR, and the client retries with the flag set, keeping the same
+// session and sequence number.
 
-// across reports whether the call goes to the coordinator.
+// across reports whether the call is marked as spanning partitions, and therefore goes to the
+// coordinator.
 func (cl *call) across() bool {
 	return cl.req.Op == wire.OpCommand && cl.req.OpFlags&wire.CommandAcross != 0
 }
 
-// destination returns the partition whose nodes get the call.
+// destination returns the partition to whose replicas the call should be sent.
 func (cl *call) destination() int {
 	if cl.across() {
 		return 0
@@ -25,13 +28,16 @@ func (cl *call) destination() int {
 	return cl.partition
 }
 
-// needsCoordinator reports whether the last reply asks for the coordinator, and the call can go there.
+// needsCoordinator reports whether the last reply was NEEDS_COORDINATOR and the call can be
+// redirected to the coordinator.
 func (cl *call) needsCoordinator() bool {
 	return cl.repliedWith(wire.NeedsCoordinator) &&
 		cl.req.Op == wire.OpCommand && cl.req.OpFlags&(wire.CommandAcross|wire.CommandAwait) == 0
 }
 
-// redirectToCoordinator prepares the attempt after needsCoordinator.
+// redirectToCoordinator directs the next attempt of cl to the coordinator. If the call runs a
+// script, it also records that the script spans partitions, so that later calls can skip the
+// redirect.
 func (c *Client) redirectToCoordinator(cl *call) {
 	cl.req.OpFlags |= wire.CommandAcross
 	cl.hint = nil
@@ -40,7 +46,8 @@ func (c *Client) redirectToCoordinator(cl *call) {
 	}
 }
 
-// noteScript records that a call runs a script, which may be known to need the coordinator.
+// routeScript records that cl runs the named script, and directs the call to the coordinator if the
+// script is known to span partitions.
 func (c *Client) noteScript(cl *call, name []byte) {
 	cl.script = name
 	if c.routes.Load() != nil && c.crossPartitionScripts.Has(name, time.Now().UnixMilli()) {
@@ -48,7 +55,8 @@ func (c *Client) noteScript(cl *call, name []byte) {
 	}
 }
 
-// noteKeys routes a call by its stored keys. Call it after the options are applied.
+// routeByKeys adjusts the routing of cl if its stored keys span several partitions. It must be
+// called after the call's options have been applied.
 func (c *Client) noteKeys(cl *call, keys []string) {
 	r := c.routes.Load()
 	if r == nil || len(keys) < 2 {
@@ -61,6 +69,6 @@ func (c *Client) noteKeys(cl *call, keys []string) {
 	case cl.req.Writes():
 		cl.req.OpFlags |= wire.CommandAcross
 	case cl.readsSession():
-		cl.req.Consistency = wire.Linearizable // a request has room for the token of one partition
+		cl.req.Consistency = wire.Linearizable // a request can carry only one partition's token
 	}
 }

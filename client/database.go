@@ -6,10 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The native protocol has keys as the server stores them: those of the databases 1 to 15 begin with
-// a prefix. Each public method adds it once, and removes it from the keys that it returns.
+// The native protocol carries keys in the form in which the server stores them, where keys in
+// databases 1 to 15 begin with a prefix that identifies the database. Each public method adds the
+// prefix exactly once, and strips it from the keys that it returns.
 
-// stored returns the stored key of a key in Options.Database.
+// stored returns key with the prefix for Options.Database added.
 func (c *Client) stored(key string) string {
 	if c.prefix == "" {
 		return key
@@ -17,10 +18,10 @@ func (c *Client) stored(key string) string {
 	return c.prefix + key
 }
 
-// shown is the inverse of stored.
+// userKey strips the database prefix from a stored key. It is the inverse of stored.
 func (c *Client) shown(stored string) string { return strings.TrimPrefix(stored, c.prefix) }
 
-// storedKeys is stored for a list. It does not change the caller's slice.
+// storedKeys applies stored to each key. It does not modify the caller's slice.
 func (c *Client) storedKeys(keys []string) []string {
 	if c.prefix == "" {
 		return keys
@@ -32,7 +33,9 @@ func (c *Client) storedKeys(keys []string) []string {
 	return all
 }
 
-// inDatabase limits Count and Flush to Options.Database, unless the caller's options name another one.
+// inDatabase returns opts with an option prepended that restricts Count or Flush to
+// Options.Database. A WithDatabase option from the caller comes later and therefore takes
+// precedence.
 func (c *Client) inDatabase(opts []Option) []Option {
 	if c.prefix == "" {
 		return opts
@@ -40,8 +43,8 @@ func (c *Client) inDatabase(opts []Option) []Option {
 	return append([]Option{WithDatabase(c.opts.Database)}, opts...)
 }
 
-// withPrefix returns a copy of the batch with a prefix before each key. A Batch is encoded before it
-// knows its client.
+// withPrefix returns a copy of the batch with prefix added to every key. The prefix cannot be added
+// earlier, because a Batch encodes its writes before it is associated with a client.
 func (b *Batch) withPrefix(prefix string) *Batch {
 	copied := &Batch{buf: wire.BeginBatch(nil)}
 	for i := range b.items {

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// do executes the call. In the normal case this is one attempt on an open connection. It returns nil or an
-// *Error.
+// do executes cl, retrying if necessary, and reports it to the observer. In the common case, this
+// takes a single attempt on an established connection. The result is nil or an *Error.
 func (c *Client) do(ctx context.Context, cl *call) error {
 	if c.opts.Observer == nil {
 		return c.execute(ctx, cl)
@@ -21,7 +21,7 @@ func (c *Client) do(ctx context.Context, cl *call) error {
 	return err
 }
 
-// doWith applies the caller's options to the call, and executes it.
+// doWith applies the caller's options to cl and executes it.
 func (c *Client) doWith(ctx context.Context, cl *call, opts []Option, allowed optionKind) error {
 	if err := cl.apply(opts, allowed); err != nil {
 		return err
@@ -29,7 +29,7 @@ func (c *Client) doWith(ctx context.Context, cl *call, opts []Option, allowed op
 	return c.do(ctx, cl)
 }
 
-// execute is do without the observer.
+// execute is like do, but does not notify the observer.
 func (c *Client) execute(ctx context.Context, cl *call) error {
 	deadline, ok := c.applyDeadline(ctx, cl)
 	if !ok {
@@ -49,8 +49,9 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 	return err
 }
 
-// applyDeadline returns the deadline of the context, or zero if there is none, and stores it in the call. ok is
-// false if the deadline has already passed.
+// applyDeadline stores the context's deadline in cl, or arms Options.Timeout if there is none. It
+// returns the deadline, which is zero in the latter case. If the context is already done, it stores
+// the outcome in cl and returns false.
 func (c *Client) applyDeadline(ctx context.Context, cl *call) (deadline time.Time, ok bool) {
 	if ctx.Done() == nil {
 		c.sweeper.setTimeout(cl, false)
@@ -70,21 +71,22 @@ func (c *Client) applyDeadline(ctx context.Context, cl *call) (deadline time.Tim
 	return deadline, true
 }
 
-// setDeadline stores the remaining time in the request for the server. It returns false if no time is left.
+// setDeadline stores the time remaining until deadline in the request header. It returns false if
+// the deadline has passed.
 func (cl *call) setDeadline(deadline time.Time) bool {
 	left := time.Until(deadline)
 	if left <= 0 {
 		return false
 	}
-	if cl.req.Flags&wire.FlagTimeLimit == 0 { // otherwise a proxy has chosen the time
+	if cl.req.Flags&wire.FlagTimeLimit == 0 { // otherwise, keep the time limit that a proxy has set
 		cl.req.Flags |= wire.FlagDeadline
 		cl.req.DeadlineMs = uint32(min(left/time.Millisecond+1, 1<<31))
 	}
 	return true
 }
 
-// launch sends the call on an open connection and returns the connection. It returns nil if the call could
-// not be sent.
+// launch makes the first attempt to send cl, without waiting for a connection to be established. It
+// returns the connection that it used, or nil if the call could not be sent.
 func (c *Client) launch(ctx context.Context, cl *call) *conn {
 	n := c.firstNode(c.route(cl))
 	cl.node = n.address
@@ -96,7 +98,8 @@ func (c *Client) launch(ctx context.Context, cl *call) *conn {
 	return cn
 }
 
-// send submits the call. If that is not possible, it returns false, and the outcome is in the call.
+// send fills in the parts of the request that depend on the connection, and submits cl to cn. If
+// the call cannot be submitted, send stores the outcome in cl and returns false.
 func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	cl.node = cn.link.node.address
 	cl.via = cn
@@ -104,7 +107,9 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.checkLimits(cl) {
 		return false
 	}
-	if !cn.probes || (cl.try.MayHaveExecuted && cl.req.Writes()) { // only the log knows the outcome of that attempt
+	// If an earlier attempt of a write may have been executed, the retry must not be a probe,
+	// because only the log can determine the outcome of that attempt.
+	if !cn.probes || (cl.try.MayHaveExecuted && cl.req.Writes()) {
 		cl.req.Flags &^= wire.FlagProbe
 	}
 	if cl.req.Op == wire.OpPublish {
@@ -114,25 +119,27 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 		cl.req.ConsistencyArg = 0
 		if seen := c.tokens.Load(); seen != nil {
 			cl.req.ConsistencyArg = seen.of(cl.partition)
-		} else { // the server may be a router, which would ask any replica
+		} else { // the server may be a router, which could otherwise pick any replica
 			cl.req.Consistency = wire.Linearizable
 		}
 	}
 	return cn.submit(ctx, cl)
 }
 
-// awaitSuccess waits for the outcome of a call that was sent on cn, and reports whether it has succeeded.
+// awaitSuccess waits for the outcome of a call that was sent on cn, and reports whether it
+// succeeded.
 func (c *Client) awaitSuccess(ctx context.Context, cl *call, cn *conn) bool {
 	cn.await(ctx, cl)
 	return c.succeeded(cl)
 }
 
-// mayTryAgain reports whether the call was never sent, or is worth a retry.
+// mayTryAgain reports whether the call has not been attempted yet or is worth retrying.
 func (c *Client) mayTryAgain(cl *call) bool {
 	return cl.try.Outcome == retry.Untried || c.worthRetrying(cl)
 }
 
-// retryOrFail handles a first attempt that failed or was not possible.
+// retryOrFail handles a call whose first attempt failed or could not be made. It retries the call
+// if that is allowed, and otherwise returns the call's error.
 func (c *Client) retryOrFail(ctx context.Context, cl *call, deadline time.Time) error {
 	if cl.singleAttempt || !c.mayTryAgain(cl) {
 		return c.failure(cl, nil)
@@ -140,8 +147,8 @@ func (c *Client) retryOrFail(ctx context.Context, cl *call, deadline time.Time) 
 	return c.retry(ctx, cl, deadline)
 }
 
-// succeeded reports whether the last attempt has succeeded. It also records the reply's log index for
-// session reads, and fills in the receipt.
+// succeeded reports whether the last attempt succeeded. As side effects, it records the reply's log
+// index for session reads and fills in the caller's receipt.
 func (c *Client) succeeded(cl *call) bool {
 	if cl.try.Outcome != retry.Replied {
 		return false
@@ -153,9 +160,9 @@ func (c *Client) succeeded(cl *call) bool {
 		return false
 	}
 	if cl.req.Op == wire.OpWriteBatch || cl.try.MayHaveExecuted {
-		cl.try.Status = cl.innerStatus() // the body of an OK reply may contain a refusal
+		cl.try.Status = cl.innerStatus() // the body of an OK reply may contain a rejection
 		if cl.try.Status != wire.OK {
-			cl.text = "" // drop the error message of an earlier attempt
+			cl.text = "" // discard the error message from an earlier attempt
 			return false
 		}
 	}
@@ -165,13 +172,14 @@ func (c *Client) succeeded(cl *call) bool {
 	return true
 }
 
-// recordIndex stores the log index of a reply in the tokens. For a batch in one partition, it also
-// finds the common status of items that were all refused.
+// recordIndex updates the session read tokens with the log index from the call's reply. In
+// addition, if the call is a single-partition batch that was rejected as a whole, it sets the
+// call's status to the reason for the rejection.
 func (cl *call) recordIndex(seen *tokens) {
 	if cl.singleAttempt { // the items may belong to many partitions
 		return
 	}
-	if !cl.raw && (cl.spans || cl.across()) { // the reply has no index for each of its partitions
+	if !cl.raw && (cl.spans || cl.across()) { // the reply does not have an index for every partition
 		seen.invalid.Add(1)
 		return
 	}
@@ -181,11 +189,11 @@ func (cl *call) recordIndex(seen *tokens) {
 		index = max(index, cl.reply.Index)
 	}
 	switch {
-	case cl.raw: // a forwarded request (see Forward) is not recorded
+	case cl.raw: // forwarded requests are not recorded (see Forward)
 	case index != 0:
 		seen.record(cl, index)
 	case cl.req.Op == wire.OpCommand && cl.req.Writes():
-		seen.invalid.Add(1) // the reply of a script has no index
+		seen.invalid.Add(1) // a script's reply has no index
 	}
 	if hasIndex && cl.tokenGeneration != 0 {
 		seen.renewed(cl)
@@ -214,7 +222,8 @@ func (cl *call) fillReceipt() {
 	}
 }
 
-// failure converts the call's outcome into an error. cause is the reason why the retries ended, or nil.
+// failure converts the call's outcome into an error. The cause is the reason why retrying stopped,
+// and may be nil.
 func (c *Client) failure(cl *call, cause error) error {
 	e := &Error{Cause: cl.cause}
 	switch cl.try.Outcome {
@@ -245,8 +254,9 @@ func (c *Client) failure(cl *call, cause error) error {
 	return c.annotate(cl, e)
 }
 
-// annotate adds the operation, key and node to e. If a write may have been executed in one of its attempts,
-// it also sets the status to unknown outcome.
+// annotate returns a copy of e with the call's operation, key and node filled in. If the call is a
+// write that any of its attempts may have executed, the copy reports an unknown outcome instead of
+// e's status.
 func (c *Client) annotate(cl *call, e *Error) error {
 	annotated := *e
 	annotated.Op = cl.opName()
@@ -261,10 +271,11 @@ func (c *Client) annotate(cl *call, e *Error) error {
 	return &annotated
 }
 
-// outcomeUnknown reports whether the call is a write that may have been executed although there was no answer.
+// outcomeUnknown reports whether the call is a write that may have been executed even though no
+// reply confirmed it.
 func (cl *call) outcomeUnknown() bool { return cl.try.Unknown(cl.request()) }
 
-// malformed returns the error for a reply with an invalid body.
+// malformed returns the error for a reply whose body cannot be decoded.
 func (c *Client) malformed(cl *call, cause error) error {
 	return c.annotate(cl, &Error{Status: statusProtocolError, Cause: cause})
 }

@@ -7,14 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// earlyConn is a connection during a rawclient.Handshake, before it has goroutines of its own.
+// earlyConn provides synchronous requests on a new connection during a rawclient.Handshake, before
+// the connection's reader and writer goroutines have started.
 type earlyConn struct {
 	conn     net.Conn
 	maxFrame uint32
 	unread   []byte
 }
 
-// ask sends a request and waits for its reply. It skips pushed topologies: see Client.connected.
+// roundTrip sends a request and waits for its reply. It ignores any topology that the server
+// pushes, because Client.connected requests the topology again afterward.
 func (c *earlyConn) ask(req *wire.Request) ([]byte, error) {
 	if _, err := c.conn.Write(req.Append(nil)); err != nil {
 		return nil, err

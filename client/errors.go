@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// sentinel is the type of the Err… values. errors.Is matches an *Error with the same status.
+// sentinel is the type of the exported Err variables. Under errors.Is, a sentinel matches any
+// *Error whose status belongs to the same class (see Status.class).
 type sentinel struct {
 	status Status
 	text   string
@@ -18,88 +19,112 @@ func sentinelOf(status wire.Status, text string) error { return &sentinel{Status
 
 func (s *sentinel) Error() string { return "vegadb: " + s.text }
 
-// The errors to test for with errors.Is.
+// These errors classify the ways in which a call can fail. Calls return an [*Error] with further
+// details, so test for them with [errors.Is] rather than ==.
 var (
-	// ErrNotFound: the key does not exist.
+	// ErrNotFound is returned when the key, or the requested element of its value, does not exist.
 	ErrNotFound = sentinelOf(wire.NotFound, "not found")
-	// ErrAlreadyExists: the call has IfAbsent, but the key exists.
+	// ErrAlreadyExists is returned when a write with IfAbsent finds that the key exists, and by
+	// Group.Create when the group exists.
 	ErrAlreadyExists = sentinelOf(wire.AlreadyExists, "already exists")
-	// ErrConditionFailed: another condition of the call is not met.
+	// ErrConditionFailed is returned when a condition that has no more specific error, such as
+	// IfLater, is not met.
 	ErrConditionFailed = sentinelOf(wire.ConditionFailed, "condition not met")
-	// ErrVersionMismatch: the call has IfVersion, but the entry has another version, which is in
-	// Error.Version.
+	// ErrVersionMismatch is returned when the entry's version differs from the version that a
+	// conditional write requires. Error.Version holds the current version.
 	ErrVersionMismatch = sentinelOf(wire.VersionMismatch, "version mismatch")
-	// ErrInvalidArgument: an argument is invalid, or two arguments contradict each other.
+	// ErrInvalidArgument is returned when an argument or option is invalid, or when two of them
+	// conflict.
 	ErrInvalidArgument = sentinelOf(wire.InvalidArgument, "invalid argument")
-	// ErrWrongType: the value has another type than the operation needs.
+	// ErrWrongType is returned when the key holds a value of a type that the operation does not
+	// support.
 	ErrWrongType = sentinelOf(wire.WrongType, "wrong type of value")
-	// ErrNotInteger: Increment of a value that is not an integer.
+	// ErrNotInteger is returned by Increment when the current value is not an integer.
 	ErrNotInteger = sentinelOf(wire.NotInteger, "value is not an integer")
-	// ErrOverflow: the result of Increment does not fit into an int64.
+	// ErrOverflow is returned by Increment when the result does not fit in an int64.
 	ErrOverflow = sentinelOf(wire.Overflow, "integer overflow")
-	// ErrTooLarge: a key, value or batch exceeds the server's limit.
+	// ErrTooLarge is returned when a key, value or batch exceeds the server's limits.
 	ErrTooLarge = sentinelOf(wire.TooLarge, "too large")
-	// ErrUnsupported: the server does not support this operation.
+	// ErrUnsupported is returned when the server does not support the operation.
 	ErrUnsupported = sentinelOf(wire.Unsupported, "not supported by the server")
-	// ErrUnauthenticated: the user name or password is wrong or missing.
+	// ErrUnauthenticated is returned when the user name or password is missing or incorrect.
 	ErrUnauthenticated = sentinelOf(wire.Unauthenticated, "unauthenticated")
-	// ErrPermission: the user has no permission for this operation.
+	// ErrPermission is returned when the user does not have permission to perform the operation.
 	ErrPermission = sentinelOf(wire.PermissionDenied, "permission denied")
-	// ErrBusy: the server was overloaded until the deadline. Nothing was changed.
+	// ErrBusy is returned when the server remained overloaded until the deadline. No data was
+	// changed.
 	ErrBusy = sentinelOf(wire.Busy, "server is busy")
-	// ErrCompacted: the changes since the position of a Watcher or Feed are not remembered any more.
+	// ErrCompacted is returned by a Watcher or Feed when the cluster no longer retains the changes
+	// that follow its position.
 	ErrCompacted = sentinelOf(wire.Compacted, "changes are not remembered any more")
-	// ErrOtherTimeline: the position of a Watcher or Feed is after writes that the cluster no longer has. Its
-	// data was set back to a copy, or has lost them in a power cut or a repair.
+	// ErrOtherTimeline is returned by a Watcher or Feed whose position includes writes that the
+	// cluster no longer has. This happens when the cluster's data was rolled back to an earlier
+	// copy, or when the writes were lost in a power failure or a repair.
 	ErrOtherTimeline = sentinelOf(wire.OtherTimeline, "the position is on another timeline")
-	// ErrMemoryLimit: the server has reached its memory limit. Nothing was changed.
+	// ErrMemoryLimit is returned when the server has reached its memory limit. No data was changed.
 	ErrMemoryLimit = sentinelOf(wire.MemoryLimit, "memory limit reached")
-	// ErrNoSpace: the server's disk is full. Nothing was changed.
+	// ErrNoSpace is returned when the server's disk is full. No data was changed.
 	ErrNoSpace = sentinelOf(wire.NoSpace, "no space on the server's disk")
-	// ErrReadOnly: the cluster is a standby. Nothing was changed.
+	// ErrReadOnly is returned for a write to a standby cluster. No data was changed.
 	ErrReadOnly = sentinelOf(wire.ReadOnly, "the cluster is a standby")
-	// ErrNoReplicas: a new cluster is still forming, or the partition has fewer voters than the setting
-	// min-replicas. Nothing was changed. The client has retried until the deadline.
+	// ErrNoReplicas is returned when a new cluster is still forming, or when the partition has
+	// fewer voting replicas than the min-replicas setting requires. The client retries until the
+	// deadline before returning this error. No data was changed.
 	ErrNoReplicas = sentinelOf(wire.NoReplicas, "not enough replicas")
-	// ErrTimeout: the deadline passed before a read was answered, or before a write was executed. The write
-	// has not taken effect.
+	// ErrTimeout is returned when the deadline passes before a read has received its reply or
+	// before a write has been executed. A write that fails with ErrTimeout has not taken effect.
 	ErrTimeout = sentinelOf(wire.Timeout, "timed out")
-	// ErrUnknownOutcome: a write was sent but not answered before the deadline passed or the context was
-	// cancelled. It may have taken effect, or may still do so. If the server does not support sessions, a
-	// broken connection also causes this error.
+	// ErrUnknownOutcome is returned when a write was sent, but the deadline passed or the context
+	// was canceled before a reply arrived. The write may have taken effect, or may still take
+	// effect later. If sessions are not in use, a broken connection also causes this error.
 	ErrUnknownOutcome = sentinelOf(wire.UnknownOutcome, "unknown outcome")
-	// ErrUnavailable: the client cannot reach a server, or no server can execute the request now. For
-	// example, the server is starting or stopping, or the partition has no leader. Nothing was changed.
+	// ErrUnavailable is returned when the client cannot reach a server, or when no server can
+	// currently execute the request, for example because the server is starting up or shutting
+	// down, or because the partition has no leader. No data was changed.
 	ErrUnavailable = sentinelOf(wire.Unavailable, "unavailable")
-	// ErrCorrupt: the server found data with a wrong checksum.
+	// ErrCorrupt is returned when the server detects a checksum mismatch in its data.
 	ErrCorrupt = sentinelOf(wire.Corrupt, "stored data is corrupt")
-	// ErrInternal: a bug or fault in the server.
+	// ErrInternal is returned when the request fails because of a bug or an unexpected failure in
+	// the server.
 	ErrInternal = sentinelOf(wire.Internal, "internal server error")
-	// ErrProtocol: the server does not speak the protocol, or no version that this client supports.
+	// ErrProtocol is returned when the server does not speak a version of the native protocol that
+	// this client supports, or sends a malformed reply.
 	ErrProtocol = sentinelOf(wire.ProtocolError, "protocol error")
-	// ErrCanceled: the context was cancelled before a read was answered, or before a write was sent.
-	// errors.Is(err, context.Canceled) is true as well.
+	// ErrCanceled is returned when the context is canceled before a read has received its reply or
+	// before a write has been sent. The returned error also matches context.Canceled.
 	ErrCanceled error = &sentinel{statusCanceled, "canceled"}
-	// ErrClosed: the client was closed.
+	// ErrClosed is returned by calls on a Client that has been closed.
 	ErrClosed error = &sentinel{statusClosed, "client is closed"}
 )
 
-// Error is the error of every failed call.
+// Error describes a failed call. Use [errors.Is] with the Err variables to determine the kind of
+// failure, and [errors.As] to access the details.
 type Error struct {
-	Op         string        // operation, such as "GET"
-	Key        string        // the key, if there is one
-	Node       string        // address of the node that answered or was asked
-	Status     Status        // kind of error
-	Version    uint64        // if a condition was not met: the entry's current version, 0 if there is no entry
-	Message    string        // message of the server or the client
-	RetryAfter time.Duration // how long the server asks to wait before the next try; 0: no value
-	Cause      error         // underlying error: of a context or the network, or ErrClosed
+	// Op is the name of the operation, such as "GET".
+	Op string
+	// Key is the key that the operation accessed, if any.
+	Key string
+	// Node is the address of the node that replied, or of the last node that the client tried.
+	Node string
+	// Status is the status code that identifies the kind of failure.
+	Status Status
+	// Version is the entry's current version if the call failed because a condition was not met. It
+	// is 0 if the entry does not exist.
+	Version uint64
+	// Message is a human-readable explanation from the server or the client. It may be empty.
+	Message string
+	// RetryAfter is how long the server asked the client to wait before retrying, or 0 if the
+	// server gave no hint.
+	RetryAfter time.Duration
+	// Cause is the underlying error, if any, such as a context error, a network error or ErrClosed.
+	Cause error
 }
 
-// maxKeyInError is the maximum length of a key in an error message.
+// maxKeyInError is the number of bytes of a key that an error message includes. Longer keys are
+// truncated.
 const maxKeyInError = 64
 
-// Error returns a description in one line.
+// Error returns a one-line description of the failure.
 func (e *Error) Error() string {
 	text := "vegadb: " + e.Op
 	if len(e.Key) > maxKeyInError {
@@ -114,7 +139,7 @@ func (e *Error) Error() string {
 	if e.Message != "" {
 		text += ": " + e.Message
 	}
-	if e.Cause != nil && e.Cause.Error() != e.Message { // a cause may be the typed form of the message
+	if e.Cause != nil && e.Cause.Error() != e.Message { // do not print the same text twice
 		text += ": " + e.Cause.Error()
 	}
 	if e.RetryAfter > 0 {
@@ -123,14 +148,16 @@ func (e *Error) Error() string {
 	return text
 }
 
-// Is reports whether target is the Err… value for the status of e.
+// Is reports whether target is the Err variable that corresponds to e's status. It is called by
+// [errors.Is].
 func (e *Error) Is(target error) bool {
 	s, ok := target.(*sentinel)
 	return ok && s.status == e.Status.class()
 }
 
-// makeUnknown turns the error of the last attempt into that of a write with an unknown outcome. It
-// removes every statement that nothing was executed, because that is true of one attempt only.
+// makeUnknown converts e, the error from the last attempt of a write, into an unknown-outcome
+// error. It removes any message or cause that implies that nothing was executed, because such a
+// statement is true only of that one attempt.
 func (e *Error) makeUnknown() {
 	if e.Status != statusUnknownOutcome {
 		e.Message = ""
@@ -143,7 +170,8 @@ func (e *Error) makeUnknown() {
 	}
 }
 
-// class maps statuses to the one that callers compare with.
+// class maps s to the status of the Err variable that it matches. Several protocol statuses share
+// one variable, because callers handle them in the same way.
 func (s Status) class() Status {
 	switch wire.Status(s) {
 	case wire.UnsupportedVersion:
@@ -156,5 +184,5 @@ func (s Status) class() Status {
 	return s
 }
 
-// Unwrap returns the cause, for example so that errors.Is(err, context.DeadlineExceeded) works.
+// Unwrap returns e.Cause, so that checks such as errors.Is(err, context.DeadlineExceeded) work.
 func (e *Error) Unwrap() error { return e.Cause }

@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// start runs a node for the examples and returns a client of it, and a function that stops
-// both. Your program only needs Open, with the address of a running vega-server.
+// start runs an in-memory node for the examples. It returns a client that is connected to the node,
+// and a function that stops both. A real program only needs to call Open with the address of a
+// running vega-server.
 func start() (*client.Client, func()) {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
@@ -57,7 +58,7 @@ func ExampleOpen() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	_, err := client.Open(ctx, client.Options{
-		Addresses: []string{"127.0.0.1:1"}, // nobody listens there
+		Addresses: []string{"127.0.0.1:1"}, // nothing is listening on this port
 		Username:  "ann",
 		Password:  "s3cret",
 		Timeout:   time.Second,
@@ -80,7 +81,8 @@ func ExampleClient_Put() {
 	// true
 }
 
-// A read, a decision and a write that takes effect only if no other client wrote in between.
+// This example implements a read-modify-write loop. The write takes effect only if no other client
+// has changed the entry since it was read.
 func ExampleClient_CompareAndPut() {
 	c, stop := start()
 	defer stop()
@@ -99,7 +101,7 @@ func ExampleClient_CompareAndPut() {
 		}
 		_, err = c.CompareAndPut(ctx, "stock", e.Version, []byte(strconv.Itoa(left-1)))
 		if errors.Is(err, client.ErrVersionMismatch) {
-			continue // another client was faster: read again
+			continue // another client changed the entry, so read it again
 		}
 		fmt.Println(left-1, "left", err)
 		return
@@ -112,7 +114,7 @@ func ExampleClient_Increment() {
 	defer stop()
 	ctx := context.Background()
 
-	for range 3 { // at most so many per minute
+	for range 3 { // count the requests in a one-minute window
 		n, err := c.Increment(ctx, "requests:ann", 1, client.WithTTL(time.Minute))
 		fmt.Println(n, err)
 	}
@@ -127,7 +129,7 @@ func ExampleClient_Batch() {
 	defer stop()
 	ctx := context.Background()
 
-	// The tag in braces puts the keys into one partition, so the writes are atomic.
+	// The hash tag in braces places all keys in the same partition, which makes the batch atomic.
 	var b client.Batch
 	b.Put("{order:7}:state", []byte("paid"))
 	b.Increment("{order:7}:changes", 1)
@@ -168,7 +170,7 @@ func ExampleClient_GetBatchInto() {
 
 	var buf client.BatchBuffer
 	for _, keys := range [][]string{{"a", "b"}, {"c", "d"}} {
-		results, err := c.GetBatchInto(ctx, keys, &buf) // overwrites the results of the last turn
+		results, err := c.GetBatchInto(ctx, keys, &buf) // overwrites the previous iteration's results
 		if err != nil {
 			log.Fatal(err)
 		}
@@ -195,7 +197,7 @@ func ExampleClient_Scan() {
 	// Output: user:ann = Ann
 }
 
-// What to do with each kind of failure of a write.
+// This example shows how to distinguish a write that failed from a write whose outcome is unknown.
 func ExampleError() {
 	c, stop := start()
 	defer stop()

@@ -30,7 +30,8 @@ func ExampleClient_Hash() {
 	// 8 <nil>
 }
 
-// A queue: the job stays in a second list until the work is done.
+// This example implements a reliable queue. A job stays in a second list until the worker has
+// finished it.
 func ExampleList_PopLeftTo() {
 	c, stop := start()
 	defer stop()
@@ -84,7 +85,8 @@ func ExampleClient_SortedSet() {
 	// Output: [{bob 130} {ann 120}] <nil>
 }
 
-// Two workers could run this; each message goes to one of them.
+// This example consumes a stream through a consumer group. If several workers run this code, each
+// message is delivered to only one of them.
 func ExampleStream_Group() {
 	c, stop := start()
 	defer stop()
@@ -111,7 +113,7 @@ func ExampleStream_Group() {
 	// Output: ann has logged in
 }
 
-// Sell only as many as are in stock.
+// This example uses a transaction to sell an item only while it is in stock.
 func ExampleClient_Transact() {
 	c, stop := start()
 	defer stop()
@@ -142,7 +144,8 @@ func ExampleClient_Transact() {
 	// sold out
 }
 
-// A condition on several writes: they happen only if no other client has taken the lock since.
+// This example guards several writes with a lock. They are applied only if no other client has
+// acquired the lock in the meantime.
 func ExampleTxn_Require() {
 	c, stop := start()
 	defer stop()
@@ -152,7 +155,7 @@ func ExampleTxn_Require() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	c.Put(ctx, "{order:7}lock", []byte("somebody else")) // the lock had expired
+	c.Put(ctx, "{order:7}lock", []byte("somebody else")) // simulate losing the lock
 	err = c.Transact(ctx, func(tx *client.Txn) error {
 		tx.Require("{order:7}lock", lock)
 		tx.Put("{order:7}state", []byte("paid"))
@@ -177,7 +180,8 @@ func ExampleGather() {
 	// Output: [Ann Bob] <nil>
 }
 
-// A session that lives as long as it is used, and can be changed by concurrent requests.
+// This example implements a login session that is extended each time it is used, and that
+// concurrent requests can update safely.
 func ExampleClient_GetAndExpire() {
 	c, stop := start()
 	defer stop()
@@ -199,7 +203,8 @@ func ExampleParseURL() {
 	// Output: [10.0.0.1:8342 10.0.0.2:9000] 500ms checkout <nil>
 }
 
-// Fields is what greeting needs of a client.Hash. An interface of your own has only the methods that you use, so a test needs no server.
+// Fields is the subset of client.Hash that greeting needs. Declaring your own interface with only
+// the methods that you use lets you test your code without a server.
 type Fields interface {
 	Get(ctx context.Context, field string) (string, error)
 }
@@ -214,7 +219,7 @@ func greeting(ctx context.Context, user Fields) string {
 	return "Hello, " + name
 }
 
-// fakeFields is a Fields for tests.
+// fakeFields is an in-memory implementation of Fields for tests.
 type fakeFields map[string]string
 
 func (f fakeFields) Get(_ context.Context, field string) (string, error) {

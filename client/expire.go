@@ -8,11 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// NoExpiry is returned by TTL for an entry that never expires.
+// NoExpiry is returned by [Client.TTL] for an entry that never expires.
 const NoExpiry time.Duration = -1
 
-// TTL returns the remaining time to live of key, by the server's clock. It returns NoExpiry if the entry
-// never expires, and ErrNotFound if there is no entry.
+// TTL returns the remaining time to live of key, as measured by the server's clock with millisecond
+// precision. It returns [NoExpiry] if the entry never expires, and [ErrNotFound] if the key does
+// not exist. It accepts the read options (see [Option]).
 func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Duration, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
 	defer c.release(cl)
@@ -32,17 +33,21 @@ func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Dura
 	return time.Duration(min(meta.RemainingMs, longest)) * time.Millisecond, nil
 }
 
-// Expire sets the time to live of key to ttl and returns the entry's new version. It returns
-// ErrNotFound if there is no entry. Options: IfNoExpiry, IfExpiry, IfLater, IfEarlier
-// (ErrConditionFailed if the condition is not met), and the options of every write.
+// Expire sets key to expire after ttl and returns the entry's new version. The duration must be
+// positive, and is rounded up to a whole number of milliseconds. Expire returns [ErrNotFound] if
+// the key does not exist.
+//
+// Use [IfNoExpiry], [IfExpiry], [IfLater] or [IfEarlier] to make the change conditional. If the
+// condition is not met, Expire returns [ErrConditionFailed]. It also accepts the write options (see
+// [Option]).
 func (c *Client) Expire(
 	ctx context.Context, key string, ttl time.Duration, opts ...Option,
 ) (version uint64, err error) {
 	return c.expire(ctx, key, WithTTL(ttl), opts)
 }
 
-// ExpireAt is like Expire, but sets the time at which the entry expires. A time in the past deletes the
-// entry.
+// ExpireAt is like [Client.Expire], but sets key to expire at time t. A time in the past deletes
+// the entry.
 func (c *Client) ExpireAt(ctx context.Context, key string, t time.Time, opts ...Option) (version uint64, err error) {
 	return c.expire(ctx, key, WithExpireAt(t), opts)
 }
@@ -56,9 +61,12 @@ func (c *Client) expire(ctx context.Context, key string, when Option, opts []Opt
 	return c.doWrite(ctx, cl, opts, writeOptions|optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier)
 }
 
-// GetAndExpire returns the value of key and sets its time to live to ttl, in one step. Use it for
-// sessions that live as long as they are used. version is the new one, so that CompareAndPut can
-// save a change of the value. It returns ErrNotFound if there is no entry. Options: those of every write.
+// GetAndExpire atomically reads the value of key and sets the key to expire after ttl. It is useful
+// for a sliding expiry, such as a login session that remains valid as long as it is being used.
+//
+// The returned version is the entry's new version, so it can be passed to [Client.CompareAndPut] to
+// update the value. GetAndExpire returns [ErrNotFound] if the key does not exist. It accepts the
+// write options (see [Option]).
 func (c *Client) GetAndExpire(
 	ctx context.Context, key string, ttl time.Duration, opts ...Option,
 ) (value []byte, version uint64, err error) {
@@ -78,14 +86,16 @@ func (c *Client) GetAndExpire(
 	return value, cl.version, nil
 }
 
-// Persist removes the expiry of key, so that it never expires, and returns the entry's version. It
-// returns ErrNotFound if there is no entry.
+// Persist removes the expiry from key and returns the entry's version. If the entry has no expiry,
+// Persist leaves it unchanged. It returns [ErrNotFound] if the key does not exist. It accepts the
+// write options (see [Option]).
 func (c *Client) Persist(ctx context.Context, key string, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPersist, c.stored(key))
 	defer c.release(cl)
 	cl.dst = cl.scratch[:0]
 	err = c.doWith(ctx, cl, opts, writeOptions)
-	if err != nil && !errors.Is(err, ErrConditionFailed) { // it has no expiry
+	// ErrConditionFailed means that there was no expiry
+	if err != nil && !errors.Is(err, ErrConditionFailed) {
 		return 0, err
 	}
 	return cl.version, nil

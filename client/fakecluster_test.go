@@ -17,35 +17,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// fakeCluster is several fakeServers over one store. Only the leader of a partition serves it; the
-// others refuse. It remembers sessions as a real one does, and fails the test for
-// clients that break their side of the contract.
+// A fakeCluster simulates a cluster with several fakeServers that share one data store. Only a
+// partition's leader serves requests for it, and the other nodes reply with NOT_LEADER.
+//
+// Like a real cluster, it uses sessions to deduplicate writes. It also fails the test if the client
+// violates the session protocol.
 type fakeCluster struct {
 	t     testing.TB
-	store *fakeServer // has the data; listens nowhere
+	store *fakeServer // holds the data; accepts no connections
 	nodes []*fakeServer
 
 	mu       sync.Mutex
-	epoch    uint64                   // guarded by mu, as all that follows
-	leaders  []int                    // by partition; -1: none
-	terms    []uint64                 // by partition
+	epoch    uint64                   // guarded by mu, as are all of the following fields
+	leaders  []int                    // leader of each partition, or -1
+	terms    []uint64                 // term of each partition
 	members  []int                    // nodes in the topology
-	replicas [][]int                  // by partition
-	zones    []string                 // by node
-	hints    bool                     // NOT_LEADER names the leader
-	pushing  bool                     // changes are pushed
-	noTerms  bool                     // topologies do not tell terms
-	applied  []uint64                 // by partition: log index
-	outcomes map[fakeWrite]fakeResult // of sessions
+	replicas [][]int                  // replicas of each partition
+	zones    []string                 // zone of each node
+	hints    bool                     // NOT_LEADER replies name the leader
+	pushing  bool                     // topology changes are pushed to clients
+	noTerms  bool                     // topologies omit the terms
+	applied  []uint64                 // log index of each partition
+	outcomes map[fakeWrite]fakeResult // stored replies to writes in sessions
 	acked    map[wire.SessionID]uint64
-	writes   map[fakeWrite][]byte // what each sequence number was sent for
+	writes   map[fakeWrite][]byte // request sent with each sequence number
 	hung     map[int]chan struct{}
 	down     map[int]bool
-	refused  int      // NOT_LEADERs
-	log      []string // of requests executed: "node op key"
+	refused  int      // number of NOT_LEADER replies
+	log      []string // executed requests, formatted as "node op key"
 	slots    *ring.Table
 	before   func(node int, fs *fakeSession, r *wire.Request) bool // see fakeServer.intercept
-	after    func(node int, fs *fakeSession, r *wire.Request)      // executed, the reply not yet sent
+	after    func(node int, fs *fakeSession, r *wire.Request)      // runs just before the reply is sent
 }
 
 type fakeWrite struct {
@@ -56,8 +58,9 @@ type fakeWrite struct {
 
 type fakeResult struct{ reply []byte }
 
-// newFakeCluster makes a cluster whose partitions are led in turn and replicated on all.
-// Its nodes listen on pipes, at node-0:1 and so on.
+// newFakeCluster returns a cluster in which every partition is replicated on all nodes and the
+// leaders are assigned round-robin. The nodes are reached through in-memory pipes, at the addresses
+// node-0:1, node-1:1 and so on.
 func newFakeCluster(t testing.TB, nodes, partitions int) *fakeCluster {
 	fc := &fakeCluster{t: t, store: newPipeServer(t), epoch: 1, slots: ring.Even(partitions), hints: true, pushing: true,
 		outcomes: map[fakeWrite]fakeResult{}, acked: map[wire.SessionID]uint64{}, writes: map[fakeWrite][]byte{},
@@ -83,7 +86,7 @@ func newFakeCluster(t testing.TB, nodes, partitions int) *fakeCluster {
 
 func fakeAddress(node int) string { return fmt.Sprintf("node-%d:1", node) }
 
-// dial is for Options.Dial.
+// dial connects to a node of the fake cluster. It is used as Options.Dial.
 func (fc *fakeCluster) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	for i, s := range fc.nodes {
 		if address == fakeAddress(i) {
@@ -99,7 +102,7 @@ func (fc *fakeCluster) dial(ctx context.Context, network, address string) (net.C
 	return nil, fmt.Errorf("no route to %s", address)
 }
 
-// stop ends everything.
+// stop releases any hung nodes and shuts down all nodes.
 func (fc *fakeCluster) stop() {
 	fc.mu.Lock()
 	for i := range fc.hung {
@@ -112,7 +115,8 @@ func (fc *fakeCluster) stop() {
 	}
 }
 
-// clusterBubble runs f in a new synctest bubble with a client of a cluster.
+// clusterBubble runs f in a new synctest bubble, with a fake cluster and a client that is connected
+// to it.
 func clusterBubble(t *testing.T, nodes, partitions int, f func(t *testing.T, fc *fakeCluster, c *Client), change ...func(*Options)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -125,7 +129,7 @@ func clusterBubble(t *testing.T, nodes, partitions int, f func(t *testing.T, fc 
 	})
 }
 
-// open connects a client through the first node.
+// open returns a client that uses the first node as its seed.
 func (fc *fakeCluster) open(t testing.TB, change ...func(*Options)) *Client {
 	t.Helper()
 	opts := Options{Addresses: []string{fakeAddress(0)}, Dial: fc.dial}
@@ -137,7 +141,7 @@ func (fc *fakeCluster) open(t testing.TB, change ...func(*Options)) *Client {
 	return c
 }
 
-// topology returns the topology that every node reports. Needs mu.
+// topology returns the topology that every node reports. fc.mu must be held.
 func (fc *fakeCluster) topology() *wire.Topology {
 	t := &wire.Topology{Epoch: fc.epoch, ClusterID: "c", Firsts: fc.slots.Firsts()}
 	index := map[int]uint16{}
@@ -163,8 +167,8 @@ func (fc *fakeCluster) topology() *wire.Topology {
 	return t
 }
 
-// lead makes a node the leader of partitions (-1: nobody), in a new term, and tells the
-// clients if changes are pushed.
+// lead makes node the leader of the given partitions in a new term, and pushes the new topology if
+// pushing is enabled. A node of -1 leaves the partitions without a leader.
 func (fc *fakeCluster) lead(node int, partitions ...int) {
 	fc.mu.Lock()
 	for _, p := range partitions {
@@ -178,7 +182,7 @@ func (fc *fakeCluster) lead(node int, partitions ...int) {
 	}
 }
 
-// failOver moves the partitions that a node leads to the next member that is up.
+// failOver transfers all partitions that node leads to the first other member that is healthy.
 func (fc *fakeCluster) failOver(node int) {
 	fc.mu.Lock()
 	to := -1
@@ -198,7 +202,7 @@ func (fc *fakeCluster) failOver(node int) {
 	fc.lead(to, moved...)
 }
 
-// push sends the topology to every client of a reachable node.
+// push sends the topology to the clients of every node that is neither down nor hung.
 func (fc *fakeCluster) push() {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -210,7 +214,7 @@ func (fc *fakeCluster) push() {
 	}
 }
 
-// kill ends a node's connections and refuses new ones; revive undoes that.
+// kill closes a node's connections and rejects new ones until revive is called.
 func (fc *fakeCluster) kill(node int) {
 	fc.mu.Lock()
 	fc.down[node] = true
@@ -224,7 +228,7 @@ func (fc *fakeCluster) revive(node int) {
 	delete(fc.down, node)
 }
 
-// hang lets a node take requests without answering; unhang lets it answer them.
+// hang makes a node accept requests without processing them until unhang is called.
 func (fc *fakeCluster) hang(node int) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -240,7 +244,8 @@ func (fc *fakeCluster) unhang(node int) {
 	}
 }
 
-// on lets a test misbehave before or after requests are executed.
+// on installs hooks that run before and after each request is executed, so that a test can inject
+// faults. Either hook may be nil.
 func (fc *fakeCluster) on(before func(int, *fakeSession, *wire.Request) bool, after func(int, *fakeSession, *wire.Request)) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -257,7 +262,7 @@ func (fc *fakeCluster) partitionOf(r *wire.Request) int {
 	case wire.OpCommand:
 		_, args := decodeCommand(fc.t.(*testing.T), r.Body)
 		key = []byte(args[1])
-		if args[0] == "EVAL" { // it uses its last argument, declared or not
+		if args[0] == "EVAL" { // the fake script accesses its last argument, even if undeclared
 			key = []byte(args[len(args)-1])
 		}
 	case wire.OpGetBatch, wire.OpWriteBatch:
@@ -270,7 +275,8 @@ func (fc *fakeCluster) partitionOf(r *wire.Request) int {
 	return fc.slots.Of(key)
 }
 
-// handle serves a request at a node. It is an intercept of fakeServer.
+// handle serves a request on the given node. It is installed as the intercept hook of the node's
+// fakeServer.
 func (fc *fakeCluster) handle(node int, fs *fakeSession, r *wire.Request) bool {
 	if !fs.late && !fs.nc.closed.Load() {
 		fc.check(r)
@@ -294,9 +300,9 @@ func (fc *fakeCluster) handle(node int, fs *fakeSession, r *wire.Request) bool {
 	return true
 }
 
-// check fails the test if two writes share a sequence number, or for a
-// write that arrives after its client has acknowledged the outcome. (A request that is read
-// from a connection after it has hung or was closed may be as late as that.)
+// check fails the test if the client uses one sequence number for two different writes, or sends a
+// write whose outcome it has already acknowledged. The caller skips the check on connections that
+// have hung or been closed, where a request can legitimately arrive that late.
 func (fc *fakeCluster) check(r *wire.Request) {
 	if r.Flags&wire.FlagSession == 0 {
 		return
@@ -322,7 +328,7 @@ func (fc *fakeCluster) check(r *wire.Request) {
 	fc.writes[w] = content
 }
 
-// execute answers a request as the node's role demands.
+// execute runs a request on the given node, or rejects it if the node does not serve its partition.
 func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -352,7 +358,7 @@ func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 	fs.out = append(fs.out, fc.single(node, fs, r, p)...)
 }
 
-// serves reports whether a node answers a request for a partition. Needs mu.
+// serves reports whether node may serve r for partition p. fc.mu must be held.
 func (fc *fakeCluster) serves(node, p int, r *wire.Request) bool {
 	relaxed := r.Flags&wire.FlagConsistency != 0 && r.Consistency >= wire.SessionReads && !r.Writes()
 	return fc.leaders[p] == node || (relaxed && slices.Contains(fc.replicas[p], node))
@@ -367,7 +373,8 @@ func (fc *fakeCluster) refuse(fs *fakeSession, r *wire.Request, p int) {
 	fs.out = wire.AppendNotLeader(fs.out, r.ID, leader, fc.epoch, "not here")
 }
 
-// once executes a write of a session, or repeats the reply to its first attempt. Needs mu.
+// once executes a write in a session and appends its reply to out. If the write has been executed
+// before, it appends the stored reply instead. fc.mu must be held.
 func (fc *fakeCluster) once(w fakeWrite, r *wire.Request, execute func() []byte, out []byte) []byte {
 	if created := binary.BigEndian.Uint64(r.Session[:]); created+600_000 <= uint64(time.Now().UnixMilli()) {
 		return wire.AppendErrorReply(out, r.ID, wire.SessionExpired, 0, "too old")
@@ -383,7 +390,7 @@ func (fc *fakeCluster) once(w fakeWrite, r *wire.Request, execute func() []byte,
 	return out
 }
 
-// single executes a request for one key and returns its reply. Needs mu.
+// single executes a single-key request and returns the encoded reply. fc.mu must be held.
 func (fc *fakeCluster) single(node int, fs *fakeSession, r *wire.Request, p int) []byte {
 	if p >= 0 {
 		fc.log = append(fc.log, fmt.Sprintf("%d %s %s", node, r.Op, wire.KeyOf(r.Op, r.OpFlags, r.Body)))
@@ -408,7 +415,8 @@ func (fc *fakeCluster) single(node int, fs *fakeSession, r *wire.Request, p int)
 	return reply.Append(nil)
 }
 
-// executeBatch serves each item whose partition the node serves. Needs mu.
+// executeBatch executes the items of a batch whose partitions the node serves, and rejects the
+// others. fc.mu must be held.
 func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) {
 	body := wire.BeginBatch(nil)
 	n := 0
@@ -462,19 +470,20 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 		fs.out = append(fs.out, execute()...)
 		return
 	}
-	if len(partitions) > 1 { // from a client that takes the node for a lone one
+	if len(partitions) > 1 { // the client believes that the node is standalone
 		fs.out = fc.once(fakeWrite{r.Session, r.Sequence, -1}, r, execute, fs.out)
 		return
 	}
 	if fc.leaders[first] != node {
-		fs.out = append(fs.out, execute()...) // each item is refused
+		fs.out = append(fs.out, execute()...) // every item is rejected
 		return
 	}
 	fs.out = fc.once(fakeWrite{r.Session, r.Sequence, first}, r, execute, fs.out)
 }
 
-// executeScan serves a page of the cursor's partition; the cursor's lower half is a
-// position, plus a number that identifies the node. Needs mu.
+// executeScan returns one page of the partition named in the cursor. The cursor's low 32 bits are
+// an offset, and the next 16 bits identify the node that issued it, so that a cursor sent to the
+// wrong node can be detected. fc.mu must be held.
 func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	var b wire.ScanBody
 	must(fc.t, b.Decode(r.Body, &fs.lim))
@@ -518,7 +527,8 @@ func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body)
 }
 
-// executeAll counts the keys of the partitions that the node leads, or flushes everything. Needs mu.
+// executeAll handles COUNT, for which it counts the keys in the partitions that the node leads, and
+// FLUSH, for which it deletes all keys. fc.mu must be held.
 func (fc *fakeCluster) executeAll(node int, fs *fakeSession, r *wire.Request) {
 	fc.store.mu.Lock()
 	defer fc.store.mu.Unlock()
@@ -538,7 +548,7 @@ func (fc *fakeCluster) executeAll(node int, fs *fakeSession, r *wire.Request) {
 	fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body)
 }
 
-// keysIn returns n keys of one partition.
+// keysIn returns n keys that belong to partition p.
 func (fc *fakeCluster) keysIn(p, n int) (keys []string) {
 	for i := 0; len(keys) < n; i++ {
 		if key := fmt.Sprint("key-", i); fc.slots.Of([]byte(key)) == p {
@@ -550,14 +560,14 @@ func (fc *fakeCluster) keysIn(p, n int) (keys []string) {
 
 func (fc *fakeCluster) keyIn(p int) string { return fc.keysIn(p, 1)[0] }
 
-// refusals returns the count of NOT_LEADERs so far.
+// rejections returns the number of NOT_LEADER replies sent so far.
 func (fc *fakeCluster) refusals() int {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
 	return fc.refused
 }
 
-// executed returns and clears the list of executed requests with their nodes.
+// executed returns the log of executed requests and clears it.
 func (fc *fakeCluster) executed() []string {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -566,13 +576,14 @@ func (fc *fakeCluster) executed() []string {
 	return log
 }
 
-// dialer returns dial with another address.
+// dialer wraps dial so that each address is first translated by the address function.
 func dialer(address func(string) string, dial func(context.Context, string, string) (net.Conn, error)) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, a string) (net.Conn, error) { return dial(ctx, network, address(a)) }
 }
 
-// split gives the upper half of a partition's slots to a new one with another leader. Its log continues at the
-// index of the split.
+// split moves the upper half of partition p's slots to a new partition with the given leader, and
+// returns the new partition's number. The new partition's log continues from the index at which the
+// split occurred.
 func (fc *fakeCluster) split(p, leader int) (into int) {
 	fc.mu.Lock()
 	firsts := make([]uint16, fc.slots.Len())

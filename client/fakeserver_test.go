@@ -17,14 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// fakeServer speaks the protocol over a map, one goroutine per connection. Hooks
-// let a test misbehave at any point.
+// A fakeServer implements the native protocol on top of a map, with one goroutine per connection.
+// Its hooks allow a test to inject faults at any point.
 type fakeServer struct {
 	t        testing.TB
 	listener net.Listener
-	hello    func(wire.ClientHello) wire.ServerHello // nil: everybody is welcome
-	// intercept sees every request before it is executed; true: it was dealt
-	// with. It may write to reply.
+	hello    func(wire.ClientHello) wire.ServerHello // if nil, every client is accepted
+	// intercept, if set, is called before each request is executed, and may append replies to
+	// s.out. If it returns true, the request is considered handled and is not executed.
 	intercept atomic.Pointer[func(s *fakeSession, r *wire.Request) bool]
 
 	mu      sync.Mutex
@@ -44,12 +44,12 @@ type fakeEntry struct {
 	expireAt uint64
 }
 
-// fakeSession is one connection; replies gather in out and are written when no
-// complete request is left to read.
+// A fakeSession is the server side of one connection. Replies accumulate in out, and are written
+// once no complete request remains in the read buffer.
 type fakeSession struct {
 	server *fakeServer
 	nc     *notedConn
-	late   bool // it has hung: what comes may have been given up
+	late   bool // the session has hung, so the client may have abandoned its requests
 	out    []byte
 	r      wire.Request
 	lim    wire.Limits
@@ -58,7 +58,7 @@ type fakeSession struct {
 	greeted bool // the hello has been written; guarded by writing
 }
 
-// notedConn knows whether this side has closed it.
+// trackedConn is a net.Conn that records whether the server side has closed it.
 type notedConn struct {
 	net.Conn
 	closed atomic.Bool
@@ -69,7 +69,8 @@ func (c *notedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// write sends whole frames; pushes come from other goroutines.
+// write sends complete frames. It holds a lock because other goroutines may push frames
+// concurrently.
 func (s *fakeSession) write(b []byte, greeting bool) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -100,13 +101,13 @@ func newFakeServer(t testing.TB) *fakeServer {
 	return s
 }
 
-// newPipeServer returns a server without a socket: connect with dialPipe. It
-// lives in a bubble of testing/synctest, which has a simulated clock.
+// newPipeServer returns a server that does not listen on a socket and is reached through dialPipe.
+// This allows it to run inside a synctest bubble, with a simulated clock.
 func newPipeServer(t testing.TB) *fakeServer {
 	return &fakeServer{t: t, entries: map[string]fakeEntry{}, conns: map[net.Conn]*fakeSession{}}
 }
 
-// dialPipe is for Options.Dial.
+// dialPipe connects to the server through an in-memory pipe. It is used as Options.Dial.
 func (s *fakeServer) dialPipe(context.Context, string, string) (net.Conn, error) {
 	ours, theirs := net.Pipe()
 	if !s.adopt(theirs) {
@@ -135,7 +136,7 @@ func (s *fakeServer) address() string {
 	return s.listener.Addr().String()
 }
 
-// stop ends the listener and every connection immediately.
+// stop immediately closes the listener and all connections, and waits for their goroutines to exit.
 func (s *fakeServer) stop() {
 	if s.listener != nil {
 		s.listener.Close()
@@ -172,7 +173,7 @@ func (s *fakeServer) accept(l net.Listener) {
 	}
 }
 
-// adopt serves a connection; false if the server is stopped.
+// adopt starts serving nc. If the server is stopped, it closes nc and returns false.
 func (s *fakeServer) adopt(nc net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -342,7 +343,7 @@ func (s *fakeSession) dispatch(r *wire.Request, reply *wire.Response, lim *wire.
 
 func nowMs() uint64 { return uint64(time.Now().UnixMilli()) }
 
-// find returns a live entry.
+// find returns the entry for key if it exists and has not expired.
 func (s *fakeServer) find(key []byte) (fakeEntry, bool) {
 	e, ok := s.entries[string(key)]
 	if ok && e.expireAt != 0 && e.expireAt <= nowMs() {
@@ -529,7 +530,7 @@ func (s *fakeServer) changeExpiry(op wire.Op, flags uint8, body []byte, lim *wir
 		return wire.NotFound, 0, nil, nil
 	}
 	at := expiryOf(flags, x.Expiry)
-	late := func(t uint64) uint64 { return t - 1 } // "none" becomes the latest
+	late := func(t uint64) uint64 { return t - 1 } // 0 (no expiry) wraps around to the latest time
 	switch {
 	case op == wire.OpPersist && e.expireAt == 0,
 		op == wire.OpExpire && flags&wire.ExpireIfNone != 0 && e.expireAt != 0,

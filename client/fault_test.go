@@ -49,7 +49,7 @@ func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 		_, err = c.Increment(context.Background(), "n", 1)
 		must(t, err)
 		dropOnce()
-		value, err := c.Get(context.Background(), "k") // a read is simply repeated
+		value, err := c.Get(context.Background(), "k") // a read is simply retried
 		if err != nil || string(value) != "v" {
 			t.Errorf("Get() = %q, %v, want v", value, err)
 		}
@@ -116,7 +116,7 @@ func TestConnection_UnreachableServerIsDialledWithBackoff(t *testing.T) {
 		}
 		time.Sleep(time.Hour - time.Since(began))
 		mu.Lock()
-		if n := len(dials); n < 1000 || n > 4000 { // at most every second, at least every two
+		if n := len(dials); n < 1000 || n > 4000 { // one dial every one to two seconds
 			t.Errorf("%d dials in an hour, want 1000 to 4000", n)
 		}
 		longest := retry.DialPauses.Last
@@ -241,7 +241,7 @@ func TestConnection_UnknownFrameKindIsIgnored(t *testing.T) {
 	})
 }
 
-// trickle gives its reader one byte at a time.
+// trickle is a net.Conn whose Read returns at most one byte at a time.
 type trickle struct{ net.Conn }
 
 func (c trickle) Read(b []byte) (int, error) { return c.Conn.Read(b[:min(1, len(b))]) }
@@ -411,7 +411,7 @@ func TestConnection_SecondAddressTakesOver(t *testing.T) {
 	}
 }
 
-// A node that hangs accepts connections and never answers the TLS handshake.
+// A hung node accepts connections but never completes the TLS handshake.
 func TestConnection_ATLSHandshakeWithANodeThatHangsEndsInAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var silent []net.Conn
@@ -421,7 +421,7 @@ func TestConnection_ATLSHandshakeWithANodeThatHangsEndsInAnError(t *testing.T) {
 			silent = append(silent, theirs)
 			return ours, nil
 		}
-		for range 200 { // the end of the handshake and its time-out race
+		for range 200 { // the handshake races with its timeout, so try many times
 			_, err := Open(context.Background(), opts)
 			wantErr(t, err, ErrUnavailable)
 		}
@@ -442,7 +442,7 @@ func TestConnection_CallWaitsUntilAFailedConnectionIsReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		cn.mu.Lock()
-		cn.err = net.ErrClosed // the goroutine that opens connections does not know yet
+		cn.err = net.ErrClosed // the link's goroutine has not noticed the failure yet
 		cn.mu.Unlock()
 		if again, err := c.connection(ctx, cl); err == nil {
 			t.Errorf("connection() succeeded (with the failed connection: %v), want a timeout", again == cn)

@@ -10,47 +10,63 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Transaction is one atomic write in a Feed: a single command, an EXEC, a script or a flush.
+// A Transaction is one atomic write delivered by a [Feed]. It corresponds to a single command, an
+// EXEC, a script or a flush.
 type Transaction struct {
-	Time time.Time // when it was committed, by the clock of a leader
-	// Commands have taken effect, in this order. Executed on a copy of the data, they make the same changes.
+	Time time.Time // commit time, according to a leader's clock
+	// Commands lists the changes in the order in which they took effect. Executing them against a
+	// copy of the data reproduces the transaction.
 	Commands []Command
 }
 
-// Command is a change in the form of a Redis command. It is not always the one that the writer has sent: INCR
-// becomes SET, SPOP becomes SREM, and XADD has the ID of its entry. See docs/change-feed.md.
+// A Command describes a change in the form of a Redis command. It is not necessarily the command
+// that the writer sent. For example, INCR is reported as SET, SPOP is reported as SREM, and XADD
+// includes the ID that was assigned to the new entry. See docs/change-feed.md.
 type Command struct {
-	Database int       // -1 for FLUSHALL and SWAPDB
-	Args     [][]byte  // the name in capitals, and the arguments
-	Keys     []string  // that it reads or changes. A flush or a swap has none
-	Time     time.Time // at which it has judged expiry. Relative times, as in HEXPIRE, count from here
+	// Database is the number of the database to which the command applies, or -1 for FLUSHALL and
+	// SWAPDB.
+	Database int
+	// Args holds the command name in upper case, followed by the arguments.
+	Args [][]byte
+	// Keys lists the keys that the command reads or modifies. It is empty for a flush or a swap.
+	Keys []string
+	// Time is the time against which the command evaluated expiry. Relative times in Args, as in
+	// HEXPIRE, are measured from it.
+	Time time.Time
 }
 
 // Name returns the name of the command, such as "HSET".
 func (c *Command) Name() string { return string(c.Args[0]) }
 
-// Feed delivers all changes of a cluster, in all databases. It is not safe for concurrent use.
+// A Feed delivers every change made to a cluster, across all databases. Create one with
+// [Client.Feed]. A Feed is not safe for concurrent use.
 type Feed struct {
 	source changelog.History
 	merger *changelog.Merger
 }
 
-// Feed begins a change feed:
+// Feed opens a change feed:
 //
 //	feed, err := c.Feed(ctx)
-//	if err != nil { return err }
+//	if err != nil {
+//		return err
+//	}
 //	for t, err := range feed.Transactions(ctx) {
-//		if err != nil { return err }
+//		if err != nil {
+//			return err
+//		}
 //		store(t.Commands, feed.Position())
 //	}
 //
-// It has every write that begins after Feed has returned, once and whole, also if nodes fail, and if partitions
-// move or split. After continues from a Position instead.
-//
-// The nodes keep the changes for an hour by default (the setting history), whether or not a program reads them. A
-// feed that needs older ones gets ErrCompacted. If the cluster has lost writes that the feed has delivered, for
-// example because it was set back to a copy, the error is ErrOtherTimeline. The user needs the rights for GET and
+// The feed delivers every write that begins after Feed returns. Each write is delivered exactly
+// once and in its entirety, even if nodes fail or partitions move or split. To resume from a saved
+// [Feed.Position] instead, pass the [After] option. The user must have permission to run GET and
 // DUMP on all keys.
+//
+// The nodes retain changes for the duration given by the history setting (one hour by default),
+// whether or not any program reads them. A feed that needs older changes fails with [ErrCompacted].
+// If the cluster has lost writes that the feed has already delivered, for example because it was
+// rolled back to an earlier copy, the feed fails with [ErrOtherTimeline].
 func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	source := &historyReader{c: c}
 	source.Flags = wire.HistoryCommands
@@ -75,19 +91,23 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	return &Feed{source, changelog.NewMerger(position)}, nil
 }
 
-// FeedOf returns a feed that continues after a position. The pages of source must contain commands.
+// FeedOf returns a feed that reads from source, starting after the given position. The source must
+// be configured to return pages that contain commands.
 func (rawClient) FeedOf(source changelog.History, after changelog.Position) *Feed {
 	return &Feed{source, changelog.NewMerger(after)}
 }
 
-// errBreak ends a changelog.Follow.
+// errBreak stops changelog.Follow when the caller breaks out of its loop.
 var errBreak = errors.New("the loop has ended")
 
-// Transactions returns the transactions as they are committed, in a serial order. The writes of one key are in
-// the order of real time; single writes in different partitions may not be.
+// Transactions returns an iterator that yields transactions in a serial order as they are
+// committed. Writes to the same key appear in real-time order, but independent writes to different
+// partitions may not.
 //
-// The loop ends with an error, also when ctx ends. After a break, another call continues with the next
-// transaction. While no server answers, Transactions keeps trying.
+// The iterator blocks until the next transaction is available, and keeps retrying while no server
+// responds. Unless the caller breaks out of the loop, it always ends by yielding an error, which
+// matches [ErrCanceled] if ctx is done. After a break, another call to Transactions resumes with
+// the next transaction.
 func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 	return func(yield func(Transaction, error) bool) {
 		err := changelog.Follow(ctx, f.source, f.merger, func(t *changelog.Transaction) error {
@@ -120,7 +140,9 @@ func transactionOf(at int64, commands []changelog.Command) Transaction {
 	return t
 }
 
-// Position returns the place after the last transaction that Transactions has returned, for After. Store it
-// together with the data that you derive from the feed, so that a restarted program neither misses a transaction
-// nor sees one twice.
+// Position returns the position after the last transaction that [Feed.Transactions] has yielded.
+// Pass it to [After] to resume the feed later.
+//
+// Store the position together with the data that you derive from the feed, so that a restarted
+// program neither misses a transaction nor processes one twice.
 func (f *Feed) Position() string { return f.source.FormatPosition(f.merger.Position()) }

@@ -21,14 +21,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// feedUser writes to a cluster and reads its feed.
+// feedUser is a test helper that writes to a cluster and reads the resulting change feed.
 type feedUser struct {
 	*testing.T
 	c    *Client
 	feed *Feed
 }
 
-// newFeedUser begins at a position; "": now.
+// newFeedUser connects to the given addresses and opens a feed that resumes after position, or
+// starts at the current end if position is empty.
 func newFeedUser(t *testing.T, position string, addresses ...string) *feedUser {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: addresses, Timeout: time.Minute})
 	must(t, err)
@@ -42,7 +43,7 @@ func newFeedUser(t *testing.T, position string, addresses ...string) *feedUser {
 	return &feedUser{t, c, feed}
 }
 
-// do sends a command whose arguments are separated by spaces.
+// do executes a command given as a line of space-separated words.
 func (u *feedUser) do(line string) {
 	u.Helper()
 	words := strings.Split(line, " ")
@@ -55,7 +56,7 @@ func (u *feedUser) do(line string) {
 	}
 }
 
-// next returns the next transaction.
+// next returns the next transaction from the feed.
 func (u *feedUser) next() (t Transaction) {
 	u.Helper()
 	ctx, cancel := context.WithTimeout(u.Context(), 2*time.Minute)
@@ -67,7 +68,8 @@ func (u *feedUser) next() (t Transaction) {
 	return t
 }
 
-// expect checks the commands of the next transaction, in any order.
+// expect checks that the next transaction consists of the given commands, in any order. The want
+// list must be sorted.
 func (u *feedUser) expect(want ...string) {
 	u.Helper()
 	var got []string
@@ -88,7 +90,7 @@ func onDisk(dir string) func(*vegadb.Config) {
 	}
 }
 
-// The keys a, b, c and d are in four different partitions of four.
+// With four partitions, the keys a, b, c and d each belong to a different partition.
 const scriptOnAB = "redis.call('incr',KEYS[1]);redis.call('set',KEYS[1],0,'nx');redis.call('spop',KEYS[2])"
 
 func TestFeed_HasWholeTransactionsAlsoAfterARestart(t *testing.T) {
@@ -126,7 +128,7 @@ func TestFeed_HasWholeTransactionsAlsoAfterARestart(t *testing.T) {
 				got = append(got, fmt.Sprint(len(u.next().Commands)))
 			}
 		}
-		slices.Sort(got) // single writes in different partitions have no order
+		slices.Sort(got) // independent writes to different partitions are not ordered
 		if slices.Sort(want); !slices.Equal(got, want) || u.feed.Position() != end {
 			t.Errorf("the transactions have %v commands, want %v; at %s, want %s", got, want, u.feed.Position(), end)
 		}
@@ -139,7 +141,7 @@ func TestFeed_HasACollectionThatTheLogHasOnlyAsAReference(t *testing.T) {
 		u.do("rpush a" + strings.Repeat(" element", 3000))
 		u.next()
 		u.do("rename a b")
-		u.do("del b") // the history still gets the value
+		u.do("del b") // the change log must still contain the value
 		commands := u.next().Commands
 		i := slices.IndexFunc(commands, func(c Command) bool { return c.Name() == "RESTORE" })
 		if len(commands) != 2 || i < 0 {

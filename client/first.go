@@ -2,6 +2,7 @@
 
 package client
 
-// firstNode returns the node for the first attempt of a call. Only a simulation overrides the
-// result of route.
+// firstNode returns the node to use for the first attempt of a call, which in regular builds is
+// always the node chosen by route. Simulation builds can override the choice; see
+// first_simulated.go.
 func (c *Client) firstNode(routed *node) *node { return routed }

@@ -2,8 +2,8 @@
 
 package client
 
-// firstNode lets a scenario of sim/world choose the node for the first attempt of a call,
-// as an outdated topology would.
+// firstNode returns the node to use for the first attempt of a call. It allows a sim/world scenario
+// to override the node chosen by route, in order to simulate an outdated topology.
 func (c *Client) firstNode(routed *node) *node {
 	if o, ok := c.opts.Observer.(interface{ FirstAddress() string }); ok {
 		for _, n := range *c.all.Load() {

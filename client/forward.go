@@ -12,30 +12,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// AnyPartition is the partition of a request that any node can execute, and of a COMMAND without
-// declared keys. Only the proxies of this module need it.
+// AnyPartition is used in place of a partition number for a request that any node can execute, and
+// for a COMMAND that declares no keys. It is needed only by the proxies in this module.
 const AnyPartition = -1
 
-// rawClient implements rawclient.API. Its methods use internal types, so Client must not have them.
+// rawClient implements rawclient.API, the low-level interface used by the proxies and tools in this
+// module. Its methods refer to internal types, so they cannot be part of Client's public API.
 type rawClient struct{ *Client }
 
-// rawHandle lets Client embed a rawclient.Handle without an exported field.
+// rawHandle is an alias that allows Client to embed a rawclient.Handle without exporting the field.
 type rawHandle = rawclient.Handle
 
-// Forward sends one request of the native protocol to the node that serves a partition, and returns the
-// reply.
+// Forward sends a native protocol request to the node that serves the given partition, and waits
+// for the reply.
 //
-// The client sets the id, deadline and epoch in the header; the deadline is that of ctx, unless req
-// has wire.FlagTimeLimit. It sends everything else unchanged, including the session and sequence number. The
-// caller must not change req before Forward returns. Forward changes only one thing in it: it adds
-// wire.CommandAcross if a node has asked for the coordinator.
+// The client sets the ID, deadline and epoch in the request header, and sends everything else
+// unchanged, including the session and sequence number. The deadline is taken from ctx unless req
+// has wire.FlagTimeLimit set. The caller must not modify req until Forward returns. Forward itself
+// modifies req only to add wire.CommandAcross if a node redirects the request to the coordinator.
 //
-// If a node answered, Forward stores the answer in reply, with a copy of the body, even if the node refused
-// the request. Ignore the id in reply. If no node answered, Forward returns an *Error. ErrUnknownOutcome
-// means that req may have been executed.
+// If a node replies, Forward stores the reply and a copy of its body in *reply and returns nil,
+// even if the node rejected the request. The ID in the reply is not meaningful. If no node replies,
+// Forward returns an *Error, which matches ErrUnknownOutcome if req may have been executed.
 func (c rawClient) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	if req.Op == wire.OpScan && c.searchPartition(ctx, partition) && ctx.Err() == nil {
-		// the cursor is past the last partition
+		// The cursor is past the last partition, so the scan is complete.
 		*reply = wire.Response{Status: wire.OK, Body: wire.BeginScanPage(nil)}
 		wire.FinishScanPage(reply.Body, 0, 0, 0)
 		return nil
@@ -43,7 +44,8 @@ func (c rawClient) Forward(ctx context.Context, partition int, req *wire.Request
 	return c.forward(ctx, c.rawCall(partition, req), req, reply)
 }
 
-// ForwardAgain is Forward for a write with a session that an earlier attempt may have executed.
+// ForwardAgain is like Forward, but for a write in a session that an earlier attempt may already
+// have executed.
 func (c rawClient) ForwardAgain(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	cl := c.rawCall(partition, req)
 	cl.try.MayHaveExecuted = true
@@ -67,8 +69,9 @@ func (c *Client) forward(ctx context.Context, cl *call, req *wire.Request, reply
 	return nil
 }
 
-// attemptContext returns the context for one attempt of a call. With rawclient.Extension, the sweeper takes over
-// the deadline.
+// attemptContext returns the context for one attempt of cl. This is normally ctx itself. If ctx
+// carries a rawclient.Extension, however, the sweeper enforces the deadline in place of the
+// context, so that the deadline can be extended.
 func (c *Client) attemptContext(ctx context.Context, cl *call) context.Context {
 	if !cl.raw {
 		return ctx
@@ -97,26 +100,31 @@ func (c *Client) rawCall(partition int, req *wire.Request) *call {
 	return cl
 }
 
-// detached is the part of a call of Send.
+// detached holds the additional state of a call made by Send, whose outcome is delivered to a
+// receiver instead of a waiting goroutine.
 type detached struct {
 	client  *Client
 	to      rawclient.Receiver
 	reply   *wire.Response
 	lane    uint32
-	inOrder bool // later requests must not overtake it, as they do with a large frame
-	// extraTicks is how much longer the call may wait for a node that is alive: see sweeper.allowForBulkJob.
+	inOrder bool // do not send it as a large frame, which later requests can overtake
+	// extraTicks is the number of additional sweeper ticks for which the call may wait, as long as
+	// the node remains responsive. See sweeper.allowForBulkJob.
 	extraTicks    int
 	behindBulkJob bool
 }
 
-// MaxOrderedBytes is the size of a body up to which the proxies of this module keep the order of requests.
+// MaxOrderedBytes is the maximum body size, in bytes, for which the proxies in this module preserve
+// the order of requests.
 const MaxOrderedBytes = 1 << 20
 
-// Send is one attempt of Forward that does not wait for the reply. Options.Timeout limits it, and it
-// does not change the deadline in req. The reply's body is appended to reply.Body[:0]. The caller must
-// leave req and reply alone until Receive is called, which may be before Send returns.
+// Send is an asynchronous variant of Forward that makes a single attempt and reports the outcome by
+// calling to.Receive, possibly before Send returns. The caller must not access req or reply until
+// then. The reply body is appended to reply.Body[:0]. The attempt is limited by Options.Timeout,
+// and the deadline in req is sent unchanged.
 //
-// Requests with the same lane reach a node in the order of the calls, as long as no connection fails.
+// Requests with the same lane reach a node in the order in which they were passed to Send, as long
+// as no connection fails.
 func (c rawClient) Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to rawclient.Receiver) {
 	cl := c.rawCall(partition, req)
 	cl.dst = reply.Body[:0]
@@ -129,7 +137,7 @@ func (c rawClient) Send(partition int, lane uint32, req *wire.Request, reply *wi
 	}
 }
 
-// deliver ends a call of Send.
+// deliver passes the outcome of a call made by Send to its receiver, and releases the call.
 func (c *Client) deliver(cl *call) {
 	to := cl.detached.to
 	var err error
@@ -143,7 +151,7 @@ func (c *Client) deliver(cl *call) {
 	to.Receive(err, retriable)
 }
 
-// copyReply stores the answer of a node in reply.
+// copyReply stores the node's reply in *reply.
 func (cl *call) copyReply(reply *wire.Response) {
 	*reply = wire.Response{}
 	if cl.hasReplyFields {
@@ -151,7 +159,7 @@ func (cl *call) copyReply(reply *wire.Response) {
 	} else if cl.version != 0 {
 		reply.Flags = wire.ReplyVersion
 	}
-	// These fields are meant for this client, not for the proxy's clients.
+	// These fields are addressed to this client and must not be forwarded to the proxy's clients.
 	reply.Flags &^= wire.ReplyLeader | wire.ReplyEpoch | wire.ReplyPartitions
 	reply.Leader = nil
 	reply.Epoch = 0
@@ -163,9 +171,10 @@ func (cl *call) copyReply(reply *wire.Response) {
 	}
 }
 
-// ForwardToAll sends the operation and the body of req to every node that is not known to be down.
-// It returns the body of each successful reply that arrives before the deadline of ctx (without one:
-// within a second), or an error if there is none.
+// ForwardToAll sends the operation and body of req to every node that is not known to be down. It
+// returns the bodies of the successful replies that arrive before the context's deadline, or within
+// one second if the context has no deadline. It returns an error only if no node replies
+// successfully.
 func (c rawClient) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
@@ -186,11 +195,12 @@ func (c rawClient) ForwardToAll(ctx context.Context, req *wire.Request) (replies
 	return replies, nil
 }
 
-// ForwardTo sends a request to the node with an ID, and returns the body of its reply. It makes one attempt.
+// ForwardTo sends req to the node with the given ID and returns the reply body. In a cluster, it
+// makes only one attempt.
 func (c rawClient) ForwardTo(ctx context.Context, nodeID string, req *wire.Request) ([]byte, error) {
 	cl := c.rawCall(AnyPartition, req)
 	defer c.release(cl)
-	if c.routes.Load() != nil { // otherwise there is only one server
+	if c.routes.Load() != nil { // a standalone server needs no target
 		cl.target = c.nodeNamed(nodeID)
 		if cl.target == nil {
 			return nil, ErrUnavailable
@@ -202,25 +212,26 @@ func (c rawClient) ForwardTo(ctx context.Context, nodeID string, req *wire.Reque
 	return cl.dst, err
 }
 
-// Offer contains the values that a server has announced in its handshake. A proxy can announce the
-// same to its own clients.
+// An Offer holds the capabilities that a server announced in its handshake. A proxy can announce
+// the same capabilities to its own clients.
 type Offer struct {
 	Limits   Limits
-	Sessions bool   // the server supports sessions
-	ClockMs  uint64 // the server's clock now, unix ms; 0: unknown
+	Sessions bool   // whether the server supports sessions
+	ClockMs  uint64 // server's current time in Unix milliseconds, or 0 if unknown
 }
 
-// Limits are the largest requests that a server accepts.
+// Limits describes the largest requests that a server accepts.
 type Limits struct {
-	MaxFrame    uint32 // bytes of a request or a reply
-	MaxKey      uint32 // bytes
-	MaxValue    uint32 // bytes
-	MaxBatch    uint32 // items of one batch
-	MaxScan     uint32 // entries of one page of a scan
-	MaxInFlight uint32 // unanswered requests on one connection
+	MaxFrame    uint32 // maximum size of a request or reply, in bytes
+	MaxKey      uint32 // maximum size of a key, in bytes
+	MaxValue    uint32 // maximum size of a value, in bytes
+	MaxBatch    uint32 // maximum number of items in a batch
+	MaxScan     uint32 // maximum number of entries in one page of a scan
+	MaxInFlight uint32 // maximum number of outstanding requests on a connection
 }
 
-// Offer returns the announcement of a connected node. It returns false if there is none.
+// Offer returns the capabilities announced by one of the connected nodes. It returns false if the
+// client is not currently connected to any node.
 func (c *Client) Offer() (Offer, bool) {
 	for _, n := range *c.all.Load() {
 		if cn := n.link(0).conn.Load(); cn != nil {

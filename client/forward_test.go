@@ -104,7 +104,8 @@ func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 	}
 }
 
-// A node may be the only one with the base snapshot that an undo needs.
+// The inventory request must be retried, because the restarted node may hold the only base snapshot
+// that an undo needs.
 func TestForwardToAll_AsksAgainForTheInventoryOfANodeThatHasRestarted(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var restarted atomic.Bool
@@ -112,7 +113,7 @@ func TestForwardToAll_AsksAgainForTheInventoryOfANodeThatHasRestarted(t *testing
 			switch {
 			case r.Op != wire.OpHistory:
 				return false
-			case node == 2 && !restarted.Swap(true): // the client learns of a power cut only when it sends
+			case node == 2 && !restarted.Swap(true): // a client notices a power failure only when it sends
 				fc.nodes[node].dropConnections()
 			default:
 				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte{byte(node)})

@@ -6,19 +6,19 @@ import (
 	"sync"
 )
 
-// maxGatherCalls is the maximum number of calls that Gather makes at the same time.
+// maxGatherCalls is the maximum number of calls that Gather runs concurrently.
 const maxGatherCalls = 128
 
-// Gather calls fn for each item, many at the same time, and returns the results in the order of the
-// items. The client sends the requests of all goroutines together, so this is its pipeline, for
-// calls of every kind:
+// Gather calls fn for each item, running up to 128 calls concurrently, and returns the results in
+// the same order as the items. Because a [Client] combines concurrent requests into a single
+// network write, Gather serves as a pipeline for any kind of call:
 //
 //	users, err := client.Gather(ctx, ids, func(ctx context.Context, id string) (map[string]string, error) {
 //		return c.Hash("user:" + id).All(ctx)
 //	})
 //
-// It returns when all calls have ended. If some have failed, it returns the first error in the
-// order of the items, and the results of the others.
+// Gather always waits for all calls to finish. If any of them fail, it returns the error for the
+// earliest failed item, along with the results of the other calls.
 func Gather[I, R any](ctx context.Context, items []I, fn func(ctx context.Context, item I) (R, error)) ([]R, error) {
 	results := make([]R, len(items))
 	errs := make([]error, len(items))

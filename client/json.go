@@ -9,28 +9,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// JSON is a document under one key, whose parts can be read and changed. It is a value without
-// state: create one where you need it.
+// A JSON is a handle for a JSON document stored under one key. Parts of the document can be read
+// and modified individually.
 //
 //	err := c.JSON("user:1").Set(ctx, "$", User{Name: "Ann"})
 //	var name string
 //	err = c.JSON("user:1").Get(ctx, "$.name", &name)
 //
-// A path is a JSONPath: $ is the whole document, $.tags[0] one value, and $..name any number of
-// values. A write changes all of them. Package encoding/json converts the values; use
-// json.RawMessage for text. Do has the other JSON commands of Redis.
+// Paths use JSONPath syntax and must begin with "$". For example, $ selects the whole document,
+// $.tags[0] selects a single value, and $..name selects any number of values. A write modifies
+// every value that its path selects.
+//
+// Values are converted with package [encoding/json]. To read or write JSON text directly, use
+// [json.RawMessage]. The Redis JSON commands that have no method here are available through
+// [Client.Do].
+//
+// The handle holds no data or connection state, so it can be created wherever it is needed.
 type JSON struct{ JSONReader }
 
-// JSONReader has the methods of a JSON document that change nothing.
+// JSONReader provides the read-only methods of [JSON] and [TxnJSON].
 type JSONReader struct{ collection }
 
-// JSON returns the document with this key, which need not exist yet. opts are as for Hash.
+// JSON returns a handle for the document stored under key. It does not contact the server, and the
+// key does not have to exist. The options apply as described for [Client.Hash].
 func (c *Client) JSON(key string, opts ...Option) JSON {
 	return JSON{JSONReader{c.collection(key, opts)}}
 }
 
-// Get stores the first value at a path in to, as json.Unmarshal does. It returns ErrNotFound if
-// there is no such key or value.
+// Get decodes the first value selected by path into the value pointed to by to, using
+// [json.Unmarshal]. It returns [ErrNotFound] if the key does not exist or the path selects nothing.
 func (j JSONReader) Get(ctx context.Context, path string, to any) error {
 	var all []json.RawMessage
 	if err := j.GetAll(ctx, path, &all); err != nil {
@@ -42,8 +49,8 @@ func (j JSONReader) Get(ctx context.Context, path string, to any) error {
 	return json.Unmarshal(all[0], to)
 }
 
-// GetAll stores all values at a path in to, which points to a slice. It returns ErrNotFound if
-// there is no such key.
+// GetAll decodes all values selected by path into the slice pointed to by to. It returns
+// [ErrNotFound] if the key does not exist.
 func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 	args, err := j.request("JSON.GET", path)
 	if err != nil {
@@ -56,9 +63,10 @@ func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 	return json.Unmarshal([]byte(text), to)
 }
 
-// request returns the arguments of a command, with the values as JSON text.
+// request builds the arguments of the named command, encoding each value as JSON.
 func (j JSONReader) request(name, path string, values ...any) ([]string, error) {
-	// The server would take any other for a path in the old syntax, which has other replies.
+	// The server would interpret any other path in the legacy syntax, whose replies have a
+	// different form.
 	if path != "$" && !strings.HasPrefix(path, "$.") && !strings.HasPrefix(path, "$[") {
 		return nil, invalidArgument(name, j.key, "a path is $, or begins with $. or $[")
 	}
@@ -83,38 +91,43 @@ func writeJSON[T any](
 	return write(ctx, j.collection, as, args...)
 }
 
-// Set replaces the values at a path, or adds a member to an object. The path $ creates the key. Set
-// returns ErrNotFound if the document has no such object.
+// Set replaces the values selected by path, or adds a member if the path names a new member of an
+// existing object. Setting the path "$" creates the key if necessary. Set returns [ErrNotFound] if
+// the parent object does not exist.
 func (j JSON) Set(ctx context.Context, path string, value any) error {
 	return noResult(writeJSON(ctx, j, asStored, "JSON.SET", path, value))
 }
 
-// Merge is Set with a JSON Merge Patch (RFC 7396): objects are merged, and null removes a member.
+// Merge applies patch to the values selected by path as a JSON Merge Patch (RFC 7396). Unlike
+// [JSON.Set], it merges objects instead of replacing them, and a null in the patch removes the
+// corresponding member.
 func (j JSON) Merge(ctx context.Context, path string, patch any) error {
 	return noResult(writeJSON(ctx, j, asStored, "JSON.MERGE", path, patch))
 }
 
-// Delete removes the values at a path, and returns their number. The path $ removes the key,
-// and so does removing the last member or element of the document.
+// Delete removes the values selected by path and returns the number removed. Deleting the path "$",
+// or the document's last member or element, deletes the key.
 func (j JSON) Delete(ctx context.Context, path string) (int64, error) {
 	return writeJSON(ctx, j, asInt, "JSON.DEL", path)
 }
 
-// Increment adds delta to the numbers at a path, and returns the first sum, or ErrNotFound.
+// Increment adds delta to every number selected by path and returns the new value of the first one.
+// It returns [ErrNotFound] if the path selects no number.
 func (j JSON) Increment(ctx context.Context, path string, delta int64) (json.Number, error) {
 	return writeJSON(ctx, j, asFirstSum, "JSON.NUMINCRBY", path, delta)
 }
 
-// Append adds a value to the end of the arrays at a path. It returns the length of the first one, or
-// ErrNotFound.
+// Append appends value to every array selected by path and returns the new length of the first one.
+// It returns [ErrNotFound] if the path selects no array.
 func (j JSON) Append(ctx context.Context, path string, value any) (int64, error) {
 	return writeJSON(ctx, j, asFirstLength, "JSON.ARRAPPEND", path, value)
 }
 
-// TxnJSON is a JSON document in a transaction.
+// A TxnJSON is a handle for a JSON document within a transaction. Reads are executed immediately,
+// and writes are queued until the transaction commits.
 type TxnJSON struct{ JSONReader }
 
-// JSON returns the document with this key.
+// JSON returns a handle for accessing the document stored under key within the transaction.
 func (tx *Txn) JSON(key string) TxnJSON { return TxnJSON{JSONReader{tx.collection(key)}} }
 
 func queueJSON[T any](j TxnJSON, as func(*reply) T, name, path string, values ...any) *Later[T] {
@@ -123,26 +136,30 @@ func queueJSON[T any](j TxnJSON, as func(*reply) T, name, path string, values ..
 	return queueWrite(j.collection, as, args...)
 }
 
-// Set replaces the values at a path, or adds a member to an object.
+// Set queues a write that replaces the values selected by path or adds a member to an object, like
+// [JSON.Set].
 func (j TxnJSON) Set(path string, value any) { queueJSON(j, asStored, "JSON.SET", path, value) }
 
-// Merge applies a JSON Merge Patch.
+// Merge queues a write that applies a JSON Merge Patch, like [JSON.Merge].
 func (j TxnJSON) Merge(path string, patch any) { queueJSON(j, asStored, "JSON.MERGE", path, patch) }
 
-// Delete removes the values at a path. The result is their number.
+// Delete queues a write that removes the values selected by path. Its result is the number of
+// values removed.
 func (j TxnJSON) Delete(path string) *Later[int64] { return queueJSON(j, asInt, "JSON.DEL", path) }
 
-// Increment adds delta to the numbers at a path. The result is the first sum.
+// Increment queues a write that adds delta to every number selected by path. Its result is the new
+// value of the first number.
 func (j TxnJSON) Increment(path string, delta int64) *Later[json.Number] {
 	return queueJSON(j, asFirstSum, "JSON.NUMINCRBY", path, delta)
 }
 
-// Append adds a value to the end of the arrays at a path. The result is the length of the first one.
+// Append queues a write that appends value to every array selected by path. Its result is the new
+// length of the first array.
 func (j TxnJSON) Append(path string, value any) *Later[int64] {
 	return queueJSON(j, asFirstLength, "JSON.ARRAPPEND", path, value)
 }
 
-// asStored reads OK, or null for a path that leads nowhere.
+// asStored parses a reply that is either OK, or null if the path does not exist.
 func asStored(r *reply) (none struct{}) {
 	if r.next().Null {
 		r.missing()
@@ -150,7 +167,8 @@ func asStored(r *reply) (none struct{}) {
 	return none
 }
 
-// asFirstLength reads an array of lengths, with null for the values that have none.
+// asFirstLength parses an array of lengths and returns the first one that is not null. A null
+// stands for a selected value that is not an array.
 func asFirstLength(r *reply) int64 {
 	for _, length := range listOf(r, (*reply).next) {
 		if !length.Null {
@@ -161,7 +179,7 @@ func asFirstLength(r *reply) int64 {
 	return 0
 }
 
-// asFirstSum reads JSON text such as [null,3].
+// asFirstSum parses JSON text such as [null,3] and returns the first number in it.
 func asFirstSum(r *reply) json.Number {
 	for sum := range strings.SplitSeq(strings.Trim(asText(r), "[]"), ",") {
 		if sum != "null" && sum != "" {

@@ -9,19 +9,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// The partition of a script without declared keys is unknown until the script uses its first key. So
-// the call goes to the leader of partition 0. If another node leads the key's partition, the reply is
-// NOT_LEADER with that node's address. The client follows it like any redirect, with the same session
-// and sequence number, so the key's partition recognizes a retry. But the redirect names no
-// partition, and must not change the routes.
+// This file routes keyless calls, which are scripts that declare no keys.
+//
+// The partition of such a script is unknown until the script accesses its first key, so the client
+// initially sends it to the leader of partition 0. If another node leads the key's partition, the
+// reply is NOT_LEADER with that node's address. The client follows this redirect like any other,
+// keeping the session and sequence number so that the key's partition can recognize a retry.
+// However, the redirect does not say which partition it refers to, so it must not be used to update
+// the routes.
 
-// keyless reports whether the call is a COMMAND whose node is unknown.
+// keyless reports whether the call is a COMMAND whose partition is unknown.
 func (cl *call) keyless() bool {
 	return cl.req.Op == wire.OpCommand && cl.destination() == AnyPartition
 }
 
-// markRetry tells the nodes if an earlier attempt of a write without keys may have been executed. A
-// script that makes its first key from TIME could otherwise run again, in another partition.
+// markRetry flags a keyless write as a retry if an earlier attempt may have been executed. Without
+// the flag, a script that derives its first key from TIME could run a second time, in a different
+// partition.
 func (cl *call) markRetry() {
 	hasKey := cl.tag != nil || (cl.raw && cl.partition != AnyPartition)
 	if cl.try.MayHaveExecuted && cl.req.Op == wire.OpCommand && cl.req.Writes() && !hasKey {
@@ -29,7 +33,8 @@ func (cl *call) markRetry() {
 	}
 }
 
-// routeKeyless returns the node for the next attempt of a keyless call, or nil.
+// routeKeyless returns the node for the next attempt of a keyless call, or nil if none is
+// available.
 func (r *routes) routeKeyless(cl *call) *node {
 	if cl.hint != nil && cl.hint.health() != retry.Down {
 		return cl.hint
@@ -37,8 +42,9 @@ func (r *routes) routeKeyless(cl *call) *node {
 	return r.parts[0].Pick(false, &cl.rotation, rand.Uint64, (*node).health)
 }
 
-// replaced reports whether other nodes have taken over all partitions of a node. Only then a keyless
-// call leaves a silent node: a slow script would otherwise be redirected to it, and start again.
+// replaced reports whether other nodes have taken over all the partitions of a silent node. A
+// keyless call moves away from a silent node only in that case. Otherwise, a script that is merely
+// slow could be redirected back to the same node and start over.
 func (r *routes) replaced(silent *node) bool {
 	for p := range r.parts {
 		if r.parts[p].Leader() == silent {
@@ -48,13 +54,15 @@ func (r *routes) replaced(silent *node) bool {
 	return r.parts[0].Elsewhere(false, silent, (*node).health)
 }
 
-// scriptCommands have the arguments: script, number of keys, keys. Read only.
+// scriptCommands lists the commands whose arguments are a script, the number of keys, and the keys.
+// It must not be modified.
 var scriptCommands = []string{"eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro"}
 
-// routingKey returns the key by which DoRaw routes a command; nil: it declares none.
+// routingKey returns the key by which DoRaw routes a command, or nil if the command declares no
+// keys.
 func routingKey(args [][]byte) []byte {
 	if len(args) > 0 && len(args[0]) > 3 && bytes.EqualFold(args[0][:3], viewOf("ft.")) {
-		return database.IndexKey(0) // the commands of search name an index instead of a key
+		return database.IndexKey(0) // search commands name an index instead of a key
 	}
 	if len(args) < 2 {
 		return nil

@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// evalWith runs an EVAL that declares the given number of keys and whose only other argument is
+// last. The fake cluster treats last as the key that the script accesses.
 func evalWith(t *testing.T, c *Client, keys, last string) {
 	args := bytes.Fields([]byte("EVAL script " + keys + " " + last))
 	if _, err := c.DoRaw(t.Context(), args, false, 2); err != nil {
@@ -43,6 +45,8 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 	})
 }
 
+// Node 1 executes a keyless script and then fails before replying. The retry on the new leader,
+// node 2, must be flagged as a retry and must not execute the script again.
 func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 	for name, fail := range map[string]func(*fakeCluster){
 		"killed": func(fc *fakeCluster) { fc.kill(1) },
@@ -55,7 +59,7 @@ func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 						t.Errorf("marked as a retry at node %d: %v", node, marked)
 					}
 					if node == 1 && r.Op == wire.OpCommand {
-						fs.out = nil // executed, but not answered
+						fs.out = nil // discard the reply after executing the script
 						fc.hang(1)
 					}
 				})

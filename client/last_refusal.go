@@ -10,20 +10,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// lastRefusal lets a call whose partition stays unavailable end with that refusal. Otherwise the deadline
-// could cut off the last attempt, and the caller would get a timeout or an unknown outcome without a reason.
+// lastRejection tracks the most recent rejection of a call that is being retried, so that the call
+// can fail with that rejection if its partition remains unavailable. Without it, the deadline could
+// expire in the middle of the last attempt, and the caller would see a timeout or an unknown
+// outcome with no explanation.
 type lastRefusal struct {
-	deadline time.Time // zero: none
+	deadline time.Time // zero if the call has no deadline
 	timeout  time.Duration
-	sentAt   time.Time // of the last attempt
+	sentAt   time.Time // when the last attempt was sent
 
-	// Of the last attempt. status is OK unless that was refused for lack of a leader or of replicas, or as busy.
+	// The following fields describe the last attempt. The status is OK unless the attempt was
+	// rejected because there was no leader, there were too few replicas, or the server was busy.
 	status wire.Status
 	text   string
 	took   time.Duration
 }
 
-// newLastRefusal is called after the first attempt. bounded is true if the deadline of ctx is the caller's.
+// newLastRejection returns the tracker for a call that has just made its first attempt. The bounded
+// argument reports whether the deadline of ctx was set by the caller rather than by
+// Options.Timeout.
 func (c *Client) newLastRefusal(ctx context.Context, cl *call, bounded bool) lastRefusal {
 	r := lastRefusal{timeout: c.opts.Timeout}
 	if bounded {
@@ -34,7 +39,7 @@ func (c *Client) newLastRefusal(ctx context.Context, cl *call, bounded bool) las
 	return r
 }
 
-// note records the outcome of an attempt.
+// record stores the outcome of the attempt that has just finished.
 func (r *lastRefusal) note(cl *call) {
 	r.status = wire.OK
 	r.text = cl.text
@@ -43,13 +48,15 @@ func (r *lastRefusal) note(cl *call) {
 	case cl.try.Outcome != retry.Replied, r.deadline.IsZero():
 	case cl.try.Status == wire.Unavailable:
 		r.status = wire.Unavailable
-		r.took = time.Since(r.sentAt) // the next attempt may wait as long, for example for the same lock
+		r.took = time.Since(r.sentAt) // the next attempt may take as long, e.g. for the same lock
 	case cl.try.Status == wire.NotLeader, cl.try.Status == wire.Busy, cl.try.Status == wire.NoReplicas:
 		r.status = cl.try.Status
 	}
 }
 
-// beginAttempt reports whether there is time for another attempt.
+// beginAttempt records the start of a new attempt and reports whether there is enough time left to
+// make it. It returns false only for a rejected write that has definitely not been executed, where
+// running out of time would turn a known outcome into an unknown one.
 func (r *lastRefusal) beginAttempt(cl *call) bool {
 	r.sentAt = time.Now()
 	if r.status == wire.OK || cl.try.MayHaveExecuted || !cl.request().Writes {
@@ -58,8 +65,9 @@ func (r *lastRefusal) beginAttempt(cl *call) bool {
 	return r.deadline.Sub(r.sentAt) >= retry.TimeForAnswer(r.timeout, r.took)
 }
 
-// explainTimeout replaces the timeout of an attempt with the refusal of the one before, unless a write may
-// have been executed. It reports whether it has done so.
+// explainTimeout replaces the outcome of an attempt that timed out with the rejection of the
+// previous attempt, and reports whether it did so. It leaves the outcome unchanged if the call is a
+// write that may have been executed.
 func (r *lastRefusal) explainTimeout(cl *call) bool {
 	timedOut := false
 	switch cl.try.Outcome {
@@ -78,7 +86,8 @@ func (r *lastRefusal) explainTimeout(cl *call) bool {
 	return true
 }
 
-// unavailablePart names the part of the cluster that a call could not reach.
+// unavailablePart describes the part of the cluster that the call could not reach, for use in an
+// error message.
 func (cl *call) unavailablePart() string {
 	switch {
 	case cl.across():

@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// cutter makes connections that break before the reply to a request with a certain text arrives, once for each text.
+// A cutter dials connections that can lose a reply. When a request contains the stored text, the
+// cutter clears the text and breaks that connection before the reply is delivered.
 type cutter struct{ text atomic.Pointer[string] }
 
 type cutConn struct {
@@ -60,7 +61,7 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 		var length, sum *Later[int64]
 		err := c.Transact(ctx, func(tx *Txn) error {
 			_, err := tx.List("other").Len(ctx)
-			// in two partitions
+			// These two keys belong to different partitions.
 			length = tx.List("other").PushRight("x")
 			sum = tx.Increment("sum", 1)
 			return err
@@ -85,7 +86,8 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 	}
 }
 
-// cutClient returns a client of a real server that loses the reply to its first request with a text.
+// cutClient returns a client for a real server. The client loses the reply to its first request
+// that contains text.
 func cutClient(t *testing.T, text string) *Client {
 	cut := new(cutter)
 	cut.text.Store(&text)
@@ -97,7 +99,7 @@ func cutClient(t *testing.T, text string) *Client {
 
 func TestLostReply_CommittedTransactionDoesNotFailWhenItIsRepeated(t *testing.T) {
 	Must(t, cutClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
-		tx.Increment("k", 1) // would fail the second time
+		tx.Increment("k", 1) // would fail if it were executed a second time
 		tx.Put("k", []byte("no number"))
 		return nil
 	}))

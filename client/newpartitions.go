@@ -10,14 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Counts, scans, backups and watches of a prefix visit all partitions. After a split, the old
-// partition no longer has the keys of the new one, and at first only its own replicas know the new
-// partition. So the client requests the topology from the node that has answered, before it relies
-// on the number of partitions. Scans and counts skip that round trip if the reply shows that the node
-// knows no additional partition.
+// This file makes sure that operations which visit every partition (counts, scans, backups and
+// prefix watches) do not miss a partition that has just been split off.
+//
+// After a split, the original partition no longer holds the keys that moved, and at first only its
+// own replicas know that the new partition exists. Before relying on the number of partitions, the
+// client therefore requests the topology from the node that replied. Scans and counts skip this
+// round trip if the reply shows that the node knows of no additional partitions.
 
-// coversPartition reports whether the successful call is the last page of a partition, or the
-// beginning of its backup or of a watch of a prefix.
+// coversPartition reports whether a successful call accounts for a whole partition. That is the
+// case for the last page of a partition in a scan, and for the first request of a backup or a
+// prefix watch.
 func (cl *call) coversPartition() bool {
 	switch cl.req.Op {
 	case wire.OpScan:
@@ -34,8 +37,8 @@ func (cl *call) coversPartition() bool {
 
 var errNoTopology = errors.New("the node has not sent its topology")
 
-// learnPartitions makes sure that the client knows every partition that the node knew when it replied to
-// a call. It returns false if the node does not send its topology.
+// learnPartitions ensures that the client knows every partition that the node knew when it replied
+// to cl. It returns false if the node's topology was needed but could not be fetched.
 func (c *Client) learnPartitions(ctx context.Context, cl *call) bool {
 	r := c.routes.Load()
 	if r == nil || (cl.replyHas(wire.ReplyPartitions) && int(cl.reply.Partitions) <= len(r.parts)) {
@@ -44,8 +47,10 @@ func (c *Client) learnPartitions(ctx context.Context, cl *call) bool {
 	return c.requestTopologyOn(ctx, cl.via)
 }
 
-// discoverPartitions runs after a call that covers a partition. If the node does not send its
-// topology, the reply counts as lost, and the call is repeated once.
+// discoverPartitions updates the topology after a call that covers a partition. If the node does
+// not send its topology, the reply is treated as lost and the call is retried once. If the reply
+// ends a scan even though more partitions exist, its cursor is rewritten to continue with the next
+// partition.
 func (c *Client) discoverPartitions(ctx context.Context, cl *call, deadline time.Time) error {
 	for repeated := false; !c.learnPartitions(ctx, cl); repeated = true {
 		cl.try.Outcome = retry.LostSent
@@ -66,15 +71,17 @@ func (c *Client) discoverPartitions(ctx context.Context, cl *call, deadline time
 		c.searchPartition(ctx, cl.partition+1)
 	}
 	if r := c.routes.Load(); r != nil && cl.partition+1 < len(r.parts) {
-		// this node does not know the next partition yet
+		// The node does not know about the next partition yet, so it ended the scan too early.
 		wire.FinishScanPage(cl.dst, 0, uint64(cl.partition+1)<<cursorBits, page.Len())
 	}
 	return nil
 }
 
-// searchPartition requests the topology from all reachable nodes if the client does not know a
-// partition. It reports whether the partition is still missing. A proxy needs this before it ends a
-// scan: the earlier pages may have come through another proxy, which already knew of a split.
+// searchPartition requests the topology from all reachable nodes if the client does not know the
+// given partition, and reports whether the partition is still unknown afterward.
+//
+// A proxy must do this before it ends a scan, because the earlier pages may have been served by
+// another proxy that already knew about a split.
 func (c *Client) searchPartition(ctx context.Context, partition int) (missing bool) {
 	unknown := func() bool {
 		r := c.routes.Load()

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// unnoticedSplit splits partition 0 without telling the client.
+// unnoticedSplit splits partition 0 without pushing the new topology to the client.
 func unnoticedSplit(fc *fakeCluster) {
 	fc.mu.Lock()
 	fc.pushing = false
@@ -27,7 +27,8 @@ func TestSplit_VisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 	nothing := func(*wire.Request) []byte { return nil }
 	for name, partitions := range map[string]func(*testing.T, *fakeCluster, *Client) int{
 		"scan": func(t *testing.T, fc *fakeCluster, c *Client) (pages int) {
-			answer(fc, wire.OpScan, func(*wire.Request) []byte { // each node takes its partition for the last
+			// Each node believes that its partition is the last one.
+			answer(fc, wire.OpScan, func(*wire.Request) []byte {
 				pages++
 				page := wire.BeginScanPage(nil)
 				wire.FinishScanPage(page, 0, 0, 0)
@@ -85,14 +86,15 @@ func TestSplit_CountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
 		fc.mu.Lock()
 		fc.pushing = false
 		fc.mu.Unlock()
-		fc.split(0, 1) // this node has led nothing before
+		fc.split(0, 1) // this node was not a leader before
 		if n, err := c.Count(t.Context()); n != 20 || err != nil {
 			t.Errorf("%d of 20 keys: %v", n, err)
 		}
 	})
 }
 
-// The earlier pages of a scan may have come through another proxy, and only that proxy knows of the split.
+// The earlier pages of a scan may have been served by another proxy, and only that proxy may know
+// about the split. This proxy must look for the new partition before it ends the scan.
 func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 	for _, want := range []struct {
 		partition, keys int
@@ -103,7 +105,8 @@ func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 			before := fc.topology().Append(nil)
 			fc.mu.Unlock()
 			unnoticedSplit(fc)
-			fc.on(func(node int, fs *fakeSession, r *wire.Request) bool { // only node 0 knows partition 3
+			// Only node 0 knows about partition 3.
+			fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
 				switch {
 				case r.Op == wire.OpTopology && node != 0:
 					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, before)

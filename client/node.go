@@ -19,35 +19,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// node is one server address with its connections.
+// A node represents one server address and the client's connections to it.
 //
-// A node starts to connect when a call first needs it. When the topology no longer contains the node, it is
-// retired: it gets no new calls, and its connections are closed after their calls have ended. After that, a
-// node of Options.Addresses is parked, because the client may need it again. Any other node is removed.
+// A node starts connecting when a call first needs it. When it disappears from the topology, it is
+// retired: it receives no new calls, and its connections are closed once their pending calls have
+// finished. A seed node (one listed in Options.Addresses) is then parked, because the client may
+// need it again. Any other node is removed.
 type node struct {
 	client  *Client
 	address string // address to dial
 	links   []*link
-	seed    bool // from Options.Addresses
+	seed    bool // listed in Options.Addresses
 
 	publisher publisher
 
-	started    atomic.Bool // changed under client.mu
-	retired    atomic.Bool // changed under client.mu
-	inTopology bool        // the current topology contains it; guarded by client.mu
+	started    atomic.Bool // modified under client.mu
+	retired    atomic.Bool // modified under client.mu
+	inTopology bool        // part of the current topology; guarded by client.mu
 }
 
-// link maintains one connection to a node. One goroutine (run) connects, reads from the connection,
-// and reconnects with exponential backoff after it has broken.
+// A link maintains one connection to a node. Its goroutine, run, establishes the connection, reads
+// from it, and reconnects with exponential backoff when it breaks.
 type link struct {
 	node *node
-	conn atomic.Pointer[conn] // nil: not connected
+	conn atomic.Pointer[conn] // nil while disconnected
 
 	mu      sync.Mutex
 	lastErr error // why there is no connection; nil before the first attempt; guarded by mu
 
-	needed chan struct{}   // capacity 1: a call needs the node again
-	ctx    context.Context // ends when the node is removed
+	needed chan struct{}   // capacity 1; signals that a call needs the node again
+	ctx    context.Context // canceled when the node is removed
 	cancel context.CancelFunc
 }
 
@@ -62,7 +63,8 @@ func newNode(c *Client, address string) *node {
 	return n
 }
 
-// start lets the node connect. More calls have no effect.
+// start begins connecting to the node, or reactivates it if it has been retired. It does nothing if
+// the node is already active.
 func (n *node) start() {
 	if n.started.Load() && !n.retired.Load() {
 		return
@@ -72,7 +74,7 @@ func (n *node) start() {
 	n.startLocked()
 }
 
-// startLocked is like start, but needs client.mu.
+// startLocked is like start, but client.mu must be held.
 func (n *node) startLocked() {
 	c := n.client
 	if c.closed {
@@ -91,14 +93,15 @@ func (n *node) startLocked() {
 	}
 }
 
-// retire stops the use of the node. The sweeper closes its connections. Needs client.mu.
+// retire takes the node out of use. The sweeper closes its connections once they are idle.
+// client.mu must be held.
 func (n *node) retire() {
 	if n.started.Load() && n.retired.CompareAndSwap(false, true) {
 		n.client.sweeper.notify()
 	}
 }
 
-// conns yields the open connections.
+// conns iterates over the node's open connections.
 func (n *node) conns(yield func(*conn) bool) {
 	for _, l := range n.links {
 		if cn := l.conn.Load(); cn != nil && !yield(cn) {
@@ -107,8 +110,8 @@ func (n *node) conns(yield func(*conn) bool) {
 	}
 }
 
-// closeIdle closes the connections of a retired node that have no open calls. It reports whether
-// all are closed.
+// closeIdle closes those connections of a retired node that have no pending calls. It reports
+// whether all connections were already closed.
 func (n *node) closeIdle() (allClosed bool) {
 	allClosed = true
 	for cn := range n.conns {
@@ -123,7 +126,8 @@ func (n *node) closeIdle() (allClosed bool) {
 // errRetired is the reason for closing the connections of a node that is no longer in the topology.
 var errRetired = errors.New("the node is no longer in the topology")
 
-// connectFirst starts the node and waits until its first link has connected or failed.
+// connectFirst starts the node and waits until its first link has either connected or failed to
+// connect.
 func (n *node) connectFirst(ctx context.Context) error {
 	n.start()
 	for {
@@ -138,7 +142,8 @@ func (n *node) connectFirst(ctx context.Context) error {
 	}
 }
 
-// firstAttempt reports whether the first link has connected or failed. The end of ctx counts as a failure.
+// firstAttempt reports whether the node's first link has finished an attempt to connect, and
+// returns the error if the attempt failed. If ctx is done, the attempt counts as failed.
 func (n *node) firstAttempt(ctx context.Context) (ended bool, err error) {
 	l := n.links[0]
 	if l.conn.Load() != nil {
@@ -158,7 +163,8 @@ func (n *node) reachable() bool {
 	return false
 }
 
-// silent reports whether replies are missing on a connection and nothing has arrived there for a while.
+// silent reports whether any of the node's connections is waiting for replies but has received
+// nothing for silentAfter.
 func (n *node) silent() bool {
 	for cn := range n.conns {
 		if cn.silent.Load() {
@@ -168,7 +174,7 @@ func (n *node) silent() bool {
 	return false
 }
 
-// health combines reachable and silent for package retry.
+// health summarizes reachable and silent in the form that package retry expects.
 func (n *node) health() retry.Health {
 	switch {
 	case !n.reachable():
@@ -179,7 +185,7 @@ func (n *node) health() retry.Health {
 	return retry.Well
 }
 
-// close ends the node's links.
+// close stops the node's links and closes their connections.
 func (n *node) close() {
 	for _, l := range n.links {
 		l.cancel()
@@ -189,7 +195,8 @@ func (n *node) close() {
 	}
 }
 
-// link returns the link for a lane, or another link that is connected.
+// link returns the link assigned to lane. If that link is disconnected, it returns a connected link
+// instead, provided that there is one.
 func (n *node) link(lane uint32) *link {
 	own := n.links[int(lane)%len(n.links)]
 	if len(n.links) == 1 || own.conn.Load() != nil {
@@ -203,7 +210,7 @@ func (n *node) link(lane uint32) *link {
 	return own
 }
 
-// linkOf returns the link for a call.
+// linkOf returns the link on which cl should be sent.
 func (n *node) linkOf(cl *call) *link {
 	if cl.pin != nil {
 		return cl.pin.link
@@ -214,14 +221,16 @@ func (n *node) linkOf(cl *call) *link {
 	return n.link(cl.lane)
 }
 
-// lastError returns the error of the last connection or attempt; nil before the first.
+// lastError returns the error that ended the last connection or connection attempt. It returns nil
+// before the first attempt and while the link is connected.
 func (l *link) lastError() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lastErr
 }
 
-// publish sets the link's connection, or the error if there is none, and wakes all waiting calls.
+// publish stores the link's new connection, or the reason why it has none, and wakes all calls that
+// are waiting for a connection.
 func (l *link) publish(cn *conn, err error) {
 	l.mu.Lock()
 	l.conn.Store(cn)
@@ -233,7 +242,7 @@ func (l *link) publish(cn *conn, err error) {
 	}
 }
 
-// park waits until a call needs the node again.
+// park blocks while the node is retired, until a call needs it again or it is removed.
 func (l *link) park() {
 	for l.node.retired.Load() && l.ctx.Err() == nil {
 		select {
@@ -243,7 +252,8 @@ func (l *link) park() {
 	}
 }
 
-// run connects, reads and connects again until the node is removed.
+// run is the link's goroutine. It connects, serves the connection and reconnects, until the node is
+// removed.
 func (l *link) run() {
 	var pause backoff.Pause
 	for l.park(); l.ctx.Err() == nil; l.park() {
@@ -260,7 +270,7 @@ func (l *link) run() {
 				Cause:  cn.cause(),
 			})
 			if cn.reads.Load() > 0 {
-				pause.Reset() // the connection was useful
+				pause.Reset() // the connection worked, so restart the backoff
 			}
 		}
 		wait := pause.Take(retry.DialPauses, rand.Uint64())
@@ -277,7 +287,8 @@ func (l *link) run() {
 	l.publish(nil, ErrClosed)
 }
 
-// serve runs the connection until it breaks. Both of its goroutines have ended when serve returns.
+// serve runs the connection's reader and writer until the connection breaks. Both have finished by
+// the time serve returns.
 func (l *link) serve(cn *conn) {
 	stop := context.AfterFunc(l.ctx, func() { cn.fail(ErrClosed) })
 	defer stop()
@@ -290,7 +301,7 @@ func (l *link) serve(cn *conn) {
 	<-written
 }
 
-// dial connects and does the handshake.
+// dial establishes a connection and performs the handshake.
 func (l *link) dial() (*conn, error) {
 	opts := &l.node.client.opts
 	ctx, cancel := context.WithTimeout(l.ctx, opts.DialTimeout)
@@ -299,8 +310,8 @@ func (l *link) dial() (*conn, error) {
 	if err != nil {
 		return nil, l.dialError(wire.Unavailable, err)
 	}
-	// If the context ends, the deadline stops the handshake at any point. The function runs in another
-	// goroutine, so it must only use variables that are not assigned again.
+	// When ctx is done, a deadline in the past interrupts the handshake wherever it is blocked. The
+	// callback runs in another goroutine, so it must use only variables that are never reassigned.
 	stop := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	nc := network.WithRawCalls(raw)
@@ -327,8 +338,8 @@ func (l *link) dial() (*conn, error) {
 	return newConn(l, nc, hello, rest), nil
 }
 
-// handshake sends the client's hello and reads the server's. rest contains the bytes that were read
-// after it.
+// handshake sends the client's hello and reads the server's hello. It returns any bytes that were
+// read beyond the end of the hello in rest.
 func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err error) {
 	opts := &l.node.client.opts
 	ours := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: opts.Name,
@@ -370,7 +381,8 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 	}
 }
 
-// checkHello returns an error if the server's hello refuses the client.
+// checkHello returns an error if the server has rejected the client, or if its hello shows that the
+// client cannot use it.
 func (l *link) checkHello(h *wire.ServerHello) error {
 	if h.Status != wire.OK {
 		return &Error{Op: "CONNECT", Node: l.node.address, Status: Status(h.Status), Message: h.Message,

@@ -7,7 +7,7 @@ import (
 // maxNodes is the maximum number of nodes that a client connects to.
 const maxNodes = 4096
 
-// addSeeds adds the nodes of Options.Addresses.
+// addSeeds creates a node for each address in Options.Addresses.
 func (c *Client) addSeeds() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -21,8 +21,8 @@ func (c *Client) addSeeds() {
 	}
 }
 
-// nodeAt returns the node with a dial address, and adds it if necessary, but does not start it. It returns
-// nil if there are too many nodes. Needs mu.
+// nodeAt returns the node with the given dial address. If there is none, it creates one without
+// starting it, or returns nil if the client already has maxNodes nodes. c.mu must be held.
 func (c *Client) nodeAt(address string) *node {
 	if n := c.byAddress[address]; n != nil {
 		return n
@@ -33,18 +33,19 @@ func (c *Client) nodeAt(address string) *node {
 	}
 	n := newNode(c, address)
 	c.byAddress[address] = n
-	more := append(slices.Clip(all), n) // readers may still use the old slice
+	more := append(slices.Clip(all), n) // copy, because readers may still use the old slice
 	c.all.Store(&more)
 	return n
 }
 
-// releaseRetired parks or removes a retired node after its calls have ended. It returns true when it is done.
+// releaseRetired closes the idle connections of a retired node. Once all are closed, it parks the
+// node if it is a seed, removes it otherwise, and returns true.
 func (c *Client) releaseRetired(n *node) bool {
 	if !n.closeIdle() {
 		return false
 	}
 	if n.seed {
-		return true // parked
+		return true // a seed is only parked
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,8 +59,8 @@ func (c *Client) releaseRetired(n *node) bool {
 	return true
 }
 
-// retireUnused retires nodes that are no longer in the topology, as soon as one node of the topology can be
-// reached. Needs mu.
+// retireUnused retires the nodes that are no longer in the topology. It does nothing until at least
+// one node in the topology is reachable. c.mu must be held.
 func (c *Client) retireUnused() {
 	if c.routes.Load() == nil {
 		return
@@ -75,10 +76,10 @@ func (c *Client) retireUnused() {
 	}
 }
 
-// connected is called for every new connection.
+// connected is called whenever a new connection has been established.
 func (c *Client) connected(cn *conn) {
 	if cn.pushes {
-		c.refreshSoon() // the client may have missed a topology
+		c.refreshSoon() // the client may have missed a topology push
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,8 +89,9 @@ func (c *Client) connected(cn *conn) {
 	c.retireUnused()
 }
 
-// pick returns the node for requests that any node can execute, and for all requests to a single server.
-// That is the preferred seed, or another reachable one.
+// pick returns a seed node, for requests to a standalone server and for requests that any node can
+// execute. It returns the preferred seed if that is reachable, and otherwise switches to another
+// reachable seed if there is one.
 func (c *Client) pick() *node {
 	at := int(c.preferred.Load())
 	n := c.seeds[at]
@@ -107,7 +109,8 @@ func (c *Client) pick() *node {
 	return n
 }
 
-// reachableNodes returns the connected nodes in use. Nodes with a silent connection come last.
+// reachableNodes returns the nodes that are connected and not retired. Nodes with a silent
+// connection come last.
 func (c *Client) reachableNodes() (nodes []*node) {
 	var silent []*node
 	for _, n := range *c.all.Load() {
@@ -119,7 +122,7 @@ func (c *Client) reachableNodes() (nodes []*node) {
 			nodes = append(nodes, n)
 		}
 	}
-	if len(nodes) > 1 { // do not always start with the same node
+	if len(nodes) > 1 { // rotate the list to spread the load
 		at := int(c.topologyRequests.Add(1)) % len(nodes)
 		nodes = slices.Concat(nodes[at:], nodes[:at])
 	}

@@ -6,37 +6,46 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Observer sees each request of a Client, for tracing and metrics: see Options.Observer.
-// examples/opentelemetry has one for OpenTelemetry.
+// An Observer is notified of every request that a [Client] makes, which is useful for tracing and
+// metrics. Install one by setting [Options.Observer]. The examples/opentelemetry directory contains
+// an implementation for OpenTelemetry.
 type Observer interface {
-	// Begin is called before a request is sent. ctx is that of the call, so it has the caller's
-	// span. operation is a name such as "GET", "HSET" or "TRANSACT". key is empty if there is none
-	// or if there are several. The client calls end once, with the outcome, after all retries; end
-	// may be nil.
+	// Begin is called before a request is sent. The context is the one passed to the call, so it
+	// carries the caller's trace span. The operation is a name such as "GET", "HSET" or "TRANSACT".
+	// The key is empty if the request has no key or several keys.
 	//
-	// A batch in a cluster is one request for each partition. Begin and end are called on the
-	// goroutine of the call, so they should be fast.
+	// If Begin returns a non-nil function, the client calls it exactly once with the final outcome,
+	// after any retries.
+	//
+	// In a cluster, a batch is reported as one request per partition. Both Begin and end run on the
+	// caller's goroutine, so they should return quickly.
 	Begin(ctx context.Context, operation, key string) (end func(Outcome))
 }
 
-// Outcome is the result of a request.
+// Outcome describes the result of a request to an [Observer].
 type Outcome struct {
-	Node string // address of the node that has answered or was asked last
-	Err  error  // nil or an *Error; ErrNotFound and unmet conditions too
-	// Session and Sequence identify a write in all its attempts, and in the cluster's log: see
-	// "Sessions" in docs/protocol.md. Sequence is 0 for reads, and for writes without a session.
+	// Node is the address of the node that replied, or of the last node that the client tried.
+	Node string
+	// Err is nil on success, and otherwise an *Error. Expected failures, such as ErrNotFound and
+	// unmet conditions, are also reported here.
+	Err error
+	// Session and Sequence identify a write across all of its attempts and in the cluster's log, as
+	// described under "Sessions" in docs/protocol.md. Sequence is 0 for reads and for writes that
+	// do not use a session.
 	Session  [16]byte
 	Sequence uint64
 }
 
-// observe reports the start of a request to the observer, and returns the function to call at its end.
+// observe reports the start of a request to the observer, and returns a function that the caller
+// must invoke when the request has finished.
 func (c *Client) observe(ctx context.Context, cl *call) (end func(err error)) {
 	onEnd := c.opts.Observer.Begin(ctx, cl.opName(), c.shown(cl.errorKey()))
 	return func(err error) {
 		if onEnd == nil {
 			return
 		}
-		if err == nil && cl.req.Op == wire.OpCommand && len(cl.dst) > 0 && cl.dst[0] == '-' { // the command's own error
+		// The request succeeded, but the command itself returned an error reply.
+		if err == nil && cl.req.Op == wire.OpCommand && len(cl.dst) > 0 && cl.dst[0] == '-' {
 			r := reply{rest: cl.dst}
 			r.next()
 			err = c.annotate(cl, r.err)

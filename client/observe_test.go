@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// notes records the calls to an observer.
+// recordingObserver is an Observer that records one line of text for each request.
 type notes struct {
 	mu    sync.Mutex
 	lines []string // guarded by mu

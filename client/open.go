@@ -18,48 +18,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Client talks to a server or a cluster. It is safe for concurrent use; share one Client in the whole
-// program.
+// A Client is a handle to a VegaDB server or cluster. It manages its own connections, routes each
+// request to the appropriate node, and reconnects and retries as needed.
 //
-// Lock order: Client.mu, then a link's mu, then a connection's mu.
+// Create a Client with [Open]. It is safe for concurrent use by multiple goroutines, and is meant
+// to be long-lived and shared by the whole program.
 type Client struct {
 	rawHandle
 	opts   Options
-	prefix string          // of the stored keys of Options.Database
-	idle   chan *redisConn // connections that Do may use again
+	prefix string          // key prefix for Options.Database
+	idle   chan *redisConn // idle Redis protocol connections for Do to reuse
 
-	afterHello rawclient.Handshake // nil: none
+	afterHello rawclient.Handshake // optional extra handshake step
 
-	seeds                 []*node                // one per Options.Addresses
-	preferred             atomic.Int32           // index of the seed that gets all calls while there are no routes
-	routes                atomic.Pointer[routes] // nil: a single server, or not known yet
-	tokens                atomic.Pointer[tokens] // nil without routes
+	seeds                 []*node                // one for each address in Options.Addresses
+	preferred             atomic.Int32           // index of the seed that is used while there are no routes
+	routes                atomic.Pointer[routes] // nil if standalone or not yet known
+	tokens                atomic.Pointer[tokens] // nil whenever routes is nil
 	crossPartitionScripts retry.CrossPartitionScripts
-	all                   atomic.Pointer[[]*node] // all nodes that are not removed; replaced under mu
+	all                   atomic.Pointer[[]*node] // all nodes that have not been removed; replaced under mu
 
+	// The lock order is Client.mu, then link.mu, then conn.mu.
 	mu          sync.Mutex
-	byAddress   map[string]*node // the nodes in all; guarded by mu
-	topology    *wire.Topology   // newest topology; never modified; guarded by mu
-	slots       *ring.Table      // of topology; guarded by mu
-	encoded     []byte           // topology as it was received; guarded by mu
-	changeCount uint64           // number of changes of the result of Topology; guarded by mu
-	clusterID   string           // of the first server; guarded by mu
-	clusterFrom *node            // that server; guarded by mu
-	changed     chan struct{}    // closed and replaced when a link's state or a route changes; guarded by mu
+	byAddress   map[string]*node // index of the nodes in all; guarded by mu
+	topology    *wire.Topology   // latest topology, which is immutable; guarded by mu
+	slots       *ring.Table      // slot table for topology; guarded by mu
+	encoded     []byte           // topology in its wire encoding; guarded by mu
+	changeCount uint64           // incremented when the result of Topology changes; guarded by mu
+	clusterID   string           // cluster ID reported by the first server; guarded by mu
+	clusterFrom *node            // the server that reported clusterID; guarded by mu
+	changed     chan struct{}    // closed and replaced when a link or route changes; guarded by mu
 	closed      bool             // guarded by mu
 
 	calls            sync.Pool // pool of *call
 	lanes            atomic.Uint32
 	sweeper          sweeper
-	stale            chan struct{} // capacity 1: request the topology
-	topologyRequests atomic.Uint32 // counter that spreads topology requests over the nodes
+	stale            chan struct{} // capacity 1; triggers a topology refresh
+	topologyRequests atomic.Uint32 // counter that spreads topology requests across the nodes
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // all goroutines of the client
+	wg     sync.WaitGroup // tracks all of the client's goroutines
 }
 
-// Limits and defaults of Options.
+// Limits and default values for Options.
 const (
 	maxConnections       = 16
 	defaultTimeout       = 5 * time.Second
@@ -69,6 +71,7 @@ const (
 	defaultInFlightBytes = 16 << 20
 )
 
+// withDefaults validates o and returns a copy in which unset fields have their default values.
 func (o Options) withDefaults() (Options, error) {
 	if len(o.Addresses) == 0 {
 		return o, errors.New("vegadb: Options.Addresses is empty: name at least one host:port")
@@ -88,7 +91,7 @@ func (o Options) withDefaults() (Options, error) {
 		return o, fmt.Errorf("vegadb: Options.Database is %d: it must lie between 0 and %d",
 			o.Database, database.Count-1)
 	}
-	o.Timeout = cmp.Or(o.Timeout, defaultTimeout) // a negative one means no limit
+	o.Timeout = cmp.Or(o.Timeout, defaultTimeout) // a negative value means no limit
 	o.DialTimeout = cmp.Or(max(o.DialTimeout, 0), defaultDialTimeout)
 	o.MaxInFlight = min(cmp.Or(max(o.MaxInFlight, 0), defaultMaxInFlight), maxMaxInFlight)
 	o.MaxInFlightBytes = cmp.Or(max(o.MaxInFlightBytes, 0), defaultInFlightBytes)
@@ -98,9 +101,16 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// Open connects to the first server in opts.Addresses that answers. It tries the next address when one has
-// failed, is still starting, or has been silent for a second. It fails if every address has failed once,
-// or if ctx ends before. Later, the client reconnects automatically until it is closed.
+// Open connects to a server or cluster and returns a new [Client]. The caller should call
+// [Client.Close] when finished.
+//
+// Open tries the addresses in opts.Addresses in order and uses the first server that responds. It
+// moves on to the next address as soon as a server fails, reports that it is still starting up, or
+// has not responded for one second. Open returns an error if opts is invalid, if every address has
+// failed once, or if ctx is done first.
+//
+// The context applies only to Open itself. Afterward, the client reconnects automatically until it
+// is closed.
 func Open(ctx context.Context, opts Options) (*Client, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -131,34 +141,38 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	return c, nil
 }
 
-// nextSeedAfter is how long an address may be silent before Open also tries the next one. A machine
-// that is switched off does not refuse connections, and would use up the caller's time. The method
-// is that of RFC 8305, section 5.
+// nextSeedAfter is how long Open waits for an address to respond before it also tries the next one,
+// following the approach of RFC 8305, section 5. A machine that is powered off never replies to a
+// connection attempt, and would otherwise use up all of the caller's time.
 const nextSeedAfter = time.Second
 
-// connectSeeds starts the seeds one after another, and returns the index of the first that has a connection.
+// connectSeeds starts the seeds one after another, and returns the index of the first one to
+// connect.
 func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	next := time.NewTimer(nextSeedAfter)
 	defer next.Stop()
 	c.seeds[0].start()
 	began := time.Now()
 	started := 1
-	lastIsSilent := false // the seed that was started last has not answered for nextSeedAfter
+	lastIsSilent := false // the most recently started seed has not responded for nextSeedAfter
 	for {
 		changed := c.changes()
 		failures := make([]error, started)
 		waiting := false
-		var refusal error // wrong credentials: more useful to the caller than the timeouts of other addresses
+		// An authentication error is more useful to the caller than timeouts from the other
+		// addresses, so it takes precedence.
+		var refusal error
 		for i, n := range c.seeds[:started] {
 			ended, err := n.firstAttempt(ctx)
 			if ended && err == nil {
 				return i, nil
 			}
 			if errors.Is(err, ErrUnauthenticated) {
-				n.retire() // more attempts would reach the server's limit of failed logins
+				n.retire() // further attempts would hit the server's limit on failed logins
 				refusal = err
 			}
-			// A starting node accepts no login. Like a call, Open waits for it until the timeout.
+			// A node that is starting up does not accept logins. Open waits for it until the
+			// timeout, as a call would.
 			if e, ok := errors.AsType[*Error](err); ok && wire.Status(e.Status) == wire.Loading {
 				ended = ctx.Err() != nil || time.Since(began) > c.opts.Timeout
 			}
@@ -185,8 +199,10 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	}
 }
 
-// preferOtherSeed looks for a seed that sends the topology, after the seed at index first has not. That node is
-// starting or was removed, and would refuse all calls. If no other seed serves either, the calls wait for it.
+// preferOtherSeed is called when the seed at index first has not returned a topology. That node is
+// either starting up or has been removed from the cluster, and would reject every call.
+// preferOtherSeed switches to another seed that does return a topology. If there is none, calls
+// wait for the original seed.
 func (c *Client) preferOtherSeed(ctx context.Context, first int) {
 	for i, n := range c.seeds {
 		if i == first {
@@ -202,12 +218,14 @@ func (c *Client) preferOtherSeed(ctx context.Context, first int) {
 	}
 }
 
-// Close closes all connections and returns when the client's goroutines have ended. Calls in progress fail:
-// with ErrUnknownOutcome if a write was sent, otherwise with ErrClosed. errors.Is with ErrClosed is true
-// for both.
+// Close closes all connections and waits for the client's goroutines to exit. It is safe to call
+// more than once, and always returns nil.
+//
+// Calls in progress fail with an error that matches [ErrClosed]. For a write that had already been
+// sent, the error also matches [ErrUnknownOutcome].
 func (c *Client) Close() error {
 	c.mu.Lock()
-	c.closed = true // no more nodes are started
+	c.closed = true // prevents more nodes from being started
 	nodes := *c.all.Load()
 	c.mu.Unlock()
 	c.cancel()
@@ -218,12 +236,13 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// isClosed reports whether Close was called.
+// isClosed reports whether Close has been called.
 func (c *Client) isClosed() bool { return c.ctx.Err() != nil }
 
-// checkCluster refuses a server of another cluster than the first one, because it has other data. There is
-// one exception: a single server at the first address may come back with a new cluster id, after its data
-// was deleted.
+// checkCluster returns an error if node n belongs to a different cluster than the first server that
+// the client connected to, because it would hold different data. As an exception, a standalone
+// server at that first address may return with a new cluster ID, which happens when its data has
+// been deleted.
 func (c *Client) checkCluster(n *node, id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -240,28 +259,29 @@ func (c *Client) checkCluster(n *node, id string) error {
 	return nil
 }
 
-// changes returns a channel that is closed when the state of any link changes. To miss no change, call it
-// before you check the state.
+// changes returns a channel that is closed the next time the state of a link or a route changes. To
+// avoid missing a change, call it before checking the state.
 func (c *Client) changes() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changed
 }
 
-// notifyChange wakes all goroutines that wait on changes.
+// notifyChange wakes all goroutines that are waiting on a channel returned by changes.
 func (c *Client) notifyChange() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.notifyChangeLocked()
 }
 
-// notifyChangeLocked is like notifyChange, but needs mu.
+// notifyChangeLocked is like notifyChange, but c.mu must be held.
 func (c *Client) notifyChangeLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-// begin returns a call from the pool.
+// begin returns a call from the pool, initialized with the given operation and key. The caller must
+// pass it to release when finished.
 func (c *Client) begin(op wire.Op, key string) *call {
 	cl := c.calls.Get().(*call)
 	cl.req.Op = op
@@ -270,10 +290,10 @@ func (c *Client) begin(op wire.Op, key string) *call {
 	return cl
 }
 
-// maxKeptBody is the maximum size of a buffer that a pooled call keeps.
+// maxKeptBody is the capacity, in bytes, of the largest body buffer that a pooled call retains.
 const maxKeptBody = 64 << 10
 
-// release returns a call to the pool.
+// release resets cl and returns it to the pool.
 func (c *Client) release(cl *call) {
 	cl.reset()
 	if cap(cl.body) > maxKeptBody {

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// silentAddress returns an address at which connections wait in the listener's queue, and never get an answer.
+// silentAddress returns the address of a listener that never accepts connections, so that they wait
+// in its backlog without ever receiving a reply.
 func silentAddress(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -105,7 +106,7 @@ func TestOpen_DoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
 	if errors.Is(err, ErrUnavailable) {
 		t.Errorf("the silent address distracts from the cause: %v", err)
 	}
-	if n := logins.Load(); n > 3 { // on a busy machine, the link may be faster than Open
+	if n := logins.Load(); n > 3 { // on a busy machine, the link may redial before Open retires it
 		t.Errorf("%d logins", n)
 	}
 }

@@ -9,101 +9,148 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Options configure a Client. Only Addresses is required.
+// Options configures a [Client]. Only Addresses is required. The zero value of every other field
+// selects its default.
 type Options struct {
-	// Addresses of the server or of some nodes of one cluster, as host:port. The client uses the first that
-	// answers. In a cluster it learns the other nodes from there.
+	// Addresses lists the address of a standalone server, or the addresses of one or more nodes in
+	// the same cluster, in the form "host:port". The client connects to the first address that
+	// responds, and discovers the rest of the cluster from that node.
 	Addresses []string
 
-	Username string // empty: the client sends no credentials
+	// Username and Password are the credentials with which the client authenticates. If both are
+	// empty, the client sends no credentials.
+	Username string
 	Password string
-	TLS      *tls.Config // nil: plain TCP. ServerName defaults to the host of the address
+	// TLS is the TLS configuration for all connections. If it is nil, the client uses plain TCP. If
+	// TLS.ServerName is empty, the host of the address being dialed is used.
+	TLS *tls.Config
 
-	// Database is the one of the 16 databases, 0 to 15, that Redis clients choose with SELECT. With 0,
-	// Scan, WatchPrefix, Count and Flush cover all databases: docs/protocol.md describes how the keys
-	// of the others then look.
+	// Database selects one of the 16 numbered databases (0 to 15), as the SELECT command does for
+	// Redis clients. The default is 0.
+	//
+	// When Database is 0, Scan, WatchPrefix, Count and Flush cover all databases. Keys from the
+	// other databases then appear with a prefix, which is described in docs/protocol.md.
 	Database int
 
-	// Name is shown in the server's list of connections.
+	// Name optionally identifies this client in the server's list of connections.
 	Name string
 
-	// Connections is the number of connections to each node, from 1 to 16. All goroutines share them.
-	// Default 1, because the client can then send more requests in one write.
+	// Connections is the number of connections to open to each node, from 1 to 16. The default is
+	// 1, which lets the client combine the most requests into each network write. The connections
+	// are shared by all goroutines.
 	Connections int
 
-	// Timeout limits calls whose context has no deadline. Default 5 s; negative: no limit. It starts again
-	// whenever the server answers an earlier such call on the same connection.
+	// Timeout is the time limit for calls whose context has no deadline. The default is 5 seconds.
+	// A negative value means no limit.
+	//
+	// A call's timeout restarts whenever the server replies to an earlier call on the same
+	// connection that is also subject to Timeout. A call therefore does not time out merely because
+	// it is waiting in a queue that is making progress.
 	Timeout time.Duration
 
-	// DialTimeout limits the time to connect, including the handshake. Default 5 s.
+	// DialTimeout is the time limit for establishing a connection, including the handshake. The
+	// default is 5 seconds.
 	DialTimeout time.Duration
 
-	// MaxInFlight is the maximum number of unanswered requests on a connection, and MaxInFlightBytes their
-	// maximum size. Further calls wait (backpressure). Defaults: 4096 and 16 MiB. A request that is larger
-	// than the limit is sent alone.
+	// MaxInFlight and MaxInFlightBytes limit the number of outstanding requests on each connection
+	// and their total size in bytes. The defaults are 4096 requests and 16 MiB. When either limit
+	// is reached, further calls block until replies arrive. A request larger than MaxInFlightBytes
+	// is sent once no other request is outstanding.
+	//
+	// MaxInFlight is capped at 65536 and at the limit that the server announces.
 	MaxInFlight      int
 	MaxInFlightBytes int
 
-	// Zone is the zone in which this program runs. SessionReads, BoundedReads and LocalReads prefer
-	// replicas in the same zone.
+	// Zone optionally names the zone in which this program runs. Reads at the SessionReads,
+	// BoundedReads and LocalReads levels prefer replicas in the same zone.
 	Zone string
 
-	// AddressMap converts the address that a node advertises into the address to dial. It is needed if they
-	// differ, for example with port forwarding. If it is nil or returns "", the client dials the advertised
-	// address. It does not apply to Addresses.
+	// AddressMap optionally translates the address that a node advertises into the address that the
+	// client should dial. Use it when the two differ, for example because of port forwarding. If
+	// AddressMap is nil or returns the empty string, the client dials the advertised address.
+	// AddressMap is not applied to Addresses.
 	AddressMap func(advertised string) string
 
-	// NoSessions turns exactly-once writes off. If the reply to a write is lost, the client does not repeat
-	// the write, but returns ErrUnknownOutcome.
+	// NoSessions disables sessions, which provide exactly-once writes. Without them, the client
+	// cannot safely retry a write whose reply was lost, and returns ErrUnknownOutcome instead.
 	NoSessions bool
 
-	// Observer sees each request, for tracing and metrics. Nil costs nothing.
+	// Observer, if non-nil, is notified of every request, which is useful for tracing and metrics.
+	// Leaving it nil adds no overhead.
 	Observer Observer
 
-	// Dial replaces net.Dialer.DialContext, for proxies and tests.
+	// Dial optionally specifies the function that creates network connections, for example to
+	// connect through a proxy or to a fake server in a test. If it is nil, the client uses
+	// net.Dialer.DialContext.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Consistency is the guarantee of a read: how old the data may be.
+// Consistency is the consistency level of a read, which determines how stale the returned data may
+// be. Select a level with [WithConsistency].
 type Consistency uint8
 
-// The levels, strongest first. On a single server, all of them are equal.
+// The consistency levels, from strongest to weakest. On a standalone server, all levels behave like
+// Linearizable.
 const (
-	Linearizable = Consistency(wire.Linearizable) // always includes the latest acknowledged write
-	Lease        = Consistency(wire.Lease)        // the same, if clocks do not drift much
-	SessionReads = Consistency(wire.SessionReads) // includes everything that this client has written or read
-	BoundedReads = Consistency(wire.Bounded)      // not older than the age in WithMaxStaleness
-	LocalReads   = Consistency(wire.Local)        // the current data of the replica that is asked
+	// Linearizable reads observe every write that was acknowledged before the read began.
+	Linearizable = Consistency(wire.Linearizable)
+	// Lease reads provide the same guarantee as Linearizable reads, provided that clock drift
+	// between the nodes is bounded.
+	Lease = Consistency(wire.Lease)
+	// SessionReads observe everything that this Client has already written or read.
+	SessionReads = Consistency(wire.SessionReads)
+	// BoundedReads return data that is no older than the age given to WithMaxStaleness.
+	BoundedReads = Consistency(wire.Bounded)
+	// LocalReads return the current data of the replica that serves the read, however stale it may
+	// be.
+	LocalReads = Consistency(wire.Local)
 )
 
-// Durability decides when a write is acknowledged.
+// Durability determines whether a write must reach the disk before it is acknowledged. Select a
+// level with [WithDurability].
 type Durability uint8
 
 const (
-	SyncAlways   = Durability(wire.DurabilityAlways)   // after it is on disk
-	SyncEverySec = Durability(wire.DurabilityEverySec) // immediately; it is on disk within about a second
-	SyncNever    = Durability(wire.DurabilityNever)    // immediately; the operating system decides when it is on disk
+	// SyncAlways acknowledges a write only after it has been synced to disk.
+	SyncAlways = Durability(wire.DurabilityAlways)
+	// SyncEverySec acknowledges a write without waiting for the disk, and syncs it within about a
+	// second.
+	SyncEverySec = Durability(wire.DurabilityEverySec)
+	// SyncNever acknowledges a write without waiting for the disk, and leaves syncing to the
+	// operating system.
+	SyncNever = Durability(wire.DurabilityNever)
 )
 
-// Acks decides which replicas must have a write before it is acknowledged.
+// Acks determines which replicas must have received a write before it is acknowledged. Select a
+// level with [WithAcks].
 type Acks uint8
 
 const (
-	AcksQuorum = Acks(wire.AcksQuorum) // a majority of the replicas
-	AcksLeader = Acks(wire.AcksLeader) // only the leader
+	// AcksQuorum waits for a majority of the partition's replicas.
+	AcksQuorum = Acks(wire.AcksQuorum)
+	// AcksLeader waits only for the leader, so the write may be lost if the leader fails.
+	AcksLeader = Acks(wire.AcksLeader)
 )
 
-// Option modifies one call. If an operation does not support the option, the call fails with
-// ErrInvalidArgument. So no option is silently ignored.
+// An Option modifies the behavior of a single call. Options are never silently ignored: if an
+// operation does not support an option, the call fails with [ErrInvalidArgument].
+//
+// The documentation of each method lists the options that it accepts, and refers to two common
+// groups by name:
+//
+//   - The read options are [WithConsistency], [WithMaxStaleness] and [WithReceipt].
+//   - The write options are [WithDurability], [WithAcks] and [WithReceipt].
 type Option struct {
 	kind    optionKind
-	flag    uint8 // of the operation; 0: none
+	flag    uint8 // operation flag to set in the request, or 0
 	n       uint64
 	text    string
 	receipt *Receipt
 	before  *Previous
 }
 
+// optionKind identifies an option. Each kind is a single bit, so a set of kinds can describe the
+// options that an operation accepts.
 type optionKind uint32
 
 const (
@@ -150,127 +197,148 @@ func (k optionKind) String() string {
 	return "the zero Option"
 }
 
-// WithTTL lets the entry expire after ttl. It applies to Put, and to Increment if it creates the entry. ttl
-// must be positive, and is rounded up to a millisecond.
+// WithTTL sets the entry to expire after ttl. It applies to Put, and to Increment when Increment
+// creates the entry.
+//
+// The duration is rounded up to a whole number of milliseconds. If it is not positive, the call
+// fails with [ErrInvalidArgument].
 func WithTTL(ttl time.Duration) Option {
 	return Option{kind: optTTL, flag: wire.WriteTTL, n: ttlMs(ttl)}
 }
 
-// WithExpireAt is like WithTTL, but sets the time at which the entry expires. A time in the past deletes
-// the entry.
+// WithExpireAt is like [WithTTL], but sets the entry to expire at time t. A time in the past
+// deletes the entry.
 func WithExpireAt(t time.Time) Option {
 	return Option{kind: optExpireAt, flag: wire.WriteExpireAt, n: unixMs(t)}
 }
 
-// KeepTTL lets a Put keep the current expiry of the entry. Without KeepTTL, WithTTL or WithExpireAt, a Put
-// removes the expiry.
+// KeepTTL makes Put preserve the entry's current expiry. By default, Put removes the expiry unless
+// [WithTTL] or [WithExpireAt] sets a new one.
 func KeepTTL() Option { return Option{kind: optKeepTTL, flag: wire.WriteKeepTTL} }
 
-// IfAbsent lets Put only create an entry. If the key exists, Put returns ErrAlreadyExists.
+// IfAbsent makes Put succeed only if the key does not exist. Otherwise, Put returns
+// [ErrAlreadyExists].
 func IfAbsent() Option { return Option{kind: optIfAbsent, flag: wire.WriteIfAbsent} }
 
-// IfPresent lets Put only replace an entry. If the key does not exist, Put returns ErrNotFound.
+// IfPresent makes Put succeed only if the key already exists. Otherwise, Put returns [ErrNotFound].
 func IfPresent() Option { return Option{kind: optIfPresent, flag: wire.WriteIfPresent} }
 
-// IfVersion executes a Put or Delete only if the entry has this version. Otherwise the call returns
-// ErrVersionMismatch. Version 0 means "no entry".
+// IfVersion makes Put or Delete succeed only if the entry has the given version. Otherwise, the
+// call returns [ErrVersionMismatch]. A version of 0 requires that the key does not exist.
 func IfVersion(version uint64) Option {
 	return Option{kind: optIfVersion, flag: wire.WriteIfVersion, n: version}
 }
 
-// IfNoExpiry lets Expire change only entries without an expiry. Otherwise Expire returns
-// ErrConditionFailed; the same is true for the next three options.
+// IfNoExpiry makes Expire succeed only if the entry has no expiry. Otherwise, Expire returns
+// [ErrConditionFailed].
 func IfNoExpiry() Option { return Option{kind: optIfNoExpiry, flag: wire.ExpireIfNone} }
 
-// IfExpiry lets Expire change only entries with an expiry.
+// IfExpiry makes Expire succeed only if the entry already has an expiry. Otherwise, Expire returns
+// [ErrConditionFailed].
 func IfExpiry() Option { return Option{kind: optIfExpiry, flag: wire.ExpireIfSome} }
 
-// IfLater lets Expire only move the expiry to a later time. No expiry counts as the latest time.
+// IfLater makes Expire succeed only if the new expiry is later than the current one. Otherwise,
+// Expire returns [ErrConditionFailed]. An entry without an expiry is treated as expiring infinitely
+// far in the future.
 func IfLater() Option { return Option{kind: optIfLater, flag: wire.ExpireIfLater} }
 
-// IfEarlier lets Expire only move the expiry to an earlier time.
+// IfEarlier makes Expire succeed only if the new expiry is earlier than the current one. Otherwise,
+// Expire returns [ErrConditionFailed]. An entry without an expiry is treated as expiring infinitely
+// far in the future.
 func IfEarlier() Option { return Option{kind: optIfEarlier, flag: wire.ExpireIfEarlier} }
 
-// WithConsistency sets the consistency of a read. The default is set on the server; without a setting
-// there, it is Lease.
+// WithConsistency sets the consistency level of a read. Without this option, the server's
+// read-consistency setting applies, which defaults to [Lease].
 func WithConsistency(c Consistency) Option { return Option{kind: optConsistency, n: uint64(c)} }
 
-// WithMaxStaleness sets the maximum age of the data for a read with BoundedReads.
+// WithMaxStaleness performs a read at the [BoundedReads] level, accepting data that is at most age
+// old. The age is rounded up to a whole number of milliseconds.
 func WithMaxStaleness(age time.Duration) Option { return Option{kind: optMaxStaleness, n: ttlMs(age)} }
 
-// WithDurability sets the durability of a write. The default is set on the server.
+// WithDurability sets the durability of a write. Without this option, the server's fsync setting
+// applies, which defaults to [SyncAlways].
 func WithDurability(d Durability) Option { return Option{kind: optDurability, n: uint64(d)} }
 
-// WithAcks sets which replicas must have a write before it is acknowledged. The default is set on the
-// server. AcksLeader affects only a Put without conditions. It is then acknowledged before a majority has
-// it, and it is lost if the leader fails too early. Such a Put has no session: if its reply is lost, the
-// outcome is unknown. All other writes wait for the majority. Receipt.Acks shows what was used.
+// WithAcks sets which replicas must have received a write before it is acknowledged. Without this
+// option, the server's default applies.
+//
+// [AcksLeader] is honored only for an unconditional Put, which is then acknowledged before a
+// majority has received it and can be lost if the leader fails. Such a Put does not use a session,
+// so a lost reply results in [ErrUnknownOutcome]. All other writes wait for a majority.
+// [Receipt.Acks] reports the level that was actually used.
 func WithAcks(a Acks) Option { return Option{kind: optAcks, n: uint64(a)} }
 
-// WithReceipt fills r when the call has succeeded.
+// WithReceipt stores details about the call's execution in *r if the call succeeds.
 func WithReceipt(r *Receipt) Option { return Option{kind: optReceipt, receipt: r} }
 
-// WithPrevious fills p with the entry before a Put or Delete, also if the condition of the call was not
-// met.
+// WithPrevious makes Put or Delete store the entry's previous state in *p. The state is stored even
+// if the call fails because its condition was not met.
 func WithPrevious(p *Previous) Option {
 	return Option{kind: optPrevious, flag: wire.WriteReturnOld, before: p}
 }
 
-// WithPrefix limits Scan to keys with this prefix.
+// WithPrefix restricts Scan to the keys that begin with prefix.
 func WithPrefix(prefix string) Option { return Option{kind: optPrefix, text: prefix} }
 
-// WithKeysOnly lets Scan return keys without values, versions and expiries.
+// WithKeysOnly makes Scan return only keys, omitting their values, versions and expiry times.
 func WithKeysOnly() Option { return Option{kind: optKeysOnly, flag: wire.ScanKeysOnly} }
 
-// WithAllTypes lets Scan return hashes, lists and values of other types too: Entry.Typed is then
-// set. Without it, Scan ends with ErrWrongType at such a value.
+// WithAllTypes makes Scan return hashes, lists and values of all other types in addition to plain
+// values. [Entry.Typed] is set for such values. Without this option, Scan fails with [ErrWrongType]
+// when it encounters one.
 func WithAllTypes() Option { return Option{kind: optAllTypes, flag: wire.ScanAllTypes} }
 
-// WithoutLargeValues lets a Scan with WithAllTypes return an empty Value for a collection above
-// 64 MiB or about a million elements. Read it in pieces, for example with HSCAN. Without this
-// option, Scan ends with ErrTooLarge at a value that does not fit into a frame.
+// WithoutLargeValues, when used with [WithAllTypes], makes Scan return an empty Value for any
+// collection that exceeds 64 MiB or about a million elements. The caller can then read the
+// collection incrementally, for example with HSCAN. Without this option, Scan fails with
+// [ErrTooLarge] when it encounters a value that does not fit in a protocol frame.
 func WithoutLargeValues() Option { return Option{kind: optNoLarge, flag: wire.ScanNoLarge} }
 
-// WithPageSize sets how many entries Scan fetches per request. Default 1,000.
+// WithPageSize sets the number of entries that Scan fetches with each request. The default is
+// 1,000.
 func WithPageSize(entries int) Option {
 	return Option{kind: optPageSize, n: uint64(max(entries, 0))}
 }
 
-// WithWait lets Snapshot return only when the snapshot is complete. It lets methods such as
-// List.PopLeft and Group.Read wait until there is an element. They then ignore Options.Timeout, and
-// repeat a request for up to five minutes, so that a long failover loses no element.
+// WithWait makes a call block. [Client.Snapshot] waits until the snapshot is complete. Methods such
+// as [List.PopLeft] and [Group.Read] wait until an element is available or the context is done.
+//
+// While waiting for an element, these methods ignore [Options.Timeout]. They retry a request for up
+// to five minutes, so that an element is not lost during a long failover.
 func WithWait() Option { return Option{kind: optWait, flag: wire.SnapshotWait} }
 
-// WithNode sends the request to one node of the cluster, given by its id or by its address in the topology.
-// It applies to Stats, Ping, Snapshot and Admin.
+// WithNode directs the request to a specific cluster node, identified by its ID or by its address
+// in the [Topology]. It applies to Stats, Ping, Snapshot and Admin. If the node is unknown, the
+// call fails with [ErrInvalidArgument].
 func WithNode(node string) Option { return Option{kind: optNode, text: node} }
 
-// WithDatabase limits Count and Flush to one database, instead of Options.Database.
+// WithDatabase restricts Count or Flush to database n (0 to 15), overriding [Options.Database].
 func WithDatabase(n int) Option { return Option{kind: optDatabase, n: uint64(n)} }
 
-// Receipt holds details about how a call was executed. If several nodes took part, it describes one of
-// them.
+// A Receipt describes how a call was executed. Request one with [WithReceipt]. If several nodes
+// took part in the call, the receipt describes only one of them.
 type Receipt struct {
-	Node        string      // address of the node that answered
+	Node        string      // address of the node that replied
 	Version     uint64      // version of the entry that was read or written
-	Term        uint64      // term of the leader; 0 on a single server
-	Index       uint64      // log index of the partition; the result includes all writes up to it
-	Consistency Consistency // consistency of a read
-	Acks        Acks        // acknowledgement of a write
-	Durability  Durability  // durability of a write
-	// Durations that the server has measured.
-	Queue time.Duration // from receiving the request until executing it
-	Apply time.Duration // execution
-	Sync  time.Duration // waiting for the disk, and in a cluster for a majority
+	Term        uint64      // leader's Raft term, or 0 on a standalone server
+	Index       uint64      // partition log index; the result reflects all writes up to it
+	Consistency Consistency // consistency level used for a read
+	Acks        Acks        // acknowledgment level used for a write
+	Durability  Durability  // durability level used for a write
+	// The following durations are measured by the server.
+	Queue time.Duration // time between receiving the request and starting to execute it
+	Apply time.Duration // time spent executing the request
+	Sync  time.Duration // time spent waiting for the disk and, in a cluster, for a majority
 }
 
-// Previous is an entry before a write.
+// Previous describes the state of an entry before a write. See [WithPrevious] and [Change].
 type Previous struct {
-	Found bool // the entry existed
+	Found bool // whether the entry existed
 	Value []byte
 }
 
-// ttlMs converts to ms and rounds up. It returns 0 for d ≤ 0, which the call refuses.
+// ttlMs converts d to milliseconds, rounding up. It returns 0 if d is not positive, which
+// call.apply rejects as a TTL.
 func ttlMs(d time.Duration) uint64 {
 	if d <= 0 {
 		return 0
@@ -278,8 +346,10 @@ func ttlMs(d time.Duration) uint64 {
 	return uint64((d-1)/time.Millisecond) + 1
 }
 
-// unixMs returns at least 1, because 0 means "never". Times before 1970 are in the past anyway.
+// unixMs converts t to Unix milliseconds. The result is at least 1, because the protocol uses 0 to
+// mean "never expires". Rounding up an earlier time is harmless, since the result is still in the
+// past.
 func unixMs(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 1)) }
 
-// misplaced returns the message for an option that was given to a method which does not take it.
+// misplaced returns the error message for passing o to a method that does not accept it.
 func (o *Option) misplaced() string { return "option " + o.kind.String() + " does not apply here" }

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestOptions_DocumentedDefaultsAreTheOnesInUse compares the comments of Options with the constants.
+// TestOptions_DocumentedDefaultsMatchTheConstants checks that the defaults and limits stated in the
+// doc comments of Options agree with the constants that the code uses.
 func TestOptions_DocumentedDefaultsAreTheOnesInUse(t *testing.T) {
 	source, err := os.ReadFile("options.go")
 	if err != nil {

@@ -12,25 +12,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// publishTimeout is how long Publish waits for a node that does not answer.
+// publishTimeout is how long the client waits for an unresponsive node when it sends a request to
+// every node.
 const publishTimeout = time.Second
 
-// publisher keeps the order of the messages to one node. A message that the client has given up on may still be
-// on its way, and the next one may overtake it on another connection. So each message carries a generation,
-// which rises after a message without a reply. The node drops messages of earlier generations.
+// A publisher preserves the order of the messages published through one node.
+//
+// A message that the client has given up on may still be in transit, and a later message could
+// overtake it on another connection. To prevent reordering, each message carries a generation
+// number, which is incremented whenever a message receives no reply. The node discards messages
+// from earlier generations.
 type publisher struct {
-	id         uint64 // for messages that have no other publisher
+	id         uint64 // publisher ID for messages that do not specify one
 	generation atomic.Uint64
 }
 
-// setHeader completes the wire.Publisher of a PUBLISH.
+// setHeader fills in the publisher ID and generation of a PUBLISH request.
 func (p *publisher) setHeader(req *wire.Request) {
 	req.Flags |= wire.FlagPublisher
 	req.Publisher.ID = cmp.Or(req.Publisher.ID, p.id)
 	req.Publisher.Generation = p.generation.Load()
 }
 
-// noteLostMessage starts a new generation if a PUBLISH got no reply.
+// recordLostMessage starts a new generation if cl is a PUBLISH that received no reply.
 func (cl *call) noteLostMessage() {
 	if cl.try.Outcome.Unanswered() {
 		used := cl.req.Publisher.Generation
@@ -38,19 +42,22 @@ func (cl *call) noteLostMessage() {
 	}
 }
 
-// Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and
-// PSUBSCRIBE in the Redis protocol), whichever node or router they are connected to. It returns how many
-// clients that were.
+// Publish sends message to every client that is subscribed to channel, by name or by pattern, and
+// returns the number of receivers. It reaches subscribers on all nodes and routers, including Redis
+// clients that use SUBSCRIBE or PSUBSCRIBE.
 //
-// If Publish succeeds, each subscriber either gets the message exactly once or loses its connection, and
-// the message arrives before any that is published later. After an error that matches ErrUnknownOutcome, the
-// message may still arrive. While the cluster has nodes of release 0.3.0 or earlier, the subscribers of a node
-// that does not respond miss the message silently.
+// If Publish succeeds, each subscriber either receives the message exactly once or loses its
+// connection, and the message arrives before any message that is published later. If Publish
+// returns [ErrUnknownOutcome], the message may still be delivered.
+//
+// While the cluster contains nodes that run release 0.3.0 or earlier, the subscribers on an
+// unresponsive node can miss the message without being notified.
 func (c *Client) Publish(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
 	return c.publish(ctx, 0, channel, message)
 }
 
-// PublishSharded is Publish for channels of SSUBSCRIBE.
+// PublishSharded is like [Client.Publish], but publishes to a shard channel, to which Redis clients
+// subscribe with SSUBSCRIBE.
 func (c *Client) PublishSharded(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
 	return c.publish(ctx, wire.PublishShard, channel, message)
 }
@@ -64,7 +71,7 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 	cl.partition = AnyPartition
 	err := c.do(ctx, cl)
 	cl.noteLostMessage()
-	if errors.Is(err, ErrUnsupported) { // an older node only serves its own subscribers
+	if errors.Is(err, ErrUnsupported) { // an older node delivers only to its own subscribers
 		return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, flags != 0, channel, message)
 	}
 	if err != nil {
@@ -77,7 +84,8 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 	return receivers, nil
 }
 
-// ForwardMessage sends a message to each node separately, for another publisher or, if from is zero, for the client.
+// ForwardMessage publishes a message by sending it to each node separately. It publishes on behalf
+// of from, or on behalf of this client if from is zero.
 func (c rawClient) ForwardMessage(
 	ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 ) (receivers int64, err error) {
@@ -111,9 +119,11 @@ func (c rawClient) ForwardMessage(
 	return 0, errors.Join(errs...)
 }
 
-// callsToAll returns the same call for each node that is not known to be down. A call gets one attempt,
-// unless it asks for the inventory of the change log. That is repeated until ctx ends, because a node may
-// be the only one with a base snapshot, and the connection to it may be from before its restart.
+// callsToAll returns one call with the given request for each node that is not known to be down.
+//
+// Each call is attempted only once, unless it requests the change log inventory. That request is
+// retried until ctx is done, because a single node may hold the only base snapshot, and the
+// client's connection to it may date from before the node restarted.
 func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body []byte) (calls []*call) {
 	nodes := c.nodesNotDown()
 	awaitConnections(ctx, nodes)
@@ -131,8 +141,8 @@ func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body [
 	return calls
 }
 
-// awaitConnections waits a moment for the nodes to which the client is connecting for the first
-// time. A call to all nodes is not repeated, so it would leave them out.
+// awaitConnections waits briefly for any nodes to which the client is still making its first
+// connection. Calls to all nodes are not retried, so these nodes would otherwise be skipped.
 func awaitConnections(ctx context.Context, nodes []*node) {
 	missing := func(n *node) bool { return n != nil && !n.reachable() }
 	if !slices.ContainsFunc(nodes, missing) {
@@ -143,14 +153,14 @@ func awaitConnections(ctx context.Context, nodes []*node) {
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		if missing(n) {
-			wg.Go(func() { _ = n.connectFirst(ctx) }) // the call reports the error
+			wg.Go(func() { _ = n.connectFirst(ctx) }) // the call itself will report the error
 		}
 	}
 	wg.Wait()
 }
 
-// nodesNotDown returns the nodes that are not known to be down. For a single server it returns one
-// nil node, so that route chooses.
+// nodesNotDown returns the nodes that are not known to be down. For a standalone server, it returns
+// a single nil element, which leaves the choice of node to route.
 func (c *Client) nodesNotDown() (all []*node) {
 	r := c.routes.Load()
 	if r == nil {

@@ -12,24 +12,26 @@ import (
 
 const (
 	readBuffer = 64 << 10
-	// maxRepliesAtOnce is the maximum number of replies that are processed under one lock.
+	// maxRepliesPerLock is the maximum number of replies that the reader processes each time it
+	// acquires the connection's lock.
 	maxRepliesAtOnce = 64
 )
 
-// errUnexpectedReply is the reason for closing a connection whose server answers a request that does not exist.
+// errUnexpectedReply is the reason for closing a connection on which the server has sent a reply
+// that matches no outstanding request.
 var errUnexpectedReply = errors.New("the server answered an unknown request, or answered one twice")
 
-// reader is the state of the reader goroutine.
+// reader holds the state of a connection's reader goroutine.
 type reader struct {
 	cn        *conn
 	buf       []byte
-	start     int // start of the unread bytes in buf
+	start     int // offset of the first unprocessed byte in buf
 	end       int
 	frames    [maxRepliesAtOnce][]byte
 	calls     [maxRepliesAtOnce]*call
 	scratch   wire.Response
-	pushed    []byte            // newest topology among the frames
-	abandoned []*abandonedWrite // writes whose callers have stopped waiting
+	pushed    []byte            // latest topology pushed in the current frames
+	abandoned []*abandonedWrite // writes in the current frames whose callers stopped waiting
 }
 
 // read is the reader goroutine. It reads replies and completes their calls until the connection breaks.
@@ -60,8 +62,10 @@ func (cn *conn) read() {
 	}
 }
 
-// reserveInWindow moves an incomplete frame to the front of the buffer, and doubles the buffer if it is full. So
-// the memory depends on the bytes that have arrived, not on the length that the peer announces.
+// ensureSpace makes sure that the buffer has free space for the next read. It moves an incomplete
+// frame to the front, and doubles the buffer if it is still full. Memory use therefore depends on
+// the number of bytes that have actually arrived, rather than on the frame length that the peer
+// announces.
 func (r *reader) reserveInWindow() {
 	switch {
 	case r.start == r.end:
@@ -104,8 +108,8 @@ func (r *reader) consume() error {
 	}
 }
 
-// complete finds the calls for the first count frames under one lock. Then it fills and wakes each call
-// without the lock.
+// complete processes the first count frames. It looks up all of their calls in a single critical
+// section, and then decodes each reply and wakes its caller without holding the lock.
 func (r *reader) complete(count int) error {
 	cn := r.cn
 	var failed error
@@ -138,7 +142,8 @@ func (r *reader) complete(count int) error {
 		cn.link.node.client.noteBulkJob(cl)
 		cl.complete()
 	}
-	// Frames point into the buffer. Clear them, so that a replaced large buffer can be freed.
+	// The frames point into the read buffer. Clear them so that a large buffer can be garbage
+	// collected after it has been replaced.
 	clear(r.frames[:count])
 	clear(r.calls[:count])
 	r.scratch.Body = nil
@@ -146,8 +151,8 @@ func (r *reader) complete(count int) error {
 	return failed
 }
 
-// completeRare processes rare frames: topologies without a request, and replies whose callers have stopped
-// waiting. Needs no lock.
+// completeRare handles the uncommon frames that claim has set aside: pushed topologies, and replies
+// to writes whose callers have stopped waiting. It is called without cn.mu held.
 func (r *reader) completeRare() {
 	for _, d := range r.abandoned {
 		d.release()
@@ -160,8 +165,9 @@ func (r *reader) completeRare() {
 	r.pushed = nil
 }
 
-// claim removes the call that frame answers from its slot. It returns nil if the caller has stopped
-// waiting, or if a later protocol version defines this kind of frame. Needs mu.
+// claim frees the slot to which frame is the reply, and returns the slot's call. It returns nil if
+// the caller has stopped waiting, or if the frame is not a reply, such as a pushed topology or a
+// kind of frame from a later protocol version. cn.mu must be held.
 func (r *reader) claim(frame []byte) (*call, error) {
 	cn := r.cn
 	kind, id := wire.PeekReply(frame)
@@ -184,7 +190,7 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		return nil, nil
 	}
 	cl.state = callCompleting
-	if cl.mayExpire { // other calls may be long polls, which no call has to wait for
+	if cl.mayExpire { // other calls may be long polls, which do not hold up later calls
 		cn.oldestAnswered = min(cn.oldestAnswered, cl.position)
 	}
 	s := cl.session
@@ -192,16 +198,16 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		s.Release(cl.req.Sequence)
 		cl.session = nil
 		if len(frame) > smallReplyBytes {
-			// Wake the write that has waited longest for the reply budget. Otherwise the receiver of this
-			// reply would use up the budget again with its next write.
+			// Wake the write that has waited longest for the reply budget. Otherwise, the goroutine
+			// that receives this reply would use up the budget again with its next write.
 			timeutil.Signal(cn.replyBudgetFreed)
 		}
 	}
 	return cl, nil
 }
 
-// unexpectedReply returns the error for a reply without a request. With id 0, the server sends the
-// reason before it closes the connection.
+// unexpectedReply returns the error for a reply that matches no outstanding request. A reply with
+// ID 0 is how the server explains why it is about to close the connection.
 func (cn *conn) unexpectedReply(frame []byte) error {
 	var r wire.Response
 	if err := r.Decode(frame); err != nil {
@@ -213,8 +219,8 @@ func (cn *conn) unexpectedReply(frame []byte) error {
 	return errUnexpectedReply
 }
 
-// fill stores the reply in its call. If the reply is malformed, it returns an error, and the call counts as
-// lost.
+// fill decodes frame and stores the reply in cl, using r as scratch space. If the reply is
+// malformed, fill marks the call as lost and returns an error.
 func (cl *call) fill(frame []byte, r *wire.Response) error {
 	if err := r.Decode(frame); err != nil {
 		cl.try.Outcome = retry.LostSent
@@ -237,7 +243,7 @@ func (cl *call) fill(frame []byte, r *wire.Response) error {
 	case r.Status >= wire.InvalidArgument:
 		cl.text = string(r.Body)
 	case cl.dst == nil:
-		cl.dst = append([]byte{}, r.Body...) // unlike make, append does not clear the memory first
+		cl.dst = append([]byte{}, r.Body...) // unlike make, append does not zero the memory first
 	default:
 		cl.dst = append(cl.dst[:0], r.Body...)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// startCluster runs a cluster of n real nodes within this process.
+// startCluster starts a cluster of n real nodes in this process.
 func startCluster(t *testing.T, n int, change ...func(*vegadb.Config)) *vegadb.DevCluster {
 	t.Helper()
 	return vegadbtest.StartCluster(t, n, append(change, func(c *vegadb.Config) { c.Partitions, c.Fsync = 8, "everysec" })...)
@@ -35,7 +35,8 @@ func TestRealCluster_ServesTheClient(t *testing.T) {
 	})
 }
 
-// publishesToAll uses new clients, which have connected only to the first node.
+// publishesToAll checks that the first message from a new client reaches the subscribers on all
+// nodes, even though the client has so far connected only to the first node.
 func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 	addrs := cluster.Addrs()
 	for _, addr := range addrs {
@@ -51,7 +52,7 @@ func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 		}
 		must(t, c.Close())
 	}
-	if reached < clients-2 { // on a busy machine, a node may answer too late
+	if reached < clients-2 { // on a busy machine, a node may reply too late
 		t.Errorf("the first message of %d of %d clients has reached all subscribers", reached, clients)
 	}
 }
@@ -63,7 +64,9 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 		cluster := startCluster(t, 3, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
 		security := &tls.Config{RootCAs: pool}
 		answersEveryCall(t, cluster, security)
-		for i := range 30 { // Close interrupts the handshakes with nodes that the first answer did not wait for
+		// Close interrupts any handshakes that are still in progress with nodes that the Put did
+		// not need.
+		for i := range 30 {
 			c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), TLS: security, Timeout: time.Minute})
 			must(t, err)
 			_, err = c.Put(context.Background(), fmt.Sprint("key-", i), nil)
@@ -113,7 +116,7 @@ func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Co
 		seen = append(seen, e.Key)
 	}
 	slices.Sort(seen)
-	seen = slices.Compact(seen) // a change of leaders during the scan may repeat some: see Scan
+	seen = slices.Compact(seen) // a leader change can cause duplicates; see Scan
 	if want := slices.Sorted(slices.Values(keys)); !slices.Equal(seen, want) {
 		t.Fatalf("a scan found %d of %d", len(seen), len(want))
 	}
@@ -138,7 +141,8 @@ func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Co
 	}
 }
 
-// transacted adds an element to a list if the list has the elements before it, and returns the new length.
+// transacted appends element n to a list in a transaction, after checking that the list holds
+// exactly n-1 elements. It returns the new length.
 func transacted(c *Client, key string, n int64) (int64, error) {
 	var length *Later[int64]
 	err := c.Transact(context.Background(), func(tx *Txn) error {
@@ -154,6 +158,8 @@ func transacted(c *Client, key string, n int64) (int64, error) {
 	return length.Result()
 }
 
+// countsOnce restarts each node in turn while eight workers write through plain calls, batches,
+// hashes and transactions. Every write must be applied exactly once.
 func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), Timeout: time.Minute})
 	must(t, err)
@@ -190,7 +196,7 @@ func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 					t.Errorf("list-%d: %d %v, want %d", w, got, err, n)
 					return
 				}
-				// The client reads its own writes from any replica.
+				// The client must see its own writes, whichever replica serves the read.
 				if v, err := c.Get(context.Background(), key, WithConsistency(SessionReads)); string(v) != fmt.Sprint(n) || err != nil {
 					t.Errorf("%s: read %q %v, want %d", key, v, err, n)
 					return

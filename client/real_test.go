@@ -144,7 +144,8 @@ func TestRealServer_ServesTheClientOverTLS(t *testing.T) {
 	}
 }
 
-// certificate returns a self-signed certificate for 127.0.0.1.
+// certificate writes a self-signed certificate for 127.0.0.1 and its key to dir. It returns the two
+// file names and a pool that trusts the certificate.
 func certificate(t *testing.T, dir string) (certFile, keyFile string, pool *x509.CertPool) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)
@@ -191,8 +192,8 @@ func TestRealServer_ServesManyGoroutines(t *testing.T) {
 	}
 }
 
-// brittle is a connection that breaks after some bytes have been read: replies are
-// lost with it.
+// brittle is a net.Conn that breaks after a given number of bytes have been read, losing any
+// replies that are in flight.
 type brittle struct {
 	net.Conn
 	left atomic.Int64
@@ -236,7 +237,7 @@ func TestRealServer_AppliesOnceWhatIsRepeated(t *testing.T) {
 				}
 				b.Reset()
 				b.Increment(key, 1)
-				b.Put(fmt.Sprint(key, " ", i), nil, IfAbsent()) // in another partition
+				b.Put(fmt.Sprint(key, " ", i), nil, IfAbsent()) // usually belongs to another partition
 				b.Increment(key, 1)
 				results, err := c.Batch(context.Background(), &b)
 				if err != nil || results[2].Int != 3*i+3 || results[1].Err() != nil {

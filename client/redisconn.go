@@ -11,16 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// redisConn is a connection in Redis's protocol (RESP3), for what the native protocol lacks:
-// subscriptions, and commands without keys. One goroutine uses it at a time.
+// A redisConn is a connection that uses the Redis protocol (RESP3). The client uses it for features
+// that the native protocol does not provide, namely subscriptions and commands without keys. It
+// must be used by only one goroutine at a time.
 type redisConn struct {
 	address string
 	nc      net.Conn
 	replies *resp.ReplyReader
-	detach  func() bool // from the client, which closes the connection when it is closed itself
+	detach  func() bool // unregisters the callback that aborts the connection on Client.Close
 }
 
-// dialRedis connects to any node that answers.
+// dialRedis opens a Redis protocol connection to the first node that accepts it.
 func (c *Client) dialRedis(ctx context.Context) (rc *redisConn, err error) {
 	nodes := c.reachableNodes()
 	if len(nodes) == 0 {
@@ -31,7 +32,7 @@ func (c *Client) dialRedis(ctx context.Context) (rc *redisConn, err error) {
 		if err == nil {
 			return rc, nil
 		}
-		if errors.Is(err, ErrUnauthenticated) { // more attempts would reach the limit of failed logins
+		if errors.Is(err, ErrUnauthenticated) { // further attempts would hit the limit on failed logins
 			break
 		}
 	}
@@ -70,7 +71,7 @@ func (rc *redisConn) logIn(ctx context.Context, o *Options) error {
 		needed, required bool
 	}{
 		{hello, true, true},
-		{[]string{"CLIENT", "SETNAME", o.Name}, o.Name != "", false}, // refused for a name with a space
+		{[]string{"CLIENT", "SETNAME", o.Name}, o.Name != "", false}, // fails if the name contains a space
 		{[]string{"SELECT", strconv.Itoa(o.Database)}, o.Database != 0, true},
 	} {
 		if !step.needed {
@@ -87,7 +88,7 @@ func (rc *redisConn) logIn(ctx context.Context, o *Options) error {
 	return nil
 }
 
-// do sends a command and reads one reply. After an error, the connection cannot be used any more.
+// do sends a command and reads one reply. After an error, the connection must not be used again.
 func (rc *redisConn) do(ctx context.Context, args ...string) (reply []byte, err error) {
 	stop := context.AfterFunc(ctx, rc.abort)
 	defer stop()
@@ -97,7 +98,7 @@ func (rc *redisConn) do(ctx context.Context, args ...string) (reply []byte, err 
 	return rc.replies.ReadRaw()
 }
 
-// replyError returns the error if a reply is one, and otherwise nil.
+// replyError returns the error contained in reply, or nil if it is not an error reply.
 func replyError(reply []byte) *Error {
 	if r, _, _ := resp.CutReply(reply); r.Err() != nil {
 		return commandError(string(r.Bulk))
@@ -110,7 +111,8 @@ func (rc *redisConn) send(args ...string) error {
 	return err
 }
 
-// abort ends the calls that use the connection. Any goroutine may call it.
+// abort closes the socket, interrupting any operation in progress. It may be called from any
+// goroutine.
 func (rc *redisConn) abort() {
 	closeBelowTLS(rc.nc)
 	rc.nc.Close()
@@ -121,7 +123,8 @@ func (rc *redisConn) close() {
 	rc.abort()
 }
 
-// interrupted returns the error for a connection that has failed, or was aborted.
+// interrupted returns the error for an operation whose connection has failed or was aborted. It
+// reports a closed client or a finished context in preference to cause.
 func (c *Client) interrupted(ctx context.Context, cause error) *Error {
 	switch {
 	case c.isClosed():
@@ -134,7 +137,8 @@ func (c *Client) interrupted(ctx context.Context, cause error) *Error {
 	return &Error{Status: statusUnavailable, Cause: cause}
 }
 
-// withTimeout applies Options.Timeout to a context without a deadline.
+// withTimeout returns a context that is limited by Options.Timeout, or ctx itself if ctx already
+// has a deadline or the timeout is disabled.
 func (c *Client) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok || c.opts.Timeout < 0 {
 		return ctx, func() {}
@@ -144,12 +148,14 @@ func (c *Client) withTimeout(ctx context.Context) (context.Context, context.Canc
 
 const (
 	maxIdleRedisConns = 8
-	// idleCheckTimeout is how long an idle connection may take to show that it still works.
+	// idleCheckTimeout is the time limit for the PING that checks whether an idle connection still
+	// works.
 	idleCheckTimeout = time.Second
 )
 
-// takeRedisConn returns an idle connection or a new one. It checks an idle one first: if the server has
-// closed it meanwhile, the outcome of the next write would be unknown without need.
+// getRedisConn returns an idle connection, or dials a new one. It checks an idle connection with a
+// PING first, because sending a write on a connection that the server has already closed would
+// needlessly result in an unknown outcome.
 func (c *Client) takeRedisConn(ctx context.Context) (*redisConn, error) {
 	select {
 	case rc := <-c.idle:
@@ -164,7 +170,7 @@ func (c *Client) takeRedisConn(ctx context.Context) (*redisConn, error) {
 	return c.dialRedis(ctx)
 }
 
-// keepRedisConn stores a connection for a later call, or closes it.
+// putRedisConn returns rc to the idle pool, or closes it if the pool is full.
 func (c *Client) keepRedisConn(rc *redisConn) {
 	select {
 	case c.idle <- rc:

@@ -10,16 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// topologyTimeout limits the time for an answer to a topology request. The pause between two
-// requests grows while the topology does not change.
+// topologyTimeout is the time limit for a single topology request.
 const topologyTimeout = time.Second
 
-// refreshSoon requests the topology in the background. Several calls cause only one request.
+// refreshSoon schedules a topology refresh in the background. Calls that arrive before the refresh
+// starts are coalesced into one request.
 func (c *Client) refreshSoon() {
 	timeutil.Signal(c.stale)
 }
 
-// refreshLoop is the goroutine that sends topology requests.
+// refreshLoop is the goroutine that performs the refreshes requested by refreshSoon. It backs off
+// between requests for as long as the topology does not change.
 func (c *Client) refreshLoop() {
 	var pause backoff.Pause
 	var last time.Time
@@ -44,15 +45,15 @@ func (c *Client) refreshLoop() {
 	}
 }
 
-// topologyChanges returns how often the topology has changed.
+// topologyChanges returns the number of times that the topology has changed.
 func (c *Client) topologyChanges() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.changeCount
 }
 
-// refresh asks one node after the other until one answers. If none can be asked, it connects to the
-// addresses in Options again.
+// refresh requests the topology from each reachable node in turn until one replies. If none does,
+// it reconnects to the seeds in Options.Addresses.
 func (c *Client) refresh() {
 	for _, n := range c.reachableNodes() {
 		if c.requestTopology(c.ctx, n) || c.isClosed() {
@@ -66,13 +67,13 @@ func (c *Client) refresh() {
 	}
 }
 
-// requestTopology requests the topology from a node and reports whether the node answered.
+// requestTopology fetches the topology from n and reports whether it received a valid reply.
 func (c *Client) requestTopology(ctx context.Context, n *node) bool {
 	cn := n.link(0).conn.Load()
 	return cn != nil && c.requestTopologyOn(ctx, cn)
 }
 
-// requestTopologyOn is requestTopology for one connection.
+// requestTopologyOn is like requestTopology, but uses a specific connection.
 func (c *Client) requestTopologyOn(ctx context.Context, cn *conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, topologyTimeout)
 	defer cancel()
@@ -85,8 +86,9 @@ func (c *Client) requestTopologyOn(ctx context.Context, cn *conn) bool {
 	return cl.repliedWith(wire.OK) && c.receiveTopology(cl.dst, cn)
 }
 
-// firstTopology requests the topology from a seed, and reports whether the client now knows where to send calls.
-// A server that does not send topologies is a single server.
+// firstTopology fetches the initial topology from the seed n, and reports whether the client now
+// knows where to send calls. A server that does not push topologies is treated as standalone, so no
+// request is needed.
 func (c *Client) firstTopology(ctx context.Context, n *node) bool {
 	cn := n.link(0).conn.Load()
 	return cn != nil && (!cn.pushes || c.requestTopology(ctx, n))

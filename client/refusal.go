@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// innerStatus searches the body of a reply with the status OK for refusals that matter to the retry
-// policy. It returns OK if there is none.
+// innerStatus examines the body of an OK reply for rejections that are relevant to the retry
+// policy, and returns the status that the call should be treated as having. It returns OK if there
+// are none.
 func (cl *call) innerStatus() wire.Status {
 	switch {
 	case cl.req.Op == wire.OpWriteBatch:
@@ -16,23 +17,26 @@ func (cl *call) innerStatus() wire.Status {
 	case cl.req.Op != wire.OpCommand || !cl.req.Writes() || !cl.try.MayHaveExecuted:
 		return wire.OK
 	case isTransientError(cl.dst):
-		return wire.UnknownOutcome // only this attempt was refused: an earlier one may have been executed
+		return wire.UnknownOutcome // this attempt was rejected, but an earlier one may have been executed
 	case cl.replyHas(wire.ReplyRetryAfter):
-		return wire.SessionExpired // the server has not stored this reply, so no retry can decide
+		return wire.SessionExpired // the server did not store the reply, so retrying cannot help
 	}
 	return wire.OK
 }
 
-// isTransientError reports whether a RESP reply is an error that depends on the state of the server,
-// and not on the data.
+// isTransientError reports whether a RESP reply is an error caused by the server's current state
+// rather than by the data.
 func isTransientError(reply []byte) bool {
 	code, _, _ := bytes.Cut(reply, []byte(" "))
 	return slices.Contains([]string{"-BUSY", "-TRYAGAIN", "-OOM"}, string(code))
 }
 
-// batchStatus returns SessionExpired or Busy if every write of a batch has that status. If only
-// some have expired, the next batch gets a new session. It returns UnknownOutcome if a write got a
-// transient error, but an earlier attempt may have executed it.
+// batchStatus derives a status for a whole write batch from the statuses of its items.
+//
+// It returns UnknownOutcome if an item was rejected in this attempt but may have been executed by
+// an earlier one. It returns SessionExpired or Busy if every item has that status. If only some
+// items report an expired session, it discards the session, so that the next batch starts a new
+// one, and returns OK.
 func (cl *call) batchStatus() wire.Status {
 	var items wire.ItemResults
 	if (cl.session == nil && !cl.try.MayHaveExecuted) || items.Decode(cl.dst) != nil {
@@ -44,7 +48,7 @@ func (cl *call) batchStatus() wire.Status {
 	busy := 0
 	for range all {
 		if _, err := items.Next(&item); err != nil {
-			return wire.OK // the caller reports it
+			return wire.OK // the caller reports the malformed reply
 		}
 		switch item.Status {
 		case wire.SessionExpired:
@@ -68,9 +72,9 @@ func (cl *call) batchStatus() wire.Status {
 	return wire.OK
 }
 
-// refusesConnections reports whether a server has answered the handshake with a RESP error that
-// refuses the connection. The server sends these errors before it knows the client's
-// protocol.
+// rejectsConnections reports whether the server's response to the handshake is a RESP error that
+// rejects the connection. The server sends these errors in RESP because it does not yet know which
+// protocol the client speaks.
 func refusesConnections(reply []byte) bool {
 	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) ||
 		bytes.HasPrefix(reply, []byte("-ERR this port requires TLS")) ||

@@ -36,7 +36,7 @@ func TestRefusals_InTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 		"an expired session":            {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
 		"expired in one partition":      {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
 	} {
-		db := new(Client) // of a single server
+		db := new(Client) // a client without routes, as for a standalone server
 		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
 		cl.req.Op = c.op
 		cl.try = retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}

@@ -9,14 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// reply reads the reply of a Redis command, in RESP version 2. After the first error it returns
-// only zero values, so that a function can read a whole reply and check err at the end.
+// reply parses the RESP2 reply to a Redis command. After the first error, its methods return only
+// zero values, so a parser can read a whole reply and check err once at the end.
 type reply struct {
 	rest []byte
-	err  *Error // the command's own error, or that of a malformed reply
+	err  *Error // the command's error reply, or a parse error
 }
 
-// next returns the next value, and only the length of an array.
+// next returns the next value. For an array, it consumes only the header, which gives the length.
 func (r *reply) next() resp.Reply {
 	value, rest, ok := resp.CutReply(r.rest)
 	if r.err != nil || !ok {
@@ -40,14 +40,14 @@ func (r *reply) malformed() {
 	}
 }
 
-// missing sets the error to ErrNotFound.
+// missing sets the error to ErrNotFound, unless an error has already occurred.
 func (r *reply) missing() {
 	if r.err == nil {
 		r.err = &Error{Status: Status(wire.NotFound)}
 	}
 }
 
-// expect is next for a value that must be of one kind.
+// expect is like next, but treats the reply as malformed unless the value has the given RESP type.
 func (r *reply) expect(kind byte) resp.Reply {
 	value := r.next()
 	if value.Kind != kind {
@@ -57,25 +57,27 @@ func (r *reply) expect(kind byte) resp.Reply {
 	return value
 }
 
-// bulk returns a string. ok is false for null.
+// bulk reads a bulk string. It returns false if the value is null.
 func (r *reply) bulk() (s string, ok bool) {
 	value := r.expect('$')
 	return string(value.Bulk), !value.Null
 }
 
-// array returns the number of elements that follow. ok is false for null.
+// array reads an array header and returns the number of elements that follow. It returns false if
+// the array is null.
 func (r *reply) array() (n int, ok bool) {
 	value := r.expect('*')
 	return value.Following(), !value.Null
 }
 
-// The functions below each read one kind of reply, for runCommand and queueWrite.
+// Each of the following functions parses one kind of reply. They are passed to runCommand and
+// queueWrite.
 
 func asInt(r *reply) int64 { return r.expect(':').N }
 
 func asBool(r *reply) bool { return r.expect(':').N > 0 }
 
-// asNothing accepts a status such as OK, and every number.
+// asNothing accepts and discards a status reply, such as OK, or an integer.
 func asNothing(r *reply) (none struct{}) {
 	if kind := r.next().Kind; kind != '+' && kind != ':' {
 		r.malformed()
@@ -101,7 +103,8 @@ func asFloat(r *reply) float64 {
 
 func asTexts(r *reply) []string { return listOf(r, asText) }
 
-// asPopped reads the reply of a command such as LPOP, or of one such as BLPOP, which also has the key.
+// asPopped parses the element returned by a command such as LPOP. It also accepts the reply of a
+// blocking variant such as BLPOP, which is an array of the key and the element.
 func asPopped(r *reply) string {
 	if bytes.HasPrefix(r.rest, []byte("*")) {
 		if _, ok := r.array(); !ok {
@@ -112,7 +115,7 @@ func asPopped(r *reply) string {
 	return asText(r)
 }
 
-// listOf reads an array of elements. Null counts as an empty one.
+// listOf parses an array, using as for each element. It treats a null array as empty.
 func listOf[T any](r *reply, as func(*reply) T) []T {
 	n, _ := r.array()
 	all := make([]T, 0, n)
@@ -122,7 +125,7 @@ func listOf[T any](r *reply, as func(*reply) T) []T {
 	return all
 }
 
-// asMap reads a list of name, value, name, value, …
+// asMap parses an array of alternating names and values.
 func asMap(r *reply) map[string]string {
 	n, ok := r.array()
 	if !ok {
@@ -136,7 +139,7 @@ func asMap(r *reply) map[string]string {
 	return all
 }
 
-// commandStatus maps the beginnings of a command's errors to statuses.
+// commandStatus maps prefixes of Redis error replies to statuses.
 var commandStatus = []struct {
 	text   string
 	status wire.Status
@@ -162,7 +165,8 @@ var commandStatus = []struct {
 	{"WRONGPASS", wire.Unauthenticated},
 }
 
-// commandError returns the error for an error reply. Such a command has changed nothing.
+// commandError converts the text of an error reply to an *Error. A command that returns an error
+// reply has not changed any data.
 func commandError(text string) *Error {
 	for _, known := range commandStatus {
 		if strings.HasPrefix(text, known.text) {

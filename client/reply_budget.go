@@ -7,21 +7,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A partition stores the replies of writes until the client acknowledges them. It refuses a write
-// if the reply would exceed its reply budget: see docs/decisions/0048.
+// To make retries safe, a partition stores the reply to each write until the client acknowledges
+// it. The total size of these replies is limited by the reply budget, and the partition rejects a
+// write whose reply would exceed it. See docs/decisions/0048.
 
-// smallReplyBytes is the size up to which replies rarely exhaust the budget.
+// smallReplyBytes is the size up to which a reply is unlikely to exhaust the budget.
 const smallReplyBytes = 4 << 10
 
-// exceedsReplyBudget reports whether the last attempt was refused because the partition could not store its
-// reply. A full queue is BUSY too, but that reply has a time to wait.
+// exceedsReplyBudget reports whether the last attempt was rejected because the partition could not
+// store its reply. A full queue also results in BUSY, but that reply includes a retry delay.
 func (cl *call) exceedsReplyBudget() bool {
 	return cl.repliedWith(wire.Busy) && cl.retryAfter() == 0
 }
 
-// awaitReplyBudget waits before the next attempt of a write that has been retried since began. It returns
-// an error shortly before the deadline, because an attempt that times out may pop a job that no
-// client receives.
+// awaitReplyBudget waits until a large reply on this connection frees part of the budget, or for at
+// most maxWait. It is called between attempts of a write whose retries started at the time began.
+//
+// It returns an error shortly before the deadline rather than allowing another attempt, because an
+// attempt that times out could pop a job that no client ever receives.
 func (cn *conn) awaitReplyBudget(ctx context.Context, maxWait time.Duration, began time.Time) error {
 	select {
 	case <-cn.replyBudgetFreed:

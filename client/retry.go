@@ -15,17 +15,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// worthRetrying reports whether the request may be sent again and another attempt may succeed.
+// worthRetrying reports whether it is safe to send the request again and another attempt could
+// succeed.
 func (c *Client) worthRetrying(cl *call) bool {
 	return cl.needsCoordinator() || cl.try.Retriable(cl.request(), !c.isClosed())
 }
 
-// retry repeats a call whose first attempt failed, until it succeeds, fails permanently, or the
-// deadline passes.
+// retry retries a call whose first attempt has failed, until the call succeeds, fails permanently
+// or reaches its deadline.
 func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error {
 	bounded := !deadline.IsZero()
 	if !bounded && cl.mayExpire {
-		// From now on, a timer checks the deadline instead of the sweeper.
+		// From here on, a timer enforces the rest of Options.Timeout instead of the sweeper.
 		cl.mayExpire = false
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout-c.sweeper.spent(cl))
@@ -68,8 +69,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 	}
 }
 
-// pauseBeforeAttempt waits for the backoff of a call that has been retried since began. It returns the call's
-// error if there must be no other attempt.
+// pauseBeforeAttempt backs off before the next attempt of a call whose retries started at the time
+// began. It returns the call's final error if no further attempt should be made.
 func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Time) error {
 	wait, again := c.nextAttempt(cl)
 	switch {
@@ -88,8 +89,8 @@ func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Ti
 	return nil
 }
 
-// nextAttempt evaluates the last attempt. It returns how long to wait before the next one; again is false if
-// there must be no other attempt.
+// nextAttempt updates the call's routing and session based on the outcome of the last attempt. It
+// returns how long to wait before the next attempt, and whether there should be one at all.
 func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 	if cl.needsCoordinator() {
 		c.redirectToCoordinator(cl)
@@ -101,8 +102,8 @@ func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 		c.refreshSoon()
 	}
 	if cl.exceedsReplyBudget() && !cl.try.MayHaveExecuted && cl.session != nil {
-		// An unused sequence number would block the acknowledgement of later replies, so the partition could
-		// not free them.
+		// Release the sequence number. Leaving it unused would block the acknowledgment of later
+		// replies, so the partition could not free them.
 		cl.clearSession()
 	}
 	if decision.Renew != retry.Keep {
@@ -111,8 +112,8 @@ func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 	return decision.Wait, decision.Again
 }
 
-// renewSession handles a write that the server refused because of its session and did not execute.
-// The write gets a new session, or none if noSession is set.
+// renewSession handles a write that the server rejected, without executing it, because of its
+// session. The next attempt uses a new session, or no session if noSession is set.
 func (c *Client) renewSession(cl *call, noSession bool) {
 	old := cl.session
 	cl.clearSession()
@@ -124,12 +125,13 @@ func (c *Client) renewSession(cl *call, noSession bool) {
 	}
 }
 
-// errPin is the error of a scan that lost the connection on which its cursor is valid.
+// errPin is the error for a scan that has lost the only connection on which its cursor is valid.
 var errPin = errors.New("the scan has lost the connection on which its cursor is valid")
 
 var errClock = errors.New("the server's clock has jumped")
 
-// clearSession removes the call from its session. No attempt may be in progress.
+// clearSession removes the call from its session. It must not be called while an attempt is in
+// progress.
 func (cl *call) clearSession() {
 	if cl.session != nil {
 		cl.leaveSession()
@@ -137,7 +139,8 @@ func (cl *call) clearSession() {
 	cl.req.Flags &^= wire.FlagSession
 }
 
-// mayResend reports whether the call may be sent again on cn.
+// mayResend reports whether it is safe to send the call again on cn. If so, it also updates the
+// session fields of the request.
 func (c *Client) mayResend(cl *call, cn *conn) bool {
 	var place *retry.Session
 	if cl.session != nil {
@@ -147,7 +150,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 	if permission == retry.Renumber {
 		cl.clearSession()
 	}
-	if s := cl.session; s != nil { // the server may need the memory of acknowledged replies
+	if s := cl.session; s != nil { // acknowledge recent replies, so that the server can free them
 		s.conn.mu.Lock()
 		cl.req.Acknowledged = s.Acked()
 		s.conn.mu.Unlock()
@@ -155,7 +158,8 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 	return permission != retry.Refused
 }
 
-// connection waits for a connection to a node that can execute the call.
+// connection waits until there is a connection to a node that can execute cl, and returns it. It
+// fails if ctx is done, the client is closed, or the connection error is permanent.
 func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 	var poll backoff.Pause
 	for {
@@ -169,7 +173,8 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 			return nil, c.failure(cl, nil)
 		}
 		if cn != nil && cn.cause() == nil {
-			// otherwise the link's goroutine soon removes the connection, and closes changed
+			// If the connection has failed instead, the link's goroutine will soon remove it and
+			// close changed.
 			return cn, nil
 		}
 		cl.node = n.address
@@ -197,8 +202,8 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 	}
 }
 
-// notConnected returns the error of a call whose context has ended while it waited for a connection. dialErr is
-// the error of the last attempt to connect, or nil.
+// notConnected returns the error for a call whose context ended while it was waiting for a
+// connection. The dialErr argument is the error from the last connection attempt, and may be nil.
 func (cl *call) notConnected(cause, dialErr error, clustered bool) *Error {
 	e := &Error{Status: statusUnavailable, Cause: cause}
 	if errors.Is(cause, context.Canceled) {
@@ -213,7 +218,8 @@ func (cl *call) notConnected(cause, dialErr error, clustered bool) *Error {
 	return e
 }
 
-// retryAfter returns how long the server asks to wait; 0: no value.
+// retryAfter returns how long the last reply asked the client to wait before retrying, or 0 if it
+// did not specify a delay.
 func (cl *call) retryAfter() time.Duration {
 	if !cl.replyHas(wire.ReplyRetryAfter) {
 		return 0

@@ -13,22 +13,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// routes maps partitions to nodes. A newer topology replaces the whole value. Only the leaders are changed
-// in place, when a node names a new one.
+// routes maps keys to partitions and partitions to nodes. Each new topology replaces the whole
+// value. The only in-place modification is to a partition's leader, when a node redirects a call to
+// a new one.
 type routes struct {
-	nodes []*node                 // same order as in the topology; nil: cannot be dialled
-	parts []retry.Partition[node] // index: partition; modified under client.mu
+	nodes []*node                 // in topology order; nil for a node that cannot be dialed
+	parts []retry.Partition[node] // indexed by partition; modified under client.mu
 	slots *ring.Table
 }
 
-// unplaced is the partition of a call before it is computed.
+// unplaced is the value of call.partition before the partition has been computed.
 const unplaced = -2
 
-// cursorBits is the number of low bits in a scan cursor that belong to the server. The client
-// stores the partition above them.
+// cursorBits is the number of low bits in a scan cursor that the server interprets. The client
+// stores the partition number in the remaining high bits.
 const cursorBits = 48
 
-// route returns the node for the call. That node may not be connected.
+// route returns the node to which the next attempt of cl should be sent. The node is not
+// necessarily connected.
 func (c *Client) route(cl *call) *node {
 	if cl.target != nil {
 		return cl.target
@@ -67,12 +69,12 @@ func (c *Client) route(cl *call) *node {
 	return c.anyNode(r)
 }
 
-// has reports whether there is a route for a partition. r may be nil.
+// has reports whether r contains a route for the given partition. It returns false if r is nil.
 func (r *routes) has(partition int) bool {
 	return r != nil && partition >= 0 && partition < len(r.parts)
 }
 
-// place returns the partition of a call, or AnyPartition.
+// place returns the partition that cl accesses, or AnyPartition if the call is not tied to one.
 func (r *routes) place(cl *call) int {
 	key := cl.tag
 	switch cl.req.Op {
@@ -90,7 +92,7 @@ func (r *routes) place(cl *call) int {
 	return r.slots.Of(key)
 }
 
-// anyNode returns a node for requests that every node can execute. It prefers connected nodes.
+// anyNode returns a node for a request that any node can execute, preferring one that is connected.
 func (c *Client) anyNode(r *routes) *node {
 	if n := retry.Any(r.nodes, rand.Uint64(), (*node).health); n != nil {
 		return n
@@ -98,13 +100,13 @@ func (c *Client) anyNode(r *routes) *node {
 	return c.pick()
 }
 
-// receiveTopology uses an encoded topology from a connection if it is newer. It returns false if
-// the encoding is invalid.
+// receiveTopology decodes a topology that arrived on the connection from, and installs it unless
+// the client already has the same or a newer one. It returns false if the encoding is invalid.
 func (c *Client) receiveTopology(encoded []byte, from *conn) bool {
 	c.mu.Lock()
 	known := c.hasTopology(encoded)
 	c.mu.Unlock()
-	if known { // every node sends the same topology
+	if known { // common, because every node pushes the same topology
 		return true
 	}
 	t := new(wire.Topology)
@@ -122,15 +124,16 @@ func (c *Client) receiveTopology(encoded []byte, from *conn) bool {
 		return false
 	}
 	if old := c.slots; old != nil && slices.Equal(old.Firsts(), slots.Firsts()) && old.Len() == slots.Len() {
-		slots = old // equal pointers mean that nothing has changed
+		slots = old // reuse the table, since callers detect changes by comparing pointers
 	}
 	c.setTopology(t, slots, from)
 	c.encoded = append(c.encoded[:0], encoded...)
 	return true
 }
 
-// hasNewer reports whether the client's topology is newer than t. The replicas of a partition know
-// of its split before the epoch changes, so the number of partitions counts first. Needs mu.
+// hasNewer reports whether the client's topology is newer than t. It compares the number of
+// partitions before the epoch, because a partition's replicas learn of a split before the epoch
+// changes. c.mu must be held.
 func (c *Client) hasNewer(t *wire.Topology, from *conn) bool {
 	switch {
 	case c.topology == nil:
@@ -141,16 +144,17 @@ func (c *Client) hasNewer(t *wire.Topology, from *conn) bool {
 	return t.Epoch < c.topology.Epoch
 }
 
-// hasTopology reports whether the client already uses this encoded topology. Needs mu.
+// hasTopology reports whether the client is already using the given encoded topology, unmodified by
+// redirects. c.mu must be held.
 func (c *Client) hasTopology(encoded []byte) bool {
 	return c.topology != nil && bytes.Equal(encoded, c.encoded) && !c.routes.Load().hasRedirects()
 }
 
-// setTopology replaces the current topology. Needs mu.
+// setTopology installs t as the current topology and rebuilds the routes. c.mu must be held.
 func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *conn) {
 	old := c.routes.Load()
 	if isSingleServer(t, from) {
-		if old != nil { // it has been a cluster before
+		if old != nil { // the cluster has shrunk to a standalone server
 			for _, n := range *c.all.Load() {
 				n.inTopology = false
 				if !n.seed {
@@ -176,7 +180,8 @@ func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *conn) {
 	c.notifyChangeLocked()
 }
 
-// hasRedirects reports whether any leader was changed in place. Needs client.mu.
+// hasRedirects reports whether a redirect has changed the leader of any partition since r was
+// built. client.mu must be held.
 func (r *routes) hasRedirects() bool {
 	if r == nil {
 		return false
@@ -189,8 +194,8 @@ func (r *routes) hasRedirects() bool {
 	return false
 }
 
-// isSingleServer reports whether the topology describes a single server. The client keeps the
-// address that it has used so far, even if the server advertises another one.
+// isSingleServer reports whether t describes a standalone server. In that case, the client
+// continues to use the address that it dialed, even if the server advertises a different one.
 func isSingleServer(t *wire.Topology, from *conn) bool {
 	if len(t.Nodes) != 1 || !from.link.node.seed {
 		return false
@@ -199,7 +204,8 @@ func isSingleServer(t *wire.Topology, from *conn) bool {
 	return n.ID == from.nodeID || !dialable(n.Address)
 }
 
-// dialable reports whether the address has a valid form.
+// dialable reports whether address is a host:port pair that identifies a specific host and a
+// nonzero port.
 func dialable(address string) bool {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || host == "" || port == "" || port == "0" {
@@ -209,7 +215,8 @@ func dialable(address string) bool {
 	return err != nil || !ip.IsUnspecified()
 }
 
-// newRoutes returns the routes for a topology. old are the current routes. Needs mu.
+// newRoutes builds the routes for topology t and starts connecting to its nodes. Where the current
+// routes, old, know a more recent leader than t does, that leader is retained. c.mu must be held.
 func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old *routes) *routes {
 	for _, n := range *c.all.Load() {
 		n.inTopology = false
@@ -254,7 +261,7 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old 
 	return r
 }
 
-// nodeOf returns the node for an entry of the topology; nil if it cannot be dialled. Needs mu.
+// nodeOf returns the node for a topology entry, or nil if it cannot be dialed. c.mu must be held.
 func (c *Client) nodeOf(t *wire.TopologyNode, from *conn) *node {
 	if !dialable(t.Address) {
 		if t.ID == from.nodeID {
@@ -265,7 +272,7 @@ func (c *Client) nodeOf(t *wire.TopologyNode, from *conn) *node {
 	return c.nodeAt(c.mapped(t.Address))
 }
 
-// mapped returns the address to dial for an advertised address.
+// mapped applies Options.AddressMap to an advertised address and returns the address to dial.
 func (c *Client) mapped(address string) string {
 	if c.opts.AddressMap == nil {
 		return address
@@ -273,16 +280,16 @@ func (c *Client) mapped(address string) string {
 	return cmp.Or(c.opts.AddressMap(address), address)
 }
 
-// redirect handles a node's answer that it does not lead the call's partition. address is the leader that
-// it named, or empty if it knows none. redirect reports whether the call can be sent to another node at
-// once.
+// redirect handles a NOT_LEADER reply that was sent by the node from. The address argument names
+// the leader, and is empty if that node does not know the leader. redirect reports whether the call
+// can be retried on another node immediately.
 func (c *Client) redirect(cl *call, from *node, address string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var n *node
 	if dialable(address) && !c.closed {
 		if n = c.nodeAt(c.mapped(address)); n != nil {
-			n.inTopology = true // until the next topology
+			n.inTopology = true // assume so until the next topology arrives
 			n.startLocked()
 		}
 	}

@@ -7,25 +7,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// defaultPageSize is the number of entries that Scan fetches per request.
+// defaultPageSize is the default number of entries that Scan fetches with each request.
 const defaultPageSize = 1000
 
-// maxRestarts is how often a scan may start the same partition again.
+// maxRestarts is the maximum number of times that a scan restarts the same partition after losing
+// its cursor.
 const maxRestarts = 16
 
-// Scan iterates over all entries, in no particular order:
+// Scan returns an iterator over all entries, in no particular order:
 //
 //	for entry, err := range c.Scan(ctx, client.WithPrefix("user:")) {
-//		if err != nil { return err }
-//		…
+//		if err != nil {
+//			return err
+//		}
+//		fmt.Println(entry.Key)
 //	}
 //
-// An entry that exists during the whole scan is returned at least once. It can be returned twice in rare
-// cases: when the table grows, or when a node fails during the scan. An entry that is created or deleted
-// during the scan may or may not be returned. The scan ends after an error. Options: WithPrefix,
-// WithKeysOnly, WithAllTypes, WithoutLargeValues, WithPageSize, and the options of every read.
+// An entry that exists for the entire duration of the scan is returned at least once. In rare cases
+// it is returned twice, namely when the server's hash table grows or a node fails during the scan.
+// An entry that is created or deleted during the scan may or may not be returned.
 //
-// The context limits the whole scan, and the client's Timeout limits each page.
+// The iterator stops after yielding an error. The context applies to the whole scan, whereas
+// [Options.Timeout] applies separately to each page of results.
+//
+// Scan accepts [WithPrefix], [WithKeysOnly], [WithAllTypes], [WithoutLargeValues], [WithPageSize]
+// and the read options (see [Option]).
 func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		at := scanPosition{}
@@ -64,14 +70,14 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 	}
 }
 
-// scanPosition is the position of a scan.
+// scanPosition tracks the progress of a scan from one page to the next.
 type scanPosition struct {
 	cursor   uint64
-	via      *conn // the connection on which cursor is valid, inside a partition
-	restarts int   // restarts of the current partition
+	via      *conn // connection that returned cursor
+	restarts int   // number of times the current partition has been restarted
 }
 
-// advance moves to the next page.
+// advance moves to the cursor for the next page.
 func (p *scanPosition) advance(next uint64) {
 	if next>>cursorBits != p.cursor>>cursorBits {
 		p.restarts = 0
@@ -79,12 +85,13 @@ func (p *scanPosition) advance(next uint64) {
 	p.cursor = next
 }
 
-// inside reports whether the cursor is inside a partition. Only the node that returned such a cursor
-// understands it, and only until it restarts. So the scan must stay on the same connection.
+// inside reports whether the cursor points into the middle of a partition. Such a cursor is valid
+// only on the node that returned it, and only until that node restarts, so the scan must stay on
+// the same connection.
 func (p *scanPosition) inside() bool { return p.cursor&(1<<cursorBits-1) != 0 }
 
-// scanPage fetches the page at a position. If the position is lost, it goes back to the start of the
-// partition.
+// scanPage fetches the page at the given position. If the cursor is no longer valid, it restarts
+// from the beginning of the current partition.
 func (c *Client) scanPage(ctx context.Context, at *scanPosition, opts []Option) (wire.ScanPage, error) {
 	for {
 		page, lost, err := c.scanPageOnce(ctx, at, opts)
@@ -121,7 +128,8 @@ func (c *Client) scanPageOnce(
 	return page, false, nil
 }
 
-// wrongNode reports whether the call failed because it went to the wrong node or connection.
+// wrongNode reports whether the call failed because its connection was lost or its node no longer
+// serves the partition.
 func (cl *call) wrongNode() bool {
 	return cl.try.Outcome.Lost() || cl.repliedWith(wire.NotLeader) || cl.repliedWith(wire.WrongEpoch)
 }

@@ -9,21 +9,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// session gives sequence numbers to the writes that start on one connection. The connection's mu guards it;
-// every write needs that lock anyway.
+// A session assigns sequence numbers to the writes that are first sent on one connection. The
+// server uses the session ID and the sequence number to recognize a retry, so that each write is
+// applied only once.
+//
+// A session is guarded by its connection's mu, which every write has to acquire anyway.
 type session struct {
 	retry.Session
 	conn  *conn
-	timer *time.Timer // ends the session for new writes
+	timer *time.Timer // stops new writes from joining the session when it fires
 }
 
-// deduplicates reports whether the server recognizes a repeated write of this operation by its session.
+// deduplicates reports whether the server uses sessions to recognize retries of the given
+// operation.
 func (cn *conn) deduplicates(op wire.Op) bool {
 	return cn.sessions && (op != wire.OpFlush || cn.flushesOnce)
 }
 
-// assignSession adds a write without a session to the connection's session. It ignores all other
-// requests. Needs mu.
+// assignSession adds cl to the connection's current session if it is a write that needs a session
+// and does not have one yet. cn.mu must be held.
 func (cn *conn) assignSession(cl *call) {
 	if !cn.deduplicates(cl.req.Op) || cl.session != nil || cl.noSession || !cl.usesSession() {
 		return
@@ -38,7 +42,8 @@ func (cn *conn) assignSession(cl *call) {
 	cl.req.Sequence, cl.req.Acknowledged = s.Number()
 }
 
-// assignSessionLarge calls assignSession for a large request, before it is encoded outside the lock.
+// assignSessionLarge acquires cn.mu and calls assignSession. A large request needs its session
+// early, because it is encoded outside the lock.
 func (cn *conn) assignSessionLarge(cl *call) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
@@ -47,7 +52,8 @@ func (cn *conn) assignSessionLarge(cl *call) {
 	}
 }
 
-// newSession starts another session. Needs mu.
+// newSession starts a new session and makes it the connection's current session. cn.mu must be
+// held.
 func (cn *conn) newSession() *session {
 	if cn.session != nil {
 		cn.session.timer.Stop()
@@ -59,7 +65,7 @@ func (cn *conn) newSession() *session {
 	return s
 }
 
-// dropSession ends the session for new writes.
+// dropSession stops assigning new writes to s. Writes that already belong to s are not affected.
 func (cn *conn) dropSession(s *session) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
@@ -69,22 +75,26 @@ func (cn *conn) dropSession(s *session) {
 	}
 }
 
-// sentAttempt is a sent request whose reply no caller waits for.
+// A sentAttempt identifies a request that was sent, but whose reply no caller is waiting for
+// anymore.
 type sentAttempt struct {
 	conn       *conn
 	slot       uint32
 	generation uint16
 }
 
-// abandonedWrite is a write whose caller stopped waiting before the reply. The session may
-// acknowledge the write when every sent attempt is answered or lost.
+// An abandonedWrite is a write whose caller stopped waiting before the reply arrived. The session
+// must not acknowledge the write until every attempt that was sent has either received a reply or
+// been lost with its connection, so the outstanding attempts are reference counted.
 type abandonedWrite struct {
 	session    *session
 	sequence   uint64
 	references atomic.Int32
 }
 
-// release records that one attempt is answered or lost. Needs no lock.
+// release records that one attempt has received its reply or been lost. Releasing the last
+// reference allows the session to acknowledge the write. The caller must not hold a connection's
+// mu.
 func (d *abandonedWrite) release() {
 	if d.references.Add(-1) == 0 {
 		d.session.conn.mu.Lock()
@@ -93,7 +103,9 @@ func (d *abandonedWrite) release() {
 	}
 }
 
-// leaveSession removes a write from its session, after the caller has the outcome or has stopped waiting.
+// leaveSession removes a write from its session once the caller has received the outcome or has
+// stopped waiting. If the outcome is undecided, the acknowledgment is deferred until all
+// outstanding attempts have finished.
 func (cl *call) leaveSession() {
 	d := &abandonedWrite{session: cl.session, sequence: cl.req.Sequence}
 	cl.session = nil
@@ -106,7 +118,8 @@ func (cl *call) leaveSession() {
 	d.release()
 }
 
-// attachAbandoned makes an abandoned write wait for an attempt that is not answered yet.
+// attachAbandoned adds a reference to d on behalf of attempt, if that attempt is still waiting for
+// its reply.
 func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
@@ -124,8 +137,9 @@ func (cl *call) usesSession() bool {
 	return (isWriteOp || isWriteCommand) && cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly()
 }
 
-// acksLeaderOnly reports whether the call is a Put that only the leader must acknowledge. Such a
-// write may be lost anyway, so it does not need a session, and the leader can answer faster without one.
+// acksLeaderOnly reports whether the call is a Put that only the leader has to acknowledge. Such a
+// write can be lost in any case, so it does not need a session, and the leader can reply faster
+// without one.
 func (cl *call) acksLeaderOnly() bool {
 	return cl.req.Flags&wire.FlagDurability != 0 && cl.req.Acks == wire.AcksLeader && cl.req.Op == wire.OpPut &&
 		cl.req.OpFlags&^(wire.WriteTTL|wire.WriteExpireAt|wire.WriteKeepTTL) == 0

@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// loseReplies lets a cluster execute the next n requests of one operation and close the
-// connection instead of answering.
+// loseReplies makes the cluster execute the next n requests for op and then close the connection
+// instead of replying.
 func loseReplies(fc *fakeCluster, op wire.Op, n int32) {
 	var left atomic.Int32
 	left.Store(n)
@@ -92,7 +92,7 @@ func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) 
 func TestSession_LostWriteIsUnknownWhenTheDeadlineEndsFirst(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		loseReplies(fc, wire.OpIncrement, 1)
-		fc.kill(0) // no node is left for a retry when the reply is lost
+		fc.kill(0) // leave no node to retry on once the reply is lost
 		fc.kill(2)
 		fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
 			if r.Op == wire.OpIncrement {
@@ -140,6 +140,9 @@ func TestSession_RefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) 
 	}
 }
 
+// The server sets ReplyRetryAfter on an error reply that it has not stored in the session. If such
+// a reply follows a lost attempt, it says nothing about that attempt, so the outcome must be
+// unknown.
 func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var lose bool
@@ -170,7 +173,8 @@ func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
 	})
 }
 
-// The server may be waiting for the acknowledgement of large replies.
+// When the reply budget is exhausted, the server may be waiting for the client to acknowledge large
+// replies. Each retry must therefore use a new sequence number and acknowledge all earlier ones.
 func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		const timeout = 5 * time.Second
@@ -213,7 +217,7 @@ func TestSession_UnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		answers := 0
 		fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
-			if r.Op == wire.OpIncrement && answers < 2 { // executed, and leadership lost
+			if r.Op == wire.OpIncrement && answers < 2 { // executed, but leadership was lost
 				answers++
 				fs.out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "leadership was lost")
 			}
@@ -221,7 +225,7 @@ func TestSession_UnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing
 		if n, err := c.Increment(context.Background(), "k", 1); n != 1 || err != nil {
 			t.Errorf("Increment() = %d, %v, want 1", n, err)
 		}
-		// The retries have a limit, after which the outcome stays unknown.
+		// The number of retries is limited, after which the outcome remains unknown.
 		answers = -100
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
@@ -269,12 +273,13 @@ func TestSession_ServerThatExpiresEverySessionGetsPlainWrites(t *testing.T) {
 		for range 2 {
 			_, err := c.Put(context.Background(), "k", nil)
 			must(t, err)
-			time.Sleep(2 * time.Minute) // the second time the connection is replaced
+			time.Sleep(2 * time.Minute) // by the second write, the connection is replaced
 		}
 	})
 }
 
-// sessionsSeen records the requests that carry a session.
+// sessionsSeen starts recording the requests that carry a session. The returned function returns
+// the requests that were recorded since it was last called.
 func sessionsSeen(fc *fakeCluster) func() []wire.Request {
 	var mu sync.Mutex
 	var seen []wire.Request
@@ -297,7 +302,7 @@ func sessionsSeen(fc *fakeCluster) func() []wire.Request {
 
 func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
-		ahead := 17 * time.Minute // the server's clock
+		ahead := 17 * time.Minute // offset of the server's clock
 		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0", Features: h.Features,
 				TimeMs: uint64(time.Now().Add(ahead).UnixMilli())}
@@ -376,7 +381,7 @@ func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 				}
 			}
 		}
-		if len(fc.acked) != 2 { // nothing is stuck in the second one
+		if len(fc.acked) != 2 { // the second session has no stuck write, so it never fills up
 			t.Errorf("%d sessions", len(fc.acked))
 		}
 	})
@@ -452,7 +457,7 @@ func TestSession_ServerWithoutSessionsGetsNone(t *testing.T) {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
 		}
 		fc.nodes[0].dropConnections()
-		synctest.Wait() // until the client has noticed it: a write on the old connection has a session
+		synctest.Wait() // let the client notice, since the old connection still uses sessions
 		seen := sessionsSeen(fc)
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
@@ -472,7 +477,7 @@ func TestSession_LostWriteIsNotRepeatedToAServerWithoutSessions(t *testing.T) {
 				return
 			}
 			fs.out = nil
-			fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello { // an older program takes its place
+			fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello { // simulate a downgrade
 				return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
 			}
 			fs.nc.Close()

@@ -6,27 +6,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// sharedContext handles the cancellation of a context that many calls on a connection have in
-// common, such as that of a pool of workers.
+// sharedContext makes cancellation cheaper when many calls on a connection use the same context, as
+// is typical for a pool of workers.
 //
-// A call usually waits in a select, for its reply and for the end of its context. Each select locks
-// the context's channel twice, and with a thousand callers that takes a seventh of the client's
-// time. A call with the shared context waits only for its reply. If the context ends, the
-// connection completes all of these calls.
+// A call normally waits in a select for either its reply or the end of its context. Each select
+// locks the context's Done channel twice, and with a thousand callers this accounts for a seventh
+// of the client's time. A call that uses the shared context waits only for its reply. The
+// connection registers one callback on the context, and completes all such calls when the context
+// is done.
 //
-// The fields are guarded by the connection's mu. Contexts are compared by their Done channel.
+// Contexts are identified by their Done channels. The fields are guarded by the connection's mu.
 type sharedContext struct {
-	ended  <-chan struct{} // of the shared context, or of the last call if no context is shared
-	streak int             // number of calls in a row with that context
-	stop   func() bool     // unregisters the context's callback; nil: no context is shared
+	ended  <-chan struct{} // Done channel of the shared context, or else of the last call's context
+	streak int             // number of consecutive calls that have used that context
+	stop   func() bool     // unregisters the callback; nil if no context is shared
 }
 
-// sharedAfter is the number of calls in a row after which their context counts as shared.
-// Registering a callback costs as much as a few selects.
+// sharedAfter is the number of consecutive calls with the same context after which that context is
+// treated as shared. The threshold exists because registering a callback costs as much as a few
+// selects.
 const sharedAfter = 32
 
-// sharesContext reports whether the connection completes a call with this context when the context
-// ends. ended is ctx.Done(). Needs mu.
+// sharesContext reports whether ctx is the connection's shared context, in which case the
+// connection will complete the call when ctx is done. It starts sharing ctx once enough consecutive
+// calls have used it. The ended argument is ctx.Done(). cn.mu must be held.
 func (cn *conn) sharesContext(ctx context.Context, ended <-chan struct{}) bool {
 	s := &cn.shared
 	switch {
@@ -46,7 +49,7 @@ func (cn *conn) sharesContext(ctx context.Context, ended <-chan struct{}) bool {
 	return true
 }
 
-// reset stops sharing the context. No open call may depend on it.
+// reset stops sharing the context. The caller must ensure that no pending call still relies on it.
 func (s *sharedContext) reset() {
 	if s.stop != nil {
 		s.stop()
@@ -54,11 +57,11 @@ func (s *sharedContext) reset() {
 	}
 }
 
-// cancelShared completes the calls that depend on the shared context, which has ended.
+// cancelShared is called when the shared context is done, and completes all calls that rely on it.
 func (cn *conn) cancelShared(ended <-chan struct{}, cause error) {
 	cn.mu.Lock()
 	var canceled []*call
-	if cn.shared.ended == ended { // otherwise another context is shared by now
+	if cn.shared.ended == ended { // otherwise, this context is no longer the shared one
 		cn.shared.reset()
 		canceled = cn.endCalls(func(cl *call) retry.Outcome {
 			if !cl.sharesContext {

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// watchedContext returns the Done channel of the context that the client's only connection watches; nil: none.
+// watchedContext returns the Done channel of the shared context that the client's only connection
+// is watching, or nil if it is not watching one.
 func watchedContext(c *Client) <-chan struct{} {
 	cn := (*c.all.Load())[0].links[0].conn.Load()
 	cn.mu.Lock()
@@ -21,7 +22,8 @@ func watchedContext(c *Client) <-chan struct{} {
 	return cn.shared.ended
 }
 
-// startPuts starts n writes, one after the other, and returns the channel of their errors.
+// startPuts starts n concurrent writes and returns a channel that receives their results. Each
+// write is blocked before the next one starts, so they are queued in order.
 func startPuts(ctx context.Context, c *Client, n int) <-chan error {
 	errs := make(chan error, n)
 	for range n {
@@ -31,6 +33,9 @@ func startPuts(ctx context.Context, c *Client, n int) <-chan error {
 	return errs
 }
 
+// When many calls use the same context, the connection watches that context once on behalf of all
+// of them. Canceling it must fail exactly those calls: writes that were already sent report an
+// unknown outcome, and writes that were still queued report a plain cancellation or timeout.
 func TestSharedContext_EndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) {
 	const sent, unsent = 2 * sharedAfter, 10
 	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
@@ -39,9 +44,11 @@ func TestSharedContext_EndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) 
 			shared, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			inWindow := startPuts(shared, c, sent)
-			others := startPuts(t.Context(), c, 2) // one fills the window, one waits
+			// The first of these two calls fills the in-flight window, and the second has to wait.
+			others := startPuts(t.Context(), c, 2)
 			waiting := startPuts(shared, c, unsent)
-			time.Sleep(time.Second / 2) // the sweeper must keep the watch
+			// Give the sweeper time to run. It must keep watching a context that is in use.
+			time.Sleep(time.Second / 2)
 			if watchedContext(c) != shared.Done() {
 				t.Fatal("the context is not watched")
 			}

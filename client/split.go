@@ -15,12 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Batch sends b and returns one result per write, in the same order. In a cluster, the client sends the
-// writes of each partition separately and in parallel, and repeats them separately if necessary.
+// Batch executes the writes in b and returns one [Result] for each, in the order in which they were
+// added. In a cluster, the client groups the writes by partition, sends the groups in parallel and
+// retries each group independently.
 //
-// Each Result holds the error of its write. The returned error is about the whole batch. It is
-// ErrUnknownOutcome if some writes were executed and others not, or if the outcome of some is unknown. The
-// results then hold what is known. Options: WithDurability, WithAcks, WithReceipt.
+// The failure of an individual write, such as an unmet condition, is reported by [Result.Err]. The
+// error returned by Batch concerns the batch as a whole. It matches [ErrUnknownOutcome] if only
+// some of the writes were executed, or if the outcome of any write is unknown. In that case, the
+// results report as much as is known, and are nil if no part of the batch received a reply.
+//
+// Batch accepts the write options (see [Option]).
 func (c *Client) Batch(ctx context.Context, b *Batch, opts ...Option) ([]Result, error) {
 	if b.err != nil {
 		return nil, b.err
@@ -46,7 +50,7 @@ func (c *Client) Batch(ctx context.Context, b *Batch, opts ...Option) ([]Result,
 	return run.do(ctx)
 }
 
-// item returns the encoding of write i.
+// item returns the encoded form of the write at index i.
 func (b *Batch) item(i int) []byte {
 	if i+1 < len(b.items) {
 		return b.buf[b.items[i]:b.items[i+1]]
@@ -54,16 +58,22 @@ func (b *Batch) item(i int) []byte {
 	return b.buf[b.items[i]:]
 }
 
-// GetBatch reads many keys and returns one result per key, in the same order. For a missing key,
-// Result.Found returns false; this is not an error. In a cluster, the client asks the nodes in parallel. If
-// it returns an error, the results that arrived are returned too. Options: those of every read.
+// GetBatch reads several keys and returns one [Result] for each, in the same order as keys. A
+// missing key is not an error; [Result.Found] returns false for it.
+//
+// In a cluster, the client queries the nodes in parallel. If only some of the requests fail,
+// GetBatch returns the results that it did receive along with the error.
+//
+// GetBatch accepts the read options (see [Option]).
 func (c *Client) GetBatch(ctx context.Context, keys []string, opts ...Option) ([]Result, error) {
 	return c.GetBatchInto(ctx, keys, nil, opts...)
 }
 
-// GetBatchInto is like GetBatch, but stores the results and their values in buf. They are valid
-// until buf is used again. A loop that reuses one buffer creates almost no garbage, which saves
-// about a third of the client's CPU time. If buf is nil, the results get new memory.
+// GetBatchInto is like [Client.GetBatch], but stores the results and their values in buf. They
+// remain valid only until buf is used again. If buf is nil, GetBatchInto allocates new memory.
+//
+// A loop that reuses one buffer creates almost no garbage, which saves about a third of the
+// client's CPU time.
 func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuffer, opts ...Option) ([]Result, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -78,8 +88,8 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 	return run.do(ctx)
 }
 
-// prefetchKeys loads the keys into the processor's cache. In this short loop the cache misses
-// overlap; during the encoding of the keys they would not.
+// prefetchKeys loads the first byte of each key into the CPU cache. In this tight loop, the
+// processor can overlap the cache misses, which it could not do while encoding the keys.
 func prefetchKeys(keys []string) {
 	var sum byte
 	for _, key := range keys {
@@ -87,39 +97,42 @@ func prefetchKeys(keys []string) {
 			sum += key[0]
 		}
 	}
-	runtime.KeepAlive(sum) // or the compiler would leave the loop out
+	runtime.KeepAlive(sum) // prevent the compiler from eliminating the loop
 }
 
-// viewOf returns the bytes of a string without a copy. Do not modify them.
+// viewOf returns the bytes of s without copying them. The result must not be modified.
 func viewOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// batchRun executes a batch. A single server gets the whole batch; in a cluster, the batch is split.
+// A batchRun holds the state of one call to Batch or GetBatch. It sends the whole batch in one
+// request to a standalone server, and splits it into parts in a cluster.
 type batchRun struct {
 	c       *Client
 	op      wire.Op
 	opts    []Option
 	allowed optionKind
-	encoded []byte // body with all items, if it already exists
+	encoded []byte // request body for all items, if it is already encoded
 
-	item  func(dst []byte, i int) []byte // appends the encoded item
+	item  func(dst []byte, i int) []byte // appends the encoding of item i
 	key   func(i int) []byte
-	isInt func(i int) bool // the result of the item is an integer; nil: a value
+	isInt func(i int) bool // whether item i returns an integer; nil if all items return values
 
-	buf      *BatchBuffer // memory for the replies; nil: allocate it
+	buf      *BatchBuffer // memory for the replies; allocated if nil
 	results  []Result
 	receipt  *Receipt
-	answered bool  // at least one part has a reply
-	failed   int   // items in failed parts
-	err      error // error of a failed part, preferably one with unknown outcome
+	answered bool  // at least one part has received a reply
+	failed   int   // number of items in failed parts
+	err      error // error from a failed part; an unknown outcome takes precedence
 }
 
-// batchPart is one request of a batch.
+// A batchPart is the subset of a batch that is sent in one request.
 type batchPart struct {
 	cl      *call
-	items   []uint64 // the lower half of each is the index of an item; nil: all items
+	items   []uint64 // item indexes, each in the low 32 bits; nil means all items
 	receipt Receipt
 }
 
+// do executes the batch. Items that turn out to have been sent to the wrong node are regrouped by
+// partition and sent once more.
 func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 	c := b.c
 	began := time.Time{}
@@ -160,16 +173,17 @@ func (b *batchRun) all() []int {
 	return all
 }
 
-// wantsToken reports whether the batch uses SessionReads. Each partition then needs its own request,
-// because the request holds the index that the read must include.
+// wantsToken reports whether the batch uses SessionReads. If so, each partition needs a separate
+// request, because a request can carry only one token, the log index that the read must reflect.
 func (b *batchRun) wantsToken() bool {
 	return slices.ContainsFunc(b.opts, func(o Option) bool {
 		return o.kind == optConsistency && o.n == uint64(SessionReads)
 	})
 }
 
-// split groups the items by partition, or with byNode by the nodes that serve them now. Requests by node
-// are sent only once, because the items may move to different nodes.
+// split groups the given items into parts, by partition or, if byNode is set, by the node that
+// currently serves them. A part that is grouped by node is attempted only once, because its items
+// may have moved to different nodes by the time of a retry.
 func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart) {
 	relaxed := slices.ContainsFunc(b.opts, func(o Option) bool {
 		return o.kind == optMaxStaleness || (o.kind == optConsistency && o.n >= uint64(SessionReads))
@@ -205,8 +219,8 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 	return parts
 }
 
-// server returns the index of the node that serves reads of a partition. It returns -1 if none is known or
-// healthy.
+// server returns the index of the node that should serve reads for a partition, or -1 if no such
+// node is known and reachable. If relaxed is set, the node may be a follower.
 func (r *routes) server(partition int, relaxed bool) int {
 	part := &r.parts[partition]
 	n := part.Leader()
@@ -221,8 +235,8 @@ func (r *routes) server(partition int, relaxed bool) int {
 	return slices.Index(r.nodes, n)
 }
 
-// send sends the parts and stores their results. It returns the items that were sent to the wrong node,
-// and releases the calls.
+// send executes the parts, stores their results and releases their calls. It returns the indexes of
+// the items that were sent to the wrong node.
 func (b *batchRun) send(ctx context.Context, parts []batchPart) (moved []int) {
 	defer func() {
 		for i := range parts {
@@ -233,7 +247,7 @@ func (b *batchRun) send(ctx context.Context, parts []batchPart) (moved []int) {
 	for i := range parts {
 		parts[i].cl.dst = b.buf.get()
 		if err := b.encode(&parts[i]); err != nil {
-			b.err = err // an error in the options, which is the same for all parts
+			b.err = err // an invalid option, which affects all parts equally
 			return nil
 		}
 	}
@@ -250,7 +264,7 @@ func (b *batchRun) send(ctx context.Context, parts []batchPart) (moved []int) {
 	return moved
 }
 
-// encode writes the part's request.
+// encode applies the batch's options to the part's call and encodes its request body.
 func (b *batchRun) encode(p *batchPart) error {
 	cl := p.cl
 	if err := cl.apply(b.opts, b.allowed); err != nil {
@@ -281,7 +295,7 @@ func (p *batchPart) len(b *batchRun) int {
 	return len(p.items)
 }
 
-// index returns the index in the batch of the part's item at position at.
+// index converts a position within the part to an index in the whole batch.
 func (p *batchPart) index(at int) int {
 	if p.items == nil {
 		return at
@@ -289,7 +303,8 @@ func (p *batchPart) index(at int) int {
 	return int(uint32(p.items[at]))
 }
 
-// storeOutcome stores the outcome of a part.
+// storeOutcome stores the results or the error of a finished part. It appends the items that must
+// be sent to another node to moved, and returns the extended slice.
 func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
 	cl := p.cl
 	if err == nil {
@@ -317,7 +332,7 @@ func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
 	return moved
 }
 
-// fail stores the error of an item.
+// fail records that item i has failed with err.
 func (b *batchRun) fail(i int, err error) {
 	b.failed++
 	b.err = cmp.Or(b.err, err)
@@ -326,7 +341,7 @@ func (b *batchRun) fail(i int, err error) {
 	}
 }
 
-// decode stores the results of a reply.
+// decode stores the results from a part's reply, and appends any misrouted items to moved.
 func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 	c := b.c
 	cl := p.cl
@@ -372,8 +387,9 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 	return moved, nil
 }
 
-// denial returns the error of an item that the user has no right to. The reply has only a status, so the client
-// adds the user, the operation and the key, in the words of the server's other refusals.
+// denial returns the error for an item that the user does not have permission to access. The reply
+// contains only a status, so the client builds a message that names the user, the operation and the
+// key, worded like the server's other permission errors.
 func (b *batchRun) denial(i int, node string) *Error {
 	op := wire.OpGet
 	if b.op == wire.OpWriteBatch {
@@ -385,7 +401,7 @@ func (b *batchRun) denial(i int, node string) *Error {
 	return &Error{Op: op.Name(), Key: key, Node: node, Status: Status(wire.PermissionDenied), Message: text}
 }
 
-// outcome returns the results and the error of the whole batch.
+// outcome returns the results and the error for the batch as a whole.
 func (b *batchRun) outcome() ([]Result, error) {
 	switch {
 	case b.err == nil:
@@ -404,7 +420,8 @@ func (b *batchRun) outcome() ([]Result, error) {
 	}
 }
 
-// awaitRoutes waits until the routes are known. It returns nil if ctx ends first.
+// awaitRoutes waits until the routes are known. It returns nil if ctx is done or the client is
+// closed first.
 func (c *Client) awaitRoutes(ctx context.Context) *routes {
 	var pause backoff.Pause
 	for {
@@ -423,7 +440,9 @@ func (c *Client) awaitRoutes(ctx context.Context) *routes {
 	}
 }
 
-// sharedRefusal returns the common reason why no item of a batch in one partition was executed, or OK.
+// commonRejection examines the reply to a single-partition batch for a status that applies to all
+// of its items, such as NotLeader, and returns that status. It returns OK if the items have
+// individual outcomes.
 func sharedRefusal(body []byte) wire.Status {
 	var items wire.ItemResults
 	var first wire.ItemResult

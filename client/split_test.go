@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// In a cluster with 3 nodes and 8 partitions, a write batch is sent as one request per partition
+// and a read batch as one request per node. The results must come back in the caller's order.
 func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
@@ -67,6 +69,8 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 	})
 }
 
+// Successive reads share one BatchBuffer. Results from an earlier read must never show through, and
+// repeating a read must reuse the same memory.
 func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
@@ -98,7 +102,9 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 		read(keys...)
 		read("absent", keys[7])
 		read(slices.Repeat([]string{"absent"}, len(keys))...)
-		fc.lead(2, 0, 1) // so that some keys need a second request, while the results of the others are kept
+		// Move two leaders, so that some keys need a second request while the results for the other
+		// keys are retained.
+		fc.lead(2, 0, 1)
 		read(keys...)
 
 		first := read(keys[0])
@@ -110,6 +116,8 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 	})
 }
 
+// Leaders move without the client being notified. The client must resend only the rejected items,
+// so that every counter is incremented exactly once.
 func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
@@ -148,6 +156,8 @@ func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 	})
 }
 
+// One node hangs or dies, and its partitions fail over 500 ms later. Batches that include those
+// partitions must complete soon after the failover.
 func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 	for _, hang := range []bool{true, false} {
 		clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
@@ -187,6 +197,8 @@ func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 	}
 }
 
+// One of three partitions has no reachable leader. A batch that spans all three returns an error
+// together with per-item results that identify the failed items.
 func TestBatch_ResultsShowWhichPartFailed(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -203,10 +215,11 @@ func TestBatch_ResultsShowWhichPartFailed(t *testing.T) {
 			t.Fatalf("Batch() = %+v, want 3 results of which the first and the last succeeded", results)
 		}
 		wantErr(t, results[1].Err(), ErrUnavailable)
-		if !errors.Is(e, ErrUnavailable) { // the cause
+		if !errors.Is(e, ErrUnavailable) { // the underlying cause
 			t.Error(e)
 		}
-		// If no write was executed, the error reports that.
+		// If none of the writes was executed, the outcome is known and the error is plain
+		// ErrUnavailable.
 		b.Reset()
 		b.Put(fc.keyIn(1), nil)
 		ctx, cancel = context.WithTimeout(context.Background(), time.Second)
@@ -270,11 +283,15 @@ func TestScan_WalksAllPartitions(t *testing.T) {
 	})
 }
 
+// With several connections per node, a scan must send all its page requests on the same connection,
+// even while other calls use the remaining connections.
 func TestScan_KeepsToOneOfSeveralConnections(t *testing.T) {
 	clusterBubble(t, 2, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		var wg sync.WaitGroup
-		for i := range 100 { // calls of many lanes
+		// Concurrent writes fill the call pool with calls that are assigned to different
+		// connections.
+		for i := range 100 {
 			wg.Go(func() {
 				_, err := c.Put(ctx, fmt.Sprint("key-", i), nil)
 				must(t, err)
@@ -285,7 +302,7 @@ func TestScan_KeepsToOneOfSeveralConnections(t *testing.T) {
 			n := 0
 			for _, err := range c.Scan(ctx, WithPageSize(3)) {
 				must(t, err)
-				_, err := c.Get(ctx, "key-1") // takes calls from the pool
+				_, err := c.Get(ctx, "key-1") // reuses calls from the pool
 				must(t, err)
 				n++
 			}
@@ -296,6 +313,8 @@ func TestScan_KeepsToOneOfSeveralConnections(t *testing.T) {
 	}, func(o *Options) { o.Connections = 4 })
 }
 
+// If a scan loses its node partway through a partition, it restarts that partition. It may return a
+// few keys twice, but it must not miss any.
 func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 	for name, disturb := range map[string]func(fc *fakeCluster, node int){
 		"leader changes":     func(fc *fakeCluster, node int) { fc.lead((node+1)%3, node) },
@@ -335,6 +354,8 @@ func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 	}
 }
 
+// A scan whose connection is dropped after every page can never finish. It must return an error
+// instead of restarting forever.
 func TestScan_LimitsItsRestarts(t *testing.T) {
 	clusterBubble(t, 1, 2, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()

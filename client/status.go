@@ -2,11 +2,13 @@ package client
 
 import "github.com/prakashpandey/vegadb/internal/protocol/wire"
 
-// Status is the status code of a reply; docs/protocol.md lists them. It is meant for logs and tools. To
-// handle errors, use errors.Is with the Err… values.
+// Status is the status code of a reply. The codes are listed in docs/protocol.md.
+//
+// Status codes are intended for logs and tools. To handle errors, use [errors.Is] with the Err
+// variables instead.
 type Status uint16
 
-// Statuses of the protocol that the client also gives to errors of its own.
+// Protocol statuses that the client also uses for errors that it generates itself.
 const (
 	statusUnavailable     = Status(wire.Unavailable)
 	statusInvalidArgument = Status(wire.InvalidArgument)
@@ -15,13 +17,13 @@ const (
 	statusProtocolError   = Status(wire.ProtocolError)
 )
 
-// Statuses that only this client uses; no server sends them.
+// Statuses that exist only in this client and are never sent by a server.
 const (
 	statusClosed   Status = 0xFF00
 	statusCanceled Status = 0xFF01
 )
 
-// String returns the name in the documentation, such as "NOT_FOUND".
+// String returns the name under which the status is documented, such as "NOT_FOUND".
 func (s Status) String() string {
 	switch s {
 	case statusClosed:
@@ -32,5 +34,5 @@ func (s Status) String() string {
 	return wire.Status(s).Name()
 }
 
-// OK reports success.
+// OK reports whether s indicates success.
 func (s Status) OK() bool { return wire.Status(s) == wire.OK }

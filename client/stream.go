@@ -7,114 +7,127 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Stream is a log of messages under one key. Each message has an ID that is higher than all before it.
+// A Stream is a handle for a Redis stream, which is a log of messages stored under one key. Each
+// message has an ID that is greater than the IDs of all earlier messages.
 //
 //	id, err := c.Stream("events").Add(ctx, map[string]string{"type": "login", "user": "ann"})
 //	next, err := c.Stream("events").After(ctx, id, 100, client.WithWait())
 //
-// Several processes share the work on a stream with a Group.
+// To divide the messages among several consumers, use a [Group]. The methods return [ErrWrongType]
+// if the key holds a value of another type.
 type Stream struct{ StreamReader }
 
-// StreamReader has the methods of a Stream that change nothing.
+// StreamReader provides the read-only methods of [Stream] and [TxnStream].
 type StreamReader struct{ collection }
 
-// Message is an entry of a stream.
+// A Message is an entry in a [Stream].
 type Message struct {
-	ID     string // such as "1700000000000-0": unix ms and a number
+	ID     string // Unix milliseconds and a sequence number, such as "1700000000000-0"
 	Fields map[string]string
 }
 
-// Stream returns the stream with this key, which need not exist yet. Options: see Hash.
+// Stream returns a handle for the stream stored under key. It does not contact the server, and the
+// key does not have to exist. The options apply as described for [Client.Hash].
 func (c *Client) Stream(key string, opts ...Option) Stream {
 	return Stream{StreamReader{c.collection(key, opts)}}
 }
 
-// Len returns the number of messages.
+// Len returns the number of messages in the stream, or 0 if the key does not exist.
 func (s StreamReader) Len(ctx context.Context) (int64, error) {
 	return read(ctx, s.collection, asInt, "XLEN", s.key)
 }
 
-// Range returns up to limit messages whose IDs are from first to last, both included. "-" is the
-// first message of the stream and "+" its last.
+// Range returns up to limit messages whose IDs are between first and last, inclusive, oldest first.
+// The special IDs "-" and "+" refer to the beginning and the end of the stream.
 func (s StreamReader) Range(ctx context.Context, first, last string, limit int64) ([]Message, error) {
 	return read(ctx, s.collection, asMessages, "XRANGE", s.key, first, last, "COUNT", formatInt(limit))
 }
 
-// Newest returns the last n messages, the newest first.
+// Newest returns up to n of the most recent messages, newest first.
 func (s StreamReader) Newest(ctx context.Context, n int64) ([]Message, error) {
 	return read(ctx, s.collection, asMessages, "XREVRANGE", s.key, "+", "-", "COUNT", formatInt(n))
 }
 
-// After returns up to limit messages that follow the one with an ID; "0" is the beginning. If there
-// are none, it returns ErrNotFound. With the option WithWait, it waits for one until ctx ends.
+// After returns up to limit messages whose IDs are greater than id. Pass "0" to read from the
+// beginning of the stream.
+//
+// If there are no such messages, After returns [ErrNotFound] or, with the [WithWait] option, blocks
+// until a message arrives or ctx is done.
 func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]Message, error) {
 	return popOrWait(ctx, s.collection, opts, wire.CommandReads, asRead,
 		[]string{"XREAD", "COUNT", formatInt(limit), "STREAMS", s.key, id},
 		[]string{"XREAD", "BLOCK", "0", "STREAMS", s.key, id})
 }
 
-// Add appends a message and returns its ID.
+// Add appends a message with the given fields to the stream, and returns the ID that the server
+// assigned to it.
 func (s Stream) Add(ctx context.Context, fields map[string]string) (id string, err error) {
 	return write(ctx, s.collection, asText, append([]string{"XADD", s.key, "*"}, pairs(fields)...)...)
 }
 
-// Trim removes the oldest messages until at most n are left, and returns how many it has removed.
+// Trim removes the oldest messages until at most n remain, and returns the number removed.
 func (s Stream) Trim(ctx context.Context, n int64) (int64, error) {
 	return write(ctx, s.collection, asInt, "XTRIM", s.key, "MAXLEN", formatInt(n))
 }
 
-// Delete removes messages and returns how many there were.
+// Delete removes the messages with the given IDs and returns the number that existed.
 func (s Stream) Delete(ctx context.Context, ids ...string) (int64, error) {
 	return write(ctx, s.collection, asInt, withList(ids, "XDEL", s.key)...)
 }
 
-// Group is a group of consumers of a stream. Each message goes to one consumer, which acknowledges
-// it after the work.
+// A Group is a handle for a consumer group of a [Stream]. The group delivers each message to one of
+// its consumers, which acknowledges the message after processing it.
 //
 //	mailers := c.Stream("events").Group("mailers")
 //	err := mailers.Create(ctx, "0")
+//	...
 //	messages, err := mailers.Read(ctx, "worker-1", 10, client.WithWait())
-//	…
+//	...
 //	_, err = mailers.Ack(ctx, messages[0].ID)
 type Group struct {
 	collection
 	name string
 }
 
-// Group returns the group with this name.
+// Group returns a handle for the consumer group with the given name. It does not create the group;
+// use [Group.Create] for that.
 func (s Stream) Group(name string) Group { return Group{collection: s.collection, name: name} }
 
-// Create creates the group, and the stream if it does not exist. Its first message is the one after
-// the given ID: "0" is the beginning of the stream, and "$" its end. If the group exists, Create
-// returns ErrAlreadyExists.
+// Create creates the group, and also the stream if it does not exist. The group starts with the
+// first message whose ID is greater than after. Pass "0" to start at the beginning of the stream,
+// or "$" to receive only new messages. Create returns [ErrAlreadyExists] if the group already
+// exists.
 func (g Group) Create(ctx context.Context, after string) error {
 	return noResult(write(ctx, g.collection, asNothing, "XGROUP", "CREATE", g.key, g.name, after, "MKSTREAM"))
 }
 
-// Read returns up to limit messages that no consumer has received yet, and assigns them to
-// consumer, which can be any name. If there are none, it returns ErrNotFound. With the option
-// WithWait, it waits for one until ctx ends.
+// Read returns up to limit messages that have not yet been delivered to any consumer in the group,
+// and assigns them to consumer, which can be any name.
+//
+// If there are no such messages, Read returns [ErrNotFound] or, with the [WithWait] option, blocks
+// until a message arrives or ctx is done.
 func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]Message, error) {
 	return popOrWait(ctx, g.collection, opts, 0, asRead,
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", formatInt(limit), "STREAMS", g.key, ">"},
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "BLOCK", "0", "STREAMS", g.key, ">"})
 }
 
-// Ack acknowledges that messages have been processed. It returns how many of them were not
-// acknowledged before.
+// Ack acknowledges that the messages with the given IDs have been processed. It returns the number
+// of messages that were newly acknowledged.
 func (g Group) Ack(ctx context.Context, ids ...string) (int64, error) {
 	return write(ctx, g.collection, asInt, withList(ids, "XACK", g.key, g.name)...)
 }
 
-// Claim takes over up to limit messages that other consumers received at least idle ago and have
-// not acknowledged, for example because they have died. It assigns them to consumer.
+// Claim reassigns to consumer up to limit messages that were delivered at least idle ago but have
+// not been acknowledged, and returns them. Use it to recover the messages of a consumer that has
+// died.
 func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, limit int64) ([]Message, error) {
 	return write(ctx, g.collection, func(r *reply) []Message {
 		if n, _ := r.array(); n < 2 {
 			r.malformed()
 			return nil
 		}
-		asText(r) // the cursor for another call
+		asText(r) // skip the cursor
 		return asMessages(r)
 	}, "XAUTOCLAIM", g.key, g.name, consumer, formatInt(idle.Milliseconds()), "0", "COUNT", formatInt(limit))
 }
@@ -131,7 +144,7 @@ func asMessage(r *reply) (m Message) {
 	return m
 }
 
-// asRead reads the reply of XREAD and XREADGROUP for one stream.
+// asRead parses the reply to XREAD or XREADGROUP for a single stream.
 func asRead(r *reply) []Message {
 	n, ok := r.array()
 	switch {
@@ -143,6 +156,6 @@ func asRead(r *reply) []Message {
 		return nil
 	}
 	r.array()
-	asText(r) // the key
+	asText(r) // skip the key
 	return asMessages(r)
 }

@@ -12,53 +12,66 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Publication is a message that was published to a channel, or the report of a gap.
+// A Publication is either a message that was published to a channel, or a notification that
+// messages may have been missed.
 type Publication struct {
 	Channel string
-	Pattern string // that has matched the channel; empty with Subscribe
+	Pattern string // pattern that matched Channel; empty unless SubscribePatterns was used
 	Payload []byte
-	// Gap is set, and the other fields are empty, when the subscription is in place again after its
-	// connection was lost. The messages in between are not delivered.
+	// Gap reports that the subscription has been restored after its connection was lost. Any
+	// messages published in the meantime are not delivered. When Gap is true, the other fields are
+	// empty.
 	Gap bool
 }
 
-// Subscription receives the messages of channels, on a dedicated connection. Use its Messages in one
-// goroutine; Close is safe for concurrent use.
+// A Subscription receives published messages over a dedicated connection. Create one with
+// [Client.Subscribe] or [Client.SubscribePatterns].
+//
+// Only one goroutine at a time may iterate over [Subscription.Messages], but [Subscription.Close]
+// may be called from any goroutine.
 type Subscription struct {
 	c       *Client
 	command []string
-	ctx     context.Context // ends with Close, also that of the client
+	ctx     context.Context // canceled when the subscription or the client is closed
 	cancel  context.CancelFunc
-	rc      *redisConn  // nil: not connected
-	detach  func() bool // rc from ctx
+	rc      *redisConn  // nil while disconnected
+	detach  func() bool // unregisters the callback that closes rc when ctx is done
 }
 
 const (
-	// subscriberPingAfter is how long a connection may be silent before a PING checks it, and how long
-	// the answer may take. A machine that loses power does not close its connections.
+	// subscriberPingAfter is how long a connection may be silent before the client checks it with a
+	// PING, and also how long the client waits for the reply. The check is needed because a machine
+	// that loses power does not close its connections.
 	subscriberPingAfter = 3 * time.Second
-	// messageTimeout limits the time between the first and the last byte of a message.
+	// messageTimeout is the time limit for reading a message once its first byte has arrived.
 	messageTimeout = time.Minute
 )
 
-// Subscribe subscribes to channels:
+// Subscribe subscribes to the given channels. The subscription is active by the time Subscribe
+// returns, and the caller should close it when finished.
 //
 //	s, err := c.Subscribe(ctx, "news")
-//	if err != nil { return err }
+//	if err != nil {
+//		return err
+//	}
 //	defer s.Close()
 //	for message, err := range s.Messages(ctx) {
-//		if err != nil { return err }
+//		if err != nil {
+//			return err
+//		}
 //		fmt.Println(message.Channel, string(message.Payload))
 //	}
 //
-// When Subscribe returns, the subscription is in place. No message is missed without a gap. The client
-// does not queue messages: if the loop is too slow, the server ends the connection at its output-limit,
-// which causes a gap. To miss nothing, use Watch or a Stream.
+// Messages can be lost, but never silently: every loss is reported by a [Publication] with Gap set.
+// The client does not queue messages, so if the loop falls too far behind, the server closes the
+// connection when it reaches its output-limit setting, which causes a gap. If you cannot afford to
+// miss anything, use [Client.Watch] or a [Stream] instead.
 func (c *Client) Subscribe(ctx context.Context, channels ...string) (*Subscription, error) {
 	return c.subscribe(ctx, append([]string{"SUBSCRIBE"}, channels...))
 }
 
-// SubscribePatterns is Subscribe for all channels that match one of the patterns, such as "news:*".
+// SubscribePatterns is like [Client.Subscribe], but subscribes to every channel that matches one of
+// the given glob-style patterns, such as "news:*".
 func (c *Client) SubscribePatterns(ctx context.Context, patterns ...string) (*Subscription, error) {
 	return c.subscribe(ctx, append([]string{"PSUBSCRIBE"}, patterns...))
 }
@@ -73,7 +86,8 @@ func (c *Client) subscribe(ctx context.Context, command []string) (*Subscription
 	return s, nil
 }
 
-// Close ends the subscription, and a loop over its Messages.
+// Close cancels the subscription and closes its connection. Any loop over [Subscription.Messages]
+// ends without an error.
 func (s *Subscription) Close() { s.cancel() }
 
 func (s *Subscription) connect(ctx context.Context) error {
@@ -83,7 +97,7 @@ func (s *Subscription) connect(ctx context.Context) error {
 	if err != nil {
 		return s.named(err)
 	}
-	// The server subscribes to all channels before it confirms the first one.
+	// The server subscribes to all channels before it confirms the first, so one reply is enough.
 	raw, err := rc.do(ctx, s.command...)
 	if err != nil {
 		rc.close()
@@ -98,7 +112,7 @@ func (s *Subscription) connect(ctx context.Context) error {
 	return nil
 }
 
-// named adds the command's name to an error.
+// named sets the Op field of err to the name of the subscribe command.
 func (s *Subscription) named(err error) error {
 	if failed, ok := errors.AsType[*Error](err); ok {
 		failed.Op = s.command[0]
@@ -106,9 +120,12 @@ func (s *Subscription) named(err error) error {
 	return err
 }
 
-// Messages returns the messages as they arrive. If the connection is lost, it subscribes again at any
-// node, and keeps trying while none answers. The loop ends without an error at Close. It ends with an
-// error when ctx ends, or when the server refuses the subscription.
+// Messages returns an iterator that yields messages as they arrive. If the connection is lost, the
+// iterator resubscribes on any available node, retrying for as long as none responds, and then
+// yields a [Publication] with Gap set.
+//
+// The iterator stops without an error when the subscription is closed. It yields an error and stops
+// if ctx is done or the server rejects the subscription.
 func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Publication, error] {
 	return func(yield func(Publication, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -123,7 +140,7 @@ func (s *Subscription) Messages(ctx context.Context) iter.Seq2[Publication, erro
 	}
 }
 
-// next returns the next message, or a gap.
+// next returns the next message. If the connection has been lost, it reconnects and returns a gap.
 func (s *Subscription) next(ctx context.Context) (Publication, error) {
 	if s.rc != nil {
 		message, err := s.receive(ctx)
@@ -146,12 +163,13 @@ func (s *Subscription) next(ctx context.Context) (Publication, error) {
 	return Publication{}, s.named(s.c.interrupted(ctx, nil))
 }
 
-// receive reads until there is a message. After an error, the connection cannot be used any more.
+// receive reads from the connection until a message arrives. After an error, the connection must
+// not be used again.
 func (s *Subscription) receive(ctx context.Context) (Publication, error) {
 	rc := s.rc
 	defer context.AfterFunc(ctx, rc.abort)()
 	for pinged := false; ; {
-		_ = rc.nc.SetDeadline(time.Now().Add(subscriberPingAfter)) // a closed connection fails below
+		_ = rc.nc.SetDeadline(time.Now().Add(subscriberPingAfter)) // if rc is closed, Await fails below
 		err := rc.replies.Await()
 		_ = rc.nc.SetDeadline(time.Now().Add(messageTimeout))
 		if errors.Is(err, os.ErrDeadlineExceeded) && !pinged {
@@ -174,7 +192,8 @@ func (s *Subscription) receive(ctx context.Context) (Publication, error) {
 	}
 }
 
-// publicationOf converts a push. ok is false for confirmations and for the answer to PING.
+// publicationOf converts the elements of a RESP push to a Publication. It returns false for
+// subscription confirmations and for the reply to PING.
 func publicationOf(push []resp.Value) (message Publication, ok bool) {
 	switch {
 	case len(push) == 3 && string(push[0].Bulk) == "message":

@@ -12,38 +12,43 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// sweeper ends calls whose time is up, without a timer for each call. It counts ticks, and each call stores
-// the tick at which it times out. At every tick, the sweeper checks the calls of all connections. It sleeps
-// while there are none.
+// The sweeper enforces Options.Timeout without the cost of a timer for each call. It maintains a
+// tick counter, and each call stores the tick at which it times out. On every tick, the sweeper
+// checks the pending calls on all connections. It sleeps while there are none.
 //
-// A timeout means that nothing is moving. So the timeout of a call starts again whenever the server answers a
-// call that was sent before it on the same connection. Replies to later calls do not count, so a call that is
-// stuck times out however busy the connection is.
+// A timeout is meant to detect a lack of progress, so a call's timeout restarts whenever the server
+// replies to a call that was sent before it on the same connection. Replies to later calls do not
+// count, which ensures that a stuck call times out no matter how busy the connection is.
 type sweeper struct {
 	tick         time.Duration
-	timeoutTicks uint32        // Options.Timeout in ticks; 0: none
+	timeoutTicks uint32        // Options.Timeout in ticks, or 0 for no timeout
 	now          atomic.Uint32 // number of ticks so far
 	awake        atomic.Bool
 	wake         chan struct{}              // capacity 1
-	bulk         atomic.Pointer[bulkNotice] // the latest; nil: none
+	bulk         atomic.Pointer[bulkNotice] // latest report of a bulk job, or nil
 }
 
 const (
-	// ticksPerTimeout sets the precision of Options.Timeout.
+	// ticksPerTimeout determines the precision with which Options.Timeout is enforced.
 	ticksPerTimeout = 64
 	minTick         = time.Millisecond
 	maxTick         = 50 * time.Millisecond
-	// maxTicks limits a timeout, because tick numbers wrap around and are compared by their difference.
+	// maxTicks is the longest possible timeout, in ticks. The limit is needed because tick numbers
+	// wrap around and are compared by their difference.
 	maxTicks = 1 << 30
-	// After idleTicks ticks without a call, the sweeper sleeps.
+	// idleTicks is the number of consecutive ticks without a pending call after which the sweeper
+	// goes to sleep.
 	idleTicks = 20
-	// If replies are missing and nothing arrives for probeAfter, the client sends a PING. After the same
-	// time again, it closes the connection.
+	// probeAfter is how long a connection with outstanding requests may receive nothing before the
+	// client sends a PING. If nothing arrives for the same period again, the client closes the
+	// connection.
 	probeAfter = 5 * time.Second
-	// If replies are missing and nothing arrives for silentAfter, calls move to other nodes that lead the
-	// partitions now.
+	// silentAfter is how long a connection with outstanding requests may receive nothing before it
+	// is considered silent. Calls on a silent connection move to another node if that node now
+	// leads their partition.
 	silentAfter = time.Second
-	// noneAnswered is conn.oldestAnswered until a reply arrives. No call is behind it.
+	// noneAnswered is the value of conn.oldestAnswered when no reply has arrived since the last
+	// tick. No call's position is greater.
 	noneAnswered = math.MaxUint64
 )
 
@@ -52,26 +57,28 @@ func (s *sweeper) init(timeout time.Duration) {
 	s.tick = maxTick
 	if timeout > 0 {
 		s.tick = min(max(timeout/ticksPerTimeout, minTick), maxTick)
-		// Add one, because the current tick has already begun.
+		// Add one tick, because part of the current tick has already elapsed.
 		s.timeoutTicks = uint32(min((timeout+s.tick-1)/s.tick+1, maxTicks))
 	}
 }
 
-// setTimeout sets the tick at which the call times out, unless its context has a deadline.
+// setTimeout sets the tick at which cl times out. If bounded is true, the call's context has its
+// own deadline, so the sweeper does not time it out.
 func (s *sweeper) setTimeout(cl *call, bounded bool) {
 	cl.mayExpire = !bounded && s.timeoutTicks > 0
 	cl.expires = s.now.Load() + s.timeoutTicks
 }
 
-// notify wakes the sweeper. Call it after submitting a call. Then either the sweeper sees the call before it
-// sleeps, or the caller sees that it sleeps.
+// notify wakes the sweeper if it is asleep. It must be called after a call has been submitted. This
+// order guarantees that either the sweeper sees the call before it goes to sleep, or notify sees
+// that the sweeper is asleep.
 func (s *sweeper) notify() {
 	if !s.awake.Load() && s.awake.CompareAndSwap(false, true) {
 		s.wake <- struct{}{}
 	}
 }
 
-// spent returns how much of its time the call has used.
+// spent returns how much of its timeout the call has used.
 func (s *sweeper) spent(cl *call) time.Duration {
 	return time.Duration(s.now.Load()-(cl.expires-s.timeoutTicks)) * s.tick
 }
@@ -101,8 +108,8 @@ func (c *Client) sweep() {
 			}
 		}
 		ticker.Stop()
-		// A caller may have seen awake just before this line and not woken the sweeper. So check for calls
-		// again.
+		// A caller may have seen awake set just before it is cleared here, and therefore not woken
+		// the sweeper. Check for pending calls once more to avoid missing that call.
 		s.awake.Store(false)
 		if c.busy() && s.awake.CompareAndSwap(false, true) {
 			s.wake <- struct{}{}
@@ -110,7 +117,8 @@ func (c *Client) sweep() {
 	}
 }
 
-// sweepOnce does the work of one tick. It reports whether the sweeper is still needed.
+// sweepOnce performs the work for one tick: it expires calls and releases retired nodes. It reports
+// whether the sweeper needs to stay awake.
 func (c *Client) sweepOnce(now uint32) (busy bool) {
 	for _, n := range *c.all.Load() {
 		for cn := range n.conns {
@@ -123,7 +131,7 @@ func (c *Client) sweepOnce(now uint32) (busy bool) {
 	return busy
 }
 
-// busy reports whether any connection has unanswered or waiting calls.
+// busy reports whether any connection has requests in flight.
 func (c *Client) busy() bool {
 	for _, n := range *c.all.Load() {
 		for cn := range n.conns {
@@ -138,8 +146,9 @@ func (c *Client) busy() bool {
 	return false
 }
 
-// expire completes the calls whose time is up, and closes a connection that was silent for too
-// long. It reports whether the connection has open calls.
+// expire performs one sweeper tick for the connection, and reports whether it has requests in
+// flight. It completes the calls that have timed out, ends the attempts on a silent connection that
+// another node could serve, and closes the connection if it has been silent for too long.
 func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	client := cn.link.node.client
 	silent := cn.silent.Load()
@@ -172,7 +181,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	})
 	cn.oldestAnswered = noneAnswered
 	if !sharedInUse {
-		cn.shared.reset() // another context may be shared now
+		cn.shared.reset() // allow another context to become the shared one
 	}
 	cn.mu.Unlock()
 	wake(late)
@@ -188,8 +197,9 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	return busy
 }
 
-// checkSilence checks a peer that has not answered all requests. A request may just be slow, so the
-// client sends a PING before it closes the connection.
+// checkSilence tracks how long a connection with outstanding requests has received nothing. Since a
+// request may simply be slow, it sends a PING first, and closes the connection only if the silence
+// continues.
 func (cn *conn) checkSilence(tick time.Duration) {
 	if seen := cn.reads.Load(); seen != cn.lastSeen {
 		cn.lastSeen = seen
@@ -211,10 +221,12 @@ func (cn *conn) checkSilence(tick time.Duration) {
 	}
 }
 
-// errSilent is the error of an attempt on a silent node, when another node leads the partition.
+// errSilent is the error for an attempt that was abandoned because its node is silent and another
+// node now leads the partition.
 var errSilent = errors.New("the node does not answer, and another node leads the partition now")
 
-// hasOtherNode reports whether another node can execute a call that waits on a silent connection.
+// hasOtherNode reports whether a different node could execute a call that is waiting on the silent
+// connection cn.
 func (c *Client) hasOtherNode(cl *call, cn *conn) bool {
 	r := c.routes.Load()
 	if r != nil && cl.keyless() {
@@ -224,8 +236,8 @@ func (c *Client) hasOtherNode(cl *call, cn *conn) bool {
 	return r.has(to) && r.parts[to].Elsewhere(cl.allowsFollower(), cn.link.node, (*node).health)
 }
 
-// sendProbe sends a PING without waiting for the reply, unless the previous one is not complete yet. Only the sweeper
-// calls it.
+// sendProbe sends a PING without waiting for the reply. It does nothing if the previous PING is
+// still outstanding. Only the sweeper may call it.
 func (cn *conn) sendProbe() {
 	p := &cn.probe
 	if cn.probing {

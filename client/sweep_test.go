@@ -10,7 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// A probe with two completions would fill its channel, and block the connection's reader at every later probe.
+// A connection reuses one call for all its probes. If that call were resent before its previous
+// completion was delivered, it could complete twice. That would fill its channel and block the
+// connection's reader on every later probe.
 func TestProbe_IsNotSentAgainWhileItsReplyIsBeingDelivered(t *testing.T) {
 	c := &Client{opts: Options{MaxInFlight: 8, MaxInFlightBytes: 1 << 20}}
 	c.sweeper.init(0)
@@ -30,7 +32,9 @@ func TestProbe_IsNotSentAgainWhileItsReplyIsBeingDelivered(t *testing.T) {
 	}
 }
 
-// A proxy gives the attempt of BRPOP q 0 such a deadline. If that attempt timed out, its element would be lost.
+// A proxy uses a very distant deadline when it forwards a command that blocks forever, such as
+// BRPOP q 0. If the tick count wrapped around, the attempt would time out immediately and the
+// popped element would be lost.
 func TestSweeper_DistantDeadlineDoesNotWrapAround(t *testing.T) {
 	c := new(Client)
 	c.sweeper.init(time.Minute)

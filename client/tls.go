@@ -7,7 +7,8 @@ import (
 	"net"
 )
 
-// handshakeTLS begins TLS on a connection to an address. If that fails, it closes the connection.
+// handshakeTLS performs a TLS client handshake on nc, which is connected to address. It closes nc
+// if the handshake fails.
 func handshakeTLS(ctx context.Context, nc net.Conn, config *tls.Config, address string) (net.Conn, error) {
 	if config.ServerName == "" && !config.InsecureSkipVerify {
 		host, _, _ := net.SplitHostPort(address)
@@ -22,7 +23,8 @@ func handshakeTLS(ctx context.Context, nc net.Conn, config *tls.Config, address 
 	return tc, nil
 }
 
-// closeBelowTLS closes the TCP connection below a TLS connection, without the TLS message that ends it.
+// closeBelowTLS closes the TCP connection underlying nc without sending a TLS close_notify alert.
+// It does nothing if nc is not a TLS connection.
 func closeBelowTLS(nc net.Conn) {
 	if tc, ok := nc.(*tls.Conn); ok {
 		tc.NetConn().Close()

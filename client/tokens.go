@@ -7,27 +7,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// tokens holds, for each partition, the highest log index that the client has seen in a reply.
-// Reads with SessionReads must not return older data.
+// tokens implements SessionReads. For each partition, it stores a token: the highest log index that
+// the client has seen in a reply. A session read sends the token along, and the replica must not
+// return older data.
 //
-// An index is valid only in its partition. So when the slots change, because a partition was split,
-// all tokens become invalid. The next SessionReads read of each partition is made linearizable, and
-// its reply brings a new token.
+// A log index is meaningful only within its partition, so all tokens become invalid when a split
+// changes the slot table. The next session read of each partition is then upgraded to a
+// linearizable read, whose reply provides a new token.
 type tokens struct {
-	slots *ring.Table // the table with which calls are assigned to partitions
-	// invalid counts how often the tokens have become invalid: once if they replace the tokens of
-	// an older table, once for each reply to a call that was routed by that table, and once for each
-	// reply about several partitions.
+	slots *ring.Table // slot table that the tokens refer to
+	// invalid counts the number of times that the tokens have been invalidated. It is incremented
+	// when they replace the tokens of an older slot table, for each reply to a call that was routed
+	// with an older table, and for each reply that covers several partitions. A token is valid if
+	// it was renewed after the last increment.
 	invalid atomic.Uint64
 	parts   []token
 }
 
 type token struct {
 	index atomic.Uint64
-	valid atomic.Uint64 // the value of tokens.invalid when the read that renewed this token was sent
+	valid atomic.Uint64 // value of tokens.invalid when the read that renewed the token was sent
 }
 
-// newTokens returns the tokens for a table of slots. changed: the client has used another one before.
+// newTokens returns the tokens for a slot table. If changed is true, the client has used a
+// different table before, so the new tokens start out invalid.
 func newTokens(slots *ring.Table, changed bool) *tokens {
 	t := &tokens{slots: slots, parts: make([]token, slots.Len())}
 	if changed {
@@ -36,7 +39,8 @@ func newTokens(slots *ring.Table, changed bool) *tokens {
 	return t
 }
 
-// record records an index from the reply to a call.
+// record raises the token of the call's partition to index. If the call was routed with a different
+// slot table, it invalidates all tokens instead.
 func (t *tokens) record(cl *call, index uint64) {
 	if cl.partition < 0 || cl.partition >= len(t.parts) {
 		return
@@ -54,7 +58,7 @@ func raise(a *atomic.Uint64, to uint64) {
 	}
 }
 
-// prepare makes a read linearizable if it uses SessionReads and there is no valid token for its partition.
+// prepare upgrades a session read to a linearizable read if its partition has no valid token.
 func (t *tokens) prepare(cl *call) {
 	if cl.partition < 0 || cl.partition >= len(t.parts) {
 		return
@@ -62,18 +66,19 @@ func (t *tokens) prepare(cl *call) {
 	if invalid := t.invalid.Load(); t.parts[cl.partition].valid.Load() < invalid {
 		cl.req.Consistency = wire.Linearizable
 		cl.tokenGeneration = invalid
-		cl.req.Flags |= wire.FlagReceipt // the reply has the log index
+		cl.req.Flags |= wire.FlagReceipt // request the log index in the reply
 	}
 }
 
-// renewed records that the reply to a call of prepare has brought a token.
+// renewed marks a token as valid again after a read that was upgraded by prepare has returned a log
+// index.
 func (t *tokens) renewed(cl *call) {
 	if cl.slots == t.slots {
 		raise(&t.parts[cl.partition].valid, cl.tokenGeneration)
 	}
 }
 
-// of returns the index that a session read of the partition must include.
+// of returns the log index that a session read of the given partition must reflect.
 func (t *tokens) of(partition int) uint64 {
 	if partition < 0 || partition >= len(t.parts) {
 		return 0

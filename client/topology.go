@@ -9,33 +9,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Topology describes the nodes of a cluster and which of them leads which partition.
+// A Topology describes the nodes of a cluster and how the partitions are distributed among them.
 type Topology struct {
-	Epoch      uint64 // increases with every change
+	Epoch      uint64 // increases with every change to the topology
 	ClusterID  string
 	Nodes      []TopologyNode
 	Partitions []TopologyPartition
-	Standby    bool // the cluster refuses writes: see ErrReadOnly
+	Standby    bool // whether the cluster is a standby, which rejects writes with ErrReadOnly
 }
 
-// TopologyNode is one node.
+// A TopologyNode describes one node in a [Topology].
 type TopologyNode struct {
 	ID      string
-	Address string // host:port
+	Address string // in the form "host:port"
 	Zone    string
 	State   string // "active", "joining", "draining" or "down"
 }
 
-// TopologyPartition describes the replicas of a partition. The numbers are indexes into Topology.Nodes.
+// A TopologyPartition describes one partition in a [Topology]. Leader and the elements of Replicas
+// are indexes into [Topology.Nodes].
 type TopologyPartition struct {
-	Leader   int // -1: unknown
+	Leader   int // -1 if the leader is unknown
 	Replicas []int
-	// FirstSlot and LastSlot are the ends of its range of slots, 0 to 16383. A partition without
-	// slots has FirstSlot > LastSlot.
+	// FirstSlot and LastSlot are the inclusive bounds of the range of hash slots that the partition
+	// owns. Slots are numbered from 0 to 16383. If the partition owns no slots, FirstSlot is
+	// greater than LastSlot.
 	FirstSlot, LastSlot int
 }
 
-// partitionOf returns the partition of a key.
+// partitionOf returns the index of the partition that owns key.
 func (t *Topology) partitionOf(key []byte) int {
 	slot := int(ring.Slot(key))
 	return slices.IndexFunc(t.Partitions, func(p TopologyPartition) bool {
@@ -43,8 +45,10 @@ func (t *Topology) partitionOf(key []byte) int {
 	})
 }
 
-// Topology returns the topology that the client knows, with the leaders that it has learned since. If the
-// server does not send topologies by itself, Topology requests one.
+// Topology returns the client's current view of the cluster, including any leader changes that it
+// has learned from redirects. This normally requires no network request. If the client has no
+// topology, for example because the server does not push topologies, Topology fetches one from the
+// server.
 func (c *Client) Topology(ctx context.Context) (Topology, error) {
 	if t, _, ok := c.view(); ok {
 		return t, nil
@@ -63,14 +67,19 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 		return Topology{}, c.malformed(cl, err)
 	}
 	if cl.via.pushes {
-		c.receiveTopology(cl.dst, cl.via) // the server will not push a topology that it has sent as a reply
+		// Install the topology now, because the server will not push one that it has already sent
+		// in a reply.
+		c.receiveTopology(cl.dst, cl.via)
 	}
 	return publicTopology(&w, slots), nil
 }
 
-// WatchTopology yields the current topology and then each newer one. It ends when ctx ends, the client is
-// closed, or the loop stops. A slow loop may miss versions, but never the newest one. It waits until the
-// first topology is known; with a server that sends none, it waits until ctx ends.
+// WatchTopology returns an iterator that yields the current topology and then each newer one. A
+// slow consumer may skip intermediate topologies, but always receives the latest. The iterator
+// stops when ctx is done or the client is closed.
+//
+// The iterator blocks until the first topology is known. If the server does not push topologies, it
+// yields nothing.
 func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 	return func(yield func(Topology) bool) {
 		seen := uint64(0)
@@ -92,7 +101,8 @@ func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 	}
 }
 
-// view returns the current topology and its change number. ok is false if there is none yet.
+// view returns the current topology and the value of c.changeCount. It returns false if no topology
+// is known yet.
 func (c *Client) view() (t Topology, number uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,7 +112,7 @@ func (c *Client) view() (t Topology, number uint64, ok bool) {
 	t = publicTopology(c.topology, c.slots)
 	r := c.routes.Load()
 	if r == nil {
-		if t.Nodes[0].Address == "" { // a single server may not know its address
+		if t.Nodes[0].Address == "" { // a standalone server may not know its own address
 			t.Nodes[0].Address = c.seeds[c.preferred.Load()].address
 		}
 		return t, c.changeCount, true

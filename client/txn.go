@@ -10,28 +10,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Txn is a transaction in progress: see Client.Transact. It is for one goroutine, and only until
-// the function returns.
+// A Txn is a transaction in progress. It is passed to the function given to [Client.Transact], and
+// must not be used after that function returns. A Txn is not safe for concurrent use.
+//
+// Reads are sent to the server immediately, whereas writes are queued until the transaction
+// commits. Reads cannot observe queued writes, so reading a key that the transaction has already
+// written fails with [ErrInvalidArgument].
 type Txn struct {
 	c        *Client
 	keys     []txnKey
-	commands []byte // the arguments of VEGA COMMIT after the keys
-	args     int    // their number
+	commands []byte // encoded arguments of VEGA COMMIT that follow the keys
+	args     int    // number of arguments in commands
 	results  []func(*reply)
-	conflict bool  // two reads have shown different versions of a key
-	err      error // of the first invalid write
+	conflict bool  // two reads returned different versions of the same key
+	err      error // error from the first invalid write
 }
 
+// A txnKey records how a transaction has used one key.
 type txnKey struct {
 	key      string
-	version  uint64 // 0: the key was absent
-	read     bool   // the version is known, and must still be the same
-	required bool   // by Require
+	version  uint64 // 0 if the key did not exist
+	read     bool   // version is known and must be unchanged at commit
+	required bool   // version was set by Require
 	written  bool
 }
 
-// Transact executes a transaction. fn reads what it needs and decides; then all its writes happen
-// atomically, or none of them does:
+// Transact runs fn in an optimistic transaction. The function reads the keys that it needs and
+// queues its writes. If it returns nil, Transact applies all of the writes atomically:
 //
 //	err := c.Transact(ctx, func(tx *client.Txn) error {
 //		stock, err := tx.Hash("{shop}stock").Get(ctx, "tea")
@@ -46,18 +51,21 @@ type txnKey struct {
 //		return nil
 //	})
 //
-// Reads need a context and return the current data. Writes are only collected; a *Later has the
-// result after the commit. If another client has changed one of the keys that fn has read, nothing
-// is written, and Transact calls fn again. So fn must not have side effects. If it returns an
-// error, Transact returns it, and nothing is written.
+// Reads take a context and return the current data immediately. Writes are only queued, and those
+// that produce a result return a [Later], from which the result can be read after the commit. If fn
+// returns an error, nothing is written and Transact returns that error.
 //
-// If one of the writes fails, for example with ErrWrongType, none happens. ErrTimeout means that
-// other clients kept changing the keys, and nothing was written. Only after ErrUnknownOutcome may
-// the transaction have been committed. As for other writes, a lost reply does not cause that error:
-// the client retries, and the transaction takes effect once.
+// If another client modifies a key that fn has read, nothing is written and Transact calls fn
+// again. For this reason, fn must not have side effects. If the conflicts continue until the
+// deadline, Transact returns [ErrTimeout]. When ctx has no deadline, [Options.Timeout] applies.
 //
-// The keys may be in any partitions. In a cluster, a transaction is faster if they are in one, which a
-// common {tag} ensures.
+// If any write fails, for example with [ErrWrongType], none of the writes is applied. The only
+// error after which the transaction may have been committed is [ErrUnknownOutcome]. As with other
+// writes, a lost reply does not by itself cause that error, because the client retries the commit
+// and the cluster applies it only once.
+//
+// The keys may belong to any partitions, but in a cluster a transaction is faster if they all
+// belong to the same one. To ensure this, give the keys a common hash tag, such as "{shop}" above.
 func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 	ctx, cancel := c.withTimeout(ctx)
 	defer cancel()
@@ -78,18 +86,20 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 	}
 }
 
-// txnPauses are the pauses after another client has changed a key. Read only.
+// txnBackoff bounds the delay before a transaction is retried after a conflict. It must not be
+// modified.
 var txnPauses = backoff.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
 
-// end commits the collected writes, if fn has returned no error. again is true if another client
-// has changed a key.
+// end finishes one attempt of the transaction, given the result of the user's function, and commits
+// the queued writes if that result is nil. It returns true if the attempt conflicted with another
+// client and should be retried.
 func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 	switch {
 	case tx.conflict:
 		err := tx.checkRequired(ctx)
 		return err == nil, err
 	case result != nil:
-		if len(tx.keys) > 1 { // inconsistent reads may have caused the error, so check their versions
+		if len(tx.keys) > 1 { // inconsistent reads may have caused the error, so validate them
 			tx.commands = nil
 			tx.args = 0
 			tx.results = nil
@@ -100,7 +110,7 @@ func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 	case tx.err != nil:
 		return false, tx.err
 	case len(tx.keys) == 0, len(tx.keys) == 1 && len(tx.results) == 0 && !tx.keys[0].required:
-		return false, nil // a single read needs no comparison
+		return false, nil // a single read needs no validation
 	}
 	committed, err := tx.commit(ctx)
 	if err != nil || committed {
@@ -110,7 +120,8 @@ func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 	return err == nil, err
 }
 
-// commit sends the transaction. It returns false if the version of a key has changed, and nothing was written.
+// commit sends the transaction to the server. If the version of any key that was read has changed,
+// nothing is written and commit returns false with a nil error.
 func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	cl := tx.c.begin(wire.OpCommand, tx.keys[0].key)
 	defer tx.c.release(cl)
@@ -142,14 +153,14 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	switch {
 	case r.err == nil:
 		return committed, nil
-	case r.err.Status == Status(wire.Busy): // there were too many conflicts at the server
+	case r.err.Status == Status(wire.Busy): // the server ran into too many conflicts
 		return false, nil
 	}
 	return false, tx.c.annotate(cl, r.err)
 }
 
-// checkRequired returns an error if a conflict is due to Require, because every retry would have
-// the same conflict.
+// checkRequired is called after a conflict. It returns an error if a key no longer has the version
+// given to Require, because every retry would then fail in the same way.
 func (tx *Txn) checkRequired(ctx context.Context) error {
 	for _, k := range tx.keys {
 		if !k.required {
@@ -181,7 +192,7 @@ func (tx *Txn) annotate(e *Error) error {
 	return e
 }
 
-// keyState returns the transaction's state of a key, and adds it if necessary.
+// keyState returns the transaction's record for key, creating it if necessary.
 func (tx *Txn) keyState(key string) *txnKey {
 	for i := range tx.keys {
 		if tx.keys[i].key == key {
@@ -192,7 +203,8 @@ func (tx *Txn) keyState(key string) *txnKey {
 	return &tx.keys[len(tx.keys)-1]
 }
 
-// recordRead stores the version with which a key was read.
+// recordRead records the version at which key was read, and flags a conflict if an earlier read
+// returned a different version.
 func (tx *Txn) recordRead(key string, version uint64) {
 	k := tx.keyState(key)
 	if k.read {
@@ -203,8 +215,8 @@ func (tx *Txn) recordRead(key string, version uint64) {
 	k.version = version
 }
 
-// mayRead returns an error if the transaction has already written the key, because the read would
-// not show that.
+// mayRead returns an error if the transaction has already written key, because the read would not
+// reflect that write. It returns nil if tx is nil.
 func (tx *Txn) mayRead(key string) error {
 	if tx == nil || !tx.keyState(key).written {
 		return nil
@@ -212,25 +224,27 @@ func (tx *Txn) mayRead(key string) error {
 	return invalidArgument(txnName, key, "the transaction has already written this key: read first, then write")
 }
 
-// Later is the result of a write in a transaction.
+// A Later holds the result of a write that was queued in a transaction. The result becomes
+// available once [Client.Transact] has committed the transaction.
 type Later[T any] struct {
 	value T
 	err   error
 }
 
-// Result returns the result of the write. Before the commit, and if there was none, it returns an
-// error. Its error is ErrNotFound if the write has found nothing, such as the first element of an
-// empty list.
+// Result returns the result of the write. It returns an error if the transaction has not been
+// committed. It returns [ErrNotFound] if the write found nothing to operate on, for example when
+// popping from an empty list; this does not cause the transaction to fail.
 func (l *Later[T]) Result() (T, error) { return l.value, l.err }
 
 var errNotCommitted = errors.New("vegadb: the transaction was not committed")
 
-// queueWrite adds a command to the transaction.
+// queueWrite adds a command to the transaction, and returns a Later that receives the reply, parsed
+// with as, when the transaction commits.
 func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T] {
 	tx := v.txn
 	key := v.key
 	l := &Later[T]{err: errNotCommitted}
-	if args == nil { // nothing to do
+	if args == nil { // an empty list of arguments; see withList
 		l.err = nil
 		return l
 	}

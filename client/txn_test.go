@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// eachTopology runs f with a client of a single node, and with one of three nodes.
+// eachTopology runs f twice: against a single node and against a three-node cluster.
 func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 	bubble.Run(t, "one node", func(t *testing.T) { f(t, openReal(t)) })
 	bubble.Run(t, "three nodes", func(t *testing.T) {
@@ -26,6 +26,8 @@ func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 	})
 }
 
+// One transaction writes to every data type. The results of its writes become available only after
+// it commits, and it cannot read a key that it has already written.
 func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
@@ -50,7 +52,8 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 			tx.SortedSet("{a}z").Increment("x", 5)
 			tx.Stream("{a}st").Add(map[string]string{"f": "v"})
 			_, err = tx.Hash("{a}h").Get(ctx, "tea")
-			s.say(err) // it would be the old value
+			// The read is rejected because it would return the value from before the write.
+			s.say(err)
 			return nil
 		}))
 		s.say(left.Result())
@@ -65,6 +68,8 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	})
 }
 
+// Each transaction writes one key and then fails in a different way. None of the failed
+// transactions may leave that key behind.
 func TestTransaction_IsAllOrNothing(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
@@ -102,7 +107,8 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 			return nil
 		}))
 		Must(t, c.Transact(ctx, func(tx *Txn) error { return nil }))
-		for _, readFirst := range []bool{true, false} { // the condition contradicts the earlier read
+		// A failed condition is reported whether or not the transaction has already read the key.
+		for _, readFirst := range []bool{true, false} {
 			WantErr(t, c.Transact(ctx, func(tx *Txn) error {
 				if readFirst {
 					tx.Get(ctx, "{a}text")
@@ -115,7 +121,8 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 	})
 }
 
-// Money moves between accounts while others add them up. Every reader must see the same sum.
+// Workers transfer money between accounts and periodically add up all the balances. Every audit
+// must see the same total.
 func TestTransactions_AreSerializable(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
@@ -146,7 +153,8 @@ func TestTransactions_AreSerializable(t *testing.T) {
 			}
 			return nil
 		}
-		// A caller can lose every attempt until the others have finished, so the default timeout is too short.
+		// Under contention, a worker can lose every attempt until the other workers have finished,
+		// so the default timeout is too short.
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		var wg sync.WaitGroup
@@ -188,7 +196,8 @@ func TestTransaction_GivesUpAtItsDeadline(t *testing.T) {
 			if _, err := tx.Get(ctx, "k"); err != nil && !errors.Is(err, ErrNotFound) {
 				return err
 			}
-			_, err := c.Increment(t.Context(), "k", 1) // another client
+			// Write the key outside the transaction, so that every attempt conflicts.
+			_, err := c.Increment(t.Context(), "k", 1)
 			tx.Put("k", []byte("0"))
 			return err
 		})

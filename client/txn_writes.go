@@ -8,10 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Require lets the transaction take effect only if the entry of key still has this version; 0 means
-// "no entry". Otherwise Transact returns ErrVersionMismatch, with the current version in
-// Error.Version, and does not call the function again. It is a condition on all writes.
-// Example: the version of a lock proves that no other client has taken it since.
+// Require makes the whole transaction conditional on key having the given version when the
+// transaction commits. A version of 0 requires that the key does not exist.
+//
+// If the version does not match, [Client.Transact] does not call the function again. Instead, it
+// returns [ErrVersionMismatch], and [Error.Version] holds the current version. For example,
+// requiring the version at which you acquired a lock ensures that the writes are applied only if no
+// other client has acquired the lock since.
 func (tx *Txn) Require(key string, version uint64) {
 	k := tx.keyState(tx.c.stored(key))
 	tx.conflict = tx.conflict || (k.read && k.version != version)
@@ -20,7 +23,8 @@ func (tx *Txn) Require(key string, version uint64) {
 	k.version = version
 }
 
-// Get returns the value of key, or ErrNotFound.
+// Get returns the value stored under key, or [ErrNotFound] if the key does not exist. In either
+// case, the transaction is retried if the key changes before the commit.
 func (tx *Txn) Get(ctx context.Context, key string) ([]byte, error) {
 	if err := tx.mayRead(tx.c.stored(key)); err != nil {
 		return nil, err
@@ -32,7 +36,8 @@ func (tx *Txn) Get(ctx context.Context, key string) ([]byte, error) {
 	return e.Value, err
 }
 
-// Put stores value under key. Options: WithTTL, WithExpireAt, KeepTTL. For conditions, see Require.
+// Put queues a write that stores value under key. It accepts [WithTTL], [WithExpireAt] and
+// [KeepTTL]. To make the write conditional, use [Txn.Require].
 func (tx *Txn) Put(key string, value []byte, opts ...Option) {
 	v := tx.collection(key)
 	args := []string{"SET", v.key, string(value)}
@@ -51,126 +56,145 @@ func (tx *Txn) Put(key string, value []byte, opts ...Option) {
 	queueWrite(v, asNothing, args...)
 }
 
-// Delete removes the entry of key, of any type. The result is whether there was one.
+// Delete queues a write that removes key, whatever the type of its value. Its result reports
+// whether the key existed.
 func (tx *Txn) Delete(key string) *Later[bool] {
 	v := tx.collection(key)
 	return queueWrite(v, asBool, "DEL", v.key)
 }
 
-// Increment adds delta to the decimal integer in key. The result is the sum.
+// Increment queues a write that adds delta to the decimal integer stored under key. Its result is
+// the new value.
 func (tx *Txn) Increment(key string, delta int64) *Later[int64] {
 	v := tx.collection(key)
 	return queueWrite(v, asInt, "INCRBY", v.key, formatInt(delta))
 }
 
-// TxnHash is a Hash in a transaction.
+// A TxnHash is a handle for a hash within a transaction. Reads are executed immediately, and writes
+// are queued until the transaction commits.
 type TxnHash struct{ HashReader }
 
-// Hash returns the hash with this key.
+// Hash returns a handle for accessing the hash stored under key within the transaction.
 func (tx *Txn) Hash(key string) TxnHash { return TxnHash{HashReader{tx.collection(key)}} }
 
 func (tx *Txn) collection(key string) collection {
 	return collection{c: tx.c, txn: tx, key: tx.c.stored(key)}
 }
 
-// Set stores the value of a field.
+// Set queues a write that sets field to value.
 func (h TxnHash) Set(field, value string) {
 	queueWrite(h.collection, asNothing, "HSET", h.key, field, value)
 }
 
-// SetMany stores the values of several fields.
+// SetMany queues a write that sets the given fields.
 func (h TxnHash) SetMany(fields map[string]string) {
 	queueWrite(h.collection, asNothing, withList(pairs(fields), "HSET", h.key)...)
 }
 
-// Delete removes fields. The result is how many there were.
+// Delete queues a write that removes the given fields. Its result is the number of fields that
+// existed.
 func (h TxnHash) Delete(fields ...string) *Later[int64] {
 	return queueWrite(h.collection, asInt, withList(fields, "HDEL", h.key)...)
 }
 
-// Increment adds delta to the integer in a field. The result is the sum.
+// Increment queues a write that adds delta to the integer stored in field. Its result is the new
+// value.
 func (h TxnHash) Increment(field string, delta int64) *Later[int64] {
 	return queueWrite(h.collection, asInt, "HINCRBY", h.key, field, formatInt(delta))
 }
 
-// TxnList is a List in a transaction.
+// A TxnList is a handle for a list within a transaction. Reads are executed immediately, and writes
+// are queued until the transaction commits.
 type TxnList struct{ ListReader }
 
-// List returns the list with this key.
+// List returns a handle for accessing the list stored under key within the transaction.
 func (tx *Txn) List(key string) TxnList { return TxnList{ListReader{tx.collection(key)}} }
 
-// PushLeft adds elements at the left end. The result is the new length.
+// PushLeft queues a write that inserts elements at the left end of the list. Its result is the new
+// length.
 func (l TxnList) PushLeft(elements ...string) *Later[int64] {
 	return queueWrite(l.collection, asInt, withList(elements, "LPUSH", l.key)...)
 }
 
-// PushRight adds elements at the right end. The result is the new length.
+// PushRight queues a write that appends elements to the right end of the list. Its result is the
+// new length.
 func (l TxnList) PushRight(elements ...string) *Later[int64] {
 	return queueWrite(l.collection, asInt, withList(elements, "RPUSH", l.key)...)
 }
 
-// PopLeft removes the first element. The result is the element, or ErrNotFound.
+// PopLeft queues a write that removes the first element. Its result is that element, or
+// [ErrNotFound] if the list is empty.
 func (l TxnList) PopLeft() *Later[string] { return queueWrite(l.collection, asText, "LPOP", l.key) }
 
-// PopRight removes the last element. The result is the element, or ErrNotFound.
+// PopRight queues a write that removes the last element. Its result is that element, or
+// [ErrNotFound] if the list is empty.
 func (l TxnList) PopRight() *Later[string] { return queueWrite(l.collection, asText, "RPOP", l.key) }
 
-// Remove removes all elements that are equal to element. The result is how many there were.
+// Remove queues a write that removes every occurrence of element. Its result is the number of
+// elements removed.
 func (l TxnList) Remove(element string) *Later[int64] {
 	return queueWrite(l.collection, asInt, "LREM", l.key, "0", element)
 }
 
-// TxnSet is a Set in a transaction.
+// A TxnSet is a handle for a set within a transaction. Reads are executed immediately, and writes
+// are queued until the transaction commits.
 type TxnSet struct{ SetReader }
 
-// Set returns the set with this key.
+// Set returns a handle for accessing the set stored under key within the transaction. To store a
+// plain value, use [Txn.Put].
 func (tx *Txn) Set(key string) TxnSet { return TxnSet{SetReader{tx.collection(key)}} }
 
-// Add adds members. The result is how many are new.
+// Add queues a write that adds the given members. Its result is the number that were not already in
+// the set.
 func (s TxnSet) Add(members ...string) *Later[int64] {
 	return queueWrite(s.collection, asInt, withList(members, "SADD", s.key)...)
 }
 
-// Remove removes members. The result is how many there were.
+// Remove queues a write that removes the given members. Its result is the number that were in the
+// set.
 func (s TxnSet) Remove(members ...string) *Later[int64] {
 	return queueWrite(s.collection, asInt, withList(members, "SREM", s.key)...)
 }
 
-// TxnSortedSet is a SortedSet in a transaction.
+// A TxnSortedSet is a handle for a sorted set within a transaction. Reads are executed immediately,
+// and writes are queued until the transaction commits.
 type TxnSortedSet struct{ SortedSetReader }
 
-// SortedSet returns the sorted set with this key.
+// SortedSet returns a handle for accessing the sorted set stored under key within the transaction.
 func (tx *Txn) SortedSet(key string) TxnSortedSet {
 	return TxnSortedSet{SortedSetReader{tx.collection(key)}}
 }
 
-// Add stores members with their scores.
+// Add queues a write that adds the given members, updating the scores of any that already exist.
 func (s TxnSortedSet) Add(members ...Scored) {
 	queueWrite(s.collection, asNothing, withList(scores(members), "ZADD", s.key)...)
 }
 
-// Increment adds delta to the score of a member. The result is the sum.
+// Increment queues a write that adds delta to the score of member. Its result is the new score.
 func (s TxnSortedSet) Increment(member string, delta float64) *Later[float64] {
 	return queueWrite(s.collection, asFloat, "ZINCRBY", s.key, formatFloat(delta), member)
 }
 
-// Remove removes members. The result is how many there were.
+// Remove queues a write that removes the given members. Its result is the number that existed.
 func (s TxnSortedSet) Remove(members ...string) *Later[int64] {
 	return queueWrite(s.collection, asInt, withList(members, "ZREM", s.key)...)
 }
 
-// TxnStream is a Stream in a transaction.
+// A TxnStream is a handle for a stream within a transaction. Reads are executed immediately, and
+// writes are queued until the transaction commits.
 type TxnStream struct{ StreamReader }
 
-// Stream returns the stream with this key.
+// Stream returns a handle for accessing the stream stored under key within the transaction.
 func (tx *Txn) Stream(key string) TxnStream { return TxnStream{StreamReader{tx.collection(key)}} }
 
-// Add appends a message. The result is its ID.
+// Add queues a write that appends a message with the given fields. Its result is the message's ID.
 func (s TxnStream) Add(fields map[string]string) *Later[string] {
 	return queueWrite(s.collection, asText, append([]string{"XADD", s.key, "*"}, pairs(fields)...)...)
 }
 
-// Ack acknowledges messages of a group, atomically with the other writes of the transaction.
+// Ack queues a write that acknowledges messages on behalf of the named consumer group, atomically
+// with the transaction's other writes. Its result is the number of messages that were newly
+// acknowledged.
 func (s TxnStream) Ack(group string, ids ...string) *Later[int64] {
 	return queueWrite(s.collection, asInt, withList(ids, "XACK", s.key, group)...)
 }

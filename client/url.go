@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// schemes has the port of an address without one, and whether the scheme means TLS. Read only.
+// schemes maps each supported URL scheme to its default port and to whether it implies TLS. It must
+// not be modified.
 var schemes = map[string]struct {
 	port string
 	tls  bool
@@ -25,31 +26,38 @@ var schemes = map[string]struct {
 	"valkey": {"6379", false}, "valkeys": {"6379", true},
 }
 
-// ParseURL returns the options that a URL contains:
+// ParseURL parses a connection URL into [Options]. The URL has one of the following forms, in which
+// everything except the scheme and one host is optional:
 //
 //	vega://USER:PASSWORD@HOST:PORT,HOST:PORT/DATABASE?timeout=2s&tls=true
 //	redis://:PASSWORD@HOST:PORT/3
 //
-// All parts but one host are optional. The port is 8342 by default; with redis:// and valkey:// it is
-// 6379, as for every other client. rediss:// and valkeys:// turn TLS on. Characters such as / or @
-// in the user name or the password are written as in every URL (%2F, %40). These are the parameters:
+// The default port is 8342 for vega://, and the customary 6379 for redis:// and valkey://. The
+// schemes rediss:// and valkeys:// also enable TLS. Special characters in the user name or password
+// must be percent-encoded, such as %2F for "/" and %40 for "@".
 //
-//	db                   Options.Database, like the number after the host
+// The following query parameters are supported:
+//
+//	db                   Options.Database; an alternative to the number in the path
 //	client_name          Options.Name
 //	connections          Options.Connections
-//	timeout              Options.Timeout, such as 500ms; -1s is "no limit"
+//	timeout              Options.Timeout, such as 500ms; -1s means no limit
 //	dial_timeout         Options.DialTimeout
 //	max_in_flight        Options.MaxInFlight
 //	max_in_flight_bytes  Options.MaxInFlightBytes
 //	zone                 Options.Zone
-//	no_sessions          true: Options.NoSessions
-//	tls                  true: TLS
-//	tls_ca               file with the certificates of the authorities to trust, instead of the system's
-//	tls_cert, tls_key    files with this client's certificate and its key
-//	tls_server_name      name in the server's certificate, if it is not the host of the address
-//	skip_verify          true: TLS without a check of the server's certificate, for tests
+//	no_sessions          Options.NoSessions (true or false)
+//	tls                  whether to use TLS (true or false)
+//	tls_ca               PEM file of CA certificates to trust instead of the system's
+//	tls_cert, tls_key    PEM files containing the client's certificate and private key
+//	tls_server_name      name to verify in the server's certificate; defaults to the host
+//	skip_verify          if true, do not verify the server's certificate; for tests only
 //
-// The parameters from tls_ca on turn TLS on. An error never contains the password.
+// The parameters tls_ca, tls_cert, tls_key, tls_server_name and skip_verify imply tls=true.
+// ParseURL reads any certificate files immediately.
+//
+// ParseURL returns an error if a parameter is unknown, invalid or given more than once. Error
+// messages never include the password.
 func ParseURL(text string) (Options, error) {
 	var o Options
 	name, rest, _ := strings.Cut(text, "://")
@@ -63,7 +71,7 @@ func ParseURL(text string) (Options, error) {
 		authority = rest[:end]
 		path = rest[end:]
 	}
-	if strings.Contains(path, "@") { // so authority ends within the password
+	if strings.Contains(path, "@") { // the authority was cut off in the middle of the password
 		return o, errURL("write the characters / ? # in the user name and " +
 			"the password as %%2F %%3F %%23, and @ in parameters as %%40")
 	}
@@ -111,7 +119,8 @@ func (o *Options) setAddresses(list, defaultPort string) error {
 		}
 		host, port, err := net.SplitHostPort(address)
 		if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" {
-			// It could be the password of a URL without a host.
+			// Do not include the address in the error. If the URL has no host, it could be the
+			// password.
 			return errURL("address %d is not HOST or HOST:PORT", i+1)
 		}
 		o.Addresses = append(o.Addresses, address)
@@ -130,7 +139,7 @@ func (o *Options) setDatabase(number string) error {
 
 var errUnknownParameter = errors.New("there is no parameter")
 
-// set takes a parameter of a URL. Those of TLS go to secure.
+// set applies one query parameter to o. TLS parameters are collected in secure instead.
 func (o *Options) set(name, value string, secure *urlTLS) (err error) {
 	switch name {
 	case "db":
@@ -176,7 +185,7 @@ func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
 	return err
 }
 
-// urlTLS holds the parameters of TLS.
+// urlTLS collects the TLS parameters of a URL.
 type urlTLS struct {
 	wanted, off bool
 	cert, key   string

@@ -76,7 +76,7 @@ func TestParseURL_ErrorsSayWhatIsWrongAndHideThePassword(t *testing.T) {
 func FuzzParseURL(f *testing.F) {
 	f.Add("vega://ann:pw@db:1,[::1]?tls=true&timeout=1s")
 	f.Fuzz(func(t *testing.T, url string) {
-		if strings.Contains(url, "tls_") { // would read files
+		if strings.Contains(url, "tls_") { // these parameters can read files
 			return
 		}
 		if o, err := ParseURL(url); err == nil {

@@ -16,22 +16,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ChangeType is the kind of a change of a key.
+// ChangeType identifies the kind of [Change] that was made to a key.
 type ChangeType uint8
 
-// The types of changes.
+// The kinds of change that a [Watcher] reports.
 const (
-	Created  ChangeType = iota + 1 // the key did not exist
-	Modified                       // also when only its expiry changes
+	Created  ChangeType = iota + 1 // the key did not exist before
+	Modified                       // the value or only the expiry was changed
 	Deleted
 	Expired
 
-	// All keys were deleted together, by Flush or FLUSHALL. Change.Key is empty. Each partition
-	// reports it: read the keys again.
+	// Cleared means that all keys were deleted together by Flush or FLUSHALL. Each partition
+	// reports it separately, with an empty Change.Key. The receiver should read its keys again.
 	Cleared
 )
 
-// String returns the name in lower case.
+// String returns the name of the change type in lower case, such as "created".
 func (t ChangeType) String() string {
 	if names := [...]string{"created", "modified", "deleted", "expired", "cleared"}; t >= Created && t <= Cleared {
 		return names[t-1]
@@ -39,77 +39,91 @@ func (t ChangeType) String() string {
 	return "change " + strconv.Itoa(int(t))
 }
 
-// Change is one change of a watched key. A batch, transaction or script changes a key at most once:
-// what counts is the result.
+// A Change describes one change to a watched key. A batch, transaction or script produces at most
+// one Change for each key, which reflects its net effect.
 type Change struct {
-	Type    ChangeType
-	Key     string
-	Value   []byte // nil: deleted, or left out
-	Version uint64 // of the entry after the change. In one partition, versions grow with each write
-	// LeftOut is set if the key has a value that is not in Value, because it is Typed or has more
-	// than 1 MiB. Read the key to get the current one.
+	Type  ChangeType
+	Key   string
+	Value []byte // new value; nil if the key was deleted or LeftOut is set
+	// Version is the entry's version after the change. Within a partition, versions increase with
+	// every write.
+	Version uint64
+	// LeftOut reports that the key has a value that was omitted from Value, because it is Typed or
+	// larger than 1 MiB. Read the key to obtain its current value.
 	LeftOut bool
-	// Typed is set if the value is a hash, a list or another type of Redis, not a byte string. A Feed
-	// shows how such values change.
+	// Typed reports whether the value is a hash, a list or another Redis data type rather than a
+	// plain value. Use a Feed to find out how such values change.
 	Typed     bool
-	ExpiresAt time.Time // zero: never
-	// Previous is the entry before the change. Its value is nil if it is Typed or has more than 64 KiB.
+	ExpiresAt time.Time // zero if the entry never expires
+	// Previous and PreviousVersion describe the entry before the change. Previous.Value is nil if
+	// the old value was Typed or larger than 64 KiB.
 	Previous        Previous
 	PreviousVersion uint64
 }
 
-// Watcher receives the changes of a key or of a prefix. Use its Changes in one goroutine; Position
-// is safe for concurrent use.
+// A Watcher receives the changes to one key, or to all keys with a given prefix. Create one with
+// [Client.Watch] or [Client.WatchPrefix].
+//
+// Only one goroutine at a time may iterate over [Watcher.Changes], but [Watcher.Position] may be
+// called from any goroutine.
 type Watcher struct {
 	c      *Client
 	key    string
 	prefix bool
 
 	mu    sync.Mutex
-	parts []watchedPartition // guarded by mu; a split adds one
+	parts []watchedPartition // guarded by mu; grows when a partition splits
 }
 
+// watchedPartition tracks a Watcher's progress in one partition.
 type watchedPartition struct {
 	number   int
-	at       wire.WatchPosition // after the last change that Changes has returned
-	timeline changelog.Timeline // of the last reply; 0: not known
+	at       wire.WatchPosition // position after the last change that Changes yielded
+	timeline changelog.Timeline // timeline of the last reply, or 0 if unknown
 }
 
 const (
-	// watchWait is how long a server waits for a change before it answers without one.
+	// watchWait is how long the server waits for a change before it sends an empty reply.
 	watchWait = 5 * time.Second
-	// watchTimeout is how much longer the client waits for that answer, if Options.Timeout is not set.
+	// watchTimeout is how long the client waits for a reply beyond watchWait when Options.Timeout
+	// is disabled.
 	watchTimeout = 10 * time.Second
-	// watchRetryPause is the pause after a transient failure.
+	// watchRetryPause is the delay before retrying after a transient failure.
 	watchRetryPause = 200 * time.Millisecond
 )
 
-// Watch subscribes to the changes of a key:
+// Watch starts watching key for changes:
 //
 //	w, err := c.Watch(ctx, "config")
-//	if err != nil { return err }
+//	if err != nil {
+//		return err
+//	}
 //	for change, err := range w.Changes(ctx) {
-//		if err != nil { return err }
+//		if err != nil {
+//			return err
+//		}
 //		fmt.Println(change.Type, string(change.Value))
 //	}
 //
-// When Watch returns, the watch is in place: Changes returns every change from then on, once and in
-// order, also if nodes fail or restart meanwhile. To begin with the current value, read the key
-// after Watch, and skip the changes up to its version.
+// The watch is active by the time Watch returns. [Watcher.Changes] yields every subsequent change
+// exactly once and in order, even if nodes fail or restart. To start from the current value, read
+// the key after calling Watch, and skip all changes up to and including the version that you read.
 //
-// After continues an earlier watch, from a Watcher's Position or from the version of an entry.
+// To resume an earlier watch, pass the [After] option with a saved [Watcher.Position] or with the
+// version of an entry.
 //
-// The cluster remembers the changes of watched keys for 10 minutes, and at most 8 MiB in each
-// partition. A watcher that reads too slowly or returns too late gets ErrCompacted. It has then
-// missed changes, and has to start again: Watch, and read the keys. The same holds after
-// ErrOtherTimeline.
+// The cluster retains the changes to watched keys for 10 minutes, up to 8 MiB per partition. A
+// watcher that reads too slowly or resumes too late fails with [ErrCompacted]. It has then missed
+// changes, and must start over by calling Watch and reading the keys again. The same applies after
+// [ErrOtherTimeline].
 func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: c.stored(key)}, opts)
 }
 
-// WatchPrefix is Watch for all keys that begin with a prefix. The keys of one partition are in the
-// order of their changes; there is no order between partitions. Keys with a common {tag} are in one
-// partition.
+// WatchPrefix is like [Client.Watch], but watches all keys that begin with prefix.
+//
+// Changes within one partition are delivered in order, but there is no ordering between partitions.
+// Keys that share a hash tag, such as "{user7}", always belong to the same partition.
 func (c *Client) WatchPrefix(ctx context.Context, prefix string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: c.stored(prefix), prefix: true}, opts)
 }
@@ -142,34 +156,37 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 		all.Go(func() { errs[i] = w.begin(ctx, &w.parts[i]) })
 	}
 	all.Wait()
-	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) { // see discoverPartitions
+	// The client has discovered a new partition in the meantime (see discoverPartitions), so start
+	// over.
+	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) {
 		return c.watch(ctx, w, opts)
 	}
 	return w, errors.Join(errs...)
 }
 
-// begin lets a partition remember the changes from now on. The second request only learns the timeline.
+// begin instructs a partition to start retaining changes, and stores the starting position in p. It
+// then sends a second request whose only purpose is to learn the timeline.
 func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 	var reply wire.Response
 	if err := w.request(ctx, *p, wire.WatchBegin, 0, &reply); err != nil {
 		return err
 	}
 	p.at = wire.WatchPosition{Index: reply.Version + 1}
-	if w.request(ctx, *p, 0, 0, &reply) == nil { // Changes meets an error that lasts
+	if w.request(ctx, *p, 0, 0, &reply) == nil { // a persistent error will resurface in Changes
 		p.timeline = changelog.Timeline(reply.Version)
 	}
 	return nil
 }
 
-// request sends a request to the leader of a partition.
+// request sends a WATCH request to the leader of partition p and stores the response in *reply.
 func (w *Watcher) request(
 	ctx context.Context, p watchedPartition, flags uint8, wait time.Duration, reply *wire.Response,
 ) error {
 	if w.prefix {
 		flags |= wire.WatchPrefix
-		w.c.searchPartition(ctx, p.number) // it may have just been split off
+		w.c.searchPartition(ctx, p.number) // the partition may have just been split off
 	} else if r := w.c.routes.Load(); r != nil {
-		p.number = r.slots.Of([]byte(w.key)) // it may have been split since
+		p.number = r.slots.Of([]byte(w.key)) // a split may have moved the key
 	}
 	body := wire.WatchBody{
 		Partition: uint32(p.number),
@@ -192,17 +209,20 @@ func (w *Watcher) request(
 	return err
 }
 
-// watchPage is a reply with changes.
+// A watchPage holds the changes from one WATCH reply, or the error that ended the watch.
 type watchPage struct {
-	part     int // index in Watcher.parts
+	part     int // index into Watcher.parts
 	next     wire.WatchPosition
 	timeline changelog.Timeline
 	changes  []byte
 	err      error
 }
 
-// Changes returns the changes as they happen. The loop ends when ctx ends, or with an error. After
-// a break, another call continues with the next change. While no server answers, Changes keeps trying.
+// Changes returns an iterator that yields changes as they occur. It blocks until the next change is
+// available, and keeps retrying while no server responds.
+//
+// The iterator stops after yielding an error, which matches [ErrCanceled] if ctx is done. If the
+// caller breaks out of the loop, another call to Changes resumes with the next change.
 func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -211,7 +231,7 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 		defer all.Wait()
 		defer cancel()
 		for fetched := 0; ; {
-			for ; fetched < len(w.parts); fetched++ { // only this goroutine changes w.parts
+			for ; fetched < len(w.parts); fetched++ { // only this goroutine modifies w.parts
 				part := fetched
 				p := w.parts[fetched]
 				all.Go(func() { w.fetch(ctx, part, p, pages) })
@@ -229,8 +249,9 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	}
 }
 
-// fetch sends the pages of one partition to a channel, until ctx ends or there is a permanent
-// error. It fetches a page when the loop has taken the previous one, so a slow loop needs little memory.
+// fetch polls one partition and sends its pages on the pages channel, until ctx is done or a
+// permanent error occurs. It requests the next page only after the previous one has been received,
+// which bounds memory use when the consumer is slow.
 func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages chan<- watchPage) {
 	for {
 		var reply wire.Response
@@ -259,13 +280,14 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 	}
 }
 
-// isTransient reports whether the cluster may recover from an error.
+// isTransient reports whether err describes a condition from which the cluster may recover.
 func isTransient(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTimeout) ||
 		errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace)
 }
 
-// yieldPage gives the changes of a page to the loop. It returns false if the loop ends.
+// yieldPage yields each change in page and advances the watcher's position accordingly. It returns
+// false if the iteration should stop.
 func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) bool {
 	for rest := page.changes; page.err == nil && len(rest) > 0; {
 		var c wire.Change
@@ -280,7 +302,7 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 			continue
 		}
 		if !w.prefix && c.Type != wire.ChangeExpire {
-			at = wire.WatchPosition{Index: c.At.Index + 1} // an entry of the log changes a key once
+			at = wire.WatchPosition{Index: c.At.Index + 1} // a log entry changes a key at most once
 		}
 		w.advance(page, at)
 		if !yield(w.changeOf(&c), nil) {
@@ -325,7 +347,7 @@ func (w *Watcher) changeOf(c *wire.Change) Change {
 	return change
 }
 
-// addPartition follows a partition from the index at which it was split off.
+// addPartition starts watching a new partition from the log index at which it was split off.
 func (w *Watcher) addPartition(number int, index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -345,12 +367,16 @@ func (w *Watcher) advance(page *watchPage, at wire.WatchPosition) {
 	w.mu.Unlock()
 }
 
-// Position returns the position after the last change that Changes has returned, for After. It also
-// advances when the key does not change. Store it with the data that you derive from the changes,
-// so that a restarted program neither misses a change nor sees one twice.
+// Position returns the position after the last change that [Watcher.Changes] has yielded. Pass it
+// to [After] to resume the watch later. The position also advances while the watched keys do not
+// change.
 //
-// The position of a key is the version up to which all changes are known, and its timeline, such as
-// 17@9f3c01aa. That of a prefix has one for each partition.
+// Store the position together with the data that you derive from the changes, so that a restarted
+// program neither misses a change nor processes one twice.
+//
+// For a single key, the position consists of the version up to which all changes have been seen,
+// followed by the timeline, as in "17@9f3c01aa". For a prefix, it contains one such element for
+// each partition.
 func (w *Watcher) Position() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -364,8 +390,9 @@ func (w *Watcher) Position() string {
 	return strings.Join(texts, ",")
 }
 
-// setPosition reads a Position. That of a prefix lacks the partitions that were split off later: the
-// changes of their parents name them.
+// setPosition restores the watcher's state from a result of Position. The position of a prefix
+// watch does not include partitions that were split off later. The watcher discovers those from the
+// split records in their parents' changes.
 func (w *Watcher) setPosition(text string) error {
 	invalid := invalidArgument(wire.OpWatch.Name(), w.key, fmt.Sprintf("%q is not a position of this watch", text))
 	if !w.prefix {
@@ -387,8 +414,9 @@ func (w *Watcher) setPosition(text string) error {
 	return nil
 }
 
-// text returns the place: 17 is after all changes up to version 17, and 17+2 also after two changes of the next
-// entry. The timeline follows if it is known.
+// text formats the position within the partition. For example, "17" is the position after all
+// changes up to version 17, and "17+2" additionally includes the first two changes of the next log
+// entry. The timeline is appended if it is known.
 func (p *watchedPartition) text() string {
 	text := strconv.FormatUint(p.at.Index-1, 10)
 	if p.at.Seen > 0 {
@@ -400,7 +428,7 @@ func (p *watchedPartition) text() string {
 	return text
 }
 
-// parse reads the result of text.
+// parse parses a position in the format that the text method produces.
 func (p *watchedPartition) parse(text string) error {
 	text, badTimeline := p.timeline.Cut(text)
 	version, changes, more := strings.Cut(text, "+")
@@ -413,6 +441,7 @@ func (p *watchedPartition) parse(text string) error {
 	return errors.Join(badTimeline, badIndex, badSeen)
 }
 
-// After lets Watch, WatchPrefix and Feed continue after a position: see Watcher.Position and
-// Feed.Position. For a key, it can also be the version of an entry.
+// After makes [Client.Watch], [Client.WatchPrefix] or [Client.Feed] resume after a position that
+// was returned by [Watcher.Position] or [Feed.Position]. When watching a single key, the position
+// may also be an entry's version, formatted as a decimal number.
 func After(position string) Option { return Option{kind: optAfter, text: position} }

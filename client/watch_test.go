@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// take returns the next n changes as text.
+// take reads the next n changes from w and formats each one as a string.
 func take(t *testing.T, w *Watcher, n int) (all []string) {
 	t.Helper()
 	if n == 0 {
@@ -45,6 +45,8 @@ func expectChanges(t *testing.T, w *Watcher, want ...string) {
 	}
 }
 
+// A watch on one key reports each type of change in order and can be resumed from its position.
+// Resuming from a position whose changes are not available fails with ErrCompacted.
 func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
@@ -83,7 +85,9 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	}
 }
 
-// The same at the nodes and through a router, while a node stops.
+// A prefix watch must deliver every change in every partition, in order for each key, even though a
+// node stops halfway through. The test runs once directly against the nodes and once through a
+// router.
 func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -136,6 +140,8 @@ func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 	})
 }
 
+// A watcher must see changes from before a snapshot, between the snapshot and a restart, and after
+// the restart.
 func TestWatcher_ContinuesAfterARestart(t *testing.T) {
 	dir := t.TempDir()
 	address := "127.0.0.1:0"

@@ -9,36 +9,37 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// This file narrates two-phase commit, for scenarios with accounts. Each account is a key in its own
-// partition, and the leader of partition 0 is the coordinator. A transfer takes these steps:
+// This file narrates two-phase commit, for scenarios with accounts. Each account is a key in its
+// own partition, and the leader of partition 0 is the coordinator. A transfer proceeds as follows:
 //
 //	coordinator            leader of an account
 //	    │ ──── PREPARE ───►  locks the key
 //	    │ ◄───── yes ──────
 //	    │ ──── FINISH ────►  applies its half of the transfer, and unlocks the key
 //
-// A new coordinator first sends FENCE, to learn how far the transfer has come in each partition.
+// A new coordinator first sends FENCE, to learn how far the transfer has progressed in each
+// partition.
 //
-// onExchange draws these messages, and onParticipated describes their effects. Such a story leaves out
-// Raft, except for the elections in partition 0.
+// onExchange draws these messages, and onParticipated describes their effects. These stories omit
+// Raft, except for elections in partition 0.
 
-// account is the state of an account, as the leader of its partition has it.
+// account is the state of an account, as seen by the leader of its partition.
 type account struct {
 	world.Account
-	leader   int    // number of the node; 0: none
-	locked   bool   // a transfer is prepared and not finished
+	leader   int    // node number, or 0 if there is no leader
+	locked   bool   // a transfer is prepared but not yet finished
 	log      []Cell // the coordinator's messages that the leader has applied
-	progress string // of the transfer in this partition
+	progress string // how far the transfer has progressed in this partition
 }
 
-// The progress of a transfer in one partition. These texts are also the labels of the answers to FENCE.
+// The stages of a transfer in one partition. These strings also label the replies to FENCE.
 const (
 	transferUnseen   = "never seen"
 	transferPrepared = "prepared"
 	transferApplied  = "carried out"
 )
 
-// applyCode is the function of the product that applies a coordinator's message.
+// applyCode names the VegaDB function that applies a coordinator's message.
 const applyCode = "statemachine.Group.Apply"
 
 // accountIn returns the account in a partition, or nil if the partition has none.
@@ -65,7 +66,8 @@ func (t *narrator) onAccountReplica(n *nodeView, r world.Replica) {
 	t.addState(n)
 }
 
-// showAccount adds a node's roles to its card: coordinator, and leader of an account.
+// showAccount adds a node's roles to its card. A node can be the coordinator, the leader of an
+// account's partition, or both.
 func (t *narrator) showAccount(card *State) {
 	var roles []string
 	if card.Role == "leader" { // of partition 0
@@ -81,8 +83,9 @@ func (t *narrator) showAccount(card *State) {
 	card.About = strings.Join(roles, " · ")
 }
 
-// firstTime reports whether it is called with these values for the first time. Coordinators send each
-// message to both partitions, and repeat lost ones, but the story describes each step once.
+// firstTime reports whether this is the first call with these values. The coordinator sends each
+// message to both partitions and resends lost messages, but the story should describe each step
+// only once.
 func (t *narrator) firstTime(values ...any) bool {
 	key := fmt.Sprintln(values...)
 	seen := t.told[key]
@@ -90,7 +93,8 @@ func (t *narrator) firstTime(values ...any) bool {
 	return !seen
 }
 
-// onExchange draws a message that node n sends: a request of the coordinator, or a partition's answer.
+// onExchange draws a message sent by node n, which is either a coordinator's request or a
+// partition's reply.
 func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	if t.accountIn(e.Partition) == nil || t.now < 0 {
 		return
@@ -110,7 +114,7 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	}
 }
 
-// tellRequest adds the sentence for the first PREPARE of a transfer, or for its commit.
+// tellRequest narrates a transfer's first PREPARE, or the decision to commit it.
 func (t *narrator) tellRequest(coordinator *nodeView, request txn.Message) {
 	const code = "coordinator.Coordinator.Commit"
 	switch m := request.(type) {
@@ -143,7 +147,8 @@ func messageName(m txn.Message) string {
 	return "FENCE"
 }
 
-// answerLabel returns the label of a partition's answer. The answer to FINISH is unimportant, and has none.
+// replyLabel returns the arrow label for a partition's reply. The reply to FINISH is not important
+// to the story, so its label is empty.
 func (t *narrator) answerLabel(e *world.Exchange) string {
 	switch e.Request.(type) {
 	case *txn.Prepare:
@@ -157,14 +162,15 @@ func (t *narrator) answerLabel(e *world.Exchange) string {
 	return ""
 }
 
-// tellNewCoordinator adds that the new leader of partition 0 starts the recovery.
+// tellNewCoordinator narrates the start of recovery by n, the new leader of partition 0.
 func (t *narrator) tellNewCoordinator(n *nodeView) {
 	t.step("good", "coordinator.Coordinator.Run",
 		"%s has won the election in partition 0, so it is the **new coordinator**. "+
 			"It asks each partition what has happened there: **FENCE**.", n)
 }
 
-// onParticipated updates an account after its leader n has applied a message of the coordinator.
+// onParticipated updates an account after its leader, n, has applied a message from the
+// coordinator.
 func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	a := t.accountIn(e.Partition)
 	if a == nil || a.leader != n.at {
@@ -173,7 +179,9 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	wasLocked := a.locked
 	a.locked = e.Locked
 	a.Value = e.Values[e.Partition-1]
-	if t.now >= 0 { // before the story, a transaction writes the first values
+	// The transaction that writes the initial balances runs before the story begins, and is not
+	// narrated.
+	if t.now >= 0 {
 		if !t.tellEffect(n, a, e.Message, wasLocked) {
 			return
 		}
@@ -182,8 +190,8 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	t.addState(n)
 }
 
-// tellEffect describes the effect of a message on an account. It returns false if there was none, as after a
-// repeated message or a refused PREPARE.
+// tellEffect narrates the effect of a message on an account. It returns false if the message had no
+// effect, as is the case for a duplicate or a rejected PREPARE.
 func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasLocked bool) bool {
 	switch m := message.(type) {
 	case *txn.Prepare:
@@ -217,8 +225,8 @@ func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasL
 	return true
 }
 
-// endLinkFaults stops drawing the cut links of a node that has stopped. Otherwise, the cut between nodes 1
-// and 3 would cover node 2 during the whole recovery.
+// endLinkFaults stops drawing the broken links of a node that has gone down. Otherwise, the broken
+// link between nodes 1 and 3 would be drawn across node 2 for the entire recovery.
 func (t *narrator) endLinkFaults(n *nodeView) {
 	for _, s := range t.story.Spans {
 		if s.What == "link" && s.Place == n.at && s.To == 0 {

@@ -1,22 +1,24 @@
-// Package lab converts a run of the simulator into a story: a space-time diagram with a sentence
-// for each important event. The laboratory in the browser displays stories.
+// Package lab turns a simulator run into a story: a space-time diagram, with a sentence that
+// narrates each important event. An [Order] describes the run, and the laboratory displays the
+// resulting [Story] in the browser.
 //
-//	story, err := lab.Run(&lab.Order{Seed: 7, Nodes: 3, Scenario: &world.Scenario{…}}, world.Run) // once in a process: see command runner
+//	// Call this at most once per process; see command runner.
+//	story, err := lab.Run(&lab.Order{Seed: 7, Nodes: 3, Scenario: &world.Scenario{…}}, world.Run)
 //	story.Steps[0].Text   // "Ana taps ♥. The app asks node 1, the leader."
 //	story.Verdict.Legal   // the result of package history, which checks what the clients saw
 //
-// The run executes the product's code, as package world describes. Package lab has no model of its
-// own: a story contains only events of the run ([world.Event]) and the checker's verdict. The same
-// order always produces the same story, also in a browser.
+// The run executes VegaDB's real code, as described in package world. Package lab does not model
+// anything itself, so a story contains only the events of the run ([world.Event]) and the checker's
+// verdict. The same order always produces the same story, including in a browser.
 //
-// Texts are Markdown, but use only **bold** and `code`. Orders can come from a link, so texts can
-// contain words that an attacker wrote. A page must escape them before it displays them.
+// Texts are Markdown, restricted to **bold** and `code`. Because an order can come from a link, a
+// text may contain input from an attacker. A page must escape texts before displaying them.
 //
-// The rest of the laboratory is in this folder. No product package imports it:
+// The subdirectories contain the rest of the laboratory. No production package imports any of it.
 //
-//	experiments   the thirteen experiments: their texts, and their runs for the simulator
-//	runner        the program that executes one order
+//	experiments   the texts and simulator runs of the thirteen experiments
+//	runner        the command that executes one order
 //	site          builds the web page
-//	serve         the command that serves the page on this computer
+//	serve         the command that serves the page locally
 //	labtest       executes orders in tests, without a browser
 package lab

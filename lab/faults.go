@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// faultText has the label of a fault in the diagram, and the sentences for its start and its end.
-// An operator's command has no duration, and so no label.
+// faultText holds a fault's label in the diagram, and the sentences that narrate its start and end.
+// Operator commands have no duration, so their label is empty.
 type faultText struct{ label, starts, ends string }
 
 var faultTexts = map[string]faultText{
@@ -26,7 +26,7 @@ var faultTexts = map[string]faultText{
 	"flip":     {"a bit flips", "{node} is stopped for a moment. Meanwhile **one bit** of its log flips on the disk.", ""},
 }
 
-// suffers reports whether a node has one of some faults now.
+// hasFault reports whether any of the given faults currently affects the node.
 func (t *narrator) suffers(node int, faults ...string) bool {
 	return slices.ContainsFunc(t.story.Spans, func(s *Span) bool {
 		return s.Place == node && s.To == 0 && slices.Contains(faults, s.What)
@@ -52,7 +52,8 @@ func (t *narrator) onFault(n *nodeView, e world.Fault) {
 	case text.label == "":
 		t.step("", "", "%s", fill(text.starts))
 	default:
-		if t.visible && e.Peer == 0 && t.justStarted(e.Name) { // one sentence for a fault of all nodes
+		// A fault that hits all nodes at the same time is narrated in a single sentence.
+		if t.visible && e.Peer == 0 && t.justStarted(e.Name) {
 			t.story.Steps[len(t.story.Steps)-1].Text = strings.ReplaceAll(text.starts, "{node}", "all nodes")
 		} else {
 			t.step("bad", "", "%s", fill(text.starts))
@@ -62,7 +63,8 @@ func (t *narrator) onFault(n *nodeView, e world.Fault) {
 	}
 }
 
-// justStarted reports whether the newest span is a fault of this kind that starts now.
+// justStarted reports whether the most recent span is a fault of the given kind that starts at the
+// current time.
 func (t *narrator) justStarted(fault string) bool {
 	spans := t.story.Spans
 	return len(spans) > 0 && spans[len(spans)-1].What == fault && spans[len(spans)-1].From == t.now

@@ -29,7 +29,7 @@ func TestStory_SameOrderGivesTheSameStory(t *testing.T) {
 	}
 }
 
-// Links rely on this: a change of the scenario does not affect earlier events.
+// Changing a scenario must not affect any event before the change. Shared links rely on this.
 func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	later := click()
 	later.Scenario.Faults = append(later.Scenario.Faults, world.ScheduledFault{AtMs: 1000, What: "power", Node: "3"})
@@ -61,7 +61,8 @@ func TestStory_DescribesALostAnswer(t *testing.T) {
 	}
 }
 
-// A follower often sends the same acknowledgement twice, and the arrows of the two must not be mixed up.
+// A follower often sends the same acknowledgment twice. The story must not confuse the two arrows,
+// or the commit would be drawn before the acknowledgment that caused it.
 func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 	for o := click(); o.Seed < 17; o.Seed++ {
 		s := simulator.Run(t, o)
@@ -72,7 +73,8 @@ func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 	}
 }
 
-// A reader follows one key: the story omits the others, but the run is the same.
+// When a reader follows one key, the story omits all other keys, but the underlying run stays the
+// same.
 func TestStory_FollowsOneKey(t *testing.T) {
 	o := click()
 	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})
@@ -89,7 +91,7 @@ func TestStory_FollowsOneKey(t *testing.T) {
 	}
 }
 
-// Only a value that an acknowledged write has replaced is old.
+// A value counts as stale only if an acknowledged write has replaced it.
 func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 	o := click()
 	o.Scenario.NoRetry, o.Scenario.Faults[0].AtMs = true, 100
@@ -109,7 +111,7 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 	}
 }
 
-// Free play offers these sizes and faults.
+// This test covers the cluster sizes and faults that free play offers.
 func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 	for _, nodes := range []int{1, 5} {
 		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {

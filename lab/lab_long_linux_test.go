@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/runner"
 )
 
-// The link of a failed seed shows that run: neither the observer nor the laboratory's runner changes it.
+// The link printed for a failing seed must show that exact run, so neither observing the run nor
+// executing it in the laboratory's runner may change it.
 func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
 	p := runner.Program{Tags: "mutants"}
 	defer p.Remove()

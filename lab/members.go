@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// onMembers handles a new configuration.
+// onMembers narrates a change to the Raft group's membership.
 func (t *narrator) onMembers(m world.Members) {
 	if m.Group != t.group {
 		return
@@ -41,12 +41,12 @@ func (t *narrator) onMembers(m world.Members) {
 	}
 }
 
-// listed names nodes: "nodes 1, 2 and 3".
+// listed formats node numbers for a sentence, as in "nodes 1, 2 and 3".
 func listed(nodes []int) string {
 	return choose(len(nodes) < 2, "node ", "nodes ") + enumerate(nodes)
 }
 
-// enumerate lists numbers: "1, 2 and 3".
+// enumerate formats numbers as an English list, as in "1, 2 and 3".
 func enumerate(numbers []int) string {
 	words := strings.Fields(strings.Trim(fmt.Sprint(numbers), "[]"))
 	if len(words) < 2 {

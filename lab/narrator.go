@@ -9,33 +9,35 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// narrator writes a story from the events of a run.
+// narrator builds a story from the events of a run. It receives the events in order, tracks the
+// state of each person and node, and adds arrows, marks and sentences as that state changes.
 type narrator struct {
 	order *Order
 	story *Story
 
-	began   time.Duration // when the story begins
-	now     float64       // ms since then
-	visible bool          // the story includes the current time
+	began   time.Duration // simulator time at which the story begins
+	now     float64       // milliseconds since began
+	visible bool          // whether the current time is part of the story
 	ended   bool
 
 	people    []*person
 	nodes     []*nodeView
 	texts     map[world.Write]string // text of each write's log entry
-	tags      map[world.Write]int    // short numbers for the idempotency keys
+	tags      map[world.Write]int    // short display numbers for idempotency keys
 	values    map[string]*values     // by key
-	lost      map[[2]int]string      // text of the last important message from one node to another, if it got lost
-	changes   []world.Applied        // of Order.Key, as the first node has applied them
-	group     uint32                 // Raft group that the story describes: that of Order.Key
-	snapped   bool                   // snapshots were explained
+	lost      map[[2]int]string      // per link, the text of the last important message if it was lost
+	changes   []world.Applied        // changes to Order.Key, as first applied by any node
+	group     uint32                 // the Raft group that stores Order.Key
+	snapped   bool                   // whether snapshots have been explained yet
 	members   world.Members          // the current configuration
-	indexJump string                 // describes a change of the voters without a joint configuration
+	indexJump string                 // describes a voter change that skipped the joint configuration
 
-	accounts []*account      // of the scenario
-	transfer txn.ID          // of the last PREPARE
+	accounts []*account      // the scenario's accounts, if any
+	transfer txn.ID          // ID from the most recent PREPARE
 	told     map[string]bool // see firstTime
 
-	// number of clients that repeat an operation many times; the story omits these messages
+	// bulk is the number of clients that are currently repeating an operation many times. While it
+	// is positive, the story omits routine messages.
 	bulk int
 }
 
@@ -77,8 +79,9 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 	return t
 }
 
-// survey finds the beginning of the story, its nodes and its group. A run that has failed during
-// the birth of its cluster is told from its start.
+// scanEvents makes a first pass over the events to find the story's start time, its number of nodes
+// and its Raft group. If the run failed while the cluster was being created, the story starts at
+// the beginning of the run.
 func (t *narrator) survey(events []world.Event) {
 	for _, e := range events {
 		if e.Place < firstPerson {
@@ -99,17 +102,18 @@ func (t *narrator) survey(events []world.Event) {
 
 const firstPerson = world.FirstClient
 
-// ms converts a time of the run to one of the story.
+// ms converts a simulator time to milliseconds since the start of the story.
 func (t *narrator) ms(at time.Duration) float64 {
 	return float64(at-t.began) / float64(time.Millisecond)
 }
 
-// step adds a sentence.
+// step adds a sentence at the current time.
 func (t *narrator) step(tone, code, format string, args ...any) {
 	t.stepAt(0, tone, code, format, args...)
 }
 
-// stepAt adds a sentence. us moves it by some µs, to order events that have the same time.
+// stepAt adds a sentence, offset from the current time by us microseconds. The offset orders events
+// that happen at the same simulator time.
 func (t *narrator) stepAt(us float64, tone, code, format string, args ...any) {
 	if t.visible {
 		t.story.Steps = append(t.story.Steps, Step{
@@ -121,7 +125,7 @@ func (t *narrator) stepAt(us float64, tone, code, format string, args ...any) {
 	}
 }
 
-// detail adds a sentence about replication. Brief stories omit them.
+// detail is like stepAt, but for sentences about replication, which brief stories omit.
 func (t *narrator) detail(us float64, tone, code, format string, args ...any) {
 	if !t.order.Brief {
 		t.stepAt(us, tone, code, format, args...)
@@ -147,7 +151,7 @@ func capital(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// choose returns yes or no, as a condition is true or false.
+// choose returns yes if condition is true, and no otherwise.
 func choose(condition bool, yes, no string) string {
 	if condition {
 		return yes
@@ -155,7 +159,7 @@ func choose(condition bool, yes, no string) string {
 	return no
 }
 
-// when returns a text if a condition is true, and otherwise "".
+// when returns text if condition is true, and the empty string otherwise.
 func when(condition bool, text string) string { return choose(condition, text, "") }
 
 func nodeName(place int) string { return fmt.Sprintf("node %d", place) }
@@ -223,8 +227,8 @@ func (t *narrator) tellOfNode(n *nodeView, what any) {
 	}
 }
 
-// arrow returns the arrow of a message that leaves now. It arrives 0.5 µs early, before the marks
-// of its effects.
+// arrow returns the arrow for a message that is sent at the current time. Its arrival is moved 0.5
+// µs earlier, so that it precedes the marks for the message's effects.
 func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
 	return &Arrow{
 		From: from,
@@ -236,7 +240,7 @@ func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
 	}
 }
 
-// send adds an arrow to the story, with its text.
+// send labels an arrow with text and adds it to the story.
 func (t *narrator) send(a *Arrow, text string, minor bool) {
 	a.Text = text
 	a.Minor = minor

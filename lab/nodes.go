@@ -15,34 +15,36 @@ type nodeView struct {
 	role      string
 	state     world.Replica
 	value     string
-	texts     map[uint64]string // text of each log entry, by index; "" if it is not from a client
-	change    world.Applied     // the last one of Order.Key
-	applied   uint64            // last index that this process has applied
-	saved     uint64            // last index that it has reported to the leader
-	round     uint64            // its last ReadIndex round for a client's read
-	seeks     string            // phase of its election: "pre", "vote", or "again" for a later vote; "": none
+	texts     map[uint64]string // text of each log entry by index; empty unless a client wrote it
+	change    world.Applied     // most recent change to Order.Key
+	applied   uint64            // last index that the current process has applied
+	saved     uint64            // last index acknowledged to the leader
+	round     uint64            // latest ReadIndex round started for a client's read
+	seeks     string            // election phase: "pre", "vote", "again" (a later vote) or empty
 	seeksIn   uint64            // the term of that election
-	yields    uint64            // term of the leader that it has handed over to
-	inherited uint64            // end of its log when it became the leader
-	succeeds  uint64            // term that it leads by a leader transfer
-	snapshot  uint64            // index of its newest snapshot; 0: none since the story began
-	replayed  int               // log entries that the last start replayed
+	yields    uint64            // term of the node to which it transferred leadership
+	inherited uint64            // last log index when it became the leader
+	succeeds  uint64            // term in which it became the leader through a transfer
+	snapshot  uint64            // index of its newest snapshot, or 0 if the story has seen none
+	replayed  int               // number of log entries replayed at the last startup
 	starting  bool
-	shown     State // the last state that was added
-	late      bool  // a newer one was not
+	shown     State // the last state added to the story
+	late      bool  // whether a newer state is waiting to be added
 	starts    int
 }
 
 // String returns the node's name in sentences: "node 2".
 func (n *nodeView) String() string { return nodeName(n.at) }
 
-// cellsOnCard is the number of log entries that the card of a node shows.
+// cellsOnCard is the number of log entries shown on a node's card.
 const cellsOnCard = 2
 
-// bulkStateMs is the minimum time between two states of a node while a client repeats an operation many times.
+// bulkStateMs is the minimum interval between updates to a node's card while a client is repeating
+// an operation many times.
 const bulkStateMs = 100
 
-// missedEntries is the minimum number of entries in one message that shows that a follower was away.
+// missedEntries is the number of entries that a follower must receive in one message for the story
+// to say that it is catching up.
 const missedEntries = 10
 
 // onAppended handles new entries in a node's log.
@@ -75,7 +77,7 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 	}
 }
 
-// onApplied notes the effect of an entry. The node's next state shows it.
+// onApplied records the effect of an applied entry, which then appears in the node's next state.
 func (t *narrator) onApplied(n *nodeView, e world.Applied) {
 	if e.Group != t.group {
 		return
@@ -96,15 +98,16 @@ func (t *narrator) onApplied(n *nodeView, e world.Applied) {
 	}
 }
 
-// onAlone updates the state of a single node. It writes without Raft, so the run has no events of its replica.
+// onSingleNode updates the node's state in a single-node run. Such a node writes without Raft, so
+// the run contains no replica events for it.
 func (t *narrator) onAlone(n *nodeView) {
 	if at := max(n.applied, n.snapshot); t.story.Nodes == 1 {
 		t.onReplica(n, world.Replica{Group: t.group, Leads: true, Term: 1, Last: at, Commit: at, Applied: at})
 	}
 }
 
-// valueAt returns the value of Order.Key at a node. Changes that the node has not applied itself
-// have come with a snapshot.
+// valueAt returns the value of Order.Key on node n. This includes changes that the node did not
+// apply itself because it received them in a snapshot.
 func (t *narrator) valueAt(n *nodeView) string {
 	for _, c := range slices.Backward(t.changes) {
 		if c.Index <= n.change.Index {
@@ -117,16 +120,16 @@ func (t *narrator) valueAt(n *nodeView) string {
 	return when(n.state.Applied > 0, clipped(n.change.Value, valueRunes))
 }
 
-// dropLostChanges forgets the changes that a new leader does not have, for example after a power
-// cut without fsync. Their indexes go to other entries, beginning with the leader's first two:
-// the empty one, and that of its timeline.
+// dropLostChanges discards the changes that a new leader does not have, for example after a power
+// failure without fsync. Their log indexes are reused for other entries, starting with the two that
+// every new leader appends: an empty entry and its timeline entry.
 func (t *narrator) dropLostChanges(leader *world.Replica) {
 	if t.story.Nodes > 1 {
 		t.changes = slices.DeleteFunc(t.changes, func(c world.Applied) bool { return c.Index+1 >= leader.Last })
 	}
 }
 
-// onReplica adds everything that has changed at a node.
+// onReplica compares a replica's new state with its previous state, and narrates the differences.
 func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 	if now.Group != t.group {
 		return
@@ -161,7 +164,7 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 	t.addState(n)
 }
 
-// writes counts the entries of clients in a part of the log.
+// writes returns the number of client entries with an index in the range (after, last].
 func (n *nodeView) writes(after, last uint64) (count int) {
 	for i := after + 1; i <= last; i++ {
 		if n.texts[i] != "" {
@@ -183,8 +186,9 @@ func roleOf(st *world.Replica) string {
 	return "seeking"
 }
 
-// addState adds the state of a node for its card. While a client repeats an operation many times,
-// some states are enough.
+// addState adds the node's current state to the story, for display on its card. While a client is
+// repeating an operation many times, updates are throttled to one per bulkStateMs, unless the role
+// or term changes.
 func (t *narrator) addState(n *nodeView) {
 	sameRole := n.role == n.shown.Role && n.state.Term == n.shown.Term
 	n.late = t.visible && t.bulk > 0 && sameRole && t.now < n.shown.At+bulkStateMs
@@ -202,7 +206,7 @@ func (t *narrator) addState(n *nodeView) {
 		t.showAccount(&s)
 	}
 	states := t.story.States
-	if t.now < t.story.FromMs { // s is the new initial state
+	if t.now < t.story.FromMs { // s replaces the node's initial state
 		states = slices.DeleteFunc(states, func(other State) bool { return other.Node == n.at })
 	}
 	if last := len(states) - 1; last >= 0 && states[last].Node == n.at && states[last].At == s.At {
@@ -212,7 +216,7 @@ func (t *narrator) addState(n *nodeView) {
 	n.shown = s
 }
 
-// newestCells returns the last entries of clients in the node's log, oldest first.
+// newestCells returns the most recent client entries in the node's log, oldest first.
 func (n *nodeView) newestCells() (cells []Cell) {
 	for i := n.state.Last; i > 0 && len(cells) < cellsOnCard; i-- {
 		text, known := n.texts[i]
@@ -227,7 +231,7 @@ func (n *nodeView) newestCells() (cells []Cell) {
 	return cells
 }
 
-// addLateStates adds the states that addState has put off, if their time has come.
+// addLateStates adds the states that addState deferred, if they are now due.
 func (t *narrator) addLateStates() {
 	for _, n := range t.nodes {
 		if n.late {
@@ -236,13 +240,13 @@ func (t *narrator) addLateStates() {
 	}
 }
 
-// commitsInMemory reports whether the nodes of this run confirm an entry before it is on disk.
+// commitsInMemory reports whether nodes in this run acknowledge an entry before it is on disk.
 func (t *narrator) commitsInMemory() bool {
 	o := t.order
 	return o.Fsync == "never" || o.Fsync == "everysec" || o.Bug == "early-ack" || o.Bug == "skipped-fsync"
 }
 
-// tellCommit adds the commit of a client's entry at the leader.
+// tellCommit narrates the leader committing a client's entry.
 func (t *narrator) tellCommit(n *nodeView) {
 	t.markAt(-.3, n.at, "commit", "committed", false)
 	where := choose(t.commitsInMemory(), "in memory", "on disk")
@@ -258,7 +262,7 @@ func count(n int) string {
 	return fmt.Sprint(n)
 }
 
-// tellApply adds the effect of a committed entry.
+// tellApply narrates the effect of applying a committed entry. old is the key's previous value.
 func (t *narrator) tellApply(n *nodeView, old string) {
 	text := n.texts[n.state.Applied]
 	if text == "" {
@@ -289,14 +293,14 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 	}
 }
 
-// awaited reports whether a client waits at a node for the last change that the node has applied.
+// awaited reports whether a client is waiting for n to reply to the last change that n applied.
 func (t *narrator) awaited(n *nodeView) bool {
 	return slices.ContainsFunc(t.people, func(p *person) bool {
 		return p.waits && p.request != nil && p.asked == n.at && p.request.Write == n.change.Write
 	})
 }
 
-// repeated reports whether the log contains the entry more than once.
+// repeated reports whether n has applied more than one entry with the given text.
 func (t *narrator) repeated(n *nodeView, text string) bool {
 	times := 0
 	for i := uint64(1); i <= n.state.Applied; i++ {

@@ -16,29 +16,30 @@ type Order struct {
 	Nodes    int             `json:"nodes,omitempty"`
 	Spares   int             `json:"spares,omitempty"` // nodes that may join later
 	Fsync    string          `json:"fsync,omitempty"`  // always (the default), everysec or never
-	Bug      string          `json:"bug,omitempty"`    // known bug to activate: a name from package mutant
+	Bug      string          `json:"bug,omitempty"`    // name of a known bug to enable; see package mutant
 	Scenario *world.Scenario `json:"scenario,omitempty"`
 
-	// Flags are command line flags of the simulator, from a failed test. They replace all fields above.
+	// Flags holds the simulator's command-line flags, as printed by a failed test. If it is set,
+	// the fields above are ignored.
 	Flags string `json:"flags,omitempty"`
 
-	// Placement compares two placements of partitions instead of simulating a cluster. It replaces
-	// all other fields.
+	// Placement, if set, compares two partition placements instead of simulating a cluster. All
+	// other fields are then ignored.
 	Placement *Placement `json:"placement,omitempty"`
 
 	People  []string        `json:"people,omitempty"`  // names of the clients
-	Words   map[string]Verb `json:"words,omitempty"`   // texts by operation and key: "put note"
+	Words   map[string]Verb `json:"words,omitempty"`   // keyed by operation and key, as in "put note"
 	Key     string          `json:"key,omitempty"`     // the key whose value the node cards show
-	Only    bool            `json:"only,omitempty"`    // the story leaves out all other keys
-	Nothing string          `json:"nothing,omitempty"` // text for a key without a value; default "nothing"
+	Only    bool            `json:"only,omitempty"`    // omit all other keys from the story
+	Nothing string          `json:"nothing,omitempty"` // shown for a missing value; default "nothing"
 	FromMs  int64           `json:"from,omitempty"`    // the story omits everything before this time
-	Measure string          `json:"measure,omitempty"` // which result Story.Found contains: a key of measures
+	Measure string          `json:"measure,omitempty"` // key in measures that selects Story.Found
 	Brief   bool            `json:"brief,omitempty"`   // omit the sentences about replication
-	Asides  []Aside         `json:"asides,omitempty"`  // comments about people
+	Asides  []Aside         `json:"asides,omitempty"`  // remarks about people
 }
 
-// Aside is a comment about a person who does nothing for some time, such as "her laptop is asleep".
-// The simulator does not know it.
+// Aside is a remark about a person who is idle for some time, such as "her laptop is asleep". It
+// appears in the story, but has no effect on the simulation.
 type Aside struct {
 	AtMs     int64  `json:"at"`
 	ForMs    int64  `json:"for"`
@@ -49,12 +50,12 @@ type Aside struct {
 
 // Verb contains the texts for an operation, with the placeholders {who}, {key} and {value}.
 type Verb struct {
-	Mark     string `json:"mark"`     // at the client
-	Message  string `json:"message"`  // at the arrow
-	Sentence string `json:"sentence"` // at the start
+	Mark     string `json:"mark"`     // label on the client's lane
+	Message  string `json:"message"`  // label on the request arrow
+	Sentence string `json:"sentence"` // narrates the start of the operation
 }
 
-// Limits for an order, because a malicious link must not block the browser.
+// These limits on an order prevent a malicious link from hanging the browser.
 const (
 	maxNodes   = 7
 	maxPeople  = 6
@@ -117,7 +118,7 @@ func (o *Order) check() error {
 	return nil
 }
 
-// drawn returns the configuration for Flags.
+// configFromFlags returns the simulator configuration that o.Flags describes.
 func (o *Order) drawn() (c world.Config, err error) {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// click is a client that adds one to a counter, whose answer gets lost.
+// click returns an order in which a client increments a counter and the reply is lost.
 func click() *lab.Order {
 	return &lab.Order{Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Scenario: &world.Scenario{
 		EndMs: 1300, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},

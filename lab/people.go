@@ -10,26 +10,26 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// person is a client and its current operation.
+// person tracks a client and its current operation.
 type person struct {
 	at      int
 	name    string
-	script  []world.Step // the next steps
+	script  []world.Step // the remaining steps
 	step    world.Step   // the current step
 	verb    Verb
-	longest float64 // longest answer of the current step, in ms
-	failed  int     // repetitions of the current step without an answer
-	repeats *Span   // of the current step, if it has repetitions
+	longest float64 // longest wait for a reply in the current step, in ms
+	failed  int     // number of unsuccessful operations in the current step
+	repeats *Span   // the current step's span, if the step repeats
 	waits   bool    // the operation has no outcome yet
-	hidden  bool    // the story leaves out the key of the operation
+	hidden  bool    // the story omits the operation's key
 	began   float64
 	ended   float64 // when the last operation ended
-	known   int     // number of acknowledged values of the key when the operation began
+	known   int     // number of acknowledged values for the key when the operation began
 	tries   int
 	request *world.Request  // the last attempt
-	asked   int             // node of the last attempt
-	told    map[string]bool // sentences about the current operation, to avoid repetitions
-	tags    map[int]bool    // numbers of the attempts of the current write
+	asked   int             // the node that the last attempt was sent to
+	told    map[string]bool // sentences already used for the current operation
+	tags    map[int]bool    // sequence numbers used by attempts of the current write
 }
 
 func (t *narrator) person(place int) *person {
@@ -47,7 +47,7 @@ func (t *narrator) person(place int) *person {
 	return t.people[place-firstPerson]
 }
 
-// plainVerbs contains the default texts.
+// plainVerbs holds the texts for operations that Order.Words does not cover.
 var plainVerbs = map[string]Verb{
 	"get":    {"read", "{key}?", "{who} reads “{key}”."},
 	"put":    {"write", "{key} = {value}", "{who} sets “{key}” to “{value}”."},
@@ -65,7 +65,7 @@ func (p *person) say(template string) string {
 	return strings.NewReplacer("{who}", p.name, "{key}", p.step.Key, "{value}", p.step.Value).Replace(template)
 }
 
-// writes reports whether the operation changes something.
+// writes reports whether the current operation is a write.
 func (p *person) writes() bool { return !p.step.Reads() }
 
 // onCall handles the beginning of an operation.
@@ -104,7 +104,7 @@ func (t *narrator) onCall(p *person, op world.Call) {
 	p.failed = 0
 	us := 0.
 	if p.ended == t.now {
-		us = .7 // after the mark of the last outcome
+		us = .7 // place the mark after the previous operation's outcome
 	}
 	t.markAt(us, p.at, "call", p.say(p.verb.Mark), false)
 	if repeats {
@@ -117,12 +117,12 @@ func (t *narrator) onCall(p *person, op world.Call) {
 	}
 }
 
-// continues reports whether next is the next repetition of before.
+// continues reports whether next is the following iteration of the repeating step before.
 func continues(before, next *world.Step) bool {
 	return before.Times == next.Times && before.Key == next.Key && before.AtMs+before.EachMs == next.AtMs
 }
 
-// doing returns the name that scenarios use for a kind of operation.
+// opName returns the name that scenarios use for a kind of operation.
 func doing(k history.Kind) string {
 	switch k {
 	case history.Increment:
@@ -133,9 +133,10 @@ func doing(k history.Kind) string {
 	return string(k)
 }
 
-// onRequest handles an attempt of a client.
+// onRequest handles a client's attempt to send its current operation.
 func (t *narrator) onRequest(p *person, r *world.Request) {
-	if !p.waits || r.Key != p.step.Key { // of a workload without a history
+	// The request comes from a workload that does not record a history.
+	if !p.waits || r.Key != p.step.Key {
 		return
 	}
 	if r.Write.Sequence != 0 && p.step.Times <= 1 && t.tags[r.Write] == 0 {
@@ -164,14 +165,14 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 
 func numbered(tag int) string { return when(tag != 0, fmt.Sprint(" #", tag)) }
 
-// title names a node, and adds whether it leads.
+// title returns the node's name, followed by "the leader" or "the old leader" if that applies.
 func (t *narrator) title(n *nodeView) string {
 	newer := func(o *nodeView) bool { return o.role == "leader" && o.state.Term > n.state.Term }
 	role := choose(slices.ContainsFunc(t.nodes, newer), ", the old leader", ", the leader")
 	return n.String() + when(n.role == "leader", role)
 }
 
-// tellAttempt adds an attempt of a client to send its operation.
+// tellAttempt narrates a client's attempt to send its operation.
 func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	whom := t.title(t.nodes[a.To-1])
 	switch {
@@ -194,7 +195,8 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	}
 }
 
-// once adds a sentence, but only once per operation. The arrows of repetitions are marked as minor.
+// once adds a sentence unless it has already been used for the current operation. In that case, it
+// marks the arrow as minor instead.
 func (t *narrator) once(p *person, a *Arrow, code, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if p.told[text] || t.order.Flags != "" {
@@ -205,7 +207,8 @@ func (t *narrator) once(p *person, a *Arrow, code, format string, args ...any) {
 	t.step("", code, "%s", text)
 }
 
-// onResponse handles a node's reply to the last attempt of a client. Replies to earlier ones are left out.
+// onResponse handles a node's reply to a client's latest attempt. Replies to earlier attempts are
+// omitted.
 func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	p := t.person(r.To)
 	if p.request != r.Request {
@@ -230,7 +233,7 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	}
 }
 
-// onTimeout handles a client that stops waiting for an answer.
+// onTimeout handles a client that stops waiting for a reply.
 func (t *narrator) onTimeout(p *person, node int) {
 	p.request = nil
 	if p.hidden {
@@ -238,7 +241,7 @@ func (t *narrator) onTimeout(p *person, node int) {
 	}
 	t.markAt(-.4, p.at, "timeout", "no answer", false)
 	if t.bulk > 0 {
-		return // the time until the answer is enough
+		return // the total wait is reported when the reply arrives
 	}
 	if p.writes() {
 		t.stepAt(-.4, "bad", "",
@@ -257,7 +260,7 @@ func (t *narrator) onTimeout(p *person, node int) {
 		nodeName(node))
 }
 
-// tellWaiting adds the people who have no answer when the story ends.
+// tellWaiting narrates the people who are still waiting for a reply when the story ends.
 func (t *narrator) tellWaiting() {
 	for _, p := range t.people {
 		if p.waits && !p.hidden && t.order.Scenario != nil {
@@ -302,7 +305,7 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 	}
 }
 
-// tellOutcome adds the outcome of an operation.
+// tellOutcome narrates the outcome of an operation.
 func (t *narrator) tellOutcome(p *person, a Answer) {
 	isOdd := a.Old || a.Foreign || slices.Contains([]string{"unknown", "failed", "refused"}, a.Value)
 	t.markAt(.6, p.at, choose(isOdd, "odd", "reply"), a.Value, false)

@@ -13,35 +13,36 @@ import (
 
 // Placement compares the placement of partitions before and after a node joins.
 type Placement struct {
-	Nodes      int `json:"nodes"` // before
+	Nodes      int `json:"nodes"` // number of nodes before the join
 	Partitions int `json:"partitions"`
 
-	// "ring": plain consistent hashing; "balanced": the product's placement; "modulo": partition
-	// number modulo number of nodes
+	// Rule is "ring" for plain consistent hashing, "balanced" for VegaDB's placement, or "modulo"
+	// for the partition number modulo the number of nodes.
 	Rule string `json:"rule"`
 }
 
-// Ring is the picture of a Placement: a circle with the partitions at equal distances, clockwise
-// from the top. The arrows of the story move them.
+// Ring describes the diagram for a Placement: a circle with the partitions evenly spaced, clockwise
+// from the top. Each arrow in the story moves one partition.
 type Ring struct {
-	Owners []int   `json:"owners"`           // node of each partition at the start
-	Points []Point `json:"points,omitempty"` // of the rule "ring", sorted; also those of the new node
-	JoinMs float64 `json:"join"`             // when the last node joins
+	Owners []int   `json:"owners"`           // each partition's initial node
+	Points []Point `json:"points,omitempty"` // for rule "ring" only; sorted, and includes the new node
+	JoinMs float64 `json:"join"`             // when the new node joins
 }
 
 // Point is a virtual node.
 type Point struct {
-	At   float64 `json:"at"` // fraction of the circle
+	At   float64 `json:"at"` // position, as a fraction of the circle
 	Node int     `json:"n"`
 }
 
-// The ring has few points and few places for them, so that its picture is legible. Real rings have
-// many more.
+// The ring has only a few points and positions, to keep the diagram legible. Real rings have many
+// more.
 const pointsPerNode, places = 4, 48
 
-// rule is a way to place partitions, with its sentences for the start and for the new node.
+// rule is a placement algorithm, along with the sentences that describe the initial placement and
+// the join.
 type rule struct {
-	place              func(partitions, nodes int, present []int) []int // all numbers begin at 0
+	place              func(partitions, nodes int, present []int) []int // nodes and partitions count from 0
 	code, start, joins string
 }
 
@@ -58,7 +59,7 @@ var rules = map[string]rule{
 		"Now one more node takes turns, so all partitions are dealt out again."},
 }
 
-// Times of the story, in ms. They only separate the steps in the diagram.
+// These times, in milliseconds, serve only to separate the steps in the diagram.
 const (
 	joinsAtMs = 10
 	moveMs    = 10
@@ -119,12 +120,12 @@ func (p *Placement) story() (*Story, error) {
 	return s, nil
 }
 
-// holds adds the number of partitions of a node.
+// holds adds a state that shows how many partitions a node holds.
 func (s *Story) holds(at float64, node, partitions int) {
 	s.States = append(s.States, State{At: at, Node: node + 1, Role: "member", Value: fmt.Sprint(partitions)})
 }
 
-// points returns the points of some nodes, sorted.
+// points returns the ring points for the given number of nodes, sorted by position.
 func points(nodes int) (all []Point) {
 	var taken [places]bool
 	for n := 1; n <= nodes; n++ {
@@ -146,7 +147,7 @@ func placeOnRing(partitions, nodes int, _ []int) (out []int) {
 	all := points(nodes)
 	for i := range partitions {
 		next := slices.IndexFunc(all, func(p Point) bool { return p.At >= float64(i)/float64(partitions) })
-		out = append(out, all[max(next, 0)].Node-1) // the first point follows the last
+		out = append(out, all[max(next, 0)].Node-1) // wrap around after the last point
 	}
 	return out
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// onProcess handles the start and the end of a process.
+// onProcess handles a node's process starting or exiting.
 func (t *narrator) onProcess(n *nodeView, up bool) {
 	n.starting = up
 	n.seeks = ""
@@ -21,7 +21,7 @@ func (t *narrator) onProcess(n *nodeView, up bool) {
 		}
 		t.markAt(0, n.at, "start", "starts", false)
 	} else {
-		n.state = world.Replica{Last: n.state.Synced, Synced: n.state.Synced} // the rest was in memory
+		n.state = world.Replica{Last: n.state.Synced, Synced: n.state.Synced} // unsynced entries are lost
 		n.role = "down"
 		n.value = ""
 		n.change = world.Applied{}
@@ -32,7 +32,7 @@ func (t *narrator) onProcess(n *nodeView, up bool) {
 	t.addState(n)
 }
 
-// onFatal handles a node that ends itself.
+// onFatal handles a node that exits with a fatal error.
 func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
 	why := gist(e.Text)
 	if e.Starting {
@@ -45,14 +45,15 @@ func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
 		n, why)
 }
 
-// onHalted handles a replica that contradicts its leader.
+// onHalted handles a replica that halts because its log contradicts the leader's.
 func (t *narrator) onHalted(n *nodeView) {
 	t.markAt(0, n.at, "down", "halts", false)
 	t.step("odd", "raftgroup.Host", "%s notices that the leader lacks some of its committed entries. "+
 		"It **halts**, and keeps its files.", n)
 }
 
-// gist returns the first sentence of an error, without the context before it and the advice after it.
+// gist shortens an error message to its first sentence, dropping the leading context and any advice
+// that follows.
 func gist(err string) string {
 	for _, end := range []string{"\n", ". ", ": was ", "`"} {
 		err, _, _ = strings.Cut(err, end)
@@ -63,7 +64,7 @@ func gist(err string) string {
 
 // onSnapshot handles a new snapshot.
 func (t *narrator) onSnapshot(n *nodeView, index uint64) {
-	if t.now < 0 { // the cluster begins with it
+	if t.now < 0 { // the cluster's initial snapshot
 		return
 	}
 	t.markAt(0, n.at, "snap", "snapshot", false)
@@ -82,16 +83,17 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	t.addState(n)
 }
 
-// togetherMs is the time within which the starts of several nodes share a step.
+// togetherMs is the window within which the restarts of several nodes are narrated as one step.
 const togetherMs = 100
 
-// tellRecovery adds what a node has read during its start.
+// tellRecovery narrates what a node read from disk during startup.
 func (t *narrator) tellRecovery(n *nodeView) {
 	n.starting = false
 	if n.starts == 1 {
 		return
 	}
-	// The node has read them, and applies them when it hears of their commit.
+	// Also count the entries that the node has read but will apply only once it learns that they
+	// are committed.
 	n.replayed += n.writes(n.state.Applied, n.state.Last)
 	steps := t.story.Steps
 	if len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+togetherMs {
@@ -100,7 +102,8 @@ func (t *narrator) tellRecovery(n *nodeView) {
 	}
 	from := choose(n.snapshot > 0, "its newest **snapshot**", "the snapshot with which the cluster started")
 	entries := choose(n.replayed == 1, "entry", "entries")
-	if t.bulk > 0 { // there is room for the details
+	// Such a story has few steps, so it can afford more detail.
+	if t.bulk > 0 {
 		t.step("", "datadir.Open", "%s starts again. Its memory is empty. What it knew is on its disk.", n)
 		t.stepAt(1, "good", "replay.Group", "It loads %s, and then reads **%d** %s from its log.",
 			from, n.replayed, entries)

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// onFrame handles messages between two nodes.
+// onFrame draws one arrow for a frame, which carries one or more messages between two nodes.
 func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	a := t.arrow(n.at, f.Message, "raft")
 	text := ""
@@ -24,7 +24,8 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 			minor = minor && !matters
 		}
 	})
-	if way := [2]int{a.From, a.To}; ours && !minor { // a message that gets lost again and again is drawn once
+	// If the same message is lost repeatedly, only the first loss is important.
+	if way := [2]int{a.From, a.To}; ours && !minor {
 		minor = a.Lost && t.lost[way] == text
 		t.lost[way] = when(a.Lost, text)
 	}
@@ -33,8 +34,9 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	}
 }
 
-// concerns reports whether a message belongs to the group of the story. The leader of the meta
-// group has ReadIndex rounds too, and may be a follower here.
+// concerns reports whether a message belongs to the Raft group that the story describes. ReadIndex
+// rounds need special care, because the meta group's leader runs them too, and it may be a follower
+// in this group.
 func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 	switch {
 	case m.Round == nil:
@@ -45,7 +47,7 @@ func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 	return t.nodes[a.From-1].state.Leads && t.reader(a.From) != nil
 }
 
-// reader returns a person whose read waits at a node, or nil.
+// reader returns a person who is waiting for the node to serve a read, or nil if there is none.
 func (t *narrator) reader(node int) *person {
 	for _, p := range t.people {
 		if p.asked == node && p.waits && !p.writes() && !p.hidden {
@@ -55,7 +57,8 @@ func (t *narrator) reader(node int) *person {
 	return nil
 }
 
-// describe returns a text for a message between nodes, and whether the message is important for the story.
+// describe returns the label for a message between nodes, and reports whether the message is
+// important to the story.
 func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matters bool) {
 	r := m.Raft
 	from := t.nodes[a.From-1]
@@ -102,10 +105,12 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 	return "", false
 }
 
-// tellReadIndex adds that a leader asks a majority before it answers a read, once for each read.
+// tellReadIndex narrates a leader checking with a majority before it serves a read. It does so once
+// per read.
 func (t *narrator) tellReadIndex(a *Arrow) {
 	p := t.reader(a.From)
-	if t.bulk > 0 || p.told["still leads"] { // the next node does the same
+	// If the read moves on to another node, that node's check is not narrated again.
+	if t.bulk > 0 || p.told["still leads"] {
 		return
 	}
 	p.told["still leads"] = true
@@ -117,7 +122,8 @@ func (t *narrator) tellReadIndex(a *Arrow) {
 // wouldVote is the sentence for a pre-vote.
 const wouldVote = "%s has heard no leader for a while. Before it disturbs anybody, it asks: **would** you vote for me?"
 
-// tellElection adds an election, but only the first two of several failed ones.
+// tellElection narrates an election. If a node fails repeatedly, only its first two attempts are
+// narrated.
 func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	before := n.seeks
 	termBefore := n.seeksIn
@@ -139,14 +145,14 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	asked := ""
 	last := len(t.story.Steps) - 1
 	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, n)) {
-		t.story.Steps = t.story.Steps[:last] // one sentence for both questions
+		t.story.Steps = t.story.Steps[:last] // merge the pre-vote and the vote into one step
 		asked = "Enough others would vote for it. "
 	}
 	t.detail(0, "odd", "raft campaign",
 		"%s has heard no leader for a while. %sIt starts **term %d**, and asks for votes.", n, asked, term)
 }
 
-// tellRole adds that a node becomes the leader or stops leading.
+// tellRole narrates a node becoming the leader or stepping down.
 func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
 	switch {
 	case now.Leads == n.state.Leads, t.story.Nodes == 1:

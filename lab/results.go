@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// result returns the text for an outcome.
+// result returns the text that the story shows for a successful operation's outcome.
 func (t *narrator) result(op history.Op) string {
 	switch {
 	case op.Kind == history.CompareAndPut && !op.Found:
@@ -24,7 +24,7 @@ func (t *narrator) result(op history.Op) string {
 	return "done"
 }
 
-// notMe is the text of a reply that sends the client elsewhere.
+// notMe is the label for a reply that tells the client to try another node.
 const notMe = "not me"
 
 func (t *narrator) responseText(r *world.Response) string {
@@ -52,7 +52,7 @@ func entryText(r *world.Request) string {
 	return clipped(cmp.Or(r.Value, r.Key), entryRunes)
 }
 
-// Maximum lengths of texts.
+// The maximum lengths, in runes, of log entries and values in a story.
 const entryRunes, valueRunes = 12, 24
 
 func clipped(text string, most int) string {

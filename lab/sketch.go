@@ -2,16 +2,18 @@ package lab
 
 import "slices"
 
-// Sketch is a thumbnail of a story: a sequence diagram of its messages and faults, without text. It is
-// 100 units wide and 44 high, and time runs downwards.
+// Sketch is a thumbnail of a story: a sequence diagram of its messages and faults, without text. It
+// is 100 units wide and 44 units high, and time runs downward.
 type Sketch struct {
-	Lanes []int    `json:"lanes"` // x of each lane: first the people, then the nodes
-	Lines [][5]any `json:"lines"` // kind (client, raft, move, lost, fault, aside, repeats or snap), x1, y1, x2, y2
+	Lanes []int `json:"lanes"` // x coordinate of each lane, people first and then nodes
+	// Each line consists of a kind, x1, y1, x2 and y2. The kind is client, raft, move, lost, fault,
+	// aside, repeats or snap.
+	Lines [][5]any `json:"lines"`
 }
 
 const (
 	sketchHeight = 44
-	sketchRows   = 24 // a sketch shows only this many points in time
+	sketchRows   = 24 // maximum number of distinct times in a sketch
 )
 
 // Sketch draws the first important messages and faults. The rows are evenly spaced and not to scale,
@@ -61,7 +63,8 @@ func (s *Story) Sketch() Sketch {
 	return sketch
 }
 
-// firstTimes returns the first distinct times at which a sketch shows something, in ascending order.
+// firstTimes returns the earliest distinct times at which the sketch has something to show, in
+// ascending order.
 func (s *Story) firstTimes() []float64 {
 	var times []float64
 	for _, a := range s.Arrows {

@@ -10,15 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// Story contains everything that a page needs to display a run. Times are in ms since the start of
-// the scenario. They can differ from the simulator's by less than 1 µs, to give events with the
-// same time an order.
+// Story contains everything that a page needs to display a run. Times are in milliseconds since the
+// start of the scenario. They may differ from the simulator's times by less than 1 µs, because
+// simultaneous events are shifted slightly to put them in order.
 type Story struct {
 	People []string `json:"people"`
 	Nodes  int      `json:"nodes"`
-	Leader int      `json:"leader"` // at the start
+	Leader int      `json:"leader"` // the initial leader
 	FromMs float64  `json:"from"`
-	Keys   []string `json:"keys"`           // keys of the clients' operations
+	Keys   []string `json:"keys"`           // all keys that the clients used
 	Key    string   `json:"key"`            // Order.Key
 	Only   bool     `json:"only,omitempty"` // Order.Only
 
@@ -27,16 +27,17 @@ type Story struct {
 	Spans  []*Span  `json:"spans"`
 	States []State  `json:"states"`
 	Steps  []Step   `json:"steps"`          // sorted by time
-	Ring   *Ring    `json:"ring,omitempty"` // of a Placement; it replaces the diagram
+	Ring   *Ring    `json:"ring,omitempty"` // set for a Placement, and shown instead of the diagram
 
 	Answers []Answer `json:"answers"`
 	Found   string   `json:"found"` // the result that Order.Measure selects
 	Verdict Verdict  `json:"verdict"`
-	Hash    string   `json:"hash"` // world.Result.Hash; the same order gives the same hash
+	Hash    string   `json:"hash"` // world.Result.Hash, which depends only on the order
 	Events  uint64   `json:"events"`
 }
 
-// Arrow is a message. Nodes have the numbers 1, 2, …, and people 101, 102, …
+// Arrow is a message in the diagram. From and To are lane numbers, which start at 1 for nodes and
+// at 101 for people.
 type Arrow struct {
 	From  int     `json:"from"`
 	To    int     `json:"to"`
@@ -45,70 +46,72 @@ type Arrow struct {
 	Kind  string  `json:"kind"` // client, raft or move
 	Text  string  `json:"text,omitempty"`
 	Lost  bool    `json:"lost,omitempty"`
-	Minor bool    `json:"minor,omitempty"` // not important for the story
+	Minor bool    `json:"minor,omitempty"` // not important to the story
 }
 
-// Mark is an event at one node or person.
+// Mark is an event on the lane of one node or person.
 type Mark struct {
 	At    float64 `json:"t"`
 	Place int     `json:"lane"`
-	// Kind is call, reply, odd or timeout; entry, disk, commit, value, same, leads, down or start; locked, voted or asked.
+	// Kind is call, reply, odd or timeout for a person. For a node, it is entry, disk, commit,
+	// value, same, leads, snap, down or start, or, in a transaction, locked, voted or asked.
 	Kind  string `json:"kind"`
 	Text  string `json:"text,omitempty"`
 	Minor bool   `json:"minor,omitempty"`
 }
 
-// Span is a fault with a duration.
+// Span is something that lasts for a period of time, usually a fault.
 type Span struct {
 	From  float64 `json:"t"`
-	To    float64 `json:"u,omitempty"` // 0: until the end
-	What  string  `json:"what"`        // one of world.FaultKinds, or aside
+	To    float64 `json:"u,omitempty"` // 0 if it lasts until the end
+	What  string  `json:"what"`        // one of world.FaultKinds, "aside" or "repeats"
 	Place int     `json:"lane"`
 	Peer  int     `json:"peer,omitempty"`
 	Text  string  `json:"text"`
 }
 
-// State is the state of a node from a given time on.
+// State is what a node's card shows from time At onward.
 type State struct {
 	At       float64 `json:"t"`
 	Node     int     `json:"n"`
-	Role     string  `json:"role"`            // leader, follower, seeking, down, spare (it holds no data)
-	About    string  `json:"about,omitempty"` // replaces the role and the term on the card
+	Role     string  `json:"role"`            // leader, follower, seeking, down or spare (no data yet)
+	About    string  `json:"about,omitempty"` // if set, shown instead of the role and term
 	Term     uint64  `json:"term"`
 	Value    string  `json:"value"`
-	Log      []Cell  `json:"log,omitempty"`  // newest entries from clients
-	Snapshot uint64  `json:"snap,omitempty"` // index of the newest snapshot; 0: none since the cluster began
+	Log      []Cell  `json:"log,omitempty"`  // the most recent client entries
+	Snapshot uint64  `json:"snap,omitempty"` // index of the newest snapshot, or 0 for the initial one
 }
 
-// Cell is a log entry.
+// Cell is a log entry on a node's card.
 type Cell struct {
 	Text string `json:"text"`
-	Is   string `json:"is"` // written, disk, committed
+	Is   string `json:"is"` // written, disk or committed
 }
 
-// Step is a sentence of the story.
+// Step is one step of the narration, consisting of one or a few sentences.
 type Step struct {
 	At   float64 `json:"t"`
 	Text string  `json:"text"`
-	Tone string  `json:"tone,omitempty"` // good, odd, bad
-	Code string  `json:"code,omitempty"` // function of the product
+	Tone string  `json:"tone,omitempty"` // good, odd or bad
+	Code string  `json:"code,omitempty"` // the VegaDB function responsible
 }
 
 // Answer is the outcome of an operation.
 type Answer struct {
 	Who   string  `json:"who"`
 	Do    string  `json:"do"`
-	Value string  `json:"value"` // or "unknown", "failed", "refused"
-	Ms    float64 `json:"ms"`    // duration
+	Value string  `json:"value"` // the result, or "unknown", "failed" or "refused"
+	Ms    float64 `json:"ms"`    // how long the operation took
 
 	Old     bool `json:"old,omitempty"`     // a newer value was acknowledged before the read began
 	Foreign bool `json:"foreign,omitempty"` // no client has written this value
 }
 
-// RunnerPackage is the program that executes an order.
+// RunnerPackage is the import path of the command that executes an order.
 const RunnerPackage = "github.com/prakashpandey/vegadb/lab/runner"
 
-// Run executes an order. simulate is world.Run, which only programs with the seeded runtime have.
+// Run executes an order and returns its story. The caller passes world.Run as simulate, because
+// that function exists only in programs built with the seeded runtime.
 func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	if o.Placement != nil {
 		return o.Placement.story()
@@ -120,11 +123,13 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	r := simulate(c)
 	told := *o
 	for _, b := range r.Broken {
-		if _, why, missed := strings.Cut(b, world.NoFlip); missed { // the order is wrong, not the product
+		// The order is at fault here, not VegaDB.
+		if _, why, missed := strings.Cut(b, world.NoFlip); missed {
 			return nil, fmt.Errorf("no bit can flip at that time: %s", why)
 		}
 	}
-	if o.Flags != "" { // thousands of operations
+	// Such a run has thousands of operations, so keep the story brief.
+	if o.Flags != "" {
 		told.Brief = true
 		if problems := r.History.Problems; o.Key == "" && len(problems) > 0 {
 			told.Key = problems[len(problems)-1].Key
@@ -165,7 +170,7 @@ func (t *narrator) finish(r *world.Result) *Story {
 	return s
 }
 
-// short rounds to 0.1 µs.
+// roundMs rounds a time in milliseconds to the nearest 0.1 µs.
 func short(ms float64) float64 { return math.Round(ms*1e4) / 1e4 }
 
 // Abridged returns a copy without the minor arrows and marks, which a page shows only on request.

@@ -6,14 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// values contains what clients have written to a key, as the story displays it.
+// values tracks what clients have written to one key, in the form that the story displays.
 type values struct {
-	sent         []string // with any outcome
-	acknowledged []string // oldest first, beginning with the text for a key without a value
-	computed     bool     // the key also gets values that no client has sent, as a counter does
+	sent         []string // all values sent, regardless of the outcome
+	acknowledged []string // oldest first, starting with the text for a missing value
+	computed     bool     // the key can hold values that no client sent, as a counter does
 }
 
-// called records the beginning of an operation.
+// called records the start of an operation.
 func (t *narrator) called(p *person, op history.Op) {
 	v := t.values[op.Key]
 	if v == nil {
@@ -29,15 +29,16 @@ func (t *narrator) called(p *person, op history.Op) {
 	}
 }
 
-// compare records an acknowledged write, or compares the result of a read with the writes.
+// compare records an acknowledged write. For a read, it compares the result with the recorded
+// writes, and sets a.Old and a.Foreign.
 func (t *narrator) compare(p *person, op history.Op, a *Answer) {
 	v := t.values[op.Key]
 	switch {
-	case op.Kind == history.Do && t.accounts != nil: // it has no single key
+	case op.Kind == history.Do && t.accounts != nil: // the operation spans several keys
 	case !p.writes():
 		a.Old = slices.Contains(v.acknowledged, a.Value) && !slices.Contains(v.acknowledged[p.known-1:], a.Value)
 		a.Foreign = op.Found && !v.computed && !slices.Contains(v.sent, a.Value)
-	case a.Value == "refused", a.Do == "lock": // a lock ends without a write
+	case a.Value == "refused", a.Do == "lock": // a lock expires without a write
 	case op.Kind == history.Increment:
 		v.acknowledged = append(v.acknowledged, a.Value)
 	case op.Kind == history.Delete:

@@ -9,23 +9,24 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// Verdict is the result of the checks: package history checks what clients saw, the simulator what nodes did.
+// Verdict is the result of checking a run. Package history checks what the clients saw, and the
+// simulator checks what the nodes did.
 type Verdict struct {
 	Legal   bool     `json:"legal"`
-	Promise string   `json:"promise,omitempty"` // the broken promise
-	Start   string   `json:"start,omitempty"`   // value of the key before History
-	History []string `json:"history,omitempty"` // smallest history that proves it
+	Promise string   `json:"promise,omitempty"` // the guarantee that was violated
+	Start   string   `json:"start,omitempty"`   // the key's value before History
+	History []string `json:"history,omitempty"` // the smallest history that shows the violation
 	Broken  []string `json:"broken,omitempty"`  // errors that the simulator found
-	Note    string   `json:"note,omitempty"`    // replaces "no promise was broken"
+	Note    string   `json:"note,omitempty"`    // shown instead of the default text for a legal run
 }
 
 func (t *narrator) judge(r *world.Result) Verdict {
 	v := Verdict{Legal: !r.Failed()}
 	for _, b := range r.Broken {
 		line, _, _ := strings.Cut(b, "\n")
-		_, line, _ = strings.Cut(line, ": ") // the time
+		_, line, _ = strings.Cut(line, ": ") // strip the timestamp
 		if t.order.Flags == "" && t.indexJump != "" && strings.Contains(line, "in common") {
-			// for readers who do not know the simulator's notation
+			// Use a description that does not require knowing the simulator's notation.
 			line = t.indexJump
 		}
 		v.Broken = append(v.Broken, line)
@@ -42,16 +43,16 @@ func (t *narrator) judge(r *world.Result) Verdict {
 		if op.Client >= 0 && op.Client < len(t.people) {
 			who = t.people[op.Client].name
 		}
-		op.Node = "" // an address
+		op.Node = "" // omit the node's address
 		_, what, _ := strings.Cut(op.String(), ": ")
 		v.History = append(v.History, who+": "+what)
 	}
 	return v
 }
 
-// measures contains the results that an experiment can compare.
+// measures maps each valid Order.Measure to the function that computes Story.Found.
 var measures = map[string]func(t *narrator) string{
-	// Value that the last read returned.
+	// The value that the last read returned.
 	"": func(t *narrator) string {
 		for _, a := range slices.Backward(t.story.Answers) {
 			if a.Do == "get" || a.Do == "balances" {
@@ -60,7 +61,7 @@ var measures = map[string]func(t *narrator) string{
 		}
 		return "?"
 	},
-	// Longest time that a client waited for an answer.
+	// The longest time that a client waited for a reply.
 	"wait": func(t *narrator) string {
 		most := 0.
 		for _, a := range t.story.Answers {
@@ -74,7 +75,7 @@ var measures = map[string]func(t *narrator) string{
 		}
 		return "> 0.5 s"
 	},
-	// Number of log entries that a node replayed at its start.
+	// The number of log entries that a node replayed at startup.
 	"replayed": func(t *narrator) string {
 		most := 0
 		for _, n := range t.nodes {

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-// These tests are about the course as a whole: its size, its imports and its pages.
+// These tests check the course as a whole: its size, its imports and its pages.
 package learn
 
 import (
@@ -34,7 +34,7 @@ func read(t *testing.T, path string) string {
 	return string(content)
 }
 
-// steps returns the folders of the steps, in their order.
+// steps returns the directories of the steps, in order.
 func steps(t *testing.T) []string {
 	folders, err := filepath.Glob("[01][0-9]-*")
 	if err != nil || len(folders) < 10 {
@@ -43,7 +43,7 @@ func steps(t *testing.T) []string {
 	return folders
 }
 
-// goFiles returns the Go files in and below dir, without tests.
+// goFiles returns the non-test Go files in dir and its subdirectories.
 func goFiles(t *testing.T, dir string) (paths []string) {
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
@@ -57,7 +57,7 @@ func goFiles(t *testing.T, dir string) (paths []string) {
 	return paths
 }
 
-// linesOfCode counts the lines that have more than a comment.
+// linesOfCode counts the lines in the given files, excluding blank lines and comments.
 func linesOfCode(t *testing.T, paths []string) (total int) {
 	for _, path := range paths {
 		source := []byte(read(t, path))
@@ -73,7 +73,8 @@ func linesOfCode(t *testing.T, paths []string) (total int) {
 	return total
 }
 
-// Part one is counted with its programs. Of part two, the files that a student writes are counted.
+// The count for part one includes all non-test files, even the demo programs. The count for part
+// two includes only the files that a student writes.
 func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
 	var partOne, partTwo []string
 	for _, step := range steps(t)[:9] {
@@ -124,7 +125,8 @@ func blocks(t *testing.T, step, language string) (contents []string) {
 	return contents
 }
 
-// An excerpt is from one file of the course. A line with three dots stands for any lines.
+// Every code excerpt on a page must appear verbatim in a single file of the course. A line that
+// contains only "..." matches any number of lines.
 func TestPages_QuoteTheSource(t *testing.T) {
 	gap := regexp.MustCompile(`(?m)^\t*\\\.\\\.\\\.\n`)
 	for i, step := range steps(t) {
@@ -150,7 +152,7 @@ func TestPages_NameOnlyCodeThatExists(t *testing.T) {
 	for _, path := range goFiles(t, ".") {
 		code.WriteString(read(t, path))
 	}
-	name := regexp.MustCompile("`([a-zA-Z]\\w*(?:\\.\\w+)+|[a-zA-Z]*[a-z][A-Z]\\w*)[`(]") // a.b, or camel case
+	name := regexp.MustCompile("`([a-zA-Z]\\w*(?:\\.\\w+)+|[a-zA-Z]*[a-z][A-Z]\\w*)[`(]") // a.b or camelCase
 	for _, step := range steps(t) {
 		for _, match := range name.FindAllStringSubmatch(read(t, filepath.Join(step, "README.md")), -1) {
 			if !strings.Contains(code.String(), match[1]) {
@@ -160,10 +162,12 @@ func TestPages_NameOnlyCodeThatExists(t *testing.T) {
 	}
 }
 
-// This test types the commands of the blocks marked "console", and compares their output. A command that prints
-// "listening on" keeps running until a line "^C", or until the end of its page.
+// This test runs the commands in each page's "console" blocks, and compares their output with the
+// page. A command that prints "listening on" keeps running until a "^C" line or the end of the
+// page.
 //
-// Output that differs from run to run is in blocks marked "text". That is all of step 9, which has kill_test.go.
+// Output that varies between runs belongs in a "text" block instead. This applies to all of step 9,
+// which kill_test.go covers.
 func TestPages_ShowTheRealOutput(t *testing.T) {
 	if err := sources.Track(".", "./..."); err != nil {
 		t.Fatal(err)
@@ -207,7 +211,8 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 	}
 }
 
-// run returns the output of a command, up to its end or up to the line "listening on". stop kills the command.
+// run starts a command and returns its output, once the command has exited or printed "listening
+// on". Calling stop kills the command.
 func run(t *testing.T, dir, command string) (output string, stop func()) {
 	cmd := exec.Command("bash", "-c", command)
 	cmd.Dir = dir

@@ -29,9 +29,11 @@ type options struct {
 	program   runner.Program
 	json      bool
 	keepGoing bool
-	flags     []string // for each run
+	flags     []string // passed on to every run
 }
 
+// parse parses the command line. Flags that configure the simulated cluster are collected in
+// o.flags, so that they can be passed to the process for each seed.
 func parse(args []string) (o options, err error) {
 	var c world.Config
 	ofRuns := flag.NewFlagSet("", flag.ExitOnError)
@@ -41,7 +43,7 @@ func parse(args []string) (o options, err error) {
 	o.bind(fs)
 	fs.Uint64Var(&c.Seed, "seed", 0, "run this seed alone")
 	fs.Usage = func() { fmt.Fprint(fs.Output(), help); fs.PrintDefaults() }
-	_ = fs.Parse(args) // exits after an error
+	_ = fs.Parse(args) // exits on error
 	switch {
 	case fs.NArg() > 0:
 		return o, fmt.Errorf("%q is no flag: -h lists them", fs.Arg(0))

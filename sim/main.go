@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// progressEvery is the number of seeds between two lines of progress: a few minutes on two cores.
+// progressEvery is the number of seeds between progress messages. That many seeds take a few
+// minutes on two cores.
 const progressEvery = 500
 
 func main() {
@@ -39,7 +40,8 @@ func run(args []string) (failed bool, err error) {
 	return runSeeds(ctx, o)
 }
 
-// runSeeds prints reports to the standard error, and the sums to the standard output.
+// runSeeds runs the selected seeds and reports whether any failed. It prints each run's report to
+// standard error and the summary to standard output.
 func runSeeds(ctx context.Context, o options) (failed bool, err error) {
 	fmt.Fprintf(os.Stderr, "seeds from %d on\n", o.seeds.First)
 	var total world.Figures

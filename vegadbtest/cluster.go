@@ -8,26 +8,28 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-// startWithin is the time limit for starting a cluster. It usually takes a few tenths of a second.
+// startTimeout is the time allowed for a cluster to start. Startup usually takes a few hundred
+// milliseconds.
 const startWithin = time.Minute
 
-// clusterPartitions are enough to show a program that its keys are in different partitions. More
-// need more time to start.
+// clusterPartitions is the default number of partitions in a test cluster. It is large enough to
+// expose an application to keys in different partitions, and small enough for fast startup.
 const clusterPartitions = 4
 
-// StartCluster runs a cluster of n nodes in this process on free loopback ports, and stops it when
-// the test ends. Every partition has a replica on up to three nodes, and a leader. The nodes are
-// real: with Stop, Crash and Restart a test finds out how a program behaves when a node fails.
+// StartCluster runs a cluster of n nodes in the current process, listening on free loopback ports,
+// and stops it when the test ends. Each partition has a leader and is replicated to up to three
+// nodes. These are real nodes, so a test can call Stop, Crash and Restart to check how an
+// application handles a node failure:
 //
 //	cluster := vegadbtest.StartCluster(t, 3)
 //	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
 //	…
-//	cluster.Crash(0) // the program must not lose an acknowledged write
+//	cluster.Crash(0) // the application must not lose an acknowledged write
 //	…
 //	cluster.Restart(0)
 //
-// The data is in a temporary directory, and the nodes do not wait for the disk (fsync never).
-// options may change the configuration of all nodes.
+// The nodes store their data in a temporary directory and do not sync it to disk (Fsync is
+// "never"). The options can modify the configuration, and apply to all nodes.
 func StartCluster(t testing.TB, n int, options ...func(*vegadb.Config)) *vegadb.DevCluster {
 	t.Helper()
 	defaults := func(cfg *vegadb.Config) {

@@ -36,6 +36,8 @@ func TestCluster_ProgramDoesNotNoticeThatANodeStops(t *testing.T) {
 	}
 }
 
+// A crash must close the node's connections without sending a reply. After a restart, the node must
+// serve the writes from before and during the outage, at its previous address.
 func TestCluster_CrashedNodeDropsItsClientsAndRestartsAtItsAddress(t *testing.T) {
 	cluster := vegadbtest.StartCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
@@ -81,7 +83,8 @@ func TestCluster_CrashedNodeDropsItsClientsAndRestartsAtItsAddress(t *testing.T)
 	}
 }
 
-// isFree reports whether no other program has taken an address.
+// isFree reports whether address is available to listen on. A node cannot restart at its old
+// address if another process has taken it.
 func isFree(address string) bool {
 	l, err := net.Listen("tcp", address)
 	return err == nil && l.Close() == nil

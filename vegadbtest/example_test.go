@@ -13,7 +13,7 @@ import (
 )
 
 func ExampleStart() {
-	t := new(exampleT) // in a test, this is the *testing.T
+	t := new(exampleT) // in a real test, use its *testing.T
 	defer t.finish()
 
 	node := vegadbtest.Start(t)
@@ -28,9 +28,9 @@ func ExampleStart() {
 	// Output: 1 <nil>
 }
 
-// A write survives the loss of one node out of three.
+// This example shows that a write survives the loss of one of three nodes.
 func ExampleStartCluster() {
-	t := new(exampleT) // in a test, this is the *testing.T
+	t := new(exampleT) // in a real test, use its *testing.T
 	defer t.finish()
 
 	cluster := vegadbtest.StartCluster(t, 3)
@@ -51,7 +51,7 @@ func ExampleStartCluster() {
 	// Output: hello <nil>
 }
 
-// exampleT stands in for a *testing.T, which examples do not get.
+// exampleT is a minimal testing.TB for the examples, which do not receive a *testing.T.
 type exampleT struct {
 	testing.TB
 	cleanups []func()

@@ -10,16 +10,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 )
 
-// stopWithin is the time limit for stopping a node at the end of a test.
+// stopTimeout is the time allowed for a node to shut down at the end of a test.
 const stopWithin = 10 * time.Second
 
-// simulatedPartitions is the number of partitions of an in-memory node in VegaDB's own simulated tests, which
-// must also cover requests across partitions.
+// simulatedPartitions is the number of partitions that an in-memory node has in VegaDB's own
+// simulation tests, which need to cover cross-partition requests too.
 const simulatedPartitions = 12
 
-// Start runs an in-memory node on a free loopback port, without the admin API, and stops it when the test
-// ends. options may change its configuration. For a durable node, set InMemory to false and DataDir to
-// t.TempDir(). Like any standalone node, it has one partition unless options set a number.
+// Start runs an in-memory node on a free loopback port and stops it when the test ends. The node's
+// admin API is disabled. Like any standalone node, it has one partition by default.
+//
+// The options can modify the node's configuration. For example, to run a durable node, set InMemory
+// to false and DataDir to t.TempDir().
 func Start(t testing.TB, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	cfg := configuration(t, options)
@@ -34,15 +36,15 @@ func Start(t testing.TB, options ...func(*vegadb.Config)) *vegadb.Node {
 	return node
 }
 
-// configuration returns the settings of a node for tests, changed by options.
+// configuration returns the default configuration for a test node, with the options applied.
 func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
 	cfg.AdminAddr = ""
 	cfg.InMemory = true
 	if testnet.IsAssigned(t) {
-		// VegaDB's own simulated tests start hundreds of clusters. With the normal limits, each node
-		// would allocate a log segment of 130 MiB.
+		// Use smaller limits in VegaDB's own simulation tests, which start hundreds of clusters.
+		// With the default limits, each node would allocate a 130 MiB log segment.
 		cfg.LogSegmentBytes = 8 << 20
 		cfg.MaxValueBytes = 1 << 20
 	}
@@ -56,7 +58,8 @@ func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 	return cfg
 }
 
-// Stop stops a node before the test ends, so that another node can use its directory.
+// Stop shuts down a node before the test ends, for example so that another node can reuse its data
+// directory.
 func Stop(t testing.TB, node *vegadb.Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)

@@ -8,11 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Lead waits until this program is the leader at key, and then calls work. Its context ends when
-// the leadership does, and work must then return. term is the fencing token: it grows with each leader.
+// Lead takes part in the leader election identified by key. It blocks until the caller is elected
+// and then calls work. The context passed to work is canceled when leadership is lost, and work
+// must then return. The term argument is a fencing token that increases with each new leader.
 //
-// If the leadership is lost, Lead campaigns again after work has returned. It returns the error of
-// work, or nil, if work ends as the leader, and the error of ctx when that ends.
+// If leadership is lost, Lead waits for work to return and then campaigns again. If work returns
+// while the caller is still the leader, Lead steps down and returns work's result. If ctx is done,
+// Lead returns ctx's error.
 func Lead(
 	ctx context.Context,
 	db *client.Client,
@@ -34,8 +36,9 @@ func Lead(
 	}
 }
 
-// Leader returns the Options.Owner of the current leader, or of the holder of a lock. ok is false
-// if there is none. It may have changed when Leader returns; client.Watch follows the changes.
+// Leader returns the Options.Owner of the current leader or lock holder at key. If there is none,
+// ok is false. The result may already be out of date when Leader returns; use client.Watch to
+// follow changes.
 func Leader(ctx context.Context, db *client.Client, key string) (owner string, ok bool, err error) {
 	value, err := db.Get(ctx, key)
 	if errors.Is(err, client.ErrNotFound) {

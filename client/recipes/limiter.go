@@ -10,22 +10,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Limiter limits how often something happens, in all programs together. For each key it allows Rate
-// permits in Per, evenly spread, and Burst at once after a pause. It needs one request and one
-// entry for each key, which disappears by itself.
+// Limiter is a rate limiter that is shared by all processes that use the same key. For each key, it
+// grants Rate permits in every period of length Per, evenly spaced. After an idle period, it grants
+// up to Burst permits immediately.
+//
+// Each check is a single request. The state for a key is a single entry, which expires
+// automatically.
 //
 //	limiter := recipes.Limiter{DB: db, Rate: 100, Per: time.Minute, Burst: 10}
 //	wait, err := limiter.Allow(ctx, "login:"+user, 1)
-//	if err == nil && wait > 0 { … } // refuse, and say when to try again
+//	if err == nil && wait > 0 { … } // reject, and tell the user when to retry
 type Limiter struct {
 	DB    *client.Client
 	Rate  int
 	Per   time.Duration
-	Burst int // default: Rate
+	Burst int // defaults to Rate
 }
 
-// limit is the generic cell rate algorithm (ITU-T I.371): the entry is the time at which all
-// permits are used up, in microseconds. The server's clock counts.
+// gcraScript implements the generic cell rate algorithm (ITU-T I.371). The entry stores the time,
+// in microseconds, by which all permits granted so far will have been replenished. The script uses
+// the server's clock, so the clients' clocks do not need to agree.
+//
+// Its arguments are the interval between permits in microseconds, the burst size, and the number of
+// permits requested.
 const limit = `local t = redis.call('TIME')
 local now = t[1] * 1000000 + t[2]
 local used = math.max(tonumber(redis.call('GET', KEYS[1]) or 0), now) + ARGV[1] * ARGV[3]
@@ -34,8 +41,8 @@ if wait > 0 then return math.ceil(wait) end
 redis.call('SET', KEYS[1], string.format('%.0f', used), 'PX', math.ceil((used - now) / 1000) + 1)
 return 0`
 
-// Allow takes n permits of a key and returns 0, or takes none and returns how long to wait before
-// the next attempt. n must not exceed Burst.
+// Allow tries to acquire n permits for key. It returns 0 if they were granted. Otherwise it
+// consumes no permits and returns how long to wait before trying again. n must not exceed Burst.
 func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Duration, err error) {
 	burst := cmp.Or(l.Burst, l.Rate)
 	if l.Rate <= 0 || l.Per <= 0 || n <= 0 || n > burst {
@@ -55,7 +62,7 @@ func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Durati
 	return time.Duration(us) * time.Microsecond, nil
 }
 
-// Wait takes n permits of a key as soon as there are enough.
+// Wait blocks until it has acquired n permits for key, or until ctx is done.
 func (l Limiter) Wait(ctx context.Context, key string, n int) error {
 	for {
 		wait, err := l.Allow(ctx, key, n)

@@ -11,13 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Options configure a lock.
+// Options configures a lock.
 type Options struct {
-	// TTL is how long a lock lasts without its holder. Default 10 s. A shorter time lets others
-	// continue sooner after a crash. A longer one survives longer failovers and pauses: it should
-	// be at least 3 s.
+	// TTL is how long the lock survives after its holder stops renewing it. The default is 10
+	// seconds. A shorter TTL lets others take over sooner after a crash, while a longer TTL
+	// tolerates longer failovers and pauses. It should be at least 3 seconds.
 	TTL time.Duration
-	// Owner names the holder of the lock, for people and for Leader.
+	// Owner is a human-readable name for the holder. It is stored with the lock and returned by
+	// Leader.
 	Owner string
 }
 
@@ -25,31 +26,35 @@ func (o Options) ttl() time.Duration {
 	return cmp.Or(max(o.TTL, 0), 10*time.Second)
 }
 
-// ErrLost is the cause of the end of Lock.Context if the lock was not released: it could not be
-// renewed in time, or another client has deleted it.
+// ErrLost is the cancellation cause of Lock.Context when the lock was lost rather than released,
+// either because it could not be renewed in time or because another client deleted it.
 var ErrLost = errors.New("the lock is lost")
 
-// Lock is a lock that this program holds, or has held.
+// Lock is a distributed lock that the caller has acquired. A background goroutine renews it until
+// it is released or lost. A Lock cannot be reused after that.
 type Lock struct {
 	db     *client.Client
 	key    string
-	value  []byte // identifies the holder
+	value  []byte // random ID, a space, and Options.Owner
 	ttl    time.Duration
 	token  uint64
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	ended  chan struct{} // closed when renew has ended
-	// version is that of the entry. Only renew uses it, and Release after it.
+	ended  chan struct{} // closed when renew returns
+	// version is the last known version of the lock's entry. Once the lock is acquired, only the
+	// renew goroutine accesses it.
 	version uint64
 }
 
-// Acquire waits until it gets the lock at key, or until ctx ends. The lock then renews itself until
-// Release, or until ctx ends. Waiting programs do not get the lock in their order.
+// Acquire blocks until it has acquired the lock at key, or until ctx is done. The lock is then
+// renewed automatically until Release is called or ctx is done. The lock is not fair: waiters do
+// not necessarily acquire it in arrival order.
 func Acquire(ctx context.Context, db *client.Client, key string, o Options) (*Lock, error) {
 	return acquire(ctx, db, []string{key}, key, o)
 }
 
-// TryAcquire is Acquire without waiting. If another program has the lock, it returns nil and no error.
+// TryAcquire is like Acquire but does not wait. If the lock is already held, it returns a nil Lock
+// and a nil error.
 func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (*Lock, error) {
 	l := &Lock{db: db, key: key, ttl: o.ttl(), value: []byte(rand.Text() + " " + o.Owner)}
 	began := time.Now()
@@ -58,7 +63,7 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 	case errors.Is(err, client.ErrAlreadyExists):
 		return nil, nil
 	case errors.Is(err, client.ErrUnknownOutcome):
-		l.release() // in case the Put has taken effect
+		l.release() // in case the Put succeeded
 		return nil, err
 	case err != nil:
 		return nil, err
@@ -71,7 +76,8 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 	return l, nil
 }
 
-// acquire waits for one of several locks whose keys begin with prefix.
+// acquire blocks until it has acquired any one of the locks at keys. All keys must start with
+// prefix, which acquire watches to learn when a lock becomes free.
 func acquire(ctx context.Context, db *client.Client, keys []string, prefix string, o Options) (*Lock, error) {
 	var changes *client.Watcher
 	for {
@@ -80,7 +86,9 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 				return l, err
 			}
 		}
-		if changes == nil { // a lock that is released between the attempt and the watch is found by the next attempt
+		// Start watching, and then try again right away in case a lock was released before the
+		// watch began.
+		if changes == nil {
 			var err error
 			if changes, err = db.WatchPrefix(ctx, prefix); err != nil {
 				return nil, err
@@ -93,8 +101,8 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 	}
 }
 
-// awaitRelease waits until a watched lock may be free. The time is limited, because the watch may
-// miss a change.
+// awaitRelease blocks until a watched lock may have become free. Because the watch can miss a
+// change, it also returns nil after timeout.
 func awaitRelease(ctx context.Context, changes *client.Watcher, most time.Duration) error {
 	waiting, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -109,25 +117,30 @@ func awaitRelease(ctx context.Context, changes *client.Watcher, most time.Durati
 	return ctx.Err()
 }
 
-// Token returns the fencing token: it is higher than that of every earlier holder. See the package comment.
+// Token returns the lock's fencing token, which is greater than the token of every earlier holder.
+// The package documentation explains how to use it.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Key returns the key of the lock.
+// Key returns the key under which the lock is stored.
 func (l *Lock) Key() string { return l.key }
 
-// Context ends when the lock does. Use it for the work that the lock protects. context.Cause
-// returns why it has ended.
+// Context returns a context that is canceled when the lock is released or lost. Use it for the work
+// that the lock protects. context.Cause reports why it was canceled.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Release ends the lock, so that others get it immediately. If no server answers, Release returns after
-// the TTL at the latest. More calls have no effect.
+// Release releases the lock so that others can acquire it immediately. If no server responds,
+// Release blocks for at most the TTL. Calling it again has no effect.
 func (l *Lock) Release() {
 	l.cancel(context.Canceled)
 	<-l.ended
 }
 
-// renew extends the lock until its context ends. The lock is lost at the time until at the latest,
-// by this program's clock: that is earlier than by the server's, which began to count later.
+// renew extends the lock every third of its TTL until the lock's context is canceled, and then
+// releases it.
+//
+// If no renewal succeeds before the time until, renew declares the lock lost. That time is measured
+// from just before the last successful write was sent. The server starts counting the TTL later, so
+// the holder always gives up the lock before the server expires it.
 func (l *Lock) renew(until time.Time) {
 	defer close(l.ended)
 	defer l.release()
@@ -154,12 +167,14 @@ func (l *Lock) renew(until time.Time) {
 			until = began.Add(l.ttl)
 			timer.Reset(l.ttl / 3)
 		default:
-			timer.Reset(l.ttl / 20) // the error may be transient: retry until the lock expires
+			// The error may be transient, so keep retrying until the lock expires.
+			timer.Reset(l.ttl / 20)
 		}
 	}
 }
 
-// extend renews the time to live, if the lock is still there.
+// extend resets the lock's TTL. It returns ErrLost if the entry has been deleted or now belongs to
+// another holder.
 func (l *Lock) extend(ctx context.Context) error {
 	version, err := l.db.Put(ctx, l.key, l.value, client.IfVersion(l.version), client.WithTTL(l.ttl))
 	if err == nil {
@@ -169,7 +184,9 @@ func (l *Lock) extend(ctx context.Context) error {
 	if !errors.Is(err, client.ErrVersionMismatch) {
 		return err
 	}
-	if mine, err := l.find(ctx); err != nil { // an earlier attempt may have been executed without a reply
+	// The version also differs if an earlier renewal succeeded but its reply was lost, so check who
+	// owns the entry.
+	if mine, err := l.find(ctx); err != nil {
 		return err
 	} else if !mine {
 		return ErrLost
@@ -177,7 +194,8 @@ func (l *Lock) extend(ctx context.Context) error {
 	return l.extend(ctx)
 }
 
-// find reads the entry of the lock, and reports whether this Lock still owns it.
+// checkOwner reads the lock's entry and reports whether it still belongs to l. If it does,
+// checkOwner also refreshes l.version.
 func (l *Lock) find(ctx context.Context) (mine bool, err error) {
 	entry, err := l.db.GetEntry(ctx, l.key)
 	if errors.Is(err, client.ErrNotFound) {
@@ -190,7 +208,8 @@ func (l *Lock) find(ctx context.Context) (mine bool, err error) {
 	return mine, err
 }
 
-// release deletes the entry if it is still this lock's. If that fails, the entry expires.
+// release deletes the entry if it still belongs to l. Errors are ignored because the entry expires
+// anyway.
 func (l *Lock) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), l.ttl)
 	defer cancel()

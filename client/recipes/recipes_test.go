@@ -27,6 +27,8 @@ func connect(t testing.TB, addr string) *client.Client {
 
 var long = recipes.Options{TTL: time.Minute}
 
+// Eight workers compete for one lock. Only one may hold it at a time, and each holder's fencing
+// token must be greater than the previous one.
 func TestLock_HasOneHolderAtATime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -64,7 +66,7 @@ func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for version := l.Token(); version == l.Token(); { // until it was renewed
+		for version := l.Token(); version == l.Token(); { // wait for the first renewal
 			entry, err := db.GetEntry(t.Context(), "lock")
 			if err != nil {
 				t.Fatal(err)
@@ -85,6 +87,8 @@ func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 	})
 }
 
+// Another client overwrites the lock's entry. The holder's context must be canceled with ErrLost,
+// and Release must leave the new entry alone.
 func TestLock_HolderLearnsThatItsLockIsLost(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -169,8 +173,9 @@ func TestElection_NextLeaderFollows(t *testing.T) {
 	})
 }
 
-// A holder that was killed, or paused for longer than its time to live, renews nothing. Closing its client has
-// the same effect.
+// A holder that has been killed, or paused for longer than its TTL, stops renewing its locks. The
+// test simulates this by closing the holder's client. Its semaphore permit and its leadership must
+// pass to another client, but only after the old holder's contexts have been canceled.
 func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -8,11 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// AcquireOneOf waits for one of n places at key: a semaphore. At most n programs have a place at
-// the same time, with the same exception as for a lock: see the package comment. A place is a lock,
-// and its token is that of the place: Key tells which one it is.
+// AcquireOneOf implements a counting semaphore. It blocks until it has acquired one of the n
+// permits of the semaphore identified by key, or until ctx is done. At most n callers hold a permit
+// at a time, subject to the caveat about paused holders in the package documentation.
+//
+// Each permit is a separate lock with its own key, which Lock.Key returns. The fencing token
+// applies to that permit only.
 func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o Options) (*Lock, error) {
-	prefix := "{" + key + "}:" // so that all places are in one partition
+	// The hash tag keeps all the permits in one partition.
+	prefix := "{" + key + "}:"
 	keys := make([]string, n)
 	for i, place := range rand.Perm(n) {
 		keys[i] = prefix + strconv.Itoa(place)

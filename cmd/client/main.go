@@ -1,5 +1,6 @@
-// Command vega-client is the command line client of VegaDB. It has single commands, an interactive shell,
-// import and export of files, and a load generator. docs/client.md is its manual.
+// Command vega-client is VegaDB's command-line client. It runs individual commands, provides an
+// interactive shell, imports and exports files, and generates load for benchmarks. See
+// docs/client.md for the manual.
 package main
 
 import (

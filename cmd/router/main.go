@@ -1,4 +1,4 @@
-// Command vega-router runs a proxy in front of a cluster: see vega-router --help.
+// Command vega-router runs a proxy in front of a VegaDB cluster. Run vega-router --help for usage.
 package main
 
 import (

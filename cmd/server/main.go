@@ -1,4 +1,4 @@
-// Command vega-server runs a node of VegaDB: see vega-server --help.
+// Command vega-server runs a VegaDB node. Run vega-server --help for usage.
 package main
 
 import (

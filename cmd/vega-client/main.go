@@ -1,4 +1,5 @@
-// Command vega-client is cmd/client under the name that `go install` gives the program.
+// Command vega-client is identical to cmd/client. It exists because `go install` names a binary
+// after its directory.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// Command vega-router is cmd/router under the name that `go install` gives the program.
+// Command vega-router is identical to cmd/router. It exists because `go install` names a binary
+// after its directory.
 package main
 
 import (

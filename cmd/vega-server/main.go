@@ -1,4 +1,5 @@
-// Command vega-server is cmd/server under the name that `go install` gives the program.
+// Command vega-server is identical to cmd/server. It exists because `go install` names a binary
+// after its directory.
 package main
 
 import (

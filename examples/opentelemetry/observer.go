@@ -1,6 +1,7 @@
-// Package opentelemetry shows how a program reports the requests of VegaDB's Go client to
-// OpenTelemetry: a span and a duration for each. Copy observer.go; it is small, so that the client
-// needs no library.
+// Package opentelemetry is an example of instrumenting the VegaDB Go client with OpenTelemetry. It
+// records a span and a duration for every request. To use it, copy observer.go into your
+// application. It is kept outside the client so that the client does not depend on the
+// OpenTelemetry libraries.
 //
 //	observer, err := opentelemetry.New(otel.GetTracerProvider(), otel.GetMeterProvider())
 //	…
@@ -20,14 +21,14 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Observer implements client.Observer. The names are those of OpenTelemetry's semantic conventions
-// for databases.
+// Observer implements client.Observer. Its metric and attribute names follow OpenTelemetry's
+// semantic conventions for databases.
 type Observer struct {
 	tracer   trace.Tracer
 	duration metric.Float64Histogram
 }
 
-// New returns an observer that reports to these providers.
+// New returns an Observer that reports to the given providers.
 func New(traces trace.TracerProvider, metrics metric.MeterProvider) (*Observer, error) {
 	const name = "github.com/prakashpandey/vegadb/client"
 	duration, err := metrics.Meter(name).Float64Histogram("db.client.operation.duration", metric.WithUnit("s"),
@@ -56,7 +57,8 @@ func (o *Observer) Begin(ctx context.Context, operation, _ string) func(client.O
 	}
 }
 
-// expected reports whether an error is an ordinary answer.
+// expected reports whether err is a normal outcome, such as a missing key, that should not mark the
+// span as failed.
 func expected(err error) bool {
 	for _, answer := range []error{
 		client.ErrNotFound, client.ErrAlreadyExists, client.ErrConditionFailed, client.ErrVersionMismatch,

@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// Each request must produce a span in the caller's trace. A missing key does not mark its span as
+// failed, but a type error does.
 func TestObserver_EachRequestIsASpanOfItsCaller(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	metrics := metric.NewManualReader()
@@ -31,7 +33,7 @@ func TestObserver_EachRequestIsASpanOfItsCaller(t *testing.T) {
 	ctx, caller := traces.Tracer("shop").Start(t.Context(), "checkout")
 	c.Get(ctx, "none")
 	c.Hash("cart").Set(ctx, "tea", "2")
-	c.List("cart").Len(ctx) // a mistake: it is a hash
+	c.List("cart").Len(ctx) // fails because the key holds a hash
 	caller.End()
 
 	want := []struct {

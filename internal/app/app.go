@@ -33,7 +33,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Config has the fields of vegadb.Config, which describes them.
+// Config mirrors vegadb.Config, where the fields are documented.
 type Config struct {
 	config.Server
 	Import           string
@@ -51,31 +51,35 @@ type Config struct {
 	Budget           *footprint.Budget
 }
 
-// simulated reports whether the node runs in the simulator, which replaces the disk too.
+// simulated reports whether the node is running in the simulator, which supplies its own file
+// system as well as its own network.
 func (c *Config) simulated() bool { return c.Machine != nil && c.Machine.FS != nil }
 
-// Node is a running node. Its methods are safe for concurrent use.
+// Node is a running VegaDB node: the data layer together with the ports that serve it. Its methods
+// are safe for concurrent use.
 type Node struct {
 	ports
 	cfg      Config
-	name     string // the setting, or its default
+	name     string // configured name, or the default
 	live     *config.Live
 	node     *node.Node
-	console  *console.Console // nil: no admin port
-	traces   *otlp.Exporter   // nil: none
-	archiver archiver         // nil: none
+	console  *console.Console // nil if there is no admin port
+	traces   *otlp.Exporter   // nil if tracing is disabled
+	archiver archiver         // nil if the node cannot archive
 	archived archivedNode
 	users    *auth.Manager
 
-	stopBudget func() // nil unless the node has created its own budget
+	stopBudget func() // nil unless the node created its own budget
 
-	redisClusterAddr string // "": that port is closed
-	sentinelAddr     string // likewise
+	redisClusterAddr string // empty if the port is not open
+	sentinelAddr     string // empty if the port is not open
 
-	ready       chan struct{} // closed when the node can serve data
-	loaded      chan struct{} // closed when loading has ended, successfully or not
-	loadErr     error         // set before loaded is closed
-	servesPeers atomic.Bool   // the data is loaded; other nodes need no users
+	ready   chan struct{} // closed when the node can serve data
+	loaded  chan struct{} // closed when load returns, even on failure
+	loadErr error         // set before loaded is closed
+	// servesPeers is set once the data is loaded. Requests from other nodes can be served from then
+	// on, without waiting for the users to load.
+	servesPeers atomic.Bool
 	closeOnce   sync.Once
 	closeErr    error
 	closed      chan struct{}
@@ -93,7 +97,8 @@ func Start(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// Launch starts a node and returns when its ports are open. The data loads in the background.
+// Launch starts a node and returns as soon as its ports are open. The data continues to load in the
+// background; use WaitReady to wait for it.
 func Launch(cfg Config) (*Node, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.MemoryBudget < 0 {
@@ -112,8 +117,8 @@ func Launch(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, ready: make(chan struct{}), loaded: make(chan struct{}), closed: make(chan struct{})}
 	n.archiver = n.newArchiver()
 	n.name = cfg.Name
-	if cfg.Machine == nil { // a simulated machine has no host name
-		host, _ := os.Hostname() // without one, the node has no name
+	if cfg.Machine == nil { // simulated machines have no host name
+		host, _ := os.Hostname() // on error, the default name is empty
 		n.name = cmp.Or(cfg.Name, config.NameOfHost(host))
 		n.cfg.Machine = &node.Machine{Network: network.OS()}
 	}
@@ -157,7 +162,9 @@ func (n *Node) open() error {
 		n.users.Attach(n.node.Catalog().Users)
 	}
 	n.archived = archivedNode{n.node, n.node.Catalog().Versions, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
-	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
+	// If the setting is 0, the data directory determines the number of partitions, so record the
+	// actual number.
+	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len()
 	n.live = config.NewLive(n.cfg.Server)
 	var confirmNodes func(context.Context, uint64) (unconfirmed, stopped []string)
 	var sentinel nodeapi.Sentinel
@@ -203,6 +210,7 @@ func (n *Node) open() error {
 	return nil
 }
 
+// nodeOptions translates the configuration into options for the data layer.
 func (n *Node) nodeOptions() (node.Options, error) {
 	c := &n.cfg
 	o := node.Options{
@@ -229,7 +237,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		Logger:             c.Logger,
 		OnFatal:            c.OnFatal,
 		RestoreLibraries: func(ctx context.Context, sources [][]byte) error {
-			return n.server.Engine.RestoreFunctions(ctx, sources) // the server exists by then
+			return n.server.Engine.RestoreFunctions(ctx, sources) // n.server is set before this runs
 		},
 	}
 	if o.OnFatal == nil {
@@ -246,6 +254,8 @@ func (n *Node) nodeOptions() (node.Options, error) {
 	return o, err
 }
 
+// load runs in the background after Launch. It loads the data, starts the archiver, waits for the
+// users, and then marks the node as ready. If a step fails, it stores the error in n.loadErr.
 func (n *Node) load(ctx context.Context) {
 	defer close(n.loaded)
 	began := time.Now()
@@ -277,12 +287,18 @@ func (n *Node) load(ctx context.Context) {
 	close(n.ready)
 }
 
-// majorityTimeout is how long the start of a node waits for the other nodes. It must not wait forever, because the
-// same program may be about to start them.
+// majorityTimeout is how long a starting node waits to hear from a majority of the cluster. The
+// wait has to be bounded because the caller may intend to start the other nodes only after this one
+// is ready.
 const majorityTimeout = 2 * time.Second
 
-// awaitUsers lets clients in as soon as the node has the current users, and waits for that for a while. It returns an
-// error if the node must not serve, because it cannot apply its settings about access.
+// awaitUsers starts the user manager and waits until the node has loaded the current users and
+// accepts logins. If that takes too long, it returns nil and the manager keeps trying in the
+// background. The limit is majorityTimeout if the node is not in contact with the meta group's
+// leader, and ten times as long if it is.
+//
+// awaitUsers returns an error if the node cannot apply its access control settings, in which case
+// it must not serve clients.
 func (n *Node) awaitUsers(ctx context.Context) error {
 	ended := make(chan error, 1)
 	if !n.cfg.InMemory {
@@ -298,7 +314,9 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 			return err
 		case <-time.After(majorityTimeout):
 			if status := n.node.Status(); status.Detached() != "" || !status.Cluster.HearsMetaLeader() {
-				return nil // otherwise the node probably has a majority, and is only slow
+				// Stop waiting only if the node is isolated. Otherwise it can probably reach a
+				// majority and is merely slow.
+				return nil
 			}
 		case <-waiting.Done():
 			return nil
@@ -306,7 +324,8 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 	}
 }
 
-// logUsersOfImport logs who can use imported data, whose source may have had passwords.
+// logUsersAfterImport logs which users can access the imported data. An import does not include
+// users, so data that was password-protected at its source could otherwise be exposed unnoticed.
 func (n *Node) logUsersOfImport() {
 	users, open := n.users.Summary()
 	n.logger.Info("an import brings no users: those of this node's settings apply", "users", users)
@@ -315,13 +334,15 @@ func (n *Node) logUsersOfImport() {
 	}
 }
 
-// Users returns a readable summary of the users who can log in. open is set if clients need no login.
+// Users returns a human-readable summary of the users who can log in. open is true if clients can
+// connect without logging in.
 func (n *Node) Users() (summary string, open bool) { return n.users.Summary() }
 
-// Ready is closed when the data is loaded.
+// Ready returns a channel that is closed once the node's data is loaded.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
-// WaitReady waits until the node's data is loaded, or returns the error of loading.
+// WaitReady blocks until the node's data is loaded or ctx is done. If loading fails, it returns the
+// error.
 func (n *Node) WaitReady(ctx context.Context) error {
 	select {
 	case <-n.loaded:
@@ -331,41 +352,45 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-// Progress returns the progress of loading, in bytes.
+// Progress describes the current loading step and reports how many of its bytes have been
+// processed.
 func (n *Node) Progress() (what string, done, total int64) {
 	p := n.node.Progress()
 	return p.What, p.Done, p.Total
 }
 
-// Reload reads the users file and the certificates again.
+// Reload rereads the users file and the TLS certificates.
 func (n *Node) Reload() error {
 	_, before := n.users.Document()
 	err := errors.Join(n.ports.Reload(), n.users.Reload(context.Background()))
 	if _, now := n.users.Document(); now != before && n.users.Known() {
-		n.server.ConfirmUsers() // it logs the result
+		n.server.ConfirmUsers() // logs its own result
 	}
 	return err
 }
 
-// Settings returns the current settings. The caller must not change them.
+// Settings returns the current settings. The caller must not modify them.
 func (n *Node) Settings() *config.Server { return n.live.Current() }
 
-// Snapshot writes a snapshot of every partition that has changed, and waits for it.
+// Snapshot writes a snapshot of every partition that has changed and waits for the snapshots to
+// complete.
 func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshots().Write(ctx) }
 
-// ClusterStatus asks all nodes for their state; see status.Collector.ClusterStatus.
+// ClusterStatus queries all nodes for their state. See status.Collector.ClusterStatus.
 func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	return n.node.Status().ClusterStatus(ctx)
 }
 
-// Done is closed when Close has finished.
+// Done returns a channel that is closed when Close has finished.
 func (n *Node) Done() <-chan struct{} { return n.closed }
 
-// Close stops the parts, those that serve clients first. ctx limits the wait for clients.
+// Close shuts the node down gracefully. It transfers leadership to other nodes, stops serving
+// clients, and finally closes the data layer. ctx limits how long it waits for clients. Later calls
+// return the result of the first.
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() {
 		defer close(n.closed)
-		n.stopWatchers() // this also interrupts the load
+		n.stopWatchers() // also cancels loading
 		<-n.loaded
 		n.node.HandOver(ctx)
 		err := n.ports.Close(ctx)
@@ -384,13 +409,16 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.closeErr
 }
 
-// Crash stops the node as abruptly as is possible inside a process, for tests. Clients and peers
-// only see their connections close, and the next start finds no record of a graceful shutdown.
+// Crash stops the node as abruptly as is possible without exiting the process. It is intended for
+// tests. Clients and peers only see their connections close, and no graceful shutdown is recorded
+// on disk.
 func (n *Node) Crash() error {
 	err := n.node.Abandon()
 	n.server.DisconnectAll()
 	expired, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = n.Close(expired) // it only frees resources, and reports that it could not wait for clients
+	// Close is only needed to free resources here. It is expected to report that it could not wait
+	// for clients.
+	_ = n.Close(expired)
 	return errors.Join(err, n.node.Close())
 }

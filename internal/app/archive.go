@@ -18,10 +18,11 @@ import (
 
 var errNoObjectStore = errors.New("this program cannot use object storage")
 
-// inBrowser lets the linker leave archives out of the laboratory.
+// inBrowser is true in the WebAssembly build, which runs the simulator for the browser laboratory.
+// Because it is a constant, the linker can omit the archive code from that build.
 const inBrowser = runtime.GOARCH == "wasm"
 
-// archiver is an *archive.Archiver.
+// archiver is the subset of *archive.Archiver that a Node uses.
 type archiver interface {
 	node.Archiver
 	Start()
@@ -29,15 +30,16 @@ type archiver interface {
 	Counts() archive.Counts
 }
 
-// archivedNode is an archive.Node. Its fields are set when the node is open.
+// archivedNode implements archive.Node by combining the parts of a node that the archiver reads
+// from. The archiver is created first, so the fields are filled in later, by Node.open.
 type archivedNode struct {
 	*node.Node
 	*catalog.Versions
 	*changes.ArchiveSource
 }
 
-// DumpFunctions returns the revision of the function libraries. dump encodes them as FUNCTION DUMP does, or
-// returns nil if there are none.
+// DumpFunctions returns the current revision of the function libraries, and a function that encodes
+// them in the format of FUNCTION DUMP. That function returns nil if there are no libraries.
 func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error) {
 	libraries, err := n.Catalog().Libraries.Get(ctx)
 	if libraries == nil {
@@ -55,7 +57,8 @@ func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump
 	}, err
 }
 
-// newArchiver returns nil for a node without a disk. A simulated node needs a simulated store.
+// newArchiver creates the node's archiver. It returns nil in the browser, for an in-memory node,
+// and for a simulated node that has no simulated object store.
 func (n *Node) newArchiver() archiver {
 	lacksStore := n.cfg.simulated() && n.cfg.ObjectStore == nil
 	if inBrowser || n.cfg.InMemory || lacksStore {
@@ -64,6 +67,8 @@ func (n *Node) newArchiver() archiver {
 	return archive.New(archive.Options{Node: &n.archived, Open: n.cfg.openArchive, Logger: n.cfg.Logger})
 }
 
+// openArchive opens an archive location, which is either a local directory or an object storage
+// URL.
 func (c *Config) openArchive(ctx context.Context, place string) (backup.Folder, error) {
 	switch {
 	case !backup.IsObjectURL(place):
@@ -74,7 +79,7 @@ func (c *Config) openArchive(ctx context.Context, place string) (backup.Folder, 
 	return c.ObjectStore(ctx, place)
 }
 
-// archiveFacts returns nil if the cluster has no archive.
+// archiveFacts returns the archive statistics, or nil if the cluster has no archive.
 func (n *Node) archiveFacts() *stats.Archive {
 	if n.archiver == nil {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
-// connectCluster returns a client with the rights of a node.
+// connectCluster opens a client to the node's own cluster. The client does not log in as a user; it
+// has a node's full permissions.
 func (n *Node) connectCluster(ctx context.Context, name string) (*client.Client, error) {
 	return client.Open(ctx, client.Options{
 		Addresses:   []string{n.advertised()},
@@ -20,7 +21,7 @@ func (n *Node) connectCluster(ctx context.Context, name string) (*client.Client,
 	})
 }
 
-// backup writes a backup of the cluster as a tar archive.
+// backup writes a backup of the cluster to w as a tar archive.
 func (n *Node) backup(ctx context.Context, w io.Writer) error {
 	db, err := n.connectCluster(ctx, "console")
 	if err != nil {
@@ -31,15 +32,17 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// writeRDB is server.Options.WriteRDB.
+// writeRDB implements server.Options.WriteRDB.
 func (n *Node) writeRDB(ctx context.Context, w io.Writer, entries bool) error {
 	db, err := n.connectCluster(ctx, "sync")
 	if err != nil {
 		return err
 	}
 	defer db.Close()
-	if entries { // SYNC has no way to warn its client
-		meta, _ := metadata.Read(ctx, db) // WriteRDB reports an unavailable cluster
+	// SYNC cannot return a warning to its client, so log the warning instead.
+	if entries {
+		// If the cluster is unavailable, WriteRDB reports the error below.
+		meta, _ := metadata.Read(ctx, db)
 		if skipped := meta.UnknownToRedis(); len(skipped) > 0 {
 			n.logger.Warn("an RDB download contains metadata that only VegaDB loads: Redis and Valkey leave it out",
 				"first", skipped[0], "count", len(skipped))

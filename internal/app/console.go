@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// newConsole returns the page for people on the admin port.
+// newConsole creates the web console that is served on the admin port.
 func (n *Node) newConsole() *console.Console {
 	o := console.Options{
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
@@ -33,7 +33,8 @@ func (n *Node) newConsole() *console.Console {
 	return console.New(o)
 }
 
-// keyHistory returns the newest changes of a key, as many as a page can show.
+// keyHistory returns the most recent changes to a key, limited to what the console can display on
+// one page.
 func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, error) {
 	db, err := n.connectCluster(ctx, "console")
 	if err != nil {
@@ -52,11 +53,14 @@ func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, e
 	return map[string]any{"changes": history.Changes, "notes": history.Notes()}, nil
 }
 
-// askPeers returns the other nodes' replies to peers.CallReport, by node id.
+// queryPeers sends a peers.CallReport request to all other nodes and returns their replies, keyed
+// by node ID.
 func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
 	replies := map[string][]byte{}
 	if !n.users.Known() {
-		return replies // a guest must not see the hot keys of other nodes
+		// Until the users are loaded, the caller is unauthenticated and must not see data such as
+		// other nodes' hot keys.
+		return replies
 	}
 	if network := n.node.Network(); network != nil && n.node.Ready() {
 		for id, reply := range network.CallAll(ctx, peers.CallReport, request) {
@@ -66,10 +70,11 @@ func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
 	return replies
 }
 
-// report answers askPeers of another node.
+// report handles a request that another node sent with queryPeers.
 func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 	select {
-	case <-n.ready: // the peer port opens before the console exists
+	case <-n.ready:
+		// The peer port opens before the console is created, so reply only once the node is ready.
 		if string(request) == askForSlow {
 			return json.Marshal(n.ownSlowRequests())
 		}
@@ -81,8 +86,9 @@ func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 	return nil, errors.New("this node records no statistics: it is starting, or has no admin-addr")
 }
 
-// consoleAccess returns what the console may do now. If clients authenticate only with certificates, the console
-// cannot identify them, because the admin port does not request certificates.
+// consoleAccess returns the console's current access level. The console is disabled if clients
+// authenticate only with certificates, because the admin port does not request a client certificate
+// and so cannot identify them.
 func (n *Node) consoleAccess() string {
 	if n.users.Anonymous(netip.Addr{}) != nil && n.cfg.TLSClientCA != "" {
 		return config.ConsoleNone
@@ -90,14 +96,17 @@ func (n *Node) consoleAccess() string {
 	return n.live.Current().Console
 }
 
-// connectUser returns a connection to this node for a user of the console.
+// connectUser returns an in-process connection to this node that is already authenticated as the
+// given console user.
 func (n *Node) connectUser(user *auth.User, from netip.AddrPort) net.Conn {
 	here, there := net.Pipe()
 	n.server.ServeUser(there, from, user)
 	return here
 }
 
-// scanMemory is console.Options.ScanMemory.
+// scanMemory implements console.Options.ScanMemory. It scans the keys that user may access and
+// sends periodic progress reports. The scan is aborted if the user's permissions change while it
+// runs.
 func (n *Node) scanMemory(ctx context.Context, user *auth.User, wanted keystats.Request, send func(any) error) error {
 	const listed, reportEvery = 25, 500 * time.Millisecond
 	if user.Guest {

@@ -1,11 +1,15 @@
-// Package app assembles one VegaDB node from its parts: the data (package node), the client port and the
-// Redis Cluster port (package server), and the admin port (packages admin and console). It turns the
-// settings into the options of each part, and collects the statistics of all parts.
+// Package app wires VegaDB's components together into a running node or router. Applications do not
+// import it directly. They run a node through package vegadb, which documents the public methods.
 //
-// [Launch] reads the users and the certificates and checks the ports before it changes anything on disk.
-// [Node.Close] stops the parts that serve clients before the part that holds the data.
+// A [Node] combines the data layer (package node), the client and Redis Cluster ports (package
+// server), and the admin port (packages admin and console). This package translates the settings
+// into options for each component, starts and stops the components in the right order, and
+// aggregates their statistics.
 //
-// A [Router] has the same ports (ports.go), and no data.
+// The order matters at both ends. [Launch] loads the users and certificates and checks that the
+// ports are available before it modifies anything on disk. [Node.Close] stops the components that
+// serve clients before it closes the data layer.
 //
-// Programs use a node through package vegadb, which documents the public methods.
+// A [Router] serves the same client and admin ports as a node (see ports.go). It stores no data,
+// and forwards requests to a cluster instead.
 package app

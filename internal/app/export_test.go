@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// RouterTo returns the options of a router that connects to its cluster by calling open.
+// RouterTo returns options for a router that connects to its cluster by calling open and polls it
+// at the given interval.
 func RouterTo(open func(context.Context) (proxy.Client, error), poll time.Duration) RouterOptions {
 	return RouterOptions{open: open, poll: poll}
 }

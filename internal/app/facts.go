@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// State reports whether the node can serve data, for the admin API.
+// State reports to the admin API whether the node is ready to serve data and, if it is not, why.
 func (n *Node) State() stats.State {
 	s := n.node.Progress()
 	s.Stopping = n.server.Draining()
@@ -23,7 +23,8 @@ func (n *Node) State() stats.State {
 	return s
 }
 
-// removal returns the refusal for clients if the node knows that it was removed from its cluster, or else nil.
+// removal returns the error with which to reject client requests if the node knows that it has been
+// removed from its cluster. Otherwise it returns nil.
 func (n *Node) removal() error {
 	if n.node.Status().Detached() != wire.RemovedText {
 		return nil
@@ -31,7 +32,8 @@ func (n *Node) removal() error {
 	return wire.NewError(wire.Unavailable, wire.RemovedText)
 }
 
-// Facts returns all statistics of the node. The admin API and the native operation STATS return them.
+// Facts returns all of the node's statistics. They are served by the admin API and by the native
+// protocol's STATS operation.
 func (n *Node) Facts() stats.Facts {
 	f := n.node.Status().Stats()
 	srv := n.server.Stats()
@@ -42,7 +44,8 @@ func (n *Node) Facts() stats.Facts {
 	f.Node.UsersFileRefused = n.users.Known() && n.users.Problem() != ""
 	f.Archive = n.archiveFacts()
 	f.Server = srv.Server
-	if !n.cfg.simulated() { // a measurement differs from run to run
+	// Resident memory varies between runs, and simulations must be deterministic.
+	if !n.cfg.simulated() {
 		f.Server.Resident = n.server.Resident(f.Memory)
 	}
 	f.Commands = srv.Commands
@@ -51,10 +54,10 @@ func (n *Node) Facts() stats.Facts {
 	return f
 }
 
-// IndexBytes returns the memory of the search indexes.
+// IndexBytes returns the number of bytes of memory used by search indexes.
 func (n *Node) IndexBytes() int64 { return n.node.PartitionSet().Limiter.Usage.IndexBytes() }
 
-// durability converts the setting fsync, which Validate has checked, to the policy of the log.
+// durability converts an already validated fsync setting to the log's sync policy.
 func durability(fsync string) wal.SyncPolicy {
 	switch fsync {
 	case config.FsyncEverySec:
@@ -65,8 +68,9 @@ func durability(fsync string) wal.SyncPolicy {
 	return wal.Always
 }
 
-// maxRecordBytes returns the largest atomic write of the log: half a segment, and at least the largest
-// value with its key and some overhead. If necessary, the log uses larger segments and a larger queue.
+// maxRecordBytes returns the size limit for a single atomic write to the log. The limit is about
+// half a segment, but always large enough for a maximum-size value plus its key and some overhead.
+// If necessary, the log enlarges its segments and its queue to fit such a record.
 func maxRecordBytes(c *config.Server) int64 {
 	return max(min(c.LogSegmentBytes/2-segmentOverhead, wal.FormatRecordBytes), c.MaxValueBytes+recordOverhead)
 }

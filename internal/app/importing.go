@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// checkImport returns an error if this program cannot read Config.Import.
+// checkImport returns an error if Config.Import names a location that this binary cannot read.
 func (c *Config) checkImport() error {
 	if backup.IsObjectURL(c.Import) && c.ObjectStore == nil {
 		return errNoObjectStore
@@ -25,11 +25,14 @@ func (c *Config) checkImport() error {
 	return backup.CheckPlace(c.Import)
 }
 
-// openImport opens Config.Import, which is a file, a backup or an archive.
+// openImport opens the source named by Config.Import. The source can be a single file, a backup or
+// an archive, and can be stored locally or in object storage. A directory is tried first as a
+// backup and then as an archive.
 func (c *Config) openImport(ctx context.Context) (from importer.Source, err error) {
 	place := c.Import
 	dir := backup.Local(vfs.OS(), filepath.Dir(place))
-	name := filepath.Base(place) // of a file in dir; "": dir itself is the source
+	// name is the file to import from dir. It is empty if dir itself is the source.
+	name := filepath.Base(place)
 	if backup.IsObjectURL(place) {
 		dir, name, err = c.splitObjectURL(ctx, place)
 		if err != nil {
@@ -47,7 +50,9 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 		if !backup.IsObjectURL(place) || !errors.Is(err, os.ErrNotExist) {
 			return importer.Source{File: f}, err
 		}
-		dir = dir.Sub(name) // only a request can distinguish an object from a prefix
+		// A URL can name either an object or a prefix. No such object exists, so treat it as a
+		// prefix.
+		dir = dir.Sub(name)
 	}
 	b, err := backup.Open(dir)
 	if errors.Is(err, backup.ErrNoBackup) {
@@ -65,7 +70,7 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 	}, nil
 }
 
-// importArchive opens the newest state of an archive.
+// importArchive opens the archive in dir as an import source that restores the most recent state.
 func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from importer.Source, err error) {
 	if inBrowser {
 		return from, archive.ErrNoArchive
@@ -95,7 +100,8 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from imp
 	return from, err
 }
 
-// splitObjectURL returns the folder and the last part of a URL. That is "" for a bucket, and after a slash.
+// splitObjectURL splits an object storage URL into its parent directory and its final path element.
+// The name is empty if the URL refers to a bucket or ends with a slash.
 func (c *Config) splitObjectURL(ctx context.Context, url string) (dir backup.Folder, name string, err error) {
 	if slash := strings.LastIndexByte(url, '/'); slash >= len(backup.ObjectScheme) {
 		name = url[slash+1:]

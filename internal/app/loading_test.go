@@ -26,7 +26,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// startingNode is a node whose recovery is held at the snapshot of its last partition.
+// startingNode is a node that is paused in the middle of recovery, just before it reads its last
+// partition's snapshot. Calling release lets the recovery continue.
 type startingNode struct {
 	*app.Node
 	t       *testing.T
@@ -34,7 +35,9 @@ type startingNode struct {
 	release func()
 }
 
-// holdInRecovery stores the key "k" in a node, and starts the node again.
+// holdInRecovery stores some keys on a new node, shuts it down, and launches it again with a file
+// system that blocks reads of the last partition's snapshot. It returns once the recovery is
+// blocked.
 func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 	t.Helper()
 	cfg := app.Config{Server: config.Default()}
@@ -97,7 +100,7 @@ func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 	return n
 }
 
-// shortTempDir is t.TempDir with a path short enough for a Unix socket.
+// shortTempDir is like t.TempDir but returns a path that is short enough for a Unix socket.
 func shortTempDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "")
 	if err != nil {
@@ -119,6 +122,9 @@ func (n *startingNode) dial(addr net.Addr) *redis.Conn {
 	return conn
 }
 
+// While a node is recovering, the test sends every command, native operation and HTTP request to
+// every port. Requests that need data must fail with LOADING, and no reply may reveal a stored
+// value.
 func TestLoading_NoRequestAtAnyPortReachesTheData(t *testing.T) {
 	for _, peerAddr := range []string{config.PeerNone, "127.0.0.1:0"} {
 		for _, password := range []string{"", "secret"} {
@@ -131,7 +137,7 @@ func TestLoading_NoRequestAtAnyPortReachesTheData(t *testing.T) {
 				}
 				n.requestEveryPage()
 
-				// The same connection serves before and after the recovery.
+				// A connection opened during recovery must still work afterward.
 				conn := n.dial(n.ports["client port"])
 				defer conn.Close()
 				n.sendLongInput(conn)
@@ -151,7 +157,8 @@ func TestLoading_NoRequestAtAnyPortReachesTheData(t *testing.T) {
 	}
 }
 
-// sendEveryCommand sends each command alone and in a transaction.
+// sendEveryCommand sends every command to addr, both on its own and inside a transaction, and
+// checks that commands that need data fail with LOADING.
 func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 	eachRequest(n.t, "k", func(spec *command.Spec, args []string, _ bool) {
 		conn := n.dial(addr)
@@ -173,7 +180,8 @@ func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 	})
 }
 
-// sendLongInput sends more input than a ready node accepts from a client that has not logged in.
+// sendLongInput sends more input than a ready node would accept from an unauthenticated client, and
+// checks that every command fails with LOADING.
 func (n *startingNode) sendLongInput(conn *redis.Conn) {
 	conn.SendRaw([]byte("MSET" + strings.Repeat(` k "line\n"`, 20) + "\r\n"))
 	if err := conn.Flush(); err != nil {
@@ -194,6 +202,8 @@ func (n *startingNode) sendLongInput(conn *redis.Conn) {
 	}
 }
 
+// sendEveryNativeOperation checks that every native operation other than PING and STATS fails with
+// LOADING, unless the handshake itself already does.
 func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 	conn, err := net.Dial(addr.Network(), addr.String())
 	if err != nil {
@@ -230,6 +240,8 @@ func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 	}
 }
 
+// requestEveryPage checks that no admin or console endpoint reveals data, and that /readyz does not
+// report success.
 func (n *startingNode) requestEveryPage() {
 	for _, request := range []string{
 		"GET /healthz", "GET /readyz", "GET /metrics", "GET /api/v1/stats", "GET /console/cluster",

@@ -8,12 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// redisClusterPortOffset is the difference between the default Redis Cluster port and the client port: 8345
-// for 8342.
+// redisClusterPortOffset is added to the client port to obtain the default Redis Cluster port. For
+// example, client port 8342 gives 8345.
 const redisClusterPortOffset = 3
 
-// startRedisCluster opens the Redis Cluster port. Most nodes never need it, so a default port that is taken
-// does not stop the node. Another port would not help, because clients could not guess it.
+// startRedisCluster opens the Redis Cluster port. Most deployments do not use it, so if the default
+// port is already in use, the node logs a warning and starts without it. Falling back to another
+// port would be pointless, because clients could not guess the number.
 func (n *Node) startRedisCluster() error {
 	addr := n.cfg.RedisClusterAddr
 	isDefault := addr == config.RedisClusterAuto
@@ -21,7 +22,7 @@ func (n *Node) startRedisCluster() error {
 		return nil
 	}
 	if isDefault {
-		host, _, _ := net.SplitHostPort(n.cfg.Addr) // the node listens there
+		host, _, _ := net.SplitHostPort(n.cfg.Addr) // already known to be valid
 		addr = autoAddr(host, n.cfg.Addr, redisClusterPortOffset)
 	}
 	bound, err := n.server.StartRedisCluster(addr)
@@ -37,11 +38,12 @@ func (n *Node) startRedisCluster() error {
 	return nil
 }
 
-// RedisClusterAddr returns the address of the Redis Cluster port, host:port, or "" if it is closed.
+// RedisClusterAddr returns the Redis Cluster port's address as host:port, or "" if the port is not
+// open.
 func (n *Node) RedisClusterAddr() string { return n.redisClusterAddr }
 
-// advertisedRedisCluster returns the address at which clients reach the Redis Cluster port, or "" if it is
-// closed.
+// advertisedRedisCluster returns the address that clients should use to reach the Redis Cluster
+// port, or "" if the port is not open.
 func (n *Node) advertisedRedisCluster() string {
 	if n.redisClusterAddr == "" {
 		return ""
@@ -49,7 +51,7 @@ func (n *Node) advertisedRedisCluster() string {
 	return cmp.Or(n.cfg.AdvertiseRedisClusterAddr, n.advertisedPort(n.redisClusterAddr))
 }
 
-// startDiscovery opens the port of sentinel-addr, if that is set.
+// startDiscovery opens the Sentinel discovery port if sentinel-addr is set.
 func (n *Node) startDiscovery() error {
 	if n.cfg.SentinelAddr == "" {
 		return nil
@@ -63,8 +65,9 @@ func (n *Node) startDiscovery() error {
 	return nil
 }
 
-// advertisedPort returns the address at which clients reach a listener, or "" if bound is empty. A port on the
-// host of addr, or on all hosts, is reached at the host that is advertised for addr.
+// advertisedPort returns the address that clients should use to reach the listener bound to the
+// given address, or "" if bound is empty. If the listener is on the same host as the client port,
+// or on all interfaces, its host is replaced by the client port's advertised host.
 func (n *Node) advertisedPort(bound string) string {
 	host, port, err := net.SplitHostPort(bound)
 	if err != nil {

@@ -15,10 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 )
 
-// PeerPortOffset is the difference between the default peer port and the client port: 8344 for 8342.
+// PeerPortOffset is added to the client port to obtain the default peer port. For example, client
+// port 8342 gives 8344.
 const PeerPortOffset = 2
 
-// clusterOptions are how the node meets other nodes; nil: it has none.
+// clusterOptions returns the options that control how the node communicates with its peers. It
+// returns nil for an in-memory node, which cannot have peers.
 func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 	c := &n.cfg
 	if c.InMemory {
@@ -40,7 +42,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		UsersProblem: n.users.Problem,
 	}
 	if !c.HasPeers() {
-		o.PeerAddr = "" // a cluster of one node, which no other node can join
+		o.PeerAddr = "" // a single-node cluster that no other node can join
 		return o, nil
 	}
 	if c.PeerAddr == config.PeerAuto {
@@ -74,15 +76,16 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 	return o, nil
 }
 
-// commonSettings returns the settings that cluster status compares between nodes. For compression, that is the
-// dictionary in use, whatever its path.
+// commonSettings returns the settings that cluster status compares across nodes. For compression,
+// it reports the dictionary that is in use rather than its path, which may differ between nodes.
 func (n *Node) commonSettings() map[string]string {
 	settings := config.Common(n.live.Current())
 	settings[status.Compression] = n.node.Compression()
 	return settings
 }
 
-// loadSecret reads the cluster's secret. The first node of a cluster creates it if the file is missing.
+// loadSecret reads the cluster secret into o. If the file does not exist and this is the first node
+// of the cluster, it creates the secret first.
 func (n *Node) loadSecret(o *node.ClusterOptions) (err error) {
 	path := n.cfg.ClusterSecretFile
 	if len(o.Join) == 0 {
@@ -98,8 +101,9 @@ func (n *Node) loadSecret(o *node.ClusterOptions) (err error) {
 	return err
 }
 
-// autoAddr returns the default address of another port: on host, and offset above the port of addr. If there
-// is no such port, the system chooses one.
+// autoAddr returns the default address for an additional port: the given host, and addr's port plus
+// offset. If addr's port is 0 or the sum is out of range, it uses port 0 so that the operating
+// system chooses one.
 func autoAddr(host, addr string, offset int) string {
 	_, port, _ := net.SplitHostPort(addr)
 	p, _ := strconv.Atoi(port)
@@ -109,10 +113,11 @@ func autoAddr(host, addr string, offset int) string {
 	return net.JoinHostPort(host, strconv.Itoa(p+offset))
 }
 
-// advertised returns the address at which clients reach the node.
+// advertised returns the address that clients should use to reach the node.
 func (n *Node) advertised() string {
 	return cmp.Or(n.cfg.AdvertiseAddr, n.Addr())
 }
 
-// PeerAddr returns the address at which other nodes reach this node, or "" without peers.
+// PeerAddr returns the address that other nodes use to reach this node, or "" if it has no peer
+// port.
 func (n *Node) PeerAddr() string { return n.node.Network().PeerAddr() }

@@ -18,32 +18,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// ports is the part that a node and a router have in common: the client port and the admin port, with their
-// certificates, and the connection on which requests go to other nodes.
+// ports holds the networking state that Node and Router have in common: the client and admin ports,
+// their TLS certificates, and the proxy that forwards requests to other nodes.
 type ports struct {
-	settings *config.Server // as at the start
+	settings *config.Server // settings at startup
 	network  network.Network
 	logger   *slog.Logger
 
-	// certs has the certificates by the name of their port. Ports without TLS are missing.
+	// certs maps a port name to its certificates. Ports that do not use TLS have no entry.
 	certs   map[string]*certs.Certificates
-	adminLn net.Listener // nil: no admin port
+	adminLn net.Listener // nil if there is no admin port
 	admin   *admin.HTTP
 	server  *server.Server
 	proxy   *proxy.Cluster // nil on a standalone node
 
 	stopWatchers context.CancelFunc
-	watchers     sync.WaitGroup // of certificates and users
+	watchers     sync.WaitGroup // goroutines that watch certificates and users
 }
 
-// The names of the ports with certificates.
+// Port names, used as keys in ports.certs.
 const (
 	clientPort = "data"
 	peerPort   = "peer"
 )
 
-// bind reads the certificate, checks that the client port is free, and opens the admin port. So a node finds
-// these errors before it changes anything on disk. If the start fails later, call unbind.
+// bind loads the client port's certificate, checks that the client port is available, and opens the
+// admin port. Doing this first lets a node detect these errors before it modifies anything on disk.
+// If a later startup step fails, the caller must call unbind.
 func (p *ports) bind() (err error) {
 	c := p.settings
 	p.certs = map[string]*certs.Certificates{}
@@ -68,13 +69,14 @@ func (p *ports) bind() (err error) {
 	return nil
 }
 
+// unbind closes the admin listener opened by bind.
 func (p *ports) unbind() {
 	if p.adminLn != nil {
 		p.adminLn.Close()
 	}
 }
 
-// probe checks that the process can listen on an address.
+// probe checks that the process can listen on addr by briefly opening a listener.
 func (p *ports) probe(addr string) error {
 	ln, err := p.network.Listen(addr, net.KeepAliveConfig{})
 	if err != nil {
@@ -83,7 +85,8 @@ func (p *ports) probe(addr string) error {
 	return ln.Close()
 }
 
-// serveClients completes the options, and opens the client port.
+// serveClients fills in the options that nodes and routers share, and starts serving on the client
+// port.
 func (p *ports) serveClients(o server.Options) error {
 	o.Cluster = p.proxy
 	o.Network = p.network
@@ -96,7 +99,8 @@ func (p *ports) serveClients(o server.Options) error {
 	return p.server.Start(p.settings.Addr)
 }
 
-// serveAdmin completes the options, and serves the admin port if there is one.
+// serveAdmin fills in the options that nodes and routers share, and starts serving on the admin
+// port if there is one.
 func (p *ports) serveAdmin(o admin.Options) {
 	if p.adminLn == nil {
 		return
@@ -111,7 +115,8 @@ func (p *ports) serveAdmin(o admin.Options) {
 	p.admin = admin.Serve(p.adminLn, o)
 }
 
-// watchCertificates starts the watchers of the certificates. The context ends with stopWatchers.
+// watchCertificates starts goroutines that watch the certificate files for changes. The returned
+// context is canceled by stopWatchers, so callers can use it for their own background work.
 func (p *ports) watchCertificates() (ctx context.Context) {
 	ctx, p.stopWatchers = context.WithCancel(context.Background())
 	for _, c := range p.certs {
@@ -120,10 +125,10 @@ func (p *ports) watchCertificates() (ctx context.Context) {
 	return ctx
 }
 
-// Addr returns the address for clients, host:port.
+// Addr returns the client port's address as host:port.
 func (p *ports) Addr() string { return p.server.Addr().String() }
 
-// AdminAddr returns the address of the admin HTTP API, or "" without one.
+// AdminAddr returns the address of the admin HTTP API, or "" if it is disabled.
 func (p *ports) AdminAddr() string {
 	if p.adminLn == nil {
 		return ""
@@ -131,8 +136,8 @@ func (p *ports) AdminAddr() string {
 	return p.adminLn.Addr().String()
 }
 
-// Reload reads the certificates again. If a file cannot be read, its old contents stay in use, and the
-// error names the file.
+// Reload rereads the certificates. If a file cannot be read, its previous contents remain in use
+// and the returned error names the file.
 func (p *ports) Reload() (err error) {
 	for _, c := range p.certs {
 		err = errors.Join(err, c.Reload())
@@ -140,7 +145,7 @@ func (p *ports) Reload() (err error) {
 	return err
 }
 
-// certificateExpiry returns when the certificates expire, by port.
+// certificateExpiry returns the expiration time of each port's certificate, keyed by port name.
 func (p *ports) certificateExpiry() map[string]time.Time {
 	expiry := map[string]time.Time{}
 	for port, c := range p.certs {
@@ -149,8 +154,8 @@ func (p *ports) certificateExpiry() map[string]time.Time {
 	return expiry
 }
 
-// Close stops accepting connections, answers all earlier requests, and closes every connection, until ctx
-// ends.
+// Close stops accepting connections, replies to the requests that have already arrived, and closes
+// all connections. ctx limits how long it waits.
 func (p *ports) Close(ctx context.Context) error {
 	p.stopWatchers()
 	p.watchers.Wait()

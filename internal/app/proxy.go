@@ -12,11 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// proxyRequests is the maximum number of client requests that wait for other nodes.
+// maxProxyRequests is the maximum number of forwarded client requests that can be waiting for other
+// nodes.
 const proxyRequests = 1 << 16
 
-// newProxy returns the connection to the other nodes for the requests that this node forwards. It connects
-// when a client first needs it.
+// newProxy creates the proxy through which this node forwards requests to other nodes. The proxy
+// connects lazily, when the first request needs to be forwarded.
 func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 	return proxy.New(proxy.Options{
 		CurrentTimeout: func() time.Duration { return n.Settings().ProxyTimeout },
@@ -31,12 +32,15 @@ func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 	})
 }
 
-// dialNode connects to the node that has this address for clients. The requests use the peer port, where
-// the nodes have authenticated each other, so no user is necessary.
+// dialNode connects to the node whose client address is addr. Connections to other nodes go through
+// the peer port, where the nodes have already authenticated each other, so no login is required. A
+// connection to this node itself is an in-process pipe.
 func (n *Node) dialNode(ctx context.Context, _, addr string) (net.Conn, error) {
 	if addr != n.advertised() {
 		if !n.users.Known() {
-			return nil, auth.ErrLoading // the other node would trust the rights of a guest
+			// The other node trusts this one to check permissions, which it cannot do until the
+			// users are loaded.
+			return nil, auth.ErrLoading
 		}
 		return n.node.Network().DialMember(ctx, addr)
 	}
@@ -45,16 +49,17 @@ func (n *Node) dialNode(ctx context.Context, _, addr string) (net.Conn, error) {
 	return here, nil
 }
 
-// serveNode executes the requests that another node forwards.
+// serveNode executes the requests that another node forwards over conn.
 func (n *Node) serveNode(conn net.Conn) {
-	if !n.servesPeers.Load() { // the peer port opens before the server
+	// The peer port opens before the server is ready to execute requests.
+	if !n.servesPeers.Load() {
 		conn.Close()
 		return
 	}
 	n.server.ServeNode(conn)
 }
 
-// startUnixSocket opens the Unix socket, if the settings have one.
+// startUnixSocket starts listening on the Unix socket, if one is configured.
 func (n *Node) startUnixSocket() error {
 	if n.cfg.UnixSocket == "" {
 		return nil

@@ -37,7 +37,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// role is a kind of test user. Each includes the ones before.
+// role is a test user's privilege level. Each role includes the permissions of the roles before it.
 type role int
 
 const (
@@ -46,11 +46,11 @@ const (
 	administers
 )
 
-// testUser is a user of a guardedCluster. Its password is its name.
+// testUser describes a user of a guardedCluster. The password is the same as the name.
 type testUser struct {
 	name   string
 	role   role
-	prefix string // "": all keys
+	prefix string // key prefix the user may access; empty means all keys
 }
 
 var testUsers = []testUser{
@@ -58,15 +58,16 @@ var testUsers = []testUser{
 	{"shop", writes, "shop:"}, {"guest", reads, "shop:"},
 }
 
-// guardedCluster is two nodes with one partition and a router, all with testUsers.
+// guardedCluster is a two-node, single-partition cluster and a router, all of which require clients
+// to log in as one of testUsers. It implements io.Writer to collect their logs.
 type guardedCluster struct {
 	t        *testing.T
 	leader   *vegadb.Node
 	follower *vegadb.Node
-	ports    map[string]string // addresses by name
+	ports    map[string]string // maps port name to address
 
 	mu  sync.Mutex
-	log bytes.Buffer // guarded by mu; of nodes and router
+	log bytes.Buffer // guarded by mu; output of the nodes and the router
 }
 
 func (c *guardedCluster) Write(p []byte) (int, error) {
@@ -75,7 +76,7 @@ func (c *guardedCluster) Write(p []byte) (int, error) {
 	return c.log.Write(p)
 }
 
-// takeLog returns the lines since the last call.
+// takeLog returns the lines that were logged since the previous call.
 func (c *guardedCluster) takeLog() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,7 +132,8 @@ func (c *guardedCluster) dial(addr, user string) *redis.Conn {
 	return conn
 }
 
-// exchange sends commands, and returns the texts in all their replies.
+// exchange pipelines the commands and returns the concatenated text of their replies, followed by
+// the text of any I/O error.
 func exchange(conn *redis.Conn, commands ...[]string) (text string) {
 	for _, args := range commands {
 		conn.Send(args...)
@@ -157,7 +159,8 @@ func flatten(v resp.Value) string {
 	return strings.Join(texts, "")
 }
 
-// way executes a command for one user, and returns the text of its reply.
+// sendFunc executes a command as a particular user through a particular interface, and returns the
+// text of the reply.
 type way func(args []string) string
 
 func vegaExec(name string, args []string) []string {
@@ -168,7 +171,9 @@ func inScript(args []string) []string {
 	return append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, args...)
 }
 
-// ways returns all ways in for a user, by name.
+// interfaces returns every way in which user can execute a command, keyed by a descriptive name.
+// For each port, a command can be sent directly, in a transaction, from a script, wrapped in a VEGA
+// command, or over the native protocol. It can also be sent through the web console.
 func (c *guardedCluster) ways(user string) map[string]way {
 	all := map[string]way{}
 	for port, addr := range c.ports {
@@ -180,7 +185,9 @@ func (c *guardedCluster) ways(user string) map[string]way {
 			text := exchange(conn, commands...)
 			if spec, _ := types.Table().Resolve(asBytes(args)); (len(commands) > 1 && spec.Name == "watch") ||
 				(slices.Equal(commands[len(commands)/2], args) && spec.Kind == command.KindServer) {
-				conn.Close() // the command may have changed the connection
+				// The command may have changed the connection's state, so start over with a new
+				// connection.
+				conn.Close()
 				conn = nil
 			}
 			return text
@@ -189,7 +196,8 @@ func (c *guardedCluster) ways(user string) map[string]way {
 		all[port+", MULTI"] = func(args []string) string { return send(args, []string{"MULTI"}, args, []string{"EXEC"}) }
 		all[port+", script"] = func(args []string) string { return send(args, inScript(args)) }
 		all[port+", VEGA EXEC"] = func(args []string) string { return send(args, vegaExec("EXEC", args)) }
-		all[port+", VEGA AS"] = func(args []string) string { // needs more rights than most users have
+		// VEGA AS requires more permissions than most of the users have.
+		all[port+", VEGA AS"] = func(args []string) string {
 			return send(args, append([]string{"VEGA", "AS", "rules", "2", user, "127.0.0.1:1"}, vegaExec("COMMIT", args)...))
 		}
 		db := c.open(addr, user)
@@ -244,7 +252,8 @@ func asBytes(args []string) (all [][]byte) {
 	return all
 }
 
-// shortestRequest makes a request from a command's syntax. named is false if it has no key or channel.
+// shortestRequest builds a minimal request from the command's syntax, using name for every key and
+// channel. named reports whether the request contains any key or channel.
 func shortestRequest(spec *command.Spec, name string) (args []string, named bool) {
 	args = strings.Split(spec.FullName(), "|")
 	var add func(a syntax.Arg)
@@ -288,7 +297,8 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 	return args, named
 }
 
-// leastRole returns the first kind of test user that may run a command. It does not use command.Access.
+// leastRole returns the lowest role that may run the command. It does not use command.Access, so
+// that it is independent of the code under test.
 func leastRole(spec *command.Spec) role {
 	switch spec.FullName() {
 	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
@@ -315,10 +325,11 @@ func denied(reply string) bool {
 	return containsAny(reply, "NOPERM ", "PERMISSION_DENIED", "ACL failure in script")
 }
 
-// namesCause reports whether a refusal names the user and the command, and the key or channel "other" if that is
-// its cause. The command may be one that carries the request.
+// namesCause reports whether a permission error identifies the user and the command and, if a key
+// or channel caused the error, the key or channel "other". The error may name the wrapping command,
+// such as EVAL or EXEC, instead of the command itself.
 func namesCause(reply, user string, spec *command.Spec) bool {
-	reply = strings.ReplaceAll(reply, `\"`, `"`) // the console answers in JSON
+	reply = strings.ReplaceAll(reply, `\"`, `"`) // the console replies in JSON
 	for _, name := range []string{spec.CheckedAs().FullName(), spec.FullName(), "eval", "exec", "multi"} {
 		if containsAny(reply,
 			fmt.Sprintf("User %s has no permissions to run the '%s' command", user, name),
@@ -330,14 +341,15 @@ func namesCause(reply, user string, spec *command.Spec) bool {
 	return false
 }
 
-// unavailable reports whether a way refuses a command for all users. On a slow machine, the leader may
-// have changed.
+// unavailable reports whether reply is an error that is unrelated to the user's permissions. Either
+// the interface does not support the command at all, or the leader has changed, which can happen on
+// a slow machine.
 func unavailable(reply string) bool {
 	return containsAny(reply, "not allowed from script", "not allowed inside a transaction",
 		"use vega-client or redis-cli", "MOVED ", "CLUSTERDOWN ")
 }
 
-// eachRequest calls f with a request of each command and subcommand.
+// eachRequest calls f with a minimal request for every command and subcommand.
 func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []string, named bool)) {
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
@@ -353,6 +365,9 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 	}
 }
 
+// Every user sends every command through every interface. Whether the command is allowed must
+// depend only on the user's role and key prefix, never on the interface, and each denial must
+// explain its cause.
 func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -366,8 +381,8 @@ func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 			}
 			for _, name := range names {
 				eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
-					// The quick form sends most commands on data in fewer ways, and as fewer users. The ports
-					// take turns.
+					// Outside the long suite, most data commands are sent through fewer interfaces
+					// and by fewer users, rotating through the ports.
 					short := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
 						spec.Name != "get" && spec.Name != "set"
 					if (!named && name != names[0]) || (short && u.name == "guest") {
@@ -376,7 +391,9 @@ func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 					turn++
 					port := []string{"Redis Cluster port", "client port", "router", "console"}[turn%4]
 					foreign := u.prefix != "" && ((named && name == "other") || (!named && leastRole(spec) == writes))
-					foreign = foreign && spec.Group != "search" // takes its keys from an index, which does not exist
+					// Search commands get their keys from an index, which does not exist in this
+					// test.
+					foreign = foreign && spec.Group != "search"
 					allowed := u.role >= leastRole(spec) && !foreign
 					for wayName, send := range ways {
 						if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
@@ -402,6 +419,8 @@ func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 	})
 }
 
+// Every user sends every native operation to every port. The operation must be denied exactly when
+// the user's role is too low for it.
 func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -415,12 +434,15 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 		for port, addr := range c.ports {
 			for _, u := range testUsers {
 				db := c.open(addr, u.name)
-				for _, op := range wire.Ops() { // the role is checked before the body
+				// The requests can be empty because the role is checked before the body is parsed.
+				for _, op := range wire.Ops() {
 					var reply wire.Response
 					err := rawclient.Of(db).Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
 					text := fmt.Sprint(string(reply.Body), err)
 					refused := strings.Contains(text, "User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
-						!strings.Contains(text, "on all keys") // the keys of HISTORY come after the role
+						// HISTORY also requires access to all keys, which is a separate check that
+						// follows the role check.
+						!strings.Contains(text, "on all keys")
 					if refused != (u.role < least[op]) {
 						t.Errorf("%s of %s at the %s: %v %q, %v", op, u.name, port, reply.Status, reply.Body, err)
 					}
@@ -430,6 +452,8 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 	})
 }
 
+// Denials of native operations and console requests must name the user, the operation and the key,
+// just as denials of Redis commands do.
 func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -484,6 +508,8 @@ func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 	})
 }
 
+// In read mode, the console must reject every command that could modify something, even for an
+// administrator and even if the command is wrapped in a script or a VEGA command.
 func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -499,7 +525,7 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 			for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
 				append([]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer("")}, inScript(args)...)} {
 				refusal := "the console only reads"
-				if request[0] == "monitor" { // no mode allows it
+				if request[0] == "monitor" { // not allowed in any mode
 					refusal = "a connection of its own"
 				}
 				if reply := console(request); changes && !strings.Contains(reply, refusal) {
@@ -513,6 +539,8 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 	})
 }
 
+// Administrative commands must produce an audit log line with the user and the client address,
+// whichever interface they arrive on. Arguments that could be passwords must not be logged.
 func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -546,7 +574,8 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 			logged("FLUSH at the "+port, "native.FLUSH")
 		}
 		change := wire.AdminRequest{Op: wire.AdminUsers, Document: "hunter2"}
-		c.open(c.leader.Addr(), "ops").Admin(t.Context(), change.Append(nil)) // refused, but attempted
+		// The request is rejected, but the attempt must still be logged.
+		c.open(c.leader.Addr(), "ops").Admin(t.Context(), change.Append(nil))
 		logged("ADMIN", "native.admin")
 	})
 }
@@ -559,7 +588,7 @@ func TestAudit_HasTheChangesOfAStandbyButNotTheReportsOfItsFollower(t *testing.T
 		c.takeLog()
 		for _, r := range []wire.AdminRequest{{CompleteMs: 1}, {Problem: "the source is down"}, {Value: "off"}} {
 			r.Op = wire.AdminStandby
-			db.Admin(t.Context(), r.Append(nil)) // the line does not depend on the result
+			db.Admin(t.Context(), r.Append(nil)) // logged whether or not it succeeds
 		}
 		log := strings.Join(c.takeLog(), "\n")
 		if strings.Count(log, "command=native.admin") != 1 || !strings.Contains(log, ` subject="standby off" `) {
@@ -568,6 +597,7 @@ func TestAudit_HasTheChangesOfAStandbyButNotTheReportsOfItsFollower(t *testing.T
 	})
 }
 
+// PUBSUB must not reveal channels that the user has no permission to access.
 func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -580,7 +610,9 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 		for wayName, send := range c.ways("guest") {
 			for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
 				reply := send([]string{"PUBSUB", list})
-				anyNode := wayName == "Redis Cluster port, native" // the client sends it to a single node
+				// The native client sends the command to a single node, which may not be the one
+				// with the subscribers.
+				anyNode := wayName == "Redis Cluster port, native"
 				missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
 				if missing || strings.Contains(reply, "secret") {
 					t.Errorf("%s at the %s: %s", list, wayName, reply)

@@ -79,12 +79,13 @@ func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	if code, body := r.get("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "no cluster in this test") {
 		t.Errorf("GET /readyz = %d %s, want 503 with the connection error", code, body)
 	}
-	if code, body := r.get("/metrics"); code != http.StatusServiceUnavailable { // no user may see them yet
+	// The users are not loaded yet, so nobody is authorized to read the metrics.
+	if code, body := r.get("/metrics"); code != http.StatusServiceUnavailable {
 		t.Errorf("GET /metrics = %d %s, want 503", code, body)
 	}
 }
 
-// The metrics that docs/router.md recommends must exist.
+// Every metric that docs/router.md mentions must exist, and every router metric must be documented.
 func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "router.md"))
 	if err != nil {
@@ -108,7 +109,8 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 			t.Errorf("docs/router.md names %s, which does not exist", name)
 		}
 	}
-	// And the other way round.
+	// Conversely, every exported metric must be documented, either in router.md or as a node metric
+	// in metrics.md.
 	ofNodes, err := os.ReadFile(filepath.Join("..", "..", "docs", "metrics.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -31,8 +31,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// usersFile writes a users file: default may read, app may write below "app:", ops may
-// do everything. All have the password "secret".
+// usersFile writes a users file and returns its path. The default user may read all keys, app may
+// write keys that start with "app:", and ops may do everything. All three have the password
+// "secret".
 func usersFile(t testing.TB) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "users.acl")
@@ -56,13 +57,15 @@ func writeUsers(t testing.TB, path string, names ...string) {
 	}
 }
 
-// guardedRouter starts a node with the users in a file, and a router that logs in there as ops.
+// guardedRouter starts a node with the given users file, and a router that logs in to the node as
+// ops.
 func guardedRouter(t *testing.T, users string, change ...func(*config.Router)) (*testRouter, *vegadb.Node) {
 	t.Helper()
 	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.UsersFile = users })
 	return startRealRouter(t, []string{node.Addr()}, append(change, loggingInAs(t, "ops", "secret"))...), node
 }
 
+// loggingInAs returns a settings change that makes the router log in to the cluster as user.
 func loggingInAs(t *testing.T, user, password string) func(*config.Router) {
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
@@ -164,7 +167,8 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	if got := status(err); got != "PERMISSION_DENIED" {
 		t.Errorf("do: %s", got)
 	}
-	for _, command := range []string{"FUNCTION FLUSH", "FUNCTION DELETE all"} { // others would lose them
+	// Functions are shared by all users, so app must not be able to delete them.
+	for _, command := range []string{"FUNCTION FLUSH", "FUNCTION DELETE all"} {
 		reply, err := app.DoRaw(t.Context(), bytes.Fields([]byte(command)), false, 2)
 		if status(err) != "PERMISSION_DENIED" {
 			t.Errorf("%s = %q, %v; want PERMISSION_DENIED", command, reply, err)
@@ -172,6 +176,9 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	}
 }
 
+// A router must reply LOADING for as long as it cannot read the cluster's users, which requires
+// logging in as an administrator. It must also close the connections of removed users, and resume
+// serving when its own permissions are restored.
 func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		path := usersFile(t)
@@ -219,7 +226,8 @@ func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
 func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	r, _ := guardedRouter(t, usersFile(t), func(s *config.Router) { s.Front.AuthFailuresPerMinute = 2 })
 	c := r.dial()
-	for range 5 { // one token in all
+	// Repeating the same wrong password counts as a single failure.
+	for range 5 {
 		r.dial().Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH a")
 	}
 	c.Want("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH b")
@@ -232,7 +240,8 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	}
 }
 
-// certificate makes a certificate for 127.0.0.1 and returns the paths of it and its key.
+// certificate creates a self-signed certificate for 127.0.0.1 and returns the paths of the
+// certificate and key files.
 func certificate(t testing.TB) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -274,7 +283,8 @@ func trusting(t testing.TB, cert string) *tls.Config {
 	return &tls.Config{RootCAs: pool}
 }
 
-// TLS and a login on both sides, as between machines.
+// This is a typical multi-machine setup, with TLS and authentication both between the client and
+// the router and between the router and the node.
 func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 	nodeCert, nodeKey := certificate(t)
 	frontCert, frontKey := certificate(t)

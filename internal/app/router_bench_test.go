@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// instantCluster answers every command immediately with the same value.
+// instantCluster is a fake cluster that replies to every command immediately with the same value.
 type instantCluster struct{ fakeProxyClient }
 
 var instantReply = []byte("$5\r\nhello\r\n")
@@ -24,8 +24,8 @@ func (*instantCluster) Forward(_ context.Context, _ int, _ *wire.Request, reply 
 	return nil
 }
 
-// BenchmarkPipelinedGet measures the router's own overhead: pipelines of 100 GETs of different keys over one
-// connection, against a cluster that answers immediately.
+// BenchmarkPipelinedGet measures the router's own overhead. It sends pipelines of 100 GETs for
+// different keys over one connection, to a cluster that replies immediately.
 func BenchmarkPipelinedGet(b *testing.B) {
 	const depth = 100
 	c := startRouter(b, &instantCluster{fakeProxyClient{t: b, slots: ring.Even(64)}}).dial()

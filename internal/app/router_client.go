@@ -12,11 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// maxPasswordFile bounds the file of a password, in bytes.
+// maxPasswordFile is the maximum size of the password file, in bytes.
 const maxPasswordFile = 4 << 10
 
-// clientOptions turns settings into what client.Open takes. It reads the files that
-// the settings name.
+// clientOptions converts the router's settings to options for its connection to the cluster. It
+// reads the password and certificate files that the settings refer to.
 func clientOptions(s *config.Router) (client.Options, error) {
 	o := client.Options{
 		Addresses: s.Addresses(), Username: s.ClusterUser, Name: wire.RouterName,
@@ -43,6 +43,7 @@ func clientOptions(s *config.Router) (client.Options, error) {
 	return o, err
 }
 
+// clientTLS builds the TLS configuration for the router's connections to the cluster.
 func clientTLS(s *config.Router) (*tls.Config, error) {
 	t := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: s.ClusterTLSName}
 	if s.ClusterTLSCA != "" {
@@ -53,7 +54,8 @@ func clientTLS(s *config.Router) (*tls.Config, error) {
 		t.RootCAs = pool
 	}
 	if s.ClusterTLSCert != "" {
-		// Read for each connection, so that a renewed one is shown without a restart.
+		// Load the certificate for every connection, so that a renewed certificate is used without
+		// a restart.
 		load := func() (*tls.Certificate, error) {
 			pair, err := tls.LoadX509KeyPair(s.ClusterTLSCert, s.ClusterTLSKey)
 			if err != nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// The router forwards a multi-key command as a single request. Only a write that spans partitions
+// is addressed to the coordinator; reads and single-partition writes are not.
 func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.T) {
 	f := newFakeProxyClient(t)
 	c := startRouter(t, f).dial()
@@ -33,6 +35,8 @@ func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.
 	}
 }
 
+// The router's stale view has all keys in one partition. Its first attempt at the write is
+// redirected, and the retry goes to the coordinator.
 func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.shown = ring.Even(1)
@@ -44,6 +48,9 @@ func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *tes
 	}
 }
 
+// A pipeline mixes single-partition scripts with scripts that turn out to need the coordinator,
+// while some replies are lost. Every script must run exactly once and in order, and the router must
+// remember which script needs the coordinator.
 func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var attempts atomic.Int64

@@ -13,7 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The node cannot see that the router's client has left. Only a time limit ends an endless script.
+// A node cannot tell when a router's client disconnects, so only a time limit can abort a script
+// that loops forever. The router must cap that limit at request-timeout, even if the client's
+// deadline is later.
 func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
 	const timeout = time.Minute
 	f := newFakeProxyClient(t)

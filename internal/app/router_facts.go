@@ -12,23 +12,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// RouterFacts are the statistics of a router: the body of /api/v1/stats and of STATS in the native
-// protocol, and its metrics. Package stats explains the tags.
+// RouterFacts holds a router's statistics. It is the response body of /api/v1/stats and of the
+// native protocol's STATS operation, and the source of the router's metrics. Package stats
+// documents the struct tags.
 type RouterFacts struct {
 	State  stats.State `json:"state"`
 	Router struct {
 		Version   string    `json:"version"`
-		ID        string    `json:"id"` // new at each start
+		ID        string    `json:"id"` // regenerated at every startup
 		Addr      string    `json:"addr"`
 		StartedAt time.Time `json:"started_at"`
 	} `json:"router"`
-	Cluster  *routerCluster  `json:"cluster,omitempty"` // nil before the first contact with the cluster
+	Cluster  *routerCluster  `json:"cluster,omitempty"` // nil until the cluster is first reached
 	Server   stats.Server    `json:"server"`
 	Forwards proxy.Stats     `json:"forwards"`
-	Commands []stats.Command `json:"commands"` // only commands that were called
+	Commands []stats.Command `json:"commands"` // omits commands that were never called
 }
 
-// routerCluster describes the cluster as a router knows it.
+// routerCluster describes the router's view of the cluster.
 type routerCluster struct {
 	ID            string `json:"id"`
 	Epoch         uint64 `json:"epoch" metric:"cluster_epoch" help:"Version of the topology."`
@@ -38,7 +39,7 @@ type routerCluster struct {
 	WithoutLeader int    `json:"partitions_without_leader" metric:"cluster_partitions_without_leader" help:"Partitions without a known leader."`
 }
 
-// State reports whether the router can execute requests.
+// State reports whether the router is ready to execute requests and, if it is not, why.
 func (r *Router) State() stats.State {
 	s := stats.State{Stopping: r.server.Draining()}
 	if err := r.proxy.Err(); err != nil {
@@ -64,7 +65,8 @@ func (r *Router) Facts() RouterFacts {
 	f.Router.Addr = st.Addr
 	f.Router.StartedAt = st.StartedAt
 	f.Server.CertificateExpiry = r.certificateExpiry()
-	if !r.simulated { // a measurement differs from run to run
+	// Resident memory varies between runs, and simulations must be deterministic.
+	if !r.simulated {
 		f.Server.Resident = r.server.Resident(stats.Memory{})
 	}
 	if v := r.proxy.View(); v != nil {
@@ -76,7 +78,7 @@ func (r *Router) Facts() RouterFacts {
 	return f
 }
 
-// report turns Facts into Prometheus metrics.
+// report exports the router's statistics as Prometheus metrics.
 func (r *Router) report(s admin.Scrape) {
 	f := r.Facts()
 	s.Fields(f)

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// commandArgs decodes the body of a COMMAND.
+// commandArgs decodes the body of a COMMAND request into its arguments and RESP version.
 func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
 	var in wire.CommandArgs
 	if err := in.Decode(req.Body); err != nil {
@@ -34,7 +34,9 @@ func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
 	}
 }
 
-// command executes a Redis command. f.mu is held.
+// command executes a COMMAND request, which contains either a single Redis command or a bundle of
+// them, and returns the RESP reply. It also checks that the router flagged the request correctly as
+// a read or a write. f.mu must be held.
 func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 	_, proto := commandArgs(f.t, req)
 	commands, inTransaction := commandsOf(f.t, req)
@@ -42,14 +44,16 @@ func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 	writes := slices.ContainsFunc(commands, func(args []string) bool { return !isRead(args) })
 	queries := strings.Fields("FT.SEARCH FT.AGGREGATE FT.HYBRID FT.TAGVALS FT.CURSOR FT.INFO")
 	isQuery := func(arg string) bool { return slices.Contains(queries, arg) }
-	if len(commands) == 1 && slices.ContainsFunc(commands[0], isQuery) { // inside VEGA AS
+	// Search all the arguments, because a query is wrapped in VEGA AS.
+	if len(commands) == 1 && slices.ContainsFunc(commands[0], isQuery) {
 		writes = false
 	}
 	if storesReply := writes || req.OpFlags&wire.CommandJob != 0; storesReply != req.Writes() {
 		f.t.Errorf("%q was sent with the flag reads %v", commands, !req.Writes())
 	}
 	for i, args := range commands {
-		// A bundle across partitions belongs to the partition of its first key.
+		// A cross-partition bundle is sent to its first key's partition, so each later command has
+		// to be mapped to its own partition.
 		if i > 0 && (!writes || req.OpFlags&(wire.CommandAcross|wire.CommandJob) != 0 || f.spans(args)) {
 			partition = f.slots.Of([]byte(args[1]))
 		}
@@ -61,7 +65,8 @@ func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 	return request.Array(replies)
 }
 
-// resolve returns a command, or nil, and its arguments.
+// resolve returns the command spec for args, or nil if args is invalid, along with the arguments as
+// byte slices.
 func resolve(args []string) (spec *command.Spec, raw [][]byte) {
 	for _, arg := range args {
 		raw = append(raw, []byte(arg))
@@ -75,7 +80,7 @@ func isRead(args []string) bool {
 	return spec != nil && spec.Kind == command.KindRead
 }
 
-// spans reports whether the keys of a valid command are in several partitions.
+// spans reports whether a command's keys span multiple partitions. The command must be valid.
 func (f *fakeProxyClient) spans(args []string) bool {
 	spec, raw := resolve(args)
 	keys := spec.KeysOf(raw)
@@ -87,7 +92,8 @@ func (f *fakeProxyClient) spans(args []string) bool {
 	return false
 }
 
-// commandsOf returns the command of a request, or those of its transaction.
+// commandsOf returns the commands in a request. If the request is a VEGA EXEC transaction, it
+// returns the commands inside it and sets inTransaction.
 func commandsOf(t testing.TB, req *wire.Request) (commands [][]string, inTransaction bool) {
 	args, _ := commandArgs(t, req)
 	if len(args) < 3 || args[0] != "vega" || args[1] != "exec" {
@@ -102,7 +108,7 @@ func commandsOf(t testing.TB, req *wire.Request) (commands [][]string, inTransac
 	return commands, true
 }
 
-// execute executes one command of a request. f.mu is held.
+// execute runs a single Redis command against the fake's data. f.mu must be held.
 func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byte {
 	f.executed = append(f.executed, strings.Join(args, " "))
 	w := &resp.Writer{Proto: proto}
@@ -149,7 +155,8 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 		}
 		f.data[args[1]] = strconv.FormatInt(n+1, 10)
 		w.Int(n + 1)
-	case "eval": // a script with an argument appends it to its key
+	case "eval":
+		// The fake ignores the script's source and appends the script's one argument to its key.
 		if len(args) != 5 {
 			w.Errorf("ERR", "the fake does not know '%s'", args[0])
 			break
@@ -186,7 +193,7 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 	return w.Buf
 }
 
-// appendCommand appends the body of a COMMAND request.
+// appendCommand appends the encoded body of a COMMAND request to dst.
 func appendCommand(dst []byte, proto int, args [][]byte) []byte {
 	start := len(dst)
 	dst = wire.BeginCommand(dst, uint8(proto))

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// native executes an operation of the native protocol. f.mu is held.
+// native executes a native protocol operation against the fake's data. f.mu must be held.
 func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.Response) (err error) {
 	lim := wire.DefaultLimits()
 	if req.Flags&wire.FlagReceipt != 0 {
@@ -67,7 +67,7 @@ func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.R
 	return nil
 }
 
-// one executes an operation on one key. f.mu is held.
+// executeOp executes a single-key native operation. f.mu must be held.
 func (f *fakeProxyClient) one(
 	partition int, op wire.Op, flags uint8, body []byte,
 ) (status wire.Status, version uint64, out []byte) {
@@ -114,7 +114,8 @@ func (f *fakeProxyClient) one(
 			return wire.StatusOf(err), 0, nil
 		}
 		check(b.Key)
-	case wire.OpCount: // only RANDOMKEY asks, to weight the partitions
+	case wire.OpCount:
+		// Only RANDOMKEY sends this operation, in order to weight the partitions.
 		out = wire.AppendInt(nil, 1)
 	case wire.OpPersist:
 		check(body)
@@ -126,7 +127,8 @@ func (f *fakeProxyClient) one(
 	return wire.OK, f.version, out
 }
 
-// scan lists the keys of one partition in alphabetical order; the cursor counts them.
+// scan returns a page of one partition's keys in sorted order. The cursor encodes the index of the
+// next key.
 func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limits) ([]byte, error) {
 	var scan wire.ScanBody
 	if err := scan.Decode(req.Body, lim); err != nil {
@@ -166,7 +168,8 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 	return page, nil
 }
 
-// A cursor's upper bits are the partition that comes next, the lower ones a place in it (docs/protocol.md, SCAN).
+// The high bits of a cursor identify the partition to scan next, and the low bits hold a position
+// within that partition. See SCAN in docs/protocol.md.
 const cursorBits, begun, spareBits = 48, 1 << 34, 9
 
 func startOf(partition int) uint64  { return uint64(partition) << cursorBits }

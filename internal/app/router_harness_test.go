@@ -30,10 +30,10 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// waitLimit bounds every wait of these tests for something that must happen.
+// waitLimit is how long these tests wait for an expected event before they fail.
 const waitLimit = time.Minute
 
-// logBuffer collects a router's log.
+// logBuffer collects a router's log output. It is safe for concurrent use.
 type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -51,17 +51,19 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-// testRouter is a router in front of a fake cluster.
+// testRouter wraps a router under test, which may be connected to a fake or a real cluster.
 type testRouter struct {
 	*app.Router
 	t   testing.TB
 	log *logBuffer
-	// cutOff means that the router was closed with requests in flight, so its counters do not return to zero.
+	// aborted is set by tests that close the router with requests still in flight. It skips the
+	// final check that the router's counters have returned to zero.
 	cutOff bool
 }
 
-// startRouter starts a router on free ports of the loopback, and stops it when the
-// test ends.
+// startRouter starts a router on a free loopback port in front of the fake cluster b, and waits for
+// it to become ready. If b is nil, every connection attempt fails and startRouter does not wait.
+// The router is stopped when the test ends.
 func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *testRouter {
 	t.Helper()
 	open := func(context.Context) (proxy.Client, error) {
@@ -77,7 +79,9 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 	return r
 }
 
-// launch starts a router on the test's network, and does not wait for its cluster.
+// launch starts a router on the test's network without waiting for it to connect to its cluster.
+// When the test ends, it closes the router and checks that no requests, replies or connections have
+// leaked.
 func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*config.Router)) *testRouter {
 	t.Helper()
 	s := config.DefaultRouter()
@@ -120,13 +124,13 @@ func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*co
 	return tr
 }
 
-// eventually waits for a condition.
+// eventually waits until holds returns true, and fails the test if it never does.
 func (r *testRouter) eventually(what string, holds func() bool) {
 	r.t.Helper()
 	suite.Eventually(r.t, what, holds)
 }
 
-// connections is how many connections are open.
+// connections returns the number of open client connections.
 func (r *testRouter) connections() (n int64) {
 	for _, open := range r.Server().Stats().Connections {
 		n += open
@@ -134,7 +138,7 @@ func (r *testRouter) connections() (n int64) {
 	return n
 }
 
-// orderedConn tells the race detector the order of requests and replies: see ordering.
+// orderedConn makes the order of requests and replies visible to the race detector. See ordering.
 type orderedConn struct{ net.Conn }
 
 func (c orderedConn) Write(p []byte) (int, error) {

@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// wantClosedFor waits until the only connection is closed for the given reason and all its requests are released.
+// wantClosedFor waits until the router has closed its only connection for the given reason and has
+// released all of that connection's requests and replies.
 func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	r.t.Helper()
 	r.eventually("a connection is closed for "+reason.String(), func() bool { return r.Server().Stats().Closed[reason.String()] == 1 })
@@ -38,7 +39,7 @@ func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 		c := r.dial()
 		c.Send("GET k")
 		b.wait(t)
-		select { // longer than the limit
+		select { // wait past the idle timeout
 		case <-time.After(4 * time.Second):
 		case <-t.Context().Done():
 		}
@@ -50,24 +51,28 @@ func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 	})
 }
 
-// largeValues makes n keys with a value of 1 MiB each, and the pipeline that gets them.
+// largeValues stores n keys with 1 MiB values in f, and returns a pipeline that reads them all.
 func largeValues(f *fakeProxyClient, n int) []byte {
 	var sent bytes.Buffer
 	for i := range n {
-		key := f.keyIn(i%f.slots.Len(), i) // neighbours do not wait for each other
+		// Put consecutive keys in different partitions, so that their reads do not wait for each
+		// other.
+		key := f.keyIn(i%f.slots.Len(), i)
 		f.data[key] = strings.Repeat("x", 1<<20)
 		fmt.Fprintf(&sent, "GET %s\r\n", key)
 	}
 	return sent.Bytes()
 }
 
+// narrowOutput lowers the router's output limit to 16 MiB, which holds only a few large values.
 func narrowOutput(s *config.Router) {
 	s.Front.MaxValueBytes = 1 << 20
 	s.Front.OutputLimit = 16 << 20
 	s.Front.BufferLimit = 128 << 20
 }
 
-// On the real clock, a busy machine can stop the reader for so long that it counts as one that does not read.
+// This test uses a fake clock. With a real clock, a busy machine could stall the reader long enough
+// for the router to treat it as a client that has stopped reading.
 func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -87,6 +92,9 @@ func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testin
 	})
 }
 
+// Replies are sent in order, so large replies pile up behind a slow first request. The router must
+// stop forwarding the connection's requests instead of buffering without bound, and must keep
+// serving other connections.
 func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
@@ -101,7 +109,8 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 		return r.Server().Stats().OutputBytes >= 7<<20
 	})
 	other := r.dial()
-	for range 200 { // time in which the router could forward more
+	// Give the router a chance to forward more requests, which it must not do.
+	for range 200 {
 		other.Want(nil, "GET small")
 	}
 	if held := r.Server().Stats().OutputBytes; held > 8<<20 {
@@ -126,14 +135,17 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 		t.Errorf("%d bytes are held", held)
 	}
 	r.dial().Want("+PONG", "PING")
-	c.Close() // otherwise the router may start more of its requests while it stops
+	// Close the client first. Otherwise the router could start more of its requests during
+	// shutdown.
+	c.Close()
 	r.eventually("the connection's requests have ended", func() bool {
 		stats := r.Server().Stats()
 		return stats.InFlight == 0 && stats.OutputBytes == 0
 	})
 }
 
-// Small replies have opened the window wide when large ones come.
+// A run of small replies lets the connection's request window grow. When many large replies then
+// arrive together, they exceed output-limit and the router must close the connection.
 func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
@@ -157,7 +169,8 @@ func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	})
 }
 
-// The router stops reading when much input is queued behind a slow request.
+// The router stops reading from a connection when too much input is queued behind a slow request.
+// It must resume afterward and reply to every command.
 func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
@@ -206,7 +219,8 @@ func TestLimits_SlowReaderGetsEveryReply(t *testing.T) {
 	}
 }
 
-// All connections share one limit on requests. A connection that waits for it does not block the others.
+// All connections share one limit on in-flight requests. A connection that is waiting for capacity
+// must not block commands that the router handles locally for other connections.
 func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
@@ -254,6 +268,8 @@ func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	c.WantClosed()
 }
 
+// Commands that the router has already received must still be executed after the client resets its
+// connection.
 func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()

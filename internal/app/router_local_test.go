@@ -62,7 +62,8 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	c.WantClosed()
 }
 
-// A command that is added to the table must not be answered with silence.
+// The router must reply to every command in the table, if only with an error. This catches newly
+// added commands that the router does not handle.
 func TestRouter_EveryCommandIsAnsweredOrRefused(t *testing.T) {
 	r := startRouter(t, newFakeProxyClient(t))
 	args := func(s *command.Spec) string {
@@ -90,7 +91,9 @@ func TestRouter_EveryCommandIsAnsweredOrRefused(t *testing.T) {
 	}
 }
 
-// A router renews its view once a second. A listing must not end at the last partition of that view.
+// A router refreshes its view of the cluster only once a second, so the view can be missing a
+// partition that was just split off. KEYS and SCAN must not stop at the last partition in the stale
+// view.
 func TestRouter_ListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var err error
@@ -173,6 +176,8 @@ func TestRouter_WithoutAClusterClientsGetAnError(t *testing.T) {
 	r.eventually("it is logged", func() bool { return strings.Contains(r.log.String(), "cannot be reached") })
 }
 
+// When the first write in a pipeline times out, the later writes to the same key must fail without
+// being executed, instead of each waiting for its own timeout.
 func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
@@ -181,7 +186,7 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	r := startRouter(t, f, func(s *config.Router) { s.RequestTimeout = 300 * time.Millisecond })
 	c := r.dial()
 	began := time.Now()
-	c.SendAll(append(slices.Repeat([]string{"GETSET slow v"}, 100), "PING")...) // each is a separate request
+	c.SendAll(append(slices.Repeat([]string{"GETSET slow v"}, 100), "PING")...) // one request each
 	if got := c.Next(); got != "-ERR "+wire.Timeout.Description() {
 		t.Errorf("the first GETSET = %q, want a timeout", got)
 	}
@@ -190,7 +195,8 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 			t.Errorf("a GETSET after the timeout = %q, want \"this one was not executed\"", got)
 		}
 	}
-	if took := time.Since(began); took > 20*time.Second { // and not 100 times the limit
+	// If each command waited for its own timeout, the pipeline would take 30 seconds.
+	if took := time.Since(began); took > 20*time.Second {
 		t.Errorf("the pipeline took %v, want at most 20 s", took)
 	}
 	if got := c.Next(); got != "PONG" {
@@ -201,6 +207,9 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	}
 }
 
+// A pipeline often writes data and then notifies a consumer with a push or a message. If the write
+// times out, those notifications must be skipped, even in other partitions, because they could
+// refer to data that does not exist.
 func TestRouter_HandsOverNoWorkAfterAWriteHasTimedOut(t *testing.T) {
 	f := newFakeProxyClient(t)
 	job := f.keyIn(0, 0)
@@ -217,5 +226,5 @@ func TestRouter_HandsOverNoWorkAfterAWriteHasTimedOut(t *testing.T) {
 			t.Errorf("%s = %q, want it to be skipped", line, got)
 		}
 	}
-	c.Want(1, "PUBLISH news 1") // a new pipeline
+	c.Want(1, "PUBLISH news 1") // a new pipeline is not affected
 }

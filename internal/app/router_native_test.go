@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// frames is a native connection without the client library.
+// nativeConn is a raw native protocol connection. It bypasses the client library, so that tests can
+// control and inspect individual frames.
 type frames struct {
 	t testing.TB
 	net.Conn
@@ -27,7 +28,7 @@ type frames struct {
 	hello wire.ServerHello
 }
 
-// native connects and shakes hands.
+// native opens a native protocol connection to the router and performs the handshake.
 func (r *testRouter) native() *frames {
 	r.t.Helper()
 	c := &frames{t: r.t, Conn: r.dial().Conn}
@@ -115,7 +116,8 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 	}
 }
 
-// The header fields that the client sets reach the partition unchanged.
+// The router must pass the client's header fields to the partition unchanged, and pass the reply's
+// fields back to the client.
 func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var left atomic.Int64
@@ -225,7 +227,8 @@ func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
 	}
 }
 
-// batchOf makes a WRITEBATCH that puts and increments keys of several partitions.
+// batchOf builds the body of a WRITEBATCH request that alternates between puts and increments of
+// the given keys.
 func batchOf(keys []string) []byte {
 	b := wire.BeginBatch(nil)
 	for i, k := range keys {
@@ -260,6 +263,8 @@ func items(t *testing.T, r wire.Response) (out []wire.ItemResult) {
 	}
 }
 
+// The router splits a batch into one request per partition. Every part must carry the client's
+// session and sequence number, and the merged results must be in the original order.
 func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 	f := newFakeProxyClient(t)
 	c := startRouter(t, f).native()
@@ -323,6 +328,8 @@ func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 	}
 }
 
+// If one part of a split batch fails, its items report that part's status. If every part fails, the
+// whole request fails.
 func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 	f := newFakeProxyClient(t)
 	failing := map[int]bool{2: true}

@@ -22,12 +22,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// shuffler holds requests and lets them go in an order of chance.
+// shuffler delays the requests that reach a fake cluster and releases them in random order.
 type shuffler struct {
 	mu     sync.Mutex
 	rand   *rand.Rand      // guarded by mu
 	parked []chan struct{} // guarded by mu
-	some   chan struct{}   // capacity 1: something is parked
+	some   chan struct{}   // capacity 1; signaled when a request is parked
 	stop   func()
 	done   sync.WaitGroup
 }
@@ -42,9 +42,11 @@ func newShuffler(seed uint64) *shuffler {
 		for {
 			select {
 			case <-s.some:
-				for s.release(4) { // gather some, to have a choice
+				// Let a few requests accumulate, so that there is an order to randomize.
+				for s.release(4) {
 				}
-			case <-quiet.C: // no more arrive until one is released
+			case <-quiet.C:
+				// The router may not send anything more until a parked request completes.
 				s.release(1)
 			case <-ctx.Done():
 				return
@@ -54,7 +56,8 @@ func newShuffler(seed uint64) *shuffler {
 	return s
 }
 
-// release releases one request once the given number are waiting. It returns false if fewer are.
+// release unblocks one randomly chosen request if at least the given number are parked. It reports
+// whether it did.
 func (s *shuffler) release(least int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +70,7 @@ func (s *shuffler) release(least int) bool {
 	return true
 }
 
-// hold is the hook that a fake cluster calls before it executes a request.
+// hold parks a request until it is released. It is used as a fakeProxyClient's before hook.
 func (s *shuffler) hold(ctx context.Context, _ int, _ *wire.Request, _ *wire.Response) (bool, error) {
 	ch := make(chan struct{})
 	s.mu.Lock()
@@ -118,8 +121,9 @@ func randomCommand(r *rand.Rand) []string {
 	return [][]string{{"DBSIZE"}, {"PING"}, {"STRLEN", key()}, {"ECHO", "x"}}[r.IntN(4)]
 }
 
-// A pipeline gets the same replies as from a single node that executes the commands in order, even if the cluster
-// reorders them.
+// Even if the cluster reorders the forwarded requests, a pipeline must receive the same replies as
+// it would from a single node that executes the commands in order. A second, single-partition fake
+// computes the expected replies.
 func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 	t.Parallel()
 	overlapped := false
@@ -174,7 +178,8 @@ func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 	}
 }
 
-// blocker blocks the requests that hold selects until they are released.
+// blocker holds up selected requests in a fake cluster until its release channel is closed. The
+// waiting channel receives a value for each blocked command.
 type blocker struct {
 	release chan struct{}
 	waiting chan struct{}
@@ -184,7 +189,8 @@ func newBlocker() *blocker {
 	return &blocker{release: make(chan struct{}), waiting: make(chan struct{}, 10_000)}
 }
 
-// on makes the cluster hold requests.
+// on installs b in f, where it blocks every request that contains a command for which hold returns
+// true.
 func (b *blocker) on(f *fakeProxyClient, hold func(args []string) bool) {
 	f.before = func(ctx context.Context, _ int, req *wire.Request, _ *wire.Response) (bool, error) {
 		commands := [][]string{{req.Op.Name()}}
@@ -206,6 +212,7 @@ func (b *blocker) on(f *fakeProxyClient, hold func(args []string) bool) {
 	}
 }
 
+// wait waits until one more command has been blocked.
 func (b *blocker) wait(t testing.TB) {
 	t.Helper()
 	select {
@@ -237,7 +244,9 @@ func TestPipeline_SlowPartitionHoldsUpNoOther(t *testing.T) {
 	}
 }
 
-// The cluster executes the requests in any order and loses replies. Each command uses a different key.
+// Commands for the same partition must be executed in pipeline order, even though the cluster
+// reorders requests and loses replies. Each command uses a different key, so that it can be
+// identified in the execution log.
 func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -260,7 +269,8 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 		}
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		last := map[string]int{} // only the last execution of a read counts
+		// A read may be retried, in which case only its last execution counts.
+		last := map[string]int{}
 		for at, line := range f.executed {
 			last[line] = at
 		}
@@ -276,7 +286,8 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 	})
 }
 
-// SORT is neither overtaken by a write of another partition, nor does it overtake one.
+// SORT with a pattern, like a script, can access keys that it does not declare. It must therefore
+// neither overtake nor be overtaken by a write to any other partition.
 func TestPipeline_CommandWithUnnamedKeysIsOrderedWithAllPartitions(t *testing.T) {
 	t.Parallel()
 	for _, sort := range []string{"SORT l BY w*", "SORT_RO l GET w*", "SORT l BY w* STORE l", "EVAL return(1) 1 l"} {

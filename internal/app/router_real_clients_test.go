@@ -21,7 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The test counts requests, so the client must not resend them on a slow machine.
+// testGoRedis checks that go-redis works through the router with both RESP2 and RESP3. Retries are
+// disabled because the test counts increments, and a slow machine could otherwise cause one to be
+// sent twice.
 func testGoRedis(t *testing.T, r *testRouter) {
 	for name, open := range map[string]func() redis.UniversalClient{
 		"RESP2": func() redis.UniversalClient {
@@ -89,6 +91,8 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	}
 }
 
+// testGoClient checks that the Go client gets the same results through the router as it does
+// directly from a node.
 func testGoClient(t *testing.T, r *testRouter) {
 	node := vegadbtest.Start(t)
 	outcomes := map[string][]string{}
@@ -111,7 +115,7 @@ func testGoClient(t *testing.T, r *testRouter) {
 	}
 }
 
-// exerciseGoClient makes a call of every kind and returns the results.
+// exerciseGoClient makes one call of every kind and returns a description of each result.
 func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	ctx := t.Context()
 	say := func(what string, err error, values ...any) {
@@ -204,6 +208,8 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	return out
 }
 
+// testManyClients runs eight pipelining clients across two routers. Each client must read its own
+// writes and see a shared counter increase, and no increment may be lost.
 func testManyClients(t *testing.T, routers []*testRouter) {
 	each := suite.Size(100, 300)
 	var wg sync.WaitGroup

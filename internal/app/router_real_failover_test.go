@@ -15,8 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// Writes are executed exactly once while nodes fail. The router retries them in the session of a native client, or in
-// its own session for a RESP client.
+// Writes must be executed exactly once while each node in turn is stopped and restarted. The router
+// retries a native client's writes in that client's session, and a RESP client's writes in a
+// session of its own.
 func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// randomDataCommand draws any command of the data, right or wrong, whose reply does not
-// depend on the moment.
+// randomDataCommand returns a random data command, valid or invalid, whose reply does not depend on
+// the current time.
 func randomDataCommand(r *rand.Rand) []string {
 	pick := func(words ...string) string { return words[r.IntN(len(words))] }
 	key := func() string { return fmt.Sprintf("key:%d", r.IntN(12)) }
@@ -34,7 +34,8 @@ func randomDataCommand(r *rand.Rand) []string {
 	case "GETSET", "APPEND", "SETNX":
 		args = append(args, key(), value())
 	case "SETEX", "PSETEX":
-		args = append(args, key(), pick("-1", "0", "x"), value()) // even a correct one would count from now
+		// Use only invalid TTLs, because a valid one would be relative to the current time.
+		args = append(args, key(), pick("-1", "0", "x"), value())
 	case "GETEX":
 		args = append(args, key())
 		if r.IntN(2) == 0 {
@@ -58,15 +59,17 @@ func randomDataCommand(r *rand.Rand) []string {
 	default:
 		args = append(args, key())
 	}
-	if r.IntN(30) == 0 { // a wrong number of arguments
+	if r.IntN(30) == 0 { // occasionally drop some arguments
 		args = args[:1+r.IntN(len(args))]
 	}
-	if args[0] == "TTL" { // counts down
+	if args[0] == "TTL" { // a TTL depends on the current time
 		args[0] = "EXPIRETIME"
 	}
 	return args
 }
 
+// testRepliesMatchNode sends the same random pipelines to the router and to a standalone node, and
+// checks that the replies are identical byte for byte.
 func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 	node := vegadbtest.Start(t)
 	direct := resptest.Dial(t, node.Addr())
@@ -86,7 +89,8 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 		}
 		go direct.Write(pipeline)
 		go through.Write(pipeline)
-		for _, args := range commands { // all of them, so that none outlives this test
+		// Read every reply even after a mismatch, so that no command outlives this test.
+		for _, args := range commands {
 			want := direct.Receive()
 			got := through.Receive()
 			if got != want {
@@ -94,7 +98,8 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 			}
 		}
 	}
-	// DBSIZE adds up what each node leads: while a leadership moves, the sum may lack its partition.
+	// DBSIZE adds up the partitions that each node leads, so it can miss a partition during a
+	// leadership transfer. Retry until it matches.
 	direct.Send("DBSIZE")
 	want := direct.Next()
 	r.eventually("DBSIZE is that of a node", func() bool {

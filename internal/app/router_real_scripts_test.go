@@ -11,7 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// testPipelinedScripts pipelines many scripts. The router may batch them, but the replies must be the same.
+// testPipelinedScripts pipelines many scripts, mixed with failing scripts and plain commands. The
+// router may combine them into fewer requests, but that must not change the replies.
 func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 	defer c.Close()
 	ctx := t.Context()
@@ -42,7 +43,7 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 		pipe.EvalSha(ctx, push, []string{list}, value)
 		length[list]++
 	}
-	replies, _ := pipe.Exec(ctx) // the first error
+	replies, _ := pipe.Exec(ctx) // errors are checked per reply below
 	for _, r := range replies {
 		switch r := r.(type) {
 		case *redis.Cmd:
@@ -65,11 +66,13 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 	}
 }
 
-// testScriptsThatNoNodeKnows sends scripts together that only the router has loaded.
+// testScriptsUnknownToNodes pipelines calls to scripts that have been loaded on the router but not
+// yet on any node.
 func testScriptsThatNoNodeKnows(t *testing.T, c redis.UniversalClient) {
 	defer c.Close()
 	ctx := t.Context()
-	for i := range 10 { // some of the lists have another leader than the one before
+	// Use several pairs of keys, so that in some rounds the two keys have different leaders.
+	for i := range 10 {
 		add := c.ScriptLoad(ctx, fmt.Sprintf("return redis.call('INCR', KEYS[1]) + %d", i)).Val()
 		pipe := c.Pipeline()
 		pipe.Eval(ctx, "return 1", []string{fmt.Sprint("first", i)})

@@ -19,14 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// realCluster is a cluster to run a router against: its name, and a function that starts it and returns its
-// addresses.
+// realCluster describes a cluster to test a router against. start starts the cluster and returns
+// its addresses.
 type realCluster struct {
 	name  string
 	start func(t *testing.T) []string
 }
 
-// realClusters are those that every test below runs against.
+// realClusters returns the clusters that TestRouter_ServesARealCluster runs against.
 func realClusters() []realCluster {
 	return []realCluster{
 		{"lone node", func(t *testing.T) []string { return []string{vegadbtest.Start(t).Addr()} }},
@@ -39,8 +39,9 @@ func startDevCluster(t *testing.T) *vegadb.DevCluster {
 	return vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = suite.Size(6, 16) })
 }
 
-// This test checks the replies that clients get through a router from each real cluster. The clock and the network
-// are real, so that this test covers the event loops of routers and of nodes in a cluster.
+// This test checks the replies that clients receive through a router from each kind of real
+// cluster. It uses the real clock and network so that it covers the event loops of both routers and
+// clustered nodes.
 func TestRouter_ServesARealCluster(t *testing.T) {
 	t.Parallel()
 	for _, c := range realClusters() {
@@ -91,7 +92,8 @@ func startRealRouter(t *testing.T, addresses []string, change ...func(*config.Ro
 	return r
 }
 
-// testCursors scans with each page from another router.
+// testCursors checks that a scan finds every key when successive pages are fetched from alternating
+// routers.
 func testCursors(t *testing.T, routers []*testRouter) {
 	c := routers[0].dial()
 	var lines []string
@@ -129,7 +131,8 @@ func testSessionReads(t *testing.T, r *testRouter) {
 	c.Want("+OK", "SET k before")
 	c.Want("+OK", "VEGA CONSISTENCY SESSION")
 	c.Want("session", "VEGA CONSISTENCY")
-	c.Want("before", "GET k") // written at another level, but still visible
+	// A write made before the consistency level changed must still be visible.
+	c.Want("before", "GET k")
 	for i := range 200 {
 		c.SendAll(fmt.Sprintf("SET k%d %d", i%5, i), fmt.Sprintf("GET k%d", i%5))
 		if ok, got := c.Next(), c.Next(); ok != "OK" || got != fmt.Sprint(i) {
@@ -158,7 +161,8 @@ func testInfoKeyspace(t *testing.T, r *testRouter) {
 	c.Want("+OK", "SET b 2")
 	const want = "# Keyspace\r\ndb0:keys=4,expires=0,avg_ttl=0\r\ndb15:keys=2,expires=1,avg_ttl=0\r\n"
 	for _, request := range []string{"INFO keyspace", "INFO"} {
-		r.eventually(request+" has the keys", func() bool { // INFO does not wait for a slow leader
+		// INFO does not wait for a slow leader, so its counts can be incomplete at first.
+		r.eventually(request+" has the keys", func() bool {
 			c.Send(request)
 			return strings.Contains(c.Receive(), want)
 		})

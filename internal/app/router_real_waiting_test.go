@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// Clients of a router wait for elements that other clients add, and each element is handed out once.
+// testWaiting checks blocking commands through a router. Blocked clients must be woken by other
+// clients' pushes, and each element must be delivered exactly once.
 func testWaiting(t *testing.T, r *testRouter) {
 	other := r.dial()
 	for _, test := range []struct{ request, push, want string }{
@@ -24,7 +25,9 @@ func testWaiting(t *testing.T, r *testRouter) {
 		c := r.dial()
 		began := time.Now()
 		c.SendAll(test.request, "PING")
-		time.Sleep(20 * time.Millisecond) // usually it waits by now; if not, the reply is the same
+		// The command has usually blocked by the end of this sleep. If it has not, the reply is the
+		// same.
+		time.Sleep(20 * time.Millisecond)
 		other.Send(test.push)
 		other.Next()
 		if got := c.Next(); got != test.want {
@@ -71,8 +74,9 @@ func testWaiting(t *testing.T, r *testRouter) {
 	}
 }
 
-// testWaitingForNewEntries needs a stream with an entry [f v]. A client cannot see when the server resolves $, so the
-// test adds entries until one is late enough.
+// testWaitingForNewEntries checks that XREAD with the ID $ skips existing entries. The stream must
+// already contain the entry [f v]. A client cannot tell when the server resolves $, so the test
+// keeps adding entries until one arrives after that point.
 func testWaitingForNewEntries(t *testing.T, r *testRouter) {
 	c := r.dial()
 	other := r.dial()

@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// The router must translate each failure status from the cluster into an error code that Redis
+// clients understand. Redirects in particular must not reach the client.
 func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var status wire.Status

@@ -18,9 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// The router streams a connection's writes to a partition without waiting for earlier replies. Each
+// request names its predecessor, so that the node can execute them in order.
 func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
-	const n = 8                                                         // a new connection may have so many pending
-	for _, line := range []string{"GETSET k v", "EVAL return(1) 1 k"} { // neither joins a bundle
+	const n = 8 // a new connection's request window
+	// Neither command can be bundled, so each one is a separate request.
+	for _, line := range []string{"GETSET k v", "EVAL return(1) 1 k"} {
 		f := newFakeProxyClient(t)
 		b := newBlocker()
 		b.on(f, func([]string) bool { return true })
@@ -84,7 +87,8 @@ func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
 	const n = 1000
 	f := newFakeProxyClient(t)
 	var replies atomic.Int64
-	f.losesReply = func() bool { return replies.Add(1) == 3 } // a repeated read must not see later writes
+	// Lose one reply, to check that a retried read does not see later writes.
+	f.losesReply = func() bool { return replies.Add(1) == 3 }
 	c := startRouter(t, f).dial()
 	c.SendAll(slices.Repeat([]string{"INCR k", "GET k"}, n)...)
 	for i := range 2 * n {
@@ -142,7 +146,10 @@ func TestStream_FailingWritesAreNotResentEndlessly(t *testing.T) {
 	}
 }
 
-// The pipeline is longer than the number of requests that a connection may have in progress.
+// After a write fails with an unknown outcome, a timeout or an unavailable partition, all later
+// writes to the same key in that pipeline must fail too, so that the executed writes have no gaps.
+// The pipeline is longer than the connection's request window, so it also covers commands that had
+// not been sent yet.
 func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 	const n = 200
 	for _, status := range []wire.Status{wire.UnknownOutcome, wire.Unavailable, wire.Timeout} {
@@ -189,14 +196,15 @@ func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) 
 	}
 }
 
-// Reads of large values and writes take turns, so each waits for the one before.
-// Together they need more than request-timeout.
+// The pipeline alternates between large reads and writes, so each command waits for the previous
+// one, and the total time exceeds request-timeout. No command may time out, because time spent
+// behind the connection's own commands does not count.
 func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeProxyClient(t)
 		f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) {
-			time.Sleep(50 * time.Millisecond) // the disk
+			time.Sleep(50 * time.Millisecond) // simulate disk latency
 			return false, nil
 		}
 		c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 500 * time.Millisecond }).dial()
@@ -230,7 +238,8 @@ func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 	}
 }
 
-// The attempts of the later scripts time out while they wait at the node for the earlier ones.
+// The attempts to run later scripts time out while they wait on the node for earlier scripts. The
+// router must retry them instead of reporting the timeout.
 func TestStream_WaitingBehindOwnScriptsUsesNoDeadline(t *testing.T) {
 	const scripts = 12
 	f := newFakeProxyClient(t)
@@ -250,6 +259,8 @@ func TestStream_WaitingBehindOwnScriptsUsesNoDeadline(t *testing.T) {
 	}
 }
 
+// If the first script or write in a pipeline has an unknown outcome, none of the scripts and writes
+// after it may be executed.
 func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 	const script = "EVAL return(1) 1 k"
 	for _, pipeline := range [][]string{
@@ -277,7 +288,9 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 	}
 }
 
-// Scripts within one partition need no coordinator, so they must not fail with it.
+// The router may send single-partition scripts by way of the coordinator. They do not need it, so
+// if the coordinator is unavailable, they must fall back to their partitions' leaders instead of
+// failing.
 func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var detours atomic.Int64
@@ -303,7 +316,9 @@ func TestStream_DetourThatFailsEndsAtTheLeaders(t *testing.T) {
 	}
 }
 
-// A client may disconnect without reading. The first reply then ends its connection.
+// A client may send its writes and disconnect without reading, in which case the first reply causes
+// the connection to be closed. The router must therefore accept all the short writes before it has
+// any reply.
 func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
 	const n = 300
 	f := newFakeProxyClient(t)
@@ -319,7 +334,9 @@ func TestStream_ShortWritesOfANewConnectionWaitForNoReply(t *testing.T) {
 	}
 }
 
-// The reply of a script has no log index, so only the leader is certain to have its writes.
+// A script's reply does not carry a log index, so only the leader is guaranteed to have the
+// script's writes. The next session read must therefore be linearizable. The fake replies to each
+// read with the consistency level that it was sent with.
 func TestSessionRead_IncludesAnEarlierScriptOfItsConnection(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {

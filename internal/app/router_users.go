@@ -15,11 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// introduce is the rawclient.Handshake of a router. It gets the newest users of a node before the connection carries
-// a client's request: see session.Shared.IntroduceRouter.
+// introduce is the router's rawclient.Handshake. It runs on every new connection to a node and
+// fetches that node's latest users before any client request is sent on the connection. See
+// session.Shared.IntroduceRouter for the node's side.
 func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
 	poll := wire.RouterPoll{RouterID: r.id, UsersRevision: r.users.Newest().Revision}
-	body, _ := json.Marshal(poll) // no field can fail
+	body, _ := json.Marshal(poll) // cannot fail for this type
 	reply, err := ask(&wire.Request{Op: wire.OpRouter, ID: 1, Body: body})
 	switch status := wire.StatusOf(err); {
 	case status == wire.PermissionDenied:
@@ -37,23 +38,29 @@ func (r *Router) introduce(ask func(*wire.Request) ([]byte, error)) error {
 	return r.users.Learn(call.Users)
 }
 
-// usersFollower asks for the users that a majority has confirmed. The router needs them to start,
-// and if the revisions start again, as after the restart of a node in memory. Other changes come sooner,
-// with the router's polls. One goroutine uses it at a time.
+// usersFollower periodically fetches the users that a majority of the cluster has confirmed. The
+// router depends on it at startup and whenever revision numbers start over, for example after an
+// in-memory node restarts. Ordinary changes arrive sooner, in the replies to the router's polls.
+//
+// A usersFollower is not safe for concurrent use.
 type usersFollower struct {
 	*Router
 
-	failure string // the last error that was logged; "": the last request has succeeded
+	// failure is the last failure message that was logged, which is used to suppress duplicates. It
+	// is empty if the last request succeeded.
+	failure string
 }
 
 const (
-	// usersInterval is the pause between two requests for the users.
+	// usersInterval is the default delay between requests for the users.
 	usersInterval = 500 * time.Millisecond
-	// usersTimeout limits one request. The next one probably goes to another node.
+	// usersTimeout is the timeout for one request. The next request is likely to go to a different
+	// node.
 	usersTimeout = 2 * time.Second
 )
 
-// fetchFirst tries once to get the users, so that the first clients of a healthy cluster get no error.
+// fetchFirst makes one attempt to fetch the users before the router starts serving, so that early
+// clients do not see an error when the cluster is healthy.
 func (f *usersFollower) fetchFirst() {
 	for began := time.Now(); f.proxy.Connecting() && time.Since(began) < usersTimeout; {
 		time.Sleep(time.Millisecond)
@@ -61,18 +68,22 @@ func (f *usersFollower) fetchFirst() {
 	f.update(context.Background())
 }
 
-// follow asks for changes until ctx ends. interval replaces usersInterval unless it is 0.
+// follow polls for changes to the users until ctx is done. A nonzero interval overrides
+// usersInterval.
 func (f *usersFollower) follow(ctx context.Context, interval time.Duration) {
 	for timeutil.Sleep(ctx, cmp.Or(interval, usersInterval)) {
 		f.update(ctx)
 	}
 }
 
-// update gets the users. A router that is cut off keeps those that it last knew, as a node does. But if the cluster
-// refuses to show them, the router could keep forwarding requests and would miss all changes.
+// update fetches the users and logs any new failure.
+//
+// If the router cannot reach the cluster, it keeps the last known users, just as an isolated node
+// does. If the cluster denies the request, however, the router discards its users and stops serving
+// clients. Otherwise it could continue to forward requests while missing every change to the users.
 func (f *usersFollower) update(ctx context.Context) {
 	if f.proxy.View() == nil {
-		return // package proxy logs why
+		return // package proxy logs the reason
 	}
 	err := f.fetch(ctx)
 	if err == nil || ctx.Err() != nil {
@@ -92,6 +103,8 @@ func (f *usersFollower) update(ctx context.Context) {
 	f.failure = failure
 }
 
+// fetch requests the confirmed users from the cluster and applies them. If the cluster's revision
+// numbers have started over, its users replace the router's unconditionally.
 func (f *usersFollower) fetch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
 	defer cancel()

@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// change sends a command as ops to the leader, and waits until the other node and the router have its users.
+// change runs an ACL command on the leader as ops, and waits until every port reports the updated
+// users.
 func (c *guardedCluster) change(args ...string) {
 	c.t.Helper()
 	conn := c.dial(c.leader.Addr(), "ops")
@@ -32,8 +33,9 @@ func (c *guardedCluster) change(args ...string) {
 	}
 }
 
-// Each user has the commands with one bit of the ID set, or cleared. So in the long test, any two commands differ for
-// some user. The commands that carry the requests are always allowed.
+// Each user is allowed the commands whose ID has one particular bit set or cleared. The long suite
+// covers nine bits, so for any two commands some user is allowed one but not the other. The wrapper
+// commands that carry the requests are always allowed.
 func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -44,7 +46,8 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 		}
 		needed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
 		for n := range 2 * bits {
-			if n > 1 && n%2 == 0 { // one user for each further bit is enough for that
+			// After the first bit, one user per bit is enough to tell all commands apart.
+			if n > 1 && n%2 == 0 {
 				continue
 			}
 			name := fmt.Sprint("user", n)
@@ -55,7 +58,9 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 			}
 			rules := []string{"ACL", "SETUSER", name, "on", "nopass", "~mine", "&mine"}
 			for id := range types.Table().MaxID() + 1 {
-				spec := types.Table().ByID(uint16(id)) // a container comes before its subcommands
+				// A container command has a lower ID than its subcommands, so their rules override
+				// its rule.
+				spec := types.Table().ByID(uint16(id))
 				rules = append(rules, map[bool]string{true: "+", false: "-"}[has(spec)]+spec.FullName())
 			}
 			c.change(rules...)
@@ -76,6 +81,9 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 	})
 }
 
+// A user with read-only and write-only key patterns, a channel pattern, a database restriction and
+// a second selector must get the same verdicts on every interface. No reply may reveal a value that
+// the user cannot read.
 func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -11,13 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// askForSlow is the body of a peers.CallReport that is answered with wire.SlowRequests.
+// slowRequestsQuery is the body of a peers.CallReport request that asks a node for its
+// wire.SlowRequests.
 const askForSlow = `{"slow_requests":true}`
 
-// maxSlowReported limits the requests that a node reports from each of its logs.
+// maxSlowReported is the maximum number of requests that a node reports from each of its slow logs.
 const maxSlowReported = 128
 
-// ownSlowRequests returns the most notable slow requests of this node. Requests is not nil.
+// ownSlowRequests returns this node's most notable slow requests. The Requests field of the result
+// is never nil.
 func (n *Node) ownSlowRequests() wire.SlowRequests {
 	own := wire.SlowRequests{Requests: []wire.SlowRequest{}}
 	for _, log := range []*metrics.CommandLog{&n.server.SlowLog.CommandLog, &n.server.SlowLog.Forwarded} {
@@ -28,7 +30,8 @@ func (n *Node) ownSlowRequests() wire.SlowRequests {
 	return own
 }
 
-// collectSlow returns the slow requests of all nodes.
+// collectSlow gathers the slow requests from all nodes, newest first. Nodes that do not reply are
+// listed in the result's Missing field.
 func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
 	all := wire.SlowRequests{Requests: []wire.SlowRequest{}, Missing: map[string]string{}}
 	add := func(node string, report wire.SlowRequests) {
@@ -54,14 +57,18 @@ func (n *Node) collectSlow(ctx context.Context) wire.SlowRequests {
 	return all
 }
 
-// joinWithinMs is how far apart the times of a request at two nodes may be.
+// joinWithinMs is the maximum difference, in milliseconds, between the timestamps that two nodes
+// record for the same request.
 const joinWithinMs = 1000
 
-// joinForwarded merges the two entries of a forwarded request: the receiving node knows the client and the whole
-// duration, and the executing node knows the runs. An entry without a partner stays. requests has the newest first.
+// joinForwarded merges the two slow log entries that a forwarded request produces. The node that
+// received the request records the client and the total duration, while the node that executed it
+// records the execution attempts. Entries that have no counterpart are left unchanged. requests
+// must be sorted newest first.
 func joinForwarded(requests []wire.SlowRequest) []wire.SlowRequest {
 	isJoined := func(r wire.SlowRequest) bool { return r.Forwarded && r.RanAt != "" }
-	first := 0 // the newest request that is not too late for the current one
+	// first is the index of the newest entry that is within joinWithinMs of the current one.
+	first := 0
 	for i := range requests {
 		received := &requests[i]
 		if received.Forwarded || received.Attempts > 0 {
@@ -83,12 +90,14 @@ func joinForwarded(requests []wire.SlowRequest) []wire.SlowRequest {
 	return slices.DeleteFunc(requests, isJoined)
 }
 
+// mayBeExecutionOf reports whether executed and received could describe the same forwarded request.
+// The match is a heuristic based on the command or scripts, the first key and the durations.
 func mayBeExecutionOf(executed, received *wire.SlowRequest) bool {
 	if !executed.Forwarded || executed.Running == nil || executed.Seconds > received.Seconds {
 		return false
 	}
 	sameWork := executed.Command == received.Command
-	if len(received.Scripts) > 0 { // a proxy may turn EVALSHA into EVAL
+	if len(received.Scripts) > 0 { // a proxy may rewrite EVALSHA as EVAL
 		sameWork = slices.Equal(executed.Scripts, received.Scripts)
 	}
 	return sameWork && bytes.Equal(firstKey(executed), firstKey(received))

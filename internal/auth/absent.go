@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// Rules may name the commands and categories of Redis 8.8 and Valkey 9.1 that VegaDB lacks. Such a rule
-// has no effect, so that their ACL files load. Any other unknown name is an error: it may be a typo in a
-// rule that was meant to forbid something.
+// ACL rules may name commands and categories that exist in Redis 8.8 or Valkey 9.1 but not in
+// VegaDB. Such rules are accepted and have no effect, so that ACL files written for those servers
+// can be loaded. Any other unknown name is an error, because it could be a typo in a rule that was
+// meant to forbid something.
 
 const absentNames = `
 	@array @cms @cuckoo @tdigest @timeseries @topk @vectorset debug failover pfdebug pfselftest
@@ -21,11 +22,11 @@ const absentNames = `
 	cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot
 	cluster|syncslots`
 
-// absentModules are what the commands of the modules in Redis 8 begin with.
+// absentModules lists the command prefixes of the modules bundled with Redis 8.
 const absentModules = "_ft cf cms ft search tdigest timeseries topk ts"
 
-// IsAbsent reports whether a name in lower case is a command or category of Redis that VegaDB lacks, or such a
-// command with a first argument. Example: debug|sleep.
+// IsAbsent reports whether name is a Redis command or category that VegaDB does not implement. The
+// name must be in lowercase. It may include a first argument, as in debug|sleep.
 func IsAbsent(name string) bool {
 	names := strings.Fields(absentNames)
 	container, _, _ := strings.Cut(name, "|")

@@ -11,21 +11,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// An ACL file of Redis has one line for each user: "user", the name and the rules. A cluster stores its
-// users in the same form:
+// This file reads and writes Redis's ACL file format, which has one line per user: the word "user",
+// the name, and the rules. The cluster stores its users in the same format:
 //
 //	user default on #pbkdf2-sha256$600000$… ~* &* +@all
 //	user shop on nopass ~shop:* resetchannels -@all +@read (~cart:* resetchannels -@all +set)
 //
-// A word may have the quotes and escapes of Go, so that any pattern is valid UTF-8 and a selector ends
-// where it should.
+// As an extension, a word may be written as a quoted Go string literal. This keeps the file valid
+// UTF-8 whatever bytes a pattern contains, and prevents a parenthesis in a pattern from ending a
+// selector early.
 
 const (
 	maxFileBytes = 1 << 20
 	maxUsers     = 10_000
 )
 
-// parse reads an ACL file. Its errors quote no rule, because any word may be a misplaced password.
+// parse parses the text of an ACL file. Its errors never quote a rule, because any word could be a
+// misplaced password.
 func (d dialect) parse(text string) (userSet, error) {
 	if len(text) > maxFileBytes {
 		return nil, fmt.Errorf("%d bytes are too many for a users file (limit %d)", len(text), maxFileBytes)
@@ -61,8 +63,8 @@ func (d dialect) parseLine(users userSet, line string) error {
 	return err
 }
 
-// ParseUser returns the user that a line of an ACL file describes with a name and rules, for a server
-// with these settings.
+// ParseUser builds a user from the name and rules on one line of an ACL file, as a server with the
+// given settings would interpret them.
 func (s *Users) ParseUser(settings *config.Server, name string, rules []string) (*User, error) {
 	d := s.fileDialect(settings)
 	d.lenient = true
@@ -70,13 +72,15 @@ func (s *Users) ParseUser(settings *config.Server, name string, rules []string) 
 	return user, withoutRule(err)
 }
 
-// fileDialect is for files. A password that they have in clear text gets a fast hash: a slow one would
-// not protect it, and would delay each start.
+// fileDialect returns the dialect for parsing files. Clear-text passwords in a file are hashed with
+// plain SHA-256. A slow hash would not protect a password that is already on disk, and would delay
+// every startup.
 func (s *Users) fileDialect(settings *config.Server) dialect {
 	return dialect{commands: s.commands, allChannels: settings.ACLPubSubDefault == config.AllChannels}
 }
 
-// withoutRule replaces the rule in an error by its place, because any word may be a misplaced password.
+// withoutRule rewrites a RuleError so that it identifies the rule by position instead of quoting
+// it, because any word could be a misplaced password. Other errors are returned unchanged.
 func withoutRule(err error) error {
 	if e, ok := errors.AsType[*RuleError](err); ok {
 		return fmt.Errorf("rule %d: %w", e.Place, e.Err)
@@ -84,13 +88,14 @@ func withoutRule(err error) error {
 	return err
 }
 
-// newDefault returns the user that a server has if nothing else is configured, after more valid rules.
+// newDefault returns the default user of an unconfigured server, with any additional rules applied.
+// The additional rules must be valid.
 func (d dialect) newDefault(more ...string) *User {
 	user, _ := d.edit(DefaultName, nil, append([]string{"on", "nopass", "~*", "&*", "+@all"}, more...))
 	return user
 }
 
-// splitWords returns the words of a line.
+// splitWords splits a line into words, unquoting any that are quoted.
 func splitWords(line string) (words []string, err error) {
 	for {
 		line = strings.TrimLeftFunc(line, isSeparator)
@@ -126,8 +131,8 @@ func cutQuoted(line string) (word, rest string, err error) {
 	return word, line[len(quoted):], err
 }
 
-// joinWords is the reverse of splitWords. It quotes only what Redis could not read back either, or what
-// is not UTF-8.
+// joinWords is the inverse of splitWords. To stay compatible with Redis, it quotes a word only if
+// it is not valid UTF-8 or if Redis could not read it back either.
 func joinWords(words []string) string {
 	words = slices.Clone(words)
 	for i, word := range words {

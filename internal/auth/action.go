@@ -5,11 +5,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Action is something that a client does without a Redis command, for example in the native protocol.
-// It needs the rights of one command.
+// Action is an operation that a client performs without a Redis command, for example through the
+// native protocol. ACL rules only name commands, so each action requires the same permissions as an
+// equivalent command.
 type Action uint8
 
-// The actions. See actionCommands.
+// The actions. actionCommands maps each one to its equivalent command.
 const (
 	Get Action = iota
 	Dump
@@ -32,12 +33,13 @@ const (
 	Subscribe
 	SubscribePattern
 	SubscribeSharded
-	// Administer covers the cluster, backups and profiles. A user who may change users can get any
-	// right anyway.
+	// Administer covers cluster management, backups and profiling. It is equivalent to ACL SETUSER,
+	// because a user who can change users can grant itself any other permission anyway.
 	Administer
 )
 
-// actionCommands has the command of each action, and the rights that it needs for a key. Read only.
+// actionCommands maps each action to its equivalent command and to the permissions that it needs on
+// a key. It must not be modified.
 var actionCommands = [...]struct {
 	name string
 	use  KeyUse
@@ -52,10 +54,13 @@ var actionCommands = [...]struct {
 	Subscribe: {name: "subscribe"}, SubscribePattern: {name: "psubscribe"}, SubscribeSharded: {name: "ssubscribe"},
 }
 
+// actionSet is a bit set indexed by Action.
 type actionSet uint32
 
 func (s actionSet) has(a Action) bool { return s>>a&1 != 0 }
 
+// deriveActions recomputes s.actions from the selector's commands. Flush also requires access to
+// all databases.
 func (s *selector) deriveActions() {
 	s.actions = 0
 	for a, c := range actionCommands {
@@ -65,13 +70,15 @@ func (s *selector) deriveActions() {
 	}
 }
 
-// May reports whether the user may do something that names no key or channel.
+// May reports whether the user may perform an action that does not involve a specific key or
+// channel.
 func (u *User) May(a Action) bool {
 	return u.allows(func(s *selector) bool { return s.actions.has(a) })
 }
 
-// MayOnKey reports whether the user may do something with a stored key. more has the rights that are
-// needed beside the action's own. Example: a Set that returns the old value also needs UseRead.
+// MayOnKey reports whether the user may perform an action on a stored key, that is, a key with its
+// database prefix. more specifies permissions that are required in addition to the action's own.
+// For example, a Set that returns the old value also requires UseRead.
 func (u *User) MayOnKey(a Action, stored []byte, more KeyUse) bool {
 	use := actionCommands[a].use | more
 	return u.allows(func(s *selector) bool {
@@ -79,17 +86,19 @@ func (u *User) MayOnKey(a Action, stored []byte, more KeyUse) bool {
 	})
 }
 
-// MayRunOnPrefix reports whether the user may run a command on all keys of a database that start with a prefix.
+// MayRunOnPrefix reports whether the user may run a command on every key in database db that starts
+// with prefix.
 func (u *User) MayRunOnPrefix(spec *command.Spec, args [][]byte, db int, prefix []byte, use KeyUse) bool {
 	return u.allows(func(s *selector) bool {
 		return s.mayRun(spec, args) && s.allowsDatabase(db) && s.allowsPrefix(prefix, use)
 	})
 }
 
-// MayOnPrefix is MayOnKey for all stored keys that begin with a prefix.
+// MayOnPrefix is like MayOnKey but checks every stored key that starts with the given prefix.
 func (u *User) MayOnPrefix(a Action, stored []byte) bool {
 	db, prefix := database.Split(stored)
-	// The stored keys of other databases begin with a zero byte.
+	// Stored keys outside database 0 begin with a zero byte, so an empty prefix or an incomplete
+	// database prefix can match keys in several databases.
 	oneDatabase := db != 0 || (len(stored) > 0 && stored[0] != 0)
 	return u.allows(func(s *selector) bool {
 		hasDatabases := s.allowsAllDatabases() || (oneDatabase && s.allowsDatabase(db))
@@ -97,12 +106,14 @@ func (u *User) MayOnPrefix(a Action, stored []byte) bool {
 	})
 }
 
-// MayOnChannel reports whether the user may publish in a channel, or subscribe to it or to a pattern.
+// MayOnChannel reports whether the user may publish or subscribe to a channel. If a is
+// SubscribePattern, name is a pattern.
 func (u *User) MayOnChannel(a Action, name []byte) bool {
 	return u.allows(func(s *selector) bool { return s.actions.has(a) && s.allowsChannel(name, a == SubscribePattern) })
 }
 
-// MayReceive reports whether a subscription of the kind a may deliver a message of a channel.
+// MayReceive reports whether a message published to channel may be delivered to the user through a
+// subscription of kind a. Guests never receive messages.
 func (u *User) MayReceive(a Action, channel []byte) bool {
 	return u.allows(func(s *selector) bool { return s.actions.has(a) && s.allowsChannel(channel, false) }) &&
 		!u.Guest

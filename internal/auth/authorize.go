@@ -8,11 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// AnyDatabase lets Authorize skip the database of a command without keys.
+// AnyDatabase can be passed to Authorize to skip the database check for commands that have no keys.
 const AnyDatabase = -1
 
-// Authorize returns a *Denial if the user may not run a command. args have passed Resolve, and have stored
-// keys. db is the selected database. Authorize allocates only for a Denial, or to find the keys.
+// Authorize returns nil if the user may run the command, and a *Denial otherwise. args must already
+// have been validated by Resolve, and its keys must be stored keys (with their database prefix). db
+// is the selected database. Authorize allocates only to build a Denial or to locate the keys.
 func (u *User) Authorize(spec *command.Spec, args [][]byte, db int) error {
 	if u != nil && u.allowsOneKey(spec, args) {
 		return nil
@@ -20,7 +21,8 @@ func (u *User) Authorize(spec *command.Spec, args [][]byte, db int) error {
 	return u.authorizeBySelectors(spec, args, db)
 }
 
-// authorizeBySelectors is Authorize for any command.
+// authorizeBySelectors is the general case of Authorize, used when the single-key fast path does
+// not allow the command.
 func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) error {
 	if u == nil {
 		u = &User{}
@@ -36,16 +38,21 @@ func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) e
 	return nil
 }
 
-// refusal is why a selector does not allow a command.
+// rejection describes why a selector does not allow a command. The zero value means that the
+// command is allowed.
 type refusal struct {
 	reason Reason
-	place  int    // of the key or channel among the others
-	object []byte // the key, pattern or channel
-	db     int    // for NoDatabase; AnyDatabase: the command's name describes it
-	sort   bool   // object is a pattern of SORT
+	place  int    // position among the command's keys or channels
+	object []byte // the offending key, pattern or channel
+	// db is the offending database if reason is NoDatabase. It is AnyDatabase if the error should
+	// name the command instead.
+	db   int
+	sort bool // object is a SORT pattern
 }
 
-// refusal returns the refusal of the selector that comes closest to allowing a command.
+// bestRejection checks the command against each of the user's selectors. It returns the zero
+// rejection if any selector allows the command. Otherwise it returns the rejection from the
+// selector that came closest to allowing it.
 func (u *User) refusal(spec *command.Spec, args [][]byte, db int) refusal {
 	best := refusal{reason: NoCommand}
 	for i, s := range u.selectors {
@@ -60,6 +67,7 @@ func (u *User) refusal(spec *command.Spec, args [][]byte, db int) refusal {
 	return best
 }
 
+// denial converts the rejection into the error that is returned to the client.
 func (r refusal) denial(user string, spec *command.Spec, args [][]byte) *Denial {
 	d := &Denial{Reason: r.reason, User: user, Command: spec.CheckedAs().FullName(), Object: string(r.object)}
 	switch {
@@ -78,9 +86,11 @@ func (r refusal) denial(user string, spec *command.Spec, args [][]byte) *Denial 
 	return d
 }
 
+// check tests a command against one selector. It checks the databases, the command itself, the keys
+// and the channels, in that order, and returns the first failure.
 func (s *selector) check(spec *command.Spec, args [][]byte, db int) refusal {
 	var keys command.KeyList
-	// The commands inside VEGA EXEC and VEGA AS have checks of their own.
+	// VEGA EXEC and VEGA AS wrap other commands, whose keys are checked separately.
 	if spec.Kind != command.KindEngine || spec.Parent == nil {
 		keys = spec.KeysOf(args)
 	}
@@ -103,7 +113,7 @@ func (s *selector) check(spec *command.Spec, args [][]byte, db int) refusal {
 				return refusal{reason: NoKey, place: i, object: key}
 			}
 		}
-		// Any key may match a pattern.
+		// A SORT pattern can refer to any key, so it requires read access to all keys.
 		if patterns := spec.PatternsOf(args); len(patterns) > 0 && !s.allowsPrefix(nil, UseRead) {
 			return refusal{reason: NoKey, place: keys.Len(), object: patterns[0], sort: true}
 		}
@@ -118,6 +128,8 @@ func (s *selector) check(spec *command.Spec, args [][]byte, db int) refusal {
 	return refusal{}
 }
 
+// mayRun reports whether the selector allows the command, either outright or with this particular
+// first argument.
 func (s *selector) mayRun(spec *command.Spec, args [][]byte) bool {
 	if s.commands.has(spec) {
 		return true
@@ -130,13 +142,14 @@ func (s *selector) mayRun(spec *command.Spec, args [][]byte) bool {
 	return false
 }
 
-// checkDatabases returns false if a command uses a database that the selector lacks. refused is that
-// database if the arguments name it, and otherwise AnyDatabase.
+// checkDatabases reports whether the selector allows every database that the command accesses. If
+// it does not, denied is the offending database when the arguments name it explicitly, and
+// AnyDatabase otherwise.
 func (s *selector) checkDatabases(
 	spec *command.Spec, args [][]byte, keys *command.KeyList, selected int,
 ) (refused int, ok bool) {
 	for _, arg := range namedDatabases(spec, args) {
-		// The command itself reports an invalid number.
+		// Ignore invalid numbers, which the command itself reports.
 		if n, ok := resp.ParseInt(arg); ok && n >= 0 && n < database.Count && !s.allowsDatabase(int(n)) {
 			return int(n), false
 		}
@@ -155,7 +168,8 @@ func (s *selector) checkDatabases(
 	case keys.Len() > 0, spec.Tag == command.TagSwapDB:
 	case spec.Tag == command.TagFlushAll:
 		return AnyDatabase, s.allowsAllDatabases()
-	case spec.IsScript(): // without keys, the number of keys has the database
+	case spec.IsScript():
+		// A script without keys carries its database prefix on the numkeys argument.
 		db, _ := database.Split(args[2])
 		return AnyDatabase, s.allowsDatabase(db)
 	case selected != AnyDatabase && (spec.InCategory("keyspace") || spec.IsSearch()):
@@ -164,7 +178,7 @@ func (s *selector) checkDatabases(
 	return AnyDatabase, true
 }
 
-// namedDatabases returns the arguments that are numbers of databases.
+// namedDatabases returns the arguments that are database numbers.
 func namedDatabases(spec *command.Spec, args [][]byte) [][]byte {
 	if spec.FindDatabases == nil {
 		return nil

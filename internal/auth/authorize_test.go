@@ -25,7 +25,8 @@ func resolve(t testing.TB, line string) (spec *command.Spec, args [][]byte) {
 	return spec, args
 }
 
-// verdict returns "ok", or the reason and the object of the denial. The command runs in database 0.
+// verdict authorizes a command line for u in database 0. It returns "ok" if the command is allowed,
+// and otherwise the denial's reason and object, such as "key b".
 func verdict(t testing.TB, u *User, line string) string {
 	t.Helper()
 	spec, args := resolve(t, line)
@@ -53,7 +54,8 @@ func TestAuthorize_DecidesAsRedis(t *testing.T) {
 			"EVAL s 1 r1": "key r1", "EVAL_RO s 1 r1": "ok", "BITFIELD r1 GET u4 0": "ok",
 			"SORT r1 STORE w1": "ok", "SORT r1 BY r*": "key r*", "SORT r1 BY nosort": "ok",
 		},
-		"+@all %R~a* %W~a?": {"INCR a1": "key a1"}, // one pattern must have both rights
+		// A command that reads and writes a key needs a single pattern that grants both.
+		"+@all %R~a* %W~a?": {"INCR a1": "key a1"},
 		"+mget ~a (+mget ~a ~b) (+set ~c)": {
 			"MGET a b": "ok", "MGET a b c": "key c", "SET c 1": "ok", "SET a 1": "key a", "GET a": "command get",
 		},
@@ -75,6 +77,8 @@ func TestAuthorize_DecidesAsRedis(t *testing.T) {
 	}
 }
 
+// This test checks the fast path's prefix comparison for every combination of prefix length, key
+// length and position of a mismatched byte.
 func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
 	const letters = "abcdefghijklmnopqrst"
 	spec, _ := resolve(t, "GET k")
@@ -97,7 +101,7 @@ func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
 	}
 }
 
-// eachCommand calls f for every command, with key as each of its arguments.
+// eachCommand calls f for every command in the table, passing key for each required argument.
 func eachCommand(key []byte, f func(spec *command.Spec, args [][]byte)) {
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
@@ -134,8 +138,10 @@ func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 	}
 }
 
-// A new command that concerns all clients must be in @admin, so that -@admin keeps applications from it.
-// The others in these rules are not in that category of Redis.
+// This test checks that every command's ACL categories match its access level, using a reader
+// (level 1), a writer (level 2) and an administrator (level 3). A new command that affects all
+// clients must be in @admin, so that -@admin denies it to applications. The commands that the
+// writer's rules exclude by name also affect all clients, but Redis does not put them in @admin.
 func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
 	const writer = `&* +@all -@admin -flushall -flushdb -swapdb -migrate -memory|purge +role
 		-script|flush -script|kill -function|flush -function|kill -function|restore`
@@ -150,7 +156,8 @@ func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
 		eachCommand([]byte("1"), func(spec *command.Spec, args [][]byte) {
 			err := u.Authorize(spec, args, 0)
 			needs := cmp.Or(least[spec.Access], 3)
-			// They count as writes, because they would flood the audit log.
+			// These are administrative commands. They are declared as writes only because they
+			// would otherwise flood the audit log.
 			if spec.Name == "replay" || spec.Name == "stage" || spec.Name == "install" {
 				needs = 3
 			}
@@ -201,6 +208,8 @@ func TestActions_NeedTheRightsOfTheirCommands(t *testing.T) {
 	}
 }
 
+// When a server forwards a request on behalf of a user, the request may do only what both the
+// sender and the user are allowed to do. The restriction must survive a second hop.
 func TestDelegation_GivesOnlyTheRightsThatAllUsersOnTheWayHave(t *testing.T) {
 	node := usersWith(t, vfs.NewMem(), nil)
 	forward := func(sender, u *User) *User {

@@ -10,12 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// The changes that clients ask for. In each method, by is the client's user, whose right to the change
-// the caller has checked. They block while they hash passwords and wait for a majority.
+// This file implements the changes to users that clients request, such as ACL SETUSER. In each
+// method, by is the requesting user, and the caller must already have checked that this user is
+// allowed to make the change. The methods block while they hash passwords and wait for a majority
+// to commit the change.
 
-// Reasons why a change is refused.
+// Errors returned when a change is rejected.
 const (
-	// errNoFile has the text of Valkey, and says what to do.
+	// errNoFile is Valkey's error text followed by a hint.
 	errNoFile = reason("This instance is not configured to use an ACL file: see the setting users-file")
 
 	errBusy            = reason("other changes of the users take too long; nothing was changed")
@@ -24,7 +26,8 @@ const (
 		"otherwise nobody could change the users again")
 )
 
-// clientDialect is for the rules of ACL SETUSER, and for requirepass.
+// clientDialect returns the dialect for ACL SETUSER rules and for requirepass. Unlike fileDialect,
+// it hashes passwords with PBKDF2 unless the settings select SHA-256.
 func (m *Manager) clientDialect() dialect {
 	settings := m.live.Load()
 	d := m.fileDialect(settings)
@@ -34,7 +37,8 @@ func (m *Manager) clientDialect() dialect {
 	return d
 }
 
-// SetUser applies the rules of ACL SETUSER to a user. A new user is off and has no rights.
+// SetUser implements ACL SETUSER by applying rules to the named user. If the user does not exist,
+// it is first created, disabled and with no permissions.
 func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []string) error {
 	d := m.clientDialect()
 	d.hashed = map[string]stored{}
@@ -44,7 +48,8 @@ func (m *Manager) SetUser(ctx context.Context, by *User, name string, rules []st
 	})
 }
 
-// RequirePass gives the user default one password, or none if it is empty: CONFIG SET requirepass.
+// RequirePass implements CONFIG SET requirepass. It replaces the default user's passwords with
+// password. If password is empty, the default user no longer requires one.
 func (m *Manager) RequirePass(ctx context.Context, by *User, password string) error {
 	rules := []string{"resetpass", ">" + password}
 	if password == "" {
@@ -53,7 +58,8 @@ func (m *Manager) RequirePass(ctx context.Context, by *User, password string) er
 	return m.SetUser(ctx, by, DefaultName, rules)
 }
 
-// Delete removes the users with these names, and returns how many there were. default must not be one.
+// Delete removes the named users and returns how many of them existed. names must not include the
+// default user.
 func (m *Manager) Delete(ctx context.Context, by *User, names []string) (deleted int, err error) {
 	err = m.change(ctx, by, func(users userSet) (userSet, error) {
 		before := len(users)
@@ -66,7 +72,8 @@ func (m *Manager) Delete(ctx context.Context, by *User, names []string) (deleted
 	return deleted, err
 }
 
-// Replace replaces all users by those in the text of an ACL file, and reports whether they differ.
+// Replace replaces all users with the users in text, which is in ACL file format. It reports
+// whether anything changed.
 func (m *Manager) Replace(ctx context.Context, by *User, text string) (changed bool, err error) {
 	file, err := m.fileDialect(m.live.Load()).parse(text)
 	if err != nil {
@@ -80,7 +87,8 @@ func (m *Manager) Replace(ctx context.Context, by *User, text string) (changed b
 	return changed, err
 }
 
-// change stores the result of edit, which may modify its argument.
+// change applies edit to a copy of the stored users and commits the result. edit may modify its
+// argument.
 func (m *Manager) change(ctx context.Context, by *User, edit func(userSet) (userSet, error)) error {
 	return m.exclusively(ctx, func(ctx context.Context) error {
 		return m.updateFor(ctx, by, func(stored userSet) (userSet, error) {
@@ -93,8 +101,9 @@ func (m *Manager) change(ctx context.Context, by *User, edit func(userSet) (user
 	})
 }
 
-// checkAdministrator refuses to remove the last administrator. Redis allows that, because its restart
-// undoes the mistake. Here, only the restart of a node in memory does.
+// checkAdministrator rejects a change that would remove the last administrator. Redis allows such a
+// change because a restart undoes the mistake. In VegaDB that is true only of an in-memory node, so
+// only in-memory nodes allow it.
 func (m *Manager) checkAdministrator(stored, next userSet) error {
 	if m.store != nil && stored.hasAdministrator() && !next.hasAdministrator() {
 		return errNoAdministrator
@@ -102,9 +111,10 @@ func (m *Manager) checkAdministrator(stored, next userSet) error {
 	return nil
 }
 
-// updateFor is update for a client. This node may have been cut off when it checked the client's rights.
-// So it first catches up, and then makes sure that the client's user is still the same. Otherwise a
-// deleted administrator, or one with a withdrawn password, could create a new one.
+// updateFor is like update but acts on behalf of a client. This node may have been isolated, and
+// therefore out of date, when it checked the client's permissions. updateFor first catches up with
+// the cluster and then verifies that the client's user has not changed. Otherwise an administrator
+// who has been deleted, or whose password has been revoked, could still create a new administrator.
 func (m *Manager) updateFor(ctx context.Context, by *User, edit func(userSet) (userSet, error)) error {
 	if err := m.Sync(ctx); err != nil {
 		return err
@@ -117,7 +127,8 @@ func (m *Manager) updateFor(ctx context.Context, by *User, edit func(userSet) (u
 	})
 }
 
-// Load replaces all users by the configured ones, whatever has changed in the cluster: ACL LOAD.
+// Load implements ACL LOAD. It replaces all users with the configured users, overwriting any
+// changes that have been made in the cluster.
 func (m *Manager) Load(ctx context.Context, by *User) error {
 	settings := m.live.Load()
 	if settings.UsersFile == "" {
@@ -140,8 +151,9 @@ func (m *Manager) Load(ctx context.Context, by *User) error {
 	})
 }
 
-// Save writes the cluster's users into the users file: ACL SAVE. A node with a disk needs no such file,
-// because it has stored them already.
+// Save implements ACL SAVE by writing the cluster's users to the users file. If no users file is
+// configured, Save fails on an in-memory node. On any other node it does nothing, because the users
+// are already persisted.
 func (m *Manager) Save(ctx context.Context) error {
 	switch {
 	case m.started.UsersFile == "" && m.store == nil:

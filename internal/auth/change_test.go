@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// usersWith returns users with fast hashes. change may be nil.
+// usersWith returns a Manager for an in-memory server that uses cheap SHA-256 password hashes. If
+// change is not nil, it is called first to adjust the settings.
 func usersWith(t testing.TB, fs vfs.FS, change func(*config.Server)) *Manager {
 	t.Helper()
 	settings := &config.Server{ACLPasswordHash: config.HashSHA256, InMemory: true}
@@ -30,6 +31,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
+// The server starts with requirepass, and a client then clears the password. This must not open the
+// server to remote clients unless allow-no-auth is set.
 func TestDefault_NeedsAPasswordFromOtherMachinesIfTheSettingsPromiseOne(t *testing.T) {
 	local := netip.MustParseAddr("::ffff:127.0.0.1")
 	remote := netip.MustParseAddr("192.0.2.1")

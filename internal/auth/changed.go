@@ -10,16 +10,23 @@ import (
 )
 
 const (
-	// maxChangedUsers limits a changedUsers, although any number of users may come and go.
+	// maxChangedUsers bounds the size of a changedUsers set, which could otherwise grow forever as
+	// users are created and deleted.
 	maxChangedUsers = 1024
-	// anyUser stands for all names, if there are too many or they are unknown. No name is empty.
+	// anyUser is a wildcard that matches every name. It is used when too many users have changed,
+	// or when it is not known which ones did. It cannot collide with a real user, because names are
+	// never empty.
 	anyUser = ""
-	// changedPrefix starts the line of a changedUsers in the record. It is a comment for release 0.1.0.
+	// changedPrefix begins the line that stores a changedUsers set in the node's record. Release
+	// 0.1.0 treats that line as a comment.
 	changedPrefix = "# changed users"
 )
 
-// changedUsers has each user that has changed in the cluster since its line in this node's users file last did.
-// It keeps only checksums of the names. It is safe for concurrent use.
+// changedUsers is the set of users that have changed in the cluster since their lines in this
+// node's users file were last edited. A file edit that affects one of them is not applied
+// automatically, because it could undo a newer change (see configured.go).
+//
+// The set stores only checksums of the names. It is safe for concurrent use.
 type changedUsers struct {
 	mu     sync.Mutex
 	hashes []uint32 // guarded by mu
@@ -27,7 +34,8 @@ type changedUsers struct {
 
 func hashOfName(name string) uint32 { return crc32.ChecksumIEEE([]byte(name)) }
 
-// add records that users have changed.
+// add records that the named users have changed. If the set grows too large, it collapses to
+// anyUser.
 func (c *changedUsers) add(names ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,8 +49,8 @@ func (c *changedUsers) add(names ...string) {
 	}
 }
 
-// forget records that the users file has caught up with an edit of these users. It also ends the
-// effect of anyUser, which would otherwise refuse all edits for good.
+// remove removes the named users from the set, once the cluster and this node's users file agree on
+// an edit to them. It also removes anyUser, which would otherwise block all edits permanently.
 func (c *changedUsers) forget(names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,7 +61,7 @@ func (c *changedUsers) forget(names []string) {
 	}
 }
 
-// includesAny reports whether one of the users may have changed.
+// includesAny reports whether any of the named users may have changed.
 func (c *changedUsers) includesAny(names []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +69,7 @@ func (c *changedUsers) includesAny(names []string) bool {
 	return included(anyUser) || slices.ContainsFunc(names, included)
 }
 
-// line returns the line for the record.
+// line encodes the set as one line of the node's record.
 func (c *changedUsers) line() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +80,8 @@ func (c *changedUsers) line() string {
 	return string(line) + "\n"
 }
 
-// load reads a result of line. It returns false for any other line.
+// load decodes a line produced by the line method and adds its entries to the set. It returns false
+// if given any other kind of line.
 func (c *changedUsers) load(line string) bool {
 	list, found := strings.CutPrefix(line, changedPrefix)
 	if !found {
@@ -81,7 +90,7 @@ func (c *changedUsers) load(line string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, word := range strings.Fields(list) {
-		hash, _ := strconv.ParseUint(word, 16, 32) // the record has a checksum
+		hash, _ := strconv.ParseUint(word, 16, 32) // the record is protected by a checksum
 		c.hashes = append(c.hashes, uint32(hash))
 	}
 	return true

@@ -6,18 +6,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// KeyUse is a set of the rights that a command needs for a key, as in the rules %R~ and %W~. It is empty
-// for a command that shows only metadata, such as EXISTS: either right is then enough.
+// KeyUse is a set of key permissions, corresponding to the %R~ and %W~ rules. It describes both
+// what a command requires and what a pattern grants. A command that only reveals metadata, such as
+// EXISTS, requires the empty set, so either permission is sufficient.
 type KeyUse uint8
 
-// The rights.
+// The key permissions.
 const (
 	UseRead KeyUse = 1 << iota
 	UseWrite
 	readWrite = UseRead | UseWrite
 )
 
-// useOf returns the rights that the flags of a key ask for.
+// useOf returns the permissions required by a key specification's flags.
 func useOf(flags string) (use KeyUse) {
 	for flag := range strings.FieldsSeq(flags) {
 		switch flag {
@@ -30,10 +31,11 @@ func useOf(flags string) (use KeyUse) {
 	return use
 }
 
-// maxCommands limits the number of commands and subcommands.
+// maxCommands is the maximum total number of commands and subcommands.
 const maxCommands = 1024
 
-// commandSet is a set of commands and subcommands. A variant counts as its command.
+// commandSet is a bit set of commands and subcommands, indexed by command ID. A variant of a
+// command is treated as the command itself.
 type commandSet [maxCommands / 64]uint64
 
 func (s *commandSet) has(spec *command.Spec) bool {
@@ -42,7 +44,7 @@ func (s *commandSet) has(spec *command.Spec) bool {
 
 func (s *commandSet) add(spec *command.Spec) { s[spec.ID/64] |= 1 << (spec.ID % 64) }
 
-// put adds the commands of another set, or removes them.
+// put adds all the commands in other to s if present is true, and removes them otherwise.
 func (s *commandSet) put(other *commandSet, present bool) {
 	for i := range s {
 		s[i] &^= other[i]
@@ -58,18 +60,21 @@ func (s *commandSet) intersect(other *commandSet) {
 	}
 }
 
-// commandTable is the table of commands, with what rules need to know about them. It never changes.
+// commandTable extends the command table with precomputed data for applying rules and checking
+// permissions. It is immutable.
 type commandTable struct {
 	*command.Table
-	categories map[string]*commandSet // with "all"
-	// uses has the rights for the first key and for the others, by ID. If they depend on the arguments,
-	// it has both rights.
+	categories map[string]*commandSet // by category name, including "all"
+	// uses is indexed by command ID. It holds the permissions required for the command's first key
+	// and for its remaining keys. If the requirement depends on the arguments, the entry is
+	// readWrite.
 	uses [][2]KeyUse
-	// oneKey has, for some rights, the commands whose only key is their first argument and needs no more.
+	// oneKey is indexed by KeyUse. It holds the commands whose only key is their first argument and
+	// for which those permissions are sufficient.
 	oneKey [readWrite + 1]commandSet
 }
 
-// newCommandTable panics if the table has more than maxCommands commands.
+// newCommandTable builds a commandTable. It panics if table has more than maxCommands commands.
 func newCommandTable(table *command.Table) *commandTable {
 	t := &commandTable{Table: table, categories: map[string]*commandSet{"all": {}}}
 	for _, name := range table.Categories() {
@@ -96,7 +101,9 @@ func newCommandTable(table *command.Table) *commandTable {
 	return t
 }
 
-// allowsKeyOf reports whether the selector has the rights that a request needs for its i-th key.
+// allowsKeyOf reports whether the selector grants the permissions that a request needs on its i-th
+// key. It tries the precomputed worst case first, and examines the arguments only if that check
+// fails.
 func (s *selector) allowsKeyOf(spec *command.Spec, args [][]byte, i int, key []byte) bool {
 	enough := s.table.uses[spec.ID][min(i, 1)]
 	if s.allowsKey(key, enough) {

@@ -13,40 +13,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// The configured users of a node are those of its users file and of requirepass. No request is checked
-// against them. They are the first users of a new cluster, and an edit of them is a request to change the
-// stored users. To recognise an edit, the node records which configured users it had before:
+// This file reconciles a node's configured users with the cluster's stored users.
 //
-//	before  now  stored
-//	A       A    B       no edit. A client has changed a password, and the old one must not return
-//	A       B    A       the edit is applied to the whole cluster
-//	A       B    B       another node has applied the same edit
-//	A       B    C       a conflict: B would undo the change to C. It is an error until a person decides
-//	A       B    A, B    a rotation of requirepass: both passwords stay until a client removes A
-//	none    B    A       the node has joined. Its first file is no edit
+// The configured users come from the node's users file and its requirepass setting. Requests are
+// never checked against them directly. They become the initial users of a new cluster, and after
+// that, editing them is a request to change the stored users. To detect an edit, the node keeps a
+// record of its previous configured users. The outcome depends on the previous, current and stored
+// versions:
 //
-// Suppose that all nodes get the file B, one of them applies it, and a client changes the users back to A.
-// No other node may then apply B again. Such a node cannot tell when its file was edited: systemd shows it a
-// copy from its start, and the file may also arrive late. So it records which users have changed in the
-// cluster since their lines in its own file did, and applies no edit to one of them. See docs/decisions/0108.
+//	before  now  stored  outcome
+//	A       A    B       No edit. A client changed a password, and the old one must not come back.
+//	A       B    A       The edit is applied to the whole cluster.
+//	A       B    B       Another node has already applied the same edit.
+//	A       B    C       Conflict: B would undo C. An error is reported until an operator resolves it.
+//	A       B    A, B    requirepass is being rotated. Both passwords work until a client removes A.
+//	none    B    A       The node has just joined. Its first file does not count as an edit.
 //
-// A standalone node has no other nodes that could have applied its edit. So its command line and its redis.conf
-// have no conflicts: as in Redis, an edit replaces the users that it is about. See settingsDecide. A rotation is the
-// exception, because a client has asked for both passwords.
+// The table misses one case. Suppose that file B is deployed to all nodes, one node applies it, and
+// a client then changes the users back to A. The other nodes now see A, B, A, but must not apply B
+// a second time. They cannot rely on the file's modification time, because systemd gives the
+// process a copy made at startup, and because the file may reach a node late. Instead, each node
+// tracks which users have changed in the cluster since their lines in its own file were last edited
+// (see changedUsers), and does not apply an edit that affects any of them. See docs/decisions/0108.
+//
+// On a standalone node, no other node can have applied the edit, so edits to the command line or
+// redis.conf never conflict. As in Redis, such an edit simply replaces the affected users (see
+// settingsDecide). The exception is a password rotation, where a client has explicitly asked for
+// both passwords to work.
 
-// record is what a node remembers about users from one start to the next. It is not replicated: if a
-// machine is set back, its old users file must return together with its old record.
+// record is the state that a node persists across restarts in order to detect edits to its
+// configured users. It is deliberately not replicated: if a machine is rolled back, its old users
+// file must be paired with its old record.
 type record struct {
-	configured  userSet // the column "before"; empty: none
-	requirePass string  // a hash of that setting at the last start; "-": none
-	revision    uint64  // of the newest stored users
-	unprotected bool    // of these users: see User.Guest
+	configured  userSet // the "before" column above; empty if none
+	requirePass string  // hash of requirepass at the last startup, or "-" if none
+	revision    uint64  // revision of the newest stored users
+	unprotected bool    // whether those users were unprotected; see User.Guest
 }
 
-// recordHead is the first line of a record. An ACL file follows, which starts with the line of changedUsers.
-// Release 0.1.0 does not write that line.
+// recordHead is the format of a record's first line. It is followed by the changedUsers line, which
+// release 0.1.0 does not write, and then by the configured users in ACL file format.
 const recordHead = "revision %d unprotected %t requirepass %s\n"
 
+// loadRecord reads the record from disk, and determines whether requirepass has been edited since
+// it was saved.
 func (m *Manager) loadRecord() error {
 	text, err := m.store.LoadUsersRecord()
 	if err != nil || text == "" {
@@ -68,11 +78,14 @@ func (m *Manager) loadRecord() error {
 	return err
 }
 
-// saveRecord brings the record on the disk up to date. A failure is only logged. With an older record,
-// the next start sees an edit that is applied already, or a conflict. The caller holds changing.
+// saveRecord writes the record to disk if it has changed. A failure is only logged, because a stale
+// record is safe: the next startup sees either an edit that has already been applied or a conflict.
+// The caller must hold m.changing.
 func (m *Manager) saveRecord(ctx context.Context) {
 	stored, revision, err := m.latest()
-	if err != nil || m.store == nil || m.recordIncomplete { // the next start must notice that, too
+	// Do not overwrite an incomplete record, because the next startup must also see that it is
+	// incomplete.
+	if err != nil || m.store == nil || m.recordIncomplete {
 		return
 	}
 	if revision < m.record.revision {
@@ -92,7 +105,8 @@ func (m *Manager) saveRecord(ctx context.Context) {
 	}
 }
 
-// readFile returns the users in the users file, or else the inline users, of which there may be none.
+// readFile parses the users file. If no file is configured, it parses the users defined inline in
+// the settings, which may be empty.
 func (m *Manager) readFile(settings *config.Server) (userSet, error) {
 	if settings.UsersFile == "" {
 		return m.fileDialect(settings).parse(settings.InlineUsers)
@@ -113,8 +127,8 @@ func (m *Manager) readFile(settings *config.Server) (userSet, error) {
 	return users, nil
 }
 
-// Reload reads the users file again, and applies it to the cluster if it was edited: SIGHUP. After an
-// error, Problem repeats it until the cause is gone.
+// Reload rereads the users file and, if it has been edited, applies the edit to the cluster. It is
+// called on SIGHUP. If it fails, Problem reports the error until its cause is resolved.
 func (m *Manager) Reload(ctx context.Context) error {
 	if m.started.UsersFile == "" {
 		return nil
@@ -134,17 +148,18 @@ func (m *Manager) Reload(ctx context.Context) error {
 	})
 }
 
-// setProblem makes err the result of Problem, and returns it.
+// setProblem records err so that Problem reports it, and returns err.
 func (m *Manager) setProblem(err error) error {
 	m.problem.Store(new(err.Error()))
 	return err
 }
 
-// applyFile applies an edit of the configured users, if there is one. The caller holds changing.
+// applyFile applies any pending edit of the configured users to the cluster. The caller must hold
+// m.changing.
 func (m *Manager) applyFile(ctx context.Context) error {
 	defer m.saveRecord(ctx)
 	if m.file == nil {
-		return nil // Reload has reported it
+		return nil // unreadable; Reload has already reported the error
 	}
 	var configured userSet
 	var rotating bool
@@ -165,7 +180,8 @@ func (m *Manager) applyFile(ctx context.Context) error {
 			}
 			return next, nil
 		case pending && m.started.UsersFile == "" && len(m.file) == 0 && len(m.record.configured) == 1:
-			// requirepass alone says nothing about the users that clients have added, so they stay.
+			// Only requirepass is configured, and it affects only the default user. Keep any users
+			// that clients have added.
 			next := m.withEdit(stored, configured)
 			return next, m.checkEdit(stored, next)
 		case pending:
@@ -180,8 +196,8 @@ func (m *Manager) applyFile(ctx context.Context) error {
 		return m.setProblem(err)
 	}
 	if rotating {
-		// The edit stays pending. reviewFile accepts it when the old password has been removed, so that
-		// this removal does not count as a conflict with the next edit.
+		// Leave the edit pending. reviewFile accepts it once the old password has been removed, so
+		// that the removal is not mistaken for a conflict with the next edit.
 		m.problem.Store(nil)
 		return nil
 	}
@@ -189,9 +205,10 @@ func (m *Manager) applyFile(ctx context.Context) error {
 	return nil
 }
 
-// isRotating reports whether the only edit is a new requirepass that a client has already added to the user
-// default, next to the old password. Both passwords then stay valid until a client removes one of them. The
-// caller holds changing.
+// isRotating reports whether a password rotation is in progress. That is the case when the only
+// edit is a new requirepass, and a client has already added that password to the default user
+// alongside the old one. Both passwords then remain valid until a client removes one of them. The
+// caller must hold m.changing.
 func (m *Manager) isRotating(stored, configured userSet) bool {
 	before := m.record.configured
 	onlyPassword := m.required.edited && m.file[DefaultName] == nil &&
@@ -204,15 +221,17 @@ func (m *Manager) isRotating(stored, configured userSet) bool {
 const errWouldOpen = reason("the user default has a password or is off, and the new settings would let " +
 	`anyone in: start with --requirepass. If you want no password, then run CONFIG SET requirepass ""`)
 
-// settingsDecide reports whether an edit is applied even over the changes of clients. That is so on a
-// standalone node, except for an edit of only the users file, where SIGHUP and ACL LOAD let a person resolve
-// a conflict. The caller holds changing.
+// settingsDecide reports whether an edit to the settings overrides changes that clients have made.
+// This is true on a standalone node, unless only the users file was edited. Conflicts with the file
+// are left to the operator, who can resolve them with SIGHUP or ACL LOAD. The caller must hold
+// m.changing.
 func (m *Manager) settingsDecide() bool {
 	newPassword := m.required.edited && m.file.usesRequirePass()
 	return !m.started.HasPeers() && (m.started.UsersFile == "" || newPassword)
 }
 
-// withEdit returns the stored users, in which only those that were edited have their configured form.
+// withEdit returns a copy of the stored users in which each edited user is replaced by its
+// configured version, or removed if it is no longer configured. All other users are unchanged.
 func (m *Manager) withEdit(stored, configured userSet) userSet {
 	next := maps.Clone(stored)
 	for _, name := range m.record.configured.differing(configured) {
@@ -224,7 +243,8 @@ func (m *Manager) withEdit(stored, configured userSet) userSet {
 	return next
 }
 
-// accept records that the cluster lacks no edit of the configured users. The caller holds changing.
+// accept records that no edit is pending, making configured the baseline for detecting future
+// edits. The caller must hold m.changing.
 func (m *Manager) accept(file, configured userSet) {
 	m.changedUsers.forget(m.record.configured.differing(configured))
 	m.file = file
@@ -237,7 +257,8 @@ func (m *Manager) accept(file, configured userSet) {
 	m.problem.Store(nil)
 }
 
-// compare returns the configured users. pending is set if they have an edit that the stored users lack.
+// compare computes the configured users from file and required. pending reports whether they
+// contain an edit that has not been applied to the stored users.
 func (m *Manager) compare(
 	file userSet, required requirePass, stored userSet,
 ) (configured userSet, pending bool, err error) {
@@ -246,10 +267,12 @@ func (m *Manager) compare(
 	case unset && stored.unprotected():
 		return stored, false, nil
 	case unset:
-		return before, false, nil // a forgotten setting must not delete the users
+		return before, false, nil // omitting the settings must not delete the users
 	case len(before) == 0 && !m.recordIncomplete:
 		configured, err = m.complete(file, required, stored, stored)
-		// This is no edit. But an operator who has configured passwords must learn that none apply.
+		// A node's first configuration is not an edit. However, if it sets passwords and the
+		// cluster requires none, report it as pending so that the operator is told that they have
+		// no effect.
 		return configured, stored.open() && !configured.open(), err
 	}
 	configured, err = m.complete(file, required, before, stored)
@@ -264,7 +287,8 @@ func overlap(a, b []string) bool {
 	})
 }
 
-// checkEdit returns an error if only a person may replace the stored users by the configured ones.
+// checkEdit returns an error if it is not safe to replace the stored users with the configured
+// users automatically, in which case an operator has to decide.
 func (m *Manager) checkEdit(stored, configured userSet) error {
 	var why string
 	before := m.record.configured
@@ -288,15 +312,16 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 	if m.started.UsersFile == "" && m.started.InlineUsers == "" {
 		return fmt.Errorf("requirepass is not applied, because %s. CONFIG SET requirepass applies it", why)
 	}
-	// The text does not advise ACL LOAD, which would bring back a deleted user or a replaced password.
+	// The message deliberately does not suggest ACL LOAD, which could bring back a deleted user or
+	// a replaced password.
 	return fmt.Errorf("the users file %s is not applied, because %s. It would %s. "+
 		"Correct the file (ACL LIST shows the current users), or make that change with an ACL command",
 		cmp.Or(m.started.UsersFile, "redis.conf"), why, stored.changesTo(configured))
 }
 
-// reviewFile runs after each change of the stored users. It notices if the cluster has got an edit of this
-// node's settings in another way, for example from another node. It never applies one. The caller holds
-// changing.
+// reviewFile runs after every change to the stored users. If an edit to this node's settings has
+// reached the cluster by some other route, for example through another node, reviewFile records
+// that it is no longer pending. It never applies an edit itself. The caller must hold m.changing.
 func (m *Manager) reviewFile(ctx context.Context, required requirePass) error {
 	defer m.saveRecord(ctx)
 	stored, _, err := m.latest()
@@ -316,16 +341,19 @@ func (m *Manager) reviewFile(ctx context.Context, required requirePass) error {
 	return nil
 }
 
-// Rewritten records that CONFIG REWRITE has put the current requirepass into the node's settings.
+// Rewritten notifies the manager that CONFIG REWRITE has saved the current requirepass to the
+// node's settings.
 func (m *Manager) Rewritten(ctx context.Context) {
 	password := m.live.Load().RequirePass
-	_ = m.exclusively(ctx, func(ctx context.Context) error { // after an error, the next edit is a conflict
+	// The error can be ignored. Its only consequence is that the next edit is reported as a
+	// conflict.
+	_ = m.exclusively(ctx, func(ctx context.Context) error {
 		return m.reviewFile(ctx, requirePass{password, password != m.required.password || m.required.edited})
 	})
 }
 
-// adoptFile records that a person has made the users file and the stored users equal. The caller holds
-// changing.
+// adoptFile records that an operator has brought the users file and the stored users into agreement
+// with ACL LOAD or ACL SAVE. The caller must hold m.changing.
 func (m *Manager) adoptFile(ctx context.Context, file, stored userSet) error {
 	configured, err := m.complete(file, m.required, stored, stored)
 	if err != nil {

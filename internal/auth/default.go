@@ -5,24 +5,31 @@ import (
 	"maps"
 )
 
-// requirePass is the setting of that name. It gives the user default a password if the users file does not.
+// requirePass tracks the requirepass setting, which sets the default user's password unless the
+// users file already does.
 //
-// A flag or a variable keeps its value after CONFIG SET has replaced the password. So the value counts
-// only once: when it differs from that of the last start. After that, the setting only means that default
-// keeps the passwords that it has.
+// A flag or environment variable still holds the old value after CONFIG SET has replaced the
+// password, and a restart must not restore that old password. The value is therefore applied only
+// once, when it differs from the value at the previous startup. After that, the setting only means
+// that the default user keeps its current passwords.
 type requirePass struct {
-	password string // "": not set
-	edited   bool   // the cluster has not got this value yet
+	password string // empty if not set
+	edited   bool   // this value has not been applied to the cluster yet
 }
 
-// complete returns the users of a file together with the user default. The result is to replace the users
-// in before, and to be compared with them and with those in stored. Both may be empty.
+// complete returns the full set of configured users: the users in file plus the default user, with
+// requirepass applied.
+//
+// before is the set of users that the result will replace, and stored is the cluster's current set.
+// Either may be empty. complete reuses their password hashes where possible, so that the result can
+// be compared with them.
 func (m *Manager) complete(file userSet, required requirePass, before, stored userSet) (userSet, error) {
 	users := maps.Clone(file)
 	d := m.clientDialect()
 	if users[DefaultName] == nil {
-		// As in Redis, default then has all rights and no password. But a missing line must not give that
-		// to clients who had less.
+		// As in Redis, a file that omits the default user gives it full permissions and no
+		// password. However, removing the line must not grant that access to clients that did not
+		// have it before, so in that case the user is disabled instead.
 		users[DefaultName] = d.newDefault()
 		hadAll := len(before) == 0 || (before.open() && before[DefaultName].Unrestricted())
 		if required.password == "" && !hadAll {
@@ -34,7 +41,8 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 	}
 	hashes := before.defaultPasswords()
 	if required.edited || len(hashes) == 0 {
-		// A new hash has a new salt, and would look like a new password. So look for an existing one.
+		// A fresh hash would have a new salt and so would look like a password change. Reuse an
+		// existing hash of the same password if there is one.
 		hashes = stored.defaultPasswords().matching(required.password, m.derive)
 	}
 	if len(hashes) == 0 {
@@ -54,7 +62,8 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 	return users, nil
 }
 
-// StartsOpen reports whether the configured users let a client in without a password.
+// StartsOpen reports whether the users configured at startup allow clients to connect without a
+// password.
 func (m *Manager) StartsOpen() bool { return m.first.open() }
 
 func (s userSet) defaultPasswords() passwords {
@@ -64,5 +73,6 @@ func (s userSet) defaultPasswords() passwords {
 	return s[DefaultName].passwords
 }
 
-// usesRequirePass reports whether the users of a file leave the password of default to that setting.
+// usesRequirePass reports whether requirepass determines the default user's password. That is the
+// case if s omits the default user or enables it without a password.
 func (s userSet) usesRequirePass() bool { return s[DefaultName] == nil || s.open() }

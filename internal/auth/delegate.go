@@ -2,21 +2,25 @@ package auth
 
 import "sync"
 
-// A forwarding node or router checks the commands of its clients. But the commands of a script are known only
-// on the node that runs it. So the request carries the user's rules, and that node limits the rights of
-// the sender to them. The node need not know the user.
+// This file implements delegation of permissions between servers. A node or router checks its own
+// clients' commands before it forwards them, but the commands inside a script are known only on the
+// node that runs it. The forwarded request therefore carries the user's rules, and the executing
+// node restricts the sender's permissions to those rules. The executing node does not need to know
+// the user.
 
-// maxDelegatedBytes limits the memory of the compiled rules that a node keeps.
+// maxDelegatedBytes is the memory limit for a node's cache of compiled rules.
 const maxDelegatedBytes = 4 * maxRuleBytes
 
-// delegations remembers compiled rules. When it is full, it forgets all of them.
+// delegations caches compiled rules. When the cache is full, it is cleared entirely.
 type delegations struct {
 	mu    sync.RWMutex
-	users map[string]*User // guarded by mu; by their rules
+	users map[string]*User // guarded by mu; keyed by rule text
 	bytes int              // guarded by mu
 }
 
-// Delegation returns the arguments for Users.Delegated. A command must be allowed by each of them.
+// Delegation encodes the user's permissions so that they can be passed to Users.Delegated on
+// another node. Each element is a list of rules, and a command must be allowed by all of them. The
+// result is empty for an unrestricted user.
 func (u *User) Delegation() (rules [][]byte) {
 	for ; u != nil; u = u.also {
 		if !u.all {
@@ -26,7 +30,8 @@ func (u *User) Delegation() (rules [][]byte) {
 	return rules
 }
 
-// Delegated returns a user with a name and the rights that a result of Delegation describes.
+// Delegated returns a user with the given name and the permissions encoded in rules, which must
+// come from User.Delegation.
 func (s *Users) Delegated(name string, rules [][]byte) (*User, error) {
 	user := everybody
 	for _, text := range rules {
@@ -40,6 +45,8 @@ func (s *Users) Delegated(name string, rules [][]byte) (*User, error) {
 	return user, nil
 }
 
+// compile returns a user that is built from one element of a delegation, using the cache if
+// possible.
 func (s *Users) compile(text []byte) (*User, error) {
 	d := &s.delegations
 	d.mu.RLock()
@@ -74,8 +81,9 @@ func (s *Users) compile(text []byte) (*User, error) {
 	return user, nil
 }
 
-// allowSources adds EVAL where EVALSHA is allowed. The sender replaces one by the other if the node
-// lacks the script, after it has checked the client's command.
+// allowSources allows EVAL in every selector that allows EVALSHA, and likewise for the read-only
+// variants. This is necessary because, if the executing node does not have a script, the sender
+// rewrites EVALSHA as EVAL after it has authorized the client's command.
 func (s *Users) allowSources(u *User) {
 	for _, selector := range u.selectors {
 		for _, suffix := range []string{"", "_ro"} {
@@ -86,8 +94,8 @@ func (s *Users) allowSources(u *User) {
 	}
 }
 
-// Narrow returns a new user with the name of u, and only the rights that both u and other have. u must
-// not be a result of Narrow. Users.Current does not update the result.
+// Narrow returns a new user that has u's name and the intersection of u's and other's permissions.
+// u must not itself be a result of Narrow. The returned user is not updated by Users.Current.
 func (u *User) Narrow(other *User) *User {
 	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, rights: u.rights}
 	switch {

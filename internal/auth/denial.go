@@ -7,10 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Reason says which right a user lacks. If all selectors refuse a command, the highest reason counts.
+// Reason identifies the kind of permission that a user is missing. If every selector rejects a
+// command, the highest Reason is reported, because that selector came closest to allowing it.
 type Reason uint8
 
-// The reasons.
+// The reasons, in the order in which they are checked.
 const (
 	permitted Reason = iota
 	NoDatabase
@@ -19,25 +20,28 @@ const (
 	NoChannel
 )
 
-// String returns the reason's name in ACL LOG.
+// String returns the reason's name as shown by ACL LOG.
 func (r Reason) String() string { return [...]string{"", "database", "command", "key", "channel"}[r] }
 
-// Denial is the error for every request that a user lacks a right for. It wraps the *resp.Error for the client.
+// Denial is the error returned when a user does not have permission for a request. It wraps the
+// *resp.Error that is sent to the client.
 type Denial struct {
 	Reason Reason
 	User   string
-	// Command is what the user has tried: a Redis command such as "config|get", an operation such as
-	// "native.PUT", or the path of an HTTP request.
+	// Command is the denied request: a Redis command such as "config|get", a native operation such
+	// as "native.PUT", or the path of an HTTP request.
 	Command string
-	Object  string // the command, key, channel or database
-	// Needs has the rules that would allow a Command that is no Redis command.
+	Object  string // the denied command, key, channel or database
+	// Needs describes the rules that would allow the request. It is set only if Command is not a
+	// Redis command.
 	Needs string
 
-	database int    // of a key; 0 is not shown
-	option   string // of SORT, if Object is its pattern
+	database int    // the key's database; omitted from the message if 0
+	option   string // "BY" or "GET" if Object is a SORT pattern
 }
 
-// Deny returns the Denial for a command that counts as an action which the user may not take.
+// Deny returns the Denial for a request that requires action a, which the user is not allowed to
+// perform. command names the request in the error message.
 func (u *User) Deny(command string, a Action) *Denial {
 	needs := "+" + actionCommands[a].name
 	switch a {
@@ -49,7 +53,7 @@ func (u *User) Deny(command string, a Action) *Denial {
 	return &Denial{Reason: NoCommand, User: u.Name, Command: command, Object: command, Needs: needs}
 }
 
-// DenyKey returns the Denial for a command that the user may not run on a stored key.
+// DenyKey returns the Denial for a command that the user may not run on the given stored key.
 func (u *User) DenyKey(command string, stored []byte) *Denial {
 	db, key := database.Split(stored)
 	return &Denial{Reason: NoKey, User: u.Name, Command: command, Object: string(key), database: db}
@@ -57,18 +61,21 @@ func (u *User) DenyKey(command string, stored []byte) *Denial {
 
 func (d *Denial) Error() string { return d.Unwrap().Error() }
 
-// maxShownBytes is how much of a key or channel a reply repeats.
+// maxShownBytes is the maximum number of bytes of a key or channel name that an error message
+// includes.
 const maxShownBytes = 100
 
-// Unwrap returns the reply. It begins with the text of Redis, which programs look for. Then it names the user, the
-// command and the key, unless Redis has done so:
+// Unwrap returns the error reply for the client. The reply begins with Redis's text, because
+// applications match on it. If that text does not identify the user, the command and the key, they
+// are appended:
 //
 //	NOPERM No permissions to access a key (user shop may not run 'get' on the key "price:1")
 func (d *Denial) Unwrap() error {
 	lacks := "database"
 	where := "in database " + d.Object
 	switch {
-	case d.option != "": // the tests of Valkey compare the whole text
+	case d.option != "":
+		// Valkey's tests compare this text exactly, so nothing can be appended.
 		return resp.Errf("%s option of SORT denied due to insufficient ACL permissions.", d.option)
 	case d.Needs != "":
 		return resp.Errorf("NOPERM", "%s (it needs %s)", d.Explain(), d.Needs)
@@ -90,7 +97,7 @@ func (d *Denial) Unwrap() error {
 		lacks, d.User, d.Command, where)
 }
 
-// Explain returns the reply of ACL DRYRUN.
+// Explain returns the denial as worded by ACL DRYRUN.
 func (d *Denial) Explain() string {
 	switch d.Reason {
 	case NoCommand:

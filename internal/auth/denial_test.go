@@ -24,7 +24,7 @@ func TestDenial_BeginsAsInRedisAndNamesUserCommandAndKey(t *testing.T) {
 		"NOPERM No permissions to access database (user u may not run 'select' in database 2)":                refusal("SELECT 2"),
 		"NOPERM No permissions to access database (user u may not run 'flushall' in a database that it uses)": refusal("FLUSHALL"),
 
-		// Programs compare these two texts as a whole.
+		// Clients compare these two messages in full, so nothing may be appended to them.
 		"NOPERM User u has no permissions to run the 'del' command":         refusal("DEL a"),
 		"ERR BY option of SORT denied due to insufficient ACL permissions.": refusal("SORT a BY b*"),
 

@@ -1,58 +1,84 @@
-// Package auth has the users of a server and decides what they may do. The model is that of Redis's ACL,
-// with the databases of Valkey. There is also a limit on failed logins.
+// Package auth implements authentication and access control. It manages a cluster's users, verifies
+// logins, limits the rate of failed logins, and decides which requests each user may make. The
+// model is Redis's ACL system, extended with Valkey's per-database permissions.
+//
+// Nodes and routers both use this package, and "server" below means either one. Typical use looks
+// like this:
 //
 //	users, err := auth.NewManager(table, vfs.OS(), settings, logger)
 //	user, err := users.Login(limiter, address, "shop", password)
-//	err = user.Authorize(spec, args, db)            // a command: nil or a *Denial
-//	ok := user.MayOnKey(auth.Get, key, 0)        // a native operation
+//	err = user.Authorize(spec, args, db)  // a Redis command; returns nil or a *Denial
+//	ok := user.MayOnKey(auth.Get, key, 0) // a native protocol operation
 //
-// # Rights
+// # Permissions
 //
-// A user has one or more selectors. Each is a set of commands, with the keys, channels and databases that
-// they may use (selector.go). A command is allowed if one selector allows all of it (authorize.go, quick.go).
-// What a client does without a command counts as one (action.go). Rules such as +@read and %R~shop:*
-// build the selectors (rules.go).
+// A user has one or more selectors. A selector is a set of commands together with the keys,
+// channels and databases that those commands may access (selector.go). A request is allowed if a
+// single selector permits the command and everything that it accesses (authorize.go, with a fast
+// path in quick.go). Selectors are built from ACL rules such as +@read and %R~shop:* (rules.go).
+// Operations that are not Redis commands, such as native protocol requests, require the same
+// permissions as an equivalent command (action.go).
 //
-// # One source
+// Several functions take a "stored key". This is a key in its internal form, which includes a
+// prefix that identifies its database, except in database 0.
 //
-// The users are replicated state: one ACL file (aclfile.go) with a revision, in the meta group.
+// # Replication
+//
+// The users are stored in the meta group, the Raft group that holds cluster-wide metadata. They
+// take the form of a single document in ACL file format (aclfile.go) with a revision number. This
+// stored document is the only source of truth, and every change goes through the same path:
 //
 //	ACL SETUSER, ACL LOAD … (change.go) ─┐  compare-and-swap              each revision
 //	                                     ├─▶ Manager.update ─▶ Store ─▶ Users of each node ─▶ logins, requests
 //	an edited users file (configured.go) ┘                        └───▶ Users of each router
 //
-// [Users] is the copy that a server checks against. It is empty at the start, and logins get [ErrLoading].
-// The [Manager] of a node fills it after a majority has confirmed that the node's replica is current. A
-// router asks a node. Two kinds of clients need no stored user: see [User.Guest] and [OperatorName].
+// [Users] is the in-memory copy against which a server checks logins and requests. It is empty at
+// startup, and logins fail with [ErrLoading] until it is populated. On a node, the [Manager]
+// populates it once a majority has confirmed that the node's replica is up to date. A router
+// fetches the users from a node. Two kinds of clients can connect without a stored user; see
+// [User.Guest] and [OperatorName].
 //
 // # Revocation
 //
-// A server checks the rights of its own clients, and the other servers trust it. So they must not work with a server
-// that has old users. Each connection between two servers starts with the newest users ([Users.Newest],
-// [Users.Learn]), and is closed if the other side still has a revision that has expired ([Users.Expired]). A server
-// that has learned of a change late ends the connections that it may have served wrongly ([Users.Revoked]).
+// Each server checks the permissions of its own clients, and the other servers trust the requests
+// that it forwards. They must therefore stop cooperating with a server whose users are out of date.
+// A revision expires a few seconds after it has been replaced, and three mechanisms enforce this:
+//
+//   - Every connection between two servers begins with an exchange of the newest users
+//     ([Users.Newest], [Users.Learn]).
+//   - The connection is closed if the other side is still using an expired revision
+//     ([Users.Expired]).
+//   - A server that learns of a change late closes the client connections that it may have served
+//     with outdated permissions ([Users.Revoked]).
 //
 // # Invariants
 //
-//   - Only hashes of passwords are stored or returned. Errors do not quote text of a file that could be a
-//     password.
-//   - Every new wrong guess needs the same number of PBKDF2 iterations: the most that a user needs. A
-//     repeated one needs none. It does not matter whether the user exists. So its time tells an attacker
-//     nothing. Hashes are compared in constant time.
-//   - An address that is locked out gets the same refusal for right, wrong and repeated passwords.
-//   - Password checks use at most half of the CPUs, so that many logins cannot slow down the existing
-//     connections too much.
-//   - No request is checked against a users file, requirepass, or stored users from before the start.
-//   - A start or a reload never opens a cluster that asks for a login. It never undoes a change of the users,
-//     unless the operator has edited the same user in the command line or redis.conf of a standalone node.
-//   - A change replaces all users at once, or none.
-//   - A User is a snapshot. Code that acts for it later asks Users.Current for the current rights.
-//   - The rules of a user, the caches and the limiter have a maximum size.
+//   - Passwords are stored and returned only as hashes. Errors never quote text from a file that
+//     could be a password.
+//   - The time that a failed login takes reveals nothing, not even whether the user exists. Every
+//     new wrong guess runs the same number of PBKDF2 iterations, the maximum that any user
+//     requires, and a repeated wrong guess runs none. Hashes are compared in constant time.
+//   - A locked-out address receives the same error for correct, wrong and repeated passwords.
+//   - Password checks use at most half of the CPUs, so that a flood of logins cannot starve
+//     existing connections.
+//   - Requests are never checked directly against a users file or requirepass, or against stored
+//     users that have not been confirmed since startup.
+//   - A restart or reload never enables unauthenticated access to a cluster that requires a login.
+//     It also never reverts a change to the users, unless the operator has edited the same user on
+//     a standalone node's command line or in its redis.conf.
+//   - Changes are atomic: either all the affected users are updated or none are.
+//   - A User is an immutable snapshot. Code that acts on a user's behalf later must call
+//     Users.Current to obtain the current permissions.
+//   - A user's rules, the caches and the limiter all have a bounded size.
 //
-// Checking a password takes tens to hundreds of milliseconds. Logins and changes block for that
-// time, so do not call them from an event loop. A successful login is cached while its user has that password,
-// and equal logins share one check. A wrong login is cached for its address, until the users change. The
-// caches hold only a MAC of name and password. Its key exists only in this process.
+// # Cost of password checks
 //
-// There are no password policies, and no logins by certificates. See docs/decisions/0065, 0079, 0108 and 0122.
+// Checking a password takes tens to hundreds of milliseconds. Logins and changes to users block for
+// that long, so do not call them from an event loop. To reduce the cost, identical concurrent
+// logins share one check, and results are cached. A successful login stays cached for as long as
+// the user keeps that password. A failed login is cached per address until the users change. The
+// caches are keyed by a MAC of the name and password, and the MAC key never leaves the process.
+//
+// Password policies and certificate-based logins are not supported. See docs/decisions/0065, 0079,
+// 0108 and 0122.
 package auth

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// hash is a cheap stored password for tests.
+// hash returns the stored form of password, using the minimum number of iterations to keep tests
+// fast.
 func hash(t testing.TB, password string) string {
 	t.Helper()
 	text, err := HashIterations(password, minIterations)
@@ -41,8 +42,9 @@ func TestUsersFile_BadUsersFilesAreRefusedWithAReasonAndNoSecret(t *testing.T) {
 	}
 }
 
-// FuzzUsersFile promises that no file makes the parser panic or spend memory
-// without bound, and that a cluster can store every user it accepts.
+// FuzzUsersFile checks that no input makes the parser panic or allocate an unbounded amount of
+// memory, and that accepted users survive a round trip through the form in which the cluster stores
+// them.
 func FuzzUsersFile(f *testing.F) {
 	h := hash(f, "x")
 	f.Add([]byte("user a on #" + h + " ~x* ~y* +@write\n"))
@@ -58,7 +60,9 @@ func FuzzUsersFile(f *testing.F) {
 		if err != nil && strings.ContainsAny(err.Error(), "\r\n") {
 			t.Errorf("error of several lines: %q", err)
 		}
-		if err != nil || len(data) > 1000 { // the stored form is longer, and may exceed a limit
+		// Skip the round trip for large inputs, because the stored form is longer than the input
+		// and may exceed a size limit.
+		if err != nil || len(data) > 1000 {
 			return
 		}
 		again, err := fast().parse(doc.String())

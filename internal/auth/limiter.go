@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	// maxTracked is the maximum number of addresses that a Limiter remembers (about 1 MiB).
+	// maxTracked is the maximum number of addresses that a Limiter tracks. That many use about 1
+	// MiB.
 	maxTracked = 8192
-	// evictSample is how many addresses it compares to remove one of them.
+	// evictSample is the number of addresses that are sampled to choose one for eviction.
 	evictSample = 16
 )
 
-// LimitedError refuses a login, because too many logins from the address have failed.
+// LimitedError is returned when a login is rejected because too many logins from the same address
+// have failed.
 type LimitedError struct{ RetryAfter time.Duration }
 
 func (e *LimitedError) Error() string {
@@ -22,12 +24,14 @@ func (e *LimitedError) Error() string {
 		e.RetryAfter.Round(time.Second))
 }
 
-// Limiter allows a number of failed logins per minute for each address. It uses a token bucket per address,
-// which starts full and is refilled continuously. IPv6 addresses with the same /64 prefix count as one,
-// because a household or host usually gets a whole /64.
+// Limiter limits the rate of failed logins from each client address. Each address has a token
+// bucket that starts full and refills continuously. IPv6 addresses with the same /64 prefix share a
+// bucket, because a single host or household usually controls an entire /64.
 //
-// The memory is limited. If maxTracked addresses are stored, a new one replaces the one with the fewest
-// failures in a small sample. A nil Limiter allows everything.
+// Memory use is bounded. Once maxTracked addresses are being tracked, each new address evicts the
+// one with the fewest failures in a small sample.
+//
+// A Limiter is safe for concurrent use. A nil Limiter allows every attempt.
 type Limiter struct {
 	perMinute float64
 	clock     func() time.Time
@@ -37,18 +41,19 @@ type Limiter struct {
 	buckets map[netip.Addr]bucket // guarded by mu
 }
 
-// RefusedFunc is told of each attempt that a Limiter refuses. report is set for at most one refusal a minute of
-// each address, so that a lockout cannot flood the log. The function must not use the Limiter.
+// RejectFunc is called for every attempt that a Limiter rejects. report is true at most once a
+// minute per address, so that a lockout cannot flood the log. The function runs with the Limiter's
+// lock held and must not call the Limiter.
 type RefusedFunc func(addr netip.Addr, report bool)
 
 type bucket struct {
 	tokens   float64
-	at       time.Time // time of the last update of tokens
-	reported time.Time // see RefusedFunc
+	at       time.Time // when tokens was last updated
+	reported time.Time // when RejectFunc was last called with report set
 }
 
-// NewLimiter returns a Limiter for perMinute failures. If perMinute is 0, it returns nil: no limit.
-// refused may be nil.
+// NewLimiter returns a Limiter that allows perMinute failures per address per minute. If perMinute
+// is 0, it returns nil, which imposes no limit. onReject may be nil.
 func NewLimiter(perMinute int, clock func() time.Time, refused RefusedFunc) *Limiter {
 	if perMinute <= 0 {
 		return nil
@@ -56,14 +61,16 @@ func NewLimiter(perMinute int, clock func() time.Time, refused RefusedFunc) *Lim
 	return &Limiter{perMinute: float64(perMinute), clock: clock, refused: refused, buckets: map[netip.Addr]bucket{}}
 }
 
-// Take counts an attempt, or returns a *LimitedError.
+// Take consumes a token for a login attempt from addr. It returns a *LimitedError if none is
+// available.
 func (l *Limiter) Take(addr netip.Addr) error { return l.spend(addr, 1) }
 
-// Refund removes an attempt from the count, because the login succeeded.
+// Refund returns the token consumed by Take. Call it when the login succeeds.
 func (l *Limiter) Refund(addr netip.Addr) { _ = l.spend(addr, -1) }
 
-// spend removes tokens from the bucket of an address. Unless it puts one back, it returns a *LimitedError if the
-// bucket has no whole token.
+// spend removes the given number of tokens from addr's bucket, or returns a *LimitedError if the
+// bucket holds less than one token. A negative number is a refund and always succeeds. Zero checks
+// for a lockout without consuming anything.
 func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
 	if l == nil {
 		return nil
@@ -89,17 +96,18 @@ func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
 	return &LimitedError{RetryAfter: time.Duration((1 - b.tokens) / l.perMinute * float64(time.Minute))}
 }
 
-// level returns the number of tokens in the address's bucket. The caller holds mu.
+// level returns the number of tokens in addr's bucket at time now. The caller must hold l.mu.
 func (l *Limiter) level(addr netip.Addr, now time.Time) float64 {
 	b, ok := l.buckets[addr]
 	if !ok {
 		return l.perMinute
 	}
-	elapsed := max(0, now.Sub(b.at).Minutes()) // if the clock was set back, add nothing
+	elapsed := max(0, now.Sub(b.at).Minutes()) // the clock may have moved backward
 	return min(l.perMinute, b.tokens+elapsed*l.perMinute)
 }
 
-// store saves the bucket, or forgets the address if the bucket is full. The caller holds mu.
+// store saves addr's bucket. A full bucket is deleted instead, because it is equivalent to an
+// untracked address. The caller must hold l.mu.
 func (l *Limiter) store(addr netip.Addr, b bucket) {
 	if b.tokens >= l.perMinute {
 		delete(l.buckets, addr)
@@ -111,6 +119,7 @@ func (l *Limiter) store(addr netip.Addr, b bucket) {
 	l.buckets[addr] = b
 }
 
+// evict removes the fullest of evictSample arbitrary buckets. The caller must hold l.mu.
 func (l *Limiter) evict(now time.Time) {
 	var victim netip.Addr
 	fullest := -1.0
@@ -128,12 +137,12 @@ func (l *Limiter) evict(now time.Time) {
 	delete(l.buckets, victim)
 }
 
-// network returns the part of the address that counts: all of an IPv4 address, or the /64 prefix of an IPv6
-// address.
+// network returns the key under which an address is tracked: the whole address for IPv4, or the /64
+// prefix for IPv6.
 func network(addr netip.Addr) netip.Addr {
 	addr = addr.Unmap()
 	if addr.Is6() {
-		return netip.PrefixFrom(addr, 64).Masked().Addr() // without the zone
+		return netip.PrefixFrom(addr, 64).Masked().Addr() // also strips the zone
 	}
 	return addr
 }

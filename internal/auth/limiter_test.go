@@ -60,8 +60,8 @@ func TestLimiter_MemoryOfTheLimiterIsBounded(t *testing.T) {
 	}
 }
 
-// Over any stretch of time an address gets at most its bucket plus what
-// refilled, however attempts, successes and clock jumps are mixed.
+// An address must never be allowed more failed logins than its initial token bucket plus the tokens
+// refilled since, for any sequence of attempts, successes and clock jumps.
 func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		perMinute := rapid.IntRange(1, 20).Draw(t, "perMinute")

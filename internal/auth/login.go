@@ -12,20 +12,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ErrWrong is the error for a wrong password and also for a user who is unknown or off.
+// ErrWrong is returned for a wrong password, an unknown user or a disabled user. The three cases
+// are deliberately indistinguishable.
 var ErrWrong = errors.New("wrong user name or password")
 
-// ErrLoading refuses a login, right or wrong, while the server does not know the users. Never change it.
+// ErrLoading is returned for every login, valid or not, until the server has loaded the users. It
+// must not be modified.
 var ErrLoading = wire.NewError(wire.Loading,
 	"VegaDB is loading the dataset in memory, or waits for the users from a majority of the nodes")
 
-// maxRemembered is the maximum number of cached right logins, and that of wrong ones. Their size is fixed, so
-// each cache stays below 2 MiB. Above it, a random one is removed; then that client's next login needs a full
-// password check.
+// maxCachedLogins is the capacity of each of the two login caches, one for successful and one for
+// failed logins. Entries have a fixed size, so each cache stays below 2 MiB. When a cache is full,
+// a random entry is evicted, and that client's next login requires a full password check.
 const maxRemembered = 4096
 
-// attempt is a login that is in progress, or that was checked and found wrong. user and err are set before done
-// is closed.
+// attempt represents a login that is in progress, or a cached login that has failed. user and err
+// are set before done is closed.
 type attempt struct {
 	done chan struct{}
 	user *User
@@ -37,11 +39,13 @@ type attemptKey struct {
 	mac     [sha256.Size]byte
 }
 
-// Anonymous returns the user of a client that has not logged in: default if that needs no password, a
-// guest, or nil. addr is that of the client.
+// Anonymous returns the user for a client at addr that has not logged in. This is the default user
+// if it does not require a password, or a guest during startup (see User.Guest). Otherwise
+// Anonymous returns nil.
 func (s *Users) Anonymous(addr netip.Addr) *User { return s.withoutPassword(addr, DefaultName) }
 
-// WithoutPassword returns the user if any password logs it in; otherwise nil. It does not block.
+// WithoutPassword returns the named user if a client at addr can log in as that user with any
+// password, and nil otherwise. It does not block.
 func (s *Users) WithoutPassword(addr netip.Addr, name string) *User {
 	if !s.Known() {
 		return nil
@@ -58,24 +62,29 @@ func (s *Users) withoutPassword(addr netip.Addr, name string) *User {
 	return u
 }
 
-// Open reports whether the only user of the cluster is default, without a password.
+// Open reports whether the default user is the cluster's only user and does not require a password.
 func (s *Users) Open() bool {
 	t := s.table.Load()
 	return t.revision != 0 && len(t.users) == 1 && t.users.open()
 }
 
-// Authenticate returns the user if the password is correct; otherwise ErrWrong. It blocks during the
-// password check, unless the login is cached.
+// Authenticate returns the named user if the password is correct, and ErrWrong otherwise. Unless
+// the login is cached, it blocks while the password is checked.
 func (s *Users) Authenticate(name, password string) (*User, error) {
 	return s.Login(nil, netip.Addr{}, name, password)
 }
 
-// Login is like Authenticate, but limits failures from addr. Every attempt counts as a failure until it
-// succeeds, so simultaneous attempts cannot exceed the limit. Attempts with the same address, name and
-// password count as one while they are simultaneous, because a connection pool opens many connections
-// together. If they are wrong, they count as one until the users change: a program with an old password must
-// not lock out the other clients of its load balancer. The error is ErrWrong, ErrLoading or a *LimitedError.
-// l may be nil.
+// Login is like Authenticate but uses l, which may be nil, to limit the failed logins from addr.
+// The error is ErrWrong, ErrLoading or a *LimitedError.
+//
+// Every attempt counts as a failure until it succeeds, so concurrent attempts cannot exceed the
+// limit. However, identical attempts (same address, name and password) count only once in two
+// cases:
+//
+//   - While they run concurrently, because a connection pool opens many connections at the same
+//     time.
+//   - If they have failed, until the users change. Otherwise an application that keeps retrying an
+//     old password would lock out every other client behind the same load balancer.
 func (s *Users) Login(l *Limiter, addr netip.Addr, name, password string) (*User, error) {
 	for {
 		if s.isOperator(addr, name, password) {
@@ -91,20 +100,25 @@ func (s *Users) Login(l *Limiter, addr netip.Addr, name, password string) (*User
 		if err != nil {
 			return nil, err
 		}
-		// A check can wait and run for seconds. A password that was replaced meanwhile must not get in.
+		// A check can take seconds, including time spent waiting for its turn. If the password was
+		// changed during that time, the result is stale, so check again.
 		if now := s.Current(u); now != nil && now.sameLogin(u.credentials) {
 			return now, nil
 		}
 	}
 }
 
-// attempt checks a password, or takes the result of an equal check.
+// attempt checks a password, or reuses the result of an identical attempt that is in progress or
+// has already failed.
 func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*User, error) {
 	if len(password) > maxPassword || len(name) > maxNameBytes {
-		return nil, ErrWrong // no user has such a long name or password, so this reveals nothing
+		// No user can have a name or password this long, so returning early reveals nothing.
+		return nil, ErrWrong
 	}
 	if name == OperatorName {
-		return nil, ErrWrong // its client also tries the other nodes, which must not lock its address out
+		// The operator's password is valid on only one node, but its client tries the others too.
+		// Do not count those attempts, or its address would be locked out.
+		return nil, ErrWrong
 	}
 	t := s.table.Load()
 	key := attemptKey{network(addr), s.mac(name, password)}
@@ -118,8 +132,9 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 	if repeated {
 		<-a.done
 		if a.err == ErrWrong {
-			// An address that is locked out gets one reply for all passwords. Otherwise it could try any
-			// number of them, to find the wrong ones that others have sent from the same address.
+			// A locked-out address must receive the same reply for every password. Otherwise an
+			// attacker could make unlimited guesses to discover which wrong passwords other clients
+			// have sent from the same address.
 			return nil, cmp.Or(l.spend(addr, 0), ErrWrong)
 		}
 		return a.user, a.err
@@ -132,7 +147,9 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 	if a.err == nil {
 		l.Refund(addr)
 	}
-	if a.err != ErrWrong { // an attempt that the limiter has refused may have the right password
+	// Cache only wrong passwords. An attempt that the limiter rejected may have had the correct
+	// password.
+	if a.err != ErrWrong {
 		t.mu.Lock()
 		delete(t.attempts, key)
 		t.mu.Unlock()
@@ -141,8 +158,9 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 	return a.user, a.err
 }
 
-// check compares the password with those of the user. It costs the same for all users, known or not,
-// unless a password with a fast hash is right.
+// check verifies the password against the user's hashes. To prevent timing attacks, it pads the
+// work so that every check takes equally long, whether or not the user exists. The exceptions are a
+// cached login and a correct password that has only a fast hash.
 func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*User, error) {
 	var hashes passwords
 	u := t.users[name]
@@ -159,7 +177,9 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	}
 	s.slots <- struct{}{}
 	defer func() { <-s.slots }()
-	if s.logins.matches(mac, hashes) { // the first check may have used older passwords
+	// Check the cache again. The login that we waited for may have used older passwords, and
+	// another may have succeeded since.
+	if s.logins.matches(mac, hashes) {
 		return u, nil
 	}
 	matching := hashes.matching(password, s.derive)
@@ -176,7 +196,8 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	return u, nil
 }
 
-// mac returns the cache key for a name and password. It contains neither of them.
+// mac returns the cache key for a name and password. It is an HMAC, so neither value can be
+// recovered from it.
 func (s *Users) mac(name, password string) (out [sha256.Size]byte) {
 	h := hmac.New(sha256.New, s.macKey[:])
 	h.Write(binary.LittleEndian.AppendUint64(nil, uint64(len(name))))
@@ -186,7 +207,7 @@ func (s *Users) mac(name, password string) (out [sha256.Size]byte) {
 	return out
 }
 
-// putBounded adds an entry to a cache. If the cache is full, a random entry is removed first.
+// putBounded adds an entry to a cache, first evicting a random entry if the cache is full.
 func putBounded[K comparable, V any](cache map[K]V, key K, value V) {
 	if len(cache) >= maxRemembered {
 		for k := range cache {

@@ -6,12 +6,14 @@ import (
 	"sync"
 )
 
-// loginCache lets all clients with the same name and right password share one slow hash. Its keys are results
-// of Users.mac. An entry only says which stored hash a password has, so no change of the users can make it wrong.
+// loginCache caches successful logins, so that all clients that use the same name and password
+// share one slow hash computation. It is keyed by Users.mac. An entry records only which stored
+// hash a password matched, not that the login is allowed, so entries never need to be invalidated
+// when the users change.
 type loginCache struct {
 	mu       sync.Mutex
 	right    map[[sha256.Size]byte]stored        // guarded by mu
-	checking map[[sha256.Size]byte]chan struct{} // guarded by mu; at most one for each login in progress
+	checking map[[sha256.Size]byte]chan struct{} // guarded by mu; checks in progress
 }
 
 func newLoginCache() *loginCache {
@@ -21,7 +23,7 @@ func newLoginCache() *loginCache {
 	}
 }
 
-// matches reports whether a login is known to have one of the hashes.
+// matches reports whether the login identified by mac is known to match one of the hashes.
 func (c *loginCache) matches(mac [sha256.Size]byte, hashes passwords) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -35,8 +37,9 @@ func (c *loginCache) remember(mac [sha256.Size]byte, hash stored) {
 	putBounded(c.right, mac, hash)
 }
 
-// awaitEqual waits for the check of an equal login. If there is none, later equal logins wait until the caller
-// calls finish.
+// awaitEqual deduplicates concurrent checks of the same login. If a check is already running,
+// awaitEqual waits for it to finish. Otherwise it registers the caller's check, and identical
+// logins wait until the caller calls finish.
 func (c *loginCache) awaitEqual(mac [sha256.Size]byte) (finish func()) {
 	c.mu.Lock()
 	if done, running := c.checking[mac]; running {

@@ -16,62 +16,67 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Store is a node with a disk, which has a replica of the cluster's users. It passes each revision that
-// it applies to Manager.Changed.
+// Store is the Manager's interface to the node's persistent replica of the cluster's users. The
+// Store must pass every revision that it applies to Manager.Changed. In-memory nodes do not have a
+// Store.
 type Store interface {
-	// SyncUsers returns when Changed has got all revisions that were committed before the call. It
-	// returns an error if no majority confirms that in a few seconds.
+	// SyncUsers returns once every revision that was committed before the call has been passed to
+	// Changed. It returns an error if a majority does not confirm this within a few seconds.
 	SyncUsers(ctx context.Context) error
-	// SwapUsers stores document as the revision after seen, unless that revision exists already. It
-	// returns when Changed has got that revision.
+	// SwapUsers is a compare-and-swap. It stores document as revision seen+1, unless that revision
+	// already exists. In either case it returns once that revision has been passed to Changed.
 	SwapUsers(ctx context.Context, seen uint64, document string) (swapped bool, err error)
-	// LoadUsersRecord returns the lines that SaveUsersRecord has written on this node; "": none.
+	// LoadUsersRecord returns the text that SaveUsersRecord last wrote on this node, or "" if there
+	// is none.
 	LoadUsersRecord() (string, error)
 	SaveUsersRecord(ctx context.Context, lines string) error
-	// NewOperatorPassword writes a new password into the data directory. After an error, it returns the
-	// old one if there is one.
+	// NewOperatorPassword generates a new operator password and writes it to the data directory. If
+	// that fails, it returns the previous password, if any, along with the error.
 	NewOperatorPassword() (string, error)
 }
 
-// Manager keeps the Users of a node equal to those of its cluster, and makes all changes of them. It is
-// safe for concurrent use.
+// Manager keeps a node's Users in sync with the cluster, and carries out all changes to the users,
+// whether they come from ACL commands or from the node's settings. It is safe for concurrent use.
 type Manager struct {
 	*Users
-	fs      vfs.FS // of the users file
+	fs      vfs.FS // used to access the users file
 	logger  *slog.Logger
-	store   Store          // nil: the node keeps everything in memory
-	started *config.Server // the settings at the start of the process
+	store   Store          // nil on an in-memory node
+	started *config.Server // settings at startup
 	live    atomic.Pointer[config.Server]
-	first   userSet // the configured users at the start
-	// revisionAtStart is record.revision as Attach has found it.
+	first   userSet // configured users at startup
+	// revisionAtStart is the value of record.revision that Attach loaded from disk.
 	revisionAtStart uint64
 
-	wake      chan struct{}          // tells Run that there is a new revision
-	accepting chan struct{}          // closed when the node begins to accept logins
-	problem   atomic.Pointer[string] // why the users file is not applied; nil: it is
+	wake      chan struct{}          // notifies Run of a new revision
+	accepting chan struct{}          // closed when the node starts accepting logins
+	problem   atomic.Pointer[string] // why the users file was not applied, or nil
 
-	// changing is held from reading the users until their change is stored. It is locked before latestMu.
-	// It is a channel, so that a client can stop waiting.
+	// changing is a lock that serializes changes. It is held from the time the users are read until
+	// the change is stored, and must be acquired before latestMu. It is implemented as a channel so
+	// that a waiting client can time out.
 	changing chan struct{}
-	file     userSet     // guarded by changing; as last read; nil: the file is unreadable
+	file     userSet     // guarded by changing; users file as last read, nil if unreadable
 	record   record      // guarded by changing
 	required requirePass // guarded by changing
-	// recordIncomplete is set from a start with a damaged record, or with one of release 0.1.0, until the cluster
-	// has the edits of the file. Guarded by changing.
+	// recordIncomplete is set if the record found at startup was corrupt or was written by release
+	// 0.1.0. It is cleared once the users file has no pending edit. Guarded by changing.
 	recordIncomplete bool
-	saved            string // guarded by changing; record as it is on the disk
+	saved            string // guarded by changing; text of the record on disk
 
-	// changedUsers belongs to the record. Changed adds to it before Document returns the new revision.
+	// changedUsers is persisted as part of the record. Changed updates it before the new revision
+	// becomes visible through Document.
 	changedUsers changedUsers
 
 	latestMu sync.Mutex
-	document string // guarded by latestMu; the newest users in this node's log
+	document string // guarded by latestMu; newest users in this node's log
 	revision uint64 // guarded by latestMu
-	serving  bool   // guarded by latestMu; Users get each new revision
+	serving  bool   // guarded by latestMu; whether new revisions take effect
 }
 
-// NewManager reads the users file of the settings. With the setting in-memory, its users apply immediately.
-// Otherwise the node has no users until Attach and Run have been called. logger may be nil.
+// NewManager creates a Manager and reads the configured users. On an in-memory node, those users
+// take effect immediately. Any other node has no users until Attach and Run have been called.
+// logger may be nil.
 func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, logger *slog.Logger) (*Manager, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	m := &Manager{
@@ -96,7 +101,8 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 	if err != nil {
 		return nil, err
 	}
-	if _, err := m.parseStored(m.FirstUsers()); err != nil { // it can be longer than the file
+	// The stored form can be longer than the file, so check that it is also within the size limits.
+	if _, err := m.parseStored(m.FirstUsers()); err != nil {
 		return nil, err
 	}
 	if settings.RequirePass != "" && !m.file.usesRequirePass() {
@@ -110,13 +116,16 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 	return m, nil
 }
 
-// FirstUsers returns the users of a cluster that this node begins.
+// FirstUsers returns the initial users, in ACL file format, for use if this node creates a new
+// cluster.
 func (m *Manager) FirstUsers() string { return m.first.String() }
 
-// Configure passes on the settings after a CONFIG SET. They count for later commands of clients.
+// Configure updates the settings after a CONFIG SET. The new settings apply to subsequent client
+// commands.
 func (m *Manager) Configure(settings *config.Server) { m.live.Store(settings) }
 
-// Attach connects the manager with its node, before the node loads its data and serves clients.
+// Attach connects the manager to the node's store. It must be called before the node loads its data
+// or serves clients.
 func (m *Manager) Attach(store Store) {
 	m.store = store
 	if err := m.loadRecord(); err != nil {
@@ -130,9 +139,12 @@ func (m *Manager) Attach(store Store) {
 	}
 }
 
-// Run gets the current users from a majority, applies an edited users file, and only then lets clients
-// in. Call it when the node has loaded its data. It returns nil when ctx ends. It returns an error, and lets
-// nobody in, if a standalone node cannot apply its settings.
+// Run waits for a majority to confirm the current users, applies any pending edit to the configured
+// users, and only then starts accepting logins. It then follows changes to the users until ctx is
+// done, and returns nil. Call it after the node has loaded its data.
+//
+// If a standalone node cannot apply its settings, Run returns an error without ever accepting
+// logins.
 func (m *Manager) Run(ctx context.Context) error {
 	password, err := m.store.NewOperatorPassword()
 	if err != nil {
@@ -169,7 +181,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-m.wake:
-			// Only a start and SIGHUP report errors of the file.
+			// Errors in the users file are reported only at startup and on SIGHUP.
 			_ = m.exclusively(ctx, func(ctx context.Context) error { return m.reviewFile(ctx, m.required) })
 		case <-ctx.Done():
 			return nil
@@ -177,7 +189,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// Accepting returns a channel that is closed when the node begins to accept logins.
+// Accepting returns a channel that is closed when the node starts accepting logins.
 func (m *Manager) Accepting() <-chan struct{} { return m.accepting }
 
 func (m *Manager) acceptLogins() {
@@ -191,7 +203,8 @@ func (m *Manager) acceptLogins() {
 	}
 }
 
-// Changed takes a revision of the users from the log. It ignores one that is not newer than the last.
+// Changed delivers a revision of the users from this node's log. It ignores any revision that is
+// not newer than the last one.
 func (m *Manager) Changed(document string, revision uint64) {
 	m.latestMu.Lock()
 	defer m.latestMu.Unlock()
@@ -205,29 +218,33 @@ func (m *Manager) Changed(document string, revision uint64) {
 	timeutil.Signal(m.wake)
 }
 
-// Receive takes the users of another node. They apply to logins and requests. Changes of the users, and the
-// record of the users file, depend only on this node's log.
+// Receive delivers users that were sent by another node, which may be ahead of this node's log.
+// They take effect for logins and requests only. Changes to the users and the users file record are
+// always based on this node's own log.
 func (m *Manager) Receive(update wire.UsersUpdate) {
 	m.latestMu.Lock()
 	defer m.latestMu.Unlock()
 	m.learn(update)
 }
 
-// learn passes an update to Users. The caller holds latestMu.
+// learn passes an update on to m.Users. The caller must hold m.latestMu.
 func (m *Manager) learn(update wire.UsersUpdate) {
 	m.logUnusable(m.Learn(update))
 	if !m.serving && !m.Known() && update.Document != "" && update.Document != m.FirstUsers() {
-		m.Forget() // the cluster has users now, so there are no guests any more
+		// The cluster now has users of its own, so guests are no longer admitted.
+		m.Forget()
 	}
 }
 
-// noteChanges adds the users that a new revision changes to changedUsers. The caller holds latestMu.
+// trackChanges adds the users that differ in a new revision to m.changedUsers. The caller must hold
+// m.latestMu.
 func (m *Manager) noteChanges(document string, revision uint64) {
 	switch {
-	case !m.serving && revision <= m.revisionAtStart: // the record has these changes
+	case !m.serving && revision <= m.revisionAtStart: // already included in the record
 	case revision == m.revision+1:
 		m.changedUsers.add(differingLines(m.document, document)...)
-	default: // the node has skipped revisions, for example by a snapshot
+	default:
+		// Revisions were skipped, for example by a snapshot, so any user may have changed.
 		m.changedUsers.add(anyUser)
 	}
 }
@@ -238,7 +255,8 @@ func (m *Manager) logUnusable(err error) {
 	}
 }
 
-// Problem returns what an operator has to know about the users of this node; "": nothing.
+// Problem describes any problem with this node's users that requires an operator's attention. It
+// returns "" if there is none.
 func (m *Manager) Problem() string {
 	if !m.Known() {
 		return "it accepts no login until a majority of the nodes confirms the users"
@@ -249,10 +267,12 @@ func (m *Manager) Problem() string {
 	return ""
 }
 
-// changeTimeout limits a change of the users, with the time in which it waits for other changes.
+// changeTimeout is the timeout for a change to the users, including time spent waiting for other
+// changes.
 const changeTimeout = time.Minute
 
-// exclusively runs f with the lock changing.
+// exclusively runs f while holding m.changing. It returns errBusy if it cannot acquire the lock in
+// time.
 func (m *Manager) exclusively(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
@@ -265,7 +285,7 @@ func (m *Manager) exclusively(ctx context.Context, f func(context.Context) error
 	return f(ctx)
 }
 
-// Sync returns when the node has all changes of the users that were complete before the call.
+// Sync waits until this node has applied every change to the users that completed before the call.
 func (m *Manager) Sync(ctx context.Context) error {
 	if m.store == nil {
 		return nil
@@ -273,23 +293,24 @@ func (m *Manager) Sync(ctx context.Context) error {
 	return m.store.SyncUsers(ctx)
 }
 
-// Document returns the newest users in this node's log, as the arguments for Users.Install.
+// Document returns the newest users in this node's log, in the form that Users.Install accepts.
 func (m *Manager) Document() (document string, revision uint64) {
 	m.latestMu.Lock()
 	defer m.latestMu.Unlock()
 	return m.document, m.revision
 }
 
-// latest is Document with parsed users.
+// latest is like Document but parses the users.
 func (m *Manager) latest() (users userSet, revision uint64, err error) {
 	document, revision := m.Document()
 	users, err = m.parseStored(document)
 	return users, revision, err
 }
 
-// update is the only way in which users change. It stores the users that edit makes of the current ones,
-// with a compare-and-swap. If another node was faster, it calls edit again. by names the author in the
-// log. The caller holds changing.
+// update is the single path through which the users change. It calls edit with the current users
+// and stores the result with a compare-and-swap. If another node changed the users first, it calls
+// edit again with the new users. by identifies the author in log messages. The caller must hold
+// m.changing.
 func (m *Manager) update(ctx context.Context, by string, edit func(stored userSet) (userSet, error)) error {
 	for {
 		stored, revision, err := m.latest()
@@ -316,7 +337,7 @@ func (m *Manager) update(ctx context.Context, by string, edit func(stored userSe
 }
 
 func (m *Manager) swap(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
-	if _, err := m.parseStored(document); err != nil { // for the limits
+	if _, err := m.parseStored(document); err != nil { // enforces the size limits
 		return false, err
 	}
 	if m.store == nil {

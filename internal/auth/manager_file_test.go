@@ -8,6 +8,9 @@ import (
 	"testing/synctest"
 )
 
+// These tests cover how edits to a node's users file reach the cluster's replicated users. Most run
+// twice through bothWays, applying the file once with a restart and once with a reload.
+
 func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
 	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
 		first := r.add(opsWith("a"), "")
@@ -17,7 +20,8 @@ func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
 		r.want("ops", "b")
 		apply(first)
 		r.want("ops", "b")
-		for _, password := range []string{"b", "c"} { // the same edit, then the next one
+		// The first node now receives the edit that was already applied, followed by a new edit.
+		for _, password := range []string{"b", "c"} {
 			first.edit(opsWith(password))
 			apply(first)
 			r.want("ops", password)
@@ -26,6 +30,9 @@ func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
 	})
 }
 
+// A client changes a password, and the file is then edited without that change. Applying the file
+// would revert the password, so the nodes report a conflict until an operator resolves it with ACL
+// LOAD.
 func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.T) {
 	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
 		file := opsWith("a") + "user former on >a\n"
@@ -96,6 +103,9 @@ func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
 	})
 }
 
+// Every node's file gains a user, one node applies the edit, and a client then deletes the user.
+// Restarting the other nodes, including one that was isolated at the time, must not recreate the
+// user.
 func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
 		first := r.add(opsWith("a"), "")
@@ -156,8 +166,10 @@ func TestRecord_IfItIsDamagedAnEditIsAnError(t *testing.T) {
 	})
 }
 
-// Under systemd, a node sees a copy of its file from its start. So it never sees that the cluster has got the
-// edit that it will find next.
+// Under systemd, a node reads a copy of its users file that was made at startup. It therefore
+// cannot see that another node has already applied the edit that it will find at its next startup.
+// In this test, a client deletes the user that such an edit added, and the late node must not add
+// the user again.
 func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 	edited := opsWith("a") + "user visitor on >a ~* &* +@all\n"
 	for name, meanwhile := range map[string]func(*testNode){
@@ -190,7 +202,7 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 
 			late.edit(opsWith("a"))
 			apply(late)
-			late.edit(opsWith("b")) // a new edit of another user
+			late.edit(opsWith("b")) // a new edit, to a different user
 			apply(late)
 			late.wantProblem("")
 			r.want("ops", "b")
@@ -252,7 +264,7 @@ func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {
 		late.cutOff = true
 		first.set("ops resetpass >b")
 		first.set("ops resetpass >a")
-		late.applied = len(r.revisions) // by a snapshot
+		late.applied = len(r.revisions) // as if by installing a snapshot
 		late.edit(opsWith("b"))
 		late.restart()
 		late.reconnect()

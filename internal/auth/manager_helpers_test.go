@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// register stands for the meta group: the revisions of the users, and the nodes that get them.
+// fakeMeta is a fake meta group. It stores every revision of the users and delivers the revisions
+// to its nodes.
 type register struct {
 	t         *testing.T
 	mu        sync.Mutex
@@ -23,7 +24,7 @@ type register struct {
 	nodes     []*testNode
 }
 
-// testNode is a machine with a users file and a data directory. It implements Store.
+// testNode simulates a node with its own users file and data directory. It implements Store.
 type testNode struct {
 	*Manager
 	r        *register
@@ -31,18 +32,20 @@ type testNode struct {
 	settings config.Server
 	log      strings.Builder
 	stop     func()
-	ended    chan error // gets the result of Run
+	ended    chan error // receives the result of Run
 
-	applied int    // revision of its replica
-	record  string // the file USERS
+	applied int    // last revision that the node has applied
+	record  string // contents of the USERS file
 	cutOff  bool
 }
 
+// inBubble runs test in a synctest bubble with an empty fake meta group.
 func inBubble(t *testing.T, test func(*testing.T, *register)) {
 	synctest.Test(t, func(t *testing.T) { test(t, &register{t: t}) })
 }
 
-// add starts a new node. file and password may be empty. The first node begins the cluster.
+// add starts a new node with the given users file contents and requirepass, either of which may be
+// empty. The first node bootstraps the cluster, and later nodes join it.
 func (r *register) add(file, password string) *testNode {
 	n := &testNode{r: r, files: vfs.NewMem(), stop: func() {}}
 	n.settings = config.Server{RequirePass: password, ACLPasswordHash: config.HashSHA256}
@@ -84,7 +87,8 @@ func (n *testNode) restart() {
 	synctest.Wait()
 }
 
-// reconnect ends cutOff, and waits for a starting node to notice.
+// reconnect ends the node's isolation and waits long enough for a node that is starting up to
+// notice.
 func (n *testNode) reconnect() {
 	n.r.mu.Lock()
 	n.cutOff = false
@@ -93,7 +97,8 @@ func (n *testNode) reconnect() {
 	synctest.Wait()
 }
 
-// deliver lets all nodes apply the revisions. The caller holds mu.
+// deliver applies all outstanding revisions on every node that is not isolated. The caller must
+// hold mu.
 func (r *register) deliver() {
 	for _, n := range r.nodes {
 		for ; !n.cutOff && n.applied < len(r.revisions); n.applied++ {
@@ -131,7 +136,7 @@ func (n *testNode) SaveUsersRecord(_ context.Context, lines string) error {
 	return nil
 }
 
-// set executes ACL SETUSER.
+// set runs ACL SETUSER with the space-separated arguments in line.
 func (n *testNode) set(line string) {
 	n.r.t.Helper()
 	words := strings.Fields(line)
@@ -139,7 +144,8 @@ func (n *testNode) set(line string) {
 	synctest.Wait()
 }
 
-// want checks at all nodes with which of the passwords a, b and c a user logs in.
+// want tries the passwords "a", "b" and "c" for a user on every node, and checks that exactly those
+// listed in passwords are accepted. For example, "ab" means that "a" and "b" work but "c" does not.
 func (r *register) want(name, passwords string) {
 	r.t.Helper()
 	for i, n := range r.nodes {
@@ -155,7 +161,8 @@ func (r *register) want(name, passwords string) {
 	}
 }
 
-// wantProblem checks that Problem contains a text, or is empty.
+// wantProblem checks that Problem contains text. If text is empty, it checks that there is no
+// problem.
 func (n *testNode) wantProblem(text string) {
 	n.r.t.Helper()
 	synctest.Wait()
@@ -164,11 +171,14 @@ func (n *testNode) wantProblem(text string) {
 	}
 }
 
+// opsWith returns a users file that disables the default user and defines an administrator named
+// ops with the given password.
 func opsWith(password string) string {
 	return "user default off\nuser ops on >" + password + " ~* &* +@all\n"
 }
 
-// bothWays runs a test with a restart and with SIGHUP as the way to apply a file.
+// bothWays runs test twice, once for each way of applying a users file: restarting the node, and
+// reloading the file as SIGHUP does.
 func bothWays(t *testing.T, test func(t *testing.T, r *register, apply func(*testNode))) {
 	inBubble(t, func(t *testing.T, r *register) { test(t, r, (*testNode).restart) })
 	inBubble(t, func(t *testing.T, r *register) {

@@ -21,7 +21,9 @@ func TestRequirePass_IsAppliedWhenItIsEditedAndNeverReturnsByItself(t *testing.T
 		live.RequirePass = "b"
 		first.Configure(&live)
 		must(t, first.RequirePass(t.Context(), everybody, "b"))
-		for _, password := range []string{"a", "", "b"} { // as before, forgotten, and after CONFIG REWRITE
+		// Restart with the old setting, with no setting, and with the setting that CONFIG REWRITE
+		// would have saved.
+		for _, password := range []string{"a", "", "b"} {
 			first.settings.RequirePass = password
 			first.restart()
 			r.want(DefaultName, "b")
@@ -48,6 +50,8 @@ func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
 	})
 }
 
+// To rotate a password without downtime, a client adds the new password, the nodes restart with it,
+// and a client removes the old one. Both passwords must work until that last step.
 func TestRequirePass_KeepsBothPasswordsOfARotationUntilOneIsRemoved(t *testing.T) {
 	for _, file := range []string{"", "user ops on >a ~* &* +@all\n"} {
 		inBubble(t, func(t *testing.T, r *register) {
@@ -68,7 +72,9 @@ func TestRequirePass_KeepsBothPasswordsOfARotationUntilOneIsRemoved(t *testing.T
 			restartAll("b", "ab")
 			r.nodes[1].set("default <a")
 			r.want(DefaultName, "b")
-			restartAll("c", "c") // without an overlap, the first node replaces the password
+			// When there is no rotation in progress, the first node to restart replaces the
+			// password.
+			restartAll("c", "c")
 		})
 	}
 }
@@ -88,7 +94,8 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 			n.set("default >b")
 			restart("b", "", "ab")
 			restart("b", "", "ab")
-			if peerAddr != config.PeerNone { // only a standalone node lets the setting decide
+			// Only on a standalone node does the setting override a client's change.
+			if peerAddr != config.PeerNone {
 				restart("c", "CONFIG SET requirepass", "ab")
 				n.set("default resetpass >c")
 			}
@@ -126,7 +133,9 @@ func TestRequirePass_WithASaltedHashIsNoEdit(t *testing.T) {
 
 func TestRequirePass_AfterConfigSet(t *testing.T) {
 	const file = "user ops on >a ~* &* +@all\n"
-	// A letter is a restart with that setting. The node begins with a, and CONFIG SET has made it b.
+	// Each key lists the steps to run, and each value is the password expected at the end. A single
+	// letter restarts the node with that requirepass. Before the first step, the node starts with
+	// "a" and CONFIG SET changes the password to "b".
 	for steps, want := range map[string]string{
 		"save edit": "b", "save edit a": "b", "load edit a": "b", "replace a": "b",
 		"rewrite a": "b", "rewrite b": "b", "rewrite c": "c", "rewrite edit b": "b", "rewrite set-a b": "a",

@@ -28,6 +28,9 @@ func TestStart_AcceptsNoLoginUntilAMajorityConfirmsTheUsers(t *testing.T) {
 	})
 }
 
+// A node that last knew the cluster to be open admits anonymous clients as guests, with limited
+// permissions, until it can confirm the current users. The guests must lose access if the cluster
+// has started to require a login.
 func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
 	for rules, stays := range map[string]bool{"default on": true, "app on >a": false, "default >a": false} {
 		inBubble(t, func(t *testing.T, r *register) {

@@ -7,15 +7,18 @@ import (
 	"slices"
 )
 
-// OperatorName is the login for a person who can read the data directory of a node. The node writes a
-// new password for it into that directory at each start. It is not a user of the cluster: it works at
-// one node, only from that node's machine, and also without a majority.
+// OperatorName is a built-in login for anyone who can read a node's data directory. The node writes
+// a new password for it to that directory at every startup. The operator is not one of the
+// cluster's stored users: the password is valid on only that node and only from the same machine,
+// and it works even when no majority is available.
 const OperatorName = "node-operator"
 
-// operator has all rights, because the data directory holds all data anyway. It is never changed.
+// operator has full permissions, because anyone who can read the data directory already has access
+// to all the data. It must not be modified.
 var operator = &User{Name: OperatorName, all: true, credentials: credentials{enabled: true}}
 
-// isOperator reports whether a login is that of the operator. The password is too long to be guessed.
+// isOperator reports whether the credentials are a valid operator login from this machine. These
+// attempts are not rate limited, because the password is too long to guess.
 func (s *Users) isOperator(addr netip.Addr, name, password string) bool {
 	right := s.operatorPassword.Load()
 	if name != OperatorName || right == nil {
@@ -24,12 +27,13 @@ func (s *Users) isOperator(addr netip.Addr, name, password string) bool {
 	return subtle.ConstantTimeCompare([]byte(password), []byte(*right)) == 1 && isOwnAddress(addr)
 }
 
-// isLoopback reports whether a client uses the loopback interface or a Unix socket.
+// isLoopback reports whether a client is connected through the loopback interface or a Unix socket.
 func isLoopback(addr netip.Addr) bool { return !addr.IsValid() || addr.Unmap().IsLoopback() }
 
-// isOwnAddress reports whether a client runs on this machine. A node may listen only on a public address.
+// isOwnAddress reports whether addr belongs to this machine. Checking for loopback is not enough,
+// because a node might listen only on a public address.
 func isOwnAddress(addr netip.Addr) bool {
-	own, _ := net.InterfaceAddrs() // after an error, only loopback counts
+	own, _ := net.InterfaceAddrs() // on error, only loopback addresses match
 	return isLoopback(addr) || slices.ContainsFunc(own, func(a net.Addr) bool {
 		ipNet, ok := a.(*net.IPNet)
 		return ok && ipNet.IP.Equal(addr.AsSlice())

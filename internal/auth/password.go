@@ -15,26 +15,26 @@ import (
 	"strings"
 )
 
-// A stored password has the form
+// A stored password hash has the form
 //
 //	pbkdf2-sha256$<iterations>$<salt>$<hash>
 //
-// with salt and hash in standard base64 without padding.
+// where salt and hash are encoded in standard base64 without padding.
 const (
 	scheme        = "pbkdf2-sha256"
 	iterations    = 600_000 // recommended by OWASP for PBKDF2-HMAC-SHA256
 	minIterations = 10_000
-	maxIterations = 20_000_000 // with more, one login would use a CPU for seconds
+	maxIterations = 20_000_000 // more would tie up a CPU for seconds per login
 	saltBytes     = 16
 	hashBytes     = sha256.Size
 	maxPassword   = 1024
 )
 
-// Hash returns the password hash for the users file.
+// Hash returns a hash of password in the format used in the users file.
 func Hash(password string) (string, error) { return HashIterations(password, iterations) }
 
-// HashIterations is like Hash, but with a given number of iterations, at least 10,000. Fewer than in Hash
-// are only for tests.
+// HashIterations is like Hash but uses n iterations, which must be at least 10,000. Only tests
+// should use fewer iterations than Hash does.
 func HashIterations(password string, n int) (string, error) {
 	if password == "" {
 		return "", errors.New("the password is empty")
@@ -49,7 +49,8 @@ func HashIterations(password string, n int) (string, error) {
 	return p.text(), err
 }
 
-// derive returns the hash of a password after n iterations. For 0, it is the SHA-256 that Redis stores.
+// derive hashes a password with n iterations of PBKDF2. If n is 0, it returns the unsalted SHA-256
+// hash that Redis uses.
 func derive(password string, salt []byte, n int) ([]byte, error) {
 	if n == 0 {
 		sum := sha256.Sum256([]byte(password))
@@ -58,13 +59,13 @@ func derive(password string, salt []byte, n int) ([]byte, error) {
 	return pbkdf2.Key(sha256.New, password, salt, n, hashBytes)
 }
 
-// stored is a decoded password hash.
+// pwHash is a decoded password hash, together with the parameters that produced it.
 type stored struct {
-	iterations int // 0: SHA-256 without a salt
+	iterations int // 0 means unsalted SHA-256
 	salt, hash []byte
 }
 
-// text returns the password hash as the users file has it.
+// text encodes the hash as it appears in the users file.
 func (s stored) text() string {
 	if s.iterations == 0 {
 		return hex.EncodeToString(s.hash)
@@ -73,8 +74,8 @@ func (s stored) text() string {
 	return fmt.Sprintf("%s$%d$%s$%s", scheme, s.iterations, b64.EncodeToString(s.salt), b64.EncodeToString(s.hash))
 }
 
-// parseStored decodes a password hash. Its errors never quote the text, because it may be a password that
-// was not hashed.
+// parseStored decodes a PBKDF2 password hash. Its errors never quote the text, because it could be
+// an unhashed password.
 func parseStored(text string) (stored, error) {
 	parts := strings.Split(text, "$")
 	if parts[0] != scheme || len(parts) != 4 {
@@ -99,13 +100,16 @@ func parseStored(text string) (stored, error) {
 	return stored{n, salt, hash}, nil
 }
 
-// errHash has the text of Redis.
+// errHash uses Redis's error text.
 const errHash = reason("The password hash must be exactly 64 characters and " +
 	"contain only lowercase hexadecimal characters")
 
-// parseHash decodes the hash in a rule: SHA-256 as in Redis, or a result of Hash.
+// parseHash decodes the hash in an ACL rule. It accepts both Redis's hex-encoded SHA-256 format and
+// the output of Hash.
 func parseHash(text string) (stored, error) {
-	// hash-password prints a whole rule. Scripts for release 0.1.0 put a second # before it, and ! removes it.
+	// Accept an extra leading #. hash-password prints a complete rule, including the #, so the
+	// prefix is repeated when a script written for release 0.1.0 adds its own #, or when ! is put
+	// in front to remove the hash.
 	if slow := strings.TrimPrefix(text, "#"); strings.HasPrefix(slow, scheme) {
 		return parseStored(slow)
 	}
@@ -116,6 +120,8 @@ func parseHash(text string) (stored, error) {
 	return stored{hash: hash}, nil
 }
 
+// sameMethod reports whether two hashes use the same salt and iteration count, in which case one
+// derivation can be compared with both.
 func (s stored) sameMethod(other stored) bool {
 	return s.iterations == other.iterations && bytes.Equal(s.salt, other.salt)
 }
@@ -124,13 +130,14 @@ func (s stored) equal(other stored) bool {
 	return s.sameMethod(other) && bytes.Equal(s.hash, other.hash)
 }
 
-// deriveFunc is derive, or a test function.
+// deriveFunc is the type of derive, so that tests can substitute their own implementation.
 type deriveFunc func(password string, salt []byte, n int) ([]byte, error)
 
-// passwords are the hashes of one user.
+// passwords is the list of one user's password hashes.
 type passwords []stored
 
-// firstWithMethod reports whether no earlier hash has the salt and the iterations of the i-th.
+// firstWithMethod reports whether all[i] is the first hash in the list to use its salt and
+// iteration count.
 func (all passwords) firstWithMethod(i int) bool {
 	return !slices.ContainsFunc(all[:i], all[i].sameMethod)
 }
@@ -140,7 +147,7 @@ func (all passwords) includesAny(others passwords) bool {
 	return slices.ContainsFunc(others, func(p stored) bool { return slices.ContainsFunc(all, p.equal) })
 }
 
-// cost returns the iterations that matching needs.
+// cost returns the total number of PBKDF2 iterations that a call to matching performs.
 func (all passwords) cost() (n int) {
 	for i, p := range all {
 		if all.firstWithMethod(i) {
@@ -150,7 +157,7 @@ func (all passwords) cost() (n int) {
 	return n
 }
 
-// matching returns the hashes of a password. They are compared in constant time.
+// matching returns the hashes in the list that match password. It compares them in constant time.
 func (all passwords) matching(password string, deriver deriveFunc) (found passwords) {
 	for i, p := range all {
 		if !all.firstWithMethod(i) {
@@ -166,8 +173,9 @@ func (all passwords) matching(password string, deriver deriveFunc) (found passwo
 	return found
 }
 
-// hashOf returns the hash for one more password, with n iterations; 0: SHA-256. It has the salt of the
-// user's other hashes, so that a login needs one derivation for all of them.
+// hashOf hashes an additional password for the user with n iterations, or with plain SHA-256 if n
+// is 0. It reuses the salt of the user's existing hashes, so that a login can check all of them
+// with a single derivation.
 func (all passwords) hashOf(password string, n int) (stored, error) {
 	if len(password) > maxPassword {
 		return stored{}, reason(fmt.Sprintf("A password may have %d bytes", maxPassword))
@@ -177,7 +185,7 @@ func (all passwords) hashOf(password string, n int) (stored, error) {
 		p.salt = all[i].salt
 	} else if n > 0 {
 		p.salt = make([]byte, saltBytes)
-		rand.Read(p.salt) // never fails: see its documentation
+		rand.Read(p.salt) // documented never to fail
 	}
 	var err error
 	p.hash, err = derive(password, p.salt, n)

@@ -7,21 +7,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 )
 
-// separators cannot be part of a rule or a user's name. A pattern has them as \x20, \x09 and so on.
+// separators lists the characters that cannot appear in a rule or a user name. A pattern can match
+// them with escapes such as \x20 and \x09.
 const separators = " \t\n\v\f\r\x00"
 
-// pattern is a glob pattern for keys or channels.
+// pattern is a glob pattern that selects keys or channels in an ACL rule.
 type pattern struct {
 	text string
-	use  KeyUse // the rights that it gives; only for keys
-	// glob is nil for the most frequent kind of pattern, such as shop:*. It matches all names that
-	// begin with prefix.
+	use  KeyUse // permissions granted; unused for channels
+	// glob is the compiled pattern. It is nil for simple prefix patterns such as shop:*, which are
+	// the most common kind. Those patterns match every name that begins with prefix.
 	glob   *glob.Pattern
 	prefix string
 }
 
-// decodePattern replaces the escaped separators in the text of a pattern. If the pattern consists of
-// literal bytes and final stars, these bytes are its prefix.
+// decodePattern converts the text of a pattern to a glob by decoding its escaped separators. If the
+// pattern consists only of literal bytes followed by one or more stars, isPrefix is true and prefix
+// holds those bytes.
 func decodePattern(text string) (glob, prefix []byte, isPrefix bool) {
 	isPrefix = true
 	stars := 0
@@ -47,7 +49,8 @@ func decodePattern(text string) (glob, prefix []byte, isPrefix bool) {
 	return glob, prefix, isPrefix && stars > 0
 }
 
-// unescape returns the byte that the text after a backslash stands for, and the size of that text.
+// unescape decodes the escape sequence that follows a backslash. It returns the decoded byte and
+// the number of bytes consumed. Hex escapes are recognized only for separators.
 func unescape(text string) (c byte, size int) {
 	if len(text) >= 3 && text[0] == 'x' {
 		n, err := strconv.ParseUint(text[1:3], 16, 8)
@@ -58,7 +61,7 @@ func unescape(text string) (c byte, size int) {
 	return text[0], 1
 }
 
-// matches reports whether the pattern matches a whole name.
+// matches reports whether the pattern matches the whole of name.
 func (p *pattern) matches(name []byte) bool {
 	if p.glob != nil {
 		return p.glob.Match(name)
@@ -73,16 +76,17 @@ func (p *pattern) compiled() *glob.Pattern {
 	return glob.Prefix([]byte(p.prefix))
 }
 
-// covers reports whether the pattern certainly matches all names that begin with prefix.
+// covers reports whether the pattern matches every name that begins with prefix. It is
+// conservative, and returns false for anything but a simple prefix pattern.
 func (p *pattern) covers(prefix []byte) bool { return p.glob == nil && hasPrefix(prefix, p.prefix) }
 
 func hasPrefix(name []byte, prefix string) bool {
 	return len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix
 }
 
-// admitsSubscription reports whether a pattern of channels allows PSUBSCRIBE with another pattern. As
-// in Redis, they must be equal. A prefix with two stars also admits narrower patterns: shop:** admits
-// shop:news:*.
+// admitsSubscription reports whether the channel pattern p allows a PSUBSCRIBE to the pattern
+// other. As in Redis, the two patterns must be identical unless p is *. As an extension, a prefix
+// followed by two stars also allows narrower patterns. For example, shop:** allows shop:news:*.
 func (p *pattern) admitsSubscription(other []byte) bool {
 	if p.text == "*" || p.text == string(other) {
 		return true

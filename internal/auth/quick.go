@@ -6,16 +6,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 )
 
-// Most requests have one key. For them, the patterns of all selectors of a user are in one list, each with
-// the commands and databases for which it is enough. The list never allows more than the selectors do.
+// This file implements the authorization fast path for commands with a single key, which make up
+// most requests. The key patterns from all of a user's selectors are flattened into one list, and
+// each pattern is stored with the commands and databases that it permits. The list never allows
+// anything that the selectors would deny, but it may miss requests that they allow. Those requests
+// fall back to the full check.
 
-// quickRight is one pattern of keys.
+// quickPattern is a key pattern together with the databases (a bit mask) and the single-key
+// commands that it permits.
 type quickRight struct {
-	glob.Pattern // a copy saves a load
+	glob.Pattern // embedded by value to avoid a pointer load
 	databases    uint32
 	commands     *commandSet
 }
 
+// deriveQuickPatterns builds u.quick and u.quickCommands from the user's selectors.
 func (u *User) deriveQuickRights() {
 	for _, s := range u.selectors {
 		commands := s.table.oneKey
@@ -36,28 +41,32 @@ func (u *User) deriveQuickRights() {
 	}
 }
 
-// AllowsOnFastPath is a short form of Authorize for hot paths. It returns true for most allowed commands with one
-// key in database 0. false means nothing. u must not be nil.
+// AllowsOnFastPath is a cheaper alternative to Authorize for hot paths. It returns true for most
+// permitted commands that have a single key in database 0. A false result is inconclusive, and the
+// caller must then call Authorize. u must not be nil.
 func (u *User) AllowsOnFastPath(spec *command.Spec, args [][]byte) bool {
 	if len(args) < 2 {
 		return false
 	}
 	key := args[1]
 	head := glob.Head(key)
-	if byte(head) == 0 || string(key) == database.IndexKeyName { // 0 may start the prefix of another database
+	// A leading zero byte may be the start of another database's prefix.
+	if byte(head) == 0 || string(key) == database.IndexKeyName {
 		return false
 	}
 	for i := range u.quick {
 		r := &u.quick[i]
 		if r.Begins(key, head) && r.databases&1 != 0 && r.commands.has(spec) {
-			// A way back into the loop would cost all patterns 35 instructions, to save registers.
+			// Return even if MatchRest fails. Continuing the loop after a call would force the
+			// compiler to save registers, which adds 35 instructions regardless of the pattern.
 			return r.Decided || r.MatchRest(key)
 		}
 	}
 	return false
 }
 
-// allowsOneKey is AllowsOnFastPath for all databases. It also tries further patterns if MatchRest fails.
+// allowsOneKey is like AllowsOnFastPath but handles every database, and tries the remaining
+// patterns if MatchRest fails.
 func (u *User) allowsOneKey(spec *command.Spec, args [][]byte) bool {
 	if !u.quickCommands.has(spec) {
 		return false

@@ -9,31 +9,40 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file bounds how long a server can keep acting on outdated users. Servers tell each other
+// when each revision of the users was replaced, and a revision expires gracePeriod after that. A
+// server that discovers that it has been using an expired revision must cancel the work that it may
+// have authorized by mistake.
+
 const (
-	// gracePeriod is how long a server may use a revision after it was replaced. Then the revision has expired.
-	// Together with expiryInterval, it must stay below the five seconds that docs/acl.md promises.
+	// gracePeriod is how long a server may keep using a revision after it has been replaced. After
+	// that, the revision has expired. The sum of gracePeriod and expiryInterval must stay below the
+	// five seconds that docs/acl.md promises.
 	gracePeriod = 4 * time.Second
-	// expiryInterval is how often While checks its condition.
+	// expiryInterval is how often While rechecks its condition.
 	expiryInterval = 200 * time.Millisecond
-	// keptReplacements limits the replacements of expired revisions that a server remembers.
+	// keptReplacements is the number of replacements that a server retains. It is exceeded only to
+	// track revisions that have not expired yet.
 	keptReplacements = 16
 )
 
-// revisions is what a server knows about the changes of its cluster's users. A published value never changes.
+// revisions holds the newest users that a server has heard of, and the times at which earlier
+// revisions were replaced. A value is immutable once it has been published.
 type revisions struct {
 	newest   uint64
-	document string        // of newest
-	replaced []replacement // ascending in both fields
+	document string        // the users at revision newest
+	replaced []replacement // sorted by both revision and time
 	updated  chan struct{} // closed when the next value is published
 }
 
-// replacement is a time by which all revisions up to one were out of date.
+// replacement records that a revision, and every revision before it, had been replaced by a given
+// time.
 type replacement struct {
 	revision uint64
 	at       time.Time
 }
 
-// replacedAt returns the earliest time at which a revision is known to have been out of date.
+// replacedAt returns the earliest time by which revision is known to have been replaced.
 func (r *revisions) replacedAt(revision uint64) (at time.Time, replaced bool) {
 	for _, known := range r.replaced {
 		if known.revision >= revision {
@@ -43,19 +52,22 @@ func (r *revisions) replacedAt(revision uint64) (at time.Time, replaced bool) {
 	return time.Time{}, false
 }
 
-// expiredAt reports whether a revision had expired at a time.
+// expiredAt reports whether revision had expired by time t.
 func (r *revisions) expiredAt(revision uint64, t time.Time) bool {
 	at, replaced := r.replacedAt(revision)
 	return replaced && t.Sub(at) >= gracePeriod
 }
 
-// addReplacement records a replacement, and reports whether it was new.
+// addReplacement records that revision had been replaced by time at. It reports whether this was
+// new information.
 func (r *revisions) addReplacement(revision uint64, at time.Time) bool {
 	if revision == 0 || revision >= r.newest {
 		return false
 	}
 	if known, replaced := r.replacedAt(revision); replaced {
-		// Ages travel back and forth between clocks of different speeds, and must not grow that way.
+		// Servers exchange these times as ages, and their clocks run at slightly different rates.
+		// Ignore small differences, because an age could otherwise keep growing as it is passed
+		// back and forth.
 		tolerance := 100*time.Millisecond + time.Since(known)/10
 		if known.Sub(at) < tolerance {
 			return false
@@ -71,7 +83,8 @@ func (r *revisions) addReplacement(revision uint64, at time.Time) bool {
 	return all[0].revision <= revision
 }
 
-// Newest returns the newest users that this server has heard of. No earlier ones are in use here.
+// Newest returns the newest users that this server has heard of, for sending to other servers. By
+// the time it returns, the server is no longer using any earlier revision.
 func (s *Users) Newest() wire.UsersUpdate {
 	s.learning.Lock()
 	defer s.learning.Unlock()
@@ -84,8 +97,9 @@ func (s *Users) Newest() wire.UsersUpdate {
 	return update
 }
 
-// Learn takes users from the log or from another server, and ignores them unless they are newer. After Follow,
-// they apply when Learn returns. An error is as in Install.
+// Learn processes an update from the log or from another server. The users in the update are
+// ignored unless they are newer than the current ones. Once Follow has been called, newer users
+// take effect before Learn returns. Errors have the same consequences as in Install.
 func (s *Users) Learn(update wire.UsersUpdate) error {
 	s.learning.Lock()
 	defer s.learning.Unlock()
@@ -110,7 +124,9 @@ func (s *Users) Learn(update wire.UsersUpdate) error {
 	defer close(s.publish(next))
 	if newer && s.following {
 		if next.expiredAt(previous, now) {
-			defer s.endEpoch() // after the new users apply, so that no request of the next epoch has the old rights
+			// End the epoch only after the new users are in effect, so that no request in the next
+			// epoch runs with the old permissions.
+			defer s.endEpoch()
 		}
 		return s.applyNewest()
 	}
@@ -118,21 +134,24 @@ func (s *Users) Learn(update wire.UsersUpdate) error {
 	return nil
 }
 
-// publish replaces the revisions. The caller holds learning, and closes the result when the users apply.
+// publish makes next the current revisions and returns the previous value's updated channel. The
+// caller must hold s.learning, and must close the channel once the new users are in effect.
 func (s *Users) publish(next revisions) (updated chan struct{}) {
 	next.updated = make(chan struct{})
 	return s.revisions.Swap(&next).updated
 }
 
-// Updated returns a channel that is closed when the server next learns something about the users.
+// Updated returns a channel that is closed the next time the server receives new information about
+// the users.
 func (s *Users) Updated() <-chan struct{} { return s.revisions.Load().updated }
 
-// Expired reports whether a server with this revision must no longer act for its clients.
+// Expired reports whether revision has expired, in which case a server that is still using it must
+// no longer be trusted to act for its clients.
 func (s *Users) Expired(revision uint64) bool {
 	return s.revisions.Load().expiredAt(revision, time.Now())
 }
 
-// epoch is the context of Users.Epoch, with the function that ends it.
+// epoch holds the context returned by Users.Epoch and the function that cancels it.
 type epoch struct {
 	ctx context.Context
 	end context.CancelFunc
@@ -145,8 +164,9 @@ func newEpoch() *epoch {
 
 func (s *Users) endEpoch() { s.epoch.Swap(newEpoch()).end() }
 
-// Epoch returns a context that ends when this server finds that it has been using expired users. It must then drop
-// the work that it has accepted for other servers. A timely change does not end an epoch. s may be nil.
+// Epoch returns a context that is canceled when this server discovers that it has been using an
+// expired revision. The server must then abandon any work that it has accepted for other servers. A
+// change that arrives within the grace period does not end the epoch. s may be nil.
 func (s *Users) Epoch() context.Context {
 	if s == nil {
 		return context.Background()
@@ -154,10 +174,12 @@ func (s *Users) Epoch() context.Context {
 	return s.epoch.Load().ctx
 }
 
-// InEpoch returns a context that ends with ctx or with the current Epoch. It is for work that continues without its
-// client. It has neither the values nor the deadline of ctx.
+// InEpoch returns a context that is canceled when either ctx or the current Epoch is done. It is
+// intended for work that continues without its client. The context does not inherit ctx's values or
+// deadline.
 func (s *Users) InEpoch(ctx context.Context) (context.Context, context.CancelFunc) {
-	work, cancel := context.WithCancel(s.Epoch()) // so that it has ended when Learn returns
+	// Derive the context from the epoch, so that it is already canceled by the time Learn returns.
+	work, cancel := context.WithCancel(s.Epoch())
 	stop := context.AfterFunc(ctx, cancel)
 	return work, func() {
 		stop()
@@ -165,9 +187,12 @@ func (s *Users) InEpoch(ctx context.Context) (context.Context, context.CancelFun
 	}
 }
 
-// Revoked reports whether a connection must end that has logged in as u at a time. That is so if the user was
-// removed. A connection outlives other changes, unless this server has learned of them too late: it may then have
-// accepted a withdrawn password, or requests that are still waiting for the cluster.
+// Revoked reports whether a connection that logged in as u at time loginAt must be closed. That is
+// always the case if the user has been removed.
+//
+// A connection survives other changes to its user, unless this server learned of them only after
+// the old revision had expired. In that case the server may have accepted a revoked password, or
+// may have authorized requests with outdated permissions that are still waiting for the cluster.
 func (s *Users) Revoked(u *User, loginAt time.Time) bool {
 	now := s.Current(u)
 	if now == nil || now == u {
@@ -180,20 +205,22 @@ func (s *Users) Revoked(u *User, loginAt time.Time) bool {
 	return lateLogin || lateRights
 }
 
-// Outdated is Revoked for a single long request, which cannot check its rights again. It also counts a change of the
-// rights, but waits until the revision has expired, so that a client can change its own user.
+// Outdated is like Revoked but is meant for a single long-running request that cannot recheck its
+// permissions. It also returns true if the user's permissions have changed. It does so only once
+// the old revision has expired, so that a request that modifies the client's own user can complete.
 func (s *Users) Outdated(u *User, loginAt time.Time) bool {
 	return s.changedSince(u, loginAt) && s.Expired(u.revision)
 }
 
-// changedSince reports whether a login is revoked, or its user has other rights now.
+// changedSince reports whether the login has been revoked or the user's permissions have changed.
 func (s *Users) changedSince(u *User, loginAt time.Time) bool {
 	now := s.Current(u)
 	return now == nil || now.rights != u.rights || s.Revoked(u, loginAt)
 }
 
-// While returns a context that ends soon after holds has become false. holds is a condition on the users, and is
-// called on another goroutine. It is for work that has no next step at which it could check its rights.
+// While returns a context that is canceled shortly after holds starts to return false. holds should
+// test a condition on the users, and is called from another goroutine. While is intended for work
+// that has no natural point at which to recheck its permissions.
 func (s *Users) While(ctx context.Context, holds func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {

@@ -47,6 +47,9 @@ func TestExpired_IsNotPostponedByLaterChanges(t *testing.T) {
 	})
 }
 
+// A server that learns of a change late may have served clients using outdated users. Revoked must
+// report only the sessions that this could have affected: logins with a password that had already
+// been removed, and users whose permissions changed.
 func TestRevoked_EndsOnlyWhatALateServerMayHaveAllowedWrongly(t *testing.T) {
 	const timely, late = time.Second, time.Minute
 	for _, tc := range []struct {
@@ -65,7 +68,8 @@ func TestRevoked_EndsOnlyWhatALateServerMayHaveAllowedWrongly(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := usersWithAnn(t)
 			ann := s.Find("ann")
-			// The log brings the change, and a peer then tells its age.
+			// The change arrives through the log first. A peer then reports how long ago it was
+			// made.
 			must(t, s.Learn(wire.UsersUpdate{Revision: 2, Document: "user ann " + tc.rules}))
 			age := wire.ReplacedUsers{Revision: 1, AgoMs: tc.changeAgo.Milliseconds()}
 			must(t, s.Learn(wire.UsersUpdate{Revision: 2, Replaced: []wire.ReplacedUsers{age}}))

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// The limits of one user.
+// Per-user limits.
 const (
 	maxNameBytes = 256
-	maxRules     = 4096    // with those in selectors
-	maxRuleBytes = 4 << 20 // of memory for rules and compiled patterns
+	maxRules     = 4096    // including rules inside selectors
+	maxRuleBytes = 4 << 20 // memory for rules and compiled patterns
 	maxPasswords = 64
 )
 
@@ -23,11 +23,11 @@ var (
 	errNameSize     = reason(fmt.Sprintf("Usernames must have 1 to %d bytes", maxNameBytes))
 )
 
-// RuleError is the error for a rule that cannot be applied. Its text quotes the rule, which may be a
-// password: show it only to the client that has sent it.
+// RuleError reports an ACL rule that cannot be applied. Its message quotes the rule, which may
+// contain a password, so it must be shown only to the client that sent the rule.
 type RuleError struct {
 	Rule  string
-	Place int // of the rule, from 1
+	Place int // position of the rule, starting at 1
 	Err   error
 }
 
@@ -40,29 +40,34 @@ func (e *RuleError) Error() string {
 
 const errUnmatched = reason("Unmatched parenthesis in acl selector")
 
-// dialect says how rules are read.
+// dialect holds the options that control how ACL rules are parsed. They vary with the source of the
+// rules: a client command, a file, the cluster's stored users, or another server.
 type dialect struct {
 	commands    *commandTable
-	allChannels bool // a new selector has all channels: the setting acl-pubsub-default
-	iterations  int  // for the rule >password; 0: SHA-256
-	// hashed has the hashes that earlier attempts of an Edit have made, by password. It may be nil.
+	allChannels bool // new selectors allow all channels (acl-pubsub-default)
+	iterations  int  // PBKDF2 iterations for >password rules; 0 means SHA-256
+	// hashed caches hashes by password, so that an edit that has to be retried does not hash its
+	// passwords again. It may be nil.
 	hashed map[string]stored
-	// lenient accepts what Redis saves but refuses to load: a pattern after ~*.
+	// lenient accepts a key pattern after ~*, which Redis writes when saving but rejects when
+	// loading.
 	lenient bool
-	// anyName accepts unknown commands, in rules that another version of VegaDB may have checked.
+	// anyName accepts unknown command names. It is used for rules that may have been validated by a
+	// different version of VegaDB.
 	anyName bool
-	// onlyHashes refuses passwords in clear text, whose hashes would cost much time.
+	// onlyHashes rejects clear-text passwords, which would be expensive to hash.
 	onlyHashes bool
 }
 
-// editor builds a user from rules.
+// editor builds a user by applying rules one at a time.
 type editor struct {
 	dialect
 	user         *User
-	rules, bytes int // spent
+	rules, bytes int // usage so far, counted against the limits
 }
 
-// edit returns the user that results if rules are applied to old; nil: a new user.
+// edit returns the user that results from applying rules to old, which is not modified. If old is
+// nil, it starts from a new user.
 func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 	switch {
 	case strings.ContainsAny(name, separators):
@@ -85,7 +90,7 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 	for i := 0; i < len(rules); i++ {
 		rule := rules[i]
 		place := i + 1
-		if strings.HasPrefix(rule, "(") { // a selector may be spread over several arguments
+		if strings.HasPrefix(rule, "(") { // a selector can span several arguments
 			n := slices.IndexFunc(rules[i:], func(word string) bool { return strings.HasSuffix(word, ")") })
 			if n < 0 {
 				return nil, &RuleError{Rule: rule, Place: place, Err: errUnmatched}
@@ -102,7 +107,8 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 	return e.user, nil
 }
 
-// spend counts rules and their memory, and returns an error above the limits.
+// spend adds to the user's rule count and memory usage, and returns an error if either exceeds its
+// limit.
 func (e *editor) spend(rules, bytes int) error {
 	e.rules += rules
 	e.bytes += bytes
@@ -112,10 +118,13 @@ func (e *editor) spend(rules, bytes int) error {
 	return nil
 }
 
+// apply applies a single rule. Permission rules outside parentheses modify the user's first
+// selector.
 func (e *editor) apply(rule string) error {
 	u := e.user
 	switch lower := strings.ToLower(rule); {
-	case rule == "", lower == "sanitize-payload", lower == "skip-sanitize-payload": // RESTORE always checks
+	case rule == "", lower == "sanitize-payload", lower == "skip-sanitize-payload":
+		// These rules have no effect, because RESTORE always validates its payload.
 	case lower == "on", lower == "off":
 		u.enabled = lower == "on"
 	case lower == "nopass", lower == "resetpass":
@@ -155,10 +164,11 @@ func (e *editor) addSelector(rules string) error {
 	return nil
 }
 
-// isSeparator differs from unicode.IsSpace: a pattern may contain a no-break space.
+// isSeparator reports whether r separates rules. Unlike unicode.IsSpace, it matches only ASCII,
+// because a pattern may contain a character such as a no-break space.
 func isSeparator(r rune) bool { return r < 0x80 && strings.ContainsRune(separators, r) }
 
-// addPassword applies >password or #hash.
+// addPassword applies a >password or #hash rule.
 func (e *editor) addPassword(rule string) error {
 	u := e.user
 	if len(u.passwords) == maxPasswords {
@@ -192,7 +202,7 @@ func (e *editor) hash(password string) (stored, error) {
 	return p, err
 }
 
-// removePassword applies <password or !hash.
+// removePassword applies a <password or !hash rule.
 func (e *editor) removePassword(rule string) error {
 	u := e.user
 	var removed passwords

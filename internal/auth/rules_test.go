@@ -12,10 +12,10 @@ import (
 
 var testTable = newCommandTable(types.Table())
 
-// fast reads rules with SHA-256 for passwords.
+// fast returns a rule parser that hashes passwords with SHA-256 instead of the slower PBKDF2.
 func fast() dialect { return dialect{commands: testTable} }
 
-// userWith returns a user with rules that are separated by spaces.
+// userWith returns a user named "u" built from space-separated ACL rules.
 func userWith(t testing.TB, rules string) *User {
 	t.Helper()
 	u, err := fast().edit("u", nil, strings.Fields(rules))
@@ -27,7 +27,7 @@ func userWith(t testing.TB, rules string) *User {
 
 const hashOfP = "148de9c5a7a44d19e56cd9ae1a554bf67847afb0c58f6e12fa29ac7ddfca9940"
 
-// The lines are those of Valkey 9.1.2.
+// The expected lines are the output of Valkey 9.1.2.
 func TestRules_AreListedAsByValkey(t *testing.T) {
 	for rules, want := range map[string]string{
 		"":                                     "off resetchannels -@all",
@@ -69,7 +69,8 @@ func TestRules_AreRefusedWithTheReasonOfRedis(t *testing.T) {
 	}
 }
 
-// randomRules returns valid and invalid rules, with the bytes that a line could lose.
+// randomRules returns a mix of valid and invalid rules. Some contain bytes that need quoting or
+// escaping in an ACL file.
 func randomRules(random *rand.Rand) (rules []string) {
 	words := []string{
 		"on", "off", "nopass", ">p", "reset", "~*", "~a*", "%R~*", "%W~*", "%R~a*", "%W~b?", "~a)", "~\xff*", `~"`, "~\u00a0",
@@ -90,7 +91,8 @@ func TestStoredUsers_HaveTheRightsThatWereSet(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	d := fast()
 	reader := d
-	reader.allChannels = true // another node may have another acl-pubsub-default
+	// The node that loads the users may have a different acl-pubsub-default.
+	reader.allChannels = true
 	for range 1000 {
 		rules := randomRules(random)
 		user, err := d.edit("u", nil, rules)

@@ -9,29 +9,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// selector is one set of rights: commands, and the keys, channels and databases that they may use. A
-// user may run a command if one selector allows all of it.
+// selector is a self-contained set of permissions: a set of commands, and the keys, channels and
+// databases that those commands may access. A user may run a command only if a single selector
+// allows both the command and everything that it accesses. Permissions from different selectors are
+// never combined.
 type selector struct {
 	table    *commandTable
 	commands commandSet
-	// commandRules have led to commands. The first one is +@all or -@all.
+	// commandRules lists the rules that produced commands. The first is always +@all or -@all.
 	commandRules []string
 	firstArgs    []firstArg
 
 	keys, channels []pattern
-	// allKeys and allChannels are set after ~* and &*. A further pattern is then an error.
+	// allKeys and allChannels are set by ~* and &* respectively. Adding another pattern after that
+	// is an error.
 	allKeys, allChannels bool
 
 	limitsDatabases bool
-	databases       []int // sorted; they count only if limitsDatabases is set
+	databases       []int // sorted; ignored unless limitsDatabases is set
 
 	actions actionSet // derived from commands
 }
 
-// firstArg allows a command only with a certain first argument. Example: +select|0.
+// firstArg allows a command only when it has a specific first argument, as in the rule +select|0.
 type firstArg struct {
 	spec *command.Spec
-	arg  string // lower case
+	arg  string // in lowercase
 }
 
 func (s *selector) clone() *selector {
@@ -43,7 +46,8 @@ func (s *selector) clone() *selector {
 	return &own
 }
 
-// allowsKey reports whether one pattern gives all rights of use to a key as clients see it.
+// allowsKey reports whether a single pattern grants all the permissions in use for key. The key
+// must not include a database prefix.
 func (s *selector) allowsKey(key []byte, use KeyUse) bool {
 	for i := range s.keys {
 		if p := &s.keys[i]; p.use&use == use && p.matches(key) {
@@ -53,19 +57,20 @@ func (s *selector) allowsKey(key []byte, use KeyUse) bool {
 	return false
 }
 
-// reserves reports whether a stored key is out of the selector's reach, whatever its patterns are: only an
-// administrator may name the key with the definitions of indexes.
+// reserves reports whether a stored key is off limits regardless of the selector's patterns. This
+// applies to the key that holds the search index definitions, which only administrators may access.
 func (s *selector) reserves(stored []byte) bool {
 	return database.IsIndexKey(stored) && !s.actions.has(Administer)
 }
 
-// allowsStored is allowsKey for a stored key, whose database must be allowed too.
+// allowsStored is like allowsKey but takes a stored key, which includes its database prefix, and
+// also checks the database.
 func (s *selector) allowsStored(stored []byte, use KeyUse) bool {
 	db, key := database.Split(stored)
 	return s.allowsDatabase(db) && s.allowsKey(key, use)
 }
 
-// allowsPrefix is allowsKey for all keys that begin with prefix.
+// allowsPrefix is like allowsKey but checks every key that begins with prefix.
 func (s *selector) allowsPrefix(prefix []byte, use KeyUse) bool {
 	return slices.ContainsFunc(s.keys, func(p pattern) bool { return p.use&use == use && p.covers(prefix) })
 }
@@ -79,7 +84,8 @@ func (s *selector) allowsAllDatabases() bool {
 	return !s.limitsDatabases || (len(s.databases) > last && s.databases[last] == last)
 }
 
-// allowsChannel reports whether the selector has a channel, or a pattern of PSUBSCRIBE.
+// allowsChannel reports whether the selector allows the named channel. If isPattern is set, name is
+// a PSUBSCRIBE pattern.
 func (s *selector) allowsChannel(name []byte, isPattern bool) bool {
 	for i := range s.channels {
 		p := &s.channels[i]
@@ -90,13 +96,13 @@ func (s *selector) allowsChannel(name []byte, isPattern bool) bool {
 	return false
 }
 
-// Rights describe one selector by its rules, as ACL GETUSER does.
+// Permissions describes one selector in terms of its rules, as shown by ACL GETUSER.
 type Rights struct {
 	Commands, Keys, Channels []string
-	Databases                string // alldbs, db=0,1 or empty
+	Databases                string // "alldbs", a list such as "db=0,1", or empty for none
 }
 
-// AllDatabases is the value of Rights.Databases for a selector without a limit.
+// AllDatabases is the value of Permissions.Databases for a selector that allows every database.
 const AllDatabases = "alldbs"
 
 func (s *selector) describe() Rights {
@@ -119,7 +125,8 @@ func (s *selector) describe() Rights {
 	return r
 }
 
-// rules returns the rules that make this selector from a new one, whatever acl-pubsub-default is.
+// rules returns the rules that recreate this selector from scratch, regardless of the
+// acl-pubsub-default setting.
 func (s *selector) rules() []string {
 	r := s.describe()
 	rules := r.Keys
@@ -128,7 +135,7 @@ func (s *selector) rules() []string {
 	}
 	rules = append(rules, r.Channels...)
 	switch r.Databases {
-	case AllDatabases: // Redis does not know this word
+	case AllDatabases: // omitted because Redis does not recognize it
 	case "":
 		rules = append(rules, "resetdbs")
 	default:
@@ -137,7 +144,8 @@ func (s *selector) rules() []string {
 	return append(rules, r.Commands...)
 }
 
-// rulesOf returns the rules for a user's selectors. Each one after the first is a single rule.
+// rulesOf returns the rules that recreate a user's selectors. Each selector after the first becomes
+// a single parenthesized rule.
 func rulesOf(selectors []*selector) []string {
 	rules := selectors[0].rules()
 	for _, s := range selectors[1:] {

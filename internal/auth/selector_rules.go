@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 )
 
-// The reasons in a RuleError, with the texts of Redis and Valkey.
+// Errors reported in a RuleError. Their texts match Redis and Valkey.
 var (
 	errSyntax   = reason("Syntax error")
 	errUnknown  = reason("Unknown command or category name in ACL")
@@ -22,6 +22,8 @@ var (
 		"does not have any effect. Try 'resetchannels' to start with an empty list of channels")
 )
 
+// reason is an error that consists only of a message. Being a string type, it can be declared as a
+// constant.
 type reason string
 
 func (r reason) Error() string { return string(r) }
@@ -35,9 +37,9 @@ func (e *editor) newSelector() *selector {
 	return s
 }
 
-// applyToSelector applies a rule about commands, keys, channels or databases.
+// applyToSelector applies a command, key, channel or database rule to s.
 func (e *editor) applyToSelector(s *selector, rule string) error {
-	const ruleBytes = 128 // with its quickRight
+	const ruleBytes = 128 // estimated overhead, including the rule's quickPattern
 	if err := e.spend(1, ruleBytes+len(rule)); err != nil {
 		return err
 	}
@@ -97,7 +99,7 @@ func (s *selector) setDatabases(list string) error {
 	return nil
 }
 
-// addKeys applies ~pattern, %R~pattern, %W~pattern or %RW~pattern.
+// addKeys applies a ~pattern, %R~pattern, %W~pattern or %RW~pattern rule.
 func (e *editor) addKeys(s *selector, rule string) error {
 	if s.allKeys && !e.lenient {
 		return errAfterKey
@@ -117,13 +119,16 @@ func (e *editor) addKeys(s *selector, rule string) error {
 	switch {
 	case use == 0:
 		return errSyntax
-	case s.allKeys: // Redis saves %R~* ~a %W~* as ~* ~a
+	case s.allKeys:
+		// Ignore the redundant pattern. Redis produces such lines, for example by saving "%R~* ~a
+		// %W~*" as "~* ~a".
 		return nil
 	}
 	return e.addPattern(&s.keys, text, use)
 }
 
-// addPattern adds a pattern to a list. If the list has it, the rights are joined.
+// addPattern adds a pattern to list. If the list already contains the pattern, the permissions are
+// merged.
 func (e *editor) addPattern(list *[]pattern, text string, use KeyUse) error {
 	if i := slices.IndexFunc(*list, func(p pattern) bool { return p.text == text }); i >= 0 {
 		(*list)[i].use |= use
@@ -148,7 +153,8 @@ func (e *editor) addPattern(list *[]pattern, text string, use KeyUse) error {
 	return nil
 }
 
-// applyToCommands applies a rule in lower case: +get, -config|set, +select|0, -@admin.
+// applyToCommands applies a command rule such as +get, -config|set, +select|0 or -@admin. The rule
+// must be in lowercase.
 func (e *editor) applyToCommands(s *selector, rule string) error {
 	allow := rule[0] == '+'
 	name := rule[1:]
@@ -164,7 +170,7 @@ func (e *editor) applyToCommands(s *selector, rule string) error {
 	if err != nil {
 		return err
 	}
-	// The rule replaces the earlier ones that have no effect any more.
+	// Remove any earlier rules that this rule completely overrides.
 	s.commandRules = slices.DeleteFunc(s.commandRules, func(earlier string) bool {
 		rest, same := strings.CutPrefix(earlier[1:], name)
 		return name == "@all" || (same && (rest == "" || rest[0] == '|'))
@@ -182,6 +188,8 @@ func (e *editor) putCategory(s *selector, name string, allow bool) error {
 	return nil
 }
 
+// putCommand allows or denies a command and all its subcommands. If name has the form command|arg
+// and is not a subcommand, it allows the command with that first argument only.
 func (e *editor) putCommand(s *selector, name string, allow bool) error {
 	if spec := e.commands.Find(name); spec != nil {
 		var members commandSet
@@ -214,7 +222,8 @@ func (e *editor) putCommand(s *selector, name string, allow bool) error {
 	return nil
 }
 
-// put allows or forbids commands with all their arguments.
+// put allows or denies the given commands regardless of their arguments, replacing any
+// first-argument rules for them.
 func (s *selector) put(members *commandSet, allow bool) {
 	s.commands.put(members, allow)
 	s.firstArgs = slices.DeleteFunc(s.firstArgs, func(f firstArg) bool { return members.has(f.spec) })

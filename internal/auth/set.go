@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// userSet has users by their names.
+// userSet is a set of users, keyed by name.
 type userSet map[string]*User
 
 func (s userSet) sorted() []*User {
 	return slices.SortedFunc(maps.Values(s), func(a, b *User) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// String returns the users as an ACL file without passwords in clear text. A cluster stores this text.
+// String returns the users in ACL file format, with all passwords hashed. This is the text that the
+// cluster stores.
 func (s userSet) String() string {
 	var text strings.Builder
 	for _, u := range s.sorted() {
@@ -23,22 +24,24 @@ func (s userSet) String() string {
 	return text.String()
 }
 
-// open reports whether a client can work without a login.
+// open reports whether clients can connect without logging in, that is, whether the default user is
+// enabled and does not require a password.
 func (s userSet) open() bool {
 	u := s[DefaultName]
 	return u != nil && u.enabled && u.noPassword
 }
 
-// unprotected reports whether these are the users of a server without any setting: only default, with
-// all rights and no password.
+// unprotected reports whether s matches an unconfigured server, whose only user is the default
+// user, with full permissions and no password.
 func (s userSet) unprotected() bool { return len(s) == 1 && s.open() && s[DefaultName].Unrestricted() }
 
-// hasAdministrator reports whether some user can log in and change the users.
+// hasAdministrator reports whether at least one user can log in and change the users.
 func (s userSet) hasAdministrator() bool {
 	return slices.ContainsFunc(s.sorted(), func(u *User) bool { return u.CanLogIn() && u.MayAdmin() })
 }
 
-// differing returns the sorted names of the users that are not equal in both sets.
+// differing returns the sorted names of the users that differ between the two sets or appear in
+// only one of them.
 func (s userSet) differing(other userSet) (names []string) {
 	for name, u := range s {
 		if other[name] == nil || other[name].Line() != u.Line() {
@@ -54,7 +57,8 @@ func (s userSet) differing(other userSet) (names []string) {
 	return names
 }
 
-// differingLines is differing for two results of String, which it need not parse.
+// differingLines is like differing but compares two documents produced by String line by line,
+// without fully parsing them.
 func differingLines(document, other string) (names []string) {
 	count := map[string]int{}
 	for line := range strings.Lines(document + other) {
@@ -69,11 +73,13 @@ func differingLines(document, other string) (names []string) {
 	return slices.Compact(names)
 }
 
-// DifferingUsers names the users whose rights or password hashes differ between two results of
-// Manager.Document, or who are in only one. It returns "none" if there are no such users.
+// DifferingUsers compares two documents returned by Manager.Document. It returns a human-readable
+// list of the users whose permissions or password hashes differ, or who appear in only one
+// document. If there are no such users, it returns "none".
 func DifferingUsers(document, other string) string { return shortList(differingLines(document, other)) }
 
-// changesTo describes the step to other users, without a secret. Example: "add ann, remove bob".
+// changesTo describes the changes that turn s into next, for example "add ann, remove bob". The
+// description contains no secrets.
 func (s userSet) changesTo(next userSet) string {
 	var changes []string
 	for _, name := range s.differing(next) {
@@ -95,7 +101,7 @@ func (s userSet) changesTo(next userSet) string {
 	return shortList(changes)
 }
 
-// summary names the users who can log in.
+// summary lists the users who can log in.
 func (s userSet) summary() string {
 	var names []string
 	for _, u := range s.sorted() {
@@ -108,7 +114,8 @@ func (s userSet) summary() string {
 	return shortList(names)
 }
 
-// shortList joins as many items as fit into a line of the log.
+// shortList joins items with commas, truncating the list so that it fits on one log line. It
+// returns "none" for an empty list.
 func shortList(items []string) string {
 	const most = 30
 	switch {

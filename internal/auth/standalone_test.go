@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// standalone starts a node without peers.
+// standalone starts a node that has no peer port and therefore cannot be part of a larger cluster.
 func (r *register) standalone(file, password string) *testNode {
 	n := r.add(file, password)
 	n.settings.PeerAddr = config.PeerNone
@@ -90,7 +90,7 @@ func TestRemovedCommands_NoRuleBringsThemBack(t *testing.T) {
 		n.restart()
 		n.set("app on nopass ~* &* +@all (~* +flushall +get)")
 		for _, name := range []string{DefaultName, "app"} {
-			// A script may run on another node, which gets the user's rules with the request.
+			// A script may run on another node, which receives the user's rules with the request.
 			delegated, err := NewUsers(types.Table(), false).Delegated(name, n.Find(name).Delegation())
 			must(t, err)
 			for _, user := range []*User{n.Find(name), delegated} {

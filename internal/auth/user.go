@@ -7,45 +7,53 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// DefaultName is the user of a new connection, and of an AUTH with only a password.
+// DefaultName is the name of the default user. New connections start out as this user, and AUTH
+// with only a password logs in as this user.
 const DefaultName = "default"
 
-// User is a user at one moment. It is never modified; a change creates new users. A nil User has no
-// rights, and neither has the zero value.
+// User is an immutable snapshot of a user's credentials and permissions. Every change to the users
+// creates new User values; call Users.Current to obtain the latest one. A nil or zero User has no
+// permissions.
 type User struct {
 	Name string
-	// Guest is set for a client of a starting node whose cluster had no users or passwords when the node
-	// stopped. It may have got some since. So a guest can connect and see that the node is loading, as in
-	// Redis, but changes nothing and sees no newer data. It becomes the user default if the cluster
-	// still has none. Otherwise its connection ends.
+	// Guest marks a provisional default user for clients that connect while a node is starting. It
+	// is used only if the cluster had no users or passwords configured when the node stopped.
+	//
+	// As in Redis, such clients can connect and see that the node is loading. But because the
+	// cluster may have been secured while the node was down, a guest cannot change anything or see
+	// newer data. Once the current users are known, the guest becomes the default user if the
+	// cluster is still unprotected. Otherwise its connection is closed.
 	Guest bool
 
-	quickCommands commandSet // those for which quick may be enough
+	quickCommands commandSet // commands eligible for the fast path; see quick.go
 	quick         []quickRight
 
-	all       bool        // one of the selectors allows everything
-	writes    bool        // one of the selectors allows a write
-	selectors []*selector // the first one has the rules outside of parentheses
-	also      *User       // must allow everything, too: see Narrow
-	rights    string      // the rules of the selectors, for another node
-	bytes     int         // about the memory of the selectors
+	all       bool        // some selector allows everything
+	writes    bool        // some selector allows a write
+	selectors []*selector // the first holds the rules outside parentheses
+	also      *User       // must also allow each request; see Narrow
+	rights    string      // the selectors as rule text, for sending to other nodes
+	bytes     int         // approximate memory used by the selectors
 
 	credentials
 
-	// generation is that of the table which has this value; 0: the user is not from a table.
+	// generation is the generation of the table that contains this User. It is zero if the User
+	// does not come from a table.
 	generation uint64
-	// created is the generation since which the user has existed without an interruption.
+	// created is the generation in which this user was created. It distinguishes the user from an
+	// earlier, deleted user with the same name.
 	created uint64
-	// revision is that of the table.
+	// revision is the revision of the table that contains this User.
 	revision uint64
-	// rightsChange has the last revision with other rights, and when this server stopped using it; zero: none.
+	// permsChange records the last revision in which the user had different permissions, and when
+	// this server stopped using that revision. It is zero if the permissions have never changed.
 	rightsChange replacement
 }
 
-// credentials decide who can log in as a user.
+// credentials determines who can log in as a user.
 type credentials struct {
 	enabled    bool
-	noPassword bool // any password is right
+	noPassword bool // any password is accepted
 	passwords  passwords
 }
 
@@ -54,29 +62,31 @@ func (c credentials) sameLogin(other credentials) bool {
 		slices.EqualFunc(c.passwords, other.passwords, stored.equal)
 }
 
-// HasSameLogin reports whether the same passwords work for two versions of a user.
+// HasSameLogin reports whether two versions of a user have identical credentials.
 func (u *User) HasSameLogin(other *User) bool { return u.sameLogin(other.credentials) }
 
-// sharesLogin reports whether nothing has changed since earlier, or one of its passwords still works.
+// sharesLogin reports whether c is identical to earlier, or still accepts at least one of earlier's
+// passwords.
 func (c credentials) sharesLogin(earlier credentials) bool {
 	isEarlier := func(p stored) bool { return slices.ContainsFunc(earlier.passwords, p.equal) }
 	return c.sameLogin(earlier) || (c.enabled && slices.ContainsFunc(c.passwords, isEarlier))
 }
 
-// acceptsAll reports whether every login that worked earlier still works.
+// acceptsAll reports whether c accepts every password that earlier accepted.
 func (c credentials) acceptsAll(earlier credentials) bool {
 	withdrawn := func(p stored) bool { return !slices.ContainsFunc(c.passwords, p.equal) }
 	keepsPasswords := !earlier.noPassword && !slices.ContainsFunc(earlier.passwords, withdrawn)
 	return c.enabled && (c.noPassword || keepsPasswords)
 }
 
-// everybody is never changed.
+// everybody is the user returned by Everybody. It must not be modified.
 var everybody = &User{Name: DefaultName, all: true, credentials: credentials{enabled: true, noPassword: true}}
 
-// Everybody returns a user with all rights that belongs to no Users, for work that was already checked.
+// Everybody returns an unrestricted user that does not belong to any Users. Use it for work that
+// has already been authorized.
 func Everybody() *User { return everybody }
 
-// derive computes the fields that follow from the selectors.
+// derive computes the fields that are derived from the user's selectors.
 func (u *User) derive() {
 	for _, s := range u.selectors {
 		s.deriveActions()
@@ -88,14 +98,15 @@ func (u *User) derive() {
 	u.deriveQuickRights()
 }
 
-// without returns a copy of the user in which each selector ends with rules such as -flushall.
+// without returns a copy of the user with the given deny rules, such as -flushall, appended to
+// every selector.
 func (u *User) without(rules []string) *User {
 	limited := &User{Name: u.Name, Guest: u.Guest, credentials: u.credentials}
 	for _, s := range u.selectors {
 		s = s.clone()
 		e := editor{dialect: dialect{commands: s.table}}
 		for _, rule := range rules {
-			_ = e.applyToCommands(s, rule) // nobody can run an unknown command anyway
+			_ = e.applyToCommands(s, rule) // unknown commands cannot be run anyway
 		}
 		limited.selectors = append(limited.selectors, s)
 	}
@@ -103,6 +114,7 @@ func (u *User) without(rules []string) *User {
 	return limited
 }
 
+// allowsAWrite reports whether the selector allows any command that can modify data.
 func (s *selector) allowsAWrite() bool {
 	hasKeys := slices.ContainsFunc(s.keys, func(p pattern) bool { return p.use&UseWrite != 0 })
 	writes := s.table.categories["write"]
@@ -111,7 +123,8 @@ func (s *selector) allowsAWrite() bool {
 		if !writes.has(spec) || !s.mayRunSome(spec) {
 			continue
 		}
-		// FLUSHALL names no key, and XREADGROUP needs only the right to read.
+		// Some write commands do not need a writable key pattern: FLUSHALL has no keys, and
+		// XREADGROUP requires only read permission.
 		uses := s.table.uses[id]
 		if hasKeys || !spec.Keyed() || (uses[0]|uses[1])&UseWrite == 0 {
 			return true
@@ -120,12 +133,13 @@ func (s *selector) allowsAWrite() bool {
 	return false
 }
 
-// mayRunSome reports whether the selector allows a command, perhaps only with certain arguments.
+// mayRunSome reports whether the selector allows the command with at least some arguments.
 func (s *selector) mayRunSome(spec *command.Spec) bool {
 	return s.commands.has(spec) || slices.ContainsFunc(s.firstArgs, func(f firstArg) bool { return f.spec == spec })
 }
 
-// allows reports whether one of the user's selectors passes a test.
+// allows reports whether any of the user's selectors satisfies test. For a user returned by Narrow,
+// this must hold for each of the combined users.
 func (u *User) allows(test func(*selector) bool) bool {
 	if u == nil {
 		return false
@@ -138,29 +152,31 @@ func (u *User) allows(test func(*selector) bool) bool {
 	return true
 }
 
-// Unrestricted reports whether the user has all rights.
+// Unrestricted reports whether the user has full permissions.
 func (u *User) Unrestricted() bool { return u != nil && u.all && u.also == nil }
 
-// NeedsPassword reports whether the user lacks the rule nopass.
+// NeedsPassword reports whether the user requires a password, that is, whether it does not have the
+// nopass rule.
 func (u *User) NeedsPassword() bool { return !u.noPassword }
 
-// CanLogIn reports whether the user is on, and accepts some password.
+// CanLogIn reports whether the user is enabled and accepts at least one password.
 func (u *User) CanLogIn() bool { return u.enabled && (u.noPassword || len(u.passwords) > 0) }
 
-// MayAdmin is May(Administer).
+// MayAdmin is shorthand for May(Administer).
 func (u *User) MayAdmin() bool { return u.May(Administer) }
 
-// MayWrite returns false if none of the user's commands can change data.
+// MayWrite reports whether the user might be able to modify data. A false result means that none of
+// the user's commands can.
 func (u *User) MayWrite() bool {
 	return u != nil && (u.all || u.writes) && (u.also == nil || u.also.MayWrite())
 }
 
-// SeesKey reports whether the user may learn that a stored key exists, for example from KEYS.
+// SeesKey reports whether the user may learn that a stored key exists, for example through KEYS.
 func (u *User) SeesKey(stored []byte) bool {
 	return u.allows(func(s *selector) bool { return s.allowsStored(stored, 0) })
 }
 
-// SeesFields reports whether the user may learn the names of the fields of a stored key.
+// SeesFields reports whether the user may learn the field names of a stored key.
 func (u *User) SeesFields(stored []byte) bool {
 	return u.allows(func(s *selector) bool { return s.allowsStored(stored, UseRead) })
 }
@@ -170,14 +186,14 @@ func (u *User) SeesChannel(name []byte) bool {
 	return u.allows(func(s *selector) bool { return s.allowsChannel(name, false) })
 }
 
-// Description has the parts of a user, as ACL GETUSER shows them.
+// Description describes a user as shown by ACL GETUSER.
 type Description struct {
 	Flags     []string
-	Passwords []string // hashes
-	Selectors []Rights // the first one has the rules outside of parentheses
+	Passwords []string // password hashes
+	Selectors []Rights // the first holds the rules outside parentheses
 }
 
-// Describe returns the parts of a user from Users.
+// Describe returns the user's description. u must have been obtained from a Users.
 func (u *User) Describe() Description {
 	d := Description{Flags: []string{"off"}, Passwords: []string{}}
 	if u.enabled {
@@ -195,10 +211,10 @@ func (u *User) Describe() Description {
 	return d
 }
 
-// Line returns the line of ACL LIST for a user from Users.
+// Line returns the user's line in the output of ACL LIST. u must have been obtained from a Users.
 func (u *User) Line() string { return strings.Join(u.words(), " ") }
 
-// Rules returns the part of Line that has the rights.
+// Rules returns the part of Line that describes the user's permissions.
 func (u *User) Rules() string { return strings.Join(rulesOf(u.selectors), " ") }
 
 func (u *User) words() []string {

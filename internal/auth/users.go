@@ -11,45 +11,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Users is one server's copy of the users of its cluster. Every login and every request is checked
-// against it. It is safe for concurrent use.
+// Users is a server's in-memory copy of its cluster's users. Every login and every request is
+// checked against it. The users are held in an immutable table that is replaced atomically on each
+// change, so lookups do not lock. Users is safe for concurrent use.
 type Users struct {
 	commands *commandTable
-	// protected keeps clients of other machines from the user default while it has no password.
+	// protected prevents remote clients from connecting as the default user while it has no
+	// password.
 	protected bool
-	// removed has rules such as -flushall, which this server adds to every user. They are never stored.
+	// removed holds deny rules, such as -flushall, that this server appends to every user. They are
+	// local to this server and are never stored in the cluster.
 	removed []string
 	changed atomic.Pointer[func()]
 
 	derive deriveFunc
-	slots  chan struct{} // limits the number of simultaneous password checks
-	macKey [32]byte      // random key of this process
+	slots  chan struct{} // semaphore that limits concurrent password checks
+	macKey [32]byte      // random per-process key for mac
 	logins *loginCache
 
-	learning         sync.Mutex // held while revisions or table is replaced
-	following        bool       // guarded by learning; table follows the newest revision
+	learning         sync.Mutex // held while replacing revisions or table
+	following        bool       // guarded by learning; whether table tracks the newest revision
 	revisions        atomic.Pointer[revisions]
 	epoch            atomic.Pointer[epoch]
 	table            atomic.Pointer[table]
-	operatorPassword atomic.Pointer[string] // nil: the operator cannot log in
+	operatorPassword atomic.Pointer[string] // nil if the operator cannot log in
 
 	delegations delegations
 }
 
-// table holds the users between two changes.
+// table holds one version of the users, along with the login attempts made against that version.
 type table struct {
-	generation uint64 // counts the tables of this process
-	revision   uint64 // counts the changes in the cluster; 0: the cluster's users are not known
+	generation uint64 // incremented for each table in this process
+	revision   uint64 // cluster-wide revision; 0 if the users are not known yet
 	users      userSet
-	cost       int // PBKDF2 iterations for every login: the most that a user needs
+	cost       int // PBKDF2 iterations per login: the maximum over all users
 
 	mu       sync.Mutex
 	attempts map[attemptKey]*attempt // guarded by mu
 }
 
-// NewUsers returns Users that accept no login until Follow is called. If protected is set, the user
-// default never works without a password from another machine. A server needs that if it listens on a
-// public address because its settings promise passwords: the cluster may have none after all.
+// NewUsers returns an empty Users, which rejects all logins until Follow is called.
+//
+// If protected is set, remote clients can never connect as the default user without a password.
+// This is a safeguard for a server that listens on a public address because its settings indicate
+// that passwords are in use, since the cluster may turn out not to have any.
 func NewUsers(commands *command.Table, protected bool) *Users {
 	s := &Users{
 		commands:  newCommandTable(commands),
@@ -58,22 +63,26 @@ func NewUsers(commands *command.Table, protected bool) *Users {
 		logins:    newLoginCache(),
 		slots:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}
-	rand.Read(s.macKey[:]) // never fails: see its documentation
+	rand.Read(s.macKey[:]) // documented never to fail
 	s.table.Store(&table{attempts: map[attemptKey]*attempt{}})
 	s.revisions.Store(&revisions{updated: make(chan struct{})})
 	s.epoch.Store(newEpoch())
 	return s
 }
 
-// OnChange registers a function that is called whenever a result of Revoked may have changed. It must not block.
+// OnChange registers f to be called whenever the result of Revoked may have changed. f must not
+// block.
 func (s *Users) OnChange(f func()) { s.changed.Store(&f) }
 
-// Known reports whether the server has the users of its cluster. Until then, logins get ErrLoading.
+// Known reports whether the server has loaded its cluster's users. Until it has, logins fail with
+// ErrLoading.
 func (s *Users) Known() bool { return s.table.Load().revision != 0 }
 
-// Install replaces all users by those that the cluster has stored in a revision, which counts from 1, even
-// if the server knows a higher one. It includes Follow. After an error the server has no users, because the earlier
-// ones are out of date.
+// Install replaces all users with the users in document, even if the server already knows of a
+// higher revision. Revisions start at 1. Install implies Follow.
+//
+// If document cannot be parsed, the server is left with no users, because the previous users are
+// known to be out of date.
 func (s *Users) Install(document string, revision uint64) error {
 	s.learning.Lock()
 	defer s.learning.Unlock()
@@ -82,7 +91,8 @@ func (s *Users) Install(document string, revision uint64) error {
 	return s.applyNewest()
 }
 
-// Follow applies the newest users, and all that Learn gets later. Call it when a majority has confirmed them.
+// Follow puts the newest known users into effect, and causes later updates passed to Learn to take
+// effect too. Call it once a majority has confirmed that the users are current.
 func (s *Users) Follow() error {
 	s.learning.Lock()
 	defer s.learning.Unlock()
@@ -93,7 +103,8 @@ func (s *Users) Follow() error {
 	return s.applyNewest()
 }
 
-// Forget removes all users until the next Follow, and so ends their connections.
+// Clear removes all users until the next call to Follow, which causes their connections to be
+// closed.
 func (s *Users) Forget() {
 	s.learning.Lock()
 	defer s.learning.Unlock()
@@ -101,7 +112,8 @@ func (s *Users) Forget() {
 	s.replace(nil, 0)
 }
 
-// applyNewest makes the table of the newest revision. The caller holds learning.
+// applyNewest builds and publishes the table for the newest revision. The caller must hold
+// s.learning.
 func (s *Users) applyNewest() error {
 	r := s.revisions.Load()
 	users, err := s.parseStored(r.document)
@@ -113,7 +125,7 @@ func (s *Users) applyNewest() error {
 	return nil
 }
 
-// parseStored reads a result of userSet.String.
+// parseStored parses a document produced by userSet.String.
 func (s *Users) parseStored(document string) (userSet, error) {
 	users, err := dialect{commands: s.commands, anyName: true}.parse(document)
 	if err != nil {
@@ -122,7 +134,7 @@ func (s *Users) parseStored(document string) (userSet, error) {
 	return users, nil
 }
 
-// replace publishes a new table. It takes ownership of users. The caller holds learning.
+// replace publishes a new table. It takes ownership of users. The caller must hold s.learning.
 func (s *Users) replace(users userSet, revision uint64) {
 	old := s.table.Load()
 	t := &table{
@@ -131,9 +143,10 @@ func (s *Users) replace(users userSet, revision uint64) {
 		users:      users,
 		attempts:   map[attemptKey]*attempt{},
 	}
-	// As in Redis, a connection outlives a change of its user's password, but not the user's removal. If
-	// this server has missed revisions, a user may have been removed and created again in them. Then
-	// only the passwords show whether it is still the same user.
+	// As in Redis, a connection survives a change to its user's password, but not the removal of
+	// the user. If this server has skipped some revisions, a user may have been removed and
+	// recreated in between. In that case, treat it as the same user only if its credentials overlap
+	// with the old ones.
 	missedNone := old.revision != 0 && revision == old.revision+1
 	for name, u := range users {
 		if len(s.removed) > 0 {
@@ -162,7 +175,7 @@ func (s *Users) notify() {
 	}
 }
 
-// admitGuests lets clients connect as guests until Follow or Forget: see User.Guest.
+// admitGuests allows clients to connect as guests until Follow or Clear is called. See User.Guest.
 func (s *Users) admitGuests() {
 	guest := dialect{commands: s.commands}.newDefault("-@admin")
 	guest.Guest = true
@@ -174,10 +187,11 @@ func (s *Users) admitGuests() {
 // All returns the current users, sorted by name.
 func (s *Users) All() []*User { return s.table.Load().users.sorted() }
 
-// Find returns the user with a name, or nil.
+// Find returns the named user, or nil if there is no such user.
 func (s *Users) Find(name string) *User { return s.table.Load().users[name] }
 
-// Summary says in a few words who can log in, for people. open is set if a client needs no login.
+// Summary returns a short, human-readable list of the users who can log in. open is true if clients
+// can connect without logging in.
 func (s *Users) Summary() (text string, open bool) {
 	t := s.table.Load()
 	if t.revision == 0 {
@@ -186,9 +200,10 @@ func (s *Users) Summary() (text string, open bool) {
 	return t.users.summary(), t.users.open()
 }
 
-// Current returns a user who has logged in earlier, with its present rights. It returns nil if the
-// user was removed since, also if another one has its name now. Unless the users have changed, it
-// costs one atomic read. It returns u itself if s is nil, or if u is not from s.
+// Current returns the latest version of u, a user who logged in earlier. It returns nil if the user
+// has since been removed, even if a new user has been created with the same name. If the users have
+// not changed, the call is a single atomic load. Current returns u itself if s is nil or u did not
+// come from s.
 func (s *Users) Current(u *User) *User {
 	if s == nil || u == nil || u.generation == 0 {
 		return u

@@ -15,8 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// someUsers loads a users file that holds alice (all rights, password "wonder") and
-// bob (reads, password "build", twice the iterations), and counts iterations.
+// someUsers returns a Manager with two users: alice (password "wonder"), who may run every command,
+// and bob (password "build"), who may only read and whose hash uses twice as many iterations. spent
+// counts the PBKDF2 iterations that the Manager performs.
 func someUsers(t *testing.T) (s *Manager, fs vfs.FS, spent *atomic.Int64) {
 	t.Helper()
 	fs = vfs.NewMem()
@@ -57,7 +58,7 @@ func TestLogin_OnlyTheRightPasswordOfAKnownUserGetsIn(t *testing.T) {
 		{"carol", "wonder", false}, {"alice", "", false}, {"", "", false}, {"", "wonder", false}, {"default", "wonder", false},
 		{"ALICE", "wonder", false}, {"alicew", "onder", false}, {"alice", string(make([]byte, 20<<10)), false},
 	} {
-		for range 2 { // the second time may be remembered
+		for range 2 { // the second attempt may hit the cache
 			u, err := s.Authenticate(tc.name, tc.password)
 			if (err == nil) != tc.want || (u != nil) != tc.want {
 				t.Errorf("%s with %.10q: %v, %v", tc.name, tc.password, u, err)
@@ -72,8 +73,8 @@ func TestLogin_OnlyTheRightPasswordOfAKnownUserGetsIn(t *testing.T) {
 	}
 }
 
-// Time would be a noisy witness; the number of iterations is what the time is
-// made of.
+// Login time must not reveal whether a user exists. Timing measurements would be noisy, so the test
+// counts PBKDF2 iterations, which determine the time.
 func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 	s, _, spent := someUsers(t)
 	for _, tc := range [][2]string{{"alice", "bad"}, {"bob", "bad"}, {"nobody", "bad"}, {"alice", "wonder"}, {"bob", "build"}} {
@@ -119,15 +120,18 @@ func TestLogin_RememberedLoginsAreBounded(t *testing.T) {
 
 var balancer = netip.MustParseAddr("192.0.2.1")
 
+// frozenLimiter returns a Limiter whose clock never advances, so its tokens never refill.
 func frozenLimiter(perMinute int) *Limiter {
 	return NewLimiter(perMinute, func() time.Time { return time.Unix(1000, 0) }, nil)
 }
 
 func TestLogin_OneStalePasswordCostsOneTokenAndOneHash(t *testing.T) {
-	for _, name := range []string{"alice", "nobody"} { // the same, whether the user exists or not
+	// The cost must be the same whether or not the user exists.
+	for _, name := range []string{"alice", "nobody"} {
 		s, _, spent := someUsers(t)
 		l := frozenLimiter(2)
-		for range 3 { // a pool that reconnects all its connections, again and again
+		// Simulate a connection pool that repeatedly reopens all of its connections.
+		for range 3 {
 			var pool sync.WaitGroup
 			for range 50 {
 				pool.Go(func() {
@@ -350,6 +354,9 @@ func TestLogin_FailsIfThePasswordIsReplacedDuringTheCheck(t *testing.T) {
 	}
 }
 
+// Many clients log in concurrently from different addresses, as when a deployment starts its pods.
+// They share one hash computation if the password is correct. If it is wrong, each address pays for
+// its own hash and token.
 func TestLogin_AddressesShareTheHashOfARightPasswordButNotOfAGuess(t *testing.T) {
 	const pods = 40
 	users := "user shop on #" + hash(t, "right")
@@ -366,7 +373,8 @@ func TestLogin_AddressesShareTheHashOfARightPasswordButNotOfAGuess(t *testing.T)
 			}
 			l := frozenLimiter(1)
 			for i := range pods {
-				must(t, s.Install(users, uint64(i+1))) // a change in the middle does not matter
+				// Installing a new revision between logins must not affect the sharing.
+				must(t, s.Install(users, uint64(i+1)))
 				go func() {
 					addr := netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})
 					_, err := s.Login(l, addr, "shop", password)

@@ -1,27 +1,31 @@
 package changelog
 
-// These types pass from a node to its archiver, which stores them as JSON: see package archive.
+// This file defines the metadata that a node passes to its archiver, which stores it as JSON. See
+// package archive.
 
-// ArchivedSnapshot describes a snapshot in the archive. Its Holder is the process that has uploaded it.
+// ArchivedSnapshot describes a snapshot in the archive. Its Holder field identifies the process
+// that uploaded it.
 type ArchivedSnapshot struct {
 	BaseSnapshot
-	// Needs is a place after the other parts of each transaction of which the snapshot has a part. A state
-	// with this base snapshot has only complete transactions if it has reached both Index and Passed of each cursor.
+	// Needs is a position that follows the remaining parts of every cross-partition transaction
+	// that the snapshot includes a part of. A state built on this snapshot is free of partial
+	// transactions once it has reached both the Index and the Passed value of every cursor.
 	Needs Position
-	// Raft is set if a replica of a cluster has written it. Needs then lacks the transactions from the time in which
-	// the cluster was a single node.
+	// Raft is set if the snapshot was written by a replica in a cluster. In that case, Needs does
+	// not cover transactions from the period when the cluster was still a single node.
 	Raft bool
-	// At is a time from which on each state has reached Needs, unix ms.
+	// At is a time, in Unix milliseconds, such that every state from then on has reached Needs.
 	At      int64
 	Bytes   int64
 	Entries uint64
 }
 
-// Process describes one run of a node's program.
+// Process describes one run of a node, from startup to exit.
 type Process struct {
-	Timeline Timeline // of the entries that it adds to a log
+	Timeline Timeline // timeline of the log entries that the process appends
 	Addr     string
-	// Boots has a random number for this process, and one for the newest process of each other node that it has
-	// heard from. So two processes that share a number have run in the same cluster, and not in a copy of it.
+	// Boots holds a random number that identifies this process, along with the number of the latest
+	// process of every other node that it has heard from. Two processes that have a number in
+	// common therefore ran in the same cluster, rather than in separate copies of it.
 	Boots []uint64
 }

@@ -15,12 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// logs is a Source with the records of a model cluster. Record.Ops is the number of the write.
+// logs is a Source that serves the records of a model cluster. The Ops of each record hold the
+// sequence number of its write.
 type logs struct {
-	records  [][]Record // by partition
+	records  [][]Record // indexed by partition
 	last     []uint64
 	passed   []BatchID
-	parts    []int // by write
+	parts    []int // number of parts in each write
 	pageSize int
 }
 
@@ -34,7 +35,8 @@ func (l *logs) Read(_ context.Context, partition int, after uint64) (Page, error
 	return DecodePage(page.Append(nil))
 }
 
-// step adds a write to one or more partitions, an entry without effect, or a split.
+// step appends a random event to the logs: a write to one or more partitions, an entry with no
+// effect, or a split.
 func (l *logs) step(t *rapid.T, singlePart bool) {
 	chosen := rapid.SliceOfNDistinct(rapid.IntRange(0, len(l.last)-1), 1, 3, rapid.ID).Draw(t, "partitions")
 	slices.Sort(chosen)
@@ -68,7 +70,8 @@ func (l *logs) step(t *rapid.T, singlePart bool) {
 	l.parts = append(l.parts, len(chosen))
 }
 
-// drawLogs also returns a position whose cursors are from different moments.
+// drawLogs generates random logs. It also returns a position whose cursors were captured at
+// different times, like the positions of independent snapshots.
 func drawLogs(t *rapid.T) (l *logs, uneven Position) {
 	const founding = 3
 	l = &logs{
@@ -88,12 +91,13 @@ func drawLogs(t *rapid.T) (l *logs, uneven Position) {
 
 func start() Position { return Position{{Partition: 0}, {Partition: 1}, {Partition: 2}} }
 
-// judge checks that transactions are whole, and in the order of each partition.
+// orderChecker verifies that transactions are complete and that each partition's records arrive in
+// log order.
 type judge struct {
 	t    *rapid.T
 	logs *logs
 	last map[int]uint64
-	seen []int // the writes
+	seen []int // sequence numbers of the delivered writes
 }
 
 func (j *judge) each(txn *Transaction) error {
@@ -111,6 +115,8 @@ func (j *judge) each(txn *Transaction) error {
 	return nil
 }
 
+// The merge is interrupted at random points and resumed from the text form of its position. Every
+// write must still be delivered exactly once, with all of its parts.
 func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		l, _ := drawLogs(t)
@@ -133,6 +139,8 @@ func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T
 	})
 }
 
+// A Merger that starts between the parts of a batch must not wait for the parts that it has already
+// passed.
 func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		l, uneven := drawLogs(t)

@@ -5,15 +5,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// Command is an op of a record as a command of Redis. Package redo makes them.
+// A Command is one op of a record, expressed as a Redis command. Package redo performs the
+// conversion.
 type Command struct {
 	Database int      // database.All for FLUSHALL and SWAPDB
-	Time     int64    // at which it was executed, unix ms
-	Args     [][]byte // with its name
-	Keys     []int    // the places of the keys in Args. A flush or a swap has none
+	Time     int64    // execution time, in Unix milliseconds
+	Args     [][]byte // including the command name
+	Keys     []int    // indexes of the keys in Args; empty for a flush or swap
 }
 
-// Append appends the encoding.
+// Append appends the encoding of c to dst.
 func (c *Command) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(c.Database+1), uint64(c.Time), uint64(len(c.Keys)))
 	for _, place := range c.Keys {
@@ -26,8 +27,8 @@ func (c *Command) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeCommands returns the commands in Record.Ops of a page that was requested as commands, or ErrDamaged.
-// The arguments are views into ops.
+// DecodeCommands decodes the Record.Ops field of a page that was requested in command form. The
+// arguments of the returned commands alias ops. It returns ErrCorrupt if ops is malformed.
 func DecodeCommands(ops []byte) (commands []Command, err error) {
 	d := decoderOf(ops)
 	for len(d.Unread) > 0 {
@@ -50,9 +51,12 @@ func DecodeCommands(ops []byte) (commands []Command, err error) {
 	return commands, nil
 }
 
-// Commands returns the commands of all parts, whose pages were requested as commands. Each part has the
-// flushes and swaps of the transaction. The result has them once, after the commands that precede them in
-// any part. Other commands of different parts have different keys, so their order does not matter.
+// Commands returns the commands of all parts of t as a single sequence. The pages must have been
+// requested in command form.
+//
+// Every part contains all of the transaction's flushes and swaps. Each of these appears in the
+// result only once, after the commands that precede it in any part. The remaining commands of
+// different parts touch different keys, so their relative order does not matter.
 func (t *Transaction) Commands() (all []Command, err error) {
 	if len(t.Parts) == 1 {
 		return DecodeCommands(t.Parts[0].Ops)

@@ -1,46 +1,62 @@
-// Package changelog is the stream of committed changes: its records, their encoding, and the Merger that
-// joins the records of all partitions into whole transactions. It does no I/O, and knows no command.
+// Package changelog defines the change log, the stream of committed changes on which change feeds,
+// standbys, archives and undo are built. It contains the record types, their encoding, and the
+// Merger, which combines the records of all partitions into complete transactions. The package
+// performs no I/O of its own and does not interpret commands.
 //
 //	m := changelog.NewMerger(position)
 //	err := changelog.Drain(ctx, source, m, func(t *changelog.Transaction) error { … })
 //
-// The Raft log does not say what took effect: it also has retries, failed checks and aborted batches.
-// So each replica makes a [Record] when it applies an entry (package recorder). All replicas make the same
-// records, so a partition and a log index name the same place on every node. Package redo applies a
-// record to a table, or converts it to commands.
+// The Raft log cannot serve as the change log, because it also contains entries that had no effect,
+// such as retries, failed checks and aborted batches. Instead, each replica produces a [Record] of
+// what changed whenever it applies an entry (see package recorder). All replicas produce identical
+// records, so a partition number and a log index identify the same change on every node. Package
+// redo applies a record to a table or converts it to commands.
+//
+// # Terms
+//
+//   - An op is a single change within a record, such as setting a key.
+//   - A [Batch] is an atomic write to several partitions. It has one record, called a part, in each
+//     of them.
+//   - A [Page] holds the records of one partition for a contiguous range of log indexes. It is the
+//     unit in which records are stored and transferred.
+//   - A [Cursor] marks a point in one partition's log, and a [Position] holds a cursor for every
+//     partition.
 //
 // # Order
 //
-// The records of a partition are in the order of its log. A batch (a write to several partitions) has one
-// record in each of them, and a Merger delivers it when it is the next record in all. So the transactions
-// are in a serial order, and each prefix of it is a state without a torn transaction.
+// Within a partition, records are in log order. A Merger delivers a batch only when it is the next
+// record in all of its partitions. The transactions therefore form a serial order, and applying any
+// prefix of that order yields a state without partially applied transactions.
 //
-// That order is not always the order of real time. If a client writes a, and then b in another partition,
-// the Merger may deliver b first. A flush, a swap and the barrier of a backup are batches of all
-// partitions, so exactly the earlier writes come before them. A batch across partitions is acknowledged before
-// its FINISH, and has the place of that entry. So a later write to another key may come before it.
+// This order does not always match real time. If a client writes key a and then key b in another
+// partition, the Merger may deliver b first. Flushes, swaps and backup barriers are batches that
+// span all partitions, so they are preceded by exactly the writes that happened before them. A
+// cross-partition batch is acknowledged before its FINISH entry is written, but is ordered at that
+// entry, so a later write to a different key may be delivered ahead of it.
 //
 // # Timelines
 //
-// A log that was set back gives its indexes to other writes. So a [Cursor] also names a [Timeline], and a page
-// has the [Lineage] of its indexes. A Merger refuses a page that does not continue its cursor.
+// After a log has been rolled back, its indexes are reused for different writes. To detect this, a
+// [Cursor] also identifies a [Timeline], and every page carries the [TimelineHistory] of its index
+// range. A Merger rejects a page that is not a continuation of its cursor.
 //
 // # Encoding
 //
-// Numbers are uvarints, and bytes follow their length. A list is its length and its items.
+// Numbers are uvarints. Byte strings and lists are prefixed with their length.
 //
-//	page     after | last | complete | changed | epoch | counter | lineage | records, up to the end
-//	lineage  list of (timeline | first index)
-//	record   flags u8 | index | time | optional fields | ops
-//	         flag 1   batch: epoch | counter | list of (partition | index)
-//	         flag 2   split: new partition | its first slot
-//	         flag 4   the log time before it went back
-//	         flag 8   no field: the ops flush or swap
-//	         flag 16  the databases that a script has flushed, as bits
-//	end      partition | index | epoch | counter | list of children | lineage
-//	command  database + 1 | time | list of the places of keys | list of arguments
+//	page       after | last | complete | changed | epoch | counter | timelines | records, up to the end
+//	timelines  list of (timeline | first index)
+//	record     flags u8 | index | time | optional fields | ops
+//	           flag 1   batch: epoch | counter | list of (partition | index)
+//	           flag 2   split: new partition | its first slot
+//	           flag 4   the log time before it moved backward
+//	           flag 8   no field; the ops flush or swap databases
+//	           flag 16  bitmask of the databases that a script flushed
+//	end        partition | index | epoch | counter | list of children | timelines
+//	command    database + 1 | time | list of key positions | list of arguments
 //
-// A file has the pages of one partition, without a gap between them. Its numbers are little-endian.
+// A file stores consecutive pages of one partition. It consists of a header followed by one block
+// per page. Fixed-size integers are little-endian.
 //
 //	header   "VegaHist" | version u32 | partition u32
 //	block    length u32 | CRC-32C of the page u32 | page

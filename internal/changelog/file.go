@@ -13,7 +13,7 @@ const (
 	fileMagic   = "VegaHist"
 	fileVersion = 1
 
-	// HeaderBytes is the offset of the first block in a file.
+	// HeaderBytes is the size of the file header, and therefore the offset of the first block.
 	HeaderBytes      = 16
 	blockHeaderBytes = 8
 )
@@ -23,13 +23,14 @@ var (
 	le         = binary.LittleEndian
 )
 
-// AppendHeader appends the beginning of a file.
+// AppendHeader appends the header of a change log file for the given partition to dst.
 func AppendHeader(dst []byte, partition int) []byte {
 	dst = le.AppendUint32(append(dst, fileMagic...), fileVersion)
 	return le.AppendUint32(dst, uint32(partition))
 }
 
-// CheckHeader returns an error unless r is a file of this version with the records of a partition.
+// CheckHeader verifies that r is a change log file in the current format version and that it
+// belongs to the given partition.
 func CheckHeader(r io.ReaderAt, partition int) error {
 	header := make([]byte, HeaderBytes)
 	if err := readAt(r, header, 0); err != nil {
@@ -41,10 +42,14 @@ func CheckHeader(r io.ReaderAt, partition int) error {
 	return nil
 }
 
-// AppendBlockHead appends the part of a block before its records, which are results of Record.Append.
-// head has no Records. The records may be cut into any parts, which the caller writes next.
+// AppendBlockHead appends everything in a block that precedes the records: the length, the checksum
+// and the page fields. head.Records must be empty. Instead, parts holds the records as encoded by
+// Record.Append, split at arbitrary points. They are included in the length and the checksum, and
+// the caller must write them next.
 func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
-	const stepBytes = 1 << 20 // the runtime cannot interrupt crc32, so a garbage collection would stop all until its end
+	// The runtime cannot preempt crc32, so checksumming a large part in a single call could stall a
+	// garbage collection, and with it every goroutine.
+	const stepBytes = 1 << 20
 	at := len(dst)
 	dst = head.Append(append(dst, make([]byte, blockHeaderBytes)...))
 	fields := dst[at+blockHeaderBytes:]
@@ -61,15 +66,15 @@ func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
 	return dst
 }
 
-// BlockHead describes a block. Its checksum has not been checked.
+// BlockHead describes a block whose checksum has not been verified yet.
 type BlockHead struct {
 	After, Last uint64
-	Next        int64 // the offset of the next block
+	Next        int64 // offset of the next block
 	checksum    uint32
 }
 
-// ReadBlockHead reads the beginning of the block at an offset. size is that of the file. The error is
-// io.EOF at its end.
+// ReadBlockHead reads the head of the block at offset in a file of the given size. It returns
+// io.EOF if offset is the end of the file.
 func ReadBlockHead(r io.ReaderAt, offset, size int64) (h BlockHead, err error) {
 	if offset == size {
 		return h, io.EOF
@@ -87,8 +92,9 @@ func ReadBlockHead(r io.ReaderAt, offset, size int64) (h BlockHead, err error) {
 	return h, nil
 }
 
-// ReadBlock returns the page of the block at an offset, and the offset of the next block. size is that of the
-// file. The error is io.EOF at its end, and ErrDamaged for a block that is cut short or fails its checksum.
+// ReadBlock reads the block at offset in a file of the given size, and returns its page and the
+// offset of the next block. It returns io.EOF at the end of the file, and ErrCorrupt if the block
+// is truncated or its checksum does not match.
 func ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int64, err error) {
 	h, err := ReadBlockHead(r, offset, size)
 	if err != nil {
@@ -102,7 +108,8 @@ func ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int64, err error
 	return p, h.Next, err
 }
 
-// readPage returns the encoded page of the block at an offset, and verifies it. It reuses the memory of buffer.
+// readPage reads the encoded page of the block at offset and verifies its checksum. It reuses
+// buffer if that is large enough.
 func (h BlockHead) readPage(r io.ReaderAt, offset int64, buffer []byte) ([]byte, error) {
 	size := int(h.Next - offset - blockHeaderBytes)
 	b := slices.Grow(buffer[:0], size)[:size]
@@ -115,6 +122,7 @@ func (h BlockHead) readPage(r io.ReaderAt, offset int64, buffer []byte) ([]byte,
 	return b, nil
 }
 
+// readAt fills b from r at offset. It reports a premature end of file as ErrCorrupt.
 func readAt(r io.ReaderAt, b []byte, offset int64) error {
 	n, err := r.ReadAt(b, offset)
 	switch {
@@ -126,21 +134,22 @@ func readAt(r io.ReaderAt, b []byte, offset int64) error {
 	return err
 }
 
-// FileName says which records a file has.
+// FileName is the parsed name of a change log file, which identifies the records in the file.
 type FileName struct {
 	Partition int
 	After     uint64
-	// A sealed file is durable, and has all records up to Last. Time is the log time of its last record, in
-	// unix ms. In other files both are 0: only their blocks say where they end.
+	// Last and Time are set only for a sealed file, which is durable and contains every record up
+	// to Last. Time is the log time of the last record, in Unix milliseconds. Both are zero for a
+	// file that is still open, whose end can only be found by reading its blocks.
 	Last uint64
 	Time int64
 }
 
-// Sealed reports whether the file is complete.
+// Sealed reports whether the file is complete and will not be appended to.
 func (f FileName) Sealed() bool { return f.Last != 0 }
 
-// String returns a name such as p00003-17-905-1766080012345.history, or p00003-17.open. The real indexes
-// have 20 digits, so the names of a partition are in their order.
+// String returns a name such as p00003-17-905-1766080012345.history or p00003-17.open, except that
+// indexes are padded to 20 digits so that the files of a partition sort in log order.
 func (f FileName) String() string {
 	if !f.Sealed() {
 		return fmt.Sprintf("p%05d-%020d.open", f.Partition, f.After)
@@ -148,9 +157,11 @@ func (f FileName) String() string {
 	return fmt.Sprintf("p%05d-%020d-%020d-%d.history", f.Partition, f.After, f.Last, f.Time)
 }
 
-// ParseFileName reads the result of FileName.String.
+// ParseFileName parses a name produced by FileName.String and reports whether it is valid.
 func ParseFileName(name string) (f FileName, ok bool) {
-	_, _ = fmt.Sscanf(name, "p%d-%d-%d-%d", &f.Partition, &f.After, &f.Last, &f.Time) // an open file has two
+	// The error is ignored because the name of an open file contains only two numbers. Formatting
+	// the result again validates it.
+	_, _ = fmt.Sscanf(name, "p%d-%d-%d-%d", &f.Partition, &f.After, &f.Last, &f.Time)
 	validPartition := f.Partition >= 0 && f.Partition < MaxPartitions
 	validIndexes := !f.Sealed() || f.Last > f.After
 	return f, f.String() == name && validPartition && validIndexes

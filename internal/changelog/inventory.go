@@ -7,42 +7,47 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// BaseSnapshot is a snapshot of a partition, from which its records lead to any later state. The cursor's index
-// is 0 for the empty partition at the beginning, which has no file.
+// A BaseSnapshot is a partition snapshot from which any later state can be rebuilt by replaying
+// records. Index 0 denotes the partition's initial empty state, for which there is no file.
 type BaseSnapshot struct {
 	Cursor
-	Time     int64  // the log time of its last entry, unix ms
-	Created  int64  // when it was written, unix ms
-	Children []int  // the partitions that were split off before it
-	Holder   uint32 // names the node that has the file
+	Time     int64  // log time of the last entry, in Unix milliseconds
+	Created  int64  // when it was written, in Unix milliseconds
+	Children []int  // partitions that were split off before the snapshot
+	Holder   uint32 // identifies the node that stores the file
 }
 
-// NoBaseSnapshot is Span.Since of a span without a base snapshot.
+// NoBaseSnapshot is the value of Span.Since for a span that has no base snapshot.
 const NoBaseSnapshot = -1
 
-// Span is a part of a partition's change log without a gap: the indexes above After, up to Last.
+// A Span is a contiguous part of a partition's change log. It covers the indexes in the range
+// (After, Last].
 type Span struct {
 	Partition   int
 	After, Last uint64
-	// Since is the time of its oldest base snapshot in unix ms, or Inventory.Oldest if that is later; 0: it
-	// begins with the partition.
+	// Since is the time of the span's oldest base snapshot in Unix milliseconds, or
+	// Inventory.Oldest if that is later. Zero means that the span reaches back to the creation of
+	// the partition.
 	Since int64
-	// SharedAt is the time of that base snapshot if it may include a part of a transaction across partitions, and
-	// otherwise 0. The snapshot can restore only the moments at which all other parts have been committed, too.
+	// SharedAt is the time of that base snapshot if the snapshot may include part of a
+	// cross-partition transaction, and zero otherwise. Such a snapshot can only be used to restore
+	// points in time at which all the other parts had been committed as well.
 	SharedAt int64 `json:",omitempty"`
 }
 
-// UsualCommitMs is the time within which a partition normally commits a transaction that it has prepared. Reach always
-// allows for this delay, and nodes report a longer one as a Stall.
+// UsualCommitMs is the time within which a partition normally commits a prepared transaction. Reach
+// always allows for this delay, and nodes report any longer delay as a Stall.
 const UsualCommitMs = 500
 
-// A Stall is a period in which a partition had prepared a transaction but not committed it yet, for example because
-// the coordinator had failed. Other partitions may have committed their parts in the meantime.
+// A Stall is a period during which a partition had prepared a transaction but not yet committed it,
+// for example because the coordinator failed. Other partitions may already have committed their
+// parts during this period.
 type Stall struct {
-	From, To int64 // log times, unix ms
+	From, To int64 // log times, in Unix milliseconds
 }
 
-// AddStall adds a stall to a list in which no two stalls overlap, and keeps the limit longest ones.
+// AddStall adds a stall to a list of non-overlapping stalls, merging it with any that it overlaps.
+// It returns at most limit stalls, keeping the longest.
 func AddStall(all []Stall, added Stall, limit int) []Stall {
 	all = slices.DeleteFunc(all, func(s Stall) bool {
 		overlaps := s.From < added.To && added.From < s.To
@@ -56,7 +61,8 @@ func AddStall(all []Stall, added Stall, limit int) []Stall {
 	return all[:min(len(all), limit)]
 }
 
-// usableSince returns the earliest moment that the base snapshot of a span can restore, in unix ms.
+// usableSince returns the earliest time that can be restored from the span's base snapshot, in Unix
+// milliseconds.
 func (s *Span) usableSince(stalls []Stall) int64 {
 	if s.SharedAt == 0 {
 		return s.Since
@@ -70,44 +76,54 @@ func (s *Span) usableSince(stalls []Stall) int64 {
 	return since
 }
 
-// Request is a client's request to flush or to swap. A Record does not contain the user.
+// Request records which client asked for a flush or a swap. It is tracked separately because a
+// Record does not identify the user.
 type Request struct {
-	Time    int64  // unix ms
+	Time    int64  // in Unix milliseconds
 	Command string // FLUSHALL, FLUSHDB or SWAPDB; FLUSH in the native protocol
 	User    string
-	Client  string // its address
+	Client  string // the client's address
 }
 
-// RetentionHold keeps the change log for an undo: the state at its time can be restored until it ends.
+// A RetentionHold prevents the change log from being trimmed during an undo. The state at Time
+// remains restorable for as long as the hold exists.
 type RetentionHold struct {
-	Time     int64 // unix ms
-	ReadOnly bool  // it belongs to a run that does not change the cluster
-	Until    int64 // when it ends by itself, unix ms
-	// Tag is chosen by the client, and separates holds with the same time. A node of 0.3.0 drops it.
+	Time     int64 // in Unix milliseconds
+	ReadOnly bool  // the run that placed the hold does not modify the cluster
+	Until    int64 // when the hold expires, in Unix milliseconds
+	// Tag is chosen by the client to distinguish holds with the same Time. Nodes running 0.3.0
+	// discard it.
 	Tag uint64 `json:",omitempty"`
 }
 
-// Inventory is what one node has for a restore. It is sent as JSON.
+// Inventory lists the snapshots and change log spans that one node can contribute to a restore. It
+// is sent as JSON.
 type Inventory struct {
 	ClusterID string
-	Roots     int // the number of partitions with which the cluster began
+	Roots     int // number of partitions that the cluster was created with
 	Bases     []BaseSnapshot
 	Spans     []Span
 	Requests  []Request
 	Stalls    []Stall         `json:",omitempty"`
 	Holds     []RetentionHold `json:",omitempty"`
-	// Oldest is the earliest target that the setting history allows, in unix ms; 0: any.
+	// Oldest is the earliest restore target that the "history" setting allows, in Unix
+	// milliseconds. Zero means no limit.
 	Oldest int64 `json:",omitempty"`
-	// VersionOffset is that of the cluster.
+	// VersionOffset is the cluster's version offset.
 	VersionOffset wire.VersionOffset
 }
 
-// Reach returns the time in unix ms since which each state of the partitions can be restored; 0: since the
-// beginning. spans and stalls may come from several nodes. lacking are the partitions without a base snapshot for
-// their newest records, which do not count for since.
+// Reach computes how far back the cluster can be restored. It returns the time, in Unix
+// milliseconds, from which every state is restorable, or zero if the change log goes back to the
+// creation of the cluster. The spans and stalls may come from several nodes.
+//
+// Partitions whose newest records are not preceded by a base snapshot are returned in missing and
+// do not affect since.
 func Reach(partitions int, spans []Span, stalls []Stall) (since int64, lacking []int) {
 	spans = slices.SortedFunc(slices.Values(spans), func(a, b Span) int { return cmp.Compare(b.Last, a.Last) })
-	chains := make([]*Span, partitions) // the spans that join the newest one
+	// Each element is the union of the spans that connect to the partition's newest span without a
+	// gap.
+	chains := make([]*Span, partitions)
 	for _, s := range spans {
 		if s.Partition < 0 || s.Partition >= partitions {
 			continue
@@ -133,7 +149,7 @@ func Reach(partitions int, spans []Span, stalls []Stall) (since int64, lacking [
 	return since, lacking
 }
 
-// NewestSpans returns the last span of each partition.
+// NewestSpans returns the most recent span of each partition, keyed by partition number.
 func NewestSpans(spans []Span) map[int]Span {
 	newest := map[int]Span{}
 	for _, span := range spans {

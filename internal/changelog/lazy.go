@@ -6,16 +6,18 @@ import (
 	"io"
 )
 
-// A record can be as large as a whole transaction, and a full node has no memory for it. The functions in this file
-// leave large ops where they are, and set Record.Unread.
+// A record can be as large as an entire transaction, and a node that is at its memory limit cannot
+// afford to load it. The functions in this file therefore leave large ops in the underlying reader
+// and expose them through Record.Unread.
 const (
-	// LargeOpsBytes is the size above which ops stay unread.
+	// LargeOpsBytes is the size above which a record's ops are not read into memory.
 	LargeOpsBytes = 1 << 20
-	// maxHeadBytes is more than the head of any page or record.
+	// maxHeadBytes is an upper bound on the encoded size of a page head or record head.
 	maxHeadBytes = 256 << 10
 )
 
-// ReadBlockLazily is ReadBlock without reading large ops into memory. It verifies the checksum of the whole block.
+// ReadBlockLazily is like ReadBlock, but does not read large ops into memory. It still verifies the
+// checksum of the entire block.
 func ReadBlockLazily(r io.ReaderAt, offset, size int64) (p Page, next int64, err error) {
 	h, err := ReadBlockHead(r, offset, size)
 	if err != nil || h.Next-offset <= LargeOpsBytes {
@@ -33,7 +35,8 @@ func ReadBlockLazily(r io.ReaderAt, offset, size int64) (p Page, next int64, err
 	return p, h.Next, err
 }
 
-// DecodePageLazily is DecodePage for the bytes of r from start to end, without reading large ops.
+// DecodePageLazily is like DecodePage, but decodes the bytes of r in the range [start, end) and
+// does not read large ops into memory.
 func DecodePageLazily(r io.ReaderAt, start, end int64) (Page, error) {
 	w := window{source: r, next: start, end: end}
 	w.fill(maxHeadBytes)
@@ -65,17 +68,19 @@ func DecodePageLazily(r io.ReaderAt, start, end int64) (Page, error) {
 	return p, nil
 }
 
-// window is a decoder for the part of a source that ends at next.
+// window is a decoder that holds only part of its source in memory. The buffered bytes end at
+// offset next, and the input ends at offset end.
 type window struct {
 	decoder
 	source    io.ReaderAt
 	next, end int64
-	err       error // of the source
+	err       error // error from reading source
 }
 
 func (w *window) position() int64 { return w.next - int64(len(w.Unread)) }
 
-// fill makes the next n bytes available, or all up to the end. Earlier views stay valid.
+// fill buffers the next n bytes, or all remaining bytes if there are fewer. It allocates a new
+// buffer, so slices of the previous one remain valid.
 func (w *window) fill(n int) (ok bool) {
 	if len(w.Unread) < n && w.next < w.end && !w.Failed {
 		from := w.position()

@@ -6,21 +6,21 @@ import (
 	"slices"
 )
 
-// Transaction is a whole write: one record, or all records of a batch.
+// A Transaction is one complete write: either a single record or all the records of a batch.
 type Transaction struct {
-	Parts []Part // in ascending order of partitions
-	// Partial is set if other parts are before the position at which the Merger began, or had no ops and are
-	// no longer kept.
+	Parts []Part // sorted by partition
+	// Partial is set if some parts are missing, either because they precede the position at which
+	// the Merger started, or because they had no ops and are no longer retained.
 	Partial bool
 }
 
-// Part is the record of a transaction in one partition.
+// A Part is a transaction's record in one partition.
 type Part struct {
 	Partition int
 	*Record
 }
 
-// Time returns the latest log time of the parts, in unix ms.
+// Time returns the latest log time among the parts, in Unix milliseconds.
 func (t *Transaction) Time() (latest int64) {
 	for _, part := range t.Parts {
 		latest = max(latest, part.Time)
@@ -28,31 +28,36 @@ func (t *Transaction) Time() (latest int64) {
 	return latest
 }
 
-// Merger joins the records of partitions into transactions. It keeps at most one page of each partition.
-// It is not safe for concurrent use. Drain and Follow connect it with a Source.
+// A Merger combines the records of all partitions into a single sequence of transactions. The
+// caller asks Wanted which pages are needed, supplies them with Add, and calls Next until it
+// returns nil. Drain and Follow run this loop against a Source.
+//
+// A Merger buffers at most one page per partition. It is not safe for concurrent use.
 type Merger struct {
-	// Stop reports whether the merge ends before a record. That also stops the other partitions of
-	// its batch, and so on. It may be nil.
+	// Stop, if not nil, reports whether the merge should end before record r. If r belongs to a
+	// batch, the other partitions of the batch stop there too, which may in turn hold back further
+	// batches.
 	Stop func(partition int, r *Record) bool
 
-	queues   []*queue // in ascending order of partitions
+	queues   []*queue // sorted by partition
 	byNumber map[int]*queue
-	recent   *queue // has begun the last transaction
+	recent   *queue // the queue from which the previous transaction was chosen
 	next     Transaction
 }
 
-// queue has the records of a partition that were not delivered yet.
+// queue holds the records of one partition that have not been delivered yet.
 type queue struct {
 	Cursor
 	records  []Record
-	last     uint64  // of the page
-	complete int64   // of the page
-	lineage  Lineage // of the page
-	// delivered is a time up to which all acknowledged writes were delivered, unix ms.
+	last     uint64  // Page.Last of the current page
+	complete int64   // Page.Complete of the current page
+	lineage  Lineage // Page.Timelines of the current page
+	// delivered is a time, in Unix milliseconds, such that every write acknowledged before it has
+	// been delivered.
 	delivered int64
 }
 
-// NewMerger returns a Merger that begins after a position.
+// NewMerger returns a Merger that delivers the transactions after the given position.
 func NewMerger(from Position) *Merger {
 	m := &Merger{byNumber: map[int]*queue{}}
 	for _, c := range from {
@@ -61,7 +66,7 @@ func NewMerger(from Position) *Merger {
 	return m
 }
 
-// follow adds a partition, unless the Merger has it.
+// follow starts tracking the partition of c. It does nothing if the partition is already tracked.
 func (m *Merger) follow(c Cursor) {
 	at, found := slices.BinarySearchFunc(m.queues, c.Partition, func(q *queue, n int) int { return q.Partition - n })
 	if !found {
@@ -70,7 +75,7 @@ func (m *Merger) follow(c Cursor) {
 	}
 }
 
-// Position returns the place after the transactions that Next has returned.
+// Position returns the position just after the transactions that Next has returned so far.
 func (m *Merger) Position() Position {
 	p := make(Position, len(m.queues))
 	for i, q := range m.queues {
@@ -79,7 +84,7 @@ func (m *Merger) Position() Position {
 	return p
 }
 
-// Reached reports whether Position is at p or after it, in each partition of p.
+// Reached reports whether the Merger is at or past p in every partition of p.
 func (m *Merger) Reached(p Position) bool {
 	return !slices.ContainsFunc(p, func(c Cursor) bool {
 		q := m.byNumber[c.Partition]
@@ -87,7 +92,8 @@ func (m *Merger) Reached(p Position) bool {
 	})
 }
 
-// Wanted returns the cursors of the partitions whose next page Add would take.
+// Wanted returns the cursors of the partitions that have no buffered records and are ready for
+// their next page.
 func (m *Merger) Wanted() (wanted []Cursor) {
 	for _, q := range m.queues {
 		if len(q.records) == 0 {
@@ -97,8 +103,9 @@ func (m *Merger) Wanted() (wanted []Cursor) {
 	return wanted
 }
 
-// Complete returns a time in unix ms: Next has returned every write that was acknowledged before it. It
-// is 0 until each partition has had a page with Page.Complete.
+// Complete returns a time, in Unix milliseconds, such that Next has returned every write
+// acknowledged before it. It returns zero until every partition has supplied a page with
+// Page.Complete set.
 func (m *Merger) Complete() (complete int64) {
 	for i, q := range m.queues {
 		if i == 0 || q.delivered < complete {
@@ -108,7 +115,8 @@ func (m *Merger) Complete() (complete int64) {
 	return complete
 }
 
-// Add takes the page after a cursor of Wanted. The error is a *TimelineError if the page is from another log.
+// Add supplies the page that follows one of the cursors returned by Wanted. It returns a
+// *TimelineError if the page comes from a log that has diverged from the cursor.
 func (m *Merger) Add(partition int, page Page) error {
 	q := m.byNumber[partition]
 	if q == nil || len(q.records) > 0 || page.After != q.Index {
@@ -128,7 +136,8 @@ func (m *Merger) Add(partition int, page Page) error {
 	return nil
 }
 
-// addResult is Add for the results of Source.Read. It prefers a *TimelineError to the gap that a fork may cause.
+// addResult is like Add, but takes the results of Source.Read. A fork can also show up as a gap, so
+// if the read failed and the timelines differ, it returns the more informative *TimelineError.
 func (m *Merger) addResult(partition int, page Page, err error) error {
 	if err != nil {
 		return cmp.Or(page.Lineage.Check(m.byNumber[partition].Cursor), err)
@@ -136,13 +145,14 @@ func (m *Merger) addResult(partition int, page Page, err error) error {
 	return m.Add(partition, page)
 }
 
-// moveTo moves the cursor to an index of the page.
+// moveTo advances the cursor to an index within the current page.
 func (q *queue) moveTo(index uint64) {
 	q.Index = index
 	q.Timeline = q.lineage.At(index)
 }
 
-// endPage moves the cursor to the end of a page that has no more records.
+// endPage advances the cursor to the end of the current page if all of its records have been
+// delivered.
 func (q *queue) endPage() {
 	if len(q.records) == 0 {
 		q.records = nil
@@ -151,8 +161,9 @@ func (q *queue) endPage() {
 	}
 }
 
-// Next returns the next transaction, which is valid until the next call. It returns nil if it needs more
-// pages, or if Stop has ended the merge. Among the transactions that may come next, it prefers the oldest.
+// Next returns the next transaction, which remains valid until the next call. It returns nil if
+// more pages are needed or if Stop has ended the merge. When several transactions are ready, Next
+// prefers the oldest.
 func (m *Merger) Next() *Transaction {
 	q := m.choose()
 	if q == nil {
@@ -174,9 +185,11 @@ func (m *Merger) Next() *Transaction {
 	return &m.next
 }
 
-// choose returns the queue whose first record comes next; nil: none.
+// choose returns the queue whose first record should be delivered next, or nil if no record is
+// ready.
 func (m *Merger) choose() (oldest *queue) {
-	// Within one millisecond, a look at all other partitions would find nothing better.
+	// Fast path: if the most recently used queue has another record from the same millisecond,
+	// scanning the other partitions would not find an older one.
 	sameTime := m.recent != nil && len(m.recent.records) > 0 && m.recent.records[0].Time <= m.next.Time()
 	if sameTime && m.ready(m.recent) {
 		return m.recent
@@ -193,13 +206,15 @@ func (m *Merger) choose() (oldest *queue) {
 	return oldest
 }
 
-// ready reports whether the first record of q, and all other parts of its batch, can be delivered.
+// ready reports whether the first record of q can be delivered together with all the other parts of
+// its batch.
 func (m *Merger) ready(q *queue) bool {
 	batch := &q.records[0].Batch
 	for _, member := range batch.Members {
 		other := m.byNumber[member.Partition]
 		switch {
-		case other == nil: // its split comes first
+		case other == nil:
+			// The split that creates the partition must be delivered first.
 			return false
 		case other.HasPassed(batch, member):
 		case len(other.records) == 0 || !isPart(&other.records[0], batch, member) || m.stops(other):
@@ -211,12 +226,14 @@ func (m *Merger) ready(q *queue) bool {
 
 func (m *Merger) stops(q *queue) bool { return m.Stop != nil && m.Stop(q.Partition, &q.records[0]) }
 
-// isMember is false only for damaged records, which would never leave their queue.
+// isMember reports whether b lists q's partition as a member whose part is still pending. This is
+// false only for a corrupt record, which Next would otherwise never remove from its queue.
 func (q *queue) isMember(b *Batch) bool {
 	return slices.ContainsFunc(b.Members, func(m Member) bool { return m.Partition == q.Partition && !q.HasPassed(b, m) })
 }
 
-// HasPassed reports whether the part of a batch in this partition is before the cursor.
+// HasPassed reports whether c is already past the given member's part of batch b. The member must
+// be in c's partition.
 func (c Cursor) HasPassed(b *Batch, member Member) bool {
 	if member.Index != 0 {
 		return member.Index <= c.Index
@@ -224,6 +241,7 @@ func (c Cursor) HasPassed(b *Batch, member Member) bool {
 	return b.ID.Compare(c.Passed) <= 0
 }
 
+// isPart reports whether r is the given member's part of batch b.
 func isPart(r *Record, b *Batch, member Member) bool {
 	if member.Index != 0 {
 		return r.Index == member.Index
@@ -231,7 +249,8 @@ func isPart(r *Record, b *Batch, member Member) bool {
 	return r.Batch.ID == b.ID
 }
 
-// take moves the first record of q into the next transaction.
+// take moves the first record of q into the transaction being built. If the record is a split, it
+// starts tracking the new partition.
 func (m *Merger) take(q *queue) {
 	r := &q.records[0]
 	m.next.Parts = append(m.next.Parts, Part{q.Partition, r})

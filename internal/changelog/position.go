@@ -10,27 +10,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// Cursor is the place in a partition after all records up to Index.
+// A Cursor marks the point in a partition's log just after the record at Index.
 type Cursor struct {
 	Partition int
 	Index     uint64
-	// Passed divides the batches of the partition: those up to this id are before the place, and the
-	// others after it. It is needed only if a position may lie between the parts of a batch, as the
-	// snapshots of the partitions do. See statemachine.Group.Passed.
+	// Passed is the ID of the last batch before the cursor. Batches with a higher ID come after it.
+	// It is needed only when a position can fall between the parts of a batch, as happens when each
+	// partition starts from its own snapshot. See statemachine.Group.Passed.
 	Passed BatchID
-	// Timeline is that of the entry at Index; 0: any.
+	// Timeline is the timeline of the entry at Index. Zero matches any timeline.
 	Timeline Timeline
 }
 
-// Position has a cursor for each partition that exists at its place. It lacks the partitions of later splits.
+// A Position is a point in the change log of the whole cluster. It holds one cursor for each
+// partition that exists at that point, so partitions created by later splits are absent.
 type Position []Cursor
 
-// ClusterDigits is how much of a cluster's id the text of a position has.
+// ClusterDigits is the number of leading digits of the cluster ID that appear in the text form of a
+// position.
 const ClusterDigits = 8
 
-// Text returns a position in a cluster as people and programs store it: "5f1c09ab/0:17@00000001,2:9,1:5@9f3c01aa".
-// A timeline holds for the following cursors, too. A leader has the same one in all its partitions, so a text
-// has only a few. It leaves out Cursor.Passed.
+// Text returns the form in which users and applications store a position, such as
+// "5f1c09ab/0:17@00000001,2:9,1:5@9f3c01aa". The cluster ID is followed by partition:index pairs. A
+// timeline, written after "@", also applies to the pairs that follow it. Since a leader uses the
+// same timeline for all of its partitions, only a few timelines appear. Cursor.Passed is omitted.
 func (p Position) Text(cluster string) string {
 	text := fmt.Appendf(nil, "%.*s/", ClusterDigits, cluster)
 	var timeline Timeline
@@ -49,7 +52,7 @@ func (p Position) Text(cluster string) string {
 	return string(text)
 }
 
-// ParsePosition reads the result of Position.Text.
+// ParsePosition parses the output of Position.Text.
 func ParsePosition(text string) (cluster string, p Position, err error) {
 	cluster, cursors, _ := strings.Cut(text, "/")
 	var timeline Timeline
@@ -66,7 +69,7 @@ func ParsePosition(text string) (cluster string, p Position, err error) {
 	return cluster, p, nil
 }
 
-// find returns the cursor of a partition; nil: p has none.
+// find returns the cursor for the given partition, or nil if there is none.
 func (p Position) find(partition int) *Cursor {
 	if i := slices.IndexFunc(p, func(c Cursor) bool { return c.Partition == partition }); i >= 0 {
 		return &p[i]
@@ -74,10 +77,10 @@ func (p Position) find(partition int) *Cursor {
 	return nil
 }
 
-// Check returns an error unless a reader can continue after p in the cluster whose partitions have these ends.
-// It is a *TimelineError if any partition has forked.
+// Check verifies that a reader can resume at p in a cluster whose partitions have the given ends.
+// It returns a *TimelineError if any partition has forked.
 func (p Position) Check(ends []End) error {
-	later := map[int]bool{} // the partitions that are split off after p
+	later := map[int]bool{} // partitions created by a split after p
 	for _, end := range ends {
 		c := p.find(end.Partition)
 		for _, child := range end.Children {
@@ -98,15 +101,17 @@ func (p Position) Check(ends []End) error {
 	return nil
 }
 
-// End is the newest place of a running partition.
+// End describes the current end of a running partition's log.
 type End struct {
 	Cursor
-	Children []Cursor // the partitions that were split off before it, each with the index of its split
-	// Lineage may end with a branch after Index, which the next entry will begin.
+	// Children lists the partitions split off so far, each with the index of its split.
+	Children []Cursor
+	// Timelines is the partition's timeline history. Its last branch may start after Index, in
+	// which case the next entry will be the first on that branch.
 	Lineage Lineage
 }
 
-// Append appends the encoding.
+// Append appends the encoding of e to dst.
 func (e *End) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(e.Partition), e.Index, e.Passed.Epoch, e.Passed.Counter, uint64(len(e.Children)))
 	for _, child := range e.Children {
@@ -115,7 +120,7 @@ func (e *End) Append(dst []byte) []byte {
 	return e.Lineage.Append(dst)
 }
 
-// DecodeEnd returns an End, or ErrDamaged.
+// DecodeEnd decodes the output of End.Append. It returns ErrCorrupt if b is malformed.
 func DecodeEnd(b []byte) (e End, err error) {
 	d := decoderOf(b)
 	e.Cursor = Cursor{Partition: d.below(MaxPartitions), Index: d.Number(), Passed: BatchID{d.Number(), d.Number()}}
@@ -130,7 +135,7 @@ func DecodeEnd(b []byte) (e End, err error) {
 	return e, nil
 }
 
-// MaxIndex returns the highest index of any partition.
+// MaxIndex returns the highest index among the cursors of p.
 func (p Position) MaxIndex() (index uint64) {
 	for _, c := range p {
 		index = max(index, c.Index)

@@ -6,18 +6,21 @@ import (
 	"io"
 )
 
-// Search reads blocks for a reader that wants only a few of their records. It is much faster than ReadBlock, because it
-// does not allocate memory for the other records. It is not safe for concurrent use.
+// Search reads blocks on behalf of a reader that needs only a few of their records. It is much
+// faster than ReadBlock because it does not allocate memory for the records that it skips. It is
+// not safe for concurrent use.
 //
-// A record matches if it is an event or a split, or if its ops contain Text. The first and the last record of a block
-// are always returned, so that the reader learns which period the block covers. They lose their ops unless they match.
+// A record matches if it is an event (a flush or swap) or a split, or if its ops contain Text. The
+// first and last records of a block are always returned, so that the reader can tell which period
+// the block covers, but their ops are removed unless they match.
 type Search struct {
-	Text []byte // if it is empty, only events and splits match
+	Text []byte // if empty, only events and splits match
 
-	block []byte // reused for each block
+	block []byte // buffer that is reused for each block
 }
 
-// ReadBlock is like ReadBlockLazily, but leaves out the records that do not match. A nil Search returns all records.
+// ReadBlock is like ReadBlockLazily, but omits the records that do not match. If s is nil, it
+// returns all records.
 func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int64, err error) {
 	if s == nil {
 		return ReadBlockLazily(r, offset, size)
@@ -33,7 +36,8 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 	if err != nil {
 		return p, 0, err
 	}
-	hasText := s.isIn(s.block) // one search of the block is faster than one for each record
+	// Searching the whole block once is faster than searching every record.
+	hasText := s.isIn(s.block)
 	d := decoderOf(s.block)
 	p = d.pageHead()
 	for len(d.Unread) > 0 {
@@ -68,7 +72,8 @@ func (d *decoder) skipPlainRecords() {
 	}
 }
 
-// readLargeBlock is ReadBlock for a block that must not be read into memory. Such a block has a single record.
+// readLargeBlock implements ReadBlock for a block that is too large to read into memory. Such a
+// block contains a single record.
 func (s *Search) readLargeBlock(r io.ReaderAt, offset, size int64) (p Page, next int64, err error) {
 	p, next, err = ReadBlockLazily(r, offset, size)
 	for i := 0; i < len(p.Records) && err == nil; i++ {
@@ -87,7 +92,8 @@ func (s *Search) readLargeBlock(r io.ReaderAt, offset, size int64) (p Page, next
 
 func (s *Search) isIn(ops []byte) bool { return len(s.Text) > 0 && bytes.Contains(ops, s.Text) }
 
-// isInStream searches large ops in chunks, which overlap by the length of the text.
+// isInStream reports whether large ops contain s.Text. It reads them in chunks that overlap by the
+// length of the text, so that a match across a chunk boundary is not missed.
 func (s *Search) isInStream(ops *io.SectionReader) (bool, error) {
 	const chunkBytes = 256 << 10
 	in := bufio.NewReaderSize(io.NewSectionReader(ops, 0, ops.Size()), chunkBytes+len(s.Text))

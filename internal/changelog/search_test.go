@@ -10,10 +10,10 @@ import (
 func TestSearch_ReturnsMatchesAndTheEndsOfABlock(t *testing.T) {
 	other := Record{Ops: []byte("other")}
 	flush := Record{Ops: []byte("f"), AllKeys: true}
-	large := strings.Repeat("x", 5*256<<10-1) // a text after it lies across two chunks
+	large := strings.Repeat("x", 5*256<<10-1) // text appended to this straddles a chunk boundary
 	for _, c := range []struct {
 		records []Record
-		want    string // the index of each record and the size of its ops
+		want    string // "index:size of ops" for each returned record
 	}{
 		{[]Record{other}, "1:0 "},
 		{[]Record{other, other, other}, "1:0 3:0 "},

@@ -6,16 +6,20 @@ import (
 	"sync"
 )
 
-// Source has the records of all partitions: a running cluster, or files.
+// A Source provides the records of all partitions, either from a running cluster or from files.
 type Source interface {
-	// Read returns the page of a partition after an index. If it has nothing more, Page.Last is that
-	// index; a running cluster first waits for a while. The error is a *GapError if later records exist,
-	// but not the next ones; the page may have a lineage even then.
+	// Read returns the page of the given partition that starts after the given index. If there are
+	// no more records, Page.Last equals after; a running cluster first waits a while for new
+	// records.
+	//
+	// Read returns a *GapError if the next records are missing but later ones exist. Page.Timelines
+	// may be set even in that case.
+	//
 	// Follow calls Read concurrently for different partitions.
 	Read(ctx context.Context, partition int, after uint64) (Page, error)
 }
 
-// GapError says that records are missing: they are too old, or could not be stored.
+// A GapError reports that records are missing, because they are too old or could not be stored.
 type GapError struct {
 	Partition int
 	After     uint64 // the records after this index are missing
@@ -25,8 +29,9 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("the change log of partition %d has a gap after index %d", e.Partition, e.After)
 }
 
-// Drain passes transactions to each, until the source has no more pages that would allow another one. It
-// reads no partition beyond the page in which Merger.Stop ends it. The first error ends it.
+// Drain calls each for every transaction, and returns when the source has no more pages that could
+// complete another one. If Merger.Stop ends a partition, Drain does not read beyond that page. It
+// stops at the first error and returns it.
 func Drain(ctx context.Context, source Source, m *Merger, each func(*Transaction) error) error {
 	ended := map[int]bool{}
 	for {
@@ -54,7 +59,7 @@ func Drain(ctx context.Context, source Source, m *Merger, each func(*Transaction
 	}
 }
 
-// deliver passes all transactions to each that need no further page.
+// deliver calls each for every transaction that can be completed from the pages already buffered.
 func deliver(m *Merger, each func(*Transaction) error) (delivered bool, err error) {
 	for t := m.Next(); t != nil; t = m.Next() {
 		if err := each(t); err != nil {
@@ -65,17 +70,19 @@ func deliver(m *Merger, each func(*Transaction) error) (delivered bool, err erro
 	return delivered, nil
 }
 
-// fetched is the result of Source.Read.
+// fetched holds the result of one call to Source.Read.
 type fetched struct {
 	partition int
 	page      Page
 	err       error
 }
 
-// Follow passes transactions to each as they arrive. It calls idle, which may be nil, whenever it has
-// delivered all that it has. Both run on the caller's goroutine, and may use m. Follow returns the first
-// error of these functions, of the source or of ctx. It reads each partition on a goroutine of its own, and
-// waits for them.
+// Follow calls each for every transaction as it arrives, and calls idle, if it is not nil, whenever
+// everything received so far has been delivered. Both callbacks run on the caller's goroutine and
+// may use m.
+//
+// Follow runs until a callback or the source fails or ctx is done, and returns that error. It reads
+// each partition on a separate goroutine, and waits for those goroutines before returning.
 func Follow(ctx context.Context, source Source, m *Merger, each func(*Transaction) error, idle func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var readers sync.WaitGroup
@@ -111,7 +118,7 @@ func Follow(ctx context.Context, source Source, m *Merger, each func(*Transactio
 	}
 }
 
-// receive waits for a page, and also takes those that have arrived meanwhile.
+// receive waits for a page and adds it to m, along with any other pages that are already available.
 func receive(ctx context.Context, results <-chan fetched, m *Merger, reading map[int]bool) error {
 	var r fetched
 	select {

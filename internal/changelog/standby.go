@@ -1,5 +1,6 @@
 package changelog
 
-// StandbyKey has the state of a standby, in database 0: see package standby. Its value is JSON. The field
-// complete_ms is the time of the source up to which the standby has all writes.
+// StandbyKey is the key in database 0 under which a standby stores its state as JSON (see package
+// standby). The complete_ms field is the time, on the source's clock, up to which the standby has
+// received every write.
 const StandbyKey = "vegadb:standby"

@@ -11,17 +11,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// Timeline names a part of a log, as in PostgreSQL. Two logs with the same timeline at an index are equal up
-// to that index. See decision 0085. 0 means that the timeline is not known.
+// A Timeline identifies a stretch of a log, as in PostgreSQL. If two logs are on the same timeline
+// at some index, they are identical up to that index. Zero means that the timeline is unknown. See
+// decision 0085.
 type Timeline uint32
 
 // FirstTimeline is the timeline on which every new cluster begins.
 const FirstTimeline Timeline = 1
 
-// String returns 8 hexadecimal digits.
+// String formats t as 8 hexadecimal digits.
 func (t Timeline) String() string { return fmt.Sprintf("%08x", uint32(t)) }
 
-// Cut returns a text without an end such as "@9f3c01aa", and sets t to that timeline if there is one.
+// Cut removes a timeline suffix such as "@9f3c01aa" from text and stores its value in t. If text
+// has no such suffix, t is left unchanged.
 func (t *Timeline) Cut(text string) (rest string, err error) {
 	rest, digits, found := strings.Cut(text, "@")
 	if !found {
@@ -32,19 +34,21 @@ func (t *Timeline) Cut(text string) (rest string, err error) {
 	return rest, err
 }
 
-// Branch says that the entries from an index on are on a timeline.
+// A Branch records that the entries starting at index From are on the given timeline.
 type Branch struct {
 	Timeline Timeline
 	From     uint64
 }
 
-// Lineage has the branches of a log, or of a part of it, oldest first. It is shared, so never change it.
+// A TimelineHistory lists the branches of a log, or of part of a log, from oldest to newest. Values
+// are shared and must not be modified.
 type Lineage []Branch
 
-// maxBranches limits a Lineage. An election adds two branches.
+// maxBranches is the maximum length of a TimelineHistory. Each election adds two branches.
 const maxBranches = 1024
 
-// With returns the lineage with a further branch, unless it ends on that timeline already.
+// With returns l extended by b, or l itself if it already ends on b's timeline. The oldest branches
+// are discarded to stay within maxBranches.
 func (l Lineage) With(b Branch) Lineage {
 	if l.Newest() == b.Timeline {
 		return l
@@ -52,15 +56,15 @@ func (l Lineage) With(b Branch) Lineage {
 	return append(slices.Clip(l[max(len(l)+1-maxBranches, 0):]), b)
 }
 
-// Newest returns the last timeline.
+// Newest returns the most recent timeline, or 0 if l is empty.
 func (l Lineage) Newest() Timeline { return l.At(math.MaxUint64) }
 
-// upTo returns the number of branches that begin at an index or before it.
+// upTo returns the number of branches that begin at or before index.
 func (l Lineage) upTo(index uint64) int {
 	return sort.Search(len(l), func(i int) bool { return l[i].From > index })
 }
 
-// At returns the timeline of an index, or 0 if the lineage begins later.
+// At returns the timeline of the entry at index, or 0 if the history does not go back that far.
 func (l Lineage) At(index uint64) Timeline {
 	if n := l.upTo(index); n > 0 {
 		return l[n-1].Timeline
@@ -68,11 +72,12 @@ func (l Lineage) At(index uint64) Timeline {
 	return 0
 }
 
-// Between returns the branches of the indexes from after to last.
+// Between returns the branches that cover the indexes from after through last.
 func (l Lineage) Between(after, last uint64) Lineage { return l[max(l.upTo(after)-1, 0):l.upTo(last)] }
 
-// Check returns a *TimelineError unless the log has all that a reader has seen up to a cursor. The cursor may
-// name a later timeline than that of its index. It passes if it names none, or if l is empty.
+// Check verifies that the log contains everything that a reader has seen up to cursor c, and
+// returns a *TimelineError otherwise. The cursor's timeline may be more recent than the timeline at
+// its index. The check always succeeds if the cursor has no timeline or l is empty.
 func (l Lineage) Check(c Cursor) error {
 	rest := l.Between(c.Index, math.MaxUint64)
 	if c.Timeline == 0 || len(l) == 0 ||
@@ -82,10 +87,11 @@ func (l Lineage) Check(c Cursor) error {
 	return &TimelineError{c, rest[0]}
 }
 
-// TimelineError says that a reader has followed another log with the same indexes.
+// A TimelineError reports that a reader's cursor comes from a different log, which used the same
+// indexes for other writes.
 type TimelineError struct {
 	Cursor
-	Found Branch // what the log has at the cursor's index
+	Found Branch // the log's branch at the cursor's index
 }
 
 func (e *TimelineError) Error() string {
@@ -94,8 +100,9 @@ func (e *TimelineError) Error() string {
 		e.Index, e.Partition, e.Timeline, e.Found.Timeline, e.Found.From)
 }
 
-// Contradicts reports whether two logs are known to differ at or before an index that l has reached. other may
-// end earlier, so it counts only up to the start of its newest branch.
+// Contradicts reports whether the logs described by l and other are known to differ at or before
+// index, which l's log must have reached. The other log may be shorter, so the comparison goes no
+// further than the start of its newest branch.
 func (l Lineage) Contradicts(other Lineage, index uint64) bool {
 	if len(other) == 0 {
 		return false
@@ -106,7 +113,8 @@ func (l Lineage) Contradicts(other Lineage, index uint64) bool {
 	return mine != 0 && theirs != 0 && mine != theirs
 }
 
-// DecodeLineage reads the result of Append. It returns nil if b is empty or malformed.
+// DecodeTimelineHistory decodes the output of TimelineHistory.Append. It returns nil if b is empty
+// or malformed.
 func DecodeLineage(b []byte) Lineage {
 	d := decoderOf(b)
 	if l := d.lineage(); !d.Failed {
@@ -115,7 +123,7 @@ func DecodeLineage(b []byte) Lineage {
 	return nil
 }
 
-// Append appends the encoded lineage.
+// Append appends the encoding of l to dst.
 func (l Lineage) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(len(l)))
 	for _, b := range l {

@@ -8,27 +8,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Access is what a command can do. It decides which commands the audit log has, and which ones a console
-// that only reads refuses. The rights of users do not depend on it: see package auth.
-// By default it follows from the flags. A command that they do not describe gets AccessAdmin.
+// Access classifies a command by what it can affect. It determines which commands are written to
+// the audit log, and which ones a read-only console rejects. It plays no part in user permissions,
+// which package auth handles.
+//
+// If a Spec does not declare its Access, it is derived from the flags. Commands that the flags do
+// not classify default to AccessAdmin.
 type Access uint8
 
 const (
-	// AccessAdmin commands change the server, or concern all of its clients: CONFIG SET, FLUSHALL.
+	// AccessAdmin commands modify the server or affect all of its clients, such as CONFIG SET and
+	// FLUSHALL.
 	AccessAdmin Access = iota + 1
-	// AccessInspect commands change nothing, but show what is for administrators only: CLIENT LIST.
+	// AccessInspect commands change nothing but reveal information meant for administrators, such
+	// as CLIENT LIST.
 	AccessInspect
-	// AccessLibrary commands change functions, which users of any keys may call: FUNCTION LOAD.
+	// AccessLibrary commands, such as FUNCTION LOAD, modify function libraries, which are shared by
+	// all users regardless of the keys they work with.
 	AccessLibrary
-	// AccessWrite commands change the keys, or send to the channel, that they name: SET, PUBLISH.
+	// AccessWrite commands modify the keys, or publish to the channel, named in their arguments,
+	// such as SET and PUBLISH.
 	AccessWrite
-	// AccessRun commands run other commands, each of which is checked separately: EVAL, VEGA EXEC.
+	// AccessRun commands, such as EVAL and VEGA EXEC, run other commands, each of which is checked
+	// separately.
 	AccessRun
-	// AccessRead commands change nothing outside their own connection: GET, SELECT.
+	// AccessRead commands change nothing outside their own connection, such as GET and SELECT.
 	AccessRead
 )
 
-// defaultAccess returns the access of a command that declares none.
+// defaultAccess derives the Access of a command that does not declare one.
 func (s *Spec) defaultAccess() Access {
 	switch {
 	case s.Flags&FlagAdmin != 0:
@@ -44,12 +52,14 @@ func (s *Spec) defaultAccess() Access {
 // Changes reports whether a command with this access can change anything outside its connection.
 func (a Access) Changes() bool { return a != AccessRead && a != AccessInspect }
 
-// CheckedAs returns the command whose ACL rules count for this one: mostly itself. See Spec.RightsOf.
+// CheckedAs returns the command whose ACL rules apply to s. That is s itself unless
+// Spec.PermissionsOf is set.
 func (s *Spec) CheckedAs() *Spec { return cmp.Or(s.checkedAs, s) }
 
-// Restricted returns the place of the command within the arguments of VEGA AS, or 0 if they are not valid.
+// Restricted returns the index at which the wrapped command starts in the arguments of VEGA AS, or
+// 0 if the arguments are invalid.
 func Restricted(args [][]byte) int {
-	const before, least = 4, 3 // arguments before the counted ones, and of a command
+	const before, least = 4, 3 // arguments before the counted ones; minimum length of the wrapped command
 	n, ok := resp.ParseInt(args[before-1])
 	if !ok || n < 0 || n > int64(len(args)-before-least) {
 		return 0
@@ -57,12 +67,11 @@ func Restricted(args [][]byte) int {
 	return before + int(n)
 }
 
-// redisCategories are the ACL categories that every Redis has, in its order.
+// redisCategories lists the ACL categories that are built into Redis, in Redis's order.
 const redisCategories = `keyspace read write set sortedset list hash string bitmap hyperloglog geo
 	stream pubsub admin fast slow blocking dangerous connection transaction scripting`
 
-// categoriesOf returns the ACL categories that follow from a command's flags, its group and
-// Spec.Categories.
+// categoriesOf derives a command's ACL categories from its flags, its group and Spec.Categories.
 func (t *Table) categoriesOf(s *Spec, group Group) []string {
 	has := map[string]bool{
 		"read":      s.Flags&FlagReadOnly != 0,
@@ -81,16 +90,19 @@ func (t *Table) categoriesOf(s *Spec, group Group) []string {
 	return slices.DeleteFunc(slices.Clone(t.categories), func(name string) bool { return !has[name] })
 }
 
-// AllCategories returns the ACL categories of the command, without @. The slice must not be changed.
+// AllCategories returns the command's ACL categories, without the @ prefix. The caller must not
+// modify the slice.
 func (s *Spec) AllCategories() []string { return s.categories }
 
-// InCategory reports whether the command belongs to an ACL category. The name has no @.
+// InCategory reports whether the command belongs to the named ACL category. The name must not
+// include the @ prefix.
 func (s *Spec) InCategory(name string) bool { return slices.Contains(s.categories, name) }
 
-// Categories returns the names of all ACL categories. The slice must not be changed.
+// Categories returns the names of all ACL categories. The caller must not modify the slice.
 func (t *Table) Categories() []string { return t.categories }
 
-// NamesInCategory returns the commands of a category; known is false if there is no such category.
+// NamesInCategory returns the full names of the commands in an ACL category, and reports whether
+// the category exists.
 func (t *Table) NamesInCategory(category string) (names []string, known bool) {
 	for _, s := range t.byID {
 		if len(s.Subs) == 0 && s.InCategory(category) {

@@ -24,6 +24,8 @@ func find(t *store.Table, key string) (e store.Entry, ok bool) {
 	return e, ok
 }
 
+// mustApply applies ops to table as a single entry with the given log index and timestamp, and
+// returns the outcome of each op.
 func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, ops ...[]byte) (results []outcomeOf) {
 	t.Helper()
 	entry := append(Begin(nil), bytes.Join(ops, nil)...)
@@ -35,6 +37,8 @@ func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, 
 	return results
 }
 
+// An expired key that is still in the table must behave like a missing key. Ops that create a key
+// start from scratch, and ops that require an existing key return NotFound.
 func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 	key := []byte("k")
 	dead := AppendPut(nil, key, []byte("old"), PutOp{ExpireAt: 100})
@@ -73,8 +77,8 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 	}
 }
 
-// The entry's timestamp decides, not how late it is applied: a follower that lags
-// must not see other expiries than its leader.
+// Whether a key has expired depends on the timestamp of the log entry, not on the time at which the
+// entry is applied. Otherwise, a lagging follower would expire different keys than its leader.
 func TestApply_ExpiryIsJudgedByTheTimestamp(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
@@ -103,13 +107,15 @@ func TestApply_ReturnsTheOldValueBeforeOverwritingIt(t *testing.T) {
 	}
 }
 
+// String ops that read the value must return WrongType for a key of another type, and leave the key
+// unchanged. A plain put, delete or expire works on any type.
 func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 	const otherKind = 7
 	key := []byte("k")
 	for name, c := range map[string]struct {
 		op   []byte
 		want wire.Status
-		left bool // the entry is as it was, but for its expiry
+		left bool // whether the key keeps its type and value
 	}{
 		"increment":      {AppendIncr(nil, key, 1, 0), wire.WrongType, true},
 		"append":         {AppendAppend(nil, key, []byte("x")), wire.WrongType, true},
@@ -147,7 +153,9 @@ func TestFlush_EmptiesTheTableAndReturnsOK(t *testing.T) {
 	}
 }
 
-// A reader that locks both keys' stripes finds both of a batch or none.
+// An entry with several ops is applied atomically. A writer repeatedly sets three keys to the same
+// value in one entry, and a reader that locks the stripes of all three keys must always see equal
+// values.
 func TestBatch_IsSeenWholeOrNotAtAll(t *testing.T) {
 	x := newMachine(t)
 	keys := [][]byte{[]byte("first"), []byte("second"), []byte("third")}
@@ -239,6 +247,9 @@ func TestEncode_DoesNotAllocate(t *testing.T) {
 	}
 }
 
+// FuzzApply checks that Apply is safe on arbitrary input. Its allocations must be proportional to
+// the size of the entry, it must reject exactly the entries that Validate rejects, and a rejected
+// entry must not modify the table.
 func FuzzApply(f *testing.F) {
 	f.Add(AppendPut(Begin(nil), []byte("k"), []byte("1"), PutOp{Flags: ReturnOld, ExpireAt: 5}))
 	f.Add(AppendIncr(BeginSession(nil, Session{Seq: 1}), []byte("k"), -1, 0))
@@ -334,7 +345,8 @@ func TestApply_EntryBornExpiredTakesNoMemory(t *testing.T) {
 	}
 }
 
-// locks notes, at each result, whether the table could be read.
+// lockRecorder is a Sink that records, for each result, whether any lock stripe of the table was
+// locked when the result was delivered.
 type locks struct {
 	t     *store.Table
 	taken []bool

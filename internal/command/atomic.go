@@ -11,27 +11,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A transaction must not take effect in part because of a limit. Otherwise LPOP q 1000; DEL q would delete the
-// elements that the pop was not allowed to return. Apply cannot undo an op, so it checks an atomic entry first:
+// This file keeps a transaction from being partially applied because one of its commands hits a
+// limit. For example, in LPOP q 1000 followed by DEL q, rejecting only the pop would let DEL
+// destroy the elements that the client never received. Apply cannot undo an op, so it checks an
+// atomic entry before executing any of it:
 //
-//  1. It computes an upper bound for the cost of the entry from the sizes of its values. Nearly all entries are
-//     far below their limits, and need nothing more.
-//  2. Otherwise it makes a dry run on copies of the keys. If that exceeds a limit, no op is executed.
+//  1. It computes an upper bound on the entry's cost from the sizes of the values involved. Nearly
+//     all entries are far below their limits and need no further checking.
+//  2. Otherwise, it does a dry run on copies of the keys. If the dry run exceeds a limit, none of
+//     the ops is executed.
 //
-// The bound only saves time, and the dry run depends only on the entry and the data. So all replicas decide alike.
-// See docs/decisions/0146.
+// The bound is only an optimization, and the dry run depends only on the entry and the data, so all
+// replicas reach the same decision. See docs/decisions/0146.
 
-// AppendAtomic appends an op that makes its entry atomic with respect to limits. It must be the last op, and
-// AppendLimits must follow. If a limit rejects the entry, the result of this op has the status TooLarge and an error
-// in RESP, and all other ops have the result of a failed check. No op of the entry may have key patterns.
+// AppendAtomic appends an op that makes its entry atomic with respect to limits. It must be the
+// entry's last op, and must be followed by a call to AppendLimits. None of the entry's ops may use
+// key patterns.
+//
+// If a limit rejects the entry, this op's result has the status TooLarge and holds a RESP error,
+// and every other op reports VersionMismatch, as it would after a failed check.
 func AppendAtomic(dst []byte) []byte { return append(dst, opAtomic, 0) }
 
-// mayBeAtomic is a quick test that is true for every entry with AppendAtomic, and for few others.
+// mayBeAtomic is a fast test that is true for every atomic entry, and only rarely for any other
+// entry.
 func mayBeAtomic(entry []byte) bool {
 	return HasLimits(entry) && entry[len(entry)-limitsBytes-2] == opAtomic
 }
 
-// MayExceedLimits reports whether a limit can reject a command, depending on the data. encoded is its op.
+// MayExceedLimits reports whether a request could be rejected by a limit, depending on the data.
+// encoded is the request's encoded op.
 func (s *Spec) MayExceedLimits(args [][]byte, encoded []byte) bool {
 	o := op{code: encoded[0], flags: OpFlags(encoded[1]), spec: s, args: args}
 	return o.mayExceedLimits()
@@ -42,19 +50,22 @@ func (o *op) mayExceedLimits() bool {
 	case o.code != opCall:
 		return o.code == opAppend || o.returnsData()
 	case o.spec.Kind == KindRead:
-		return o.spec.KeyFlags != "RO" // without the flag "access", it returns only metadata such as a length
+		// A read without the "access" key flag returns only metadata, such as a length.
+		return o.spec.KeyFlags != "RO"
 	}
 	return o.spec.ReturnsData || o.spec.Growth != nil || o.spec.NeedsLimits(o.args)
 }
 
-// limitErrors lists the errors with which VegaDB rejects a valid command because of one of its own limits.
+// limitErrors lists the errors with which VegaDB rejects an otherwise valid command because of one
+// of its own limits.
 var limitErrors = [...]*resp.Error{
 	ErrReplyLimit, ErrBufferLimit, ErrGrowthLimit, ErrWorkLimit,
 	ErrStringTooLarge, ErrDocumentTooLarge, ErrFilterTooLarge, errKeyTooLarge, errValueTooLarge, errExpands,
 }
 
-// LimitError returns the error of the limit that has rejected a command, given its reply in RESP. It returns nil for
-// any other reply. It examines the reply because another node may have executed the command.
+// LimitError returns the limit error that a command's RESP reply contains, or nil if the command
+// was not rejected by a limit. It works from the reply because the command may have been executed
+// on another node.
 func (s *Spec) LimitError(args [][]byte, reply []byte) *resp.Error {
 	if s.failsInRedis(args) {
 		return nil
@@ -64,14 +75,16 @@ func (s *Spec) LimitError(args [][]byte, reply []byte) *resp.Error {
 
 func (s *Spec) limitErrorIn(reply []byte) *resp.Error {
 	if len(reply) > 0 && reply[0] == '*' && s.Growth != nil && !s.ReturnsData {
-		reply = reply[bytes.LastIndexByte(reply[:len(reply)-1], '\n')+1:] // BF.MADD ends its array with the error
+		// BF.MADD puts the error last in its array
+		reply = reply[bytes.LastIndexByte(reply[:len(reply)-1], '\n')+1:]
 	}
 	return ParseLimitError(reply)
 }
 
 func (s *Spec) failsInRedis(args [][]byte) bool { return s.ExceedsRedis != nil && s.ExceedsRedis(args) }
 
-// ParseLimitError returns the error of a limit if that is the whole reply, and otherwise nil.
+// ParseLimitError returns the limit error that a RESP reply consists of, or nil if the reply is
+// anything else.
 func ParseLimitError(reply []byte) *resp.Error {
 	if len(reply) == 0 || reply[0] != '-' {
 		return nil
@@ -85,11 +98,13 @@ func ParseLimitError(reply []byte) *resp.Error {
 	return nil
 }
 
-// CheckLimits returns the error of the limit that would reject an atomic entry at this index, or nil. The caller
-// has called Lock, and the next Apply does not repeat the check.
+// CheckLimits returns the error of the limit that would reject an atomic entry if it were applied
+// at index, or nil if it would not be rejected. The caller must have called Lock. If the entry
+// passes, the next Apply does not check it again.
 //
-// The entries of a transaction across partitions share the limit on their replies. replied is the size of the replies
-// of the earlier entries in bytes, and CheckLimits adds to it unless the replies are far below the limit.
+// The entries of a cross-partition transaction share a single reply limit. *replied holds the total
+// size in bytes of the replies of the entries checked so far. CheckLimits adds this entry's replies
+// to it, unless they are known to be far below the limit.
 func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replied *int64) *resp.Error {
 	if !mayBeAtomic(entry) || a.checked == &entry[0] {
 		return nil
@@ -110,7 +125,8 @@ func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replie
 	return exceeded
 }
 
-// measure returns the size of an entry's replies in a dry run, and the error of the first op that a limit rejects.
+// measure does a dry run of an entry. It returns the total size of the replies, and the error of
+// the first op that a limit rejected, if any.
 func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int64, exceeded *resp.Error) {
 	var specs []*Spec
 	_ = eachOp(a.Commands(), entry, func(o *op) {
@@ -131,7 +147,7 @@ func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int
 	return bytes, exceeded
 }
 
-// callSpec returns nil for an op that is not a call.
+// callSpec returns the command of a call op, or nil for any other op.
 func (o *op) callSpec() *Spec {
 	if o.code == opCall {
 		return o.spec
@@ -141,9 +157,11 @@ func (o *op) callSpec() *Spec {
 
 func orUnlimited(limit int64) int64 { return cmp.Or(limit, math.MaxInt64) }
 
-// needsDryRun reports whether an entry is atomic, and might exceed its limits. The stripes of its keys are locked.
+// needsDryRun reports whether an entry is atomic and might exceed its limits. The stripes of its
+// keys must be locked.
 func (a *Applier) needsDryRun(t *store.Table, entry []byte, limits Limits) bool {
-	// margin leaves room for the commands that the bound ignores, and for the entries of other partitions.
+	// margin is a safety factor that allows for the commands that the bound ignores, and for the
+	// same transaction's entries in other partitions.
 	const margin = 4
 	h, ops, _ := decodeHeader(entry) // the caller has validated the entry
 	b := &a.bound
@@ -162,16 +180,16 @@ func (a *Applier) needsDryRun(t *store.Table, entry []byte, limits Limits) bool 
 	return exceeds && a.op.code == opAtomic
 }
 
-// costBound is an upper bound for the cost of the ops of an entry.
+// costBound accumulates an upper bound on the cost of an entry's ops.
 type costBound struct {
 	sizes Sizes
-	added int64 // the most bytes that the ops so far can have added to any one key
-	bytes int64 // of replies, scratch memory and growth
+	added int64 // upper bound on the bytes that the ops so far have added to any one key
+	bytes int64 // reply, scratch and growth bytes combined
 	work  int64 // in steps
 
-	collection store.Collection // for elementsOf
+	collection store.Collection // used by elementsOf
 
-	// These fields are for selectedBytes.
+	// The remaining fields are used by selectedBytes.
 	now   int64
 	call  Call
 	reply resp.Writer
@@ -182,8 +200,10 @@ func (b *costBound) Find(key []byte, e *store.Entry) (*store.Stripe, uint64, boo
 	return FindIn(b.sizes.data, key, e, b.now)
 }
 
-// selectedBytes returns the part of the stored bytes that a read selects. For HGET, that is far less than the size of
-// a large hash. A read in an entry looks up elements by name, so earlier ops can only add to its reply what they store.
+// selectedBytes returns how many of the stored bytes a read actually selects. For HGET on a large
+// hash, for example, that is far less than the size of the hash. Measuring against the current data
+// is safe because such a read looks up elements by name, so the entry's earlier ops can enlarge its
+// reply only by the bytes that they store.
 func (b *costBound) selectedBytes(o *op, stored int64) int64 {
 	const small = 16 << 10
 	if stored <= small || o.spec.ShortRead || o.spec.IsLongRead() {
@@ -198,9 +218,10 @@ func (b *costBound) selectedBytes(o *op, stored int64) int64 {
 	return int64(len(b.reply.Buf))
 }
 
-// add adds the cost of an op. It returns false if there is no useful bound, or if a value might exceed maxValue.
+// add adds an op's cost to the bound. It returns false if the cost cannot be usefully bounded, or
+// if a value might grow beyond maxValue.
 func (b *costBound) add(o *op, maxValue int64) bool {
-	const encodingFactor = 16 // a stored JSON value can be this much larger than its text
+	const encodingFactor = 16 // a stored JSON value can be this many times larger than its text
 	spec := o.callSpec()
 	args := int64(1)
 	movesData := false
@@ -243,7 +264,7 @@ func (b *costBound) add(o *op, maxValue int64) bool {
 	case spec.Has(Superlinear):
 		return false
 	default:
-		elements := size // each takes at least one byte
+		elements := size // every element occupies at least one byte
 		if spec.OneKey() && !builds {
 			elements = b.elementsOf(o) + b.added
 		}
@@ -255,7 +276,7 @@ func (b *costBound) add(o *op, maxValue int64) bool {
 	return true
 }
 
-// elementsOf returns an upper bound for the number of elements in the keys of an op.
+// elementsOf returns an upper bound on the number of elements stored in an op's keys.
 func (b *costBound) elementsOf(o *op) (n int64) {
 	count := func(e *store.Entry) {
 		switch e.Kind {

@@ -1,31 +1,36 @@
 package command
 
-// Checkpoint lets the engine act while a command is slow. Commands know nothing of it: they only count
-// their work (Call.AddWork). See docs/decisions/0080.
+// Checkpoint lets the engine intervene in a long-running command. Commands do not interact with it
+// directly; they only report their work with Call.AddWork. See docs/decisions/0080.
 type Checkpoint interface {
-	// MayContinue is called when commands have counted CheckpointSteps or more, with their number. It may
-	// block. After false, the command is refused with ErrWorkLimit. A read ends immediately then. A write may
-	// have made changes, so only a write on copies can have a Checkpoint.
+	// MayContinue is called whenever at least CheckpointSteps steps have accumulated, and is passed
+	// their number. It may block. If it returns false, the command is rejected with ErrWorkLimit,
+	// and a read is aborted immediately. A write may already have made changes by then, so a
+	// Checkpoint may be used with a write only if it runs on copies of its keys.
 	MayContinue(steps int) bool
 }
 
-// CheckpointSteps is the work between two calls of a Checkpoint: up to about a millisecond.
+// CheckpointSteps is the number of steps between two calls to a Checkpoint. It corresponds to at
+// most about a millisecond of work.
 const CheckpointSteps = 10_000
 
-// KeysPerLock is the number of keys that a request which only reads or waits may open, copy or register while it
-// holds a lock that writers need. That also takes up to about a millisecond.
+// KeysPerLock is the number of keys that a reading or waiting request may open, copy or register
+// while it holds a lock that writers need. This also corresponds to at most about a millisecond.
 const KeysPerLock = 256
 
-// SetCheckpoint sets the Checkpoint of the next commands, which count their steps together; nil: none.
+// SetCheckpoint sets the Checkpoint for subsequent commands, or removes it if to is nil. Steps
+// accumulate across those commands.
 func (c *Call) SetCheckpoint(to Checkpoint) { c.checkpoint, c.unchecked = to, 0 }
 
-// SetCheckpoint is Call.SetCheckpoint for the writes of the next entries.
+// SetCheckpoint calls Call.SetCheckpoint for the writes in subsequent entries.
 func (a *Applier) SetCheckpoint(to Checkpoint) { a.call.SetCheckpoint(to) }
 
-// stoppedRead is the panic that leads from check to do. With a return value instead, each loop of each
-// type would have to test it, and one that did not would keep its locks.
+// stoppedRead is the panic value that check uses to abort a read; do recovers it. If check returned
+// an error instead, every loop in every data type would have to test for it, and a loop that did
+// not would keep holding its locks.
 type stoppedRead struct{}
 
+// check calls the Checkpoint, if there is one, and rejects the command if it may not continue.
 func (c *Call) check() {
 	steps := c.unchecked
 	c.unchecked = 0
@@ -38,7 +43,7 @@ func (c *Call) check() {
 	}
 }
 
-// do calls Spec.Do.
+// do calls Spec.Do, and recovers if a read is aborted by check.
 func (c *Call) do() {
 	if c.index != 0 {
 		c.spec.Do(c)
@@ -51,9 +56,9 @@ func (c *Call) do() {
 		if cause := recover(); cause != nil && cause != (stoppedRead{}) {
 			panic(cause)
 		}
-		clear(c.Buffers[:]) // the type may have left them in any state
+		clear(c.Buffers[:]) // the aborted command may have left them in an inconsistent state
 	}()
-	if c.spec.LastKey == 1 && !c.spec.ShortRead { // each argument may be an element to look up, as in HMGET
+	if c.spec.LastKey == 1 && !c.spec.ShortRead { // each argument may be a lookup, as in HMGET
 		c.AddWork(len(c.Args))
 	}
 	c.spec.Do(c)

@@ -6,22 +6,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-// Commit builds the entry with which scripts or transactions take effect that the leader has
-// executed on copies of their keys: see docs/decisions/0033. Its operations are executed only if
-// all keys are still as they were copied, and no write of a session was executed before. Otherwise
-// the result of each is VersionMismatch.
+// Commit builds the log entry that commits scripts or transactions which the leader has executed
+// optimistically on copies of their keys; see docs/decisions/0033.
+//
+// The entry's ops are executed only if none of the keys has changed since it was copied, and none
+// of the session writes has been executed before. Otherwise, every op reports VersionMismatch.
 //
 //	c := command.NewCommit(limit, clusterVersion)
 //	c.Check(key, version)      // for each key that was read or written
-//	c.Once(session, reply)     // for each script that its client may repeat
-//	c.Execute(now, ops, count) // at the end
+//	c.Once(session, reply)     // for each script that its client may retry
+//	c.Execute(now, ops, count) // last
 type Commit struct {
 	entry []byte
 	count int
 }
 
-// NewCommit returns an empty Commit. For maxValue see SetValueLimit. v must be the version at which
-// the ops were executed on the copies, or the replicas could get other results.
+// NewCommit returns an empty Commit. maxValue is passed to SetValueLimit. v must be the cluster
+// version under which the ops were executed on the copies; otherwise the replicas could compute
+// different results.
 func NewCommit(maxValue int64, v clusterversion.Version) *Commit {
 	c := &Commit{entry: Begin(nil)}
 	SetValueLimit(c.entry, maxValue)
@@ -29,31 +31,33 @@ func NewCommit(maxValue int64, v clusterversion.Version) *Commit {
 	return c
 }
 
-// Grow makes room for n more bytes, so that a large entry is allocated only once.
+// Grow reserves capacity for n more bytes, so that a large entry needs only one allocation.
 func (c *Commit) Grow(n int) { c.entry = slices.Grow(c.entry, n) }
 
-// Check requires that key still has a version; 0: that it is absent.
+// Check makes the commit conditional on key still having the given version. Version 0 requires the
+// key to be absent.
 func (c *Commit) Check(key []byte, version uint64) {
 	c.entry = AppendCheck(c.entry, key, version)
 	c.count++
 }
 
-// Once requires that the group has not executed this write of a session. It remembers the reply,
-// which is in RESP.
+// Once makes the commit conditional on the group not having executed this session write before. If
+// the commit succeeds, the group stores the RESP reply so that it can be returned to a retry.
 func (c *Commit) Once(s Session, reply []byte) {
 	SetOnce(c.entry)
 	c.entry = AppendOnce(c.entry, s, reply)
 	c.count++
 }
 
-// Execute adds operations, without a header, that had their results at time now, in unix ms.
+// Execute appends count encoded ops, given without an entry header. now is the time, in Unix
+// milliseconds, at which they were executed on the copies.
 func (c *Commit) Execute(now int64, ops []byte, count int) {
 	c.entry = append(AppendTime(c.entry, now), ops...)
 	c.count += 1 + count
 	SetCount(c.entry, c.count)
 }
 
-// Entry returns the entry. Execute must have been called.
+// Entry returns the finished entry. It must be called after Execute.
 func (c *Commit) Entry() []byte { return c.entry }
 
 // IsCommit reports whether a valid entry was built by a Commit.

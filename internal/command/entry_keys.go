@@ -1,7 +1,7 @@
 package command
 
-// EachKey calls each with the keys of every op of an entry or its members, in order. The keys are views into
-// the entry.
+// EachKey calls each for every key of every op in an entry, in order. For a shared entry, it visits
+// the ops of all members. The keys alias the entry.
 func (t *Table) EachKey(entry []byte, each func(key []byte)) error {
 	for member := range Members(entry) {
 		if err := eachOp(t, member, func(o *op) { o.eachKey(each) }); err != nil {
@@ -11,8 +11,8 @@ func (t *Table) EachKey(entry []byte, each func(key []byte)) error {
 	return nil
 }
 
-// Grows reports whether an entry may add data: whether it has a put, an append or an increment. The
-// entry must be valid.
+// Grows reports whether an entry contains an op that may add data, such as a put, an append, an
+// increment or a command with FlagDenyOOM. The entry must be valid.
 func (t *Table) Grows(entry []byte) (grows bool) {
 	_ = eachOp(t, entry, func(o *op) { grows = grows || o.grows() })
 	return grows

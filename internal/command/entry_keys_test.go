@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// BenchmarkPrefetch overwrites keys of several tables in turn, eight of a table in one entry, with and
-// without prefetching.
+// BenchmarkPrefetch measures the effect of Applier.Prefetches. It cycles through 64 tables, and
+// overwrites eight keys of one table with each entry.
 func BenchmarkPrefetch(b *testing.B) {
 	const tables, batch, value = 64, 8, 100
 	for _, keys := range []int{100_000, 2_000_000} {

@@ -7,27 +7,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The event "expired" is emitted when an expired entry leaves the table, so it occurs exactly once on each replica.
-// Usually the sweeper removes the entry. This file covers the other case, in which a write replaces or deletes it
-// first. A write that only looks at the entry, because it is rejected or its condition fails, leaves both the entry
+// The "expired" keyspace event is emitted when an expired entry is removed from the table, which
+// happens exactly once on each replica. Usually the background sweeper removes the entry. This file
+// handles the other case, in which a write replaces or deletes the entry first. A write that only
+// looks up the entry, because the write is rejected or its condition fails, leaves both the entry
 // and the event to the sweeper. See docs/decisions/0157.
 
-// expiryReporter stands between one write and both its data and its observer. It notes the expired entries that the
-// write finds, and emits their events before the write's own events for the same keys.
+// expiryReporter wraps the Data and the observer of a single write. It tracks the expired entries
+// that the write looks up, and emits the "expired" event for each key before the write's own events
+// for that key.
 type expiryReporter struct {
 	data     Data
 	observer ChangeObserver
-	expired  map[string]bool // the keys whose events are still open
+	expired  map[string]bool // keys whose "expired" event has not been emitted yet
 	entry    store.Entry
 }
 
-// begin starts a write. data must fill in an expired entry, as FindLive does.
+// begin prepares r for a write. data.Find must fill in its entry argument even for an expired key,
+// as FindLive does.
 func (r *expiryReporter) begin(data Data, observer ChangeObserver) {
 	r.data = data
 	r.observer = observer
 }
 
-// note records that the write has found an expired entry.
+// add records that the write found an expired entry for key.
 func (r *expiryReporter) note(key []byte) {
 	if r.expired == nil {
 		r.expired = map[string]bool{}
@@ -53,7 +56,8 @@ func (r *expiryReporter) KeyChanged(c *store.Change) {
 	r.observer.KeyChanged(c)
 }
 
-// end emits the events of the expired entries that the write has removed without an event of its own, as DEL does.
+// end emits the events for expired entries that the write removed without emitting an event of its
+// own, as DEL does.
 func (r *expiryReporter) end() {
 	if r.expired == nil {
 		return

@@ -7,55 +7,64 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Growth is an estimate of the data that an entry will add, in bytes.
+// This file estimates how much memory an entry will add before it is applied, so that a write can
+// be checked against the memory limit in advance.
+
+// Growth is an estimate of how much data an entry will add. Sizes are in bytes.
 type Growth struct {
-	Adds bool // see Grows
-	// Least is known in advance, for example the size of COPY's source, less that of the value which it
-	// replaces. It is 0 for an entry of AppendTime, whose script has measured its own growth.
+	Adds bool // see Table.Grows
+	// Least is the growth that is known in advance. For COPY, for example, it is the size of the
+	// source minus the size of the value being replaced. It is 0 for an entry with a time op,
+	// because the script that produced such an entry has already measured its own growth.
 	Least int64
-	// Computed is an upper bound for the results of commands with Spec.Growth. The entry's length
-	// is a bound for the other commands.
+	// Computed is an upper bound on the data added by commands that define Spec.Growth. For all
+	// other commands, the length of the entry serves as the bound.
 	Computed int64
-	// Offered means that the entry takes a value which is already in memory: see AppendTake.
+	// Offered indicates that the entry stores a value that is already in memory; see AppendTake.
 	Offered bool
-	// Overdraft is the highest value among the entry's ops.
+	// Overdraft is the highest Overdraft of any of the entry's ops.
 	Overdraft Overdraft
 }
 
-// Overdraft classifies the writes that can add data although the memory limit does not apply to them, as in Redis.
-// They still have to fit into the memory budget of the process. A higher value is rejected earlier.
+// Overdraft classifies writes that are exempt from the memory limit, as they are in Redis, even
+// though they can add data. Such writes must still fit within the process's memory budget. As
+// memory runs out, writes with a higher value are rejected first.
 type Overdraft uint8
 
 const (
-	// NoOverdraft is for a write that adds nothing, such as DEL or XACK.
+	// NoOverdraft is for writes that add no data, such as DEL and XACK.
 	NoOverdraft Overdraft = iota
-	// RecoveryOverdraft is for a write that adds little, and that clients need in order to free memory. For example,
-	// a consumer claims pending entries with XAUTOCLAIM before it acknowledges them.
+	// RecoveryOverdraft is for writes that add little data and that clients need in order to free
+	// memory. For example, a consumer must claim pending entries with XAUTOCLAIM before it
+	// acknowledges them.
 	RecoveryOverdraft
-	// OrdinaryOverdraft is for the others, such as an XREADGROUP of new entries.
+	// OrdinaryOverdraft is for all other exempt writes, such as an XREADGROUP that reads new
+	// entries.
 	OrdinaryOverdraft
 )
 
-// Always is a Spec.Overdraft that does not depend on the arguments.
+// Always returns o regardless of the arguments. The method value is used as Spec.Overdraft.
 func (o Overdraft) Always([][]byte) Overdraft { return o }
 
-// Estimator estimates the Growth of entries without allocations.
+// Estimator estimates the Growth of entries without allocating.
 type Estimator struct {
-	// Overdrawn makes Estimate look up keys to compute Growth.Overdraft. Without it, the value may be too low.
+	// Overdrawn makes Estimate look up keys in order to compute Growth.Overdraft accurately. If it
+	// is false, the result may be too low.
 	Overdrawn bool
-	// Compresses says that the tables compress their values, so that even a short APPEND can expand one.
+	// Compresses indicates that the tables compress their values. In that case even a short APPEND
+	// can add a lot of memory, by causing a value to be decompressed.
 	Compresses bool
 
 	op        op
 	sizes     Sizes
-	lastPlain []byte // the name of the last command that Plain has accepted
+	lastPlain []byte // name of the last command that Plain accepted
 }
 
-// NewEstimator returns an Estimator for entries with these commands.
+// NewEstimator returns an Estimator that looks up the commands in entries in the given table.
 func NewEstimator(commands *Table) *Estimator { return &Estimator{op: op{commands: commands}} }
 
-// Plain reports whether a valid entry is certainly a single op that adds no more than its own length. It is
-// much faster than Estimate, because nearly every write passes it.
+// Plain reports whether a valid entry is known to be a single op that adds no more data than its
+// own length. It is a fast path that lets nearly every write skip the much slower Estimate.
 func (e *Estimator) Plain(entry []byte) bool {
 	start := HeaderBytes
 	if hasFlag(entry, entryHasSession) {
@@ -81,11 +90,13 @@ func (e *Estimator) Plain(entry []byte) bool {
 	return true
 }
 
-// smallPut is the length of a value that is not worth a look at the value which it replaces.
+// smallPut is the largest value size for which it is not worth looking up the size of the value
+// being replaced.
 const smallPut = 16 << 10
 
-// Estimate returns the growth of a valid entry that will be applied to t, after other entries that add at
-// most pending bytes. No stripe of t may be locked.
+// Estimate returns the growth that a valid entry will cause when it is applied to t. pending is an
+// upper bound on the bytes added by the entries that will be applied before it. The caller must not
+// hold any of t's stripe locks.
 func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Growth) {
 	h, ops, err := decodeHeader(entry)
 	o := &e.op
@@ -126,24 +137,27 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 	}
 	g.Computed += e.sizes.expansion
 	if e.sizes.edits {
-		g.Least += e.sizes.expansion // a script that ran on another node has not measured that
-		g.Computed++                 // an earlier entry may move a compressed string to the key, so its bound matters
+		// A script that ran on another node has not accounted for decompression on this one.
+		g.Least += e.sizes.expansion
+		// Keep Computed above zero so that the bounds of earlier entries are considered, because
+		// one of them may move a compressed string to this key.
+		g.Computed++
 	}
-	clear(o.args) // they are views into the entry, which may be large
+	clear(o.args) // don't retain the entry, which may be large
 	o.key = nil
 	o.value = nil
 	e.sizes = Sizes{}
 	return g
 }
 
-// overdraft classifies the current op of an entry with the timestamp now.
+// overdraft returns the Overdraft of the current op. now is the entry's timestamp.
 func (e *Estimator) overdraft(now int64) (overdraft Overdraft) {
 	switch o := &e.op; {
 	case o.code == opCall && o.spec.Overdraft != nil:
 		return o.spec.Overdraft(o.args)
 	case o.code == opExpire && o.expireAt > now && e.Overdrawn:
 		e.sizes.Visit(o.key, func(old *store.Entry) {
-			if old.ExpireAt == 0 { // only the first expiry time enlarges an entry
+			if old.ExpireAt == 0 { // an entry grows only when it is first given an expiry
 				overdraft = OrdinaryOverdraft
 			}
 		})
@@ -158,38 +172,40 @@ func (o *op) argumentBytes() (n int64) {
 	return n
 }
 
-// StoreFactor is how much larger a stored result can be than its sources: ZUNIONSTORE of a set adds a
-// score to each member, and a second tree.
+// StoreFactor is the maximum ratio between the size of a stored result and the size of its sources.
+// For example, ZUNIONSTORE on a set adds a score to every member and builds a second tree.
 const StoreFactor = 4
 
-// Sizes is what Spec.Growth can know about the data. All numbers are bytes.
+// Sizes gives Spec.Growth functions access to the sizes of the stored values. All sizes are in
+// bytes.
 type Sizes struct {
 	MaxValue int64 // see Call.MaxValue
-	Pending  int64 // what earlier entries that are not applied yet add at most
+	Pending  int64 // upper bound on the bytes added by earlier entries that are not yet applied
 
 	data   *store.Table
-	locked bool // the caller holds the locks of the stripes
+	locked bool // whether the caller already holds the stripe locks
 	spec   *Spec
 	entry  store.Entry
-	ends   map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
+	ends   map[string]int64 // new lengths of blobs that the entry's earlier ops greatly extended
 
 	compresses bool            // see Estimator.Compresses
-	edits      bool            // an op edits a string
-	expansion  int64           // the bytes that decompressing the strings adds, which the ops may edit
-	expanded   map[string]bool // their keys
+	edits      bool            // whether any op edits a string in place
+	expansion  int64           // bytes added by decompressing the strings that the ops may edit
+	expanded   map[string]bool // keys already counted in expansion
 }
 
-// noteOp records the strings that an op without Spec.Growth may cause to expand.
+// recordOp accounts for the compressed strings that an op without Spec.Growth may cause to be
+// decompressed.
 func (s *Sizes) noteOp(o *op) {
 	switch {
 	case o.code == opAppend:
 		s.noteEdit(o.key)
 	case o.code == opCall && o.spec.Kind == KindWrite && !o.spec.OneKey():
-		o.eachKey(s.mayExpand) // after RENAME, a later op may edit the string under another name
+		o.eachKey(s.mayExpand) // after RENAME, a later op may edit the string under its new name
 	}
 }
 
-// noteEdit records that an op edits the string at key, which leaves it without compression.
+// recordEdit accounts for an op that edits the string at key, which leaves the string uncompressed.
 func (s *Sizes) noteEdit(key []byte) {
 	s.edits = true
 	s.mayExpand(key)
@@ -209,19 +225,20 @@ func (s *Sizes) mayExpand(key []byte) {
 	})
 }
 
-// StoredBytes returns the memory of the value at key; 0 if it is absent.
+// StoredBytes returns the memory occupied by the value at key, or 0 if the key does not exist.
 func (s *Sizes) StoredBytes(key []byte) (bytes int64) {
 	s.Visit(key, func(e *store.Entry) { bytes = e.StoredBytes() })
 	return bytes
 }
 
-// ValueBytes returns the current size of the value at key without compression; 0 if it is absent.
+// ValueBytes returns the uncompressed size of the value at key, or 0 if the key does not exist.
 func (s *Sizes) ValueBytes(key []byte) (bytes int64) {
 	s.Visit(key, func(e *store.Entry) { bytes = e.Bytes() })
 	return bytes
 }
 
-// Visit calls f with the entry of key, if there is one. f must be short: a stripe is locked.
+// Visit calls f with the table entry for key, if there is one. f must return quickly, because the
+// key's stripe is locked while it runs.
 func (s *Sizes) Visit(key []byte, f func(e *store.Entry)) {
 	h := s.data.Hash(key)
 	stripe := s.data.Stripe(h)
@@ -234,8 +251,9 @@ func (s *Sizes) Visit(key []byte, f func(e *store.Entry)) {
 	}
 }
 
-// Extend is Spec.Growth for a blob at key that needs this length. The growth is exact, so both results are equal. A
-// length above MaxValue adds nothing, because the command will fail.
+// Extend computes Spec.Growth for a command that extends the blob at key to the given length. The
+// growth is known exactly, so both results are equal. A length above MaxValue causes no growth,
+// because the command will fail.
 func (s *Sizes) Extend(key []byte, length int64) (least, most int64) {
 	if length > s.MaxValue {
 		return 0, 0
@@ -253,10 +271,10 @@ func (s *Sizes) Extend(key []byte, length int64) (least, most int64) {
 	return grown, grown
 }
 
-// GrowthOfResult is Spec.Growth for a command that stores what it computes from other keys, such as
-// SUNIONSTORE.
+// GrowthOfResult implements Spec.Growth for commands that store a result computed from other keys,
+// such as SUNIONSTORE.
 func GrowthOfResult(s *Sizes, args [][]byte) (least, most int64) {
-	if len(s.spec.PatternsOf(args)) > 0 { // SORT with GET can store any keys, many times
+	if len(s.spec.PatternsOf(args)) > 0 { // SORT with GET can store any key's value many times over
 		most = s.MaxValue
 	}
 	for key := range s.spec.KeysOf(args).All {

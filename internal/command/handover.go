@@ -6,24 +6,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// PushKind is the kind of queue through which a write can hand work to another client: see Spec.Pushes.
+// This file supports Spec.Pushes and Spec.Keeps, which describe how a write affects clients that
+// are blocked on its keys. A write that might remove a newly pushed element has to wait until those
+// clients have had the chance to take it; see request.RecentPushes.
+
+// PushKind identifies the kind of queue through which a write can pass work to another client; see
+// Spec.Pushes.
 type PushKind uint8
 
-// The values of PushKind.
+// These are the possible values of PushKind.
 const (
 	NoPush PushKind = iota
 	ListPush
 	SortedSetPush
 	StreamPush
-	PushKinds // their number
+	PushKinds // the number of kinds
 )
 
-// KeepsAll is Spec.Keeps for a write that removes no element, such as XACK.
+// KeepsAll implements Spec.Keeps for writes that never remove an element, such as XACK.
 func KeepsAll([][]byte) int64 { return math.MaxInt64 }
 
-// KeepsRange is Spec.Keeps for LTRIM key start stop. Both 0 9 and -10 -1 keep ten elements.
+// KeepsRange implements Spec.Keeps for LTRIM key start stop. For example, the ranges 0 9 and -10 -1
+// both keep ten elements.
 func KeepsRange(args [][]byte) int64 {
-	start, _ := resp.ParseInt(args[2]) // the command reports an error
+	start, _ := resp.ParseInt(args[2]) // the command itself reports invalid numbers
 	stop, _ := resp.ParseInt(args[3])
 	switch {
 	case start == 0 && stop >= 0:
@@ -34,18 +40,21 @@ func KeepsRange(args [][]byte) int64 {
 	return 0
 }
 
-// KeepsOutsideRange is Spec.Keeps for ZREMRANGEBYRANK key start stop. Both 10 -1 and 0 -11 keep ten elements.
+// KeepsOutsideRange implements Spec.Keeps for ZREMRANGEBYRANK key start stop. For example, the
+// ranges 10 -1 and 0 -11 both keep ten elements.
 func KeepsOutsideRange(args [][]byte) int64 {
-	start, _ := resp.ParseInt(args[2]) // the command reports an error
+	start, _ := resp.ParseInt(args[2]) // the command itself reports invalid numbers
 	stop, _ := resp.ParseInt(args[3])
 	return max(start, -stop-1, 0)
 }
 
-// KeepsNothing is the default of Spec.Keeps. A command needs it only to differ from the one that it is Like.
+// KeepsNothing is equivalent to leaving Spec.Keeps unset. A command needs it only to override a
+// function that it would otherwise inherit through Spec.Like.
 func KeepsNothing([][]byte) int64 { return 0 }
 
-// KeepsIfTTL returns Spec.Keeps for a command such as EXPIRE. A key whose time to live is at least least stays
-// long enough for the clients that are blocked on it.
+// KeepsIfTTL returns a Spec.Keeps function for commands such as EXPIRE. If the requested time to
+// live is at least least, the key will outlive the clients' wait for its elements, so the command
+// is treated as keeping all of them.
 func KeepsIfTTL(least int64) func(args [][]byte) int64 {
 	return func(args [][]byte) int64 {
 		if ttl, _ := resp.ParseInt(args[2]); ttl >= least {

@@ -7,15 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// KeyList is the keys of a request.
+// KeyList is a view of the keys among a request's arguments.
 type KeyList struct {
 	args              [][]byte
 	first, step, size int
-	places            []int // not nil: the positions, because they depend on the arguments
+	places            []int // explicit argument indexes, if they come from Spec.FindKeys
 }
 
-// KeysOf finds the keys of a request, which must have passed the arity check. Example: MSET a 1 b 2
-// has the keys a and b.
+// KeysOf returns the keys of a request, which must have passed the arity check. For example, the
+// keys of MSET a 1 b 2 are a and b.
 func (s *Spec) KeysOf(args [][]byte) KeyList {
 	if s.FindKeys != nil {
 		places := s.FindKeys(args)
@@ -31,7 +31,8 @@ func (s *Spec) KeysOf(args [][]byte) KeyList {
 	return KeyList{args: args, first: s.FirstKey, step: s.KeyStep, size: (last-s.FirstKey)/s.KeyStep + 1}
 }
 
-// KeyPlaces returns a result for Spec.FindKeys: n places from first on, at a distance of step. It is read-only.
+// KeyPositions returns n argument indexes that start at first and are step apart, for use as the
+// result of Spec.FindKeys. The caller must not modify the slice.
 func KeyPlaces(first, n, step int) []int {
 	if end := first + n; step == 1 && end <= len(ascending) {
 		return ascending[first:end:end]
@@ -43,7 +44,8 @@ func KeyPlaces(first, n, step int) []int {
 	return places
 }
 
-// ascending has the number i at place i. It saves most allocations of KeyPlaces, and never changes.
+// ascending is a read-only table in which ascending[i] == i. KeyPositions returns slices of it to
+// avoid allocating in most cases.
 var ascending = func() (places [64]int) {
 	for i := range places {
 		places[i] = i
@@ -51,11 +53,12 @@ var ascending = func() (places [64]int) {
 	return places
 }()
 
-// OneKey reports whether args[1] is the only key of every request. Hot paths then save the call of KeysOf.
+// OneKey reports whether args[1] is always the command's only key. Hot paths use it to avoid
+// calling KeysOf.
 func (s *Spec) OneKey() bool { return s.LastKey == 1 && s.FindKeys == nil && s.FindPatterns == nil }
 
-// ElementOf returns the argument of a request that is probably a field or member in the collection
-// at args[1], or nil. It is a hint for prefetching.
+// ElementOf returns the argument that probably names a field or member of the collection at
+// args[1], or nil if there is none. It is only a hint for prefetching.
 func (s *Spec) ElementOf(args [][]byte) []byte {
 	switch {
 	case s.Element > 0:
@@ -69,7 +72,7 @@ func (s *Spec) ElementOf(args [][]byte) []byte {
 // Len returns the number of keys.
 func (k *KeyList) Len() int { return k.size }
 
-// Place returns the position of the i-th key among the arguments.
+// Position returns the index of the i-th key in the request's arguments.
 func (k *KeyList) Place(i int) int {
 	if k.places != nil {
 		return k.places[i]
@@ -80,7 +83,7 @@ func (k *KeyList) Place(i int) int {
 // At returns the i-th key.
 func (k *KeyList) At(i int) []byte { return k.args[k.Place(i)] }
 
-// All yields the keys in their order.
+// All yields the keys in order.
 func (k KeyList) All(yield func(key []byte) bool) {
 	for i := range k.size {
 		if !yield(k.At(i)) {
@@ -89,10 +92,12 @@ func (k KeyList) All(yield func(key []byte) bool) {
 	}
 }
 
-// Keyed reports whether the command has keys. A request may still have none: EVAL script 0.
+// Keyed reports whether the command takes keys. An individual request may still have none, as in
+// EVAL script 0.
 func (s *Spec) Keyed() bool { return s.FirstKey != 0 || s.FindKeys != nil }
 
-// PatternsOf returns the patterns of the keys that a request uses besides those of KeysOf.
+// PatternsOf returns the patterns for any keys that a request accesses in addition to the keys
+// returned by KeysOf.
 func (s *Spec) PatternsOf(args [][]byte) [][]byte {
 	if s.FindPatterns == nil {
 		return nil
@@ -100,40 +105,44 @@ func (s *Spec) PatternsOf(args [][]byte) [][]byte {
 	return s.FindPatterns(args)
 }
 
-// KeySpec describes where a request has keys and how they are used: a key specification of
-// COMMAND INFO. The server itself finds keys with Spec.KeysOf.
+// KeySpec is a key specification as reported by COMMAND INFO. It tells clients where the keys are
+// in a request and how the command uses them. The server itself finds keys with Spec.KeysOf.
 type KeySpec struct {
 	Flags string // such as "RW access delete"
 
-	// The search begins at the argument Index. With a Keyword, it begins after that word, which
-	// is looked for from Index on; a negative Index counts from the end. Index 0: clients must ask
-	// COMMAND GETKEYS.
+	// Index is the argument at which the keys begin. If Keyword is set, they begin after that
+	// keyword instead, and Index is where the search for it starts; a negative Index counts from
+	// the end. An Index of 0 means that clients must use COMMAND GETKEYS.
 	Index   int
 	Keyword string
 
-	// Counted means that the first argument is the number of keys. Otherwise Last is the place of
-	// the last key after the first; a negative Last counts from the end of the request.
+	// Counted means that the first of those arguments holds the number of keys. Otherwise, Last is
+	// the offset of the last key from the first key; a negative Last counts from the end of the
+	// request.
 	Counted bool
 	Last    int
-	Step    int // from one key to the next
-	// Share means that only the first 1/Share of the remaining arguments are keys; 0: all.
+	Step    int // distance between consecutive keys
+	// Share, if not zero, means that only the first 1/Share of the remaining arguments are keys.
 	Share int
 }
 
-// KeyAt describes one key at a place among the arguments.
+// KeyAt returns a KeySpec for a single key at the given argument index.
 func KeyAt(place int, flags string) KeySpec { return KeySpec{Flags: flags, Index: place, Step: 1} }
 
-// KeysFrom describes keys from a place to the end of the request.
+// KeysFrom returns a KeySpec for keys that run from the given argument index to the end of the
+// request.
 func KeysFrom(place int, flags string) KeySpec {
 	return KeySpec{Flags: flags, Index: place, Last: -1, Step: 1}
 }
 
-// KeysCounted describes keys that follow their number, which is at this place.
+// KeysCounted returns a KeySpec for keys that are preceded by their count, which is at the given
+// argument index.
 func KeysCounted(place int, flags string) KeySpec {
 	return KeySpec{Flags: flags, Index: place, Counted: true, Step: 1}
 }
 
-// deriveKeys sets the range of keys and KeySpecs in the usual cases.
+// deriveKeys fills in the defaults for FirstKey, LastKey, KeyStep, FindKeys and KeySpecs, so that
+// most commands need to declare only their key flags.
 func (s *Spec) deriveKeys() {
 	if n := len(s.KeySpecs); n > 0 && s.KeySpecs[n-1].Counted && s.FindKeys == nil {
 		s.FindKeys = findCountedKeys(s.KeySpecs[:n-1], s.KeySpecs[n-1])
@@ -176,8 +185,10 @@ func (s *Spec) FlagsOfKey(args [][]byte, i int) string {
 	return s.KeySpecs[len(s.KeySpecs)-1].Flags
 }
 
-// findCountedKeys returns FindKeys for keys that follow their number, as in ZUNIONSTORE dst 2 a b. Each of before is
-// a single key. If the number is invalid, it finds at least one key, and the command replies with an error.
+// findCountedKeys returns a Spec.FindKeys function for keys that are preceded by their count, as in
+// ZUNIONSTORE dst 2 a b. Each element of before describes a single key that comes before the count.
+// If the count is invalid, the function still returns at least one key, and leaves it to the
+// command to report the error.
 func findCountedKeys(before []KeySpec, counted KeySpec) func(args [][]byte) []int {
 	var places []int
 	for _, single := range before {

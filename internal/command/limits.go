@@ -8,64 +8,70 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Limits bound what a short request can cause. Example: SORT list GET # GET # … STORE k has a few
-// bytes, and its result can have any size. A limit of 0 means none.
+// Limits bounds the resources that a request can consume, which may be far out of proportion to its
+// size. For example, SORT list GET # GET # … STORE k is only a few bytes long, but can produce a
+// result of any size. A zero field means no limit.
 //
-// The limits of a write are part of its log entry (AppendLimits), and hold for all commands of the
-// entry together. What the commands use is computed from the elements alone, never from the memory
-// or the time of a replica. So all replicas refuse the same commands. A refused command has changed
-// nothing, and its reply is an error that names the setting.
+// A write's limits are stored in its log entry (see AppendLimits) and apply to all of the entry's
+// commands together. Usage is computed only from the elements involved, never from a replica's
+// actual memory use or running time, so all replicas reject the same commands. A rejected command
+// changes nothing, and replies with an error that names the relevant setting.
 type Limits struct {
-	Reply   int64 // bytes of replies
-	Scratch int64 // bytes that one command uses only while it runs
-	Growth  int64 // bytes by which the data grows beyond the bytes of the request
-	Work    int64 // steps. One step is about one element that is visited or looked up
+	Reply   int64 // total size of the replies, in bytes
+	Scratch int64 // temporary memory of a single command, in bytes
+	Growth  int64 // data added beyond the size of the request itself, in bytes
+	Work    int64 // steps, where one step is roughly one element visited or looked up
 }
 
-// Usage is what commands have used of their Limits.
+// Usage records how much of their Limits commands have consumed.
 type Usage struct {
 	Reply, Growth, Work int64
 }
 
-// The errors of refused commands. They are shared, so never change them.
+// These errors are returned for commands that exceed a limit. They are shared and must not be
+// modified.
 var (
-	// ErrReplyLimit is for a reply above Limits.Reply.
+	// ErrReplyLimit is returned for a reply that exceeds Limits.Reply.
 	ErrReplyLimit = resp.Err("the values exceed output-limit: request fewer keys at once")
-	// ErrBufferLimit is for a command above Limits.Scratch, or whose Account is exhausted.
+	// ErrBufferLimit is returned for a command that exceeds Limits.Scratch or exhausts its Account.
 	ErrBufferLimit = resp.NewError("OOM",
 		"the command needs more memory than buffer-limit or the container has left: use fewer elements at once")
-	// ErrGrowthLimit is for a command above Limits.Growth.
+	// ErrGrowthLimit is returned for a command that exceeds Limits.Growth.
 	ErrGrowthLimit = resp.NewError("OOM",
 		"command not allowed: its result does not fit into the memory that is left (memory-limit)")
-	// ErrWorkLimit is for a command above Limits.Work, and for those that follow it in its entry.
+	// ErrWorkLimit is returned for a command that exceeds Limits.Work, and for all later commands
+	// in the same entry.
 	ErrWorkLimit = resp.Err(
 		"the request visits more elements than work-limit allows: divide it into smaller ones")
 )
 
-// Conversions into the units of Limits. They decide about log entries, so a change of any of them
-// needs a new version of the peer protocol.
+// These constants convert bytes and elements into the units of Limits. They affect the outcome of
+// log entries, so changing any of them requires a new version of the peer protocol.
 const (
-	BytesPerStep    = 64  // comparing or copying so many bytes is one step
-	ElementOverhead = 32  // bytes of an element besides its content, in a reply or in the table
-	MergedBytes     = 128 // scratch memory for a member of a union or an intersection
+	BytesPerStep    = 64  // comparing or copying this many bytes counts as one step
+	ElementOverhead = 32  // per-element overhead in bytes, in a reply or in the table
+	MergedBytes     = 128 // scratch bytes per member of a union or intersection
 	openKeyBytes    = 2048
 	openKeySteps    = 8
 )
 
-// freeScratch is the scratch memory that a command gets without a call of its Account.
+// freeScratch is the amount of scratch memory that a command may use before its Account is charged.
 const freeScratch = 64 << 10
 
-// StepsOf returns the work of visiting or looking up one element with n bytes.
+// StepsOf returns the number of steps needed to visit or look up an element of n bytes.
 func StepsOf(n int) int { return 1 + n/BytesPerStep }
 
-// ElementBytes returns the size of an element for Limits.Reply and Limits.Growth.
+// ElementBytes returns the number of bytes that an element counts against Limits.Reply and
+// Limits.Growth.
 func ElementBytes(e store.Element) int { return len(e.Key) + len(e.Value) + ElementOverhead }
 
-// AddWork counts steps that the command will take in any case. Their number must be bounded by the size
-// of the data. They count against the commands that follow.
+// AddWork counts steps that the command will perform regardless of the work limit. The number of
+// steps must be bounded by the size of the data. They count against the limit for the commands that
+// follow.
 //
-// Count work before it is done, or in small portions: this is how the engine learns that a command is
-// slow. A read may not return from AddWork or from the methods that call it: see Checkpoint.
+// Count work before doing it, or in small increments, because this is how the engine detects that a
+// command is slow. In a read, AddWork and the methods that call it may abort the command instead of
+// returning; see Checkpoint.
 func (c *Call) AddWork(steps int) {
 	c.used.Work += int64(steps)
 	c.unchecked += steps
@@ -74,27 +80,29 @@ func (c *Call) AddWork(steps int) {
 	}
 }
 
-// MayWork counts steps that the command wants to take. If MayWork returns false, the command is
-// refused, and must return without a change. Only the collections of Replace may have changed; see
-// also Abandon. The same is true for MayGrow, MayBorrow and MayReply.
+// MayWork counts steps that the command is about to perform, and reports whether it may proceed. If
+// MayWork returns false, the command has been rejected and must return without changing anything,
+// except for collections obtained from Replace; see also Abandon. The same rule applies to MayGrow,
+// MayBorrow and MayReply.
 func (c *Call) MayWork(steps int) bool {
 	c.AddWork(steps)
 	return c.within(c.used.Work, c.Limits.Work, ErrWorkLimit)
 }
 
-// MayGrow counts bytes that the command wants to add to the data.
+// MayGrow counts bytes that the command is about to add to the data, and reports whether it may
+// proceed.
 func (c *Call) MayGrow(bytes int) bool {
 	c.used.Growth += int64(bytes)
 	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit) && c.MayWork(StepsOf(bytes))
 }
 
-// MayExtend is MayGrow for a string that gets at least this length.
+// MayExtend calls MayGrow for the bytes needed to extend value to the given length.
 func (c *Call) MayExtend(value store.Blob, length int64) bool {
 	return c.MayGrow(max(int(length)-value.Len(), 0))
 }
 
-// MayBorrow counts scratch memory that the command wants to allocate. A write may also use the
-// unused part of Limits.Growth.
+// MayBorrow counts scratch memory that the command is about to allocate, and reports whether it may
+// proceed. A write may also use the unused portion of Limits.Growth as scratch memory.
 func (c *Call) MayBorrow(bytes int) bool {
 	c.scratch += int64(bytes)
 	if !c.within(c.scratch-c.spareGrowth(), c.Limits.Scratch, ErrBufferLimit) {
@@ -111,24 +119,26 @@ func (c *Call) MayBorrow(bytes int) bool {
 	return true
 }
 
-// spareGrowth returns the unused part of Limits.Growth.
+// spareGrowth returns the unused portion of Limits.Growth.
 func (c *Call) spareGrowth() int64 { return max(c.Limits.Growth-c.used.Growth, 0) }
 
-// MayReply counts bytes of a write's reply. The write calls it before it removes or delivers
-// elements, so that no element is lost in a reply that cannot be sent.
+// MayReply counts bytes that a write is about to add to its reply, and reports whether it may
+// proceed. A write must call it before it removes or delivers elements, so that no element is lost
+// in a reply that is too large to send.
 func (c *Call) MayReply(bytes int) bool {
 	c.used.Reply += int64(bytes)
 	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(StepsOf(bytes))
 }
 
-// Page returns the bytes of reply and the steps of work at which a scan ends its page. They are half of
-// what is left, so that the other commands of a transaction or script can still run.
+// Page returns the reply size and the number of steps at which a scan should end its current page.
+// Both are half of the remaining allowance, so that the other commands in a transaction or script
+// can still run.
 func (c *Call) Page() (bytes, steps int64) {
 	l := cmp.Or(c.PageLimits, c.Limits)
 	return (orUnlimited(l.Reply) - c.used.Reply) / 2, (orUnlimited(l.Work) - c.used.Work) / 2
 }
 
-// MayCopy is MayGrow for a copy of an entry.
+// MayCopy calls MayGrow for the bytes needed to copy a table entry.
 func (c *Call) MayCopy(e *store.Entry) bool {
 	if c.Limits.Growth == 0 {
 		return true
@@ -136,7 +146,8 @@ func (c *Call) MayCopy(e *store.Entry) bool {
 	return EachSize(e, c.MayGrow)
 }
 
-// EachSize calls f with the size of a string, or of each element of a collection, until f returns false.
+// EachSize calls f with the size of a blob, or with the size of each element of a collection. It
+// stops and returns false as soon as f returns false.
 func EachSize(e *store.Entry, f func(bytes int) bool) bool {
 	if store.IsBlob(e.Kind) {
 		return f(int(e.Bytes()))
@@ -156,13 +167,16 @@ func EachSize(e *store.Entry, f func(bytes int) bool) bool {
 	return true
 }
 
-// Refused reports whether the command has exceeded a limit. It must then return without a change.
+// Rejected reports whether the command has exceeded a limit, in which case it must return without
+// changing anything.
 func (c *Call) Refused() bool { return c.refusal != nil }
 
-// Refusal returns the error of the limit that the last command has exceeded; nil: none.
+// Rejection returns the error for the limit that the last command exceeded, or nil if it exceeded
+// none.
 func (c *Call) Refusal() *resp.Error { return c.refusal }
 
-// within refuses the command if used is above limit. It reports whether the command may continue.
+// within rejects the command with the given error if used exceeds limit. It reports whether the
+// command may continue.
 func (c *Call) within(used, limit int64, refusal *resp.Error) bool {
 	if limit != 0 && used > limit && c.refusal == nil {
 		c.refusal = refusal
@@ -170,7 +184,8 @@ func (c *Call) within(used, limit int64, refusal *resp.Error) bool {
 	return c.refusal == nil
 }
 
-// run executes the command within c.Limits. If keepReply is false, the reply is not built.
+// run executes the command under c.Limits. If the command is rejected, run replaces any partial
+// reply with the limit's error. If keepReply is false, no reply is built.
 func (c *Call) run(keepReply bool) {
 	start := len(c.W.Buf)
 	before := c.used
@@ -178,7 +193,7 @@ func (c *Call) run(keepReply bool) {
 	if limited {
 		c.beginReply(keepReply)
 	}
-	if c.MayWork(0) { // earlier commands of the entry may have used up the limit
+	if c.MayWork(0) { // earlier commands in the entry may have exhausted the limit
 		c.do()
 	}
 	if limited {
@@ -191,7 +206,7 @@ func (c *Call) run(keepReply bool) {
 		return
 	}
 	for _, k := range c.open[:c.opens] {
-		k.deleted = k.deleted || k.replaces // end discards it
+		k.deleted = k.deleted || k.replaces // discarded by end
 	}
 	c.used.Reply = before.Reply
 	c.used.Growth = before.Growth
@@ -199,7 +214,8 @@ func (c *Call) run(keepReply bool) {
 	c.W.Error(c.refusal)
 }
 
-// beginReply limits the reply while it is built. That is enough for a read, which can stop at any point.
+// beginReply starts enforcing the reply limit as the reply is written. This is sufficient for a
+// read, which can be abandoned at any point.
 func (c *Call) beginReply(keep bool) {
 	c.replyLimit = resp.Limit{Account: c.Account}
 	switch {
@@ -212,7 +228,7 @@ func (c *Call) beginReply(keep bool) {
 	c.W.BeginLimit(&c.replyLimit)
 }
 
-// endReply refuses a read whose reply is not complete.
+// endReply stops enforcing the reply limit, and rejects a read whose reply was truncated.
 func (c *Call) endReply(keep bool) {
 	size, complete := c.W.EndLimit()
 	if !keep {
@@ -229,8 +245,9 @@ func (c *Call) endReply(keep bool) {
 	}
 }
 
-// NeedsLimits reports whether a request can cause much more work, reply or data than it has bytes.
-// The entry of such a write needs AppendLimits. HSET needs none, and LPOP only with a count.
+// NeedsLimits reports whether a request can cause work, a reply or growth far out of proportion to
+// its own size. The entry for such a write must include limits; see AppendLimits. For example, HSET
+// never needs limits, and LPOP needs them only when it is given a count.
 func (s *Spec) NeedsLimits(args [][]byte) bool {
 	switch {
 	case s.Do == nil, s.ShortRead:
@@ -241,11 +258,12 @@ func (s *Spec) NeedsLimits(args [][]byte) bool {
 	return s.Flags&FlagFast == 0 && s.Wait == nil
 }
 
-// NeedsOwnRecord reports whether a write with Do must not share a record of the change log with other requests.
-// A standby replays a record as one transaction of limited size. These writes can need any amount of that:
+// NeedsOwnRecord reports whether a write implemented by Spec.Do needs a change log record to
+// itself. A standby replays each record as a single transaction of limited size, and the following
+// writes can use up any amount of that size:
 //
-//   - RENAME, LMOVE and SORT STORE take a value from one key to another.
-//   - SPOP with a count and VEGA INSTALL are recorded by their results.
+//   - RENAME, LMOVE and SORT STORE, which transfer a value from one key to another.
+//   - SPOP with a count and VEGA INSTALL, which are recorded by their results.
 func (s *Spec) NeedsOwnRecord(args [][]byte) bool {
 	switch {
 	case s.Kind != KindWrite:
@@ -259,25 +277,28 @@ func (s *Spec) NeedsOwnRecord(args [][]byte) bool {
 	return keys.Len() > 1
 }
 
-// IsLongRead reports whether a command is a read whose work can exceed that of its arguments and its
-// reply, or whose reply can have any number of elements. LRANGE is one, and HMGET is not.
+// IsLongRead reports whether the command is a read that can do more work than the size of its
+// arguments and reply suggests, or that can return an unbounded number of elements. For example,
+// LRANGE is a long read and HMGET is not.
 func (s *Spec) IsLongRead() bool {
 	bounded := s.Flags&FlagFast != 0 && s.Unbounded == nil
 	return s.Kind == KindRead && !s.ShortRead && !bounded
 }
 
-// AlwaysUnbounded is Spec.Unbounded for a fast command that always needs limits.
+// AlwaysUnbounded implements Spec.Unbounded for a command that has FlagFast but always needs
+// limits.
 func AlwaysUnbounded([][]byte) bool { return true }
 
-// UnboundedWithCount is Spec.Unbounded for a command such as LPOP, which needs limits with a count.
-
+// UnboundedWithCount implements Spec.Unbounded for commands such as LPOP, which need limits only
+// when they are given a count.
 func UnboundedWithCount(args [][]byte) bool { return len(args) > 2 }
 
-// limitsBytes is the size of the limits at the end of an entry: the four fields of Limits, packed.
+// limitsBytes is the size of the limits at the end of an entry: the four fields of Limits, each
+// encoded by packLimit.
 const limitsBytes = 8
 
-// AppendLimits appends limits to an entry that has all its ops. Each is rounded up by less than a
-// thousandth.
+// AppendLimits appends limits to an entry. It must be called after the last op has been appended.
+// Each limit is rounded up by less than 0.1%.
 func AppendLimits(entry []byte, l Limits) []byte {
 	entry[offFlags] |= entryLimits
 	for _, limit := range [...]int64{l.Reply, l.Scratch, l.Work, l.Growth} {
@@ -291,7 +312,7 @@ func HasLimits(entry []byte) bool {
 	return len(entry) >= HeaderBytes+limitsBytes && entry[offFlags]&entryLimits != 0
 }
 
-// limitsOf returns the limits of an entry whose header is valid.
+// limitsOf returns the limits stored in an entry, whose header must be valid.
 func limitsOf(entry []byte) Limits {
 	if !HasLimits(entry) {
 		return Limits{}
@@ -302,8 +323,9 @@ func limitsOf(entry []byte) Limits {
 	return Limits{Reply: field(0), Scratch: field(1), Work: field(2), Growth: field(3)}
 }
 
-// MayTakeLong reports whether applying an entry can take much longer than an ordinary write: it has
-// limits, is large, or is the commit of scripts, or has such a member. It does not decode the ops.
+// MayTakeLong reports whether applying an entry could take much longer than an ordinary write. That
+// is the case if the entry, or any member of a shared entry, has limits, is large, or commits
+// scripts or transactions. MayTakeLong does not decode the ops.
 func MayTakeLong(entry []byte) bool {
 	const large = 64 << 10
 	if IsShared(entry) {
@@ -317,27 +339,29 @@ func MayTakeLong(entry []byte) bool {
 	if HasLimits(entry) || len(entry) > large {
 		return true
 	}
-	if len(entry) <= HeaderBytes || entry[offFlags]&entryHasSession != 0 { // a commit has no session of its own
+	// An entry with a session in its header cannot be a commit.
+	if len(entry) <= HeaderBytes || entry[offFlags]&entryHasSession != 0 {
 		return false
 	}
 	first := entry[HeaderBytes]
 	return first == opCheck || first == opOnce || first == opTime || first == opTransaction
 }
 
-// Fields of hashes can expire. A field that has expired is absent immediately for all commands: reads
-// skip it, and the next write to the hash removes it. If no client writes, package node does: see
-// AppendRemoveExpired.
+// Hash fields can expire. An expired field is immediately invisible to all commands: reads skip it,
+// and the next write to the hash removes it. If no client writes to the hash, package node issues a
+// write for that purpose; see AppendRemoveExpired.
 
 const (
-	// ExpiredAtOnce is the number of expired fields that a write to a hash removes, whatever else
-	// it does: it must not take long.
+	// MaxExpiredPerWrite is the maximum number of expired fields that a write to a hash removes in
+	// addition to its own work. The limit keeps the write fast.
 	ExpiredAtOnce = 256
-	// MaxFieldExpiry is the first time, in unix ms, that a field cannot expire at, as in Redis.
+	// MaxFieldExpiry is the exclusive upper bound on a field's expiry time in Unix milliseconds, as
+	// in Redis.
 	MaxFieldExpiry = 1 << 46
 )
 
-// AppendRemoveExpired appends an op that removes up to ExpiredAtOnce expired fields from the hash
-// at key. It is a write without any other effect.
+// AppendRemoveExpired appends an op that removes up to MaxExpiredPerWrite expired fields from the
+// hash at key, and has no other effect.
 func AppendRemoveExpired(dst, key []byte) []byte {
 	return AppendCall(dst, [][]byte{[]byte("hgetex"), key, []byte("fields"), []byte("1"), nil})
 }

@@ -25,6 +25,8 @@ func TestLookup_EveryCommandIsFoundInAnyCase(t *testing.T) {
 	})
 }
 
+// This test mutates command names at random, and checks that Lookup succeeds only if the result is
+// still the name of a command.
 func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 	names := map[string]bool{}
 	for _, s := range theTable.All() {

@@ -9,7 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// TestMain passes the command table to the tests inside package command, which cannot import it.
+// TestMain injects the full command table and the Fingerprint function into the internal tests of
+// package command. Those tests cannot import the packages that define them, because that would
+// create an import cycle.
 func TestMain(m *testing.M) {
 	command.SetTestTable(types.Table())
 	command.Fingerprint = commandtest.Fingerprint

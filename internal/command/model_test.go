@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// model is the simplest possible specification of a table. It shares no code with
-// Apply but the decoding of ops.
+// model is a reference implementation of a table of string keys, written to be as simple as
+// possible. The only code that it shares with Apply is the op decoder.
 type model map[string]modelEntry
 
 type modelEntry struct {
@@ -24,7 +24,8 @@ type modelEntry struct {
 	expireAt int64
 }
 
-// outcomeOf an op is its Result in a form that can be compared and kept.
+// opOutcome is a copy of an op's Result that is comparable and remains valid after the Sink
+// returns.
 type outcomeOf struct {
 	status   wire.Status
 	kind     ResultKind
@@ -34,6 +35,8 @@ type outcomeOf struct {
 	expireAt int64
 }
 
+// apply applies a single op to the model and returns the outcome that Apply should report. limit is
+// the maximum size of a value, in bytes.
 func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outcomeOf) {
 	key := string(o.key)
 	e, live := m[key]
@@ -51,7 +54,8 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 			out.bytes = e.value
 		}
 	}
-	// set stores an entry unless its time has come, and notes it in the outcome.
+	// set stores the value, or deletes the key if expireAt has already passed. In both cases, it
+	// records the new version and expiry in the outcome.
 	set := func(value string, expireAt int64) {
 		out.version = index
 		out.expireAt = expireAt
@@ -164,7 +168,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 	return out
 }
 
-// holds reports whether all checks among the ops hold.
+// checksPass reports whether every check op in ops matches the current version of its key.
 func (m model) holds(now int64, count uint32, ops []byte) bool {
 	for range count {
 		var o op
@@ -196,7 +200,8 @@ func (m model) incr(out *outcomeOf, o op, e modelEntry, live bool, set func(stri
 		}
 		old = v
 	}
-	// In 65 bits: the sum of the halves decides.
+	// The addition has overflowed if both operands have the same sign and the sum has the opposite
+	// sign.
 	sum := old + o.delta
 	if (old > 0 && o.delta > 0 && sum < 0) || (old < 0 && o.delta < 0 && sum >= 0) {
 		out.status = wire.Overflow
@@ -207,7 +212,8 @@ func (m model) incr(out *outcomeOf, o op, e modelEntry, live bool, set func(stri
 	set(strconv.FormatInt(sum, 10), expireAt)
 }
 
-// drawOp draws an op on one of few keys, so that ops often use the same key.
+// drawOp appends a random op to dst. Keys are drawn from a small set, so that ops often affect the
+// same key.
 func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	key := []byte(rapid.SampledFrom([]string{"", "a", "\x00db1a", "\x00db2a", "b", "c", "{a}d", "k\x00\r\n"}).Draw(t, "key"))
 	if rapid.IntRange(0, 20).Draw(t, "long key") == 0 {
@@ -284,6 +290,9 @@ func keepOutcomes(into *[]outcomeOf) Sink {
 	})
 }
 
+// This test applies a random log to both a table and the model, and compares the results and the
+// contents after each entry. It then replays the log on a table with a different number of lock
+// stripes, which must end up with the same data.
 func TestApply_MatchesTheModel(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		table := store.New(store.Options{})
@@ -322,7 +331,8 @@ func TestApply_MatchesTheModel(t *testing.T) {
 			}
 			compareWithModel(t, table, m, now)
 		}
-		for i, entry := range log { // a follower, or this node after a restart
+		// Replay the log, as a follower or a restarted node would.
+		for i, entry := range log {
 			if err := theTable.Apply(replica, uint64(i+1), entry, nil); err != nil {
 				t.Fatal(err)
 			}

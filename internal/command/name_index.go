@@ -2,18 +2,19 @@ package command
 
 import "math/bits"
 
-// maxName is the length of the longest name that fits into two overlapping 8-byte words.
+// maxName is the length of the longest name that fits in two, possibly overlapping, 8-byte words.
 const maxName = 16
 
-// packedName is a lower-case name of letters in two words. Together with the length they determine the
-// name.
+// packedName is a lowercased command name packed into two words. Together with the name's length,
+// the words identify the name.
 type packedName struct{ head, tail uint64 }
 
 const lowerCase = 0x2020202020202020
 
-// packName packs a name of 1 to maxName bytes. Setting bit 5 of each byte makes letters lower case; it
-// also changes other bytes, but no other byte becomes a letter. So DEL stands for an underscore,
-// and byte 14 for a dot. No client sends them.
+// packName packs a name of 1 to maxName bytes. It lowercases the name by setting bit 5 of every
+// byte. That also changes some non-letters, but never turns them into letters. As a side effect,
+// the DEL character matches an underscore and byte 14 matches a dot, which is harmless because no
+// client sends them.
 func packName(name []byte) packedName {
 	switch n := len(name); {
 	case n >= 8:
@@ -26,19 +27,19 @@ func packName(name []byte) packedName {
 			uint64(le.Uint32(name[n-4:])) | lowerCase,
 		}
 	default:
-		// The first, middle and last byte are all bytes of such a short name.
+		// For names of up to three bytes, the first, middle and last bytes cover the entire name.
 		return packedName{uint64(name[0])<<16 | uint64(name[n>>1])<<8 | uint64(name[n-1]) | lowerCase, 0}
 	}
 }
 
-// nameIndex finds a command by its name, in upper or lower case, without a copy of the name.
-// It is a hash table. At most an eighth of it is used, so nearly
-// every name is at its place, or is not there at all. A perfect hash would need no comparison with
-// the next place, but finding one takes seconds for some hundred names.
+// nameIndex is a hash table that looks up commands by name, case-insensitively and without copying
+// the name. It uses linear probing and is at most one eighth full, so nearly every lookup is
+// decided by the first bucket. A perfect hash would eliminate probing, but finding one for several
+// hundred names takes seconds.
 type nameIndex struct {
 	shift  uint
 	places []namePlace
-	long   []*Spec // the few with names of more than maxName letters
+	long   []*Spec // the few commands whose names are longer than maxName
 }
 
 type namePlace struct {
@@ -47,13 +48,13 @@ type namePlace struct {
 	value *Spec
 }
 
-// newNameIndex returns an empty nameIndex with room for a number of names.
+// newNameIndex returns an empty nameIndex with capacity for the given number of names.
 func newNameIndex(names int) *nameIndex {
 	sizeBits := bits.Len(uint(max(8*names, 1) - 1))
 	return &nameIndex{shift: uint(64 - sizeBits), places: make([]namePlace, 1<<sizeBits)}
 }
 
-// add adds a new name in lower case.
+// add inserts a name, which must be lowercase and not yet present.
 func (x *nameIndex) add(name string, value *Spec) {
 	if len(name) > maxName {
 		x.long = append(x.long, value)
@@ -63,7 +64,8 @@ func (x *nameIndex) add(name string, value *Spec) {
 	*x.place(packed, len(name)) = namePlace{packed, len(name), value}
 }
 
-// place returns the place of a name, or the free place where it belongs.
+// bucket returns the bucket that holds a name of n bytes, or the empty bucket in which the name
+// would be inserted.
 func (x *nameIndex) place(name packedName, n int) *namePlace {
 	h := ((name.head ^ bits.RotateLeft64(name.tail, 23)) + uint64(n)) * 0x9e3779b97f4a7c15 >> x.shift
 	for {
@@ -75,7 +77,7 @@ func (x *nameIndex) place(name packedName, n int) *namePlace {
 	}
 }
 
-// find returns the value of a name in upper or lower case; nil: none.
+// find returns the command with the given name, ignoring case, or nil if there is none.
 func (x *nameIndex) find(name []byte) *Spec {
 	n := len(name)
 	if uint(n-1) >= maxName {

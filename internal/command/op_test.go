@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// The bytes are those of the package comment's drawing. They are in logs on
-// disks: a change here needs a new cluster version.
+// The expected bytes follow the format described in the package comment. Entries are stored in this
+// format in logs on disk, so changing any of them requires a new cluster version.
 func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 	key := []byte("key")
 	value := []byte("va")
@@ -27,7 +27,8 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 		{"header", Begin(nil), "01 00 0000 01000000 0000000000000000"},
 		{"session", BeginSession(nil, Session{[16]byte{1, 2, 15: 3}, 7, 5, 0}),
 			"01 01 0000 01000000 0000000000000000 01020000000000000000000000000003 0700000000000000 0500000000000000"},
-		// Programs without support for predecessors refuse the version 2, and the flag 2 of once.
+		// Binaries that do not support predecessors reject the next two encodings, because they do
+		// not recognize the header's version byte or flag 2 of the once op.
 		{"session with a predecessor", BeginSession(nil, Session{[16]byte{1, 2, 15: 3}, 7, 2, 6}),
 			"81 01 0000 01000000 0000000000000000 01020000000000000000000000000003 0700000000000000 05000000 01000000"},
 		{"once with a predecessor", AppendOnce(nil, Session{[16]byte{1, 2, 15: 3}, 7, 2, 6}, value),
@@ -124,6 +125,8 @@ func TestEntry_SessionContainsItsCreationTime(t *testing.T) {
 	}
 }
 
+// The entry header stores the value limit with reduced precision. The stored limit must not exceed
+// the requested limit, and must be within 0.1% of it.
 func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 	entry := Begin(nil)
 	if got := valueLimit(entry); got != MaxValueBytes {
@@ -144,6 +147,8 @@ func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 	})
 }
 
+// Apply must reject an entry that is malformed or uses an unknown feature, without modifying the
+// table. The error must identify both the problem and the log index.
 func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 	sound := AppendPut(Begin(nil), []byte("key"), []byte("value"), PutOp{Flags: IfVersion, ExpireAt: 1})
 	changed := func(at int, b byte) []byte {

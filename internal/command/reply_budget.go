@@ -2,24 +2,28 @@ package command
 
 import "math/bits"
 
-// ReplyBudget limits what a group keeps for clients, beyond the group's own fixed limits. The leader
-// computes it from the memory of its node. It is part of the entry, so all replicas decide alike.
-// The zero ReplyBudget limits nothing.
+// ReplyBudget limits the data that a Raft group retains on behalf of clients, such as the replies
+// that it stores for retries. It applies in addition to the group's fixed limits. The leader
+// computes it from its node's memory and stores it in the entry, so that all replicas make the same
+// decisions. The zero value imposes no limits.
 type ReplyBudget struct {
-	// Small and Large limit the bytes of all stored replies up to SmallReplyBytes, and of the larger
-	// ones. A reply is admitted while fewer bytes are stored. 0 means no limit; see also NoReplyBudget.
+	// Small limits the total size in bytes of the stored replies that are at most SmallReplyBytes
+	// long, and Large limits the total size of the longer ones. A new reply is admitted as long as
+	// the total is below the limit. Zero means no limit; see also NoReplyBudget.
 	Small, Large int64
-	// FewerSessions lets the group forget old results and idle sessions.
+	// FewerSessions allows the group to discard old results and idle sessions.
 	FewerSessions bool
-	// NoMoreChanges lets each new change of a watched key replace the oldest ones.
+	// NoMoreChanges stops the history of watched keys from growing: each new change replaces the
+	// oldest ones.
 	NoMoreChanges bool
 }
 
-// NoReplyBudget in ReplyBudget.Small or ReplyBudget.Large admits no reply, and lets the group drop old ones.
+// NoReplyBudget is a special value for ReplyBudget.Small and ReplyBudget.Large that admits no new
+// replies, and allows the group to discard old ones.
 const NoReplyBudget = -1
 
-// An entry with the flag entryReplyBudget has its ReplyBudget in the upper bits of its timestamp. So the leader
-// can add it to any entry, without an allocation.
+// In an entry with the entryReplyBudget flag, the ReplyBudget is stored in the upper bits of the
+// timestamp field. This lets the leader add a budget to any entry without reallocating it.
 const (
 	timestampBits    = 46 // enough until the year 4199
 	fewerSessionsBit = 1 << timestampBits
@@ -28,8 +32,8 @@ const (
 	offLargeBudget   = offTimestamp + 7
 )
 
-// SetReplyBudget stores r in an entry. Sizes are rounded up by at most
-// an eighth. SetTimestamp resets r to the zero ReplyBudget.
+// SetReplyBudget stores r in an entry, rounding the sizes up by at most one eighth. A later call to
+// SetTimestamp resets the budget to zero.
 func SetReplyBudget(entry []byte, r ReplyBudget) {
 	entry[offFlags] |= entryReplyBudget
 	field := uint64(Timestamp(entry))
@@ -44,7 +48,7 @@ func SetReplyBudget(entry []byte, r ReplyBudget) {
 	entry[offLargeBudget] = packBudget(r.Large)
 }
 
-// ReplyBudgetOf returns the ReplyBudget of an entry.
+// ReplyBudgetOf returns the ReplyBudget stored in an entry, or the zero value if there is none.
 func ReplyBudgetOf(entry []byte) ReplyBudget {
 	if !HasReplyBudget(entry) {
 		return ReplyBudget{}
@@ -56,8 +60,9 @@ func ReplyBudgetOf(entry []byte) ReplyBudget {
 	}
 }
 
-// packBudget stores a size in 8 bits: 8 plus the lower 3 bits, shifted left by the upper 5. 0 means no
-// limit, and 1 NoReplyBudget.
+// packBudget encodes a size in 8 bits, rounding up. The value represented is 8 plus the lower 3
+// bits, shifted left by the upper 5 bits. The encodings 0 and 1 are special, and mean no limit and
+// NoReplyBudget respectively.
 func packBudget(bytes int64) byte {
 	const least, most = 10, 15 << 31
 	switch {
@@ -68,7 +73,7 @@ func packBudget(bytes int64) byte {
 	}
 	below := uint64(max(bytes, least) - 1)
 	exponent := bits.Len64(below) - 4
-	return byte(exponent<<3 + int(below>>exponent) - 8 + 1) // the next size after below
+	return byte(exponent<<3 + int(below>>exponent) - 8 + 1) // the smallest encodable size that exceeds below
 }
 
 func unpackBudget(packed byte) int64 {

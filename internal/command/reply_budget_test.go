@@ -2,6 +2,8 @@ package command
 
 import "testing"
 
+// SetReplyBudget may round a budget up by at most one eighth, and must preserve the entry's
+// timestamp. Setting the timestamp again clears the budget.
 func TestReplyBudget_IsRoundedUpAndKeepsTheTimestamp(t *testing.T) {
 	const timestamp = 1_800_000_000_000
 	entry := AppendClock(Begin(nil))

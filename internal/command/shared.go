@@ -6,13 +6,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// encodingShared is the first byte of a shared entry. Instead of ops, such an entry has members: the whole
-// entries of several requests, each after its length (AppendBytes). Package statemachine builds and applies it.
-// For Apply and for all functions that do not mention members, a shared entry is invalid.
+// encodingShared is the first byte of a shared entry, which combines several requests in one log
+// record. Instead of ops, a shared entry contains members, each of which is the complete entry of
+// one request, prefixed with its length (see AppendBytes).
+//
+// Package statemachine builds and applies shared entries. Apply treats them as invalid, as does
+// every function whose documentation does not mention members.
 const encodingShared = 0x41
 
-// BeginShared appends the header of a shared entry to dst, which must be empty. It gets the log time and
-// the ReplyBudget of its first member.
+// BeginShared appends the header of a shared entry to dst, which must be empty. The header copies
+// its log time and ReplyBudget from first, the entry's first member.
 func BeginShared(dst, first []byte) []byte {
 	dst = append(dst, first[:HeaderBytes]...)
 	dst[0] = encodingShared
@@ -20,16 +23,17 @@ func BeginShared(dst, first []byte) []byte {
 	return dst
 }
 
-// IsShared reports whether an entry has members.
+// IsShared reports whether entry is a shared entry.
 func IsShared(entry []byte) bool { return len(entry) > HeaderBytes && entry[0] == encodingShared }
 
-// Members returns the members of a shared entry. Any other entry is its own only member.
+// Members returns an iterator over the members of a shared entry. For any other entry, it yields
+// just the entry itself.
 func Members(entry []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		member := entry
 		rest := entry[:0]
 		if IsShared(entry) {
-			member, rest, _ = CutBytes(entry[HeaderBytes:]) // a member that is cut short is nil, and so invalid
+			member, rest, _ = CutBytes(entry[HeaderBytes:]) // a truncated member is nil, which is invalid
 		}
 		for yield(member) && len(rest) > 0 {
 			member, rest, _ = CutBytes(rest)
@@ -37,9 +41,11 @@ func Members(entry []byte) iter.Seq[[]byte] {
 	}
 }
 
-// LockMembers is Lock for a shared entry. It also does SetLocked, and leaves the checks to Apply.
+// LockMembers is like Lock for a shared entry: it locks the stripes that any member needs. Unlike
+// Lock, it implies SetLocked(true), and leaves the evaluation of check ops to Apply.
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
-	// ChangedAllKeys must not report an earlier entry if no member is applied
+	// Reset these so that ChangedAllKeys does not describe an earlier entry if no member ends up
+	// being applied.
 	a.flushed = 0
 	a.swapped = false
 	a.plain = true

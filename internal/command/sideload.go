@@ -5,32 +5,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Ops for values that are too large for the log. Package sideload describes them.
+// This file defines the ops for sideloaded values, which are too large for the log and are referred
+// to by number instead. Package sideload describes the mechanism.
 
-// AppendLend appends an op that changes nothing. It tells recovery that the sideloaded value with
-// this number is the current value of key. The entry needs SetSideload.
+// AppendLend appends an op that changes no data, but tells recovery that the sideloaded value with
+// the given number is the current value of key. The caller must call SetSideload on the entry.
 func AppendLend(dst, key []byte, number uint64) []byte {
 	return appendNumber(appendKey(dst, opLend, 0, key), int64(number))
 }
 
-// AppendTake appends an op that replaces key by a sideloaded value, which the table must have been
-// offered (store.Table.Offer). The entry needs SetSideload.
+// AppendTake appends an op that sets key to a sideloaded value. The value must have been passed to
+// store.Table.Offer before the op is applied. The caller must call SetSideload on the entry.
 func AppendTake(dst, key []byte, kind uint8, number uint64, expireAt int64) []byte {
 	dst = appendExpiry(appendKey(dst, opTake, expiryFlag(expireAt), key), expireAt)
 	return appendNumber(append(dst, kind), int64(number))
 }
 
-// SetSideload marks an entry that may contain AppendLend or AppendTake.
+// SetSideload flags an entry as possibly containing ops added by AppendLend or AppendTake.
 func SetSideload(entry []byte) { entry[offFlags] |= entrySideload }
 
-// Sideload is an op of AppendLend or AppendTake.
+// Sideload is a decoded lend or take op.
 type Sideload struct {
 	Number uint64
-	Key    []byte // a view into the entry
+	Key    []byte // aliases the entry
 	Lend   bool
 }
 
-// Sideloads returns these ops of an entry. An invalid entry has none.
+// Sideloads returns the lend and take ops in an entry. It returns nil if the entry is invalid.
 func Sideloads(entry []byte) (all []Sideload) {
 	if !hasFlag(entry, entrySideload) {
 		return nil

@@ -2,22 +2,23 @@ package command
 
 import "bytes"
 
-// Split is the order to a partition to give the slots from At on to a new partition. Package
-// replica describes it.
+// Split instructs a partition to transfer its slots, starting at At, to a new partition. Package
+// replica describes how splits work.
 type Split struct {
 	At   uint16
 	Into int // number of the new partition
 }
 
-// AppendSplit appends an op that changes no key. It must be the only op of its entry.
+// AppendSplit appends an op that starts a split. The op itself changes no keys, and must be the
+// only op in its entry.
 func AppendSplit(dst []byte, s Split) []byte {
 	return appendNumber(append(dst, opSplit, 0), int64(s.Into)<<16|int64(s.At))
 }
 
-// SplitOf returns the split that an entry orders.
+// SplitOf returns the split that an entry starts, and reports whether there is one.
 func SplitOf(entry []byte) (s Split, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opSplit {
-		return Split{}, false // nearly all entries; this much can be inlined
+		return Split{}, false // the common case, kept small enough to inline
 	}
 	return decodeSplit(entry)
 }
@@ -28,15 +29,16 @@ func decodeSplit(entry []byte) (s Split, ok bool) {
 	return Split{At: uint16(o.delta), Into: int(o.delta >> 16)}, ok
 }
 
-// Uses reports whether an entry uses a key for which is returns true, or could find one by a
-// pattern. Then it calls is with the part of the pattern before the first star, which has the hash
-// tag. SWAPDB uses all keys. The entry must be valid.
+// Uses reports whether an entry uses any key for which the predicate is returns true. For a command
+// that accesses keys through a pattern, the predicate is called with the part of the pattern before
+// the first asterisk, which contains the hash tag. SWAPDB counts as using every key. The entry must
+// be valid.
 func (a *Applier) Uses(entry []byte, is func(key []byte) bool) (uses bool) {
-	h, ops, _ := decodeHeader(entry) // an invalid one has no ops
+	h, ops, _ := decodeHeader(entry) // an invalid header yields no ops
 	try := func(key []byte) { uses = uses || is(key) }
 	_ = a.op.check(h, ops, func(o *op) {
 		if o.code == opWatch && o.flags&watchPrefix != 0 {
-			return // a prefix has no slot: every partition can have such keys
+			return // a prefix belongs to no slot, since any partition can hold matching keys
 		}
 		uses = uses || o.code == opSwap
 		o.eachKey(try)

@@ -8,43 +8,48 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A value of any size and type can be written in steps of bounded work, and still appear at one moment:
+// This file implements staging, which writes a value of any size and type in steps that each do a
+// bounded amount of work, and then makes the value visible atomically:
 //
-//	VEGA STAGE key 0 chunk1           begins, and discards what was staged for the key
+//	VEGA STAGE key 0 chunk1           starts over, discarding anything already staged for key
 //	VEGA STAGE key sum1 chunk2        sum1 is StagedSum(0, chunk1)
-//	VEGA INSTALL key sum2 0 REPLACE   the value gets the name key
+//	VEGA INSTALL key sum2 0 REPLACE   makes the staged value visible as key
 //
-// The chunks, joined, are the entries that a copy-on-write view of the value returns (AppendStaged). Each entry is
-// loaded as soon as it is complete. So the value needs only its usual memory, and the last step of a
-// collection takes constant time.
+// The concatenated chunks encode the table entries that a copy-on-write view of the value returns
+// (see AppendStaged). Each entry is loaded as soon as all of its bytes have arrived, so staging
+// needs no more memory than the value itself, and installing a collection takes constant time.
 //
-// The state is in two staging keys (database.StagingKeys). It therefore survives a failover, a restart and a
-// split, and counts for the memory limit. One key has the value so far. The other one, the buffer, has the
-// checksum of all chunks and the bytes of an incomplete entry. A step with another checksum fails, so a lost
-// step, a flush or a second client cannot cause a wrong value.
+// The intermediate state is stored in two staging keys (see database.StagingKeys), so it survives
+// failovers, restarts and splits, and counts against the memory limit. One key holds the partial
+// value. The other, called the buffer, holds the checksum of all chunks so far, followed by the
+// bytes of any incomplete entry. A step that presents a different checksum fails, so a lost step, a
+// flush or a competing client cannot produce an incorrect value.
 //
-// The change log has only the last step, as the whole value.
+// The change log records only the final step, as the complete value.
 
-// StagingLifetime is how long a staged value stays after its last chunk.
+// StagingLifetime is how long a staged value is retained after its most recent chunk.
 const StagingLifetime = time.Minute
 
 // sumBytes is the size of the checksum at the start of the buffer.
 const sumBytes = 8
 
-// AppendStaged appends an entry of a copy-on-write view to the bytes for VEGA STAGE.
+// AppendStaged appends the encoding of a table entry from a copy-on-write view to dst, in the
+// format that VEGA STAGE expects.
 func AppendStaged(dst []byte, e *store.Entry) []byte {
 	return AppendBytes(append(dst, e.Kind, e.Part), e.Value)
 }
 
-// StagedSum returns the checksum after one more chunk. It is never 0.
+// StagedSum returns the running checksum after adding chunk to the checksum before. The result is
+// never 0, because 0 marks the first chunk.
 func StagedSum(before int64, chunk []byte) int64 {
 	return 1<<32 | int64(crc32.Update(uint32(before), crc32.IEEETable, chunk))
 }
 
-// staging is the state of one key's staged value during a call. Its keys are in the stripe of that key.
+// staging provides access to one key's staged value for the duration of a call. The two staging
+// keys are in the same lock stripe as that key.
 type staging struct {
 	call          *Call
-	value, buffer []byte // keys
+	value, buffer []byte // names of the two staging keys
 }
 
 func stagingOf(c *Call, key []byte) staging {
@@ -52,7 +57,8 @@ func stagingOf(c *Call, key []byte) staging {
 	return staging{c, value, buffer}
 }
 
-// waiting returns the bytes in the buffer. ok is false unless the chunks so far have this checksum.
+// waiting returns the buffered bytes of the incomplete entry. ok is false unless the checksum of
+// the chunks staged so far equals sum.
 func (s staging) waiting(sum int64) (bytes []byte, ok bool) {
 	e := s.call.Entry(s.buffer)
 	if e == nil || int64(le.Uint64(e.Value)) != sum {
@@ -68,7 +74,8 @@ func (s staging) discard() {
 	}
 }
 
-// load stores the complete entries at the start of b, and returns the rest. ok is false if one is invalid.
+// load adds the complete entries at the start of b to the staged value, and returns the remaining
+// bytes. ok is false if an entry is invalid.
 func (s staging) load(b []byte, expireAt int64) (rest []byte, ok bool) {
 	c := s.call
 	for len(b) > 2 {
@@ -87,8 +94,9 @@ func (s staging) load(b []byte, expireAt int64) (rest []byte, ok bool) {
 	return b, true
 }
 
-// Stage adds a chunk to the staged value of key. sum is the checksum of the chunks before it; 0: it is the
-// first. Stage returns false if other chunks are staged, or if this one is invalid.
+// Stage adds a chunk to the staged value for key. sum is the checksum of the preceding chunks, or 0
+// for the first chunk. Stage returns false if sum does not match what has been staged, or if the
+// chunk is invalid.
 func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	s := stagingOf(c, key)
 	if sum == 0 {
@@ -118,8 +126,9 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	return true
 }
 
-// Install gives key its staged value, which expires at a time in unix ms; 0: never. It returns false, and
-// leaves key as it is, unless a complete value with this checksum is staged. Nothing is staged afterwards.
+// Install sets key to its staged value. expireAt is the expiry time in Unix milliseconds, or 0 for
+// no expiry. Unless a complete value with the checksum sum has been staged, Install returns false
+// and leaves key unchanged. In either case, it discards the staging keys.
 func Install(c *Call, key []byte, sum, expireAt int64) bool {
 	s := stagingOf(c, key)
 	defer s.discard()
@@ -132,7 +141,7 @@ func Install(c *Call, key []byte, sum, expireAt int64) bool {
 		return true
 	}
 	c.Copy(s.value, key, expireAt)
-	if e := c.Entry(key); e.Large() && c.effects != nil { // the change log encodes it later, without a lock
+	if e := c.Entry(key); e.Large() && c.effects != nil { // the change log encodes it later, outside the lock
 		c.effects.at(c.Now)
 		c.effects.take(key, e)
 		c.recorded = true

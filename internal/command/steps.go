@@ -5,24 +5,25 @@ import (
 	"strconv"
 )
 
-// Steps says what a command with several keys has done to each of them, as commands with only one key.
-// If the keys are in different partitions, their logs get the steps. Example: LMOVE a b RIGHT LEFT has
-// the steps RPOP a 1 and LPUSH b x.
+// Steps records what a multi-key command did to each of its keys, as a sequence of equivalent
+// single-key commands. When the keys are in different partitions, each partition logs the steps for
+// its own keys. For example, LMOVE a b RIGHT LEFT consists of the steps RPOP a 1 and LPUSH b x.
 //
-// Each command with several keys that changes only a part of a collection has steps. For the
-// others, the logs get whole values. The zero value is ready to use.
+// Every multi-key command that modifies only part of a collection records steps. For other
+// commands, the partitions log entire values. The zero value is ready to use.
 type Steps struct {
 	bytes []byte
 	steps []step
 }
 
-// step has its key in bytes[from:middle], and its entry in bytes[middle:to].
+// step locates one step in Steps.bytes. Its key is bytes[from:middle], and its log entry is
+// bytes[middle:to].
 type step struct{ from, middle, to int }
 
 // Len returns the number of steps.
 func (s *Steps) Len() int { return len(s.steps) }
 
-// All returns the key and the entry of each step.
+// All returns an iterator over the key and log entry of each step.
 func (s *Steps) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, entry []byte) bool) {
 		for _, at := range s.steps {
@@ -33,14 +34,15 @@ func (s *Steps) All() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Add adds a step that another node has recorded.
+// Add appends a step that was recorded on another node.
 func (s *Steps) Add(key, entry []byte) {
 	from := len(s.bytes)
 	s.bytes = append(append(s.bytes, key...), entry...)
 	s.steps = append(s.steps, step{from: from, middle: from + len(key), to: len(s.bytes)})
 }
 
-// RecordSteps empties steps, and makes the next calls of Apply add the steps of their commands. nil ends this.
+// RecordSteps empties steps, and makes subsequent calls to Apply record their commands' steps in
+// it. Passing nil stops the recording.
 func (a *Applier) RecordSteps(steps *Steps) {
 	const keepBytes = 4 << 10
 	a.call.steps = steps
@@ -54,14 +56,15 @@ func (a *Applier) RecordSteps(steps *Steps) {
 	}
 }
 
-// RecordStep records a step whose key is its first argument.
+// RecordStep records the command "name key arg" as a step, if steps are being recorded.
 func (c *Call) RecordStep(name string, key, arg []byte) {
 	if c.steps != nil {
 		c.RecordCommand(key, [][]byte{[]byte(name), key, arg})
 	}
 }
 
-// RecordRemoval is RecordStep for a command that removes n elements.
+// RecordRemoval is like RecordStep, for a command whose argument is the number of elements to
+// remove.
 func (c *Call) RecordRemoval(name string, key []byte, n int64) {
 	if c.steps != nil {
 		var digits [20]byte
@@ -69,10 +72,11 @@ func (c *Call) RecordRemoval(name string, key []byte, n int64) {
 	}
 }
 
-// RecordsSteps reports whether the command's steps are wanted.
+// RecordsSteps reports whether steps are being recorded.
 func (c *Call) RecordsSteps() bool { return c.steps != nil }
 
-// RecordCommand records a command without subcommands as a step. RecordsSteps must be true.
+// RecordCommand records the command in args, which must not be a subcommand, as a step for key. It
+// may be called only if RecordsSteps returns true.
 func (c *Call) RecordCommand(key []byte, args [][]byte) {
 	s := c.steps
 	at := step{from: len(s.bytes), middle: len(s.bytes) + len(key)}

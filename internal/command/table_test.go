@@ -11,13 +11,13 @@ import (
 
 var theTable *Table
 
-// Fingerprint is that of package commandtest.
+// Fingerprint is set to commandtest.Fingerprint by TestMain.
 var Fingerprint func(t *store.Table, now int64) uint64
 
-// SetTestTable is for TestMain.
+// SetTestTable sets the command table that the tests in this package use. It is called by TestMain.
 func SetTestTable(t *Table) { theTable = t }
 
-// machine is a table of keys with an Applier.
+// machine is a minimal state machine, consisting of a key table and an Applier.
 type machine struct {
 	table   *store.Table
 	applier *Applier
@@ -29,7 +29,8 @@ func newMachine(t testing.TB) *machine {
 	return m
 }
 
-// completeType returns a blob type with one command.
+// completeType returns a valid blob type that has all required fields and a single command with the
+// given name.
 func completeType(commandName string) *Type {
 	read := &Spec{Name: commandName, Arity: 2, Flags: FlagReadOnly, KeyFlags: "RO", Do: func(*Call) {}}
 	return &Type{
@@ -99,6 +100,9 @@ func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
 	}
 }
 
+// The slices of key positions are shared between requests. Finding the keys of a script wrapped in
+// VEGA AS must therefore not shift the positions in place, or the next plain EVAL would report the
+// wrong key.
 func TestKeysOf_ScriptInAnEnvelopeDoesNotChangeThoseOfLaterScripts(t *testing.T) {
 	for _, line := range []string{"vega as rules 1 k eval source 1 key", "eval source 1 key other a b c d"} {
 		var args [][]byte

@@ -1,15 +1,16 @@
 package command
 
-// Tag identifies a command for which another package has code of its own. Such code compares tags and never names,
-// because a name is ambiguous: "reset" is also that of SLOWLOG RESET. Most commands have no tag. If a rule can
-// apply to several commands, add one of Traits instead.
+// Tag identifies a command that another package handles specially. Such code must compare tags
+// rather than names, because names are ambiguous: "reset" is the name of both RESET and SLOWLOG
+// RESET. Most commands have no tag. For a rule that could apply to several commands, add a trait to
+// Traits instead.
 type Tag uint8
 
-// The tags.
+// These are the possible values of Tag.
 const (
-	TagHelp Tag = iota + 1 // the subcommand HELP of any container
+	TagHelp Tag = iota + 1 // the HELP subcommand of any container
 
-	// Commands with keys
+	// Commands that take keys.
 	TagGet
 	TagSet
 	TagMove
@@ -17,9 +18,9 @@ const (
 	TagXRead
 	TagTouch
 	TagIdleTime
-	TagXInfo // the container
+	TagXInfo // the XINFO container, not its subcommands
 
-	// Commands about a whole database or slot
+	// Commands that operate on a whole database or slot.
 	TagKeys
 	TagScan
 	TagClusterScan
@@ -32,7 +33,7 @@ const (
 	TagCountKeysInSlot
 	TagGetKeysInSlot
 
-	// The connection
+	// Connection commands.
 	TagPing
 	TagSelect
 	TagMulti
@@ -51,7 +52,7 @@ const (
 	TagScriptLoad
 	TagScriptExists
 
-	// The server
+	// Server commands.
 	TagTime
 	TagCommand
 	TagShutdown
@@ -61,7 +62,7 @@ const (
 	TagFunctionRestore
 	TagFunctionStats
 
-	// Search
+	// Search commands.
 	TagFTCreate
 	TagFTDropIndex
 	TagFTDrop
@@ -73,7 +74,7 @@ const (
 	TagFTHybrid
 	TagFTTagValues
 
-	// VegaDB's own
+	// Commands that are specific to VegaDB.
 	TagVegaAs
 	TagVegaCommit
 	TagVegaReplay

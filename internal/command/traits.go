@@ -5,66 +5,70 @@ import (
 	"errors"
 )
 
-// Role says who executes a command between MULTI and EXEC.
+// Role determines how a command is handled between MULTI and EXEC.
 //
-// A proxy sends the roles RoleOnData and RoleAnywhere to other nodes, and an older node refuses a command that had
-// another role in its release.
+// Take care when changing a command's role. A proxy forwards RoleOnData and RoleAnywhere commands
+// to other nodes, and an older node rejects a command that had a different role in its release.
 type Role string
 
 const (
-	// RoleRefused commands cannot be part of a transaction, and get FlagNoMulti. Example: SAVE.
+	// RoleRejected commands, such as SAVE, are not allowed in a transaction. They are given
+	// FlagNoMulti.
 	RoleRefused Role = "refused"
-	// RoleControl commands are executed immediately instead of being queued. Example: DISCARD.
+	// RoleControl commands, such as DISCARD, are executed immediately instead of being queued.
 	RoleControl Role = "control"
-	// RoleOnData commands are executed by the engine, in the order of the transaction. Examples: GET, EVAL, KEYS.
+	// RoleOnData commands, such as GET, EVAL and KEYS, are executed by the engine in transaction
+	// order.
 	RoleOnData Role = "on-data"
-	// RoleAnywhere commands need neither data nor the connection. Example: PING.
+	// RoleAnywhere commands, such as PING, depend on neither the data nor the connection.
 	RoleAnywhere Role = "anywhere"
-	// RoleFrontEnd commands are executed by their handlers, after the others. Such a handler may work in the
-	// background, but must not use the backend or postpone its command. Example: CLIENT SETNAME.
+	// RoleFrontEnd commands, such as CLIENT SETNAME, are executed by their handlers after the rest
+	// of the transaction. Such a handler may do work in the background, but must not use the
+	// backend or postpone its command.
 	RoleFrontEnd Role = "front-end"
 )
 
-// Traits are the properties of a command for which COMMAND INFO has no flag.
+// Traits is a bit set of the command properties for which COMMAND INFO has no flag.
 type Traits uint32
 
-// The traits.
+// Each comment describes the commands that have the trait.
 const (
-	WhileSubscribed Traits = 1 << iota // a RESP2 client may send it while it has subscriptions
-	Subscribes                         // it starts or ends subscriptions
-	Publishes                          // its arguments are a channel and a message
-	AboutAllKeys                       // it lists, counts or deletes all keys of a database
-	EndsTransaction                    // it frees the commands that were queued
-	NeverPaused                        // CLIENT PAUSE does not stop it
-	NeedsNode                          // a router refuses it
-	Unbatched                          // a proxy does not let it share a job's batch with earlier requests
-	Envelope                           // its arguments are other commands: see request.Request.Unwrap
-	ScriptBySource                     // its first argument is a script
-	ScriptByDigest                     // its first argument is the SHA-1 digest of a script
-	CallsFunction                      // its first argument is the name of a function
-	QueriesIndex                       // it reads a search index
-	UsesDefinitions                    // it reads or changes the definitions of search indexes
-	TextReply                          // its reply has lines for people
-	JSONReply                          // the strings in its reply are JSON
-	NoTouch                            // it does not reset the idle times of its keys
-	Superlinear                        // its work or its reply can exceed any fixed multiple of the size of its values
-	ReturnsPages                       // it ends its reply at Call.Page
+	WhileSubscribed Traits = 1 << iota // allowed while a RESP2 client has subscriptions
+	Subscribes                         // subscribes or unsubscribes
+	Publishes                          // takes a channel and a message as arguments
+	AboutAllKeys                       // lists, counts or deletes all keys in a database
+	EndsTransaction                    // releases the commands queued since MULTI
+	NeverPaused                        // exempt from CLIENT PAUSE
+	NeedsNode                          // rejected by routers
+	Unbatched                          // a proxy never batches it into a job with earlier requests
+	Envelope                           // wraps other commands; see request.Request.Unwrap
+	ScriptBySource                     // takes a script as its first argument
+	ScriptByDigest                     // takes a script's SHA-1 digest as its first argument
+	CallsFunction                      // takes a function name as its first argument
+	QueriesIndex                       // reads a search index
+	UsesDefinitions                    // reads or modifies search index definitions
+	TextReply                          // replies with human-readable lines of text
+	JSONReply                          // replies with strings that contain JSON
+	NoTouch                            // does not reset the idle times of its keys
+	Superlinear                        // work or reply size can grow faster than the size of its values
+	ReturnsPages                       // ends its reply at the limits from Call.Page
 )
 
-// Has reports whether a command has any of the traits.
+// Has reports whether the command has at least one of the given traits.
 func (s *Spec) Has(traits Traits) bool { return s.Traits&traits != 0 }
 
-// IsScript reports whether a command calls a script or a function: EVAL, FCALL and their relatives.
+// IsScript reports whether the command runs a script or function, as EVAL, FCALL and their variants
+// do.
 func (s *Spec) IsScript() bool { return s.Has(ScriptBySource | ScriptByDigest | CallsFunction) }
 
-// IsSearch reports whether a command is one of FT.*.
+// IsSearch reports whether the command is one of the FT.* search commands.
 func (s *Spec) IsSearch() bool { return s.Has(QueriesIndex | UsesDefinitions) }
 
-// IsLookup reports whether a command only reads the keys or the index that it names.
+// IsLookup reports whether the command only reads the keys or the index named in its arguments.
 func (s *Spec) IsLookup() bool { return s.Kind == KindRead || s.Has(QueriesIndex) }
 
-// MayWrite reports whether a command can change data or publish a message. For EXEC and an Envelope, the commands
-// inside decide: see request.Request.MayWrite.
+// MayWrite reports whether the command can change data or publish a message. For EXEC and Envelope
+// commands, the result depends on the commands that they contain; see request.Request.MayWrite.
 func (s *Spec) MayWrite() bool {
 	if s.IsScript() {
 		return s.Flags&FlagReadOnly == 0
@@ -72,12 +76,14 @@ func (s *Spec) MayWrite() bool {
 	return s.Flags&FlagWrite != 0 || s.Has(Publishes)
 }
 
-// ArgsFrom returns Spec.FindChannels or Spec.FindDatabases for all arguments from a place on.
+// ArgsFrom returns a function for Spec.FindChannels or Spec.FindDatabases that selects all
+// arguments from the given index onward.
 func ArgsFrom(place int) func(args [][]byte) [][]byte {
 	return func(args [][]byte) [][]byte { return args[place:] }
 }
 
-// deriveTraits sets the defaults of Role, Scope and Access, and the flags that follow from them.
+// deriveTraits fills in the defaults for Role, Scope and Access, and adjusts the flags that depend
+// on them.
 func (s *Spec) deriveTraits() {
 	if s.Kind == KindRead || s.Kind == KindWrite {
 		s.Role = cmp.Or(s.Role, RoleOnData)
@@ -95,7 +101,7 @@ func (s *Spec) deriveTraits() {
 		s.Flags |= FlagNoMulti
 	}
 	if s.Access == AccessAdmin || s.Access == AccessInspect {
-		s.Flags &^= FlagLoading // a node that is loading does not know its stored users yet
+		s.Flags &^= FlagLoading // a node that is still loading has not read its stored users yet
 	}
 }
 

@@ -7,18 +7,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Transactions across partitions. Package txn has their messages, and package statemachine applies them.
-// This file has what these need to know of entries.
+// This file provides the operations on log entries that cross-partition transactions need. Package
+// txn defines the transaction messages, and package statemachine applies them.
 
-// AppendTransaction appends an op with a message of package txn. It must be the only op of its entry.
+// AppendTransaction appends an op that carries an encoded txn.Message. It must be the only op in
+// its entry.
 func AppendTransaction(dst, message []byte) []byte {
 	return AppendBytes(append(dst, opTransaction, 0), message)
 }
 
-// TransactionOf returns the message of an entry with AppendTransaction, as a view into the entry.
+// TransactionOf returns the message in an entry built with AppendTransaction, and reports whether
+// there is one. The message aliases the entry.
 func TransactionOf(entry []byte) (message []byte, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opTransaction {
-		return nil, false // nearly all entries; this much can be inlined
+		return nil, false // the common case, kept small enough to inline
 	}
 	return decodeTransaction(entry)
 }
@@ -29,21 +31,22 @@ func decodeTransaction(entry []byte) (message []byte, ok bool) {
 	return o.value, ok
 }
 
-// CommitParts are the parts of an entry of Commit. Its checks are judged first, and the rest takes
-// effect later.
+// CommitParts is an entry built by Commit, split into its parts. Two-phase commit needs them
+// separately, because it evaluates the checks first and applies the rest later.
 type CommitParts struct {
 	Checks  []KeyVersion
-	Written [][]byte // the keys that the ops may change
-	AllKeys bool     // an op flushes or swaps databases
-	Time    int64    // unix ms: see Commit.Execute
+	Written [][]byte // the keys that the ops may modify
+	AllKeys bool     // whether any op flushes or swaps databases
+	Time    int64    // in Unix ms; see Commit.Execute
 
-	replies, writes []byte // views of the ops
+	replies, writes []byte // encoded once ops and write ops
 	replyCount      int
 	writeCount      int
 	header          []byte
 }
 
-// KeyVersion is a check: the key has this version; 0: it is absent.
+// KeyVersion is the condition of a check op: Key must have the given Version, where 0 means that it
+// must not exist.
 type KeyVersion struct {
 	Key     []byte
 	Version uint64
@@ -51,8 +54,8 @@ type KeyVersion struct {
 
 var errNoCommit = errors.New("the entry does not consist of checks, replies, a time and writes")
 
-// SplitCommit returns the parts of an entry of Commit, as views into it. It returns an error for any
-// other entry, and for one that this version cannot apply.
+// SplitCommit splits an entry built by Commit into its parts, which alias the entry. It returns an
+// error for any other entry, and for an entry that this release cannot apply.
 func (t *Table) SplitCommit(entry []byte) (c CommitParts, err error) {
 	h, ops, err := decodeHeader(entry)
 	if err != nil {
@@ -95,15 +98,17 @@ func (c *CommitParts) addWrite(o *op) {
 	o.eachKey(func(key []byte) { c.Written = append(c.Written, key) })
 }
 
-// Writes returns a new entry with only the writes, and the time as its timestamp; nil: there are none.
+// Writes returns a new entry that contains only the writes and has c.Time as its timestamp. It
+// returns nil if there are no writes.
 func (c *CommitParts) Writes() []byte {
-	if c.AllKeys && c.writeCount > 1 { // only a time allows a flush or a swap among other ops
+	if c.AllKeys && c.writeCount > 1 { // a flush or swap among other ops must follow a time op
 		return c.entryOf(append(AppendTime(nil, c.Time), c.writes...), 1+c.writeCount)
 	}
 	return c.entryOf(c.writes, c.writeCount)
 }
 
-// Replies returns a new entry with only the replies to store, for EachOnce; nil: there are none.
+// Replies returns a new entry that contains only the replies to store, for use with EachOnce. It
+// returns nil if there are no replies.
 func (c *CommitParts) Replies() []byte {
 	entry := c.entryOf(c.replies, c.replyCount)
 	if entry != nil {
@@ -123,8 +128,8 @@ func (c *CommitParts) entryOf(ops []byte, count int) []byte {
 	return entry
 }
 
-// CheckPasses judges a check at a log time, in unix ms. expires reports whether the key, or one of its
-// fields, has an expiry.
+// CheckPasses evaluates a check at the given log time, in Unix milliseconds. holds reports whether
+// the check is satisfied, and expires reports whether the key or any of its fields has an expiry.
 func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64) (holds, expires bool) {
 	s, h := t.LockKey(check.Key)
 	defer s.Unlock()
@@ -135,8 +140,9 @@ func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64)
 	return e.Version == check.Version, e.ExpireAt != 0 || t.HasExpiringFields(e)
 }
 
-// Touches reports whether an entry may read or change a key for which is returns true. Flushes, swaps,
-// splits and commands with patterns touch all keys. The result is false for an invalid entry.
+// Touches reports whether an entry may read or modify any key for which the predicate is returns
+// true. Flushes, swaps, splits and commands with key patterns count as touching every key. Touches
+// returns false for an invalid entry.
 func (a *Applier) Touches(entry []byte, is func(key []byte) bool) (touches bool) {
 	h, ops, err := decodeHeader(entry)
 	o := &a.op

@@ -11,53 +11,62 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Type is a data type. Each folder in package types exports one, and types.Table lists them.
+// Type describes a data type, such as hashes or JSON documents, together with its commands. Each
+// data type's package under types exports one Type, and types.Table lists them all.
 //
-// A type is a blob or a collection, by its Kind (see store.IsBlob). A blob is one run of bytes, which
-// commands read with Call.Blob and change with Call.PutBlob and Call.EditBlob. The log, snapshots and
-// Raft treat it like a string. Through these methods and store.Collection, a command costs only as much as
-// the parts that it uses, also in a script. Only Call.Entry and Call.String may copy a whole value.
+// Depending on its Kind, a type is either a blob or a collection (see store.IsBlob). A blob is a
+// single sequence of bytes, which the log, snapshots and Raft treat like a string. Commands read it
+// with Call.Blob and modify it with Call.PutBlob and Call.EditBlob. A collection is accessed
+// through store.Collection. With these APIs, the cost of a command depends only on the parts of the
+// value that it uses, even inside a script. Only Call.Entry and Call.String may copy an entire
+// value.
 type Type struct {
-	// Kind is the number of the type in logs and snapshots, so it never changes.
+	// Kind identifies the type in logs and snapshots, so it must never change.
 	Kind uint8
-	// Introduced is the cluster version that added the type; 0: the first. Its commands need it too.
+	// Introduced is the cluster version that added the type, or 0 if it has always existed. The
+	// type's commands must declare the same version.
 	Introduced clusterversion.Version
-	// Name is the reply of TYPE. SCAN, INFO and the console use it too.
+	// Name is the type's name as returned by TYPE. It is also used by SCAN, INFO and the console.
 	Name string
-	// EventClass is the letter of the type's events in notify-keyspace-events.
+	// EventClass is the letter that selects the type's events in notify-keyspace-events.
 	EventClass byte
-	// StoreEvent is the event for a whole value that arrives from another partition, such as "hset".
+	// StoreEvent is the keyspace event, such as "hset", that is emitted when an entire value
+	// arrives from another partition.
 	StoreEvent string
 
 	Family
 
-	// Encoding returns the reply of OBJECT ENCODING.
+	// Encoding returns the reply to OBJECT ENCODING.
 	Encoding func(e *store.Entry) string
 
-	// Format is the type of the values in Redis's snapshots and in the payloads of DUMP. For
-	// rdb.Module, Name is the name of the module's type.
+	// Format is the type that represents these values in Redis RDB files and DUMP payloads. If it
+	// is rdb.Module, Name must be the name of the module type.
 	Format rdb.Type
-	// Dump converts a value to this format. The result may refer to the entry.
+	// Dump converts a value to Format. The result may alias the entry.
 	Dump func(e *store.Entry) rdb.Value
-	// DumpParts is Dump for a collection that is not in memory. The result reads the elements again while it
-	// is encoded; call release afterwards. It is nil for types whose values cannot exceed max-value-bytes.
+	// DumpParts is like Dump, for a collection that is not held in memory. The result reads the
+	// elements again while it is being encoded, and the caller must call release afterward.
+	// DumpParts is nil for types whose values cannot exceed max-value-bytes.
 	DumpParts func(elements store.Elements) (v rdb.Value, release func())
-	// RestoreBlob converts a value of this format to a blob. The value comes from a client, so
-	// RestoreBlob must check it. Only blobs have this function.
+	// RestoreBlob converts a value in Format to a blob. The value comes from a client, so
+	// RestoreBlob must validate it. It is set only for blob types.
 	RestoreBlob func(v *rdb.Value) ([]byte, error)
-	// RestoreCollection fills an empty collection, without the elements that have expired at now
-	// (unix ms). scratch is temporary memory. Only collections have this function.
+	// RestoreCollection fills an empty collection from v, skipping elements that have expired as of
+	// now, in Unix milliseconds. It may use scratch as temporary memory. It is set only for
+	// collection types.
 	RestoreCollection func(to *store.Collection, v *rdb.Value, now int64, scratch *store.StreamElements)
-	// Equal compares two values of this format, if rdb.Value.Equal is too strict. May be nil.
+	// Equal, if not nil, compares two values in Format. It is for types for which rdb.Value.Equal
+	// is too strict.
 	Equal func(a, b *rdb.Value) bool
-	// Decode is for a collection whose format has no elements. It checks a value, and returns the
-	// elements for RestoreCollection. May be nil.
+	// Decode, if not nil, validates a value and returns the elements to pass to RestoreCollection.
+	// It is for collection types whose Format is not a list of elements.
 	Decode func(v *rdb.Value) ([]rdb.Element, error)
-	// RestoredBytes returns the size of a restored value for Limits.Growth; nil: the size of its
-	// text and its elements.
+	// RestoredBytes returns the number of bytes that a restored value counts against Limits.Growth.
+	// If it is nil, the total size of the value's text and elements is used.
 	RestoredBytes func(v *rdb.Value) int
-	// ElementBytes estimates the memory of an element for MEMORY USAGE. large means that the
-	// collection is a tree. nil: MEMORY USAGE returns the size of the whole value.
+	// ElementBytes estimates the memory that one element occupies, for MEMORY USAGE. large
+	// indicates that the collection is stored as a tree. If ElementBytes is nil, MEMORY USAGE
+	// returns the size of the whole value.
 	ElementBytes func(e *store.Element, large bool) int
 
 	Preview Preview
@@ -65,7 +74,7 @@ type Type struct {
 
 // Family is a set of commands that are defined together.
 type Family struct {
-	// Groups declares the values of Spec.Group that are new in this family.
+	// Groups declares the values of Spec.Group that this family introduces.
 	Groups   []Group
 	Commands []*Spec
 }
@@ -73,11 +82,12 @@ type Family struct {
 // Group is a group of commands, as in COMMAND DOCS.
 type Group struct {
 	Name     string
-	Title    string // in docs/commands.md
-	Category string // the ACL category of all its commands; "": none
+	Title    string // the heading in docs/commands.md
+	Category string // ACL category shared by all of its commands, or empty
 }
 
-// InGroup joins lists of commands, and sets the Spec.Group of those that have none.
+// InGroup concatenates lists of commands, and sets Spec.Group to name for each command that has no
+// group yet.
 func InGroup(name string, lists ...[]*Spec) []*Spec {
 	specs := slices.Concat(lists...)
 	for _, s := range specs {
@@ -86,19 +96,20 @@ func InGroup(name string, lists ...[]*Spec) []*Spec {
 	return specs
 }
 
-// Preview describes how the console shows a value.
+// Preview describes how the console displays values of a type.
 type Preview struct {
-	// Size is the command, with any subcommand, that returns the size of a value, and Unit what it
-	// counts: "element". Units is the plural. They are empty if it counts bytes.
+	// Size is the command, including any subcommand, that returns the size of a value. Unit is the
+	// name of what it counts, such as "element", and Units is the plural. Both are empty if it
+	// counts bytes.
 	Size, Unit, Units string
-	// Summary is a command that returns facts about a value, as names and values: BF.INFO. The
-	// console shows them for a type whose elements it cannot list. It may be empty.
+	// Summary is an optional command, such as BF.INFO, that returns a value's properties as
+	// name-value pairs. The console displays them for types whose elements it cannot list.
 	Summary string
-	// Text is a command that returns the whole value as text: JSON.GET. It may be empty.
+	// Text is an optional command, such as JSON.GET, that returns the entire value as text.
 	Text string
 }
 
-// check returns an error if the type is incomplete.
+// check returns an error if a required field is missing.
 func (t *Type) check() error {
 	blob := store.IsBlob(t.Kind)
 	for _, part := range []struct {
@@ -125,10 +136,10 @@ func (t *Type) check() error {
 	return nil
 }
 
-// Types returns all types. The slice must not be changed.
+// Types returns all data types. The caller must not modify the slice.
 func (t *Table) Types() []*Type { return t.types }
 
-// TypeOf returns the type of a kind, or nil if this version does not know the kind.
+// TypeOf returns the type with the given kind, or nil if this release does not know the kind.
 func (t *Table) TypeOf(kind uint8) *Type {
 	if kind >= store.Kinds {
 		return nil
@@ -136,7 +147,7 @@ func (t *Table) TypeOf(kind uint8) *Type {
 	return t.byKind[kind]
 }
 
-// TypeNamed returns the type with a name, in upper or lower case, or nil.
+// TypeNamed returns the type with the given name, ignoring case, or nil if there is none.
 func (t *Table) TypeNamed(name []byte) *Type {
 	for _, typ := range t.types {
 		if strings.EqualFold(string(name), typ.Name) {
@@ -146,7 +157,7 @@ func (t *Table) TypeNamed(name []byte) *Type {
 	return nil
 }
 
-// TypeName returns the name of a kind in the reply of TYPE.
+// TypeName returns the name that the TYPE command reports for a kind.
 func (t *Table) TypeName(kind uint8) string {
 	if typ := t.TypeOf(kind); typ != nil {
 		return typ.Name

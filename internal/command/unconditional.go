@@ -1,7 +1,8 @@
 package command
 
-// Unconditional reports whether an entry is a single put without session, condition or ReturnOld. The
-// result of such an entry is known before it is applied. Validate must have accepted the entry.
+// Unconditional reports whether an entry is a single put that has no session, no condition and no
+// ReturnOld flag. The result of such an entry is known before it is applied. The entry must have
+// passed Validate.
 func Unconditional(entry []byte) bool {
 	h, ops, err := decodeHeader(entry)
 	if err != nil || h.count != 1 || entry[offFlags]&entryHasSession != 0 || len(ops) < 2 {
@@ -14,13 +15,13 @@ func Unconditional(entry []byte) bool {
 func MayRemove(entry []byte) bool {
 	h, ops, err := decodeHeader(entry)
 	if err != nil || StepsBack(entry) {
-		return true // when log time steps back, expired entries are removed
+		return true // stepping log time back removes the expired keys
 	}
 	if h.count == 1 && len(ops) >= 2 && ops[0] == opPut && OpFlags(ops[1])&hasExpiry == 0 {
-		return false // the most frequent write
+		return false // a plain put, which is the most common write
 	}
 	if len(ops) > 0 && ops[0] == opCall {
-		return true // without decoding its arguments
+		return true // assume that it might, to avoid decoding the arguments
 	}
 	var o op
 	for range h.count {

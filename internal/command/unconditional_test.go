@@ -2,6 +2,8 @@ package command
 
 import "testing"
 
+// An entry is unconditional if its result is known before it is applied. This is true only for a
+// single put that has no conditions, no session and no ReturnOld flag.
 func TestUnconditional_OnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing.T) {
 	key := []byte("k")
 	value := []byte("v")

@@ -9,10 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A write may store only keys and values that the native protocol can carry. Otherwise a backup could
-// not be restored. The checks come before the log.
+// This file validates writes before they are logged. A write may store only keys and values that
+// the native protocol can carry, because a backup that contained anything larger could not be
+// restored.
 
-// Errors of Validate. They are shared, so never change them.
+// These errors are returned by Validate. They are shared and must not be modified.
 var (
 	errKeyTooLarge   = resp.Err("the key is longer than 512 KiB")
 	errValueTooLarge = resp.Err("a value or element is longer than max-value-bytes")
@@ -20,8 +21,9 @@ var (
 		"the payload expands by more than max-value-bytes; add the elements in pieces")
 )
 
-// Validate checks a request that has passed Resolve, with stored keys, before it is executed. maxValue is
-// the setting max-value-bytes. The error is an *resp.Error.
+// Validate checks a request before it is executed. The request must have passed Resolve, and its
+// keys must be in their stored form, with the database prefix. maxValue is the value of the
+// max-value-bytes setting. Any error is a *resp.Error.
 func (s *Spec) Validate(args [][]byte, maxValue int64) error {
 	if s.Check != nil {
 		if err := s.Check(args); err != nil {
@@ -46,7 +48,8 @@ func (s *Spec) Validate(args [][]byte, maxValue int64) error {
 	return nil
 }
 
-// checkLong checks the length of args[i].
+// checkLong checks a long argument, args[i], against the size limit for keys or for values,
+// whichever applies.
 func (s *Spec) checkLong(args [][]byte, i int, maxValue int64) error {
 	if s.MayBeLong != nil && s.MayBeLong(i) {
 		return nil
@@ -63,8 +66,8 @@ func (s *Spec) checkLong(args [][]byte, i int, maxValue int64) error {
 	return nil
 }
 
-// CheckKey returns an *resp.Error if a stored key is too long to be created. The prefix of its database
-// does not count, because SWAPDB changes it.
+// CheckKey returns a *resp.Error if a stored key is too long to be created. The database prefix
+// does not count toward the length, because SWAPDB can change it.
 func CheckKey(stored []byte) error {
 	if len(stored) <= wire.MaxKeyBytes {
 		return nil
@@ -75,7 +78,7 @@ func CheckKey(stored []byte) error {
 	return nil
 }
 
-// CheckValue returns an *resp.Error if a string or an element of v is longer than maxValue.
+// CheckValue returns a *resp.Error if v's string, or any of its elements, is longer than maxValue.
 func CheckValue(v *rdb.Value, maxValue int64) error {
 	if int64(v.Longest()) > maxValue {
 		return errValueTooLarge
@@ -83,12 +86,14 @@ func CheckValue(v *rdb.Value, maxValue int64) error {
 	return nil
 }
 
-// leastExpansion is by how many bytes a payload may always expand: a collection may be larger than
-// max-value-bytes.
+// leastExpansion is the number of bytes by which a payload may always expand when it is
+// decompressed, even if max-value-bytes is lower. That setting limits individual elements, so a
+// collection may legitimately exceed it.
 const leastExpansion = 16 << 20
 
-// CheckPayload is CheckValue for a payload of DUMP. It also refuses a payload that would need too much
-// memory without its compression. It leaves a damaged payload to RESTORE.
+// CheckPayload is like CheckValue for a DUMP payload. It also rejects a payload that would need too
+// much memory once decompressed. It does not reject a corrupt payload, because RESTORE reports that
+// error itself.
 func CheckPayload(payload []byte, maxValue int64) error {
 	switch size := rdb.ExpandedSize(payload); {
 	case size <= maxValue:

@@ -10,8 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// Every op and op flag added after release 0.1.0 must be listed in newerOps with the cluster
+// version that introduced it. Otherwise, it could be written to the log while older nodes are
+// unable to apply it.
 func TestOps_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
-	// The flags of each op in release 0.1.0, by code. Never change this table.
+	// first maps each op code to the flags that it supported in release 0.1.0. Never change this
+	// table.
 	first := map[int]OpFlags{
 		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0,
 		12: 0, 13: 0x20, 14: 0x03, 15: 0x01, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0, 22: 0,
@@ -35,9 +39,12 @@ func TestOps_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
 	}
 }
 
-// laterTable has a type of version 4, and commands that have changed in version 4.
+// laterTable returns a command table in which a type, a command and a command option were all
+// introduced in cluster version 4.
 func laterTable(t *testing.T) *Table {
-	mark := func(c *Call) { // T.MARK key value [LOUD], as a release would extend it
+	// mark implements T.MARK key value [QUIET] [LOUD], where LOUD is the option that version 4
+	// added.
+	mark := func(c *Call) {
 		value := c.Args[2]
 		for _, arg := range c.Args[3:] {
 			switch {
@@ -91,7 +98,8 @@ func TestCheckEntry_RefusesWhatAnOlderMemberCouldNotApply(t *testing.T) {
 		{callAt(3, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
 		{callAt(3, "t.plain k v nonsense"), "wrong number of arguments"},
 		{callAt(3, "t.move a b"), "T.MOVE" + advice},
-		{callAt(4, "t.move a b"), ""}, // from a node that knows of the raise already
+		// This entry comes from a node that already knows that the cluster version was raised.
+		{callAt(4, "t.move a b"), ""},
 		{AppendStore(Begin(nil), []byte("k"), store.KindBloom, nil, 0), "the type something" + advice},
 	} {
 		err := table.CheckEntry(c.entry, gate)
@@ -104,6 +112,9 @@ func TestCheckEntry_RefusesWhatAnOlderMemberCouldNotApply(t *testing.T) {
 	}
 }
 
+// A command must behave as it did at the cluster version stored in its entry. If it uses a newer
+// feature, its effects must be recorded as basic ops that version 1 understands, rather than as a
+// call.
 func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.T) {
 	a := NewApplier(laterTable(t))
 	data := store.New(store.Options{})

@@ -1,14 +1,14 @@
 package command
 
-// Watch is a request to remember the changes of a key, or of all keys with a prefix.
+// Watch asks a Raft group to record the changes to a key, or to all keys with a given prefix.
 type Watch struct {
 	Key    string
 	Prefix bool
-	Until  int64 // log time of its end, unix ms
+	Until  int64 // log time at which the watch expires, in Unix ms
 }
 
-// AppendWatch appends an op that changes no key. From this entry on, the group remembers the
-// changes of the watched keys. It must be the only op of its entry.
+// AppendWatch appends an op that makes the group record the changes to the watched keys, starting
+// with this entry. The op changes no keys, and must be the only op in its entry.
 func AppendWatch(dst []byte, w Watch) []byte {
 	flags := OpFlags(0)
 	if w.Prefix {
@@ -18,10 +18,10 @@ func AppendWatch(dst []byte, w Watch) []byte {
 	return appendNumber(dst, w.Until)
 }
 
-// WatchOf returns the watch that an entry begins or extends.
+// WatchOf returns the watch that an entry starts or extends, and reports whether there is one.
 func WatchOf(entry []byte) (w Watch, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opWatch {
-		return Watch{}, false // nearly all entries; this much can be inlined
+		return Watch{}, false // the common case, kept small enough to inline
 	}
 	return decodeWatch(entry)
 }
@@ -32,13 +32,15 @@ func decodeWatch(entry []byte) (w Watch, ok bool) {
 	return Watch{Key: string(o.key), Prefix: o.flags&watchPrefix != 0, Until: o.expireAt}, ok
 }
 
-// AppendForget appends an op that changes no key. The group drops the copies of values that it has kept
-// for clients up to a log time: stored replies and watched changes. It must be the only op of its entry.
+// AppendForget appends an op that makes the group discard the copies of values that it retains for
+// clients, namely stored replies and watched changes, up to the log time upTo. The op changes no
+// keys, and must be the only op in its entry.
 func AppendForget(dst []byte, upTo int64) []byte {
 	return appendExpiry(append(dst, opClock, byte(expiryFlag(upTo))), upTo)
 }
 
-// ForgetOf returns the time of an entry with AppendForget.
+// ForgetOf returns the time in an entry built with AppendForget, and reports whether the entry is
+// of that kind.
 func ForgetOf(entry []byte) (upTo int64, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opClock {
 		return 0, false
@@ -48,7 +50,8 @@ func ForgetOf(entry []byte) (upTo int64, ok bool) {
 	return o.expireAt, ok && o.expireAt != 0
 }
 
-// Swaps returns the databases that an entry exchanges.
+// Swaps reports whether an entry consists of a swap op, and returns the two databases that it
+// exchanges.
 func Swaps(entry []byte) (a, b int, ok bool) {
 	var o op
 	ok = o.decodeSole(entry, opSwap)
@@ -56,7 +59,8 @@ func Swaps(entry []byte) (a, b int, ok bool) {
 	return a, b, ok
 }
 
-// Flushes returns the database that an entry empties; database.All: all of them.
+// Flushes reports whether an entry consists of a flush op, and returns the database that it
+// empties, or database.All.
 func Flushes(entry []byte) (db int, ok bool) {
 	var o op
 	if !o.decodeSole(entry, opFlush) {

@@ -6,14 +6,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Admit makes the refusals that need the request itself: its user, its arguments, its options and its keys. A
-// limit of the node or of a partition belongs to admit in package partition, which every write passes. The checks
-// of leader and memory here only anticipate that function, so that a hopeless request is not encoded. They also
-// apply Redis's rule that a full memory refuses some commands but not others.
+// This file contains the admission checks shared by standaloneConn.admit and clusterConn.admit.
 //
-// This file has the checks that standaloneConn.admit and clusterConn.admit share.
+// Admit rejects a request for reasons that depend on the request itself: its user, arguments,
+// options and keys. Limits of the node or of a partition are enforced by the admit function of
+// package partition, which every write goes through. The engine checks leadership and memory in
+// advance only to avoid encoding a request that is bound to fail, and to follow the Redis rule that
+// only some commands are rejected when memory is full.
 
-// The errors of this file are shared, so never change them.
+// These errors are shared by all connections and must not be modified.
 var (
 	errNotDurable = wire.NewError(wire.Unsupported,
 		"an in-memory node cannot provide the requested durability")
@@ -28,18 +29,21 @@ var (
 		"the session's start time is in the future: use the time in the server's hello")
 )
 
-// resetPlan is the first step of Admit.
+// resetPlan discards the previous request's plan and loads the current slot table. It is the first
+// step of Admit.
 func (c *conn) resetPlan() {
 	c.plan = plan{}
 	c.plan.Slot, c.plan.Slots = request.NoSlot, c.engine.Slots.Load()
 }
 
-// mayUseShortcut reports whether a request is a RESP command with one key that has nothing to wait for.
+// mayUseFastPath reports whether r is a single-key RESP command that has no pending requests ahead
+// of it and is not required to run on the leader.
 func (c *conn) mayUseShortcut(r *request.Request) bool {
 	return !r.Native && !r.AtLeader && c.pending == 0 && r.Commands[0].Spec.OneKey()
 }
 
-// checkCommands checks the rights and the sizes of all commands. grows is set if a command may add data.
+// checkCommands checks the permissions and argument sizes of every command in r. grows reports
+// whether any of the commands may add data.
 func (c *conn) checkCommands(r *request.Request) (grows bool, err error) {
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
@@ -51,7 +55,8 @@ func (c *conn) checkCommands(r *request.Request) (grows bool, err error) {
 	return grows, nil
 }
 
-// memoryError returns the refusal of a request that adds data while the memory is full.
+// memoryError returns the error for a request that would add data while the node is at its memory
+// limit.
 func (c *conn) memoryError(r *request.Request) error {
 	err := c.engine.OutOfMemory()
 	switch {
@@ -60,11 +65,14 @@ func (c *conn) memoryError(r *request.Request) error {
 	case r.Form == request.Transaction:
 		return request.Aborted(err)
 	}
-	// A proxy passes this text to its RESP client, which may look for the words of Redis.
+	// A proxy forwards this text to its RESP client, which may match on the wording that Redis
+	// uses.
 	return wire.NewError(wire.MemoryLimit, err.Text)
 }
 
-// checkSession checks the idempotency key of a native request, and the form of its predecessor.
+// checkSession validates the idempotency key of a native request. If the request names a
+// predecessor, which is an earlier write that must be applied first, checkSession verifies that the
+// reference is well-formed, but not that the predecessor has been applied.
 func (c *conn) checkSession(r *request.Request) error {
 	key := &r.Session
 	switch {
@@ -72,7 +80,8 @@ func (c *conn) checkSession(r *request.Request) error {
 	case key.Seq == 0 || key.Acked >= key.Seq:
 		return errSequence
 	case key.CreatedAt() > r.Now+command.SessionLifetime.Milliseconds():
-		return errSessionAhead // the partition would have to remember the session until then
+		// The partition would have to retain the session until that future time.
+		return errSessionAhead
 	}
 	if !r.NamesPredecessor {
 		return nil
@@ -83,7 +92,8 @@ func (c *conn) checkSession(r *request.Request) error {
 	case key.After >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor
 	case int(r.PredecessorPartition) >= c.plan.Slots.Len():
-		return errPredecessorMissing // the client knows a split that this node does not know yet
+		// The client has learned of a partition split before this node has.
+		return errPredecessorMissing
 	}
 	return nil
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// Each case blocks a client on empty keys, performs writes from another connection, and checks the
+// reply. A PING that is pipelined behind the blocking command must not be executed until that
+// command has completed.
 func TestBlockingCommands_WaitForAnElement(t *testing.T) {
 	entry := func(key, id string) []any { return []any{streamEntry(key, id, []any{"f", "v"})} }
 	cases := []struct {
@@ -39,7 +42,7 @@ func TestBlockingCommands_WaitForAnElement(t *testing.T) {
 		{"BLPOP a 0", []string{`EVAL "redis.call('del', 'a') return redis.call('rpush', 'a', 3)" 1 a`},
 			[]any{"a", "3"}},
 		{"BLPOP a 0", []string{"MULTI", "RPUSH a 1", "RPUSH a 2", "EXEC"}, []any{"a", "1"}},
-		// A value of another type does not end the wait.
+		// A value of a different type does not unblock the client.
 		{"BLPOP a 0", []string{"SADD b 1", "ZADD a 1 x", "DEL a", "RPUSH a 1"}, []any{"a", "1"}},
 		{"BLPOP a 0", []string{"SELECT 1", "RPUSH a 1", "SWAPDB 0 1", "SELECT 0"}, []any{"a", "1"}},
 	}
@@ -57,6 +60,8 @@ func TestBlockingCommands_WaitForAnElement(t *testing.T) {
 	})
 }
 
+// A client that is waiting for exactly two elements must not prevent a later client from taking a
+// single element.
 func TestBLMoveM_WaitingForMoreElementsDelaysNoOtherClient(t *testing.T) {
 	onPolicies(t, func(t *testing.T, h *harness.Harness) {
 		batch := h.Dial()
@@ -76,7 +81,7 @@ func TestBLMoveM_WaitingForMoreElementsDelaysNoOtherClient(t *testing.T) {
 	})
 }
 
-// streamEntry is the part of XREAD's reply for a stream with one entry.
+// streamEntry returns the element of an XREAD reply for a stream with one entry.
 func streamEntry(key string, entry ...any) []any { return []any{key, []any{entry}} }
 
 func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
@@ -92,7 +97,7 @@ func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
 
 		c.Send("XREADGROUP GROUP g b BLOCK 0 CLAIM 5 STREAMS s >")
 		h.AwaitBlocked(1)
-		h.Clock.Advance(5 * time.Millisecond) // no key changes
+		h.Clock.Advance(5 * time.Millisecond) // time passes, but no key changes
 		c.WantNext(claimed(5, 1))
 		h.AwaitBlocked(0)
 
@@ -122,7 +127,7 @@ func TestBlockingCommands_AnswerImmediatelyIfTheyCan(t *testing.T) {
 			p.Want("-ERR timeout is out of range...", "BLPOP a 0x7FFFFFFFFFFFFF")
 			p.Want("-ERR syntax...", "BLMPOP 0 1 none UP")
 		})
-		// They never wait in transactions and scripts.
+		// Blocking commands never block inside a transaction or a script.
 		c.Pipelined(func(p *resptest.Pipeline) {
 			p.Want("+OK", "MULTI")
 			p.Want("+QUEUED", "BLPOP none 0")
@@ -142,7 +147,8 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 		var clients [n]*resptest.Client
 		for i := range clients {
 			clients[i] = h.Dial()
-			// A client counts as blocked a moment before it has its place in the queues. Its own key shows when it has.
+			// A client is counted as blocked slightly before it joins the key queues. Each client
+			// also waits for a key of its own, so that the test can tell when it has joined.
 			clients[i].Send(fmt.Sprintf("BLPOP a b own-%d 0", i))
 			suite.Eventually(t, fmt.Sprint("the place of client ", i), func() bool {
 				keys, _ := h.Engine.AwaitedKeys(0)
@@ -151,7 +157,8 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 		}
 		for i := 0; i < n; i += 2 {
 			other.Want(resptest.AnyInt, fmt.Sprintf("RPUSH a %d %d", i, i+1))
-			for k := i; k < i+2; k++ { // both clients are woken, and either may be the first to get an element
+			// Both clients are woken, and either one may pop first.
+			for k := i; k < i+2; k++ {
 				clients[k].WantNext([]any{"a", resptest.Any})
 			}
 		}
@@ -159,6 +166,8 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 	})
 }
 
+// This test drives a blocked client through four situations in a cluster: a successful pop, a pop
+// that loses a race, a pop with an unknown outcome, and a change of leader.
 func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -176,15 +185,17 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	}
 	wait()
 	push()
-	c.Ready() // it was woken, and has proposed to remove the element
+	c.Ready() // the client was woken and has proposed its pop
 	p.Commit(1)
 	resptest.Check(t, c.Ready(), []any{"a", "1"})
 
 	wait()
 	push()
-	h.Connect().Try("LPOP a") // the writer itself would wait for the blocked client
+	// Pop from a third connection, because the pushing connection would wait for the blocked
+	// client.
+	h.Connect().Try("LPOP a")
 	c.Ready()
-	p.Commit(2) // the other client was faster
+	p.Commit(2) // the other client's pop commits first
 	if got := c.Ready(); got != "" {
 		t.Fatalf("the blocked client received %q, want no reply yet", got)
 	}
@@ -236,6 +247,8 @@ func TestXRead_ConsumersWaitForEntries(t *testing.T) {
 	})
 }
 
+// In Redis, a push serves a blocked BRPOPLPUSH before any other command runs. A transaction that
+// watches the destination must therefore abort, even if the woken move has not been committed yet.
 func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	busy := h.InjectBusyLog()
@@ -253,7 +266,7 @@ func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 
 	watcher.Want("+OK", "WATCH {t}to")
 	busy.After.Store(1)
-	busy.Refusals.Store(math.MaxInt32) // the move stays on its way
+	busy.Refusals.Store(math.MaxInt32) // keep the move from committing
 	h.Dial().Want(1, "LPUSH {t}from a")
 	wantExec(resptest.NilArray)
 
@@ -263,7 +276,8 @@ func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 	wantExec([]any{nil})
 }
 
-// The element is kept for an earlier client, whose pop is lost. So the list was never empty.
+// An element is reserved for an earlier client, but that client's pop is then lost. Since the list
+// was never actually empty, the second client must receive the element instead of timing out.
 func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	first := h.Connect()
@@ -273,7 +287,7 @@ func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	pusher.Try("RPUSH a 1")
 	p.Commit(1)
 	pusher.Ready()
-	first.Ready() // it has proposed to remove the element
+	first.Ready() // the first client has proposed its pop
 
 	got := second.Try("BLPOP a 0.01")
 	suite.Eventually(t, "a reply or an attempt of the second client", func() bool {
@@ -289,12 +303,14 @@ func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	resptest.Check(t, second.Ready(), []any{"a", "1"})
 }
 
+// A timeout asserts that the list was empty, so it must pass a read barrier even if the connection
+// has selected local reads. Here, the barrier reveals a push, and BLPOP returns the element.
 func TestBLPop_OnAnEmptyListIsALinearizableRead(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	pusher := h.Connect()
 	c.Do("VEGA CONSISTENCY local")
-	pusher.Try("RPUSH a 1") // an earlier leader may have acknowledged this push
+	pusher.Try("RPUSH a 1") // a previous leader may have acknowledged this push
 	got := c.Try("BLPOP a 0.001")
 	awaitWaiting := func(what string, wantReads, wantWrites int) {
 		t.Helper()

@@ -12,8 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// locateAnywhere finds the partitions of a request in a cluster, and sets its scope. A request with keys in
-// several partitions runs here if it only reads, or if this node is the coordinator.
+// locateAnywhere determines which partitions a request uses, and records in c.plan how it must be
+// executed. It returns an error if the request belongs on another node.
+//
+// A request whose keys span partitions runs as a job. If it only reads, it can run on any node
+// (optimistic.TwoStep). Otherwise, it must run on the coordinator, which is the leader of partition
+// 0 (optimistic.Coordinated).
 func (c *clusterConn) locateAnywhere(r *request.Request) error {
 	e := c.engine
 	forCoordinator := r.ForCoordinator && isJob(r)
@@ -40,12 +44,13 @@ func (c *clusterConn) locateAnywhere(r *request.Request) error {
 	}
 	c.plan.Scope = optimistic.Coordinated
 	if r.OnlyReads() {
-		c.plan.Scope = optimistic.TwoStep // the job becomes Coordinated if it needs a reservation
+		// The job switches to Coordinated if it later needs a reservation.
+		c.plan.Scope = optimistic.TwoStep
 	}
 	return e.Leadership.Leader(e.Partitions[0])
 }
 
-// isJob reports whether a workspace can execute a request.
+// isJob reports whether r can be executed as an optimistic job.
 func isJob(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
@@ -56,8 +61,11 @@ func isJob(r *request.Request) bool {
 	return usesData && !r.Awaits && !r.IsWatch()
 }
 
-// locate finds the one partition of a request in a cluster, and checks that this node leads it. It does not check
-// that for a plain read, because a follower may answer at a weak level. The read barrier decides that later.
+// locate finds the single partition that a request uses, and checks that this node is its leader.
+// It returns request.ErrOnePartition if the request cannot be executed within one partition.
+//
+// Ordinary reads skip the leadership check, because a follower may serve them at a weak consistency
+// level. The read barrier makes that decision later.
 func (c *clusterConn) locate(r *request.Request) error {
 	for i := range r.Checks {
 		if !c.addKey(r.Checks[i].Key) {
@@ -69,7 +77,8 @@ func (c *clusterConn) locate(r *request.Request) error {
 			return err
 		}
 	}
-	if c.plan.Partition == nil && r.AsksForJob { // a job without keys has joined a stream of partition 0
+	// A job without keys that is part of a proxy's stream runs in partition 0.
+	if c.plan.Partition == nil && r.AsksForJob {
 		c.plan.Partition = c.engine.Partitions[0]
 		c.plan.Slot = 0
 	}
@@ -83,16 +92,19 @@ func (c *clusterConn) locate(r *request.Request) error {
 	p := c.plan.Partition
 	leadership := c.engine.Leadership
 	if isRead && leadership.HasReplica(p) && !leadership.Leads(p) && !r.AtLeader {
-		return request.ErrOnePartition // a follower runs a read with patterns as a TwoStep job
+		// A follower runs a read with patterns (SORT BY) as a TwoStep job.
+		return request.ErrOnePartition
 	}
 	if err := leadership.Leader(p); err != partition.ErrTransferring {
 		return err
 	}
-	// During a leader transfer, the write waits for the next leader. It is not refused, because clients of Redis
-	// Cluster do not repeat every refused write.
+	// During a leadership transfer, let the write wait for the new leader rather than rejecting it,
+	// because Redis Cluster clients do not always retry a rejected write.
 	return nil
 }
 
+// locateCommand adds the keys of one command to the plan. It returns request.ErrOnePartition if the
+// command needs a second partition.
 func (c *clusterConn) locateCommand(r *request.Request, cmd *request.Command) error {
 	spec := cmd.Spec
 	slots := c.plan.Slots
@@ -119,7 +131,8 @@ func (c *clusterConn) locateCommand(r *request.Request, cmd *request.Command) er
 	return dataset.CheckPatterns(slots, cmd)
 }
 
-// addKey records the partition of a key in the plan. It returns false if the plan has another partition already.
+// addKey records the partition of key in the plan. It returns false if the plan already uses a
+// different partition.
 func (c *clusterConn) addKey(key []byte) bool {
 	p := c.engine.Partitions[c.plan.Slots.Of(key)]
 	if c.plan.Partition == nil {

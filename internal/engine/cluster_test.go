@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// In a pipeline that alternates between writes and reads, each read must wait for the writes before
+// it, and each write must wait for the reads before it.
 func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -27,7 +29,8 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	}
 	p.Grant(0, nil)
 	c.Poll()
-	p.Grant(0, nil) // the session does not look ahead at inline commands
+	// The session does not look ahead at inline commands, so the second GET needs its own barrier.
+	p.Grant(0, nil)
 	resptest.Check(t, c.Ready(), "1", "1")
 	p.Commit(1)
 	c.Poll()
@@ -35,7 +38,8 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	resptest.Check(t, c.Ready(), "+OK", "2")
 }
 
-// Copies of what was asked are bounded as well.
+// Native reads that are waiting for a read barrier hold a copy of their request. The total size of
+// these copies must be bounded, and the copies must be released once the reads complete.
 func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	const maxReadBytes = 1 << 20
@@ -50,7 +54,7 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 		}
 		least := maxReadBytes
 		most := maxReadBytes + len(key)
-		if name == "resp" { // they wait in the input
+		if name == "resp" { // RESP reads wait in the input buffer, without a copy
 			least = 0
 			most = 0
 		}
@@ -69,8 +73,8 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 	}
 }
 
-// A node that does not lead the key's partition must not refuse for want of memory
-// what the leader has room for.
+// A node that has reached its memory limit must redirect a write for a partition that it does not
+// lead, rather than reject it, because the leader may have enough memory.
 func TestCluster_FullNodeSendsWritesToTheLeader(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	h.Preload("much", 2<<20)
@@ -128,8 +132,8 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	resptest.Check(t, c.Ready(), "-ERR "+partition.ErrUnknownOutcome.Error(), "+OK", "+OK")
 }
 
-// A replica that has got leave for a read may be replaced, or go, before the read's
-// turn comes.
+// A replica may be replaced or removed after a read has passed its barrier, but before the read is
+// executed. The read must then fail or be redirected instead of returning the replica's data.
 func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -170,6 +174,8 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 	}
 }
 
+// A lease read is validated again after the value has been read. If that validation fails, every
+// kind of read must return a redirect instead of the value.
 func TestLease_ValueOfAReplacedReplicaIsNotShown(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.Change(func() { p.HasLease = true })
@@ -199,8 +205,9 @@ func TestLease_ValueOfAReplacedReplicaIsNotShown(t *testing.T) {
 	harness.WantReply(t, "a scan without", n.RoundTrip(lease), wire.NotLeader, "")
 }
 
-// At level session a connection sees what it has written and seen before, on a
-// replica that is behind as well.
+// At the session consistency level, a connection must observe everything that it has previously
+// written or read, even on a lagging replica. Each read barrier must therefore request the highest
+// log index that the connection has seen in that partition.
 func TestSession_RemembersWhatItHasSeen(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -230,6 +237,8 @@ func TestSession_RemembersWhatItHasSeen(t *testing.T) {
 	}
 }
 
+// DBSIZE, KEYS and SCAN cover the partitions that the node leads, or all of its replicas after
+// READONLY. If a partition has no known leader, they must fail rather than return a partial result.
 func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	for i := range 8 {
@@ -270,7 +279,8 @@ func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
 	check("with replicas", 70)
 	c.Try("READWRITE")
 	check("without again", 50)
-	p.RemoveLeader(4) // perhaps this node is cut off: nothing is left out without a word
+	// This node may be isolated, so it must not silently omit the partition's keys.
+	p.RemoveLeader(4)
 	for _, command := range []string{"DBSIZE", "KEYS *", "SCAN 0 COUNT 1000"} {
 		if got := c.Do(command); !strings.HasPrefix(got, "-CLUSTERDOWN The leaders of some partitions are unknown") {
 			t.Errorf("%s returned %q, want CLUSTERDOWN because of unknown leaders", command, got)

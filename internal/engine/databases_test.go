@@ -14,7 +14,8 @@ import (
 
 func TestDatabases_AreSeparate(t *testing.T) {
 	h := harness.New(t, harness.Options{})
-	// Each part uses the keys that the earlier ones have left.
+	// The steps must run in this order, because each one uses the keys left behind by the earlier
+	// ones.
 	checkSelect(h)
 	checkSelectInTransactions(h)
 	checkSelectInScripts(h)
@@ -23,7 +24,7 @@ func TestDatabases_AreSeparate(t *testing.T) {
 }
 
 func checkSelect(h *harness.Harness) {
-	// A key has its own value in each database.
+	// The same key has a separate value in each database.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SET k zero")
 		p.Want("+OK", "SELECT 15")
@@ -33,7 +34,7 @@ func checkSelect(h *harness.Harness) {
 		p.Want("zero", "GET k")
 	})
 
-	// An invalid SELECT changes nothing.
+	// An invalid SELECT does not change the selected database.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("-ERR DB index is out of range...", "SELECT 16")
 		p.Want("-ERR DB index is out of range...", "SELECT -1")
@@ -41,7 +42,7 @@ func checkSelect(h *harness.Harness) {
 		p.Want("zero", "GET k")
 	})
 
-	// Listings show one database, and RESET returns to database 0.
+	// Listings cover only the selected database, and RESET switches back to database 0.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 15")
 		p.Want([]any{"k"}, "KEYS *")
@@ -60,7 +61,7 @@ func checkSelect(h *harness.Harness) {
 }
 
 func checkSelectInTransactions(h *harness.Harness) {
-	// SELECT in a transaction takes effect with EXEC.
+	// SELECT inside a transaction takes effect when EXEC runs.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("+OK", "MULTI")
@@ -74,7 +75,7 @@ func checkSelectInTransactions(h *harness.Harness) {
 		p.Want("2", "GET t")
 	})
 
-	// It has no effect if the transaction is discarded,
+	// SELECT has no effect if the transaction is discarded.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("+OK", "MULTI")
@@ -83,7 +84,7 @@ func checkSelectInTransactions(h *harness.Harness) {
 		p.Want("2", "GET t")
 	})
 
-	// or aborted by an error,
+	// SELECT has no effect if the transaction is aborted by an error.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("+OK", "MULTI")
@@ -93,7 +94,7 @@ func checkSelectInTransactions(h *harness.Harness) {
 		p.Want("2", "GET t")
 	})
 
-	// or aborted by WATCH.
+	// SELECT has no effect if the transaction is aborted by WATCH.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("+OK", "WATCH t")
@@ -104,7 +105,7 @@ func checkSelectInTransactions(h *harness.Harness) {
 		p.Want("2", "GET t")
 	})
 
-	// WATCH ignores the same key in another database.
+	// WATCH ignores changes to a key with the same name in another database.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("+OK", "WATCH t")
@@ -117,14 +118,14 @@ func checkSelectInTransactions(h *harness.Harness) {
 }
 
 func checkSelectInScripts(h *harness.Harness) {
-	// SELECT in a script does not change the database of the connection.
+	// SELECT inside a script does not change the connection's database.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want([]any{"t", "3"}, `EVAL "redis.call('SELECT',3) return {KEYS[1],redis.call('GET',KEYS[1])}" 1 t`)
 		p.Want("2", "GET t")
 	})
 
-	// A script starts in the current database, also in a transaction.
+	// A script starts in the currently selected database, including inside a transaction.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("2", `EVAL "return redis.call('GET','t')" 0`)
@@ -134,7 +135,7 @@ func checkSelectInScripts(h *harness.Harness) {
 		p.Want([]any{"+OK", "3"}, "EXEC")
 	})
 
-	// An aborted transaction with a script keeps the database, too.
+	// An aborted transaction that contains a script does not change the database either.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("+OK", "WATCH t")
@@ -148,7 +149,7 @@ func checkSelectInScripts(h *harness.Harness) {
 }
 
 func checkCommandsOnDatabases(h *harness.Harness) {
-	// FLUSHDB empties one database, and FLUSHALL all of them.
+	// FLUSHDB empties one database, and FLUSHALL empties all of them.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 2")
 		p.Want("+OK", "FLUSHDB")
@@ -161,14 +162,14 @@ func checkCommandsOnDatabases(h *harness.Harness) {
 		p.Want(0, "DBSIZE")
 	})
 
-	// Replies have keys as the client has sent them.
+	// Replies contain key names as the client sent them, without the internal database prefix.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 4")
 		p.Want(1, "RPUSH l a")
 		p.Want([]any{"l", []any{"a"}}, "LMPOP 2 none l LEFT")
 	})
 
-	// MOVE keeps the expiry, and replaces no key.
+	// MOVE preserves the expiry and never overwrites an existing key.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 5")
 		p.Want("+OK", "SET m v EX 100")
@@ -182,7 +183,7 @@ func checkCommandsOnDatabases(h *harness.Harness) {
 		p.Want(100, "TTL m")
 	})
 
-	// MOVE checks its target, and works in transactions and scripts.
+	// MOVE validates the destination database, and works in transactions and scripts.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 5")
 		p.Want("-ERR source and destination objects are the same...", "MOVE m 5")
@@ -214,7 +215,7 @@ func checkSwapDB(h *harness.Harness) {
 		p.Want("-ERR DB index is out of range...", "SWAPDB 0 16")
 	})
 
-	// It does not change a watched key that is absent in both,
+	// SWAPDB does not trigger WATCH for a key that is missing from both databases.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 9")
 		p.Want("+OK", "WATCH absent")
@@ -224,7 +225,7 @@ func checkSwapDB(h *harness.Harness) {
 		p.Want([]any{"+PONG"}, "EXEC")
 	})
 
-	// but it changes one that exists.
+	// SWAPDB does trigger WATCH for a key that exists.
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "SELECT 9")
 		p.Want("+OK", "MULTI")
@@ -241,9 +242,10 @@ func checkSwapDB(h *harness.Harness) {
 	})
 }
 
-// Keys that look like stored keys of another database are ordinary keys of their own.
+// The table stores the keys of databases other than 0 under a prefix. A client key that happens to
+// start with such a prefix must not collide with a key in that database.
 func TestDatabases_KeepKeysThatBeginLikeStoredKeys(t *testing.T) {
-	const lookalike = "\x00db1k" // how the table stores the key k of database 1
+	const lookalike = "\x00db1k" // the stored name of key k in database 1
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "SELECT 1")
 	c.Want("+OK", "SET k one")
@@ -268,7 +270,8 @@ func TestDatabases_UsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
 	c.Want(1, "EXISTS shop:1")
 }
 
-// Readers of several partitions see either the databases before SWAPDB or those after it.
+// SWAPDB must be atomic across partitions. A concurrent read of keys in many partitions sees the
+// databases either entirely before or entirely after the swap.
 func TestSwapDB_DatabasesAreExchangedAtOneMoment(t *testing.T) {
 	const n, swaps = 64, 300
 	h := harness.New(t, harness.Options{})

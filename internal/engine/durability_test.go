@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas cuts the power right after the
-// reply: what asked for always must be there, whatever the node's policy is.
+// This test simulates a power failure immediately after the replies. Writes that requested
+// DurabilityAlways must survive it, regardless of the node's fsync policy.
 func TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
 	batch := wire.BeginBatch(nil)
 	for _, key := range []string{"batched-1", "batched-2"} {
@@ -69,9 +69,9 @@ func parseReply(t *testing.T, out string) (reply wire.Response) {
 	return reply
 }
 
-// TestDurability_NoReplyShowsAWriteBeforeItIsDurable hangs an fsync. Until it ends, no kind of read over
-// either protocol may show
-// that a key was set, created, deleted or replaced by one that has expired. Other keys are served meanwhile.
+// This test stalls an fsync while keys are being overwritten, created, deleted and expired. Until
+// the fsync completes, no read on either protocol may reveal any of these writes. Reads of
+// unrelated keys must still be served in the meantime.
 func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
@@ -84,7 +84,7 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 		t.Fatalf("a write was answered before it was durable: %q", got)
 	}
 	h.Clock.Advance(time.Second)
-	reads := map[string]any{ // with their replies after the fsync
+	reads := map[string]any{ // expected replies after the fsync
 		"GET set":              "new",
 		"GET created":          "new",
 		"GET deleted":          nil,
@@ -127,7 +127,8 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 
 	resptest.Check(t, h.Connect().BeforeSync(resptest.Inline("GET other", "GET absent", "PING")), "value", nil, "+PONG")
-	// Native replies have no order: this one does not wait for the write before it on the same connection.
+	// Native replies may be sent out of order, so these reads do not wait for the preceding writes
+	// on the same connection.
 	native := h.ConnectNative()
 	put := harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "put", "new", 0, 0))
 	get := harness.Frame(2, wire.OpGet, 0, []byte("other"))
@@ -146,7 +147,8 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 		t.Errorf("%d bytes too many were sent before the fsync", len(out))
 	}
 
-	// The handshake comes first, also if the client has sent requests with its own.
+	// The server's hello must be sent first, even if the client has pipelined requests behind its
+	// own hello.
 	hasty := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	harness.ParseServerHello(t, hasty.BeforeSync(string(hello.Append(nil))+string(put)+string(get)))
@@ -162,7 +164,7 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 }
 
-// sibling returns a key without a value in the partition of another key.
+// sibling returns a nonexistent key that is in the same partition as key.
 func sibling(h *harness.Harness, key string) string {
 	for i := 0; ; i++ {
 		if other := fmt.Sprint("sibling-", i); h.Engine.Partition([]byte(other)) == h.Engine.Partition([]byte(key)) {
@@ -171,7 +173,8 @@ func sibling(h *harness.Harness, key string) string {
 	}
 }
 
-// The client has lost its connection while the reply to its first attempt waited for the disk.
+// A client loses its connection while the reply to its script is waiting for an fsync, and retries
+// on a new connection. The reply to the retry must wait for the same fsync.
 func TestDurability_RepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t *testing.T) {
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})

@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
 )
 
-// fixture is an Engine with one connection. The hash tags {a} and {b} belong to different partitions.
+// fixture is an Engine with a single connection. In these tests, the hash tags {a} and {b} map to
+// different partitions.
 type fixture struct {
 	*enginetest.Client
 	backend request.LocalBackend
@@ -35,7 +36,7 @@ func newFixture(t *testing.T, data *dataset.Dataset) fixture {
 	return f
 }
 
-// do executes a request unless it is refused, and waits for its reply.
+// do executes r if it is admitted, and waits for its reply.
 func (f fixture) do(r *request.Request) {
 	if f.backend.Admit(r) == nil && f.backend.Execute(r, enginetest.NewReply()) {
 		f.backend.Flush()
@@ -43,7 +44,8 @@ func (f fixture) do(r *request.Request) {
 	}
 }
 
-// choice admits a request, and describes its strategy or its refusal.
+// choice admits a request and returns a description of the chosen strategy or of the error.
+// Semicolons in lines separate the commands of a transaction.
 func (f fixture) choice(lines string) string {
 	switch err := f.backend.Admit(f.Request(strings.Split(lines, ";")...)); {
 	case err == request.ErrNeedsCoordinator:
@@ -92,6 +94,9 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 	})
 }
 
+// While a request is pending, a later request on the same connection may start only if it cannot
+// overtake the pending one. Writes may follow writes, and scripts may follow scripts in the same
+// partition.
 func TestAdmit_LetsARequestFollowOnlyThoseThatItCannotOvertake(t *testing.T) {
 	for pending, followers := range map[string]map[string]string{
 		"SET {a} 1":         {"SET {b} 2": "direct", "GET {a}": "not yet", "EVAL return 1 {a}": "not yet"},
@@ -99,7 +104,8 @@ func TestAdmit_LetsARequestFollowOnlyThoseThatItCannotOvertake(t *testing.T) {
 	} {
 		bubble.Run(t, pending, func(t *testing.T) {
 			f := newFixture(t, enginetest.Replicated(t))
-			for range 2 { // the window for pending scripts opens with each reply
+			// Each reply raises the number of scripts that the connection may have pending.
+			for range 2 {
 				f.do(f.Request("EVAL return 1 {a}"))
 			}
 			r := f.Request(pending)
@@ -120,6 +126,8 @@ func TestAdmit_LetsARequestFollowOnlyThoseThatItCannotOvertake(t *testing.T) {
 	}
 }
 
+// Write 2 of a stream arrives before write 1 and must be rejected. When it is retried after write
+// 1, it succeeds.
 func TestStream_RefusesAWriteBeforeItsPredecessor(t *testing.T) {
 	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
 		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,

@@ -9,13 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// maxEstimatedKeys limits the lookups of EstimateReply.
+// maxEstimatedKeys is the maximum number of keys that EstimateReply looks up.
 const maxEstimatedKeys = 16
 
 // EstimateReply implements request.Engine. It estimates the size of the stored values that a write
-// such as LPOP will return, from the average element of each key in this node's replicas. Scripts
-// and keys without a local replica count as zero. When in doubt, the estimate is low, because
-// a high one would delay a small request, whereas the session notices a low one.
+// such as LPOP will return, based on the average element size of each key in this node's replicas.
+// Scripts and keys without a local replica count as zero.
+//
+// The estimate deliberately errs on the low side. An overestimate would needlessly delay a small
+// request, whereas the session can detect an underestimate.
 func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	lookups := 0
 	add := func(key []byte, count int) (more bool) {
@@ -30,7 +32,8 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	}
 	for i := range r.Commands {
 		c := &r.Commands[i]
-		if !c.ReturnsData() && c.Spec.Tag != command.TagGet { // a GET in a transaction
+		// GET appears here when it is part of a transaction.
+		if !c.ReturnsData() && c.Spec.Tag != command.TagGet {
 			continue
 		}
 		count := requestedCount(c)
@@ -44,8 +47,8 @@ func (e *Engine) EstimateReply(r *request.Request) (bytes int) {
 	return bytes
 }
 
-// requestedCount returns how many elements a command asks for: the number after COUNT, or else the
-// last argument, as in LPOP key 10.
+// requestedCount returns the number of elements that a command requests. This is the argument after
+// COUNT if there is one, and otherwise the last argument, as in "LPOP key 10".
 func requestedCount(c *request.Command) int {
 	if !c.Spec.NeedsLimits(c.Args) {
 		return 1
@@ -60,7 +63,8 @@ func requestedCount(c *request.Command) int {
 	return max(count, 1)
 }
 
-// bytesOfElements returns the size of a string, or of count average elements of a collection.
+// bytesOfElements returns the size of the value at key if it is a string, or the estimated size of
+// count elements if it is a collection.
 func (e *Engine) bytesOfElements(key []byte, count int) int {
 	p := e.Partition(key)
 	if !p.IsOpen() {
@@ -79,7 +83,8 @@ func (e *Engine) bytesOfElements(key []byte, count int) int {
 	elements.View(&entry)
 	n := max(elements.Len(), 1)
 	each := int(entry.Bytes()) / n
-	if entry.Kind == store.KindList && each > request.PromptReplyBytes { // a pop takes one of the ends
+	// A pop removes the first or last element, which may be much smaller than the average.
+	if entry.Kind == store.KindList && each > request.PromptReplyBytes {
 		each = min(each, len(elements.At(0).Value), len(elements.At(n-1).Value))
 	}
 	return each * min(count, n)

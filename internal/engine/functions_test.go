@@ -49,7 +49,7 @@ func TestFunctionRestore_RestoresLibraries(t *testing.T) {
 	for _, test := range []struct {
 		loaded        []string
 		policy, reply string
-		result        int // of the function f afterwards
+		result        int // returned by function f after the restore
 		libraries     int
 	}{
 		{[]string{sameLibrary}, "APPEND", "-ERR Library one already exists", 2, 1},

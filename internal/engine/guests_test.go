@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// A queue worker's pops and acknowledgments are piggybacked on the lane of the scripts that use the
+// same keys. A script that runs while they are uncommitted must therefore not conflict with them,
+// and runs only once.
 func TestLane_RunsAScriptOnceBesideBlockedWorkers(t *testing.T) {
 	const (
 		push = "r('RPUSH', '{a}q', 1, 2)"
@@ -47,6 +50,8 @@ func TestLane_RunsAScriptOnceBesideBlockedWorkers(t *testing.T) {
 	}
 }
 
+// While a piggybacked BLPOP is in flight, a later BLPOP that would be a direct write must not
+// overtake it.
 func TestBLPop_DoesNotOvertakeAPopInTheLane(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
@@ -54,7 +59,7 @@ func TestBLPop_DoesNotOvertakeAPopInTheLane(t *testing.T) {
 		l.finish(2)
 		l.Send("BLPOP", "{a}q", 0)
 		l.appended(1)
-		l.other(2, "PERSIST", "{a}q") // later pops are direct writes
+		l.other(2, "PERSIST", "{a}q") // makes later pops direct writes
 		late := l.Harness.ConnectNative()
 		if got := late.One(late.TryRequest(late.Numbered(1, "BLPOP", "{a}q", "0"))); got.Status != wire.Busy {
 			t.Errorf("the second BLPOP has the status %v, want BUSY", got.Status)
@@ -77,7 +82,7 @@ func TestBLPop_BesideScriptsInACluster(t *testing.T) {
 			c := newNativeClient(h)
 			push("a", "b")
 			resptest.Check(t, c.do(1, "BLPOP", key, "0"), []any{key, "a"})
-			plain.Want(0, "PERSIST", key) // later pops are direct writes
+			plain.Want(0, "PERSIST", key) // makes later pops direct writes
 			resptest.Check(t, c.do(1, "BLPOP", key, "0"), []any{key, "a"})
 			resptest.Check(t, c.do(2, "BLPOP", key, "0"), []any{key, "b"})
 			push("c")
@@ -102,7 +107,7 @@ func TestBLPop_BesideScriptsInACluster(t *testing.T) {
 			plain.Want(2, "RPUSH", key, large)
 			push("rest")
 			c := newNativeClient(h)
-			c.session[8] = 1 // another session than above
+			c.session[8] = 1 // use a different session than the first step
 			pop := []string{"BLMPOP", "0", "1", key, "LEFT", "COUNT", "2"}
 			if got := c.do(1, pop...); !strings.HasPrefix(got, "BUSY") {
 				t.Fatalf("the first attempt returned %.80q, want BUSY", got)
@@ -113,6 +118,8 @@ func TestBLPop_BesideScriptsInACluster(t *testing.T) {
 	})
 }
 
+// A producer script pushes to a queue while a worker moves its elements to a list in another
+// partition. The worker's transactions should only rarely force the script to run again.
 func TestLane_RarelyRepeatsScriptsBesidePopsAcrossPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

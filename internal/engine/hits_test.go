@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// The numbers are those of Redis 8.
+// The expected counts were taken from Redis 8.
 func TestInfo_EachKeyOfAReadIsOneHitOrMiss(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.DoAll("SET s 12", "RPUSH l 1 2", "SADD {z}t a", "ZADD {z}z 1 a", "SET w_1 1")
@@ -37,8 +37,8 @@ func TestInfo_EachKeyOfAReadIsOneHitOrMiss(t *testing.T) {
 	}
 }
 
-// The replies in this file are those of Redis 8.8.
-
+// A command must count the same hits and misses whether it runs alone, in a transaction or in a
+// script. The expected counts were taken from Redis 8.8.
 func TestInfo_CountsTheHitsAndMissesOfRedis(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Do("XADD x 1-1 f v")

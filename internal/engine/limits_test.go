@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// entriesOf returns the number of log entries in all partitions.
+// entriesOf returns the total number of log entries across all partitions.
 func entriesOf(h *harness.Harness) (n uint64) {
 	for _, p := range h.Engine.Present() {
 		n += p.State().Index
@@ -39,12 +39,15 @@ func TestExec_WritesNoEntryIfItOnlyReads(t *testing.T) {
 		t.Errorf("reads have added %d entries to the log", added)
 	}
 
-	// Without an entry, it still notices the change of a watched key.
+	// A read-only transaction still detects a change to a watched key, even though it does not
+	// write an entry.
 	c.Want("+OK", "WATCH b")
 	h.Connect().Want("+OK", "SET b 3")
 	resptest.Check(t, exec(c, "GET a"), resptest.NilArray)
 }
 
+// A command that exceeds the output, memory or work limit must fail without modifying any data,
+// whether it runs alone, in a transaction or in a script.
 func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
 		c.OutputLimit = 64 << 10
@@ -71,7 +74,8 @@ func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 			"script":      `EVAL "redis.call('INCR', '{k}n') return redis.pcall(unpack(ARGV))" 0 ` + line,
 		} {
 			want := want
-			if way == "script" && strings.HasPrefix(line, "LRANGE") { // buffer-limit bounds the reads of a script
+			// Reads inside a script are bounded by buffer-limit instead of output-limit.
+			if way == "script" && strings.HasPrefix(line, "LRANGE") {
 				request = strings.Replace(request, "return redis", "return #redis", 1)
 				want = ":200"
 			}
@@ -89,7 +93,8 @@ func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 	}
 }
 
-// A node with tight limits either aborts a transaction, or executes it exactly like a node with generous limits.
+// This test runs random transactions on a node with tight limits. Each transaction must either be
+// aborted without any effect, or behave exactly as it does on a node with generous limits.
 func TestExec_LimitsRejectAllOrNothing(t *testing.T) {
 	commands := []string{
 		"INCR n", "LPUSH s x", "RPUSH l VALUE VALUE VALUE", "LPOP l", "LPOP l 40", "LTRIM l 1 -1", "LRANGE l 0 -1",
@@ -147,7 +152,7 @@ func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = limit }})
 	c := h.Connect()
 	request := "MULTI\r\n"
-	for _, key := range []string{"slow", "fast"} { // in two partitions
+	for _, key := range []string{"slow", "fast"} { // these keys are in different partitions
 		c.Do("HSET " + key + " f " + strings.Repeat("v", 1000))
 		request += "HGETEX " + key + " FIELDS 50" + strings.Repeat(" f", 50) + "\r\n"
 	}
@@ -183,7 +188,8 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	}
 }
 
-// A proxy gets its replies in native frames. A write must not take effect if its reply cannot be sent.
+// A proxy receives its replies in native frames, whose size is limited. A write must not take
+// effect if its reply would be too large to send.
 func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
 	const size = 400 << 10
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.Partitions = 1 }})

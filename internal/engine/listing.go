@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// executeListing executes the commands that list or count keys.
+// executeListing executes a command that lists or counts keys, such as KEYS, SCAN or DBSIZE. It
+// returns a nil task if the reply is already complete.
 func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, error) {
 	switch r.Commands[0].Spec.Tag {
 	case command.TagDBSize, command.TagRandomKey:
@@ -17,11 +18,13 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 			return c.afterBatches(r, out, c.list)
 		}
 	}
-	// The other commands, such as KEYS, look through whole partitions. That must not block other connections.
+	// The remaining commands, such as KEYS, scan whole partitions. They run as tasks so that they
+	// do not block other connections.
 	return c.engine.listLater(r, c.engine.batchesToList(r), c.list), nil
 }
 
-// list executes a command of executeListing, without waiting for transactions. It may run on any goroutine.
+// list writes the reply for executeListing, without waiting for prepared transactions. It may be
+// called on any goroutine.
 func (c *conn) list(r *request.Request, out *request.Reply) error {
 	e := c.engine
 	cmd := &r.Commands[0]
@@ -39,7 +42,8 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 		return e.SlotStats(out.W, cmd.Args, &r.Caller, listing)
 	case command.TagClusterScan:
 		listing.Redirects = true
-	case command.TagCountKeysInSlot, command.TagGetKeysInSlot: // any replica of the slot may answer
+	case command.TagCountKeysInSlot, command.TagGetKeysInSlot:
+		// Any replica of the slot can serve these commands.
 		listing = e.NewListing(true, false)
 	}
 	lister := e.NewLister(listing, r.Caller, c.client)
@@ -48,7 +52,8 @@ func (c *conn) list(r *request.Request, out *request.Reply) error {
 	return dataset.ClientError(err, lister.Args.Slot)
 }
 
-// afterBatches executes a request that lists or counts keys, after the batches that are pending now.
+// afterPrepared calls list once the cross-partition transactions that are currently prepared have
+// been resolved. If there are none, it calls list immediately and returns a nil task.
 func (c *conn) afterBatches(r *request.Request, out *request.Reply, list lister) (task, error) {
 	batches := c.engine.batchesToList(r)
 	if batches == nil {
@@ -57,10 +62,11 @@ func (c *conn) afterBatches(r *request.Request, out *request.Reply, list lister)
 	return c.engine.listLater(r, batches, list), nil
 }
 
-// lister writes the reply to a request that lists or counts keys.
+// A lister writes the reply to a request that lists or counts keys.
 type lister func(*request.Request, *request.Reply) error
 
-// listLater returns the task that waits for the batches, and then lists the keys.
+// listLater returns a task that waits for the given prepared transactions and then calls list. It
+// copies r, because the task runs after Execute has returned.
 func (e *Engine) listLater(r *request.Request, batches []partition.PendingBatch, list lister) task {
 	kept := new(request.Copy)
 	kept.Set(r)
@@ -75,7 +81,8 @@ func (e *Engine) listLater(r *request.Request, batches []partition.PendingBatch,
 	}
 }
 
-// batchesToList returns the pending batches that may change the result of a listing.
+// preparedWrites returns the prepared cross-partition transactions whose writes could affect the
+// result of a listing.
 func (e *Engine) batchesToList(r *request.Request) (batches []partition.PendingBatch) {
 	if r.FromReplicas {
 		return nil

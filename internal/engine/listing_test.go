@@ -21,8 +21,9 @@ func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 	c.Want([]any{"0", []any{}}, "SCAN 0 MATCH", "")
 }
 
-// A SCAN that runs on the event loop compares a bounded number of bytes. With many partitions, none of
-// them has enough keys to end a page.
+// A SCAN that runs on the event loop must limit the number of key bytes that it matches per page.
+// The limit has to apply across partitions, because with many partitions, none of them contains
+// enough keys to fill a page.
 func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 	const keys, length = 300, 50 << 10
 	for _, partitions := range []int{1, 256} {
@@ -47,7 +48,8 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 	}
 }
 
-// After a split, the old partition's table has copies of the moved entries for a while.
+// After a split, the old partition's table temporarily retains copies of the keys that have moved.
+// Listings must not include them.
 func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
 	h, _ := harness.NewWithPeer(t, harness.Options{})
 	h.Preload("stays", 1)
@@ -77,8 +79,8 @@ func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
 	h.Server.Slots.Store(before)
 }
 
-// A client that takes cursors for floating-point numbers sees every key, also in the last of as many partitions as
-// there can be, and while the table grows.
+// Some clients store cursors as floating-point numbers. Such a client must still see every key,
+// even with the maximum number of partitions and while the table is growing.
 func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
 	const keys = 3000
 	for _, partitions := range []int{1, 8, 4096} {

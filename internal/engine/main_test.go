@@ -13,14 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Every goroutine that a test of this package starts has ended with it.
+// TestMain runs the tests and then verifies that they have not leaked any goroutines.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
 	suite.CollectLessOften()
 	goleak.VerifyTestMain(m)
 }
 
-// onPolicies runs a test under each fsync policy, and checks that it leaves no client blocked.
+// onPolicies runs test once for each fsync policy, and checks that no clients are still blocked
+// afterward.
 func onPolicies(t *testing.T, test func(t *testing.T, h *harness.Harness)) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
@@ -31,7 +32,7 @@ func onPolicies(t *testing.T, test func(t *testing.T, h *harness.Harness)) {
 	}
 }
 
-// exec runs commands in a transaction, and returns the reply to EXEC.
+// exec runs commands in a MULTI/EXEC transaction and returns the reply to EXEC.
 func exec(c *harness.Conn, commands ...string) string {
 	c.T.Helper()
 	c.SendAll(slices.Concat([]string{"MULTI"}, commands, []string{"EXEC"})...)
@@ -42,7 +43,8 @@ func exec(c *harness.Conn, commands ...string) string {
 	return c.Receive()
 }
 
-// connectWithRights returns a connection of a new user with these ACL rules.
+// connectWithRules creates a user with the given ACL rules, and returns a connection that is
+// authenticated as that user.
 func connectWithRights(h *harness.Harness, rules string) *harness.Conn {
 	c := h.Connect()
 	c.Want("+OK", "ACL SETUSER restricted on nopass "+rules)
@@ -50,12 +52,12 @@ func connectWithRights(h *harness.Harness, rules string) *harness.Conn {
 	return c
 }
 
-// library returns the source of a library with one function.
+// library returns the source code of a function library that contains a single function.
 func library(name, function, body string) string {
 	return fmt.Sprintf("#!lua name=%s\nredis.register_function('%s', function(KEYS) %s end)", name, function, body)
 }
 
-// subscribeToAll returns a client that has subscribed to all channels.
+// subscribeToAll returns a connection that is subscribed to all channels.
 func subscribeToAll(h *harness.Harness) *harness.Conn {
 	c := h.Connect()
 	c.Want([]any{"psubscribe", "*", 1}, "PSUBSCRIBE *")
@@ -64,7 +66,8 @@ func subscribeToAll(h *harness.Harness) *harness.Conn {
 
 type message struct{ channel, payload string }
 
-// takeMessages returns all that a client of subscribeToAll has received, up to a marker that publisher sends.
+// takeMessages returns all messages that subscriber, a connection from subscribeToAll, has received
+// so far. It uses publisher to send a final marker message, and reads up to that marker.
 func takeMessages(subscriber, publisher *harness.Conn) (all []message) {
 	publisher.Want(1, "PUBLISH end", "")
 	for {
@@ -79,12 +82,13 @@ func takeMessages(subscriber, publisher *harness.Conn) (all []message) {
 	}
 }
 
-// newCluster opens three nodes that run Raft.
+// newCluster starts a three-node Raft cluster.
 func newCluster(t *testing.T) [3]*harness.Harness {
 	return harness.Cluster(t, harness.Options{Policy: wal.EverySec}, nil)
 }
 
-// leaderOf returns the leader of a partition. That of partition 0 is the coordinator of transactions.
+// leaderOf returns the node that leads a partition. The leader of partition 0 is also the
+// transaction coordinator.
 func leaderOf(nodes [3]*harness.Harness, partition int) *harness.Harness {
 	for _, h := range nodes {
 		if set := h.Node.PartitionSet(); set.Reader.Leads(set.Partitions()[partition]) {

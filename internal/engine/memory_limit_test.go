@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// Copies of a large collection can share memory while the node is running, but are loaded
+// separately after a restart. COPY must therefore be charged for the full size, so that the data
+// still fits within the memory limit after a restart.
 func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 	const limit = 4 << 20
 	var single, apart, chain string
@@ -41,7 +44,7 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 			if reply := c.Exchange(request); !strings.Contains(reply, "OOM ") {
 				t.Errorf("20 copies of 600 KB fit in 4 MiB: %.200q", reply)
 			}
-			c.Want("+OK", "RENAME {a}0 {b}0") // needs no memory
+			c.Want("+OK", "RENAME {a}0 {b}0") // RENAME does not need additional memory
 			c.Want("+OK", "SAVE")
 			options.FS = disk.CrashClone(nil)
 			before := h.Node.PartitionSet().Limiter.Usage.Data()
@@ -53,7 +56,8 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 	}
 }
 
-// compressedZeros returns a payload of DUMP for a list with one element, or a string, of 1 + 264 × runs zeros.
+// compressedZeros returns a compressed DUMP payload that expands to 1 + 264*runs zero bytes. The
+// value is a list with one element if list is true, and a string otherwise.
 func compressedZeros(list bool, runs int) string {
 	length := func(n int) string { return string([]byte{0x80, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}) }
 	lzf := "\x00\x00" + strings.Repeat("\xe0\xff\x00", runs)
@@ -64,6 +68,9 @@ func compressedZeros(list bool, runs int) string {
 	return string(rdb.Seal([]byte(raw+"\xc3"+length(len(lzf))+length(1+264*runs)+lzf), 10))
 }
 
+// No command may store a key or value that exceeds the size limits, because the data could then not
+// be restored. This includes values that are built by scripts or expanded from a compressed
+// payload.
 func TestWrites_StoreOnlyWhatARestoreAccepts(t *testing.T) {
 	const maxValue = 600_000
 	c := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.MaxValueBytes = maxValue }}).Connect()
@@ -85,7 +92,7 @@ func TestWrites_StoreOnlyWhatARestoreAccepts(t *testing.T) {
 	c.Want(keyError, "LPUSH", tooLong, "v")
 	c.Want("-EXECABORT...", "EXEC")
 
-	// Commands that cannot create the key accept it.
+	// Commands that cannot create the key accept an oversized key name.
 	c.Want(0, "DEL", tooLong)
 	c.Want(nil, "GET", tooLong)
 	c.Want("-ERR no such key", "RENAME", tooLong, "b")

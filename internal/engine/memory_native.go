@@ -18,19 +18,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A native MEMORY adds up the memory of the next keys of one partition. The node keeps nothing between these pages,
-// so a scan ends when its client stops asking.
+// A client scans memory usage with a series of native MEMORY requests. Each request returns one
+// page, which summarizes the next range of keys in a partition. The node does not keep any state
+// between pages, so a client can abandon a scan at any time.
 const (
-	memoryStepKeys = 32 // visited before the scan unlocks their stripe and yields
+	// memoryStepKeys is the number of keys that a scan visits before it releases the lock stripe
+	// and yields.
+	memoryStepKeys = 32
 	memoryPageKeys = 128 << 10
 	memoryPageTime = 100 * time.Millisecond
-	// memoryTurnWait is how long a page waits for the pages of other scans.
+	// memoryScanTimeout is the maximum time that a page waits for the pages of other scans to
+	// finish.
 	memoryTurnWait = time.Second
 )
 
 var tallies = sync.Pool{New: func() any { return keystats.NewTally() }}
 
-// scanMemory returns the task of a native MEMORY.
+// scanMemory returns the task that computes one page for a native MEMORY request.
 func (e *Engine) scanMemory(r *request.Request) (task, error) {
 	body := r.Query.Memory
 	delegated, err := e.Users.Delegated(r.Rights().Name, body.Rules)
@@ -39,7 +43,7 @@ func (e *Engine) scanMemory(r *request.Request) (task, error) {
 	}
 	user := r.Rights().Narrow(delegated)
 	return func(later *request.Reply) error {
-		later.Waited = true // it is slow on purpose
+		later.Waited = true // the scan is throttled deliberately
 		p := e.Partitions[e.Slots.Load().OfSlot(body.Slot)]
 		if _, err := e.AwaitReadBarrier(p); err != nil {
 			return err
@@ -54,7 +58,9 @@ func (e *Engine) scanMemory(r *request.Request) (task, error) {
 	}, nil
 }
 
-// memoryPage writes the reply. It fails if a split or a move has taken keys out of the table meanwhile.
+// memoryPage scans the next keys of p and writes their statistics to out. Only keys that user may
+// inspect are included. It fails if a split or a replica move removes keys from the table during
+// the scan.
 func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user *auth.User, out *request.Reply) error {
 	grant, err := e.Leadership.BeginRead(p, wire.Local, 0, nil)
 	if err != nil {
@@ -65,7 +71,8 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 	if first != body.Slot {
 		return wire.Errorf(wire.Unavailable, "this node knows no partition that starts at slot %d", body.Slot)
 	}
-	// Each table has its own hash function, and so its own order of keys.
+	// Each table has its own hash function, and therefore its own key order. The client's cursor is
+	// valid only for the table that issued it, so the scan restarts if the table has changed.
 	nodeID, _ := e.Node.Identity()
 	page := keystats.Page{LastSlot: last, Table: uint32(p.Table.Hash(fmt.Append(nil, nodeID, last)))}
 	if page.Table == body.Table {

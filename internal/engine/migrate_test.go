@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// The target server acknowledges the first of two keys and then stops responding. MIGRATE must
+// delete only the key that was acknowledged.
 func TestMigrate_KeepsKeysWithoutConfirmation(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -21,7 +23,7 @@ func TestMigrate_KeepsKeysWithoutConfirmation(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_, _ = io.WriteString(conn, "+OK\r\n+OK\r\n") // to SELECT and the first key
+			_, _ = io.WriteString(conn, "+OK\r\n+OK\r\n") // replies to SELECT and the first RESTORE
 			go func() {
 				_, _ = io.Copy(io.Discard, conn)
 				conn.Close()

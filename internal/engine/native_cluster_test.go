@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// Every kind of native read must wait for its read barrier. The test covers a barrier that
+// succeeds, one that fails, and one that completes after the request's deadline.
 func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
@@ -58,8 +60,8 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 	}
 }
 
-// One leave for each partition of a batch; keys of partitions that cannot be read get
-// their own status.
+// A GETBATCH requests one read barrier for each partition that it uses. Keys in partitions that
+// cannot be read get their own error status, without failing the other keys.
 func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
@@ -126,7 +128,7 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 		c.TryRequest(wire.Request{Op: wire.OpWriteBatch,
 			Body: harness.WriteBatchBody(put(key), put(other), put("{"+key+"}2"))})
 		p.Fail(fault, 0)
-		p.Commit(1) // the part of the other partition
+		p.Commit(1) // commit the entry of the other partition
 		c.Poll()
 		items := harness.ItemResults(t, c.One(c.Frames()))
 		if items[0].Status != want || items[1].Status != wire.OK || items[2].Status != want {
@@ -147,6 +149,8 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	}
 }
 
+// In a cluster, each page of a native scan contains keys from only the partition named by the
+// cursor, because the next partition may have a different leader.
 func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.AutoComplete(t, rand.New(rand.NewPCG(3, 4)))
@@ -195,7 +199,8 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 			t.Fatalf("from partition %d to cursor %x", at, cursor)
 		}
 	}
-	if len(pages) != 8 || keys != 50+100+0+100+0+50 { // partitions 1, 2, (4,) 5 and 7
+	// Partitions 1, 2, 5 and 7 contribute keys. Partition 4 is led by another node.
+	if len(pages) != 8 || keys != 50+100+0+100+0+50 {
 		t.Errorf("%d partitions, %d keys", len(pages), keys)
 	}
 	harness.WantReply(t, "a cursor from elsewhere",
@@ -203,6 +208,8 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 	harness.WantReply(t, "COUNT", c.Call(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, int64(keys))))
 }
 
+// A receipt reports the guarantees that a request actually received: the consistency level or
+// acknowledgments, the Raft term, and the log index that the reply reflects.
 func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.Change(func() { p.HasLease = true })
@@ -264,6 +271,8 @@ func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 	}
 }
 
+// Every kind of native write must store its idempotency key in each of its log entries. Invalid
+// idempotency keys are rejected.
 func TestNative_SessionsGoIntoEntries(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
@@ -293,7 +302,7 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 		seq := uint64(i + 1)
 		p.Entries = nil
 		c.TryRequest(with(req, seq, seq-1))
-		_, writes := p.Waiting() // a batch has one for each partition
+		_, writes := p.Waiting() // a WRITEBATCH has one entry per partition
 		p.Commit(writes)
 		c.Poll()
 		if r := c.One(c.Frames()); r.Status > wire.VersionMismatch {
@@ -318,13 +327,14 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 		}
 	}
 	id[0] = 0xff
-	// so a client continues with a new session
+	// SESSION_EXPIRED makes the client continue with a new session.
 	if r := c.One(c.TryRequest(with(plain, 1, 0))); r.Status != wire.SessionExpired {
 		t.Errorf("from the far future: %+v", r)
 	}
 }
 
-// The permission is for the old partition, so every kind of read has to be repeated.
+// A read barrier is valid only for the partition for which it was requested. If that partition is
+// split while a read is waiting, the read must fail so that the client retries it.
 func TestNative_ReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()

@@ -125,6 +125,8 @@ func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
 	})
 }
 
+// The items of a batch span all partitions, but writes to the same key must be applied in order,
+// and the results must be returned in request order. A malformed item rejects the whole batch.
 func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 	const keys = 200
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
@@ -133,7 +135,8 @@ func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 		}
 		var items []harness.WriteItem
 		gets := wire.BeginBatch(nil)
-		for i := range keys { // over all partitions, each key twice: the later one wins
+		// Write each key several times. The last write must win.
+		for i := range keys {
 			items = append(items, put(fmt.Sprint("key-", i), "early"),
 				put(fmt.Sprint("key-", (i*7)%keys), fmt.Sprint("late-", (i*7)%keys)))
 			gets = wire.AppendSized(gets, fmt.Sprint("key-", i))
@@ -189,7 +192,9 @@ func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 	})
 }
 
-// The keys of a batch pass through a pipeline of three groups, which prefetches only if there is much data.
+// GETBATCH processes its keys in a three-stage pipeline, which prefetches only if the node holds
+// enough data. This test enables prefetching and tries every batch size below 30, to cover filling
+// and draining the pipeline.
 func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("ballast", 2*harness.PrefetchBytes)
@@ -247,7 +252,8 @@ func TestNative_ScansFindEveryKeyOnce(t *testing.T) {
 		harness.WantReply(t, "COUNT", c.Call(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, 2*keys)))
 		harness.WantReply(t, "FLUSH", c.Call(wire.OpFlush, 0, nil), wire.OK, "")
 		harness.WantReply(t, "COUNT", c.Call(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, 0)))
-		for _, cursor := range []uint64{1, 1<<48 - 1, 1 << 48, 1 << 60, 1<<64 - 1} { // nobody gave these
+		// Cursors that the server never issued must be harmless.
+		for _, cursor := range []uint64{1, 1<<48 - 1, 1 << 48, 1 << 60, 1<<64 - 1} {
 			if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, cursor, 10, "")); r.Status != wire.OK {
 				t.Errorf("cursor %d: %v", cursor, r.Status)
 			}

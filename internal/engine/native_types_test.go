@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// putOther stores a value that is not a byte string. No command can create one yet.
+// putOther stores a value whose type is not string directly in the table, bypassing the log.
 func putOther(h *harness.Harness, key string) {
 	p := h.Engine.Partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
@@ -62,7 +62,8 @@ func TestNative_ReadsRefuseValuesOfOtherTypes(t *testing.T) {
 	}
 }
 
-// A replica that may no longer be read must not tell the type of a value either.
+// A WRONG_TYPE error reveals something about a key, so a replica may return it only if the read
+// barrier succeeds.
 func TestNative_TypeErrorNeedsPermissionToRead(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()

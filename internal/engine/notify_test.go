@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// Each line of testdata/events.txt contains a command and the keyspace events that Redis emits for
+// it. The same commands must emit the same events here.
 func TestKeyspaceEvents_CommandsCauseTheEventsOfRedis(t *testing.T) {
 	recorded, err := os.ReadFile("testdata/events.txt")
 	if err != nil {
@@ -25,7 +27,7 @@ func TestKeyspaceEvents_CommandsCauseTheEventsOfRedis(t *testing.T) {
 		args := strings.Fields(request)
 		for i, word := range args {
 			if len(word) == 1 && "a" <= word && word <= "z" {
-				args[i] = "{one}" + word // all keys in one partition
+				args[i] = "{one}" + word // keep all keys in one partition
 			}
 		}
 		c.Do(args)

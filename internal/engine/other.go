@@ -11,16 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file has the requests that are not about given keys: flushes, libraries of functions, and requests that only
-// wait. Listings are in listing.go.
+// This file handles the requests that do not operate on specific keys, such as flushes and
+// FUNCTION, and the requests that only wait. Commands that list keys are in listing.go.
 
-// task is the part of a request that may block. It runs on a separate goroutine, and writes the deferred reply.
-// After an error, the reply is dropped.
+// A task is the part of a request that may block. It runs on its own goroutine and writes the
+// deferred reply. If it returns an error, anything that it has written is discarded and the client
+// receives the error instead.
 type task func(later *request.Reply) error
 
-// executeOther executes a request of strategyOther.
+// executeOther executes a request with strategyOther. If the request cannot be completed
+// immediately, executeOther starts a task in the background and returns true.
 func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
-	var rest task // is nil if the reply is complete
+	var rest task // nil if the reply is already complete
 	switch {
 	case r.Form == request.NativeQuery:
 		rest, out.Err = c.executeQuery(r, out)
@@ -49,7 +51,8 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	return true
 }
 
-// taskStep is the request.Step of a task.
+// taskStep is the request.Step of a task's deferred reply. It decrements the connection's count of
+// pending requests.
 type taskStep struct{ conn *conn }
 
 func (s taskStep) Resume(*request.Reply, int64) (complete bool) {
@@ -79,8 +82,10 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	}), nil
 }
 
-// inEpoch returns a task that this node keeps trying at other nodes, although it need not lead any group. It must
-// not outlast the users that have allowed it: see auth.Users.Epoch.
+// inEpoch wraps work in a task whose context is canceled when the current epoch of the user
+// configuration ends; see auth.Users.Epoch. Such work keeps retrying against other nodes, even if
+// this node does not lead any group, so it could otherwise outlive the permissions that authorized
+// it.
 func (e *Engine) inEpoch(work func(context.Context, *request.Reply) error) task {
 	ctx, cancel := e.Users.InEpoch(e.Ctx)
 	return func(later *request.Reply) error {
@@ -131,7 +136,7 @@ func (e *Engine) swapDatabases(r *request.Request, out *request.Reply) (task, er
 	}), nil
 }
 
-// idempotencyKeyOf returns nil if the request has none.
+// idempotencyKeyOf returns a copy of the request's idempotency key, or nil if it does not have one.
 func idempotencyKeyOf(r *request.Request) *command.Session {
 	if r.Repeatable {
 		return new(r.Session)
@@ -139,7 +144,7 @@ func idempotencyKeyOf(r *request.Request) *command.Session {
 	return nil
 }
 
-// manageFunctions executes a subcommand of FUNCTION.
+// manageFunctions returns the task that executes a subcommand of FUNCTION.
 func (e *Engine) manageFunctions(r *request.Request) task {
 	call := functions.Call{
 		Name:       r.Commands[0].Spec.Name,

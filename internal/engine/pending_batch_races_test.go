@@ -25,10 +25,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A batch is prepared and acknowledged while a read waits for its stripe.
-// It uses the real clock, because a read that waits for a stripe would stop a simulated one.
+// A cross-partition transaction is prepared, and could thus be acknowledged, while a read is
+// blocked on a lock stripe. The read must notice the transaction's key locks after it acquires the
+// stripe, and return the new value.
+//
+// The test uses the real clock, because a goroutine that is blocked on a stripe would stall a
+// simulated clock.
 func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
-	l := newLockedPartition(t) // not parallel: it looks for the reader among all goroutines
+	// This test is not parallel, because it searches the stacks of all goroutines for the reader.
+	l := newLockedPartition(t)
 	l.send("MSET #a old #b old").WantNext("+OK")
 	table := l.partition.Table
 	stripe := table.Stripe(table.Hash([]byte(l.tag + "a")))
@@ -43,12 +48,13 @@ func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
 	l.id.Counter++
 	l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
 	stripe.Unlock()
-	l.send("INCR #free").WantNext(1) // it passes through the log, so the read has had its chance
+	// This write goes through the log, which gives the read time to complete too early.
+	l.send("INCR #free").WantNext(1)
 	l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
 	reading.WantNext([]any{"new", "old"})
 }
 
-// noCopies is a remote.Workspace that drops the values.
+// noCopies is a remote.Workspace that discards the fetched values.
 type noCopies struct{}
 
 func (noCopies) Table() *store.Table { return nil }
@@ -57,6 +63,8 @@ func (noCopies) BeginSlowStep() error { return nil }
 
 func (noCopies) Replace(string, int, func() error) error { return nil }
 
+// A two-step read first copies its keys and then confirms that they are unchanged. The confirmation
+// must detect every kind of intervening change, including a key that was created and deleted again.
 func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -72,7 +80,7 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 				view.Begin()
 				var err error
 				version, _, err = view.Copy(1, key, l.Node.Now())
-				return err == nil // a slow machine may exceed the view's patience
+				return err == nil // on a slow machine, the view may time out
 			})
 			meanwhile()
 			got, err := view.Confirm([]remote.Read{{Key: key, Partition: 1, Version: version}}, false, wire.Linearizable)
@@ -101,7 +109,8 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 	})
 }
 
-// The first attempt changes the branch that a second execution would take.
+// The first attempt of this script changes its own input, so a second execution would write to a
+// different partition. A retry must return the stored reply instead of running the script again.
 func TestJobAcross_IsNotRepeatedInAnotherBranch(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -120,7 +129,8 @@ return n`
 	})
 }
 
-// Side by side, each would get some partitions and wait for the others.
+// A flush must wait for a job that has reserved whole partitions. If both ran concurrently, each
+// could acquire some of the partitions and then wait for the others.
 func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -130,7 +140,8 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 		suite.Eventually(t, "a flush succeeds", flush)
 
 		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(noCopies{})
-		defer view.End() // only then, as for an endless script
+		// The reservation is held until the test ends, as it would be by an endless script.
+		defer view.End()
 		view.Begin()
 		view.Reserve(&remote.LockRequest{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
 		before := n.Transactions().Coordinator.Stats()
@@ -146,9 +157,13 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 	})
 }
 
+// A listing needs to reserve partitions 0 and 1, but partition 1 is already reserved. While the
+// listing waits, it must not block writes to partition 0.
 func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		servers := newCluster(t) // not parallel: it looks for the listing among all goroutines
+		// This test is not parallel, because it searches the stacks of all goroutines for the
+		// listing.
+		servers := newCluster(t)
 		var views [2]*remote.View
 		for i := range views {
 			views[i] = remote.NewClient(servers[i].Engine.Dataset, func() {}).NewView(noCopies{})
@@ -209,7 +224,8 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		}
 
 		first.Node.HandOver(t.Context())
-		inTime := time.Since(began) < reserve.Longest/4 // on a slower machine, it may expire first
+		// On a slow machine, the reservation may expire before the coordinator has changed.
+		inTime := time.Since(began) < reserve.Longest/4
 		suite.Eventually(t, "the reservation ends",
 			func() bool { return !other.PartitionSet().Partitions()[partition].WriteLocked() })
 		if inTime && time.Since(began) >= reserve.Longest {
@@ -218,7 +234,9 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 	})
 }
 
-// No version shows that a key was created, so only a reservation protects a listing.
+// Version checks cannot detect that a new key has been created, so a listing is protected only by
+// its reservation. A commit that claims a reservation that it does not hold must fail with a
+// conflict.
 func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -14,20 +14,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// lockedPartition is a partition's leader, at which the test acts as the coordinator.
+// lockedPartition is the leader of partition 1 in a real cluster. The test plays the role of the
+// two-phase commit coordinator, so that it can leave a transaction prepared, with its keys locked,
+// for as long as it needs.
 type lockedPartition struct {
 	*harness.Harness
 	partition *partition.Partition
-	tag       string // of its keys
+	tag       string // hash tag of keys in the partition
 	id        txn.ID
 }
 
 func newLockedPartition(t *testing.T) *lockedPartition {
-	h := leaderOf(newCluster(t), 1) // the real coordinator looks only at partition 0
+	// Use partition 1, because the real coordinator monitors only partition 0.
+	h := leaderOf(newCluster(t), 1)
 	return &lockedPartition{Harness: h, partition: h.Engine.Present()[1], tag: "{" + h.KeyIn(1) + "}",
 		id: txn.ID{Epoch: 1}}
 }
 
+// participate sends a two-phase commit message to the partition, and fails the test unless the
+// verdict is Yes.
 func (l *lockedPartition) participate(m txn.Message) {
 	l.T.Helper()
 	done := make(chan error, 1)
@@ -45,7 +50,8 @@ func (l *lockedPartition) participate(m txn.Message) {
 	}
 }
 
-// prepare prepares a batch that finds the key "absent" absent, sets "a" to "new" and pushes "new" to "list".
+// prepare prepares a transaction that checks that the key "absent" does not exist, sets "a" to
+// "new", and pushes "new" to "list".
 func (l *lockedPartition) prepare() {
 	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Check([]byte(l.tag+"absent"), 0)
@@ -56,14 +62,17 @@ func (l *lockedPartition) prepare() {
 	l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
 }
 
-// send starts a pipeline on a new connection. Semicolons separate the commands, and # stands for the hash tag.
+// send sends a pipeline on a new connection and returns that connection. Commands are separated by
+// semicolons, and # is replaced with the partition's hash tag.
 func (l *lockedPartition) send(commands string) *resptest.Client {
 	c := l.Dial()
 	c.SendAll(strings.Split(strings.ReplaceAll(commands, "#", l.tag), "; ")...)
 	return c
 }
 
-// A batch is acknowledged before FINISH. So each request that begins while it is pending must see its writes.
+// A cross-partition transaction is acknowledged to its client before FINISH is applied. Any request
+// that starts while the transaction is prepared must therefore wait for it and see its writes.
+// Requests on other keys must not be delayed.
 func TestPendingBatch_RequestsOnItsKeysWaitAndOthersGoOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -74,7 +83,8 @@ func TestPendingBatch_RequestsOnItsKeysWaitAndOthersGoOn(t *testing.T) {
 			reset.WantNext(resptest.AnyInt, "+OK", 1)
 			l.prepare()
 			waiting := l.send(commands)
-			// These pass through the log, so the waiting request has had its chance to run too early.
+			// These commands go through the log, which gives the waiting request time to run too
+			// early.
 			l.send("INCR #free; GET #absent; INCR #free; GET #b").WantNext(1, nil, 2, "old")
 			l.send(`EVAL "return redis.call('INCR', KEYS[1])" 1 #free`).WantNext(3)
 			l.send("READONLY; GET #a").WantNext("+OK", "old")

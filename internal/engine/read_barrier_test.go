@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// wantReadBarriers checks which partitions were asked for a read barrier since the last call.
+// wantReadBarriers checks that, since the last call, read barriers were requested for exactly the
+// given partitions, in that order.
 func wantReadBarriers(p *harness.Peer, t *testing.T, partitions ...int) {
 	t.Helper()
 	var got []int
@@ -26,6 +27,9 @@ func wantReadBarriers(p *harness.Peer, t *testing.T, partitions ...int) {
 	}
 }
 
+// A pipeline of 100 reads on three partitions needs only one read barrier per partition. The
+// replies must stay in order even if the barriers complete out of order. The test runs with and
+// without prefetching.
 func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 	for _, ballast := range []int{1, 2 * harness.PrefetchBytes} {
 		h, p := harness.NewWithPeer(t, harness.Options{})
@@ -86,12 +90,14 @@ func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 	}
 }
 
+// A read cannot use a barrier that was requested before the read was completely received, because
+// it could miss a write that was acknowledged in between.
 func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
 	get := resptest.Commands("GET " + h.KeyIn(0))
 	c.TryRaw(get + get + get[:9])
-	c.TryRaw(get[9:] + get) // while the first two wait
+	c.TryRaw(get[9:] + get) // arrives while the first two reads are waiting
 	for range 2 {
 		wantReadBarriers(p, t, 0)
 		p.Grant(0, nil)
@@ -119,7 +125,8 @@ func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
 	resptest.Check(t, c.Ready(), nil, "1")
 }
 
-// Otherwise a write between the read barrier and the subscription would be neither read nor announced.
+// A read that follows SUBSCRIBE needs a new barrier. Otherwise, a write between the old barrier and
+// the subscription would be missed by both the read and the subscription.
 func TestReadBarrier_CoversNoReadBehindASubscription(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -142,7 +149,8 @@ func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
 	}
 }
 
-// The client may have read a write at a follower that the leader has not applied yet.
+// A session read that another node has forwarded is upgraded to a lease read, because the client
+// may already have seen a write on a follower that the leader has not applied yet.
 func TestReadBarrier_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	h.Connect().Try("CONFIG SET read-consistency session")
@@ -175,7 +183,8 @@ func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
 	}
 }
 
-// A barrier that needed no wait may rest on the age of the data, which grows while the client is slow.
+// A barrier that was granted without waiting may depend on how fresh the data was at that moment.
+// If a slow client then pauses the pipeline, the remaining reads need a new barrier.
 func TestReadBarrier_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()

@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// The steps share one cluster, each with client sessions of its own.
+// This test checks that a retry with the same idempotency key returns the original reply and does
+// not execute the write again. The steps share one cluster, but each uses its own client sessions.
 func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -138,8 +139,10 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 	})
 }
 
-// A client may repeat a script after the node was restarted with a peer address. A standalone node stores the reply
-// with the first declared key, or in partition 0. A cluster stores it with the first key that the script uses.
+// A client may retry a script after a standalone node has been restarted with a peer address. The
+// two modes store the reply in different places: a standalone node uses the partition of the first
+// declared key, or partition 0, whereas a cluster uses the first key that the script accesses. The
+// script must still not run twice.
 func TestScript_RetryAfterARestartWithAPeerAddressIsNotExecutedAgain(t *testing.T) {
 	for _, declaresKey := range []bool{false, true} {
 		disk := vfs.NewMem()
@@ -168,8 +171,9 @@ func TestScript_RetryAfterARestartWithAPeerAddressIsNotExecutedAgain(t *testing.
 	}
 }
 
-// A client of the client port whose leader was killed repeats its BLPOP at the next one. The list is empty
-// by then, because the element was removed for it.
+// After the leader is killed, a native client retries its BLPOP on the new leader. The list is
+// empty by then, because the first attempt removed the element, so the retry must return the stored
+// reply.
 func TestNative_RepeatedPopGetsTheSameElement(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		harness.WantReply(t, "push", c.RoundTrip(harness.Command(0, 2, "RPUSH", "jobs", "a")), wire.OK, ":1\r\n")
@@ -181,9 +185,9 @@ func TestNative_RepeatedPopGetsTheSameElement(t *testing.T) {
 	})
 }
 
-// A node that takes over from a killed leader does not know the leader's scripts. An EVALSHA that the
-// client repeats there must not get NOSCRIPT if it
-// was executed, because EVAL follows that.
+// A node that takes over from a killed leader does not have that leader's script cache. If a
+// retried EVALSHA has already been executed, it must return the stored reply rather than NOSCRIPT,
+// because the client would react to NOSCRIPT by running the script again with EVAL.
 func TestNative_RepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		scripts := c.Harness.Connect()

@@ -23,7 +23,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// tablesOf returns everything that the tables have about each key.
+// tablesOf returns a map from each key on the node to a description of its type, version, expiry
+// and value.
 func tablesOf(h *harness.Harness) map[string]string {
 	all := map[string]string{}
 	for _, p := range h.Engine.Present() {
@@ -39,8 +40,10 @@ func tablesOf(h *harness.Harness) map[string]string {
 	return all
 }
 
-// Each command of the conformance files runs in a transaction that needs a workspace. PING lets its direct
-// attempt commit. ECHO has it undone, so that a job executes the command a second time.
+// An in-place attempt, an ordinary job, and a replay of the log must all have the same effect. The
+// test runs each command of the conformance files in a transaction that needs a workspace. With
+// PING in the transaction, the in-place attempt commits. With ECHO, the attempt is rolled back and
+// the command runs again as a job.
 func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 	t.Parallel()
 	var commands, undone uint64
@@ -75,7 +78,8 @@ func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 			t.Errorf("%d keys before the restart, %d after it", len(before), len(after))
 		}
 	})
-	if undone > commands/2 { // errors of commands are left to jobs
+	// Some rollbacks are expected, because a command that fails is run again as a job.
+	if undone > commands/2 {
 		t.Errorf("%d of %d attempts were undone", undone, commands)
 	}
 }
@@ -87,7 +91,9 @@ func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T)
 	t.Run("run", func(t *testing.T) {
 		h := harness.New(t, options)
 		conn := h.Connect()
-		for score := range 2 { // the first call is a job, which compiles the script
+		// Run the script twice, because the first call has to compile it and therefore runs as a
+		// job.
+		for score := range 2 {
 			const script = `"redis.call('DEL', 'z') redis.call('ZADD', 'z', ARGV[1], ARGV[2])"`
 			conn.Exchange(resptest.Inline(fmt.Sprintf("EVAL %s 1 z %d %s", script, score, strings.Repeat("m", 2000))))
 		}
@@ -98,16 +104,21 @@ func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T)
 	}
 }
 
-// writeThen writes keys of several partitions and publishes. Then it counts to ARGV[1].
+// writeThen is a script that writes keys in several partitions, publishes a message, and then
+// counts to ARGV[1] in order to take a controllable amount of time.
 const writeThen = `redis.call('INCR', 'n') redis.call('RPUSH', 'list', 'x') redis.call('DEL', 'old')
 redis.call('PUBLISH', 'news', 'x')
 for i = 1, tonumber(ARGV[1]) do end
 return redis.call('GET', 'n')`
 
+// A long script is rolled back and run again as a job. Its keyspace events, messages and command
+// statistics must appear only once.
 func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 	for name, test := range map[string]struct {
-		count  int
-		undone uint64 // at least; a pause of the process can undo a short script, too
+		count int
+		// undone is a minimum, because a pause of the process can cause even a short script to be
+		// rolled back.
+		undone uint64
 	}{"short": {1, 0}, "long": {300_000, 1}} {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{})
@@ -125,7 +136,8 @@ func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 			for _, m := range takeMessages(subscriber, c) {
 				channels = append(channels, strings.TrimPrefix(m.channel, "__keyevent@0__:"))
 			}
-			slices.Sort(channels) // a job's partitions are applied in the order of their numbers
+			// The order may vary, because a job's writes are applied in partition order.
+			slices.Sort(channels)
 			if want := []string{"del", "incrby", "news", "rpush"}; !slices.Equal(channels, want) {
 				t.Errorf("the subscriber got messages on %q, want %q", channels, want)
 			}
@@ -139,7 +151,7 @@ func TestInPlaceAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
 	c := h.Connect()
 	const script = "redis.call('SET', 'filler', string.rep('x', 50000)) return redis.call('INCR', 'n')"
 	c.Do("SCRIPT", "LOAD", script)
-	// One pipeline writes more than the log's queue takes.
+	// The pipeline writes more data than the log's queue can hold.
 	replies := strings.Fields(c.Exchange(strings.Repeat(resptest.Command("EVAL", script, "0"), 200)))
 	for i, reply := range replies {
 		if reply != fmt.Sprint(":", i+1) {
@@ -151,7 +163,8 @@ func TestInPlaceAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
 	}
 }
 
-// Scripts lock undeclared keys in opposite orders, beside readers of both keys.
+// Concurrent scripts lock two undeclared keys in opposite orders, while the same connections read
+// both keys. The scripts must not deadlock, and no read may observe a partially executed script.
 func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	const move = "redis.call('DECR', ARGV[1]) redis.call('INCR', ARGV[2]) return 1"
@@ -180,13 +193,16 @@ func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
 		c := h.Connect()
 		c.Do("SCRIPT", "LOAD", writeThen)
 		countTo := func(n int) {
-			synctest.Wait() // an attempt that meets the lock of another goroutine does not count as wasted
+			// Wait for other goroutines, because an attempt that finds a key locked does not count
+			// toward the backoff.
+			synctest.Wait()
 			c.Do("EVAL", writeThen, 0, n)
 		}
 		for range 5 {
 			countTo(150_000)
 		}
-		// The attempts were runs 1, 2 and 5. The last one is followed by four jobs.
+		// Because of the backoff, only runs 1, 2 and 5 were attempted in place. After the third
+		// failure, the next four runs skip the attempt.
 		before := h.Engine.UndoneAttempts()
 		for range 100 {
 			countTo(1)
@@ -197,8 +213,9 @@ func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
 	})
 }
 
-// A restart checks the session of an entry at the entry's time. The attempt must not use the older time of
-// an idle partition instead.
+// When the log is replayed after a restart, each entry's session is checked against the entry's
+// timestamp. An in-place attempt must use that same time, rather than the older clock of an idle
+// partition. Otherwise, it could acknowledge a write that is lost on restart.
 func TestInPlaceAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testing.T) {
 	options := harness.Options{Dir: "/data", FS: vfs.NewMem(), Policy: wal.Never}
 	var before map[string]string
@@ -219,12 +236,14 @@ func TestInPlaceAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testin
 	}
 }
 
+// A script late in a slow pipeline must compute expiry times from the current time, not from the
+// time at which the pipeline arrived.
 func TestInPlaceAttempt_LongPipelineDoesNotShortenExpiryTimes(t *testing.T) {
 	var h *harness.Harness
 	passes := false
 	h = harness.New(t, harness.Options{Server: func(o *server.Options) {
 		clock := o.Clock
-		o.Clock = func() time.Time { // each TIME takes 20 ms
+		o.Clock = func() time.Time { // each reading advances the clock by 20 ms
 			if passes {
 				h.Clock.Advance(20 * time.Millisecond)
 			}

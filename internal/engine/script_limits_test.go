@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// A script that calls KEYS blocks other writes while it runs. If it runs for too long, it is
+// aborted and its writes are discarded.
 func TestEval_ThatListsKeysCannotStopWritesForLong(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Engine.SetTimeouts(0, 20*time.Millisecond)
@@ -60,6 +62,8 @@ func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
 	}
 }
 
+// An endless script is aborted once another request has to wait for it, either in its lane or for
+// one of the limited slots in which slow scripts run.
 func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 	const loop = "for i = 1, tonumber(ARGV[1]) do end return 1"
 	for name, test := range map[string]struct {
@@ -80,8 +84,9 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 			h.AwaitScripts(test.endless)
 			h.Engine.SetTimeouts(10*time.Millisecond, 0)
 
-			// An endless script takes its slot only when it has run for a while. Until then, this one may get it.
-			// A short script needs no slot, so the loop grows until it is slow on this machine.
+			// An endless script acquires its slot only after it has run for a while, so this script
+			// may get the slot first and has to be retried. Short scripts do not need a slot, so
+			// the loop is made longer until it counts as slow on this machine.
 			c := h.Connect()
 			iterations := 10_000
 			suite.Eventually(t, "the end of an endless script", func() bool {
@@ -108,6 +113,8 @@ func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
 	harness.WantReply(t, "its write", c.Call(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
 }
 
+// The memory that a script's commands retain, such as messages, key names and written values,
+// counts against buffer-limit. It must be released when the script is aborted.
 func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
 		c.MaxValueBytes = 1 << 20
@@ -124,7 +131,7 @@ func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 		c.Want("-ERR the request needs more memory than buffer-limit...", "EVAL", source, 0)
 		c.Want(0, "DBSIZE")
 		c.Want("+OK", "SCRIPT FLUSH")
-		if used := h.Server.Buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
+		if used := h.Server.Buffers.Used(); used > idle+1<<10 { // allow for an entry in the slow log
 			t.Errorf("%s: %d bytes stay charged", call, used-idle)
 		}
 		idle = h.Server.Buffers.Used()
@@ -159,6 +166,8 @@ func TestScript_DeletesMoreDataThanItsBudgetHolds(t *testing.T) {
 	}
 }
 
+// A script may exceed its usual memory budget in order to hold stored values that it has read. This
+// allowance does not apply to read-only users, or to values that the script builds itself.
 func TestScript_BorrowsNothingForAReaderOrForMadeUpValues(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("k", 1<<20)

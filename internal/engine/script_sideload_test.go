@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// fillLarge repeats a command, with each number below n in the place of %d.
+// fillLarge executes command n times, substituting the numbers 0 to n-1 for its format verb.
 func fillLarge(c *harness.Conn, command string, n int) {
 	var b strings.Builder
 	for i := range n {
@@ -22,10 +22,12 @@ func fillLarge(c *harness.Conn, command string, n int) {
 	c.Exchange(b.String())
 }
 
-// A node with several partitions answers like a node with one, also after a power cut. Its log gets no
-// whole collections.
+// Commands that move or copy large collections between partitions must not write whole collections
+// to the log. The test compares a node that has several partitions with a node that has only one,
+// both before and after a simulated power failure.
 func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *testing.T) {
-	const copyElements, resultElements = 2048, 32 << 10 // the largest collections that go into the log
+	// These are the sizes of the largest collections that are still written to the log.
+	const copyElements, resultElements = 2048, 32 << 10
 	disk := vfs.NewMem()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: wal.Always})
 	several := h.Connect()
@@ -75,7 +77,8 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 	}
 }
 
-// Each run copies a path of the tree. The sweeper alone frees only some hundred of them in a second.
+// Each run of the script copies one path of the collection's tree. The old nodes must be freed
+// promptly, because the background sweeper alone frees only a few hundred of them per second.
 func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	h := harness.New(t, harness.Options{})

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// With the race detector, a sync.Pool drops some of its contents.
+// Running a script in a lane must not allocate. The test is excluded from race builds, in which
+// sync.Pool randomly discards items.
 func TestLane_ScriptsOfABatchAllocateNothingOfTheirOwn(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
@@ -21,7 +22,8 @@ func TestLane_ScriptsOfABatchAllocateNothingOfTheirOwn(t *testing.T) {
 	for range 5 {
 		c.Exchange(requests)
 	}
-	if n := testing.AllocsPerRun(10, func() { c.Exchange(requests) }) / scripts; n > 0.9 { // each batch has some
+	// Allow for the few allocations that each batch of jobs makes.
+	if n := testing.AllocsPerRun(10, func() { c.Exchange(requests) }) / scripts; n > 0.9 {
 		t.Errorf("%.1f allocations for each script", n)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// ledKey returns a key whose partition this server leads, and the partition's number.
+// ledKey returns a key in a partition that s leads, along with the number of that partition.
 func ledKey(t *testing.T, s *harness.Harness) (key string, partition int) {
 	for i := range 1000 {
 		key = fmt.Sprint("k", i)
@@ -44,18 +44,19 @@ func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
 				c.WantNext(1)
 			}
 		}
-		if added := p.State().Index - before; added > 5 { // entries of Raft itself
+		if added := p.State().Index - before; added > 5 { // allow for Raft's own entries
 			t.Errorf("100 scripts that only read have added %d entries", added)
 		}
 	})
 }
 
-// nativeClient sends the requests of one client session. A request with the same sequence number is a retry.
+// nativeClient sends native requests within one client session. Reusing a sequence number makes a
+// request a retry.
 type nativeClient struct {
 	conn         *harness.Conn
 	session      [16]byte
 	acknowledged uint64
-	flags        wire.ReplyFlags // of the last reply
+	flags        wire.ReplyFlags // flags of the last reply
 }
 
 func newNativeClient(h *harness.Harness) *nativeClient {
@@ -64,6 +65,8 @@ func newNativeClient(h *harness.Harness) *nativeClient {
 	return c
 }
 
+// do sends a command with the given sequence number and returns the RESP reply. If the status is
+// not OK, it returns the status followed by the error message.
 func (c *nativeClient) do(sequence uint64, args ...string) string {
 	req := harness.Command(0, 2, args...)
 
@@ -79,8 +82,9 @@ func (c *nativeClient) do(sequence uint64, args ...string) string {
 	return string(r.Body)
 }
 
-// The first attempt of an EVALSHA was executed in a partition that only the script has known. The next
-// leader does not know the script.
+// An EVALSHA without declared keys is executed in a partition that only the script's code
+// determines. The retry must find the stored reply even though the script is no longer cached, as
+// would be the case on a new leader.
 func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -97,8 +101,8 @@ func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 	})
 }
 
-// A script decides by what it finds. Its second attempt finds what the first one has written, and must
-// give the reply of the first.
+// This script branches on the data that it reads. On a retry, it sees the first attempt's write and
+// takes a read-only branch, but the client must still receive the first attempt's reply.
 func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -115,8 +119,9 @@ func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 	})
 }
 
-// A client gives up an attempt and sends the script again, on another connection. The first attempt
-// arrives later, when it would find something else.
+// A client abandons an attempt and resends the script on another connection. The first attempt
+// arrives later, after the data has changed in a way that would make it write. It must return the
+// stored reply instead.
 func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -152,10 +157,13 @@ func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T
 	})
 }
 
+// A script that exceeds buffer-limit must not cause the other scripts in its batch of jobs to fail.
 func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Settings: smallBuffers})
-	h.Engine.SetTimeouts(harness.Timeout, 0) // under the race detector, the first script takes seconds
-	// The other scripts declare the key of this one, so they form a batch while it runs.
+	// The first script takes several seconds under the race detector.
+	h.Engine.SetTimeouts(harness.Timeout, 0)
+	// The other scripts declare the same key as this one, so they queue up behind it and form a
+	// single batch of jobs.
 	first := h.Dial()
 	first.Send("EVAL", "for i = 1, 3000000 do end return redis.call('SET', KEYS[1], 1)", 1, "{a}0")
 	h.AwaitScripts(1)
@@ -177,7 +185,8 @@ func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 	}
 }
 
-// The reply to a change of the libraries is lost, and the client sends it again to another node.
+// The reply to a FUNCTION LOAD or DELETE is lost, and the client retries the command, possibly on
+// another node. The change must take effect only once.
 func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -12,7 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// A single node runs most of these scripts in place, so it is the model.
+// In a cluster, a job copies only the pages of a long string that it actually uses. This test runs
+// random scripts on such a string, and checks that the replies are the same as on a single node,
+// which runs most of the scripts in place without copying.
 func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 	const length = 40_000
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -20,7 +22,8 @@ func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 	p.AutoComplete(t, rand.New(rand.NewPCG(3, 4)))
 	leader := h.Connect()
 	model := harness.New(t, harness.Options{}).Connect()
-	place := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) } // near the borders of pages
+	// place returns a random offset close to a page boundary.
+	place := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) }
 	calls := []func() string{
 		func() string { return fmt.Sprintf("'GETBIT', k, %d", 8*place()+rng.IntN(8)) },
 		func() string { return fmt.Sprintf("'SETBIT', k, %d, %d", 8*place()+rng.IntN(8), rng.IntN(2)) },

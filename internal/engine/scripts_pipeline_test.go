@@ -15,14 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// pipedLane is a connection to a leader whose commits the test decides. Its keys are in one partition.
+// pipedLane is a connection to a leader whose Raft commits are controlled by the test. All of its
+// scripts use keys in the same partition, so they run in one lane.
 type pipedLane struct {
 	*harness.Conn
 	peer   *harness.Peer
 	logged *lineCounter
 }
 
-// lineCounter counts the lines of a log.
+// lineCounter is an io.Writer that counts log lines. Scripts call redis.log so that a test can
+// count how often they have run.
 type lineCounter struct{ atomic.Int32 }
 
 func (c *lineCounter) Write(line []byte) (int, error) {
@@ -30,26 +32,31 @@ func (c *lineCounter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// newPipedLane needs a bubble. On the real clock, a short pause of the process makes a job slow. Such a job waits
-// for the commits in flight, which the test holds back.
+// newPipedLane must be called inside a synctest bubble. On the real clock, a short pause of the
+// process could make a job count as slow. A slow job waits for the commits in flight, which the
+// test is holding back.
 func newPipedLane(t *testing.T) *pipedLane {
 	logged := new(lineCounter)
 	h, p := harness.NewWithPeer(t,
 		harness.Options{Server: func(o *server.Options) { o.Logger = slog.New(slog.NewTextHandler(logged, nil)) }})
-	t.Cleanup(func() { // a test that fails must not leave the lane waiting
+	// Fail any remaining proposals, so that a failed test does not leave the lane waiting.
+	t.Cleanup(func() {
 		p.SetLeader("gone:1", 0, 1, 2, 3, 4, 5, 6, 7)
 		for _, writes := p.Waiting(); writes > 0; writes-- {
 			p.Fail(partition.ErrUnknownOutcome)
 		}
 	})
 	c := h.Connect()
-	for range 16 { // a connection may have more scripts pending once its replies have been small
+	// Warm up the connection, which may have more scripts pending once it has received some small
+	// replies.
+	for range 16 {
 		c.Do("EVAL", "return 1", "1", "{a}")
 	}
 	return &pipedLane{c, p, logged}
 }
 
-// appended waits until n entries are in flight, and gives the last one its index as Raft does.
+// appended waits until n entries are in flight, and then assigns a log index to the last one, as
+// Raft would.
 func (l *pipedLane) appended(n int) {
 	l.T.Helper()
 	var writes int
@@ -63,19 +70,21 @@ func (l *pipedLane) appended(n int) {
 	l.peer.Append()
 }
 
-// eval sends a script without waiting for its reply. In the script, r is redis.call.
+// eval sends a script without waiting for its reply. Within the script, r is an alias for
+// redis.call.
 func (l *pipedLane) eval(script string) {
 	l.Send("EVAL", "local r = redis.call "+script, "1", "{a}")
 }
 
-// evalAndAwaitRun is eval, and waits until the script has run once.
+// evalAndAwaitRun is like eval, but waits until the script has started its first run.
 func (l *pipedLane) evalAndAwaitRun(script string) {
 	before := l.logged.Load()
 	l.eval("redis.log(redis.LOG_WARNING, 'runs') " + script)
 	suite.Eventually(l.T, "the script", func() bool { return l.logged.Load() > before })
 }
 
-// idle gives the lane time for something that it must not do: a script in another partition runs meanwhile.
+// idle gives the lane time to do something that it must not do, by running scripts in another
+// partition.
 func (l *pipedLane) idle() {
 	c := l.Harness.Connect()
 	for range 20 {
@@ -83,13 +92,14 @@ func (l *pipedLane) idle() {
 	}
 }
 
-// other proposes a command of another client. It is the n-th entry in flight.
+// other sends a command from another client, and waits until it is the nth entry in flight.
 func (l *pipedLane) other(n int, args ...string) {
 	l.Harness.Connect().TryRaw(resptest.Command(args))
 	l.appended(n)
 }
 
-// finish commits everything, and checks the replies.
+// finish commits all entries, grants all read barriers, and checks that the connection receives the
+// replies in want.
 func (l *pipedLane) finish(want ...any) {
 	l.T.Helper()
 	got := ""
@@ -160,8 +170,11 @@ func TestLane_LimitsTheBytesInFlight(t *testing.T) {
 	})
 }
 
+// A pipelined batch of jobs is based on the uncommitted writes of the previous batch. If the
+// previous batch fails its checks, the later one must fail and run again as well.
 func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
-	// The second script finds the lock absent, whether the first one or the other client has deleted it.
+	// The second script finds the lock missing regardless of whether the first script or the other
+	// client deleted it, so its own version check cannot detect the first script's failure.
 	const claim = "return r('SETNX', '{a}lock', 2)"
 	bubble.Run(t, "that has written another key", func(t *testing.T) {
 		l := newPipedLane(t)
@@ -215,10 +228,12 @@ func TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog(t *testing.T
 			t.Errorf("%q is answered before its commit", got)
 		}
 		l.finish(102, 102)
-		l.wantEntries(4) // SET, the first INCR twice, the second one
+		l.wantEntries(4) // the SET, the first INCR twice, and the second INCR
 	})
 }
 
+// A batch of jobs whose entry only stores a reply for retries must neither stall the pipeline nor
+// break the dependency between the batches before and after it.
 func TestLane_BatchThatOnlyStoresRepliesHoldsNobodyUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
@@ -233,7 +248,7 @@ func TestLane_BatchThatOnlyStoresRepliesHoldsNobodyUp(t *testing.T) {
 		l.Harness.ConnectNative().TryRequest(poll)
 		l.appended(3)
 
-		// This one must still fail with the first script.
+		// This script must still fail, and run again, when the first script's entry fails.
 		l.eval("return r('INCR', '{a}other') + r('INCR', '{a}n')")
 		l.appended(4)
 		l.finish(101, 103)

@@ -49,7 +49,7 @@ func TestEvalSha_WorksThroughAClient(t *testing.T) {
 	c.Want(nil, "EVAL return 0")
 	c.Want(1, `EVAL "return redis.call('TIME')[1] == redis.call('TIME')[1]" 0`)
 
-	// An error keeps the writes before it.
+	// A script error does not roll back the writes that preceded it.
 	c.Want("-ERR user_script:1: stop script: ...", `EVAL "redis.call('SET', 'kept', 1) error('stop')" 0`)
 	c.Want("1", `EVAL "return redis.call('GET', 'kept')" 0`)
 
@@ -64,7 +64,8 @@ func TestEvalSha_WorksThroughAClient(t *testing.T) {
 	c.Want("-ERR Error compiling script (new function): user_script:1: ...", `EVAL "return (" 0`)
 }
 
-// Scripts move amounts between accounts in different partitions while other clients write them, too.
+// Scripts transfer amounts between accounts in different partitions, while plain commands modify
+// the same accounts. An auditing script must never see a partial transfer.
 func TestEval_IsAtomic(t *testing.T) {
 	const clients, rounds, total = 4, 50, 400
 	const move = `
@@ -143,7 +144,7 @@ func TestScriptKill_KilledScriptHasWrittenNothing(t *testing.T) {
 			runner := h.Connect()
 			runner.SendAll(commands...)
 			h.AwaitScripts(1)
-			c.Want(0, "EXISTS k") // other clients are served
+			c.Want(0, "EXISTS k") // other clients are still served
 			c.Want("+OK", "SCRIPT KILL")
 			runner.ReceiveN(len(commands) - 1)
 			runner.WantNext(resptest.Contains("-ERR Script killed by user with SCRIPT KILL..."))
@@ -152,7 +153,9 @@ func TestScriptKill_KilledScriptHasWrittenNothing(t *testing.T) {
 	}
 }
 
-// Each pipeline appends to one list and to a key of its own, while another client writes to the same list.
+// Each script in a pipeline appends to a shared list and writes a key of its own. The scripts must
+// run in order and share log entries, and must stay in order when another client writes to the same
+// list.
 func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	const scripts = 300
 	const source = `
@@ -164,7 +167,8 @@ func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	run := func(list string) {
 		want := []string{"0"}
 		c.Pipelined(func(p *resptest.Pipeline) {
-			p.Want(resptest.AnyInt, "EVAL", source, 2, "key0", list, 0) // loads the script for the others
+			// The first call caches the script for the EVALSHA calls that follow.
+			p.Want(resptest.AnyInt, "EVAL", source, 2, "key0", list, 0)
 			for i := 1; i < scripts; i++ {
 				p.Want(resptest.AnyInt, "EVALSHA", script.Digest(source), 2, fmt.Sprint("key", i), list, i)
 				want = append(want, fmt.Sprint(i))
@@ -201,7 +205,8 @@ func TestEval_FewScriptsWithLargeRepliesRunConcurrently(t *testing.T) {
 	c := h.Connect()
 	c.Session.Input([]byte(strings.Repeat("EVAL \"return redis.call('GET', KEYS[1])\" 1 k\r\n", 40)))
 	for sent := 0; sent < 40<<20; c.Session.Resume() {
-		if open := c.Session.Queue.Open; open > 4 { // their replies may have 4 MiB
+		// Pending replies are limited to 4 MiB, and each reply is 1 MiB.
+		if open := c.Session.Queue.Open; open > 4 {
 			t.Fatalf("%d scripts are in progress", open)
 		} else if open > 0 {
 			c.Session.Complete(<-c.Delivered)

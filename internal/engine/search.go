@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// executeSearch returns the task of a query, or of a command that deletes the documents of an index. The other
-// FT.* commands are ordinary jobs.
+// executeSearch returns the task for a search query, or for a command that drops an index together
+// with its documents. All other FT.* commands run as ordinary jobs.
 func (c *conn) executeSearch(r *request.Request) task {
 	if r.Commands[0].DeletesDocuments() {
 		return c.connectJobs().DropWithDocuments(r, c.plan.Target, func(r *request.Request) ([][]byte, error) {
@@ -22,8 +22,9 @@ func (c *conn) executeSearch(r *request.Request) task {
 	}
 }
 
-// growStack grows the stack of a new goroutine while there is little on it to copy. Otherwise it
-// would double several times in the middle of a search, which took 7% of the CPU of short searches.
+// growStack grows the stack of a new goroutine up front, while there is little on it to copy.
+// Without it, the stack doubles several times during a search, which accounted for 7% of the CPU
+// time of short searches.
 //
 //go:noinline
 func growStack() {

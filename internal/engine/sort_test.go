@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// Commands with keys in several partitions, and SORT, which finds keys by patterns, work as on a server with one table.
+// On a single node, partitions must be invisible to clients. Commands whose keys span partitions,
+// including SORT with patterns, behave as if all keys were in one table.
 func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {
@@ -63,7 +64,8 @@ func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {
 	})
 }
 
-// The patterns show that the keys are in the partition of the sorted one, so SORT needs no coordinator.
+// The hash tags in the patterns guarantee that all matching keys are in the same partition as the
+// sorted key, so SORT does not need the coordinator.
 func TestSort_InAClusterStaysInItsPartition(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -75,7 +77,8 @@ func TestSort_InAClusterStaysInItsPartition(t *testing.T) {
 	c.Want([]any{"9", "8"}, "SORT {a}ids BY w_{a}_* GET {a}w_*")
 }
 
-// Keys that commands find or repeat are those of the connection's database.
+// Keys that a command derives from patterns, or includes in its reply, belong to the connection's
+// selected database.
 func TestSort_KeysHaveTheirDatabase(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Connect().Pipelined(func(p *resptest.Pipeline) {

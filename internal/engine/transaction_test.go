@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// VEGA EXEC keeps what the other commands have written if one fails, as EXEC does. VEGA COMMIT does not.
+// If one command fails, VEGA EXEC keeps the writes of the other commands, as EXEC does. VEGA COMMIT
+// discards them.
 func TestVegaExec_RunsATransactionInOneRequest(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Connect().Want([]any{"+OK", 1, "1"}, "VEGA COMMIT 2 a 0 list * 3 SET a 1 3 RPUSH list x 2 GET a")
@@ -35,8 +36,8 @@ func TestVegaExec_RunsATransactionInOneRequest(t *testing.T) {
 	})
 }
 
-// The transaction has more commands than a session executes in one turn. It follows a write that waits for the disk,
-// and the node has enough data to prefetch keys.
+// The transaction contains more commands than a session executes before it yields. It also follows
+// a write that may be waiting for the disk, and the node holds enough data to enable prefetching.
 func TestExec_RunsALongTransaction(t *testing.T) {
 	const n = 5000
 	onPolicies(t, func(t *testing.T, h *harness.Harness) {
@@ -55,7 +56,8 @@ func TestExec_RunsALongTransaction(t *testing.T) {
 	})
 }
 
-// Clients move money between accounts of different partitions. Every transaction must see that their sum is zero.
+// Clients transfer money between accounts in different partitions. Every transaction that reads all
+// of the accounts must see a total of zero.
 func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
 	const clients, accounts, moves = 3, 4, 200
 	var readAll []string
@@ -68,7 +70,8 @@ func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
 		t.Run("client", func(t *testing.T) {
 			t.Parallel()
 			c.T = t
-			rng := rand.New(rand.NewPCG(1, 2)) // the same for all clients, so that they conflict
+			// All clients use the same seed, so that their transactions conflict.
+			rng := rand.New(rand.NewPCG(1, 2))
 			for moved := 0; moved < moves; {
 				from := fmt.Sprint("a", rng.IntN(accounts))
 				to := fmt.Sprint("a", rng.IntN(accounts))
@@ -97,8 +100,9 @@ func sumOf(t *testing.T, numbers []string) (sum int) {
 	return sum
 }
 
-// A command locks all its keys before it touches the first one. So while it waits for the stripe of one key, it
-// holds the stripes that come earlier in the lock order.
+// A multi-key command locks all of its keys before it accesses any of them. The test holds the lock
+// stripe of the last key in lock order, and checks that the command holds the first key's stripe
+// while it waits.
 func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	stripeOf := func(key string) *store.Stripe {
@@ -132,11 +136,13 @@ func TestExec_RepliesOfATransactionAreBounded(t *testing.T) {
 	resptest.Check(t, exec(c, "MGET k k k k", "STRLEN k"), []any{"-ERR the values exceed output-limit...", size})
 	c.Want(1, "INCR n")
 
-	// Small replies about large values are within the limit.
+	// Commands that return small replies are allowed even if the values that they inspect are
+	// large.
 	resptest.Check(t, exec(c, "STRLEN k", "EXISTS k", "STRLEN k", "GET n"), []any{size, 1, size, "1"})
 }
 
-// A data type works in every way in which a client can use it.
+// A collection type, here the hash, works in plain commands, transactions and scripts, and supports
+// expiry.
 func TestCollections_WorkEverywhere(t *testing.T) {
 	onPolicies(t, func(t *testing.T, h *harness.Harness) {
 		h.Connect().Pipelined(func(p *resptest.Pipeline) {

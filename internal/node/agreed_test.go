@@ -23,6 +23,9 @@ import (
 // nextVersion simulates the peer protocol of a later release.
 const nextVersion = clusterversion.Newest + 1
 
+// The agreed version is the peer protocol version that the whole cluster uses. This test upgrades
+// three nodes one at a time. The cluster must keep serving at the old version until the last node
+// has been upgraded.
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -41,7 +44,8 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			c.stop(i)
 			c.opts[i].Cluster.NewestVersion = nextVersion
 			c.start(i)
-			// Any node may lead the meta group, so the test does not wait for the controller.
+			// The controller runs on the meta group's leader, which may be any node. Instead of
+			// waiting for it, check directly what the upgraded node would propose.
 			view := c.nodes[i].meta.View()
 			if op := c.nodes[i].network.RaiseVersion(view); i < 2 &&
 				(op != nil || metagroup.AgreedVersion(view) != clusterversion.Oldest) {
@@ -61,14 +65,17 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 	})
 }
 
-// An old release has recorded the version, and one member never returns.
+// The meta group holds a version that is older than any this release supports, as an old release
+// would have left it, and one member is permanently down. The version must still be raised to
+// Oldest.
 func TestAgreedVersion_BelowOldestIsRaisedWithoutWaitingForAllMembers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		c.stop(2)
-		for i := range 2 { // so that they forget the version of the stopped node
+		// Restart the other nodes so that they no longer know the version of the stopped node.
+		for i := range 2 {
 			c.stop(i)
 			c.start(i)
 		}
@@ -83,7 +90,8 @@ func TestAgreedVersion_BelowOldestIsRaisedWithoutWaitingForAllMembers(t *testing
 	})
 }
 
-// The second node joins before the controller of the first one has run.
+// A new cluster must use its first node's version from the beginning, even if a second node joins
+// before the first node's controller has run.
 func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, version: nextVersion}
@@ -96,7 +104,9 @@ func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.
 	})
 }
 
-// The oldest node joins last, when the two others could already agree on a newer version.
+// Three nodes with the same seed list form a cluster, which must start at the lowest of their
+// versions. The third node joins late, when the other two could already have agreed on a newer
+// version.
 func TestAgreedVersion_NodesOfTwoVersionsFoundOneClusterFromOneListOfSeeds(t *testing.T) {
 	t.Parallel()
 	const older, newer = clusterversion.Oldest, clusterversion.Newest
@@ -153,7 +163,8 @@ func TestAgreedVersion_OnlyMemberRunsAtTheNewVersionAsSoonAsItIsReady(t *testing
 	})
 }
 
-// After a crash, the entry that has admitted an older node may be in the log, but not applied yet.
+// After a crash, the entry that admitted an older node may be in the log without having been
+// applied. The restarted node must not conclude that it is the only member and raise the version.
 func TestAgreedVersion_StaysIfAnOlderNodeHasJoinedJustBeforeACrash(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -180,7 +191,8 @@ func TestAgreedVersion_StaysIfAnOlderNodeHasJoinedJustBeforeACrash(t *testing.T)
 
 		for i, crash := range c.crashes {
 			n := open(t, peerOptions(t, crash.disk, wal.Always))
-			time.Sleep(3 * time.Second) // for the controller
+			// Give the controller time to run.
+			time.Sleep(3 * time.Second)
 			view := n.meta.View()
 			if v := metagroup.AgreedVersion(view); len(view.Members) > 1 && v != clusterversion.Oldest {
 				t.Errorf("after crash %d, the cluster runs at version %d, which locks a member out", i, v)

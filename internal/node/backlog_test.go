@@ -24,8 +24,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// holdRecords makes the records of a node's groups wait for log space until the returned function is called. The disk
-// has enough space for a snapshot, but not for another log segment.
+// holdRecords fills the log of node i, so that the records of its Raft groups queue up in the
+// backlog until release is called. The disk is left with enough space for a snapshot, but not for
+// another log segment.
 func (c *testCluster) holdRecords(i int) (release func()) {
 	c.t.Helper()
 	n := c.nodes[i]
@@ -38,7 +39,8 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 		}
 		n.log.Kick()
 	}
-	// As long as there is any space, the meta group proposes a command and the followers accept it.
+	// Propose a command to the meta group, which creates a record that has to wait. The command is
+	// proposed, and followers accept it, as long as the disk has any free space.
 	ctx, cancel := context.WithCancel(c.t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -58,8 +60,8 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 	}
 }
 
-// The waiting records may include the replica's hard state. A node that found the snapshot without the hard state
-// would refuse to start.
+// The backlog may contain the replica's Raft hard state. If the snapshot were published first and
+// the node crashed, it would find a snapshot without a hard state and fail to start.
 func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -87,7 +89,9 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 	})
 }
 
-// The marker that other nodes rely on this one must not become durable before the hard state that they rely on.
+// Before a node replies to its first peer, it durably records that it has had peers (see
+// datadir.Dir.HadPeers). That marker must not reach the disk before the hard state that the peers
+// will rely on, so the calls fail while there is a backlog.
 func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -122,7 +126,8 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 	})
 }
 
-// A follower that is far behind receives that many records in one batch.
+// A follower that is far behind can receive more records in a single append than fit in a log
+// segment.
 func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// backUp backs up every partition from its current leader.
+// backUp backs up every partition from its current leader and returns all keys and values in the
+// backup.
 func (c *testCluster) backUp() map[string]string {
 	c.t.Helper()
 	all := map[string]string{}

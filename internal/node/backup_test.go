@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// readAll reads an open backup in pieces of an odd size.
+// readAll returns the whole file of an open backup. It reads in chunks of an odd size, so that
+// reads are not aligned with the file's blocks.
 func readAll(t testing.TB, n *Node, info nodeapi.BackupInfo) []byte {
 	t.Helper()
 	var all []byte
@@ -38,7 +39,7 @@ func readAll(t testing.TB, n *Node, info nodeapi.BackupInfo) []byte {
 	return all
 }
 
-// entriesOf loads a snapshot file's bytes.
+// entriesOf parses the contents of a snapshot file and returns its header and its keys and values.
 func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 	t.Helper()
 	fs := vfs.NewMem()
@@ -60,7 +61,7 @@ func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 	return meta, all
 }
 
-// beginBackupOf starts a backup of a single node, and keeps only the file of p open.
+// beginBackupOf starts a backup on a single node and closes the files of all partitions except p.
 func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.BackupInfo, err error) {
 	token, partitions, err := n.backups.BeginAll(t.Context(), 0)
 	if err != nil {
@@ -75,7 +76,7 @@ func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.
 	return info, err
 }
 
-// backUp backs up every partition and returns all entries.
+// backUp backs up every partition of n and returns all keys and values in the backup.
 func backUp(t testing.TB, n *Node) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -110,15 +111,18 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 			if got := canonical(backUp(t, n)); got != canonical(model) {
 				t.Errorf("got\n%s\nwant\n%s", got, canonical(model))
 			}
-			for range 10 { // more than may be open together, so each one must be closed at its end
+			// This is more backups than may be open at the same time, so it fails unless End closes
+			// each one.
+			for range 10 {
 				backUp(t, n)
 			}
 		})
 	}
 }
 
-// The test writes a = i and then b = i to one partition. No snapshot may have b ahead of a, or lack a write that was
-// acknowledged before it.
+// A writer sets a = i and then b = i in one partition, for increasing i, while the test takes
+// backups. In every backup, b must not be ahead of a, and both must include the writes that were
+// acknowledged before the backup began.
 func TestBackup_OfABusyNodeIsConsistent(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()
@@ -224,7 +228,9 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	}
 }
 
-// nodeapi.ErrBackupGone makes a resumed backup start over. The disk's error would stop it forever.
+// If a backup's file cannot be written, the first Read returns the disk error and the next returns
+// nodeapi.ErrBackupGone. A client that resumes the backup then starts over, whereas the same disk
+// error would block it forever.
 func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))

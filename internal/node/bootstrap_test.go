@@ -30,14 +30,16 @@ func freeAddrs(t *testing.T, n int) []string {
 	return addrs
 }
 
-// seeded is a node with an empty disk at a fixed peer address.
+// seeded returns the options for a node with an empty disk, the peer address addr and the given
+// seed list.
 func seeded(t *testing.T, addr string, seeds []string) Options {
 	o := peerOptions(t, vfs.NewMem(), wal.Always, seeds...)
 	o.Cluster.PeerAddr = addr
 	return o
 }
 
-// Nodes with peers start with one partition.
+// Three nodes that start concurrently with the same seed list must form a single cluster. If the
+// partition count is not configured, the cluster starts with one partition.
 func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -76,7 +78,9 @@ func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
 	})
 }
 
-// Regression test: the first node, started without seeds, came back with an empty disk and served a second cluster.
+// This is a regression test. A cluster's first node, which has no seeds, restarted with an empty
+// disk, created a second cluster and served it. Such a node must reject writes for as long as the
+// old cluster claims its address.
 func TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

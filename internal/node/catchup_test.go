@@ -17,8 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// missWrites starts a cluster with one partition, and stops node 2. The other nodes then take more writes than they
-// keep in memory, and write snapshots in between. It returns the data.
+// missWrites starts a three-node cluster with one partition and makes node 2 fall behind. It stops
+// that node, writes more entries than the others cache in memory, and calls save on them
+// periodically to write snapshots. It returns the cluster and the data written.
 func missWrites(t *testing.T, save func(*snapshots.Scheduler, context.Context) error) (*testCluster, map[string]string) {
 	c := &testCluster{t: t, partitions: 1}
 	for range 3 {
@@ -29,7 +30,8 @@ func missWrites(t *testing.T, save func(*snapshots.Scheduler, context.Context) e
 	want := map[string]string{}
 	for _, prefix := range []string{"a", "b", "c", "d"} {
 		c.putMany(want, prefix, 100, strings.Repeat(prefix, 7000))
-		time.Sleep(time.Second) // the leader notices that the node is absent
+		// Give the leader time to notice that the node is down.
+		time.Sleep(time.Second)
 		for _, n := range c.nodes[:2] {
 			if err := save(n.snapshots, t.Context()); err != nil {
 				t.Fatal(err)
@@ -39,7 +41,8 @@ func missWrites(t *testing.T, save func(*snapshots.Scheduler, context.Context) e
 	return c, want
 }
 
-// onRead returns a hook that calls f before each read of a file whose name has this ending.
+// onRead returns a file system hook that calls f before each read of a file whose name has the
+// given suffix.
 func onRead(ending string, f func()) func(vfs.Op) error {
 	return func(op vfs.Op) error {
 		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, ending) {
@@ -49,6 +52,9 @@ func onRead(ending string, f func()) func(vfs.Op) error {
 	}
 }
 
+// A node that has fallen behind must catch up from the leader's log on disk, without a snapshot.
+// This must work after a split and after restarts of the other nodes, and a hung log read must not
+// block new writes.
 func TestCatchUp_NeedsNoSnapshotAfterRestartsASplitAndAHungRead(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -94,6 +100,8 @@ func TestCatchUp_NodeIsNotReadyWhileItLoadsASnapshot(t *testing.T) {
 	})
 }
 
+// A node whose startup takes longer than replace-after is still alive, so its replicas must not be
+// moved to other nodes.
 func TestReplaceAfter_SparesANodeThatIsLoadingAtStartup(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

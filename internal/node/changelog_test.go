@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// Freeing disk space deletes a recorded change, which leaves a gap in the change log. The node must
+// report undo as unusable, and then promptly make it usable again by writing a new base snapshot.
 func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -26,7 +28,8 @@ func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
 		defer closeNode(t, n)
 		mustPut(t, n, "key", "lost")
 		r := n.changeLog.Recorder()
-		r.Inventory() // writes the record
+		// Inventory flushes the record to the change log.
+		r.Inventory()
 		r.FreeSpace(1 << 30)
 		r.Inventory()
 		st := n.status.Stats()

@@ -29,7 +29,8 @@ func sessionAt(now int64, client int) command.Session {
 	return id
 }
 
-// take deletes a key with a session, and returns the result with the old value.
+// take deletes key in the client session id and returns the result, which contains the old value.
+// The replicas store that reply in case the client retries.
 func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 	suite.Eventually(c.t, "a leader answers", func() bool {
 		n := c.leader(c.partitionOf(key))
@@ -45,7 +46,9 @@ func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 	return r
 }
 
-// One node has a small budget, so the other leaders must learn from it that it is full.
+// Replicas store replies until the client acknowledges them. Only one node has a small budget for
+// these replies, so the leaders on the other nodes must learn that it is full and reject writes
+// with large replies.
 func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -58,7 +61,9 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 			n.set.Limiter.Clients.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
 		}
 		began := c.nodes[0].Now()
-		const clients = 3 // they never acknowledge, and fill a quarter of the budget
+		// These clients never acknowledge their replies, which together fill a quarter of the
+		// budget.
+		const clients = 3
 		for client := range clients + 1 {
 			c.put(strconv.Itoa(client), strings.Repeat("j", job))
 		}
@@ -139,7 +144,8 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	mustPut(t, n, "k", strings.Repeat("j", 150<<10)) // too small to be dropped for its age
+	// The reply is too small to be discarded because of its age.
+	mustPut(t, n, "k", strings.Repeat("j", 150<<10))
 	id := sessionAt(n.Now(), 1)
 	p := n.set.Partition([]byte("k"))
 	submit(p, command.AppendDelete(command.BeginSession(nil, id), []byte("k"), returnOld))

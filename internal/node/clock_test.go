@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// fakeClock has a wall clock that the test can set, and a monotonic clock that it cannot.
+// fakeClock provides a wall clock and a monotonic clock. A test can step the wall clock in either
+// direction, while the monotonic clock only moves forward.
 type fakeClock struct {
 	mu   sync.Mutex
 	wall time.Time
@@ -39,7 +40,7 @@ func (c *fakeClock) elapsed() time.Duration {
 	return c.mono
 }
 
-// pass lets time pass; set moves the wall clock alone.
+// advance moves both clocks forward by d.
 func (c *fakeClock) pass(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,6 +48,7 @@ func (c *fakeClock) pass(d time.Duration) {
 	c.mono += d
 }
 
+// step moves only the wall clock by d, which may be negative.
 func (c *fakeClock) set(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +62,8 @@ func clockedOptions(c *fakeClock, disk vfs.FS, policy wal.SyncPolicy) Options {
 	return o
 }
 
-// expiry returns when the key expires, 0 for never, and whether it is there.
+// expiry returns the expiration time of key, or 0 if it has none, and reports whether the key is in
+// the table.
 func expiry(n *Node, key string) (at int64, there bool) {
 	visit(n, func(e *store.Entry) {
 		if string(e.Key) == key {
@@ -71,8 +74,9 @@ func expiry(n *Node, key string) (at int64, there bool) {
 	return at, there
 }
 
+// sweepAll runs active expiry over all partitions of n.
 func sweepAll(n *Node) {
-	// The node's own sweeper is running.
+	// Use a separate sweeper, because the node's own sweeper is running concurrently.
 	s := sweeper.New(n.set, sweeper.Config{
 		Clock: &n.now, Ticks: n.clock, Budget: n.opts.SweepBudget, Logger: n.logger,
 	})
@@ -83,8 +87,8 @@ func sweepAll(n *Node) {
 	}
 }
 
-// The test sets the clock back by five seconds. Timestamps do not go back. A key written after that lives for its
-// full time to live, as seen by writes, by the sweeper and after a restart (fault 20).
+// When the wall clock is set back by five seconds, log timestamps must not decrease. A key written
+// afterward must live for its full time to live, also when the sweeper runs and the node restarts.
 func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 	for _, policy := range policies {
 		clock := newFakeClock()
@@ -132,7 +136,8 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 	}
 }
 
-// TestClock_SetForwardExpiresOnlyKeysWithATimeToLive (fault 20).
+// Setting the clock forward by an hour expires the keys whose TTL is shorter than that, and no
+// others. They stay expired after the clock is corrected.
 func TestClock_SetForwardExpiresOnlyKeysWithATimeToLive(t *testing.T) {
 	clock := newFakeClock()
 	disk := vfs.NewMem()
@@ -151,7 +156,8 @@ func TestClock_SetForwardExpiresOnlyKeysWithATimeToLive(t *testing.T) {
 	clock.set(-time.Hour)
 	closeNode(t, n)
 	n = open(t, clockedOptions(clock, disk, wal.Always))
-	sweepAll(n) // in log time, which has not gone back
+	// The sweeper uses log time, which has not moved backward.
+	sweepAll(n)
 	for key, want := range map[string]bool{"minute": false, "day": true, "ever": true} {
 		if _, there := expiry(n, key); there != want {
 			t.Errorf("%s is there: %v", key, there)
@@ -187,7 +193,9 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			is("ahead", "before", false)
 			expiring("ahead", time.Hour)
 			clock.set(-year)
-			if restart { // now only log time is wrong, as in directories of older versions
+			// After a restart, only log time is still ahead, as in data directories written by
+			// older versions.
+			if restart {
 				closeNode(t, n)
 				n = open(t, clockedOptions(clock, disk, policy))
 			}
@@ -215,7 +223,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 	}
 }
 
-// mustSync makes all accepted writes durable, because the sweeper skips entries that are not.
+// mustSync makes all accepted writes durable. The sweeper skips entries that are not durable yet.
 func (n *Node) mustSync(t *testing.T) {
 	t.Helper()
 	if err := n.syncIfOnDisk(t.Context()); err != nil {
@@ -223,7 +231,7 @@ func (n *Node) mustSync(t *testing.T) {
 	}
 }
 
-// Memory must be released even if no key has a time to live.
+// The sweeper also releases unused table memory, and must do so even if no key has a time to live.
 func TestSweeper_ReleasesMemoryEvenIfNothingExpires(t *testing.T) {
 	o := smallOptions(vfs.NewMem(), wal.Never)
 	o.Partitions = 1

@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// The statistics of the nodes add up to the actual state of the cluster.
+// Each node reports its own statistics. Summed over all nodes, they must match the actual state of
+// the cluster.
 func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -29,7 +30,9 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 			c.put(fmt.Sprint("k", i), "v")
 			c.get(fmt.Sprint("k", i))
 		}
-		for _, n := range c.nodes { // computing takes no simulated time
+		// Computation takes no simulated time, so sleep on each Raft loop to make its busy time
+		// nonzero.
+		for _, n := range c.nodes {
 			n.loop.DoAndWait(func() { time.Sleep(time.Millisecond) })
 		}
 		suite.Eventually(t, "the figures add up", func() bool {
@@ -67,7 +70,8 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 	})
 }
 
-// A node reports that it is detached if it reaches no leader, or if it was removed.
+// A node reports that it is detached if it cannot reach a leader or has been removed from the
+// cluster.
 func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -80,7 +84,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		}
 		c.nodes[1] = nil
 		c.nodes[2] = nil
-		time.Sleep(2 * peers.SilentMs * time.Millisecond) // on the simulated clock
+		time.Sleep(2 * peers.SilentMs * time.Millisecond) // simulated time
 		age, _ := left.gossip.ProofAge()
 		time.Sleep(time.Minute - age)
 		if why := left.status.Detached(); !strings.Contains(why, "for 1m0s") {
@@ -107,8 +111,8 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 	})
 }
 
-// A node without replicas reports that from the start. It must not be mistaken for a standalone node, whose empty
-// tables would be valid data.
+// A drained node must know right after a restart that it has no replicas. If it behaved like a
+// standalone node, it would serve its empty tables as valid data.
 func TestClusterStats_NodeWithoutReplicasIsNotStandaloneAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -130,7 +134,8 @@ func TestClusterStats_NodeWithoutReplicasIsNotStandaloneAfterARestart(t *testing
 			return true
 		})
 		n.Close()
-		for i := range 2 { // no peer is running that could update it
+		// Stop the peers, so that the node has only its own disk to go by.
+		for i := range 2 {
 			c.nodes[i].Close()
 			c.nodes[i] = nil
 		}

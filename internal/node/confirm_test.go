@@ -35,6 +35,8 @@ func TestConfirm_SyncedWriteSurvivesAPowerCutUnderEveryPolicy(t *testing.T) {
 	})
 }
 
+// While a follower's fsync hangs, that follower must not confirm the write, and the leader must not
+// count it as a replica that has the write.
 func TestConfirm_ClaimsNothingThatANodeLacks(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -57,7 +59,9 @@ func TestConfirm_ClaimsNothingThatANodeLacks(t *testing.T) {
 		if confirmed := follower.set.Confirm(t.Context(), ring.AllSlots, true); len(confirmed) != 0 {
 			t.Errorf("after %v, a follower whose disk hangs confirms %+v", time.Since(start), confirmed)
 		}
-		for sync, want := range map[bool]uint8{false: 1, true: 0} { // an acknowledgement proves no sync
+		// A follower's acknowledgment does not prove that it has synced, so followers count only if
+		// sync is false.
+		for sync, want := range map[bool]uint8{false: 1, true: 0} {
 			confirmed := c.leader(0).set.Confirm(t.Context(), ring.AllSlots, sync)
 			if len(confirmed) != 1 || confirmed[0].Leader != 1 || confirmed[0].Replicas != want {
 				t.Errorf("with sync %v, the leader confirms %+v, want %d replicas", sync, confirmed, want)

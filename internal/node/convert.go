@@ -13,20 +13,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The mode of a node depends on its options, and the directory may have been written in the other mode. Then
-// recovery converts it before the node is ready, by appending a few records for each partition:
+// A node's mode, standalone or Raft, is determined by its options, but the data directory may have
+// been written in the other mode. In that case, recovery converts the directory before the node
+// becomes ready, by appending a few log records for each partition:
 //
-//	to Raft         the entry that starts the timeline of this process, and the first hard state
-//	to standalone   a hard state that commits the whole log, RecordStandalone, and that same entry
+//	to Raft         an entry that starts this process's timeline, and the first hard state
+//	to standalone   a hard state that commits the whole log, RecordStandalone, and the same entry
 //
-// The entry keeps the other records from being truncated until a snapshot has the new mode. It also puts a new
-// replica with an empty log behind the leader, so that peers get the standalone entries only as a snapshot. It must
-// start the timeline, because the directory may be an old copy, and a lost write may have had its index.
+// The entry serves two purposes. It prevents the other records from being truncated until a
+// snapshot has been taken in the new mode. It also ensures that a new replica with an empty log is
+// behind the leader, so that peers receive the standalone entries only in the form of a snapshot.
+// The entry must start a new timeline because the directory may be an old copy, in which case a
+// lost write may have used the same log index.
 //
-// The records of a partition are appended together. After a crash, the next start converts the other partitions.
-// See docs/decisions/0099.
+// The records for one partition are appended together. If the node crashes during the conversion,
+// the remaining partitions are converted at the next startup. See docs/decisions/0099.
 
-// convert brings the partitions into the mode of this process, and makes that durable.
+// convert converts the partitions to this process's mode and syncs the log.
 func (r *recovery) convert(ctx context.Context) error {
 	state := r.describe()
 	toRaft := r.opts.hasPeerAddr()
@@ -39,12 +42,14 @@ func (r *recovery) convert(ctx context.Context) error {
 	if len(groups) == 0 {
 		return nil
 	}
-	// Without its file, a sideloaded value depends on the log of another partition, which could move to a peer.
+	// Until its file has been written, a sideloaded value depends on the log of another partition,
+	// which could later move to a peer.
 	if err := r.sideloaded.Flush(ctx); err != nil {
 		return err
 	}
 	var batches [][]*wal.Record
-	if _, started := r.groups[0].Raft(); !started { // CheckGroups expects this record beside any Raft partition
+	// CheckGroups requires a meta group record whenever any partition uses Raft.
+	if _, started := r.groups[0].Raft(); !started {
 		first := raftgroup.StateRecord(0, raftgroup.HardState{Replica: raftgroup.FirstReplica})
 		batches = append(batches, []*wal.Record{&first})
 	}
@@ -57,7 +62,8 @@ func (r *recovery) convert(ctx context.Context) error {
 	}
 	for _, records := range batches {
 		_, err := r.log.AppendReserved(records...)
-		for errors.Is(err, wal.ErrBusy) && timeutil.Sleep(ctx, time.Millisecond) { // its next file is not ready yet
+		// The log's next segment file is not ready yet.
+		for errors.Is(err, wal.ErrBusy) && timeutil.Sleep(ctx, time.Millisecond) {
 			_, err = r.log.AppendReserved(records...)
 		}
 		if err != nil {
@@ -67,7 +73,8 @@ func (r *recovery) convert(ctx context.Context) error {
 	if err := r.log.Sync(ctx); err != nil {
 		return err
 	}
-	for _, rec := range slices.Concat(batches...) { // so the node is in the state that a later start would find
+	// Apply the records, so that the node is in the same state as after a restart.
+	for _, rec := range slices.Concat(batches...) {
 		if err := r.groups[rec.Group].Add(rec); err != nil {
 			return err
 		}
@@ -75,13 +82,14 @@ func (r *recovery) convert(ctx context.Context) error {
 	return nil
 }
 
-// conversionOf returns the records that convert one partition, whose only replica is on this node.
+// conversionOf returns the log records that convert one partition. The partition's only replica
+// must be on this node.
 func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records []*wal.Record, err error) {
 	machine := r.partitions[g.Group()-1].Group()
 	if g.NeedsCommits() {
-		// The only voter is its own majority, so its whole log is committed.
+		// A sole voter is a majority on its own, so its entire log is committed.
 		hard, _ := g.Raft()
-		hard.Replica = raftgroup.FirstReplica // a repair may have cut off the hard state
+		hard.Replica = raftgroup.FirstReplica // a repair may have truncated the hard state
 		hard.Commit = g.Last()
 		committed := raftgroup.StateRecord(g.Group(), hard)
 		if err := g.Add(&committed); err != nil {
@@ -93,7 +101,9 @@ func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records 
 		records = append(records, &committed, &wal.Record{Group: g.Group(), Type: raftgroup.RecordStandalone})
 	}
 	entry := new(wal.Record)
-	if r.dir.Created { // no other process has written here, and the log needs a time
+	// No other process has written to this directory, so there is no need for a new timeline, but
+	// the log needs a timestamp.
+	if r.dir.Created {
 		machine.Prepare(entry, r.set.Now(), command.AppendClock(command.Begin(nil)))
 	} else {
 		machine.Prepare(entry, machine.Timestamp(), command.AppendTimeline(command.Begin(nil), uint32(r.timeline)))
@@ -106,15 +116,18 @@ func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records 
 	return records, nil
 }
 
-// ErrPendingTransaction refuses a standalone start, because only the coordinator of Raft groups can end a transaction.
+// ErrPendingTransaction is returned if a node is started in standalone mode while a cross-partition
+// transaction is unfinished. Only the transaction coordinator, which requires Raft mode, can finish
+// it.
 var ErrPendingTransaction = errors.New("the node stopped during a transaction across partitions: " +
 	"start it with its --peer-addr once more, and let it run for a few seconds")
 
-// errHadPeers refuses a standalone start, because other nodes may still run and rely on this one.
+// errHadPeers is returned if a node that has had peers is started in standalone mode. The other
+// nodes may still be running and relying on it.
 var errHadPeers = errors.New("the data directory belongs to a cluster of several nodes: " +
 	"start it with --peer-addr, and the --cluster-secret-file or certificates of its cluster")
 
-// hadPeers reports whether the recovered directory shows any trace of another node.
+// hadPeers reports whether the recovered directory contains any evidence of another node.
 func (r *recovery) hadPeers() bool {
 	wasReplicated := func(g *datadir.GroupRecovery) bool {
 		return g.Gone() > 0 || (g.NeedsCommits() && !r.onlyReplica(g.Group()))
@@ -122,12 +135,13 @@ func (r *recovery) hadPeers() bool {
 	return !r.alone() || slices.ContainsFunc(r.groups[1:], wasReplicated)
 }
 
-// onlyReplica reports whether the configuration of a partition is still that of its first replica.
+// onlyReplica reports whether this node is still the only member in a partition's Raft
+// configuration.
 func (r *recovery) onlyReplica(group uint32) bool {
 	return r.configuration(group).IsAlone(r.dir.Node)
 }
 
-// configuration returns the members of a partition's group, as far as recovery has got.
+// configuration returns a partition's Raft configuration as of the current point in recovery.
 func (r *recovery) configuration(group uint32) *raftgroup.Configuration {
 	return r.partitions[group-1].Group().Configuration()
 }

@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// modeOptions are those of a node that is alone, with or without a peer address.
+// modeOptions returns the options for a single node. If raft is true, the node has a peer address
+// and runs Raft groups. Otherwise it is standalone.
 func modeOptions(t *testing.T, disk vfs.FS, raft bool) Options {
 	o := peerOptions(t, disk, wal.Always)
 	if !raft {
@@ -29,7 +30,8 @@ func modeOptions(t *testing.T, disk vfs.FS, raft bool) Options {
 	return o
 }
 
-// startsInBothModesWith starts copies of a disk with and without a peer address, and compares their keys.
+// checkBothModes starts a node on a copy of disk, once standalone and once with a peer address, and
+// checks that its contents equal want.
 func startsInBothModesWith(t *testing.T, disk *vfs.Mem, want string) {
 	t.Helper()
 	for _, raft := range []bool{false, true} {
@@ -47,7 +49,9 @@ func startsInBothModesWith(t *testing.T, disk *vfs.Mem, want string) {
 	}
 }
 
-// The node changes its mode at each start. Each start is also cut off at every write, sync and rename.
+// The node switches between standalone and Raft mode at every startup, which converts its data
+// directory. The test simulates a crash at every write, sync and rename of each conversion, and
+// checks that the node then recovers all data in either mode.
 func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -67,7 +71,9 @@ func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 				key := fmt.Sprint("key", (7*start+i)%30)
 				model[key] = fmt.Sprint("value", start)
 				mustPut(t, n, key, model[key])
-				if i == 10 && start >= 2 { // so later starts begin with a snapshot of either mode
+				// Later startups then begin from a snapshot, which may have been written in either
+				// mode.
+				if i == 10 && start >= 2 {
 					snapshotNow(t, n)
 				}
 			}
@@ -78,7 +84,8 @@ func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 	})
 }
 
-// A feed knows a position by its index and timeline. So no entry of a process may be on an earlier timeline.
+// A change feed identifies a position by its index and timeline. Every entry that a process writes
+// must therefore be on that process's timeline, never on an earlier one.
 func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -111,7 +118,8 @@ func TestConvert_PeersGetSideloadedValuesOfTheStandaloneNode(t *testing.T) {
 		want := lists(n)
 		closeNode(t, n)
 
-		// Only the log of partition 2 has the list, so that partition must not be able to move.
+		// The list is stored only in the log of partition 2. That partition must not become
+		// movable, so the conversion has to fail while the list's file cannot be written.
 		if err := loadError(t, c.opts[0]); !errors.Is(err, syscall.EIO) {
 			t.Errorf("a conversion that cannot write the list's file returns %v, want the disk's error", err)
 		}
@@ -128,6 +136,7 @@ func TestConvert_PeersGetSideloadedValuesOfTheStandaloneNode(t *testing.T) {
 	})
 }
 
+// loadError opens and loads a node, closes it again, and returns the error from Open or Load.
 func loadError(t *testing.T, o Options) error {
 	t.Helper()
 	n, err := Open(o)
@@ -151,12 +160,15 @@ func TestConvert_NodeThatHadPeersDoesNotStartStandalone(t *testing.T) {
 	})
 }
 
-// Only the coordinator can end a transaction, and a standalone node has none.
+// Only the coordinator can finish a prepared transaction, and a standalone node does not run a
+// coordinator.
 func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		n := open(t, modeOptions(t, disk, true))
-		time.Sleep(time.Second) // a coordinator that is still starting would end the transaction
+		// Wait for the coordinator to start, because it would otherwise abort the transaction
+		// during its startup.
+		time.Sleep(time.Second)
 		p := n.set.Partitions()[0]
 		prepared := make(chan error, 1)
 		_, last := n.set.Slots().Load().Range(0)
@@ -174,7 +186,8 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 			t.Fatalf("a standalone start returns %v, want %v", err, ErrPendingTransaction)
 		}
 
-		n = open(t, modeOptions(t, crashed, true)) // as the error advises
+		// Start with a peer address, as the error message advises.
+		n = open(t, modeOptions(t, crashed, true))
 		p = n.set.Partitions()[0]
 		suite.Eventually(t, "the transaction ends", func() bool {
 			return n.set.Reader.AwaitRead(t.Context(), p) == nil && p.Locks() == nil
@@ -184,7 +197,8 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 	})
 }
 
-// No peer could replace the data of a node that is alone, so the repair must work on its Raft groups too.
+// A single node has no peer that could replace its data, so datadir.Repair must also work on its
+// Raft groups.
 func TestRepair_WorksOnALoneNodeWithAPeerAddress(t *testing.T) {
 	for name, harm := range map[string]func(t *testing.T, disk vfs.FS){
 		"a damaged log": func(t *testing.T, disk vfs.FS) {
@@ -218,7 +232,8 @@ func TestRepair_WorksOnALoneNodeWithAPeerAddress(t *testing.T) {
 	}
 }
 
-// Such a node has no peer that could send a snapshot, so it keeps the log between its snapshots.
+// A single node has no peer that could send it a snapshot. It therefore retains the log between its
+// snapshots, so that it can recover from an older snapshot if the newest is corrupt.
 func TestSnapshot_OfALoneRaftGroupMayBeDamaged(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()

@@ -14,22 +14,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// crash is the disk as a power cut left it, with the states it may hold.
+// A crash is a disk image as a simulated power failure left it, together with the range of states
+// that recovery may produce from it.
 type crash struct {
-	disk     *vfs.Mem
-	from, to int // the state must be one of states[from : to+1]
+	disk *vfs.Mem
+	// The recovered data must equal one of states[from : to+1].
+	from, to int
 	at       vfs.Op
 }
 
-// crasher takes clones of the disk at boundaries between file operations while a
-// workload runs.
+// A crasher simulates power failures while a workload runs. Its hook clones the disk just before
+// randomly chosen file operations, and the test later recovers a node from each clone.
 type crasher struct {
 	mu        sync.Mutex
 	mem       *vfs.Mem
 	rng       *mathrand.Rand
-	every     int // sample about one in this many boundaries
-	safe      int // states[safe] is the newest that must survive
-	submitted int // states[submitted] is the newest that may be there
+	every     int // crash at about one in this many operations
+	safe      int // index of the newest state that must survive
+	submitted int // index of the newest state that may survive
 	crashes   []crash
 	enabled   bool
 }
@@ -48,9 +50,10 @@ func (c *crasher) hook(op vfs.Op) error {
 	return nil
 }
 
-// The test runs a random workload with snapshots, cuts the power at random points between file operations, and checks
-// the recovered data. With always, it must be the acknowledged writes and at most the write in flight, each complete
-// or absent. With everysec and never, it must be an earlier state that is no older than the last sync.
+// This test runs a random workload with snapshots, simulates power failures at random points
+// between file operations, and checks the recovered data. With the fsync policy always, the data
+// must contain every acknowledged write, and the write in flight must be either complete or absent.
+// With everysec and never, the data may be an earlier state, but no older than the last sync.
 func TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
@@ -68,7 +71,8 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	o := smallOptions(vfs.Inject(mem, c.hook), policy)
 	o.OnFatal = func(err error) { t.Errorf("seed %d: %v", seed, err) }
 	n := open(t, o)
-	c.enabled = true // from here on the directory exists
+	// Crashes begin only now that the data directory exists.
+	c.enabled = true
 	states := []string{""}
 	texts := []string{"the beginning"}
 	model := map[string]string{}
@@ -108,8 +112,9 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	}
 }
 
-// checkCrash starts a node twice after a power cut. The first start does the repairs, and the second must find the
-// same data.
+// checkCrash recovers a node from the disk image in c and checks that its data is one of the
+// allowed states. It starts the node twice: the first startup repairs the disk, and the second must
+// find the same data.
 func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash, states, texts []string) {
 	t.Helper()
 	var first string
@@ -136,8 +141,8 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 		seed, i, c.at, first, c.to-c.from+1, states[c.from], texts[c.to])
 }
 
-// A node that has recovered from a torn log can be written to and restarted. The records that recovery cut off must
-// not come back.
+// A node that has recovered from a torn log must accept writes and survive further crashes. Records
+// that recovery truncated must not reappear.
 func TestCrash_WritesContinueAfterACrash(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))

@@ -26,8 +26,8 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// TestDamage_TornLastRecordIsCutAndNothingElse tears the last write at every byte
-// (fault 4).
+// This test tears the last log write at every byte offset. Recovery must discard the incomplete
+// record and keep everything before it.
 func TestDamage_TornLastRecordIsCutAndNothingElse(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -53,7 +53,7 @@ func TestDamage_TornLastRecordIsCutAndNothingElse(t *testing.T) {
 	}
 }
 
-// differ returns the range in which a and b differ.
+// differ returns the smallest range [begin, end) that contains every byte in which a and b differ.
 func differ(a, b []byte) (begin, end int) {
 	for a[begin] == b[begin] {
 		begin++
@@ -63,8 +63,9 @@ func differ(a, b []byte) (begin, end int) {
 	return begin, end
 }
 
-// The test damages a durable record in the middle of the log. The node refuses to start, reports the location and
-// changes nothing. Check reports the same (fault 5).
+// This test flips a bit in a durable record in the middle of the log. Startup must fail with an
+// error that names the segment, and must leave the log unchanged. datadir.Check must report the
+// same segment.
 func TestDamage_FlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
 	t.Parallel()
 	rng := newRand(t)
@@ -95,8 +96,8 @@ func TestDamage_FlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
 	}
 }
 
-// TestDamage_BlockInTheWrongPlaceIsNoticed writes one durable batch over another of the
-// same length, and one file over another (fault 10).
+// This test simulates misdirected writes, whose checksums are valid. It overwrites one durable log
+// batch with another of the same length, and one segment with another. Startup must detect both.
 func TestDamage_BlockInTheWrongPlaceIsNoticed(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -125,8 +126,8 @@ func TestDamage_BlockInTheWrongPlaceIsNoticed(t *testing.T) {
 	}
 }
 
-// The test damages each snapshot file in turn, after one round of snapshots and after many. The node recovers from
-// the previous snapshot and the log (fault 6).
+// This test corrupts each snapshot file in turn, both after a single round of snapshots and after
+// many. The node must recover from the previous snapshot and the log.
 func TestDamage_AnyOneSnapshotMayBeDamaged(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
@@ -153,8 +154,9 @@ func TestDamage_AnyOneSnapshotMayBeDamaged(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestDamage_FirstBlocksOfTheOnlySnapshotAreDiscarded: the log is replayed from its start. Counters
-// that had been loaded before the damage was found would count twice.
+// If the only snapshot is corrupt, the log is replayed from its beginning. Recovery must first
+// discard the keys that it loaded before it reached the corrupt block, or the counters would be
+// incremented twice.
 func TestDamage_FirstBlocksOfTheOnlySnapshotAreDiscarded(t *testing.T) {
 	disk := vfs.NewMem()
 	options := smallOptions(disk, wal.Always)
@@ -162,7 +164,8 @@ func TestDamage_FirstBlocksOfTheOnlySnapshotAreDiscarded(t *testing.T) {
 	n := open(t, options)
 	const counters = 1000
 	rng := newRand(t)
-	filler := make([]byte, 4<<10) // random, so that the compressed snapshot has several blocks
+	// The filler is random, so that the compressed snapshot spans several blocks.
+	filler := make([]byte, 4<<10)
 	for i := range counters {
 		key := fmt.Sprint("counter", i)
 		m := &mutation{ops: map[int][]byte{}, counts: map[int]int{}}
@@ -205,8 +208,8 @@ func isNewest(t *testing.T, disk vfs.FS, path string) bool {
 	return false
 }
 
-// The test damages every snapshot after the log has been truncated. Every start reports what is missing, and the node
-// never comes up empty (fault 6).
+// This test corrupts every snapshot after the log has been truncated. Each startup attempt must
+// fail and report the missing data. The node must never come up empty.
 func TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
@@ -231,8 +234,8 @@ func TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	}
 }
 
-// TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap cuts the power at every boundary of
-// a round that publishes snapshots and truncates the log (faults 3 and 12).
+// This test simulates a power failure before every file operation of a snapshot round that
+// publishes snapshots and truncates the log. The node must recover all data each time.
 func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 	rng := newRand(t)
 	cuts := mathrand.New(mathrand.NewSource(rng.Int64()))
@@ -264,14 +267,15 @@ func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 	}
 }
 
+// snapshotTruncates writes snapshots and reports whether the log was truncated as a result.
 func snapshotTruncates(t *testing.T, n *Node) bool {
 	before := n.log.Stats().TruncatedSegments
 	snapshotNow(t, n)
 	return n.log.Stats().TruncatedSegments > before
 }
 
-// TestDamage_CrashDuringRecoveryChangesNothing cuts the power at every boundary of a start that has a torn log and
-// unfinished files to clean up, and starts again (fault 13).
+// This test simulates a power failure before every file operation of a startup that has to clean up
+// a torn log and unfinished files. The next startup must still recover all data.
 func TestDamage_CrashDuringRecoveryChangesNothing(t *testing.T) {
 	rng := newRand(t)
 	cuts := mathrand.New(mathrand.NewSource(rng.Int64()))
@@ -293,7 +297,8 @@ func TestDamage_CrashDuringRecoveryChangesNothing(t *testing.T) {
 	}
 }
 
-// The test cuts the power right after each acknowledgement and keeps only the synced data (fault 14).
+// This test simulates a power failure, which preserves only synced data, right after each
+// acknowledged write.
 func TestDamage_AcknowledgedWritesAreOnDisk(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
@@ -306,8 +311,8 @@ func TestDamage_AcknowledgedWritesAreOnDisk(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestDamage_EntryFromTheFutureIsRefused makes sure that a log record which this
-// version cannot apply ends the start, before anything is served.
+// A log record that this version cannot apply must make startup fail before the node serves any
+// request.
 func TestDamage_EntryFromTheFutureIsRefused(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))

@@ -37,7 +37,8 @@ func (n *Node) openDictionary() {
 	}
 }
 
-// dictionaryCopy returns the dictionary in the data directory, or nil if there is no usable one.
+// dictionaryCopy returns the copy of the dictionary in the data directory, or nil if there is no
+// usable copy.
 func (n *Node) dictionaryCopy() *compression.Dictionary {
 	if n.dir == nil {
 		return nil
@@ -49,11 +50,13 @@ func (n *Node) dictionaryCopy() *compression.Dictionary {
 	return dictionary
 }
 
-// keepDictionary updates the copy in the data directory. Call it only after the data is loaded: if the data does not
-// fit with the new settings, the operator needs the previous dictionary.
+// keepDictionary updates the copy of the dictionary in the data directory. It must be called only
+// after the data has been loaded, because the operator needs the previous dictionary if the data
+// does not fit with the new settings.
 func (n *Node) keepDictionary() {
 	if n.dictionaryProblem != "" {
-		return // the copy may be the only one left, even if it could not be read this time
+		// The copy may be the only one left, even if it could not be read this time.
+		return
 	}
 	if err := n.dir.KeepDictionary(n.dictionary); err != nil {
 		n.logger.Warn("cannot update the copy of the compression dictionary; the next startup tries again", "err", err)

@@ -15,7 +15,8 @@ import (
 
 const dictionaryCopyPath = "data/DICTIONARY"
 
-// dictionaryOptions returns options with the dictionary files "a" and "b", and the ID of each.
+// dictionaryOptions returns options whose settings file system contains two compression
+// dictionaries, named "a" and "b", and a map from each name to the dictionary's ID.
 func dictionaryOptions(t *testing.T, disk vfs.FS) (Options, map[string]string) {
 	o := smallOptions(disk, wal.Always)
 	o.SettingsFS = vfs.NewMem()
@@ -30,6 +31,8 @@ func dictionaryOptions(t *testing.T, disk vfs.FS) (Options, map[string]string) {
 	return o, ids
 }
 
+// The node keeps a copy of its compression dictionary in the data directory and uses it when the
+// configured file is missing or corrupt. Each step restarts the node on the same disk.
 func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -40,7 +43,7 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 		for i, step := range []struct {
 			before     func()
 			file       string
-			uses, kept string // the names of dictionaries
+			uses, kept string // the dictionary in use, and the one in the copy
 			problem    string
 		}{
 			{file: "missing", problem: "without a dictionary"},

@@ -29,7 +29,8 @@ import (
 
 var policies = []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never}
 
-// switchable fails or stalls operations while the test has switched it on.
+// switchable is a file system hook that a test can set and clear while a node is running, to make
+// operations fail or stall.
 type switchable struct {
 	hook atomic.Pointer[func(vfs.Op) error]
 }
@@ -46,7 +47,8 @@ func (s *switchable) on(fs vfs.FS) vfs.FS {
 	})
 }
 
-// submit hands one put to the node without waiting.
+// submit submits a put and flushes the log, but does not wait for the write to become durable. It
+// returns the write's log position.
 func submit(n *Node, key, value string) (pos uint64, err error) {
 	m := put(n, key, value, command.PutOp{})
 	p := n.set.Partition([]byte(key))
@@ -56,8 +58,9 @@ func submit(n *Node, key, value string) (pos uint64, err error) {
 	return pos, err
 }
 
-// The test fails one fsync of the log and lets all later ones succeed. The node reports the failure once and
-// acknowledges nothing more. A restart finds all acknowledged writes (fault 7).
+// This test fails one fsync of the log and lets all later ones succeed. The node must report the
+// failure exactly once and acknowledge no further writes. A restart must recover all acknowledged
+// writes.
 func TestDisk_FailedFsyncEndsTheNode(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { failedFsync(t, policy) }) })
@@ -76,7 +79,9 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 		t.Fatal(err)
 	}
 	want := contents(n)
-	synctest.Wait() // segments are prepared: the next fsync of the log is the writer's
+	// Wait until the spare segments are prepared, so that the next fsync of the log comes from the
+	// log writer.
+	synctest.Wait()
 	var once atomic.Bool
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") && !once.Swap(true) {
@@ -106,7 +111,8 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk.CrashClone(nil), policy, want)
 }
 
-// TestDisk_FailedWriteIsNotSettled: without fsync, a reply depends on write(2).
+// With a policy that does not wait for fsync, a reply still depends on write(2), so a failed write
+// must not be acknowledged.
 func TestDisk_FailedWriteIsNotSettled(t *testing.T) {
 	var s switchable
 	o := smallOptions(s.on(vfs.NewMem()), wal.EverySec)
@@ -127,8 +133,8 @@ func TestDisk_FailedWriteIsNotSettled(t *testing.T) {
 	}
 }
 
-// The test fills the disk. Writes are refused, reads continue, the node can restart, and writes succeed again when
-// there is space (fault 8).
+// On a full disk, the node must reject writes, continue to serve reads, and be able to restart.
+// Writes must succeed again once space is available.
 func TestDisk_FullDiskRefusesWritesAndRecovers(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fullDisk(t, policy) }) })
@@ -141,7 +147,7 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 	o.OnFatal = func(err error) { t.Errorf("fatal: %v", err) }
 	n := open(t, o)
 	mustPut(t, n, "first", "value")
-	synctest.Wait() // spare segments are prepared
+	synctest.Wait() // wait for the spare segments
 	disk.SetLimit(disk.Used() + 1000)
 	model := map[string]string{"first": "value"}
 	var err error
@@ -179,7 +185,7 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 		select {
 		case <-deadline:
 			t.Fatalf("a minute after space returned: %v", err)
-		case <-time.After(50 * time.Millisecond): // the bubble's clock
+		case <-time.After(50 * time.Millisecond): // simulated time
 		}
 	}
 	model["again"] = "there is space"
@@ -188,7 +194,8 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestDisk_NewNodeReportsAFullDisk, and starts when there is space.
+// A new node on a full disk must fail with an error that mentions the lack of space, and must start
+// normally once space is available.
 func TestDisk_NewNodeReportsAFullDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetLimit(1000)
@@ -200,8 +207,9 @@ func TestDisk_NewNodeReportsAFullDisk(t *testing.T) {
 	holds(t, disk, wal.Always, "")
 }
 
-// The test fails each step of a snapshot round once, with a full disk and with an I/O error. The round returns that
-// error, reads and writes continue, no unfinished file remains, and a later round succeeds (fault 8).
+// This test fails each step of a snapshot round, once with a full disk and once with an I/O error.
+// The round must return that error while reads and writes continue. A later round must succeed and
+// leave no unfinished files behind.
 func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 	t.Parallel()
 	rng := newRand(t)
@@ -209,14 +217,16 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 		for _, in := range []string{"data/snapshots", "data/FLOORS"} {
 			for _, fault := range []error{syscall.ENOSPC, syscall.EIO} {
 				if in == "data/FLOORS" && (kind == vfs.OpSyncDir || kind == vfs.OpRemove) {
-					continue // not under that name
+					// These operations are never called with this path.
+					continue
 				}
 				bubble.Run(t, fmt.Sprintf("%v %s %v", kind, in, fault), func(t *testing.T) {
 					disk := vfs.NewMem()
 					var s switchable
 					n := open(t, smallOptions(s.on(disk), wal.Always))
 					model := map[string]string{}
-					for range 3 { // so that there is something to prune and to truncate
+					// Create old snapshots to prune and log segments to truncate.
+					for range 3 {
 						fill(t, n, rng, 40, model)
 						snapshotNow(t, n)
 					}
@@ -252,8 +262,9 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 	}
 }
 
-// The test blocks an fsync. Meanwhile no write is acknowledged, nor any read that sees one. Other reads continue, and
-// the queue is bounded. Everything is acknowledged when the disk resumes (fault 9 for a single node, and fault 33).
+// While an fsync is blocked, the node must not acknowledge a new write or any read that observes
+// one. Other reads continue, and the log queue stays within its limit. All accepted writes are
+// acknowledged when the disk resumes.
 func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
@@ -289,7 +300,9 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	if len(refusals) == 0 {
 		t.Error("no write was refused")
 	}
-	for err := range refusals { // the queue is full, or the next segment waits for the disk: each names its setting
+	// Either the queue is full or the next segment is waiting for the disk. Both errors name the
+	// relevant setting.
+	for err := range refusals {
 		if status, text, _ := partition.StatusOf(err); status != wire.Busy || !strings.Contains(text, "log-") {
 			t.Errorf("refused with %v: %s", status, text)
 		}
@@ -323,12 +336,15 @@ func dependsOn(n *Node, key string) uint64 {
 	return p.Missing()
 }
 
-// An fsync does not cover the writes that arrive after it has started (fault 14).
+// An fsync does not cover writes that arrive after it has started, so they must wait for the next
+// one.
 func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s switchable
 		n := open(t, smallOptions(s.on(vfs.NewMem()), wal.Always))
-		synctest.Wait() // the segments are prepared, so all further syncs are for writes
+		// Wait until the spare segments are prepared, so that all further syncs are caused by
+		// writes.
+		synctest.Wait()
 		syncs := make(chan chan struct{}, 10)
 		s.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync {
@@ -363,7 +379,8 @@ func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 	})
 }
 
-// The test runs many writers at full speed on a slow disk (fault 33).
+// This test runs many writers at full speed against a slow disk. The node must reject the excess as
+// busy, keep its log queue within the limit, and work normally afterward.
 func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
@@ -414,7 +431,7 @@ func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
 	closeNode(t, n)
 }
 
-// A write that would fail later is refused before it gets an index (fault 31).
+// A write that is too large for the log must be rejected before it is assigned an index.
 func TestDisk_WriteTooLargeForTheLogIsRefusedWithoutATrace(t *testing.T) {
 	for _, policy := range policies {
 		disk := vfs.NewMem()
@@ -428,7 +445,8 @@ func TestDisk_WriteTooLargeForTheLogIsRefusedWithoutATrace(t *testing.T) {
 		if p.Group().Last() != last {
 			t.Errorf("%v: a refused write took an index", policy)
 		}
-		mustPut(t, n, "key", strings.Repeat("y", 8000)) // the largest allowed write is accepted
+		// A write just below the limit is accepted.
+		mustPut(t, n, "key", strings.Repeat("y", 8000))
 		want := contents(n)
 		closeNode(t, n)
 		holds(t, disk, policy, want)

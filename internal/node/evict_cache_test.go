@@ -19,7 +19,8 @@ import (
 
 const cacheLimit = 4 << 20
 
-// cacheNodes is a single node or a cluster, to which a test writes as a session would.
+// cacheNodes is a single node or a cluster that a test uses as a cache. Its methods submit writes
+// the way a client session would.
 type cacheNodes struct {
 	t      *testing.T
 	all    []*Node
@@ -43,7 +44,8 @@ func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *t
 	return &cacheNodes{t, c.nodes, func(key string) *Node { return c.leader(c.partitionOf(key)) }}, c
 }
 
-// callEntry returns an entry with commands, whose arguments are separated by spaces.
+// callEntry encodes commands as one log entry. The arguments of each command are separated by
+// spaces.
 func callEntry(t *testing.T, commands ...string) []byte {
 	entry := command.Begin(nil)
 	for _, text := range commands {
@@ -63,7 +65,7 @@ func callEntry(t *testing.T, commands ...string) []byte {
 	return entry
 }
 
-// try submits an entry once, and waits for its result.
+// try submits entry once, without retrying, and waits for its result.
 func (c *cacheNodes) try(key string, entry []byte) error {
 	n := c.leader(key)
 	o := newOutcome()
@@ -76,7 +78,8 @@ func (c *cacheNodes) try(key string, entry []byte) error {
 	return <-o.done
 }
 
-// write executes commands on one key. They may have to wait, but must not be refused.
+// write executes commands on key, retrying while the node is busy. It fails the test if they are
+// rejected because of the memory limit.
 func (c *cacheNodes) write(key string, commands ...string) {
 	c.t.Helper()
 	entry := callEntry(c.t, commands...)
@@ -89,7 +92,8 @@ func (c *cacheNodes) write(key string, commands ...string) {
 	})
 }
 
-// fill writes a value of 6 KB that expires in the year 2200. Collections of this size are trees.
+// fill uses the command kind to write a 6 KB value that expires in the year 2200. Collections of
+// this size are stored as trees.
 func (c *cacheNodes) fill(kind, key string) {
 	c.t.Helper()
 	var text strings.Builder
@@ -108,7 +112,8 @@ func (c *cacheNodes) has(key string) bool {
 	return c.leader(key).set.Partition([]byte(key)).Table.ValueBytes([]byte(key)) > 0
 }
 
-// churn writes keys, and fails if a node that has been full falls below 90 % or far exceeds its limit.
+// churn writes the given number of keys. It fails the test if the data on n exceeds the limit by
+// more than 25%, or falls below 90% of the limit once eviction has begun.
 func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 	c.t.Helper()
 	for i := range keys {
@@ -152,9 +157,12 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 		t.Errorf("%d keys are left", keys)
 	}
 	c.churn(n, "hset", "newer", 800)
-	backup := n.set.Partitions()[0].Table.NewView() // one view of so small a cache stays within the allowance
+	// The cache is so small that a single view would stay within the memory allowance, so open a
+	// second one.
+	backup := n.set.Partitions()[0].Table.NewView()
 	defer backup.Close()
-	// The open views keep evicted values in memory, so writes are refused as busy until one has been read.
+	// The open views keep evicted values in memory, so writes are rejected as busy until one of the
+	// views has been read to its end.
 	var err error
 	for i := 0; !errors.Is(err, wal.ErrBusy) || n.set.Limiter.Usage.Used() < 2*cacheLimit; i++ {
 		key := fmt.Sprint("more", i)
@@ -194,7 +202,8 @@ func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
 	})
 }
 
-// The old keys are in all partitions, the new ones in only one.
+// The old keys are spread over all partitions, while the new keys all go to one. Eviction must
+// choose the least recently used keys across partitions.
 func TestEviction_TakesTheLeastRecentlyUsedKeys(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 4)
 	n := c.all[0]
@@ -249,7 +258,8 @@ func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
 	}
 }
 
-// None of the writes is applied yet when the last one is submitted.
+// All writes are submitted before the first one is applied, so the limit holds only if memory is
+// reserved for proposed writes.
 func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := clusterCache(t, "noeviction", cacheLimit, cacheLimit, cacheLimit)

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// putPatiently writes a value, and waits like a session while the node is busy.
+// putWithRetry writes a value and, like a client session, retries while the node is busy.
 func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
 	suite.Eventually(t, "the node takes a write", func() bool {
 		_, err = n.set.Writer.Submit(n.set.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil)
@@ -50,7 +50,7 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 		return s.Find(h, []byte(key), new(store.Entry))
 	}
 	put("popular")
-	for i := range 100_000 { // about five times what fits
+	for i := range 100_000 { // about five times the capacity
 		put(fmt.Sprintf("key:%d", i))
 		if i%100 == 0 && !read("popular") {
 			t.Fatalf("a key that is read all the time was evicted after %d writes", i)
@@ -59,7 +59,8 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	if s := n.status.Stats(); s.Node.Evicted < 50_000 || s.Node.Keys < 5000 {
 		t.Errorf("%d keys evicted, %d left in %d bytes", s.Node.Evicted, s.Node.Keys, s.Memory.UsedBytes)
 	}
-	n.set.Limiter.Evictor.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
+	// No key has a TTL, so this policy cannot evict anything.
+	n.set.Limiter.Evictor.SetEviction("volatile-lru")
 	for i := 0; !n.set.Limiter.Refuses(); i++ {
 		if i > 100_000 {
 			t.Fatal("writes are not refused at the limit")
@@ -71,7 +72,8 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	}
 }
 
-// A write does not fail because the evictor is slower than the clients, whatever the size of the values.
+// Writes must not fail merely because the evictor is slower than the clients, whatever the size of
+// the values.
 func TestEviction_IsAsFastAsWrites(t *testing.T) {
 	for _, size := range []int{1 << 10, 200 << 10} {
 		n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 4 << 20})
@@ -90,7 +92,8 @@ func TestEviction_IsAsFastAsWrites(t *testing.T) {
 	}
 }
 
-// A node's last message before it dies may be that its memory is full.
+// A node's last message before it dies may report that its memory is full. The surviving nodes must
+// not keep evicting keys on its behalf.
 func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -115,7 +118,7 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 	})
 }
 
-// evictions counts the changes of keys by their event.
+// evictions is a key observer that counts key changes by event class and name.
 type evictions struct {
 	mu     sync.Mutex
 	events map[string]int // guarded by mu

@@ -24,7 +24,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// smallOptions are those of a node whose segments fill after a few hundred writes.
+// smallOptions returns the options for a standalone node with four partitions, whose log segments
+// fill up after a few hundred writes.
 func smallOptions(fs vfs.FS, policy wal.SyncPolicy) Options {
 	return Options{
 		Commands: types.Table(), Machine: Machine{FS: fs}, Dir: "data", Partitions: 4, Durability: policy,
@@ -32,6 +33,7 @@ func smallOptions(fs vfs.FS, policy wal.SyncPolicy) Options {
 	}
 }
 
+// open opens and loads a node, and fails the test if either step fails.
 func open(t testing.TB, o Options) *Node {
 	t.Helper()
 	n, err := Open(o)
@@ -45,15 +47,17 @@ func open(t testing.TB, o Options) *Node {
 	return n
 }
 
-// mutation is one atomic write of the workload: its effect on the model, and the equivalent entries for the node.
+// A mutation is one atomic write in a test workload. It holds the log entries to submit to the
+// node, and a function that applies the same change to the model, which is a map of the expected
+// keys and values.
 type mutation struct {
 	text   string
 	model  func(map[string]string)
-	ops    map[int][]byte // by partition
+	ops    map[int][]byte // encoded entries, by partition number
 	counts map[int]int
 }
 
-// add appends one op on key to the mutation's entry of the key's partition.
+// add appends an op on key to the mutation's entry for the partition that owns key.
 func (m *mutation) add(n *Node, key string, encode func(dst []byte) []byte) {
 	p := n.set.Partition([]byte(key)).Number
 	if m.ops[p] == nil {
@@ -64,8 +68,8 @@ func (m *mutation) add(n *Node, key string, encode func(dst []byte) []byte) {
 	command.SetCount(m.ops[p], m.counts[p])
 }
 
-// randomMutation makes a put, a delete, an increment or a batch over several
-// partitions, on a small set of keys.
+// randomMutation returns a mutation that consists of one or more puts, deletes and increments on a
+// small set of keys. It may span several partitions.
 func randomMutation(rng *rand.Rand, n *Node) *mutation {
 	m := &mutation{ops: map[int][]byte{}, counts: map[int]int{}}
 	var steps []func(map[string]string)
@@ -101,14 +105,14 @@ func randomMutation(rng *rand.Rand, n *Node) *mutation {
 	return m
 }
 
-// waiter is a Waiter that a test can wait for.
+// waiter is a result callback that sends on its channel when a write is acknowledged.
 type waiter chan struct{}
 
 func (waiter) Result(int, *command.Result) {}
 func (w waiter) Done()                     { w <- struct{}{} }
 func (waiter) Failed(error)                {}
 
-// write submits a mutation and returns when it is acknowledged.
+// write submits m and waits until it is acknowledged. It retries while the log is busy.
 func write(t testing.TB, n *Node, m *mutation) error {
 	t.Helper()
 	return writeAt(t, n, n.Now(), m)
@@ -145,14 +149,14 @@ func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 	return nil
 }
 
-// contents returns the node's live entries as one canonical string.
+// contents returns the node's keys and values in the format of canonical.
 func contents(n *Node) string {
 	all := map[string]string{}
 	visit(n, func(e *store.Entry) { all[string(e.Key)] = string(e.Value) })
 	return canonical(all)
 }
 
-// visit calls f with every entry, expired ones included, at least once.
+// visit calls f at least once for every entry, including expired entries.
 func visit(n *Node, f func(*store.Entry)) {
 	for _, p := range n.set.Present() {
 		for cursor := p.Table.Scan(0, 100, f); cursor != 0; {
@@ -161,6 +165,7 @@ func visit(n *Node, f func(*store.Entry)) {
 	}
 }
 
+// canonical formats m as sorted key=value lines, so that data sets can be compared as strings.
 func canonical(m map[string]string) string {
 	var b strings.Builder
 	for _, k := range slices.Sorted(maps.Keys(m)) {
@@ -178,7 +183,7 @@ func snapshotNow(t testing.TB, n *Node) {
 	}
 }
 
-// put is the mutation that sets one key.
+// put returns a mutation that sets one key.
 func put(n *Node, key, value string, o command.PutOp) *mutation {
 	m := &mutation{ops: map[int][]byte{}, counts: map[int]int{}, text: "put " + key}
 	m.add(n, key, func(d []byte) []byte { return command.AppendPut(d, []byte(key), []byte(value), o) })
@@ -200,7 +205,7 @@ func closeNode(t testing.TB, n *Node) {
 	}
 }
 
-// fill applies count random mutations and returns the node's contents.
+// fill applies count random mutations to both the node and model, and returns model.
 func fill(t testing.TB, n *Node, rng *rand.Rand, count int, model map[string]string) map[string]string {
 	t.Helper()
 	for range count {
@@ -213,7 +218,7 @@ func fill(t testing.TB, n *Node, rng *rand.Rand, count int, model map[string]str
 	return model
 }
 
-// holds opens a node on disk and checks its contents.
+// checkRecovers starts a node on disk and checks that its contents equal want.
 func holds(t testing.TB, disk vfs.FS, policy wal.SyncPolicy, want string) {
 	t.Helper()
 	n := open(t, smallOptions(disk, policy))
@@ -224,7 +229,8 @@ func holds(t testing.TB, disk vfs.FS, policy wal.SyncPolicy, want string) {
 	}
 }
 
-// files returns the paths in a directory of the data directory, by ending.
+// files returns the paths of the files with the given suffix in dir, which is relative to the data
+// directory.
 func files(t testing.TB, fs vfs.FS, dir, ending string) (paths []string) {
 	t.Helper()
 	names, err := fs.List("data/" + dir)
@@ -253,7 +259,7 @@ func readFile(t testing.TB, fs vfs.FS, path string) []byte {
 	return b
 }
 
-// overwrite puts b at off of a file, durably.
+// overwrite writes b to the file at offset off and syncs the file.
 func overwrite(t testing.TB, fs vfs.FS, path string, off int64, b []byte) {
 	t.Helper()
 	f, err := fs.OpenReadWrite(path)
@@ -269,7 +275,7 @@ func overwrite(t testing.TB, fs vfs.FS, path string, off int64, b []byte) {
 	}
 }
 
-// damage flips a bit in the middle of a file.
+// corruptFile flips a bit in the middle of a file.
 func damage(t testing.TB, fs vfs.FS, path string) {
 	t.Helper()
 	b := readFile(t, fs, path)
@@ -277,7 +283,8 @@ func damage(t testing.TB, fs vfs.FS, path string) {
 	overwrite(t, fs, path, int64(at), []byte{b[at] ^ 4})
 }
 
-// refused opens a node that must not start, and returns why it does not.
+// startupError starts a node on disk and returns the error with which startup fails. It fails the
+// test if the node starts.
 func refused(t testing.TB, disk vfs.FS) error {
 	t.Helper()
 	n, err := Open(smallOptions(disk, wal.Always))
@@ -295,7 +302,7 @@ func refused(t testing.TB, disk vfs.FS) error {
 	return err
 }
 
-// Keys returns the number of entries, including expired ones that are not deleted yet.
+// Keys returns the number of keys, including expired keys that have not been deleted yet.
 func (n *Node) Keys() (keys int64) {
 	if !n.Ready() {
 		return 0

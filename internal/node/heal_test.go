@@ -22,7 +22,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// written returns a cluster of three nodes and its contents. Part of the data is only in snapshots.
+// These tests cover healing: a node whose replica is corrupt starts anyway, quarantines the
+// replica, and receives a new one from its peers. The corrupt files are kept in the damaged/
+// directory.
+
+// clusterWithData returns a three-node cluster and its contents. The logs have been truncated, so
+// part of the data exists only in snapshots.
 func written(t *testing.T) (c *testCluster, want map[string]string) {
 	c = startPeers(t, 3, wal.Always)
 	want = map[string]string{}
@@ -42,12 +47,12 @@ func written(t *testing.T) (c *testCluster, want map[string]string) {
 	return c, want
 }
 
-// shortened reports whether every node has truncated its log.
+// allTruncated reports whether every node has truncated its log.
 func (c *testCluster) shortened() bool {
 	return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.log.Stats().TruncatedSegments == 0 })
 }
 
-// snapshotsOf are the paths of a group's snapshots on a disk.
+// snapshotsOf returns the paths of a group's snapshots on disk.
 func snapshotsOf(t *testing.T, disk vfs.FS, group uint32) (paths []string) {
 	t.Helper()
 	infos, err := snapshot.ListGroup(disk, "data/snapshots", group)
@@ -60,7 +65,7 @@ func snapshotsOf(t *testing.T, disk vfs.FS, group uint32) (paths []string) {
 	return paths
 }
 
-// damageGroup flips a bit in each of a group's snapshots, and returns how many there are.
+// corruptGroup flips a bit in each of a group's snapshots and returns the number of snapshots.
 func damageGroup(t *testing.T, disk vfs.FS, group uint32) int {
 	t.Helper()
 	paths := snapshotsOf(t, disk, group)
@@ -70,7 +75,8 @@ func damageGroup(t *testing.T, disk vfs.FS, group uint32) int {
 	return len(paths)
 }
 
-// replicaOn returns the replica of a group on node i, according to node by.
+// replicaOn returns the group's replica on node i, and reports whether the group's placement has
+// converged. It consults the first running node.
 func (c *testCluster) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 	for _, n := range c.nodes {
 		if n == nil {
@@ -87,12 +93,13 @@ func (c *testCluster) replicaOn(i int, group uint64) (r meta.Replica, settled bo
 	panic("no node runs")
 }
 
-// TestHeal_DamagedPartitionIsFilledByItsPeers: faults 5 and 6 in a cluster.
+// A node restarts with all snapshots of one partition corrupt. It must receive a new replica from
+// its peers, including the writes that it missed, and keep the corrupt files.
 func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, want := written(t)
-		for _, i := range []int{0, 2} { // the founder, and one that has joined
+		for _, i := range []int{0, 2} { // the founder and a node that joined later
 			group := uint64(1 + i)
 			before, _ := c.replicaOn(i, group)
 			c.stop(i)
@@ -114,7 +121,8 @@ func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 			if left := files(t, c.disks[i], "snapshots", ".bad"); len(left) != 0 {
 				t.Errorf("left among the snapshots: %q", left)
 			}
-			c.stop(i) // and the next start is like any other
+			// The next startup must be a normal one.
+			c.stop(i)
 			c.start(i)
 			c.settled(3)
 			c.holdEverywhere(want)
@@ -122,7 +130,7 @@ func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 	})
 }
 
-// healed waits until node i has a replica of the group that is newer than id, with a vote.
+// awaitHealed waits until node i has a voting replica of the group with an ID greater than id.
 func (c *testCluster) healed(i int, group, id uint64) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the node has a new replica, with a vote", func() bool {
@@ -131,8 +139,9 @@ func (c *testCluster) healed(i int, group, id uint64) {
 	})
 }
 
-// The test cuts the power of a healing node between any two file operations. The node always starts again: the
-// damaged replica is either quarantined again or already gone. It never comes back, and its damaged files are kept.
+// This test simulates power failures between the file operations of a node that is healing. The
+// node must always start again, with the corrupt replica either quarantined or already removed. The
+// replica must never return to service, and its corrupt files must be kept.
 func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -162,7 +171,8 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 		last := len(cuts.crashes)
 		for at, crash := range cuts.crashes {
 			if at%(1+last/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
-				continue // enough of those that are alike
+				// Test every rename and directory sync, but only a sample of the other operations.
+				continue
 			}
 			for _, b := range bad {
 				if !holdsFile(t, crash.disk, b) {
@@ -197,7 +207,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 	})
 }
 
-// holdsFile reports whether a file with that contents is among the snapshots or in damaged/.
+// holdsFile reports whether snapshots/ or damaged/ contains a file with the given contents.
 func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 	for _, dir := range []string{"snapshots", "damaged"} {
 		if _, err := disk.List("data/" + dir); err != nil {
@@ -212,8 +222,8 @@ func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 	return false
 }
 
-// TestHeal_InterruptedHealingResumes cuts the power of the node in the middle of giving up its damaged
-// replica, and starts it again.
+// The node loses power while it is removing its corrupt replica. After a restart, it must finish
+// healing.
 func TestHeal_InterruptedHealingResumes(t *testing.T) {
 	t.Parallel()
 	for what, at := range map[string]func(vfs.Op) bool{
@@ -235,7 +245,9 @@ func TestHeal_InterruptedHealingResumes(t *testing.T) {
 				return nil
 			})
 			c.start(i)
-			started.Store(true) // it takes its group longer than that to agree
+			// The group needs longer than this to agree on removing the replica, so the hook cannot
+			// have missed it.
+			started.Store(true)
 			disk := <-left
 			n := c.nodes[i]
 			c.nodes[i] = nil
@@ -255,7 +267,7 @@ func TestHeal_InterruptedHealingResumes(t *testing.T) {
 	}
 }
 
-// keyOf is a key of a partition.
+// keyOf returns a key that belongs to the given partition.
 func (c *testCluster) keyOf(partition int) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint("of-", i); c.partitionOf(key) == partition {
@@ -264,7 +276,8 @@ func (c *testCluster) keyOf(partition int) string {
 	}
 }
 
-// lastInLog is the highest index of a group in the log on a disk; 0: the log has no entry of it.
+// lastInLog returns the highest index of a group in the log on disk, or 0 if the log contains no
+// entry of that group.
 func lastInLog(t *testing.T, disk *vfs.Mem, dir string, group uint32) (last uint64) {
 	t.Helper()
 	log, err := wal.Open(wal.Options{FS: disk.CrashClone(nil), Dir: dir}, func(r wal.Record) error {
@@ -282,15 +295,17 @@ func lastInLog(t *testing.T, disk *vfs.Mem, dir string, group uint32) (last uint
 	return last
 }
 
-// Two of three nodes have lost the same partition. Neither drops its replica, even when the log is truncated, and the
-// other partitions stay available. Once the files of one node are restored, all data is back.
+// The same partition is corrupt on two of three nodes. Neither node may remove its replica, even
+// when its log is truncated, and the other partitions must stay available. Once the files on one
+// node are restored, all data must be available again.
 func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, want := written(t)
 		const group = 1
 		other := c.keyOf(1)
-		roll := func(nodes ...int) { // until every node has truncated the current start of its log
+		// roll writes until each of the given nodes has truncated the oldest segments of its log.
+		roll := func(nodes ...int) {
 			t.Helper()
 			for _, i := range nodes {
 				from := c.nodes[i].log.Stats().TruncatedSegments
@@ -310,7 +325,8 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 				}
 			}
 		}
-		// The entries of a damaged replica hold the log, so none may be in it. A change of leader adds some at any time.
+		// Entries of a corrupt replica prevent log truncation, so the log must not contain any. A
+		// leader change can append one at any time, so retry until the log is free of them.
 		logDir := c.nodes[1].dir.LogDir()
 		suite.Eventually(t, "node 1 stops without an entry of the group in its log", func() bool {
 			roll(1, 2)
@@ -375,7 +391,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 	})
 }
 
-// The damaged node is one of two.
+// In a two-node cluster, the healthy node is not a majority and cannot replace the corrupt replica.
 func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -404,8 +420,8 @@ func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 	})
 }
 
-// The disk returns read errors instead of bad data. The file keeps its name until the replica is dropped, because the
-// next start may be able to read it.
+// Here the disk returns read errors instead of corrupt data. The file keeps its name until the
+// replica is removed, because the next startup might be able to read it.
 func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -14,52 +14,56 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/salvage"
 )
 
-// LastCopyPaths are the data directories of RecoverLastCopy.
+// LastCopyPaths specifies the data directories that RecoverLastCopy reads and writes.
 type LastCopyPaths struct {
-	From   []string // of stopped nodes of one cluster
-	Prefer []string // those of From that win a contradiction, in this order
-	To     string   // of the only node of the new cluster; "": write nothing
+	From   []string // directories of stopped nodes from one cluster
+	Prefer []string // members of From that win a conflict, in priority order
+	To     string   // directory for the new cluster's node; empty for a dry run
 }
 
-// LastCopy describes the data that is left of a cluster that has permanently lost its majority.
+// LastCopy is the report from RecoverLastCopy. It describes the data that survives from a cluster
+// that has permanently lost its quorum.
 type LastCopy struct {
 	Sources    []*LastCopySource
 	Cluster    string
 	Partitions int
 	Keys       int64
-	Missing    []int // partitions without a copy: their data is lost
-	Behind     []int // partitions whose latest writes may be lost: see salvage.Choice
+	Missing    []int // partitions with no surviving replica; their data is lost
+	Behind     []int // partitions that may have lost recent writes; see salvage.Choice
 	Torn       []int // see salvage.Plan.Torn
 
-	// CommittedBatches and DroppedBatches count the pending transactions across partitions that recovery has
-	// committed and dropped. Other nodes may have committed a dropped one.
+	// CommittedBatches and DroppedBatches count the unfinished cross-partition transactions that
+	// recovery committed and discarded. A discarded transaction may have been committed by nodes
+	// that did not survive.
 	CommittedBatches, DroppedBatches int
 
-	Unconfirmed int    // number of writes that may not have been committed; they are kept
-	Users       string // an ACL file; "": the first start takes the users from its settings
-	MetaFrom    string // the directory with the newest users, settings and functions; "": none
-	MetaBehind  bool   // their latest changes may be lost
-	NewCluster  string // "": nothing was written
+	Unconfirmed int    // writes that were retained but may not have been committed
+	Users       string // ACL file; if empty, the new node uses its configured users
+	MetaFrom    string // source of the newest users, settings and functions, if any
+	MetaBehind  bool   // whether recent changes to them may be lost
+	NewCluster  string // ID of the new cluster; empty if nothing was written
 
-	MinReplicas int // of the old cluster; 0: unknown. The new cluster has 1
+	MinReplicas int // MinReplicas of the old cluster, or 0 if unknown; the new one uses 1
 }
 
-// LastCopySource is one of the directories of a LastCopy.
+// LastCopySource describes one of the directories that RecoverLastCopy read.
 type LastCopySource struct {
 	Path     string
-	Node     string  // its name, as in metagroup.Replica.NameOf
-	Supplies []int   // the partitions that are taken from it
-	Damage   []error // what could be read only in part
+	Node     string  // node name, as returned by metagroup.Replica.NameOf
+	Supplies []int   // partitions taken from this directory
+	Damage   []error // errors for data that could be read only in part
 
 	dir      *datadir.Dir
 	readOnly vfs.FS
 }
 
-// RecoverLastCopy joins the newest data of several directories, as package salvage describes, and does not change
-// them. The new directory gets the entries with their versions, the sessions of clients, and the cluster's
-// settings, users and functions. o.Dir is not used.
+// RecoverLastCopy creates the data directory for a new single-node cluster by combining the newest
+// data from several old directories, as described in package salvage. The old directories are not
+// modified. The new directory contains the keys with their versions, the client sessions, and the
+// cluster's settings, users and functions. o.Dir is ignored.
 //
-// Only one directory is in memory at a time. So each is read once for the plan, and again if it supplies data.
+// To limit memory use, only one directory is loaded at a time. Each directory is therefore read
+// once to make the plan, and a second time if it supplies data.
 func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*LastCopy, error) {
 	o = withDefaults(o)
 	if err := paths.check(o.FS); err != nil {
@@ -98,7 +102,8 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 		return nil, err
 	}
 	for _, source := range report.Sources {
-		if plan.State() == nil && len(source.Damage) > 0 { // the new cluster would let everybody in
+		// Without its users, the new cluster would accept any client.
+		if plan.State() == nil && len(source.Damage) > 0 {
 			return nil, fmt.Errorf("the users and settings in %s cannot be read; add the directory of another node: %w",
 				source.Path, source.Damage[0])
 		}
@@ -116,7 +121,8 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 	return report, errors.Join(o.FS.Rename(paths.unfinished(), to), o.FS.SyncDir(filepath.Dir(to)))
 }
 
-// unfinished is the name of the new directory until it is complete, so that no node starts on partial data.
+// unfinished returns the temporary name that the new directory has until it is complete. This
+// prevents a node from starting with partial data.
 func (p LastCopyPaths) unfinished() string { return filepath.Clean(p.To) + ".unfinished" }
 
 func (p LastCopyPaths) check(fs vfs.FS) error {
@@ -144,7 +150,8 @@ func (p LastCopyPaths) check(fs vfs.FS) error {
 	return nil
 }
 
-// realPath returns an absolute path without symbolic links, as far as the path exists.
+// realPath returns the absolute form of path, with symbolic links resolved in the portion that
+// exists.
 func realPath(path string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		path = absolute
@@ -158,7 +165,8 @@ func realPath(path string) string {
 	return path
 }
 
-// describe sets the fields that follow from the plan. dirs are in the order of the sources.
+// describe fills in the fields that are derived from the plan. dirs must be in the same order as
+// c.Sources.
 func (c *LastCopy) describe(plan *salvage.Plan, dirs []*salvage.Directory) {
 	c.Cluster = c.Sources[0].dir.Cluster.String()
 	c.Partitions = len(plan.Partitions)

@@ -16,14 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// load reads the directory into memory, calls use, and frees the memory.
+// load recovers the directory into a temporary in-memory node, calls use, and then frees the
+// memory.
 func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery, *salvage.Directory) error) error {
 	o.FS = s.readOnly
 	o.Dir = s.Path
 	o.Partitions = s.dir.Partitions
 	n := newNode(o)
 	n.dir = s.dir
-	if dictionary := n.dictionaryCopy(); dictionary != nil { // without it, the data may not fit into memory
+	if dictionary := n.dictionaryCopy(); dictionary != nil { // without it, the data may not fit in memory
 		n.opts.Compression = dictionary.Codec()
 	}
 	n.makeParts(0)
@@ -41,8 +42,9 @@ func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery
 	return use(r, found)
 }
 
-// read loads the snapshots and the whole log. A damaged replica counts as an older copy, with the committed
-// entries before the damage.
+// read loads the snapshots and replays the entire log, and returns a description of the replicas
+// that it found. A corrupt replica is treated as an older copy that contains the committed entries
+// up to the corruption.
 func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Directory, error) {
 	if err := r.loadSnapshots(ctx); err != nil {
 		return nil, err
@@ -98,7 +100,8 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 	return found, nil
 }
 
-// applyTail applies the entries that may not have been committed.
+// applyTail applies the entries at the end of the log that are not known to be committed, and
+// records the writes among them in c.Unconfirmed.
 func applyTail(g *datadir.GroupRecovery, c *salvage.Copy) error {
 	for _, e := range g.Tail() {
 		if err := g.Apply(e); err != nil {
@@ -145,8 +148,8 @@ func (r *recovery) describePartition(p *partition.Partition, c *salvage.Copy) {
 
 func noPause() error { return nil }
 
-// completeSplits fills the partitions that p's log has split off, unless they have data of their own. The index of
-// copies is the partition.
+// completeSplits populates the partitions that were split off in p's log, unless they already have
+// data of their own. copies is indexed by partition number.
 func (r *recovery) completeSplits(p *partition.Partition, copies []*salvage.Copy) (err error) {
 	for _, f := range p.Recovered.Forks {
 		if f.Restored {

@@ -18,13 +18,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// rescueDisk has the data directories of several nodes, under the names a, b, c and so on.
+// A rescueDisk holds copies of several nodes' data directories, named a, b, c and so on, as input
+// for RecoverLastCopy.
 type rescueDisk struct {
 	t     *testing.T
 	fs    *vfs.Mem
 	paths LastCopyPaths
 }
 
+// gather copies the data directory of each disk to a new rescueDisk.
 func gather(t *testing.T, disks ...*vfs.Mem) *rescueDisk {
 	d := &rescueDisk{t: t, fs: vfs.NewMem(), paths: LastCopyPaths{To: "data"}}
 	for i, disk := range disks {
@@ -52,7 +54,8 @@ func (d *rescueDisk) copyTree(disk *vfs.Mem, from, to string) {
 	d.must(vfs.ReplaceFile(d.fs, to, string(readFile(d.t, disk, from))))
 }
 
-// wantData recovers the directories, and checks the data of the new node in both modes.
+// wantData runs RecoverLastCopy and checks that the resulting node contains want, both with a peer
+// address and standalone.
 func (d *rescueDisk) wantData(want map[string]string) *LastCopy {
 	d.t.Helper()
 	report, err := RecoverLastCopy(d.t.Context(), smallOptions(d.fs, wal.Always), d.paths)
@@ -84,13 +87,13 @@ func (d *rescueDisk) wantRefusal(text string) {
 	}
 }
 
-// volumeSnapshot returns a copy of the disk of a running node that has caught up.
+// volumeSnapshot gives running node i time to catch up and returns a copy of its disk.
 func (c *testCluster) volumeSnapshot(i int) *vfs.Mem {
-	time.Sleep(time.Second) // of simulated time
+	time.Sleep(time.Second) // simulated time
 	return c.disks[i].CrashClone(nil)
 }
 
-// loseGroup returns a copy of a disk on which all snapshots of a partition are damaged.
+// loseGroup returns a copy of disk on which all snapshots of the given partition are corrupt.
 func loseGroup(t *testing.T, disk *vfs.Mem, number int) *vfs.Mem {
 	disk = disk.CrashClone(nil)
 	damageGroup(t, disk, partition.GroupID(number))
@@ -110,6 +113,8 @@ func TestLastCopy_ThreeOfFiveNodesHaveAllKeys(t *testing.T) {
 	})
 }
 
+// One copy predates two splits and the other follows them. Recovery must prefer the newer copy, and
+// fall back to the older one only for the slots of a partition that is corrupt in the newer copy.
 func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -121,7 +126,8 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 		grandchild := c.reserveSplit(child)
 		c.divided(child, grandchild)
 		newer := map[string]string{}
-		for round := range 8 { // until the log no longer has the splits
+		// Write enough to truncate the splits from the log.
+		for round := range 8 {
 			c.putMany(newer, "key-", 60, strings.Repeat("n", 3000+round))
 			snapshotNow(t, c.nodes[1])
 		}
@@ -149,6 +155,8 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 	})
 }
 
+// Two copies have different entries at the same term and index. Recovery must fail until the
+// operator prefers one of them.
 func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -157,7 +165,8 @@ func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
 		c.stop(0)
 		common := c.disks[0]
 		var forks []*vfs.Mem
-		for _, value := range []string{"a", "b"} { // both get the same terms and indexes
+		// Both forks use the same terms and indexes.
+		for _, value := range []string{"a", "b"} {
 			c.setDisk(0, common.CrashClone(nil))
 			c.start(0)
 			c.put("key", value)
@@ -171,7 +180,8 @@ func TestLastCopy_OperatorDecidesAContradiction(t *testing.T) {
 		for _, side := range []string{"a", "b"} {
 			d := gather(t, forks[0], forks[1], common)
 			d.wantRefusal("users and settings: a and b; partition ")
-			d.paths.Prefer = []string{"c"} // it agrees with both
+			// Copy c is consistent with both forks, so preferring it resolves nothing.
+			d.paths.Prefer = []string{"c"}
 			d.wantRefusal(salvage.ErrContradiction.Error())
 			d.paths.Prefer = []string{side}
 			if report := d.wantData(map[string]string{"key": side}); report.MetaFrom != side {

@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// lastCopyWriter executes a salvage.Plan. Without a directory, it only counts the keys.
+// lastCopyWriter executes a salvage.Plan. If dir is nil, it performs a dry run that only counts the
+// keys.
 type lastCopyWriter struct {
 	opts   Options
 	plan   *salvage.Plan
@@ -27,7 +28,7 @@ type lastCopyWriter struct {
 	log    *wal.Log
 }
 
-// create writes the data into a new data directory.
+// create creates a new data directory at path and writes the recovered data to it.
 func (w *lastCopyWriter) create(ctx context.Context, path string) (err error) {
 	o := &w.opts
 	old := w.report.Sources[0].dir
@@ -40,7 +41,7 @@ func (w *lastCopyWriter) create(ctx context.Context, path string) (err error) {
 	defer func() { err = errors.Join(err, w.dir.Close()) }()
 	w.log, err = wal.Open(wal.Options{
 		FS: o.FS, Dir: w.dir.LogDir(), Clock: o.Clock, Logger: o.Logger,
-		OnDurable: func(uint64) {}, OnFatal: func(error) {}, // Close returns the error
+		OnDurable: func(uint64) {}, OnFatal: func(error) {}, // Close reports the error
 	}, func(wal.Record) error { return nil })
 	if err != nil {
 		return err
@@ -53,8 +54,9 @@ func (w *lastCopyWriter) create(ctx context.Context, path string) (err error) {
 	return w.copyAll(ctx)
 }
 
-// copyAll takes the partitions from their sources. The meta group and the lost partitions need no source, and are
-// written along with the first one.
+// copyAll copies each partition from the source that the plan chose for it. The meta group and the
+// lost partitions do not need a source, so they are written together with the first source's
+// partitions.
 func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 	for i, source := range w.report.Sources {
 		numbers := source.Supplies
@@ -64,7 +66,8 @@ func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 			continue
 		}
 		err := source.load(ctx, w.opts, func(r *recovery, _ *salvage.Directory) error {
-			// A partition may need keys of its parent, which has a lower number.
+			// Go in descending order, because a partition may need keys from its parent, which has
+			// a lower number.
 			for _, number := range slices.Backward(numbers) {
 				if err := w.prepare(r, r.partitions[number]); err != nil {
 					return err
@@ -84,7 +87,8 @@ func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 	return nil
 }
 
-// prepare gives a partition exactly the keys of its slots, from the chosen copy, and ends its pending batch.
+// prepare fills a partition from the chosen replica with exactly the keys that belong to its slots.
+// It also commits or aborts the replica's prepared transaction, according to the plan.
 func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 	choice := w.plan.Partitions[p.Number]
 	hasOwnCopy := choice.Copy != nil && choice.Partition == p.Number
@@ -114,9 +118,11 @@ func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 	return f.Fill(p.Table, noPause)
 }
 
-// write writes the snapshots of prepared partitions.
+// write writes snapshots of the given partitions, which prepare must already have processed. If
+// withMeta is true, it also writes the meta group's snapshot.
 func (w *lastCopyWriter) write(ctx context.Context, r *recovery, numbers []int, withMeta bool) error {
-	// The tables have all sideloaded values, so the new directory needs no separate files for them.
+	// All sideloaded values are already in the tables, so the new directory does not need separate
+	// files for them.
 	files := snapshots.NewStore(snapshots.StoreOptions{
 		FS: w.opts.FS, Dir: w.dir, Partitions: r.set, Meta: r.meta, Sideloaded: sideload.New(),
 		Memory: r.set.Memory, Keep: 1, Clock: w.opts.Clock,
@@ -135,14 +141,15 @@ func (w *lastCopyWriter) write(ctx context.Context, r *recovery, numbers []int, 
 	}
 	state := w.nextMetaState(r.dir.Node)
 	if state == nil {
-		return nil // the first start creates the state
+		return nil // the node will create the state at its first startup
 	}
 	r.meta.Bootstrap(state, self)
 	return files.WriteMeta(ctx)
 }
 
-// nextMetaState returns the state of the new cluster: its only member takes the place of an old node, and the
-// settings, users and functions are the old ones. It returns nil if there is nothing to keep.
+// nextMetaState returns the meta state for the new cluster. Its only member takes the place of an
+// old node, and the settings, users and functions are carried over. It returns nil if no old state
+// survived.
 func (w *lastCopyWriter) nextMetaState(predecessor ring.NodeID) *meta.State {
 	old := w.plan.State()
 	if old == nil {
@@ -156,11 +163,12 @@ func (w *lastCopyWriter) nextMetaState(predecessor ring.NodeID) *meta.State {
 	}
 	state.Settings = old.Settings
 	state.Scripts = old.Scripts
-	state.DropSafeguards() // the node is alone, and must accept writes
+	state.DropSafeguards() // a single node must be able to accept writes
 	state.UsersDoc = old.UsersDoc
 	state.UsersRevision = old.UsersRevision
 	if old.Libraries != nil {
-		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state
+		// The revision is the log index of the initial state.
+		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All}
 	}
 	return state
 }

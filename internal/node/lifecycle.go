@@ -11,9 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/members"
 )
 
-// Load restores the data from the newest valid snapshot of each partition and the log entries after it.
-// Then it starts the node's goroutines, and the node is ready. Call it once. If it returns an error, close
-// the node.
+// Load restores the node's data from the newest valid snapshot of each partition and the log
+// entries that follow it. It then starts the node's goroutines and marks the node as ready. Load
+// may be called only once. If it returns an error, the caller must close the node.
 func (n *Node) Load(ctx context.Context) error {
 	if n.loadCalled.Swap(true) && n.closing.Err() == nil {
 		return errors.New("the node has been loaded before")
@@ -47,7 +47,7 @@ func (n *Node) Load(ctx context.Context) error {
 	n.spawn(n.set.Limiter.Evictor.Run)
 	n.spawn(n.set.Limiter.Maintain)
 	if n.network != nil {
-		n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
+		n.loop.Do(n.gossip.Broadcast) // update the peers that connected while loading
 	}
 	if n.Clustered() {
 		n.spawn(n.status.AwaitReplicas)
@@ -60,24 +60,25 @@ func (n *Node) Load(ctx context.Context) error {
 	return nil
 }
 
-// eachRound does the periodic work that shares the sweeper's goroutine.
+// runPeriodicTasks performs the periodic tasks that run on the sweeper's goroutine.
 func (n *Node) eachRound(now time.Time) {
-	n.backups.Expire(now) // closes the backups that no client reads
+	n.backups.Expire(now) // close backups that no client is reading
 	n.set.Idle.Tick(n.clock)
 	if on := n.set.Idle.ReadsAtLeader(); n.own.ReadsAtLeader.Swap(on) != on {
 		n.loop.Do(n.gossip.Broadcast)
 	}
 }
 
-// HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
+// HandOver transfers this node's leaderships to other nodes by calling replicas.Mover.HandOver. It
+// does nothing if the node is not ready or has no peers.
 func (n *Node) HandOver(ctx context.Context) {
 	if n.mover != nil && n.Ready() && n.dir.HadPeers() && !n.abandoned.Load() {
 		n.mover.HandOver(ctx)
 	}
 }
 
-// Abandon makes the following Close look like a crash, for tests. It immediately closes the
-// connections to the other nodes, and Close will not record a graceful shutdown.
+// Abandon makes a subsequent Close look like a crash. It immediately closes the connections to
+// other nodes, and prevents Close from recording a graceful shutdown. It is intended for tests.
 func (n *Node) Abandon() error {
 	if n.abandoned.Swap(true) || n.network == nil {
 		return nil
@@ -86,12 +87,12 @@ func (n *Node) Abandon() error {
 }
 
 // Close stops the node's goroutines, makes all accepted writes durable, and unlocks the data
-// directory. It does not write a snapshot. It interrupts a running Load. If it is called several
-// times, each call returns when the node is closed.
+// directory. It does not write a snapshot. If Load is in progress, Close interrupts it. Close may
+// be called more than once, and every call blocks until the node is closed.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		n.beginClosing()
-		n.loading.Lock() // waits for a running Load
+		n.loading.Lock() // wait for Load to return
 		defer n.loading.Unlock()
 		n.set.SetReady(false)
 		n.cancel()
@@ -122,11 +123,11 @@ func (n *Node) Close() error {
 	return n.closeErr
 }
 
-// spawn runs a task on a new goroutine. Close ends its context, and waits for it.
+// spawn runs task on a new goroutine. Close cancels the task's context and waits for it to return.
 func (n *Node) spawn(task func(context.Context)) { n.wg.Go(func() { task(n.ctx) }) }
 
-// fatal reports an error after which the node must not continue. Only the first one is reported, because
-// later ones are usually its consequences.
+// fatal reports an error after which the node cannot safely continue. Only the first such error is
+// reported, because later errors are usually caused by it.
 func (n *Node) fatal(doing string, err error) {
 	n.fatalOnce.Do(func() {
 		err = fmt.Errorf("node cannot go on: %s: %w", doing, err)

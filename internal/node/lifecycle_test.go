@@ -17,8 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestClose_InterruptsALoad closes a node while Load reads snapshots, while it reads the log, and when it is nearly
-// done: Load ends with an error, Close waits for it, and the directory can be opened again.
+// This test closes a node while Load is reading snapshots, while it is reading the log, and when it
+// is almost done. Load must return an error, Close must wait for Load, and the directory must
+// remain usable.
 func TestClose_InterruptsALoad(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
@@ -75,7 +76,7 @@ func TestLifecycle_ClosedNodeAcceptsNothing(t *testing.T) {
 		o.Dir = dir
 		n := open(t, o)
 		var wg sync.WaitGroup
-		for range 3 { // several at once
+		for range 3 { // concurrent calls to Close
 			wg.Go(func() {
 				if err := n.Close(); err != nil {
 					t.Error(err)
@@ -110,7 +111,7 @@ func TestLifecycle_NodeIsLoadedOnce(t *testing.T) {
 	closeNode(t, n)
 }
 
-// A write before Load would not be logged.
+// A write that was accepted before Load would never reach the log.
 func TestLifecycle_NothingIsAcceptedBeforeLoad(t *testing.T) {
 	for _, policy := range policies {
 		n, err := Open(smallOptions(vfs.NewMem(), policy))
@@ -131,8 +132,8 @@ func TestLifecycle_NothingIsAcceptedBeforeLoad(t *testing.T) {
 	}
 }
 
-// The test closes a node while it writes a snapshot. Waiting callers get an error, the unfinished file is ignored,
-// and no data is lost.
+// This test closes a node while it is writing a snapshot. Callers that wait for the snapshot must
+// receive ErrClosed, the unfinished file must be ignored, and no data may be lost.
 func TestClose_InterruptsASnapshot(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
@@ -161,7 +162,7 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 	if !n.snapshots.Status().Running {
 		t.Error("the status does not show the running snapshot")
 	}
-	fill(t, n, rng, 20, model) // writes continue meanwhile
+	fill(t, n, rng, 20, model) // writes continue during the snapshot
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
 	<-n.ctx.Done()
@@ -181,7 +182,8 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 }
 
 func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // the default must not depend on it
+	// The default partition count must not depend on the number of CPUs.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 	disk := vfs.NewMem()
 	for _, tc := range []struct {
 		dir        string

@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// While max-value-bytes is changed node by node, one node allows larger writes than the others. The others replicate these
-// writes, and start again with them in their logs.
+// During a rolling change of max-value-bytes, one node allows larger writes than the others. The
+// others must still replicate these writes, and must be able to restart with them in their logs.
 func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -37,7 +37,8 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		for c.partitionOf(key) != p.Number {
 			key += "0"
 		}
-		// Larger than the segments, the records and the frames that the other nodes would choose for themselves.
+		// The value exceeds the segment, record and frame sizes that the other nodes derive from
+		// their own settings.
 		value := strings.Repeat("x", 24<<20)
 		want := map[string]string{key: value}
 		c.put(key, value)

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// loadProgress tracks the current phase of Load and how much of that phase is done. It is safe for
+// concurrent use.
 type loadProgress struct {
 	what        atomic.Pointer[string]
 	done, total atomic.Int64
@@ -24,13 +26,15 @@ func (l *loadProgress) set(done, total int64) {
 	l.total.Store(total)
 }
 
-// Progress returns the progress of Load, in the fields What, Joining, Done and Total.
+// Progress reports the progress of Load. Only the What, Joining, Done and Total fields of the
+// result are set.
 func (n *Node) Progress() stats.State {
 	p := &n.progress
 	return stats.State{What: *p.what.Load(), Joining: n.joining.Load(), Done: p.done.Load(), Total: p.total.Load()}
 }
 
-// load restores the data, and starts the Raft groups. A node without a disk has only what it imports.
+// load restores the node's data and starts the Raft groups. A node without a data directory starts
+// empty, apart from any imported data.
 func (n *Node) load(ctx context.Context) error {
 	r := n.newRecovery()
 	if n.dir != nil {
@@ -52,7 +56,8 @@ func (n *Node) load(ctx context.Context) error {
 	n.keepDictionary()
 	var newest int64
 	for _, p := range n.set.Partitions() {
-		if timestamp := p.Group().State().Timestamp; timestamp != 0 { // most partitions do not exist
+		// Most of the preallocated partitions do not exist yet, and have no timestamp.
+		if timestamp := p.Group().State().Timestamp; timestamp != 0 {
 			n.now.Reached(timestamp)
 			newest = max(newest, timestamp)
 		}
@@ -60,7 +65,8 @@ func (n *Node) load(ctx context.Context) error {
 	if newest != 0 {
 		n.now.Resume(newest)
 	}
-	if recorder := n.changeLog.Recorder(); recorder != nil { // it deletes by age, so it needs Resume
+	// Start the recorder only after Resume, because it uses the clock to delete old files.
+	if recorder := n.changeLog.Recorder(); recorder != nil {
 		n.spawn(recorder.Run)
 	}
 	if err := r.addSplits(); err != nil {
@@ -68,7 +74,9 @@ func (n *Node) load(ctx context.Context) error {
 	}
 	if err := n.dir.MarkInUse(); err != nil {
 		if n.dir.HadPeers() {
-			return err // the node must not vote before a lost log would be detected
+			// The node must not vote until the marker exists, because the loss of its log would go
+			// undetected.
+			return err
 		}
 		n.logger.Warn("it is not noted that the log is in use: should it vanish, the next start would not notice",
 			"err", err)
@@ -81,14 +89,15 @@ func (n *Node) load(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := n.snapshots.Truncate(n.ctx); err != nil { // the node can still work, for example if the disk is full
+	// This is not fatal. The node can still run, for example if the disk is full.
+	if err := n.snapshots.Truncate(n.ctx); err != nil {
 		n.logger.Warn("the log is not shortened", "err", err)
 	}
 	return nil
 }
 
-// recoverLog replays the log, and gives it to the parts that use it. The change log is opened first, because the
-// replay records entries again.
+// recoverLog replays the log and then attaches it to the components that use it. The change log
+// must be opened first, because replayed entries are recorded in it again.
 func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 	n.progress.begin("log")
 	if err := n.changeLog.Open(); err != nil {

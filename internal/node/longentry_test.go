@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// blockingWaiter keeps its entry in the middle of being applied, with all its locks, until release is closed.
+// blockingWaiter simulates a long-running entry. It blocks while the entry is being applied, with
+// all of the entry's locks held, until release is closed.
 type blockingWaiter struct {
 	*outcome
 	reached, release chan struct{}
@@ -25,9 +26,11 @@ func (w *blockingWaiter) Result(int, *command.Result) {
 	<-w.release
 }
 
-// beginLongEntry returns when the leader of a key's partition applies an entry that ends with release.
+// beginLongEntry submits a long-running entry to the leader of key's partition, and returns once
+// the leader is applying it. The entry finishes when release is called.
 func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, release func()) {
-	// A starting node polls the status, which waits for the entry's mutex and so would stop the bubble's clock.
+	// Wait until all nodes are ready. A starting node polls its status, which would block on a
+	// mutex that the entry holds, and a goroutine blocked on a mutex stops the simulated clock.
 	for _, n := range c.nodes {
 		suite.Eventually(c.t, "a node is ready", func() bool { return n.status.WhyNotReady() == "" })
 	}
@@ -76,7 +79,8 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 			})
 		}
 
-		// Neither a write nor a read of the partition blocks its caller, which may be an event loop.
+		// Writes and reads on the busy partition must not block the caller, which may be an event
+		// loop.
 		write := newOutcome()
 		read := newOutcome()
 		_, refusal := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
@@ -92,7 +96,8 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		if err := <-read.done; err != nil {
 			t.Errorf("the read that has waited: %v", err)
 		}
-		if refusal == nil && <-write.done == nil && c.get(key) != "next" { // a busy machine may cause an election
+		// The write may fail, because an overloaded machine can cause an election.
+		if refusal == nil && <-write.done == nil && c.get(key) != "next" {
 			t.Error("the write behind the long entry is lost")
 		}
 	})
@@ -104,7 +109,8 @@ func TestClose_WaitsForALongEntry(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
 		c.settled(3)
 		n, long, release := c.beginLongEntry(c.keyOf(0))
-		n.loop.DoAndWait(func() {}) // another goroutine is the worker now
+		// This returns once another goroutine has taken over the Raft loop.
+		n.loop.DoAndWait(func() {})
 		closed := make(chan error, 1)
 		go func() { closed <- n.Close() }()
 		suite.Eventually(t, "the worker ends", func() bool { return !n.loop.Do(func() {}) })

@@ -31,8 +31,8 @@ func TestLostFrames_LeaderProbesAStoppedFollower(t *testing.T) {
 	})
 }
 
-// probedFollowers returns the number of followers that the leader of a group is probing. It asks all running
-// nodes, because the leader may have changed.
+// probedFollowers returns the number of followers that the leader of a group is probing. It checks
+// all running nodes, because the leader may have changed.
 func probedFollowers(nodes []*Node, group uint32) (count int) {
 	countIfProbed := func(follower raftgroup.Progress) {
 		if follower.Probing {

@@ -12,7 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// The node has dropped the replica id that the target assigns to it, so it ignores messages for that id.
+// The target placement assigns a node a replica ID that the node has already recorded as removed,
+// so the node ignores all messages for that ID. The cluster must time out the learner and assign a
+// new ID.
 func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -24,7 +26,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 		const group = 1
 		node, _, _ := c.follower(group - 1)
 		pl := node.meta.View().Group(group)
-		dropped := pl.NextID // the id of the next replica on that node
+		dropped := pl.NextID // the node's next replica ID
 		node.lost.SetGone(group, dropped)
 		target := make([]meta.Replica, 0, 2)
 		for _, r := range pl.Target {

@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// The node starts neither as a new node nor from its snapshots alone (fault 11).
+// A node whose log is missing must start neither as a new node nor from its snapshots alone,
+// because either would silently lose writes.
 func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 	for _, snapshots := range []bool{false, true} {
 		disk := vfs.NewMem()
@@ -43,8 +44,8 @@ func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 	}
 }
 
-// Older versions did not record that the log is in use. Starting on their directory must not need space for that
-// marker.
+// Older versions did not write the FLOORS file, which records that the log is in use. A node must
+// be able to start on such a directory even if there is no space to create the file.
 func TestLostLog_FullDiskDoesNotKeepAStandaloneNodeFromStarting(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -65,8 +66,8 @@ func TestLostLog_FullDiskDoesNotKeepAStandaloneNodeFromStarting(t *testing.T) {
 	}
 }
 
-// afterCompany returns the disk of the founder or of another node in a cluster of three, after some snapshot rounds.
-// Later writes are only in its log.
+// memberDisk runs a three-node cluster for the given number of snapshot rounds and returns the disk
+// and options of one node. Node 0 is the founder. The last write is only in the log.
 func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	t.Helper()
 	c := startPeers(t, 3, wal.Always)
@@ -93,8 +94,8 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	return disk, c.opts[node]
 }
 
-// startFounder starts the node on the damaged disk. It returns the error, or else the groups that the node would
-// serve alone.
+// startFounder starts a node on a disk from which files may be missing. It returns the startup
+// error, or else the groups in which the node considers itself the only voter.
 func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error) {
 	t.Helper()
 	o.FS = disk
@@ -117,8 +118,9 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	return alone, nil
 }
 
-// The test deletes log files and other files in every way that an operator might. The node must never start as the
-// standalone node that it once was.
+// This test deletes log segments and other files from the founder's disk in every combination that
+// an operator might. The founder was once the only voter of its groups, and must never fall back to
+// that state.
 func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 	t.Parallel()
 	for _, rounds := range []int{0, 3} {
@@ -162,7 +164,9 @@ func loseRecords(t *testing.T, rounds int) {
 					all := to-from == len(segments)
 					if (anew && !all) || (all && what == "all but VEGA") ||
 						(rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta") {
-						continue // like a new directory, or one that never had peers
+						// These cases are indistinguishable from a new directory, or from one that
+						// never had peers.
+						continue
 					}
 					disk := whole.CrashClone(nil)
 					gone(disk)
@@ -185,7 +189,8 @@ func loseRecords(t *testing.T, rounds int) {
 	}
 }
 
-// Only the manifest is left, so the directory looks like that of a node that has not joined yet.
+// Only the manifest is left, so the directory looks as if the node had not joined yet. The cluster
+// knows that the node is a member and must reject it.
 func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -216,8 +221,8 @@ func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 	})
 }
 
-// A node may catch up and get its vote while its request to join waits for a slow seed. The next seed then mistakes
-// it for a node that has lost everything.
+// A node can catch up and become a voter while its join request is waiting for a slow seed. The
+// next seed then mistakes it for a member that has lost its data. Join must succeed anyway.
 func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

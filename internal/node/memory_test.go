@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A leader with free memory refuses writes that would put a follower far above its limit, and accepts them again once
-// the follower has memory.
+// A leader with free memory must reject writes that would put a follower far above its memory
+// limit, and accept them again once the follower has free memory.
 func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -40,7 +40,8 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 		for i := 0; len(refused) < 100; i++ {
 			key := fmt.Sprint(i)
 			if c.nodes[1].set.Reader.Leads(c.nodes[1].set.Partition([]byte(key))) {
-				continue // its own limit is the server's business
+				// The leader's own limit is enforced by the server, which this test bypasses.
+				continue
 			}
 			switch err := put(key); {
 			case errors.Is(err, memory.ErrLimit):

@@ -37,24 +37,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Node is a running node: its data directory, and the parts that work on it. Its methods are safe for concurrent
-// use. Most of them return a part, which the caller should keep.
+// Node is a running node, consisting of a data directory and the components that operate on it. Its
+// methods are safe for concurrent use. Most of them simply return a component, which the caller
+// should retain.
 type Node struct {
 	opts              Options
 	logger            *slog.Logger
-	dir               *datadir.Dir // nil: nothing is stored on disk
-	log               *wal.Log     // nil: nothing is stored on disk; set by Load
+	dir               *datadir.Dir // nil if nothing is stored on disk
+	log               *wal.Log     // set by Load; nil if nothing is stored on disk
 	nodeID, clusterID ring.NodeID
-	timeline          changelog.Timeline     // of the entries that this process adds to a log
-	byDefault         bool                   // the number of partitions is not configured
-	firstVersion      clusterversion.Version // of a cluster that this node founds
+	timeline          changelog.Timeline     // timeline of the entries that this process appends
+	byDefault         bool                   // whether the partition count was left at its default
+	firstVersion      clusterversion.Version // initial version if this node founds a cluster
 	now               monoclock.Clock
 	clock             timeutil.AlignedClock
 
-	dictionary        *compression.Dictionary // the one in use; nil: none
+	dictionary        *compression.Dictionary // dictionary in use, or nil
 	dictionaryProblem string                  // see wire.NodeStatus.DictionaryProblem
 
-	// The data, and what the node knows of its cluster.
+	// These fields hold the data and the node's view of its cluster.
 	set      *partition.Set
 	standby  standby.State
 	meta     *metagroup.Replica
@@ -65,7 +66,7 @@ type Node struct {
 	topology *members.TopologyCache
 	catalog  catalog.Catalog
 
-	// The parts that every node has.
+	// These components exist on every node.
 	sweeper    *sweeper.Sweeper
 	keyspace   *transactions.Keyspace
 	files      *snapshots.Store
@@ -76,7 +77,7 @@ type Node struct {
 	status     status.Collector
 	admin      admin.Executor
 
-	// The parts that deal with other nodes. They are nil without Options.Cluster.
+	// These components communicate with other nodes. They are nil if Options.Cluster is nil.
 	loop         *raftgroup.Loop
 	network      *peers.Network
 	gossip       *peers.Gossip
@@ -95,84 +96,88 @@ type Node struct {
 	verifier     *verifier.Coordinator
 
 	progress loadProgress
-	power    powerRecord // used by Load, then by the Raft loop, then by Close
-	joining  atomic.Bool // Load is waiting for the cluster's state
+	power    powerRecord // owned by Load, then the Raft loop, then Close
+	joining  atomic.Bool // whether Load is waiting for the cluster state
 
 	loadCalled   atomic.Bool
 	loading      longlock.Mutex  // held during Load and Close
-	closing      context.Context // ends when Close is called, and interrupts Load
+	closing      context.Context // canceled when Close is called, to interrupt Load
 	beginClosing context.CancelFunc
-	ctx          context.Context // ends during Close, after Load has returned
+	ctx          context.Context // canceled by Close after Load has returned
 	cancel       context.CancelFunc
-	wg           sync.WaitGroup // the goroutines for which Close waits
+	wg           sync.WaitGroup // goroutines that Close waits for
 	closeOnce    sync.Once
 	closeErr     error
 	abandoned    atomic.Bool // see Abandon
 	fatalOnce    sync.Once
 }
 
-// syncLog makes everything durable that was appended to the log. Parts get this function when they are created,
-// which is before Load opens the log.
+// syncLog makes all records that have been appended to the log durable. Components receive this
+// method instead of the log itself, because they are created before Load opens the log.
 func (n *Node) syncLog(ctx context.Context) error { return n.log.Sync(ctx) }
 
-// Admin executes an administrative request: see package admin.
+// Admin executes an administrative request. See package admin.
 func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 	return n.admin.Execute(ctx, request)
 }
 
-// Catalog returns the function libraries, the users and the offset of versions.
+// Catalog returns the components that manage function libraries, users and the version offset.
 func (n *Node) Catalog() catalog.Catalog { return n.catalog }
 
-// TopologyCache returns the component that reports the members and leaders to clients.
+// TopologyCache returns the component that reports the cluster's members and leaders to clients.
 func (n *Node) TopologyCache() *members.TopologyCache { return n.topology }
 
-// Sentinel returns the part that chooses the master for Sentinel clients; nil without Options.Cluster.
+// Sentinel returns the component that chooses the master for Sentinel clients, or nil if
+// Options.Cluster is nil.
 func (n *Node) Sentinel() *members.Sentinel { return n.sentinel }
 
-// Network returns the connections to other nodes; nil without Options.Cluster.
+// Network returns the connections to other nodes, or nil if Options.Cluster is nil.
 func (n *Node) Network() *peers.Network { return n.network }
 
-// Transactions returns the part that commits writes across partitions; nil without Options.Cluster.
+// Transactions returns the component that commits cross-partition writes, or nil if Options.Cluster
+// is nil.
 func (n *Node) Transactions() *transactions.Manager { return n.transactions }
 
-// Keyspace returns the part that flushes and swaps databases.
+// Keyspace returns the component that flushes and swaps databases.
 func (n *Node) Keyspace() *transactions.Keyspace { return n.keyspace }
 
-// Gossip returns the component that sends the node's state to its peers, or nil without Options.Cluster.
+// Gossip returns the component that sends the node's state to its peers, or nil if Options.Cluster
+// is nil.
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }
 
-// Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
+// Identity returns the IDs of the node and its cluster, each formatted as 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID.String(), n.clusterID.String() }
 
-// SplitMeter returns nil if the node can have no peers.
+// SplitMeter returns the component that measures traffic for automatic splits, or nil if
+// Options.Cluster is nil.
 func (n *Node) SplitMeter() *traffic.SplitMeter { return n.splitMeter }
 
-// Snapshots returns the part that writes snapshots and truncates the log.
+// Snapshots returns the component that writes snapshots and truncates the log.
 func (n *Node) Snapshots() *snapshots.Scheduler { return n.snapshots }
 
-// Backups returns the part that serves backups.
+// Backups returns the component that serves backups.
 func (n *Node) Backups() *backups.Manager { return n.backups }
 
-// ChangeLog returns the part that serves the change log.
+// ChangeLog returns the component that serves the change log.
 func (n *Node) ChangeLog() *changes.Log { return n.changeLog }
 
-// Process describes this run of the node for the archive.
+// Process returns the information that the archive uses to identify this run of the node.
 func (n *Node) Process() changelog.Process {
 	self := n.network.Describe()
 	boots := append([]uint64{self.Boot}, n.peers.Boots()...)
 	return changelog.Process{Timeline: n.timeline, Addr: self.Addr, Boots: boots}
 }
 
-// Status returns the part that describes the node and its cluster.
+// Status returns the component that reports the status of the node and its cluster.
 func (n *Node) Status() *status.Collector { return &n.status }
 
-// Starting reports whether the node has yet to pass its first check of readiness.
+// Starting reports whether the node has not yet passed its first readiness check.
 func (n *Node) Starting() bool { return n.status.Starting() }
 
-// ReportIndexes sets the source of wire.NodeStatus.Indexes.
+// ReportIndexes sets the function that supplies wire.NodeStatus.Indexes.
 func (n *Node) ReportIndexes(states func() map[string]string) { n.status.Indexes.Store(&states) }
 
-// LoadIndexRecord reads the last value of StoreIndexRecord, if there is one.
+// LoadIndexRecord decodes the value last saved by StoreIndexRecord, if any, into record.
 func (n *Node) LoadIndexRecord(record any) error {
 	if n.dir == nil {
 		return nil
@@ -180,7 +185,8 @@ func (n *Node) LoadIndexRecord(record any) error {
 	return n.dir.Load(datadir.IndexesFile, record)
 }
 
-// StoreIndexRecord replaces datadir.IndexesFile, if the node has a directory.
+// StoreIndexRecord saves record in datadir.IndexesFile, replacing its contents. It does nothing if
+// the node has no data directory.
 func (n *Node) StoreIndexRecord(record any) error {
 	if n.dir == nil {
 		return nil
@@ -188,17 +194,18 @@ func (n *Node) StoreIndexRecord(record any) error {
 	return n.dir.Store(datadir.IndexesFile, record)
 }
 
-// PartitionSet returns the partitions, with the parts that write and read them.
+// PartitionSet returns the partitions, together with the components that read and write them.
 func (n *Node) PartitionSet() *partition.Set { return n.set }
 
-// Now returns the node's time in unix ms: see partition.Set.Now.
+// Now returns the node's time in Unix milliseconds. See partition.Set.Now.
 func (n *Node) Now() int64 { return n.now.Now() }
 
-// Ago returns the time before which files may be deleted as older than age: see monoclock.Clock.Ago.
+// Ago returns the cutoff time for deleting files that are older than age. See monoclock.Clock.Ago.
 func (n *Node) Ago(age time.Duration) int64 { return n.now.Ago(age) }
 
-// Ready reports whether Load has ended and Close was not called.
+// Ready reports whether Load has completed and Close has not been called.
 func (n *Node) Ready() bool { return n.set.Ready() }
 
-// Clustered reports whether the partitions are Raft groups, because the node has a peer address. It never changes.
+// Clustered reports whether the partitions are Raft groups, which is the case if the node has a
+// peer address. The result never changes.
 func (n *Node) Clustered() bool { return n.set.Clustered() }

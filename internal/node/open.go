@@ -33,14 +33,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Open opens the data directory and creates empty partitions. The node can execute requests only after
-// Load. If Open returns an error, it has changed nothing.
+// Open opens the data directory and creates the node's components, with empty partitions. The node
+// cannot execute requests until Load has been called. If Open returns an error, it has not changed
+// anything.
 func Open(o Options) (*Node, error) {
 	if o.Adjust != nil {
 		o.Adjust(&o)
 	}
 	n := newNode(withDefaults(o))
-	// A node cannot know whether its directory is a copy, or was set back. So each start counts as a fork.
+	// A node cannot tell whether its directory has been copied or rolled back, so every startup
+	// begins a new timeline.
 	var timeline uint32
 	if err := binary.Read(n.opts.Rand, binary.LittleEndian, &timeline); err != nil {
 		return nil, fmt.Errorf("choose a timeline: %w", err)
@@ -107,11 +109,13 @@ func (n *Node) openDataDir() error {
 	return nil
 }
 
-// makeParts creates empty partitions and the parts that work on them, from the lowest to the highest. boot
-// identifies this run of the process to peers; with 0, the node gets no Raft loop and no network.
+// createComponents creates empty partitions and the components that operate on them, in dependency
+// order. boot identifies this run of the process to peers. If it is 0, the node is created without
+// a Raft loop or a network.
 func (n *Node) makeParts(boot uint64) {
 	o := &n.opts
-	// A node with a disk allocates all partitions that splits can ever create, so that the slice never changes.
+	// A node with a data directory preallocates every partition that splits could ever create, so
+	// that the slice of partitions never changes.
 	maxPartitions := o.Partitions
 	if o.Dir != "" {
 		maxPartitions = ring.MaxPartitionsFor(maxPartitions)
@@ -134,7 +138,8 @@ func (n *Node) makeParts(boot uint64) {
 		QueueBytes: o.LogQueueBytes, RaftLogBytes: o.raftLogBytes(), SharedBytes: o.sharedBytes(),
 		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
 		Version: n.meta.Version, Sideloads: n.sideloaded, Fatal: n.fatal,
-		// These parts are created later, because they need the partitions.
+		// These callbacks refer to components that are created later, because those components need
+		// the partitions.
 		CheckSpace: func(ctx context.Context, v []*sideload.Value) error { return n.files.CheckSpace(ctx, v) },
 		NewSpill:   func(m snapshot.Meta) store.Spill { return n.files.NewSpill(m) },
 		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
@@ -175,10 +180,10 @@ func (n *Node) makeParts(boot uint64) {
 	}
 }
 
-// makeStorageParts creates the parts that write the data of the partitions to files.
+// createStorageComponents creates the components that write partition data to files.
 func (n *Node) makeStorageParts() {
 	o := &n.opts
-	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share the limit
+	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share one rate limit
 	n.files = snapshots.NewStore(snapshots.StoreOptions{
 		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Memory: n.set.Limiter.Usage, Sideloaded: n.sideloaded,
 		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
@@ -200,7 +205,7 @@ func (n *Node) makeStorageParts() {
 	n.changeLog = &changes.Log{
 		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
-		BufferBytes:   min(4*int64(o.messageBytes()), 128<<20), // config.Server.HeapBytes counts on this
+		BufferBytes:   min(4*int64(o.messageBytes()), 128<<20), // config.Server.HeapBytes relies on this
 		VersionOffset: n.catalog.Versions.VersionOffset, Logger: n.logger,
 	}
 }

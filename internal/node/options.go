@@ -23,21 +23,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Machine is the environment of a node. The default of each field is the real one; tests and
-// simulations replace them.
+// Machine is the environment in which a node runs. Each field defaults to the real implementation,
+// and tests and simulations substitute their own.
 type Machine struct {
 	FS         vfs.FS
-	SettingsFS vfs.FS // has the users file and the compression dictionary
+	SettingsFS vfs.FS // contains the users file and the compression dictionary
 	Network    network.Network
 	Clock      func() time.Time // the wall clock
-	// Elapsed returns a monotonic time since any fixed moment. By default, it uses the monotonic part of
-	// Clock's times, which time.Now provides.
+	// Elapsed returns the monotonic time since an arbitrary fixed point. By default, it uses the
+	// monotonic reading in the times returned by Clock, which time.Now provides.
 	Elapsed func() time.Duration
-	// Adjust changes the options before Open uses them. Simulations set sizes that a server has no setting for.
+	// Adjust, if set, modifies the options before Open uses them. Simulations use it to set sizes
+	// for which the server has no setting.
 	Adjust func(*Options)
 }
 
-// stopwatch returns a function for the monotonic time since this call.
+// stopwatch returns a function that reports the monotonic time elapsed since stopwatch was called.
 func (m *Machine) stopwatch() func() time.Duration {
 	if elapsed := m.Elapsed; elapsed != nil {
 		began := elapsed()
@@ -47,103 +48,121 @@ func (m *Machine) stopwatch() func() time.Duration {
 	return func() time.Duration { return time.Since(began) }
 }
 
-// Options configure a node. A zero value means the default, if there is one.
+// Options configures a node. A zero field selects the default value, if there is one.
 type Options struct {
-	// Commands executes the entries of the logs. It is required.
+	// Commands is the command table that is used to execute log entries. It is required.
 	Commands *command.Table
 
 	Machine
-	Dir string // data directory; "": store nothing on disk
-	// Import names the first data of a new node, and OpenImport opens it. If it is "", the node starts empty.
+	Dir string // data directory; if empty, nothing is stored on disk
+	// Import identifies the source of a new node's initial data, and OpenImport opens that source.
+	// If Import is empty, the node starts without any data.
 	Import     string
 	OpenImport func(context.Context) (importer.Source, error)
-	// RestoreLibraries compiles and stores the function libraries of the import, before that counts as complete.
+	// RestoreLibraries compiles and stores the imported function libraries. The import is not
+	// complete until it has succeeded.
 	RestoreLibraries func(ctx context.Context, sources [][]byte) error
 	RedisFiles       []string // see datadir.Want
 
-	// Partitions is the initial number of partitions. 0 means the existing number, the cluster's number, or a default
-	// with automatic splits.
+	// Partitions is the initial number of partitions. If it is zero, the node uses the number in
+	// the existing data directory, the cluster's number, or a default with automatic splits
+	// enabled.
 	Partitions int
 
 	Durability wal.SyncPolicy
 
-	Budget *footprint.Budget // the memory of the process; nil: no limit
+	Budget *footprint.Budget // memory budget of the process; nil means no limit
 
-	Compression *compression.Codec // compresses values in memory; nil turns compression off
+	Compression *compression.Codec // compresses values in memory; nil disables compression
 	// DictionaryFile is the path of a compression dictionary in SettingsFS. If it is set, Open replaces Compression.
 	DictionaryFile string
 
-	MemoryLimit      int64 // bytes of data; 0: no limit
-	MaxValueBytes    int64 // of a string or element in the file of Import; 0: command.MaxValueBytes
-	MaxRecordBytes   int64 // maximum size of a log record, and so of an atomic write
+	MemoryLimit int64 // maximum size of the data; zero means no limit
+	// MaxValueBytes is the maximum size of an imported string or element. Zero means
+	// command.MaxValueBytes.
+	MaxValueBytes    int64
+	MaxRecordBytes   int64 // maximum size of a log record, and thus of an atomic write
 	LogSegmentBytes  int64
 	LogQueueBytes    int64
-	SnapshotLogBytes int64 // write snapshots when the log is larger than this and than the data
-	SnapshotKeep     int   // number of snapshots to keep per partition, ≥ 1
-	SnapshotRate     int64 // bytes per second; 0: no limit
+	SnapshotLogBytes int64 // snapshot when the log exceeds both this and the data size
+	SnapshotKeep     int   // snapshots to retain per partition; at least 1
+	SnapshotRate     int64 // in bytes per second; zero means no limit
 
-	// History is how long committed changes are kept; 0: they are not recorded. See recorder.Options.
+	// History is how long committed changes are retained in the change log. Zero disables
+	// recording. See recorder.Options.
 	History            time.Duration
 	HistoryDiskPercent int
 	HistoryFileBytes   int64
 
-	// Cluster allows the node to have peers, and requires Dir. With nil, the node stays single, and
-	// its function libraries do not survive a restart.
+	// Cluster allows the node to have peers, and requires Dir to be set. If it is nil, the node can
+	// never join a cluster, and its function libraries do not survive a restart.
 	Cluster *ClusterOptions
 
-	SweepBudget time.Duration // time limit for each round of the sweeper; default 1 ms
+	SweepBudget time.Duration // time limit for each sweeper pass; defaults to 1 ms
 
-	Rand   io.Reader // default: crypto/rand.Reader
+	Rand   io.Reader // defaults to crypto/rand.Reader
 	Logger *slog.Logger
-	// OnFatal is called when continuing could lose or damage data, for example after a failed fsync. It
-	// should end the process.
+	// OnFatal is called when continuing could lose or corrupt data, for example after a failed
+	// fsync. It should terminate the process.
 	OnFatal func(error)
 }
 
-// ClusterOptions allow a node to have peers. At first, the node is a cluster with one member.
+// ClusterOptions configures a node that can have peers. A new node that does not join a cluster
+// forms a cluster with a single member.
 type ClusterOptions struct {
-	PeerAddr      string   // address of the peer port, host:port; "": the node is standalone
-	AdvertisePeer string   // address at which other nodes reach it; default: PeerAddr
-	Join          []string // peer addresses of members; only used while the node has no cluster
-	Name          string   // for people; see meta.State.NameOf
+	PeerAddr      string   // host:port for peer connections; empty if standalone
+	AdvertisePeer string   // address that other nodes use; defaults to PeerAddr
+	Join          []string // peer addresses of members; used only until joined
+	Name          string   // human-readable name; see meta.State.NameOf
 	Zone          string   // machines in the same zone may fail together
-	Capacity      uint32   // relative to other nodes; 0 counts as 1
-	Replicas      int      // wanted replicas of each partition, if this node creates the cluster
-	Version       string   // version of the program
-	Secret        []byte   // secret of the cluster, see transport.Options; nil: none
+	Capacity      uint32   // relative to other nodes; zero is treated as 1
+	Replicas      int      // replicas per partition, if this node founds the cluster
+	Version       string   // version of the binary
+	Secret        []byte   // cluster secret, or nil; see transport.Options
 
-	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it
+	// NewestVersion is the highest peer protocol version to use. Zero means the newest version that
+	// this build supports. It is set by rolling upgrade tests.
 	NewestVersion uint8
 
-	KeepBytes       int64         // see raftgroup.Options
-	CatchUpBytes    int64         // see raftgroup.Options; the default depends on LogQueueBytes
-	RetainBytes     int64         // see snapshots.SchedulerOptions
-	GroupCommitFrom int           // see raftgroup.Options
-	LargeFrom       int           // members from which the cluster is large (peers/relay.go); 0: 13
-	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
-	NoProbes        bool          // see peers.GossipConfig; for the same scenarios
-	RequestTimeout  time.Duration // see raftgroup.Options
-	SecretCreated   bool          // Secret was created at this start, so no other node can have it
-	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crosspartition.Period
-	TLS             *tls.Config
-	Settings        func() map[string]string // returns the settings that should be equal on all nodes; may be nil
-	// Archiver uploads the change log; nil: the node refuses the setting archive.
+	KeepBytes       int64 // see raftgroup.Options
+	CatchUpBytes    int64 // see raftgroup.Options; default based on LogQueueBytes
+	RetainBytes     int64 // see snapshots.SchedulerOptions
+	GroupCommitFrom int   // see raftgroup.Options
+	// LargeFrom is the number of members at which a cluster is considered large (see
+	// peers/relay.go). Zero means 13.
+	LargeFrom int
+	// KeepLeaders disables leadership transfers to preferred leaders. It is used by the
+	// laboratory's scenarios.
+	KeepLeaders    bool
+	NoProbes       bool          // see peers.GossipConfig; also for the laboratory
+	RequestTimeout time.Duration // see raftgroup.Options
+	// SecretCreated is true if Secret was generated during this startup, so that no other node can
+	// know it.
+	SecretCreated bool
+	// SplitPeriod is the measurement period for automatic splits. Zero means crosspartition.Period.
+	SplitPeriod time.Duration
+	TLS         *tls.Config
+	// Settings returns the settings that should be the same on all nodes. It may be nil.
+	Settings func() map[string]string
+	// Archiver uploads the change log. If it is nil, the node rejects the archive setting.
 	Archiver Archiver
-	// BeforeDrop is called before a split deletes the moved keys, so that tests can delay that. It may be nil.
+	// BeforeDrop is called before a split deletes the moved keys, which lets tests delay the
+	// deletion. It may be nil.
 	BeforeDrop func(ctx context.Context)
-	// Requests serves a connection on which another node forwards requests of its clients; see
+	// Requests serves a connection over which another node forwards its clients' requests. See
 	// transport.Options.
 	Requests func(conn net.Conn)
-	// OnWait is members.Search.OnWait.
+	// OnWait is passed to members.Search.OnWait.
 	OnWait func()
-	// Report answers peers.CallReport of another node. It may be nil.
+	// Report handles peers.CallReport calls from other nodes. It may be nil.
 	Report peers.CallHandler
 
-	// FirstUsers are the users of a cluster that this node creates: see catalog.Users.
+	// FirstUsers defines the initial users if this node founds a cluster. See catalog.Users.
 	FirstUsers string
-	// Users gets each revision of the users, from the log and from peers. If it is nil, it must be so on all nodes.
+	// Users receives every revision of the users, whether it comes from the log or from a peer. If
+	// it is nil on one node, it must be nil on all nodes.
 	Users peers.Users
-	// UsersProblem returns wire.NodeStatus.UsersProblem. It may be nil.
+	// UsersProblem returns the value for wire.NodeStatus.UsersProblem. It may be nil.
 	UsersProblem func() string
 }
 
@@ -153,7 +172,8 @@ type Archiver interface {
 	status.Archive
 }
 
-// defaultQueueBytes limits the size of accepted entries that are not on disk yet.
+// defaultQueueBytes is the default limit on the total size of entries that have been accepted but
+// not yet written to disk.
 const defaultQueueBytes = 64 << 20
 
 func withDefaults(o Options) Options {
@@ -178,9 +198,11 @@ func withDefaults(o Options) Options {
 	return o
 }
 
-// defaultPartitions returns the number of partitions with which a new node or cluster starts. It never depends on
-// the machine, because the number affects results such as the order of the change feed. One partition is fastest,
-// but a cluster without replication cannot split, and needs several to use more nodes. See docs/decisions/0069.
+// defaultPartitions returns the initial number of partitions for a new node or cluster. It does not
+// depend on the machine, because the number affects visible behavior such as the order of the
+// change feed. A single partition is fastest. However, a cluster without replication cannot split
+// partitions, so it needs several from the start in order to use more than one node. See
+// docs/decisions/0069.
 func (o *Options) defaultPartitions() int {
 	const unreplicatedPartitions = 16
 	if o.hasPeerAddr() && o.Cluster.Replicas == 1 {
@@ -189,34 +211,38 @@ func (o *Options) defaultPartitions() int {
 	return 1
 }
 
-// hasPeerAddr decides the mode of the process: with a peer address, the partitions are Raft groups.
+// hasPeerAddr reports whether the node has a peer address, which determines its mode. If it does,
+// the partitions are Raft groups. Otherwise the node is standalone.
 func (o *Options) hasPeerAddr() bool { return o.Cluster != nil && o.Cluster.PeerAddr != "" }
 
-// sharedBytes limits a shared entry. It must also be small within a segment of the log, because its members
-// have claimed their space there as small records.
+// sharedBytes returns the maximum size of a shared entry, which is a Raft entry that carries
+// several independent writes. The entry must be small relative to a log segment, because each of
+// its writes reserved log space as a small record.
 func (o *Options) sharedBytes() int {
 	const most = 64 << 10
 	return int(min(most, cmp.Or(o.LogSegmentBytes/16, most)))
 }
 
-// raftLogBytes limits the entries that all groups together hold in memory, apart from the queue of proposals. The
-// largest record must fit.
+// raftLogBytes returns the limit on the total size of the entries that all Raft groups hold in
+// memory, excluding the proposal queue. It must be large enough for the largest record.
 func (o *Options) raftLogBytes() int64 { return max(256<<20, 2*o.MaxRecordBytes) }
 
-// catchUpBytes returns raftgroup.Options.CatchUpBytes. The entries must fit into the queue for a peer, next to the
-// other frames.
+// catchUpBytes returns the value for raftgroup.Options.CatchUpBytes. The entries must fit in a
+// peer's send queue and leave space for other frames.
 func (o *Options) catchUpBytes() int64 {
 	return cmp.Or(o.Cluster.CatchUpBytes, int64(o.messageBytes())/4)
 }
 
-// messageBytes limits the frames that wait for one peer, and the received frames that wait for the
-// loop. If peers send more, the node stops reading from them (backpressure). A single frame may be larger.
+// messageBytes returns the size limit for each peer's send queue, and for the received frames that
+// are waiting for the Raft loop. If peers send more than that, the node applies backpressure by no
+// longer reading from them. A single frame may exceed the limit.
 func (o *Options) messageBytes() int {
 	return int(min(max(o.LogQueueBytes, 4<<20), 64<<20))
 }
 
-// mayBeClaimed reports whether members of another cluster could connect to a new node with these options, and expect
-// one of their own nodes: see members.ClaimWait. They cannot connect if the port or the secret is new too.
+// mayBeClaimed reports whether members of an existing cluster could connect to a new node that has
+// these options, expecting to find one of their own nodes (see members.ClaimWait). That cannot
+// happen if the node's port or secret is also new.
 func (o *ClusterOptions) mayBeClaimed() bool {
 	return !o.SecretCreated && len(o.Join) == 0 && o.PeerAddr != "" && !strings.HasSuffix(o.PeerAddr, ":0")
 }

@@ -29,11 +29,11 @@ const (
 	smallNode   = 2 // the only node with a memory limit
 	smallLimit  = 2 << 20
 	fillerBytes = 8000
-	// tooManyFillers is the number of keys that take twice the small node's limit.
+	// tooManyFillers is the number of filler keys that add up to twice the small node's limit.
 	tooManyFillers = 2 * smallLimit / fillerBytes
 )
 
-// unequalCluster has three nodes, of which one has little memory.
+// unequalCluster is a three-node cluster in which one node, the small node, has a low memory limit.
 type unequalCluster struct {
 	*testCluster
 	cache *cacheNodes
@@ -49,7 +49,8 @@ func startUnequal(t *testing.T) unequalCluster {
 
 func fillerKey(i int) string { return fmt.Sprint("filler-", i) }
 
-// onFillers runs a command, with %s for the key, on a number of keys.
+// onFillers runs a command on each of the first count filler keys. The %s in format is replaced by
+// the key.
 func (c unequalCluster) onFillers(count int, format string) {
 	c.t.Helper()
 	for i := range count {
@@ -70,7 +71,7 @@ func (c unequalCluster) deleteKey(key string) {
 	suite.EventuallySucceeds(c.t, func() error { return c.cache.try(key, entry) })
 }
 
-// followedKey returns a key of a partition that the small node does not lead.
+// followedKey returns a key in a partition that the small node does not lead.
 func (c unequalCluster) followedKey() string {
 	for number, p := range c.nodes[smallNode].set.Present() {
 		if !p.Leads() {
@@ -92,7 +93,7 @@ func (c unequalCluster) wantWritesInAllPartitions() {
 	}
 }
 
-// smallNodeFaults keep the small node from applying entries for the rest of a test.
+// smallNodeFaults are the ways to stop the small node from applying entries for the rest of a test.
 var smallNodeFaults = map[string]func(unequalCluster){
 	"dead node": func(c unequalCluster) { c.stop(smallNode) },
 	"hung disk": func(c unequalCluster) { c.t.Cleanup(c.hooks[smallNode].hangLog()) },
@@ -104,11 +105,14 @@ var smallNodeFaults = map[string]func(unequalCluster){
 					n.loop.Host().Halt(group)
 				}
 			})
-			n.gossip.SetFlag(peers.Stopping, true) // so that it leads nothing
+			// This makes the node give up its leaderships.
+			n.gossip.SetFlag(peers.Stopping, true)
 		})
 	},
 }
 
+// The small node reports that its memory is full and then stops applying entries, so it cannot
+// withdraw the report. The leaders must stop honoring the outdated report and accept writes again.
 func TestOutdatedReport_StopsNoWrites(t *testing.T) {
 	t.Parallel()
 	for name, inject := range smallNodeFaults {
@@ -124,13 +128,15 @@ func TestOutdatedReport_StopsNoWrites(t *testing.T) {
 			}
 			key := c.followedKey()
 			inject(c)
-			c.deleteKey(key) // so that the small node falls behind
+			c.deleteKey(key) // make the small node fall behind
 			time.Sleep(8 * time.Second)
 			c.wantWritesInAllPartitions()
 		})
 	}
 }
 
+// Evictions cannot free memory on a follower that applies no entries, so the leaders must not keep
+// evicting for it.
 func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
 	t.Parallel()
 	for name, inject := range smallNodeFaults {
@@ -155,10 +161,14 @@ func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
 	}
 }
 
+// While the small node is down, the data grows beyond its limit. When it returns, it must pause
+// replication instead of running out of memory, and resume once keys are deleted or the limit is
+// raised.
 func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 	t.Parallel()
 	missedWrites := map[string]string{
-		// The leaders keep the short entries of SETRANGE in memory, but not the long ones of SET.
+		// The leaders keep the short SETRANGE entries in memory, but not the long SET entries,
+		// which therefore have to be sent as a snapshot.
 		"log":      "setrange %s " + strconv.Itoa(fillerBytes) + " x",
 		"snapshot": setFiller,
 	}
@@ -187,7 +197,8 @@ func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 	}
 }
 
-// The writes reach the node while they are uncommitted, but it can apply them only after the fault.
+// The writes reach the small node while they are still uncommitted, but it can apply them only
+// after the fault has cleared. It must pause before they take it far above its limit.
 func TestReturningReplica_PausesBeforeWritesThatWereQueuedForIt(t *testing.T) {
 	t.Parallel()
 	freeze := func(c unequalCluster) (end func()) {
@@ -243,7 +254,8 @@ func TestReturningReplica_TakesNoEntryOfUnknownSizeDuringALongOne(t *testing.T) 
 	})
 }
 
-// wantPaused checks that the small node stays near its limit, says so, and gets no useless snapshots.
+// wantPaused checks that the small node stays near its memory limit, that the cluster status
+// advises raising the limit, and that the node is not sent snapshots that it cannot load.
 func (c unequalCluster) wantPaused() {
 	c.t.Helper()
 	small := c.nodes[smallNode]

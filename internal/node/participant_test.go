@@ -21,7 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// The tests act as the coordinator. They leave partition 0 alone, so the real one recovers nothing.
+// These tests play the coordinator of two-phase commit and send its messages to the participating
+// partitions. They do not involve partition 0, so the real coordinator does not recover their
+// transactions.
 
 func startParticipants(t *testing.T) *testCluster {
 	c := startPeers(t, 3, wal.Always)
@@ -29,7 +31,7 @@ func startParticipants(t *testing.T) *testCluster {
 	return c
 }
 
-// nthKey returns the n-th key of a partition.
+// nthKey returns a key in the given partition. Different values of n yield different keys.
 func (c *testCluster) nthKey(partition, n int) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint("key-", n, "-", i); c.partitionOf(key) == partition {
@@ -38,6 +40,7 @@ func (c *testCluster) nthKey(partition, n int) string {
 	}
 }
 
+// participate sends m to a partition on n, and returns an error unless the verdict is txn.Yes.
 func participate(n *Node, partition int, m txn.Message) error {
 	done := make(chan error, 1)
 	err := n.set.Writer.Participate(n.set.Partitions()[partition], m, nil, func(a txn.Answer, err error) {
@@ -52,13 +55,13 @@ func participate(n *Node, partition int, m txn.Message) error {
 	return <-done
 }
 
-// mustParticipate repeats a message until a leader has answered yes.
+// mustParticipate retries m until the partition's leader replies with txn.Yes.
 func (c *testCluster) mustParticipate(partition int, m txn.Message) {
 	c.t.Helper()
 	suite.Eventually(c.t, fmt.Sprintf("%+v is accepted", m), func() bool { return participate(c.leader(partition), partition, m) == nil })
 }
 
-// setting returns a batch that sets a key to "new".
+// prepareSet returns the prepare message of a transaction that sets key to "new".
 func setting(counter uint64, key string, now int64, participants ...int) *txn.Prepare {
 	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Execute(now, command.AppendPut(nil, []byte(key), []byte("new"), command.PutOp{}), 1)
@@ -148,12 +151,13 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 			t.Errorf("the key has %q", got)
 		}
 		for _, disk := range c.disks {
-			disk.SetLimit(1 << 30) // for a clean end
+			disk.SetLimit(1 << 30) // allow a clean shutdown
 		}
 	})
 }
 
-// A batch that is committed anywhere, or pending everywhere, is kept.
+// RecoverLastCopy must resolve prepared transactions. It commits a transaction that is committed on
+// any participant or prepared on all of them, and discards the others.
 func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -169,12 +173,12 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		c.mustParticipate(1, setting(1, one, 0, 1, 2))
 		c.mustParticipate(2, setting(1, two, 0, 1, 2))
 		c.mustParticipate(1, committing(1))
-		c.mustParticipate(1, setting(2, c.nthKey(1, 1), 0, 1, 2)) // it never reaches partition 2
+		c.mustParticipate(1, setting(2, c.nthKey(1, 1), 0, 1, 2)) // never prepared on partition 2
 		c.mustParticipate(3, setting(3, three, 0, 3))
 		suite.Eventually(t, "the node has all batches", func() bool {
 			return n.set.Partitions()[1].High().Counter == 2 && n.set.Partitions()[2].Locks() != nil && n.set.Partitions()[3].Locks() != nil
 		})
-		snapshotNow(t, n) // so that all of it is durable
+		snapshotNow(t, n) // make everything durable
 		c.stop(1)
 		report, err := RecoverLastCopy(t.Context(), c.opts[1], LastCopyPaths{From: []string{"data"}, To: "data-new"})
 		if err != nil || report.CommittedBatches != 2 || report.DroppedBatches != 1 {
@@ -207,7 +211,8 @@ func TestSwapDatabases_InAClusterTakesEffectOnceAtAnyNode(t *testing.T) {
 		}
 		by := command.Session{Seq: 1}
 		binary.BigEndian.PutUint64(by.ID[:], uint64(c.nodes[0].Now()))
-		for _, n := range append(c.nodes, c.nodes[0]) { // an even number of times
+		// Send the request an even number of times, so that repeated swaps would cancel out.
+		for _, n := range append(c.nodes, c.nodes[0]) {
 			if err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, &by); err != nil {
 				t.Fatal(err)
 			}
@@ -220,7 +225,8 @@ func TestSwapDatabases_InAClusterTakesEffectOnceAtAnyNode(t *testing.T) {
 	})
 }
 
-// A write of a locked key would wait in the leader, and take effect after FINISH.
+// The eviction of a locked key would wait in the leader and take effect after FINISH, deleting the
+// value that the transaction has just written.
 func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -30,24 +30,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// testCluster is a cluster of nodes in this process, with disks in memory, for a test in a bubble.
-// Unlike vegadbtest, which imports this package, it gives access to the inside of each node.
+// A testCluster is an in-process cluster with in-memory disks, for tests that run in a synctest
+// bubble with simulated time. Unlike vegadbtest, which imports this package, it exposes the
+// internals of each node. The slices are indexed by node number, and nodes[i] is nil while node i
+// is stopped.
 type testCluster struct {
 	t     *testing.T
 	nodes []*Node
 	disks []*vfs.Mem
-	hooks []*switchable // before each of a node's file operations
+	hooks []*switchable // called before each file operation
 	opts  []Options
 	ids   []ring.NodeID
-	// fatal reports whether a node's fatal error is expected. If it is nil, none is.
+	// fatal reports whether a node's fatal error is expected. If fatal is nil, any fatal error
+	// fails the test.
 	fatal func(node int, err error) bool
-	// version is the newest peer protocol version of the nodes that are added; 0 means this build's version.
+	// version is the newest peer protocol version that added nodes support. Zero means this build's
+	// version.
 	version uint8
-	// beforeDrop is ClusterOptions.BeforeDrop of the nodes that are added.
+	// beforeDrop is passed to added nodes as ClusterOptions.BeforeDrop.
 	beforeDrop func(context.Context)
-	// history is Options.History of the nodes that are added.
+	// history is passed to added nodes as Options.History.
 	history time.Duration
-	// partitions is the initial number of partitions; 0 means the number in smallOptions.
+	// partitions is the initial number of partitions. Zero means the number in smallOptions.
 	partitions int
 }
 
@@ -68,7 +72,7 @@ func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *testCluster {
 	return c
 }
 
-// add starts one more node and has it join.
+// add starts a new node. The first node founds the cluster, and later nodes join it.
 func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	disk := vfs.NewMem()
 	hook := new(switchable)
@@ -105,7 +109,7 @@ func (c *testCluster) start(i int) {
 			c.t.Errorf("node %d: fatal: %v", i, err)
 		}
 	}
-	if path := os.Getenv("VEGA_TEST_LOG"); path != "" { // to help debug a failure
+	if path := os.Getenv("VEGA_TEST_LOG"); path != "" { // for debugging
 		f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 		if err != nil {
 			c.t.Fatal(err)
@@ -125,8 +129,9 @@ func (c *testCluster) start(i int) {
 	c.nodes[i] = n
 }
 
-// stop cuts the power of a node, which will come back at the same address. The node acknowledges nothing between the
-// cut and its end: the others would rely on records that its disk does not have.
+// stop simulates a power failure on node i, which keeps its address for the next startup. The disk
+// is cut off before the node is closed, so the node cannot acknowledge records that would be
+// missing after the restart.
 func (c *testCluster) stop(i int) {
 	n := c.nodes[i]
 	c.nodes[i] = nil
@@ -136,7 +141,8 @@ func (c *testCluster) stop(i int) {
 	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
 }
 
-// settled waits until the cluster has settled according to every node, with this number of replicas.
+// settled waits until every running node reports that the cluster has converged with the given
+// number of replicas.
 func (c *testCluster) settled(replicas int) {
 	c.t.Helper()
 	suite.EventuallySucceeds(c.t, func() error {
@@ -156,7 +162,8 @@ func (c *testCluster) settled(replicas int) {
 	})
 }
 
-// leadsItsShare reports whether n leads all partitions that prefer it, and at least one.
+// leadsItsShare reports whether n leads every partition whose preferred leader it is, and at least
+// one partition.
 func leadsItsShare(n *Node) bool {
 	led := 0
 	for i, pl := range n.meta.View().Placements {
@@ -171,7 +178,7 @@ func leadsItsShare(n *Node) bool {
 	return led > 0
 }
 
-// leader waits for a node that leads p.
+// leader waits until the partition has a leader and returns that node.
 func (c *testCluster) leader(partition int) (n *Node) {
 	c.t.Helper()
 	suite.Eventually(c.t, fmt.Sprintf("partition %d has a leader", partition), func() bool {
@@ -185,7 +192,7 @@ func (c *testCluster) leader(partition int) (n *Node) {
 	return n
 }
 
-// outcome is a Waiter of one write.
+// outcome is a result callback that records the result of one write or read.
 type outcome struct {
 	done   chan error
 	result command.Result
@@ -196,13 +203,13 @@ func (o *outcome) Result(_ int, r *command.Result) { o.result = *r }
 func (o *outcome) Done()                           { o.done <- nil }
 func (o *outcome) Failed(err error)                { o.done <- err }
 
-// put writes at the leader until it is acknowledged.
+// put writes key on its partition's leader, retrying until the write is acknowledged.
 func (c *testCluster) put(key, value string) {
 	c.t.Helper()
 	c.submit(key, command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{}))
 }
 
-// submit is put for any entry that writes key.
+// submit is like put, but accepts any entry that writes key.
 func (c *testCluster) submit(key string, entry []byte) {
 	c.t.Helper()
 	suite.Eventually(c.t, "put "+key, func() bool {
@@ -213,7 +220,7 @@ func (c *testCluster) submit(key string, entry []byte) {
 		if err != nil {
 			return false
 		}
-		if pos != 0 { // applied already
+		if pos != 0 { // already applied
 			return n.set.Log.AwaitSafe(c.t.Context(), pos) == nil
 		}
 		select {
@@ -234,7 +241,7 @@ func (c *testCluster) partitionOf(key string) int {
 	panic("no node runs")
 }
 
-// get reads linearizably at the leader.
+// get performs a linearizable read of key on its partition's leader.
 func (c *testCluster) get(key string) (value string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "get "+key, func() bool {
@@ -271,7 +278,8 @@ func lookUp(p *partition.Partition, key string) string {
 	return string(e.Value)
 }
 
-// holdEverywhere waits until all replicas of all partitions hold exactly want.
+// holdEverywhere waits until every key in want has the wanted value on all running replicas of its
+// partition.
 func (c *testCluster) holdEverywhere(want map[string]string) {
 	c.t.Helper()
 	var why string

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// hangLog lets the syncs of the log hang until release is called.
+// hangLog blocks all syncs of the log until release is called.
 func (s *switchable) hangLog() (release func()) {
 	released := make(chan struct{})
 	s.set(func(op vfs.Op) error {
@@ -24,8 +24,9 @@ func (s *switchable) hangLog() (release func()) {
 	return func() { s.clear(); close(released) }
 }
 
-// The image contains entries that are not durable yet. A snapshot that is newer than the log would leave a gap after
-// a power cut.
+// A snapshot can contain entries that are not durable in the log yet. It must not be published
+// until they are, because a snapshot that is ahead of the log would leave a gap after a power
+// failure.
 func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -55,7 +56,8 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 	})
 }
 
-// A read that misses the swept entry would not wait for the log, and a power cut would bring back the previous value.
+// The sweeper must not remove an expired entry whose write is not durable yet. A read would then
+// find no key without waiting for the log, and a power failure could bring back the previous value.
 func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	clock := newFakeClock()
 	disk := vfs.NewMem()

@@ -5,20 +5,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// powerRecord is the content of datadir.PowerFile. A log cannot show that its unsynced end is missing, so a node
-// notes that risk before it acknowledges anything. raftgroup/power_cut.go has the consequences of a power cut.
+// powerRecord is the content of datadir.PowerFile, which lets a node detect at startup that it may
+// have lost writes in a power failure. The log itself cannot reveal that its unsynced tail is
+// missing, so the node records this risk before it acknowledges any write. See
+// raftgroup/power_loss.go for how replicas recover afterward.
 type powerRecord struct {
-	// Unsynced is set from the start of a process with a weak fsync policy until it has closed its log.
+	// Unsynced is true from the time that a process with a weak fsync policy starts until it has
+	// closed its log.
 	Unsynced bool `json:"unsynced"`
-	// CacheID is that of this process. If the next one has the same, only the process has crashed.
+	// CacheID identifies the operating system's page cache that this process used. If the next
+	// process sees the same ID, only the process crashed, and the unsynced writes survived.
 	CacheID string `json:"cache"`
-	// LostTerms has the term of each group at the last power cut. It stays in the file, because the node may stop
-	// again before it has caught up.
+	// LostTerms holds each group's term at the time of the last power failure. It is retained in
+	// the file because the node may stop again before it has caught up.
 	LostTerms map[uint32]uint64 `json:"lost_terms,omitempty"`
 }
 
-// checkPowerCut tells the replicas how the last process has ended, and writes the record of this one. The recovered
-// log is durable by now, and the Raft loop is not running yet.
+// checkPowerLoss determines how the previous process ended, informs the replicas, and writes the
+// power record for this process. It must be called after the recovered log has been made durable
+// and before the Raft loop starts.
 func (r *recovery) checkPowerCut() {
 	n := r.Node
 	var last *powerRecord
@@ -27,7 +32,8 @@ func (r *recovery) checkPowerCut() {
 		last = &powerRecord{Unsynced: true}
 	}
 	n.power = powerRecord{Unsynced: n.opts.Durability != wal.Always, CacheID: n.dir.CacheID()}
-	// Release 0.2.0 has left no record. To assume a cut would slow down every upgrade, so that counts as a crash.
+	// Release 0.2.0 did not write a record. Assuming a power failure would slow down every upgrade,
+	// so a missing record is treated as a process crash.
 	unrecorded := last == nil
 	if unrecorded {
 		last = new(n.power)
@@ -52,8 +58,8 @@ func (r *recovery) checkPowerCut() {
 	}
 }
 
-// partitionTerms returns the recovered term of each partition's replica, by group. The meta group loses nothing in a
-// power cut, because it syncs every entry.
+// partitionTerms returns the recovered term of each partition's replica, keyed by group. The meta
+// group is omitted because it syncs every entry and therefore cannot lose any in a power failure.
 func (r *recovery) partitionTerms() map[uint32]uint64 {
 	terms := map[uint32]uint64{}
 	for _, g := range r.groups[1:] {
@@ -71,11 +77,13 @@ func (n *Node) notePowerCut(terms map[uint32]uint64) {
 	n.power.LostTerms = terms
 }
 
-// recordCleanStop is called when the log is closed and durable, and the Raft loop has ended.
+// recordCleanStop records a graceful shutdown. It must be called after the log has been synced and
+// closed and the Raft loop has exited.
 func (n *Node) recordCleanStop() {
 	if n.power.Unsynced {
 		n.power.Unsynced = false
-		n.storePowerRecord() // after a failure, the next start is only more careful than necessary
+		// If this fails, the next startup is merely more cautious than necessary.
+		n.storePowerRecord()
 	}
 }
 

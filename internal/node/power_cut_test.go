@@ -17,14 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// shutDown stops a node in order.
+// shutDown shuts node i down gracefully.
 func (c *testCluster) shutDown(i int) {
 	c.opts[i].Cluster.PeerAddr = c.nodes[i].network.PeerAddr()
 	c.nodes[i].Close()
 	c.nodes[i] = nil
 }
 
-// withoutPowerFile calls do while a node cannot write datadir.PowerFile.
+// withoutPowerFile calls do while node i is unable to write datadir.PowerFile.
 func (c *testCluster) withoutPowerFile(i int, do func(int)) {
 	c.hooks[i].set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, datadir.PowerFile) {
@@ -36,7 +36,9 @@ func (c *testCluster) withoutPowerFile(i int, do func(int)) {
 	do(i)
 }
 
-// Nodes 0 and 1 acknowledge a write. Node 0 stops, and node 1 returns together with node 2, which lacks the write.
+// Under the fsync policy never, nodes 0 and 1 acknowledge a write while node 2 is down. Then node 0
+// stops, and node 1 restarts together with node 2. If node 1 may have lost the write in a power
+// failure, the two must wait for node 0. Otherwise they must serve the write without it.
 func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	t.Parallel()
 	crash := func(c *testCluster) { c.withoutPowerFile(1, c.shutDown) }
@@ -50,7 +52,7 @@ func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	type steps []func(*testCluster)
 	for _, test := range []struct {
 		name          string
-		before, after steps // the write
+		before, after steps // run before and after the write
 		waits         bool
 	}{
 		{"crash", nil, steps{crash}, false},
@@ -73,7 +75,9 @@ func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 			}
 			c.settled(3)
 			c.shutDown(2)
-			time.Sleep(10 * time.Second) // elections and the meta group would sync the write
+			// Wait for elections and meta group activity to finish, because they would sync the
+			// write.
+			time.Sleep(10 * time.Second)
 			c.put(key, "acknowledged")
 			c.shutDown(0)
 			for _, step := range slices.Concat(test.after, steps{start}) {
@@ -117,13 +121,16 @@ func TestPowerCut_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
 	})
 }
 
-// Release 0.2.0 writes no datadir.PowerFile, and cannot start after such a cut.
+// Release 0.2.0 does not write datadir.PowerFile, and cannot start after this kind of power
+// failure. A node that is upgraded at that point does not know that it has lost entries, so the
+// leader must detect the loss.
 func TestPowerCut_BeforeAnUpgradeIsNoticedByTheLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
 		c.settled(3)
-		time.Sleep(10 * time.Second) // elections and the meta group would sync the write
+		// Wait for elections and meta group activity to finish, because they would sync the write.
+		time.Sleep(10 * time.Second)
 		leader, _ := c.nodes[0].leaders.Get(1)
 		follower := (slices.Index(c.ids, leader) + 1) % 3
 		key := c.keyOf(0)

@@ -25,13 +25,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// sending returns a snapshot as a leader would send it to the replica of p on n. It has the replica's own state,
-// labeled with a later term and an index that is ahead entries higher.
+// A snapshotTransfer is a snapshot as a leader would send it to a follower.
 type sending struct {
 	header, file []byte
 	index        uint64
 }
 
+// newTransfer builds a snapshot for the replica of p on n. It contains the replica's own replicated
+// state, is sent in a later term, and has an index that is ahead entries past the replica's.
 func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) sending {
 	t.Helper()
 	var st raftgroup.Status
@@ -40,7 +41,8 @@ func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) se
 	var replicated []byte
 	p.Locked(func(g *statemachine.Group) { state, replicated = g.State(), g.AppendState(nil) })
 	term := st.Term + 10
-	if ahead > 0 { // another term at a committed index would halt the replica
+	// A different term at an index that is already committed would halt the replica.
+	if ahead > 0 {
 		state.Term = term
 	}
 	fs := vfs.NewMem()
@@ -75,7 +77,8 @@ func (s sending) to(ctx context.Context, n *Node) error {
 	return n.receiver.Receive(ctx, n.dir.Node, s.header, int64(len(s.file)), bytes.NewReader(s.file))
 }
 
-// follower returns a node that has a replica of p and does not lead it.
+// follower returns a node that replicates the given partition without leading it, along with its
+// partition and its file system hook.
 func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switchable) {
 	c.t.Helper()
 	leader := c.leader(number)
@@ -88,8 +91,8 @@ func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switch
 	return nil, nil, nil
 }
 
-// A deposed leader that has not noticed yet sends one snapshot, and its successor sends another. Both are published
-// before the Raft loop sees either.
+// A deposed leader that still believes it leads sends one snapshot, and its successor sends
+// another. Both files are published before the Raft loop sees either of them.
 func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -105,7 +108,8 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 					return nil
 				}
 				if published.Add(1) == 2 {
-					// The Raft loop decides when both wait for it, should they.
+					// Stall the Raft loop briefly, so that both snapshots can be waiting for it
+					// when it decides.
 					n.loop.Do(func() { time.Sleep(50 * time.Millisecond) })
 					close(both)
 				}
@@ -133,7 +137,8 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 	})
 }
 
-// A replica that has accepted a snapshot cannot refuse it any more.
+// Once a replica has accepted a snapshot, it can no longer reject it. It must therefore retry if it
+// temporarily cannot open the file.
 func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhile(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -147,7 +152,8 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 			case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(partition.GroupID(0), s.index)) && opens.Add(1) <= 3:
 				return syscall.EMFILE
 			case op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/"):
-				return syscall.EIO // older snapshots that stay do no harm
+				// Failing to remove older snapshots must be harmless.
+				return syscall.EIO
 			}
 			return nil
 		})
@@ -162,7 +168,7 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 	})
 }
 
-// A snapshot that is obsolete by the time it is complete is deleted.
+// A snapshot that has become obsolete by the time its transfer completes must be deleted.
 func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -193,8 +199,8 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 	})
 }
 
-// A replica that was killed may have more entries than its leader knows of. If it refused the snapshot, the leader
-// would resend it forever.
+// A replica that was killed may have more entries than its leader knows about. If it rejected the
+// leader's snapshot, the leader would resend it forever.
 func TestReceivedSnapshot_RedundantSnapshotIsNotAnError(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -213,8 +219,8 @@ func TestReceivedSnapshot_RedundantSnapshotIsNotAnError(t *testing.T) {
 	})
 }
 
-// TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica drops a replica at the very moment when a
-// snapshot of it, received or its own, is to be published.
+// This test removes a replica just as one of its snapshots, either received or written locally, is
+// about to be published. No snapshot file may be left behind.
 func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -239,7 +245,8 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 						n.remover.RemoveUnwanted(&st, &meta.Placement{})
 					})
 					for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.Mode() != partition.ModeAbsent; {
-						time.Sleep(time.Millisecond) // a drop that does not wait gets its chance
+						// Give a removal that fails to wait for the snapshot time to run.
+						time.Sleep(time.Millisecond)
 					}
 				})
 				return nil
@@ -267,14 +274,15 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 	})
 }
 
-// Without the retry, the partition could not return to the node until its next start.
+// If a disk error interrupts the removal of a replica, the node must retry. Otherwise the partition
+// could not return to this node until the next restart.
 func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		n, p, hook := c.follower(0)
-		if _, err := n.files.Write(t.Context(), p); err != nil { // so that there is something to remove
+		if _, err := n.files.Write(t.Context(), p); err != nil { // create a file to remove
 			t.Fatal(err)
 		}
 		var failures atomic.Int32
@@ -295,7 +303,8 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	})
 }
 
-// Otherwise the scheduler and the senders of snapshots would use the same temporary file.
+// The scheduler and the snapshot senders can all write a meta group snapshot. They must be
+// serialized, because they use the same temporary file.
 func TestReceivedSnapshot_MetaSnapshotHasOneWriterAtATime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -16,26 +16,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// recovery restores the partitions and the meta group from a data directory: first from their snapshots, then from
-// the records of the log. Node.load calls its steps in order. It exists only during a start.
+// recovery restores the partitions and the meta group from a data directory, by loading their
+// snapshots and then replaying the log. Node.load calls its steps in order. A recovery exists only
+// during startup.
 type recovery struct {
 	*Node
-	partitions []*partition.Partition // all partitions of the node
-	libraries  [][]byte               // the sources of the imported function libraries
-	// salvages is set for "vega-server recover", which also needs the copies that a start would discard.
+	partitions []*partition.Partition // all of the node's partitions
+	libraries  [][]byte               // source code of the imported function libraries
+	// salvages is true for "vega-server recover", which also needs the replicas that a normal
+	// startup would discard.
 	salvages bool
 	memory   recoveryMemory
 
-	// The results of the steps. The index of both slices is the group.
+	// These fields hold the results of the steps. Both slices are indexed by group number.
 	loaded   []snapshot.Loaded
 	groups   []*datadir.GroupRecovery
-	replayed int64 // approximate bytes of the log's records that no snapshot contains
+	replayed int64 // approximate size of the log records not covered by snapshots
 }
 
 func (n *Node) newRecovery() *recovery { return &recovery{Node: n, partitions: n.set.Partitions()} }
 
-// workers returns the number of goroutines that load data. Each has a few MiB of buffers, so a small node does not use
-// all CPUs of a large machine.
+// workers returns the number of goroutines to use for loading data. Each needs a few MiB of
+// buffers, so a node with a low memory limit does not use all the CPUs of a large machine.
 func (r *recovery) workers() int {
 	const limitPerWorker = 64 << 20
 	workers := int64(runtime.GOMAXPROCS(0))
@@ -45,7 +47,8 @@ func (r *recovery) workers() int {
 	return int(workers)
 }
 
-// loadSnapshots loads the snapshots of all groups: first the meta group, then the partitions.
+// loadSnapshots loads the snapshots of all groups, starting with the meta group and followed by the
+// partitions.
 func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	r.progress.begin("snapshots")
 	groups := make([]uint32, len(r.partitions)+1)
@@ -85,7 +88,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 		if !p.IsOpen() {
 			continue
 		}
-		l.Meta.Group = l.Group // also if there is no snapshot
+		l.Meta.Group = l.Group // needed even if there is no snapshot
 		g, err := partition.RestoreGroup(r.opts.Commands, l.Meta)
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.Path, err)
@@ -99,12 +102,12 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	return nil
 }
 
-// openForLoad empties the partition's table, sets its size for the snapshot, and returns a function that
-// stores entries. If a snapshot proves to be damaged during loading, it is called again, for an older
-// one or for none.
+// openForLoad replaces a partition's table with an empty table that is sized for the snapshot, and
+// returns a function that stores entries in it. If a snapshot turns out to be corrupt during
+// loading, openForLoad is called again, either for an older snapshot or for an empty state.
 func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	p := int(m.Group) - 1
-	if p < 0 { // the meta group has no entries, only a state
+	if p < 0 { // the meta group has a state but no entries
 		return discardEntries, nil
 	}
 	if p >= len(r.partitions) {
@@ -117,8 +120,9 @@ func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	return r.memory.open(r.partitions[p], m, reloadable), nil
 }
 
-// useSnapshot makes sure that a partition's table holds its snapshot, and keeps it in memory from now on. If the
-// file has to be loaded again, it is too late to fall back on an older one.
+// useSnapshot ensures that a partition's table contains its snapshot, reloading the file if it was
+// unloaded to save memory, and pins the table in memory. If reloading fails, it is too late to fall
+// back to an older snapshot.
 func (r *recovery) useSnapshot(ctx context.Context, group uint32) error {
 	p := r.partitions[group-1]
 	if r.memory.pin(p) != unloaded {
@@ -128,7 +132,7 @@ func (r *recovery) useSnapshot(ctx context.Context, group uint32) error {
 		Workers: r.workers(), ConcurrentSinks: true,
 		Open:     func(m snapshot.Meta) (snapshot.Sink, error) { return r.memory.open(p, m, pinned), nil },
 		Reserve:  r.memory.reserveValue,
-		Progress: func(_, _ int64) { r.progress.done.Add(1) }, // shows the other nodes that the startup advances
+		Progress: func(_, _ int64) { r.progress.done.Add(1) }, // show peers that startup is progressing
 	})
 	if want := r.loaded[group].Path; err == nil && loaded[0].Path != want {
 		return fmt.Errorf("%s could not be read a second time (%v); check the disk, and start again",
@@ -137,7 +141,7 @@ func (r *recovery) useSnapshot(ctx context.Context, group uint32) error {
 	return err
 }
 
-// useRemainingSnapshots calls useSnapshot for all replicas that the node keeps.
+// useRemainingSnapshots calls useSnapshot for every replica that the node is going to retain.
 func (r *recovery) useRemainingSnapshots(ctx context.Context) error {
 	for _, g := range r.groups[1:] {
 		if status := r.describe().StatusOf(g); status == statusAbsent || status == statusDamaged {
@@ -152,7 +156,7 @@ func (r *recovery) useRemainingSnapshots(ctx context.Context) error {
 
 func discardEntries([]store.Entry) error { return nil }
 
-// prepareGroups starts the recovery of each group from its loaded snapshot.
+// prepareGroups initializes the recovery state of each group from its loaded snapshot.
 func (r *recovery) prepareGroups() {
 	marks := r.dir.LowWatermarks()
 	for _, loaded := range r.loaded {
@@ -178,17 +182,18 @@ func (r *recovery) prepareGroups() {
 	}
 }
 
-// alone reports whether no other node has ever relied on this one, according to FLOORS and the newest
-// snapshot of the meta group.
+// alone reports whether no other node has ever relied on this one, judging by the FLOORS file and
+// the meta group's newest snapshot.
 func (r *recovery) alone() bool {
 	view := r.meta.View()
 	return !r.dir.HadPeers() && (view == nil || len(view.Members) == 1)
 }
 
-// replayLog opens the log with these options, and applies its records on top of the snapshots. Then it calls check,
-// which looks for incomplete groups. For a directory from datadir.OpenCopy, the log is nil.
+// replayLog opens the log with the options o and applies its records on top of the snapshots. It
+// then calls check, which should look for incomplete groups. If the directory was opened with
+// datadir.OpenCopy, the returned log is nil.
 func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() error) (*wal.Log, error) {
-	const recordOverhead = 32 // the approximate size of a record without its payload
+	const recordOverhead = 32 // approximate size of a record without its payload
 	r.prepareGroups()
 	replayer := newReplayer(r.groups, r.set, r.sideloaded, r.workers())
 	replayer.useSnapshot = func(group uint32) error { return r.useSnapshot(ctx, group) }
@@ -213,11 +218,12 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 		}
 		return replayer.add(&rec)
 	})
-	if datadir.IsReadOnly(err) { // the log was read to its end, and then could not be opened for appends
+	// The whole log was replayed, and only opening it for appending failed.
+	if datadir.IsReadOnly(err) {
 		err = nil
 	}
 	err = cmp.Or(err, replayer.finish())
-	if err == nil && r.memory.err() == nil { // a dry run must not put replicas into quarantine
+	if err == nil && r.memory.err() == nil { // a dry run must not quarantine replicas
 		err = check()
 	}
 	if err == nil {
@@ -238,14 +244,14 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 	return nil, fmt.Errorf("recover the log in %s: %w", o.Dir, err)
 }
 
-// isRaft reports whether the log has a Raft replica of a group.
+// isRaft reports whether the log contains a Raft replica of the group.
 func (r *recovery) isRaft(group uint32) bool {
 	_, raft := r.groups[group].Raft()
 	return raft
 }
 
-// addSplits adds the partitions that splits have created to the table of slots. A standalone node has such
-// partitions if it was recovered from the last copy of a cluster.
+// addSplits adds the partitions that were created by splits to the slot table. Even a standalone
+// node can have such partitions, if its directory was created by RecoverLastCopy.
 func (r *recovery) addSplits() error {
 	for _, p := range r.partitions {
 		for _, split := range p.Group().Splits() {

@@ -10,31 +10,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
-// Only the log contains the votes and acknowledged writes of a replica. A node that has lost a part
-// of its log must not start, for example after an operator has deleted one of its files. Otherwise
-// a group without any records would look like the group of a single node, and this node would serve
-// it alone, while its real peers serve it too (split brain). Two checks prevent this. The recovery
-// of each group finds gaps (raftgroup.Recovery.Finish). CheckGroups compares the groups with each
-// other, with the cluster's placement, and with the markers in the data directory.
+// A replica's votes and acknowledged writes are stored only in the log. A node that has lost part
+// of its log, for example because an operator deleted a log file, must therefore not start. If it
+// did, a group with no records would look like a single-node group, and this node would serve it
+// alone while its real peers served it too (split brain).
+//
+// Two checks prevent this. The recovery of each group detects gaps in that group's records
+// (raftgroup.Recovery.Finish). CheckGroups then compares the groups with each other, with the
+// cluster's placement, and with the markers in the data directory.
 
-// recoveredNode contains the information about the whole node after the recovery of its groups.
+// recoveredNode summarizes what is known about the node as a whole after its groups have been
+// recovered.
 type recoveredNode struct {
 	ID       ring.NodeID
-	Joined   bool // the node joined an existing cluster; otherwise it created one
-	HadPeers bool // the data directory records that other nodes rely on this one
-	Founding int  // initial number of partitions; 0: all. The others were split off
+	Joined   bool // whether the node joined a cluster rather than founding one
+	HadPeers bool // whether the directory records that other nodes rely on it
+	// Founding is the initial number of partitions, or 0 if all partitions are initial. Later
+	// partitions were created by splits.
+	Founding int
 
-	// replicated state of the cluster, as known to this node's replica of the meta group; may be nil
+	// View is the cluster's replicated state according to this node's replica of the meta group. It
+	// may be nil.
 	View *meta.State
 
-	// Damaged reports whether a partition's replica is in quarantine. nil: none is.
+	// Corrupt reports whether a partition's replica is quarantined. If it is nil, no replica is
+	// quarantined.
 	Damaged func(group uint32) bool
 	// Configuration returns the current configuration of a partition's replica.
 	Configuration func(group uint32) *raftgroup.Configuration
 }
 
-// CheckGroups checks the groups together, after each has been recovered and before any of them starts.
-// groups are in the order of their numbers, the meta group first.
+// CheckGroups verifies that the groups are consistent with each other. It must be called after all
+// groups have been recovered and before any of them is started. groups is indexed by group number,
+// so the meta group comes first.
 func (n *recoveredNode) CheckGroups(groups []*datadir.GroupRecovery) error {
 	var errs []error
 	hasPeers := n.HadPeers && !n.Joined
@@ -49,7 +57,7 @@ func (n *recoveredNode) CheckGroups(groups []*datadir.GroupRecovery) error {
 			errs = append(errs, n.checkGone(g))
 		}
 	}
-	// The meta group is the first Raft group of a node, and is never removed.
+	// The meta group is always a node's first Raft group, and it is never removed.
 	if _, raft := groups[0].Raft(); !raft && hasPeers {
 		errs = append(errs, raftgroup.StateLost(0,
 			"the node belongs to a cluster, but the log has no record of its replica of the meta group"))
@@ -57,10 +65,10 @@ func (n *recoveredNode) CheckGroups(groups []*datadir.GroupRecovery) error {
 	return errors.Join(errs...)
 }
 
-// checkGone checks a partition of which this node seems to have no replica with peers. It looks for
-// evidence that there was one.
+// checkGone checks a partition for which the log contains no Raft replica. It returns an error if
+// there is evidence that this node did have one.
 func (n *recoveredNode) checkGone(g *datadir.GroupRecovery) error {
-	// A snapshot of a later replica than the one whose removal is in the log.
+	// Look for a snapshot from a later replica than the one whose removal is recorded in the log.
 	for _, r := range n.Configuration(g.Group()).Replicas() {
 		if g.Gone() > 0 && r.Node == n.ID && r.ID > g.Gone() {
 			return raftgroup.StateLost(g.Group(),
@@ -70,9 +78,9 @@ func (n *recoveredNode) checkGone(g *datadir.GroupRecovery) error {
 		}
 	}
 	if n.StatusOf(g) == statusAbsent || n.View == nil {
-		return nil // nothing is served of an absent replica until the cluster confirms it
+		return nil // an absent replica serves nothing until the cluster confirms it
 	}
-	// The group had peers when its leader reported this configuration.
+	// If the group's leader has reported a configuration, the group had peers at that time.
 	if pl := n.View.Group(uint64(g.Group())); pl != nil && pl.ActualIndex > 0 {
 		return raftgroup.StateLost(g.Group(),
 			fmt.Sprintf("the cluster has recorded its configuration at index %d, "+
@@ -85,13 +93,14 @@ func (n *recoveredNode) checkGone(g *datadir.GroupRecovery) error {
 // replicaStatus is the state of a partition after recovery.
 type replicaStatus uint8
 
-// The states.
+// These are the possible values of replicaStatus.
 const (
 	statusRaft       replicaStatus = iota // a replica of a Raft group
-	statusAbsent                          // this node has no replica; its remaining files are removed
-	statusStandalone                      // a group without Raft
+	statusAbsent                          // no local replica; leftover files will be removed
+	statusStandalone                      // a partition that does not use Raft
 
-	// A damaged replica in quarantine: it does not change until its peers have replaced it.
+	// statusCorrupt is a corrupt replica that has been quarantined. It is not modified until its
+	// peers replace it.
 	statusDamaged
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
-// describe returns what the directory and the recovered groups show about the whole node.
+// describe summarizes the state of the node based on the data directory and the recovered groups.
 func (r *recovery) describe() *recoveredNode {
 	return &recoveredNode{
 		ID:            r.dir.Node,
@@ -22,8 +22,9 @@ func (r *recovery) describe() *recoveredNode {
 	}
 }
 
-// restoreGroups creates the replicas that the node had before it stopped, in the mode of this process. The Raft loop
-// is not running yet. If the node has neither a cluster nor one to join, it founds a cluster.
+// restoreGroups recreates the replicas that the node had before it stopped, converting them to this
+// process's mode if necessary. If the node does not belong to a cluster and is not joining one, it
+// founds a new cluster. The Raft loop must not be running yet.
 func (r *recovery) restoreGroups(ctx context.Context) error {
 	state := r.describe()
 	if err := state.CheckGroups(r.groups); err != nil {
@@ -49,14 +50,15 @@ func (r *recovery) restoreGroups(ctx context.Context) error {
 	start := g.RaftConfig()
 	if _, raft := g.Raft(); !raft {
 		if state.Joined {
-			return nil // members.Member.Join will create the replica of the meta group
+			return nil // members.Member.Join will create the meta group replica
 		}
 		start.Hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
 	}
 	return r.meta.Start(start)
 }
 
-// setUpPartition starts the Raft replica of a recovered partition, or removes the files of one that is gone.
+// setUpPartition starts the Raft replica of a recovered partition, or removes the partition's files
+// if this node no longer has a replica.
 func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus) error {
 	p := r.partitions[g.Group()-1]
 	r.lost.SetGone(g.Group(), g.Gone())
@@ -72,8 +74,9 @@ func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus
 	return nil
 }
 
-// quarantine returns nil if other nodes will replace a replica that recovery cannot restore. Otherwise it
-// returns why, the error of that recovery.
+// quarantine handles a replica whose recovery failed with the error why. If other nodes can replace
+// the replica, it quarantines the replica and returns nil. Otherwise it returns why, with any
+// further explanation.
 func (r *recovery) quarantine(group int, why error) error {
 	g := r.groups[group]
 	if r.remover == nil || !r.dir.HadPeers() || g.Damage == nil {
@@ -81,7 +84,8 @@ func (r *recovery) quarantine(group int, why error) error {
 	}
 	hard, only := g.Damage.Lost()
 	if !only {
-		return why // the log lacks records, perhaps also votes of other groups
+		// Records are missing from the log, and they may include votes in other groups.
+		return why
 	}
 	if refusal := r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems); refusal != "" {
 		return fmt.Errorf("%w; %s", why, refusal)
@@ -90,7 +94,7 @@ func (r *recovery) quarantine(group int, why error) error {
 	return nil
 }
 
-// firstMetaState returns the state of a new cluster whose only member is this node.
+// firstMetaState returns the initial meta state for a new cluster whose only member is this node.
 func (r *recovery) firstMetaState() *meta.State {
 	self := meta.Member{Describe: r.network.Describe(), JoinedMs: r.set.Now()}
 	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)

@@ -12,13 +12,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A node with Options.Import starts with the data of a backup, or of a snapshot file of Redis. Each partition gets a
-// snapshot of that data, as if it had executed one log entry. Recovery then continues as at any other start.
+// If Options.Import is set, a new node starts with the data from a backup or from a Redis snapshot
+// file. The data is saved as a snapshot of each partition, as if the partition had executed a
+// single log entry. Recovery then continues as it does for any other startup.
 //
-// Nothing is on disk until the source was read to its end, and its checksum was right. The next start notices a
-// crash while the snapshots are written: see datadir.Dir.BeginImport.
+// Nothing is written to disk until the source has been read completely and its checksum has been
+// verified. If the node crashes while it is writing the snapshots, the next startup detects this
+// (see datadir.Dir.BeginImport).
 
-// importData fills the tables from the source of Options.Import, and saves them if the node has a disk.
+// importData fills the tables from the source given by Options.Import, and saves them if the node
+// has a data directory.
 func (r *recovery) importData(ctx context.Context) error {
 	r.progress.begin("import")
 	now := r.set.Now()
@@ -53,7 +56,7 @@ func (r *recovery) importData(ctx context.Context) error {
 	return r.saveImported(ctx)
 }
 
-// importLibraries stores the function libraries of the source, if it has any.
+// importLibraries stores any function libraries that the source contained.
 func (r *recovery) importLibraries(ctx context.Context) error {
 	if len(r.libraries) == 0 {
 		return nil
@@ -64,13 +67,15 @@ func (r *recovery) importLibraries(ctx context.Context) error {
 	return nil
 }
 
-// saveImported writes the first snapshot of each partition, and describes it in r.loaded as if it had been loaded.
+// saveImported writes the first snapshot of each partition, and records it in r.loaded as if it had
+// been loaded from disk.
 func (r *recovery) saveImported(ctx context.Context) error {
 	if err := r.dir.BeginImport(); err != nil {
 		return err
 	}
 	r.progress.begin("snapshots")
-	// With two writers for each CPU, some snapshots are compressed while others wait for the disk.
+	// Use two writers per CPU, so that some snapshots can be compressed while others are waiting
+	// for the disk.
 	return timeutil.Parallel(ctx, r.dir.Partitions, 2*r.workers(), func(ctx context.Context, i int) error {
 		p := r.partitions[i]
 		p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
@@ -78,8 +83,8 @@ func (r *recovery) saveImported(ctx context.Context) error {
 	})
 }
 
-// endImport makes an import durable. The meta group must run, because it stores the version offset
-// and the function libraries.
+// endImport completes an import and makes it durable. The meta group must be running, because it
+// stores the version offset and the function libraries.
 func (r *recovery) endImport(ctx context.Context) error {
 	versions := r.catalog.Versions
 	if offset := uint64(versions.VersionOffset()); offset > 0 {

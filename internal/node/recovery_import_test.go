@@ -21,7 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// snapshotOfRedis writes a file with n keys of several types.
+// writeRDB writes a Redis RDB file with n keys of several types, a quarter of them expired, and
+// returns its path.
 func snapshotOfRedis(t *testing.T, n int) string {
 	var b bytes.Buffer
 	w := rdb.NewWriter(&b)
@@ -35,7 +36,7 @@ func snapshotOfRedis(t *testing.T, n int) string {
 			v = &rdb.Value{Type: rdb.Sorted, Elements: []rdb.Element{{Key: []byte("a"), Score: 1}, {Key: v.Text, Score: float64(i)}}}
 			at = 4e12
 		case 3:
-			at = 1 // it has expired
+			at = 1 // already expired
 		}
 		if err := w.Add(i%16, fmt.Append(nil, "key", i), at, rdb.Dump(v)); err != nil {
 			t.Fatal(err)
@@ -66,7 +67,7 @@ func importing(disk vfs.FS, file string) Options {
 	return o
 }
 
-// load opens a node and returns its contents.
+// load starts a node, closes it again, and returns its contents.
 func load(t *testing.T, o Options) (got string, err error) {
 	n, err := Open(o)
 	if err != nil {
@@ -78,6 +79,9 @@ func load(t *testing.T, o Options) (got string, err error) {
 	return got, errors.Join(err, n.Close())
 }
 
+// This test simulates a crash before every file operation of an import. Each resulting directory
+// must be empty, hold the complete data, or fail with ErrImport, in which case importing again must
+// succeed.
 func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		file := snapshotOfRedis(t, 200)
@@ -137,7 +141,8 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 			t.Errorf("cut at %d of %d bytes: %v", n, len(complete), err)
 		}
 	}
-	want, err := load(t, importing(disk, file)) // the failures have left nothing
+	// The failed imports must have left nothing behind.
+	want, err := load(t, importing(disk, file))
 	if err != nil || want == "" {
 		t.Fatal(err)
 	}
@@ -168,7 +173,8 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 	closeNode(t, n)
 }
 
-// The places for partitions that only splits make stay empty.
+// An import must not mark the node as having had peers. The partition numbers that only splits
+// create stay unused.
 func TestImport_LeavesANodeAlone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := peerOptions(t, vfs.NewMem(), wal.Always)

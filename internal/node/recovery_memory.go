@@ -12,31 +12,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// recoveryMemory keeps recovery within the memory budget. See docs/decisions/0148.
+// recoveryMemory keeps recovery within the memory budget. See docs/decisions/0168.
 //
-// The snapshots of a node were taken at different times, so they need not fit into memory together. For example,
-// an old snapshot may hold a long queue that the log deletes, while a newer snapshot of another partition holds the
-// data that took its place. When memory runs short, recovery therefore takes these steps until one is enough:
+// A node's snapshots are taken at different times, so they do not necessarily fit in memory
+// together. For example, an old snapshot may contain a long queue that the log later deletes, while
+// a newer snapshot of another partition contains the data that took its place. When memory runs
+// short, recovery therefore tries the following steps in order:
 //
 //  1. It removes expired keys and compacts the tables.
-//  2. It unloads the snapshots that the log has not needed yet. Each is loaded again just before the first entry
-//     that follows it. At every position in the log, recovery then holds no more than the running node did.
-//  3. It concludes that the data does not fit. To find out how much memory is needed, it continues as a dry run,
-//     which discards all data whenever memory is full and adds up the discarded bytes.
+//  2. It unloads the snapshots that the log has not needed yet. Each is reloaded just before the
+//     first entry that follows it. At every position in the log, recovery then holds no more data
+//     than the running node did.
+//  3. It concludes that the data does not fit. To determine how much memory is needed, it continues
+//     as a dry run, in which it discards all data whenever memory is full and adds up the discarded
+//     bytes.
 //
-// The methods are safe for concurrent use. The lock order is largeValue, freeing, mu, and then the partitions.
+// The methods are safe for concurrent use. Locks are acquired in this order: largeValue, freeing,
+// mu, and then the partitions' locks.
 type recoveryMemory struct {
 	set    *partition.Set
-	budget *footprint.Budget // nil: there is always free memory
+	budget *footprint.Budget // nil means unlimited memory
 
 	largeValue longlock.Mutex // held while a large value is read from a snapshot
 	freeing    longlock.Mutex // held while reserve frees memory
 
-	mu        sync.RWMutex // held for reading while entries of a snapshot are stored
-	tables    []tableState // by partition; guarded by mu, like all below
+	mu        sync.RWMutex // held for reading while snapshot entries are stored
+	tables    []tableState // indexed by partition; mu guards this and the fields below
 	dryRun    bool
-	discarded int64 // bytes
-	largest   int64 // the largest reservation that has failed, in bytes
+	discarded int64 // in bytes
+	largest   int64 // size in bytes of the largest failed reservation
 }
 
 // tableState describes how a partition's table relates to its snapshot.
@@ -44,15 +48,17 @@ type tableState int
 
 const (
 	pinned     tableState = iota // the log needs the table, or there is no snapshot
-	reloadable                   // the table holds only entries of the snapshot
-	unloaded                     // the table is empty, although the snapshot is not
+	reloadable                   // the table contains only the snapshot's entries
+	unloaded                     // the table was emptied and must be reloaded
 )
 
-// ErrDataDoesNotFit is matched by the error of a node that has too little memory to load its data.
+// ErrDataDoesNotFit is wrapped by the error that Load returns if the node does not have enough
+// memory for its data.
 var ErrDataDoesNotFit = errors.New("the data does not fit into memory")
 
-// open gives a partition an empty table, and returns the sink for the entries of its snapshot. If the table is
-// unloaded in the meantime, the sink ignores the remaining entries, so that the file is still verified.
+// open replaces a partition's table with an empty one and returns a sink that stores the snapshot's
+// entries in it. If the table is unloaded partway through, the sink discards the remaining entries
+// instead of failing, so that the whole file is still verified.
 func (m *recoveryMemory) open(p *partition.Partition, meta snapshot.Meta, state tableState) snapshot.Sink {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,7 +88,8 @@ func hasKey(table *store.Table, key []byte) bool {
 	return stripe.Find(hash, key, new(store.Entry))
 }
 
-// pin keeps a partition's table in memory from now on, and returns its previous state.
+// pin prevents a partition's table from being unloaded from now on, and returns the table's
+// previous state.
 func (m *recoveryMemory) pin(p *partition.Partition) tableState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +98,8 @@ func (m *recoveryMemory) pin(p *partition.Partition) tableState {
 	return previous
 }
 
-// reserveValue is snapshot.LoadOptions.Reserve. Values that could overdraw the budget together are read one by one.
+// reserveValue implements snapshot.LoadOptions.Reserve. Values that are large enough to exceed the
+// budget together are read one at a time.
 func (m *recoveryMemory) reserveValue(bytes int64) (release func(), err error) {
 	release = func() {}
 	if bytes > m.budget.Headroom()/32 {
@@ -101,22 +109,24 @@ func (m *recoveryMemory) reserveValue(bytes int64) (release func(), err error) {
 	return release, m.reserve(2 * bytes) // for the reader's buffer and for the table
 }
 
-// isShort reports whether the budget is too small for this many more bytes. A running node delays writes when only a
-// quarter of the headroom is free, so recovery can use more memory than that node did.
+// isShort reports whether allocating the given number of additional bytes would exceed the budget.
+// A running node starts delaying writes while a quarter of the headroom is still free, so recovery
+// is able to use more memory than the running node did.
 func (m *recoveryMemory) isShort(bytes int64) bool {
 	headroom := m.budget.Headroom()
 	return m.budget.Room()+headroom/4-bytes < headroom/16
 }
 
-// reserve frees memory if the budget is too small for this many more bytes. It returns an error only if even a dry
-// run cannot continue. The caller must not hold the lock of a partition.
+// reserve frees memory if the budget does not allow the given number of additional bytes. It
+// returns an error only if not even a dry run can continue. The caller must not hold any
+// partition's lock.
 func (m *recoveryMemory) reserve(bytes int64) error {
 	if !m.isShort(bytes) {
 		return nil
 	}
 	m.freeing.Lock()
 	defer m.freeing.Unlock()
-	wanted := bytes + m.budget.Headroom()/16 // a little more, so that the next call does not start over
+	wanted := bytes + m.budget.Headroom()/16 // a little extra, so that the next call can succeed immediately
 	if m.free(wanted) {
 		return nil
 	}
@@ -127,9 +137,11 @@ func (m *recoveryMemory) reserve(bytes int64) error {
 	return m.shortage("at least")
 }
 
-// free tries to make this many bytes available without losing data, and reports whether it has succeeded.
+// free tries to make the given number of bytes available without losing data, and reports whether
+// it succeeded.
 func (m *recoveryMemory) free(bytes int64) bool {
-	// The budget counts Go's garbage until its next sample, which can be late on a busy machine.
+	// The budget counts garbage as used memory until it takes its next sample, which can be late on
+	// a busy machine. Force a few new samples before giving up.
 	const refreshes = 5
 	for range refreshes {
 		if m.shrink(bytes) {
@@ -140,8 +152,8 @@ func (m *recoveryMemory) free(bytes int64) bool {
 	return m.shrink(bytes)
 }
 
-// shrink compacts the tables, and if necessary empties those that can be loaded again. It reports whether this many
-// bytes are available afterwards.
+// shrink compacts the tables and, if that is not enough, unloads the tables that can be reloaded.
+// It reports whether the given number of bytes is now available.
 func (m *recoveryMemory) shrink(bytes int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,7 +173,8 @@ func (m *recoveryMemory) shrink(bytes int64) bool {
 	return !m.isShort(bytes)
 }
 
-// discard starts or continues the dry run, because a reservation of this many bytes has failed.
+// discard starts or continues the dry run by discarding all loaded data. bytes is the size of the
+// reservation that failed.
 func (m *recoveryMemory) discard(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -171,11 +184,13 @@ func (m *recoveryMemory) discard(bytes int64) {
 	m.set.DiscardReplayed()
 }
 
-// err returns nil unless recovery has become a dry run.
+// err returns an error that wraps ErrDataDoesNotFit if recovery has become a dry run, and nil
+// otherwise.
 func (m *recoveryMemory) err() error { return m.shortage("about") }
 
-// shortage is err with a word that describes the precision of the estimate. It names a container in which the data
-// stays below the default memory-limit, also in a cluster.
+// shortage is like err, but precision supplies the word that qualifies the estimate in the message.
+// The estimate is a container size at which the data stays below the default memory-limit, even in
+// a cluster.
 func (m *recoveryMemory) shortage(precision string) error {
 	const mib, fixedBytes = 1 << 20, 96 << 20
 	m.mu.Lock()

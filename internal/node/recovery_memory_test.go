@@ -24,21 +24,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// budgetWith returns a budget in which other consumers leave the tables this many bytes.
+// budgetWith returns a memory budget in which other consumers have used all but the given number of
+// bytes.
 func budgetWith(bytes int64) *footprint.Budget {
 	budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
 	budget.AddTables(budget.Size() - bytes)
 	return budget
 }
 
-// A backlog is a list of backlogBytes. With two partitions, these keys are in partitions 0 and 1.
+// In these tests, a backlog is a list of jobs that add up to backlogBytes. With two partitions,
+// firstBacklog is in partition 0 and secondBacklog is in partition 1.
 const (
 	firstBacklog, secondBacklog = "b", "a"
 	backlogBytes                = 12 << 20
 	jobBytes                    = 6 << 10
 )
 
-// pushBacklog passes the entries that create a backlog to submit.
+// pushBacklog calls submit with the entries that create a backlog at key.
 func pushBacklog(key string, submit func(key string, entry []byte)) {
 	push := [][]byte{[]byte("RPUSH"), []byte(key), make([]byte, jobBytes)}
 	for range backlogBytes / jobBytes {
@@ -50,7 +52,7 @@ func deletion(key string) []byte {
 	return command.AppendDelete(command.Begin(nil), []byte(key), command.DeleteOp{})
 }
 
-// submitTo returns a function that writes an entry at a standalone node.
+// submitTo returns a function that writes an entry to the standalone node n.
 func submitTo(t *testing.T, n *Node) func(key string, entry []byte) {
 	return func(key string, entry []byte) {
 		number := n.set.Partition([]byte(key)).Number
@@ -60,8 +62,11 @@ func submitTo(t *testing.T, n *Node) func(key string, entry []byte) {
 	}
 }
 
+// A node creates a backlog, deletes it, and creates a second one in another partition. It never
+// held both at the same time, so it must be able to recover with a budget that is too small for
+// both.
 func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
-	// In each history, the second backlog takes the place of the first. It is stored in a different way each time.
+	// Each history stores the second backlog on the node in a different way.
 	histories := map[string]func(c *testCluster, node int, pushSecond func()){
 		"in the log": func(_ *testCluster, _ int, pushSecond func()) { pushSecond() },
 		"in the first snapshot of a round": func(c *testCluster, node int, pushSecond func()) {
@@ -80,7 +85,9 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 					snapshotNow(c.t, n)
 					c.stop(i)
 					c.start(i)
-					loop := c.nodes[i].loop // only the snapshots must have the entries
+					// Mark the log as truncated, so that the entries can be sent only as a
+					// snapshot.
+					loop := c.nodes[i].loop
 					loop.DoAndWait(func() {
 						loop.Host().Groups(func(group uint32) { loop.Host().LogTruncated(group, math.MaxUint64) })
 					})
@@ -90,7 +97,8 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 			suite.Eventually(c.t, "the snapshot is installed", func() bool {
 				return c.nodes[node].files.Newest(partition.GroupID(1)) > 100
 			})
-			c.awaitData(node, 0, 0) // the first backlog is back until the node learns that its deletion is committed
+			// The first backlog reappears until the node learns that its deletion is committed.
+			c.awaitData(node, 0, 0)
 		},
 	}
 	for name, history := range histories {
@@ -101,7 +109,8 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 					c.add(wal.Always)
 				}
 				c.settled(3)
-				// The leader logs the deletion before it is committed, unlike a follower that lags.
+				// Test the leader because, unlike a lagging follower, it logs the deletion before
+				// the deletion is committed.
 				node := slices.Index(c.nodes, c.leader(0))
 				pushBacklog(firstBacklog, c.submit)
 				c.awaitData(node, 0, backlogBytes)
@@ -123,6 +132,8 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 	}
 }
 
+// A small SETRANGE record can allocate a lot of memory. Recovery must then apply the records of
+// different partitions in log order, or it would hold the keys of both partitions at the same time.
 func TestRecovery_FollowsTheLogWhileSmallRecordsTakeMuchMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o := smallOptions(vfs.NewMem(), wal.Never)
@@ -147,7 +158,8 @@ func TestRecovery_FollowsTheLogWhileSmallRecordsTakeMuchMemory(t *testing.T) {
 	})
 }
 
-// awaitData waits until a partition on node i holds a full backlog, or none if bytes is 0.
+// awaitData waits until the given partition on node i has caught up with its leader and holds
+// approximately the given number of bytes.
 func (c *testCluster) awaitData(i, number int, bytes int64) {
 	c.t.Helper()
 	suite.Eventually(c.t, fmt.Sprintf("partition %d has %d bytes", number, bytes), func() bool {
@@ -158,7 +170,7 @@ func (c *testCluster) awaitData(i, number int, bytes int64) {
 	})
 }
 
-// lengths returns the length of each list.
+// lengths returns the length of each list on n, by key.
 func lengths(n *Node) map[string]int {
 	all := map[string]int{}
 	visit(n, func(e *store.Entry) {
@@ -169,6 +181,8 @@ func lengths(n *Node) map[string]int {
 	return all
 }
 
+// If the data does not fit, Load must fail with an estimate of the required memory, and a budget of
+// that size must be sufficient.
 func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 	for _, saved := range [][]string{nil, {firstBacklog}, {firstBacklog, secondBacklog}} {
 		bubble.Run(t, fmt.Sprint("snapshots of ", saved), func(t *testing.T) {

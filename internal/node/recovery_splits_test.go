@@ -17,10 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// A split moves keys from a parent partition to a new child. This test crashes a follower at
+// various stages of a split, and restarts it with a memory budget that is too small for a second
+// copy of the moved keys. In the case names, a partition is saved once it has a snapshot.
 func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
-	const keys = 6000 // a quarter of them must exceed replayDrainBytes
+	// A quarter of the keys must add up to more than replayDrainBytes.
+	const keys = 6000
 	value := strings.Repeat("x", 6<<10)
-	// Each function splits partition 0, and stops node i.
+	// Each function splits partition 0 and crashes node i.
 	crashes := map[string]func(c *testCluster, i int, want map[string]string){
 		"the child is not saved": func(c *testCluster, i int, _ map[string]string) {
 			c.failSnapshotsOf(1)
@@ -50,7 +54,8 @@ func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			c.stop(i)
 		},
 		"a late child has started, but has no entries": func(c *testCluster, i int, want map[string]string) {
-			c.failSnapshotsOf(1) // so the child gets no majority
+			// This keeps the child from reaching a majority.
+			c.failSnapshotsOf(1)
 			c.hooks[i].clear()
 			c.split(0, 1)
 			child := c.nodes[i].set.Partitions()[1]
@@ -67,7 +72,8 @@ func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			c.hooks[(i+1)%3].clear()
 			c.hooks[(i+2)%3].clear()
 			c.split(0, 1)
-			for key := range want { // as in a cache, the child shrinks and the parent grows
+			// As can happen in a cache, the child shrinks while the parent grows.
+			for key := range want {
 				if c.leader(0).set.Partition([]byte(key)).Number == 1 {
 					want[key] = "small"
 					c.put(key, "small")
@@ -91,7 +97,7 @@ func TestSplit_StartInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			before := c.nodes[follower].set.Memory.Resident()
 			crash(c, follower, want)
 
-			// Other consumers leave the tables a quarter more than they had.
+			// Allow the tables 25% more memory than they used before the crash.
 			budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
 			others := budget.Size() - before*5/4
 			budget.AddTables(others)

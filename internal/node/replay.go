@@ -6,15 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
-// At a start, the node replays the log of each group on top of its snapshot, and checks that both
-// together are complete. Several goroutines do that, each for some of the groups (replayer.go).
-// Afterwards it compares the groups with each other (recovery_check.go).
+// At startup, the node replays each group's log records on top of the group's snapshot, and
+// verifies that together they have no gaps. The groups are divided among several goroutines
+// (replayer.go). Afterward, the node checks that the groups are consistent with each other
+// (recovery_check.go).
 //
-// The data of a removed replica is never mixed with that of a later replica of the same group:
-// Reset is called before the first record of the later replica.
+// The data of a removed replica is never mixed with the data of a later replica of the same group,
+// because Reset is called before the later replica's first record is applied.
 
-// finishRecovery returns an error that names all groups that lack entries. If the meta group is complete,
-// quarantine gets the error of each incomplete partition, and its result replaces that error.
+// finishRecovery finishes the recovery of each group, and returns an error that lists all the
+// groups with missing entries. If the meta group is complete, the error for each incomplete
+// partition is passed to quarantine and replaced by its result.
 func finishRecovery(groups []*datadir.GroupRecovery, quarantine func(group int, why error) error) error {
 	errs := make([]error, len(groups))
 	for i, g := range groups {

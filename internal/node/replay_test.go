@@ -17,7 +17,8 @@ import (
 
 var recoveredID = ring.NodeID{7}
 
-// recoveredFrom returns the recovery of a group that has log records and no data in a snapshot.
+// recoveredFrom returns the recovery state of a group that has no snapshot and has replayed the
+// given log records.
 func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *datadir.GroupRecovery {
 	t.Helper()
 	g := datadir.RecoverGroup(&snapshot.Loaded{Group: number}, 0, number == 0)
@@ -35,7 +36,7 @@ func stateRecord(number uint32, id uint64) wal.Record {
 	return raftgroup.StateRecord(number, raftgroup.HardState{Replica: id, Term: 1})
 }
 
-// reportedView returns the meta state after a group's configuration has been reported.
+// reportedView returns a meta state in which partition 0 has reported its configuration.
 func reportedView() *meta.State {
 	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: recoveredID}}, 1, 3)
 	st.Placements[0].ActualIndex = 4
@@ -48,9 +49,9 @@ func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 		name    string
 		node    recoveredNode
 		meta    []wal.Record
-		records []wal.Record        // of partition 0
-		has     []raftgroup.Replica // according to its snapshot
-		finds   string              // "": nothing
+		records []wal.Record        // records of partition 0
+		has     []raftgroup.Replica // replicas listed in its snapshot
+		finds   string              // expected error text, or "" for none
 		fate    replicaStatus
 	}{
 		{"a new node", recoveredNode{}, nil, nil, nil, "", statusStandalone},

@@ -19,61 +19,64 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// replayer applies log records on several goroutines. Each group belongs to one of them, so the order of
-// every group is kept.
+// replayer applies log records in parallel. Each group is assigned to one worker goroutine, so the
+// records of a group are applied in order.
 //
-// The workers must not drift far apart. Otherwise one partition could be filled while the deletion that freed
-// memory for it still waits in the batch of another. So all workers receive their batches together, and they
-// follow the order of the log whenever small records make the tables grow quickly, as SETRANGE can.
+// The workers must not drift far apart. Otherwise one partition could fill up with data while the
+// deletion that originally freed that memory is still queued for another worker. All workers
+// therefore receive their batches of records at the same time. They also fall back to strict log
+// order whenever small records make the tables grow quickly, as SETRANGE can.
 type replayer struct {
-	groups  []*datadir.GroupRecovery // index: group number
+	groups  []*datadir.GroupRecovery // indexed by group number
 	workers []*replayWorker
-	passed  int // bytes of records since the last drainAll
+	passed  int // bytes of records dispatched since the last drainAll
 	wg      sync.WaitGroup
 	failed  atomic.Pointer[error]
 
 	memory   *store.Memory
-	numbered int64        // counts the records that were added to batches
-	waiting  atomic.Int32 // workers in awaitTurn
-	advanced *sync.Cond   // signals a change of replayWorker.next while workers are waiting
+	numbered int64        // number of records added to batches so far
+	waiting  atomic.Int32 // number of workers in awaitTurn
+	advanced *sync.Cond   // signals waiting workers when a replayWorker.next changes
 
 	partitions []*partition.Partition
 	sideloads  *sideload.Replay
-	joined     []wal.Record // copies of the first parts of a write to several partitions
-	salvages   bool         // see recovery
+	joined     []wal.Record // buffered leading parts of a multi-partition write
+	salvages   bool         // see recovery.salvages
 
-	// unusedSnapshots has the index of each group's snapshot, until the log reaches an entry after it. The replayer
-	// then calls useSnapshot while all workers are idle.
+	// unusedSnapshots holds the index of each group's snapshot until the replay reaches an entry
+	// that follows it. At that point, the replayer waits for all workers to become idle and calls
+	// useSnapshot.
 	unusedSnapshots map[uint32]uint64
 	useSnapshot     func(group uint32) error
 }
 
-// replayRecord is a record with the parts of its write: see Partition.SetJoined.
+// replayRecord is a log record, together with the list of parts if it belongs to a multi-partition
+// write. See Partition.SetJoined.
 type replayRecord struct {
 	wal.Record
 	joined []changelog.Member
-	number int64 // see replayer.numbered
+	number int64 // sequence number; see replayer.numbered
 }
 
-// replayBatch is a series of records. Their payloads are copied into one buffer, because the log reuses its
-// own buffer.
+// replayBatch is a sequence of log records for one worker. Their payloads are copied into a single
+// buffer, because the log reuses its read buffer.
 type replayBatch struct {
 	recs []replayRecord
 	buf  []byte
-	end  int64 // the records of later batches have at least this number
+	end  int64 // lower bound on the record numbers in later batches
 }
 
 type replayWorker struct {
 	in, free chan *replayBatch
-	cur      *replayBatch   // collects the next records
-	pending  sync.WaitGroup // counts the batches that were sent and are not applied yet
-	next     atomic.Int64   // the worker has applied all its records with lower numbers
+	cur      *replayBatch   // the batch being filled
+	pending  sync.WaitGroup // counts batches sent but not yet applied
+	next     atomic.Int64   // all its records below this number have been applied
 }
 
 const (
 	replayBatchBytes = 256 << 10
 	replayBatches    = 4 // per worker
-	// replayDrainBytes is the distance in the log between two calls of drainAll.
+	// replayDrainBytes is the number of bytes of log records between calls to drainAll.
 	replayDrainBytes = 8 << 20
 )
 
@@ -96,8 +99,8 @@ func newReplayer(
 	return r
 }
 
-// add takes the next record of the log. The parts of a write wait for the last one, because the change log needs
-// all their indexes.
+// add accepts the next record from the log. The parts of a multi-partition write are buffered until
+// the last part arrives, because the change log needs the indexes of all of them.
 func (r *replayer) add(rec *wal.Record) error {
 	if raftgroup.Unjoin(rec) {
 		part := *rec
@@ -122,7 +125,8 @@ func (r *replayer) add(rec *wal.Record) error {
 	return nil
 }
 
-// apply adds a record to its group, with a function that may fetch sideloaded values.
+// apply adds a record to its group. fetch, if non-nil, loads the sideloaded values that the record
+// needs.
 func (r *replayer) apply(rec *wal.Record, joined []changelog.Member, fetch func() error) error {
 	if rec.Group > 0 {
 		p := r.partitions[rec.Group-1]
@@ -132,9 +136,9 @@ func (r *replayer) apply(rec *wal.Record, joined []changelog.Member, fetch func(
 	return r.groups[rec.Group].AddWith(rec, fetch)
 }
 
-// pass passes a record to the worker of its group. A large record is applied directly from the log's buffer,
-// after the workers have finished the earlier records. Copies of several large values per worker could need
-// more memory than the data itself.
+// dispatch queues a record for the worker that handles its group. A large record is instead applied
+// directly from the log's buffer, once the workers have finished the earlier records, because
+// copying several large values per worker could use more memory than the data itself.
 func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	if err := r.err(); err != nil {
 		return err
@@ -178,7 +182,8 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	b := w.cur
 	start := len(b.buf)
 	b.buf = append(b.buf, rec.Payload...)
-	// If a later append moves the buffer, this payload keeps the old buffer.
+	// If a later append reallocates b.buf, this payload remains valid because it still refers to
+	// the old array.
 	copied := replayRecord{*rec, joined, r.numbered}
 	r.numbered++
 	copied.Payload = b.buf[start:len(b.buf):len(b.buf)]
@@ -186,16 +191,18 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	return nil
 }
 
-// addSideloads adds an entry that lends or takes values. It depends on entries of other groups, so
-// no worker applies it.
+// addSideloads applies an entry that lends sideloaded values to another partition or takes them
+// from one. Such an entry depends on entries in other groups, so it is applied directly instead of
+// by a worker.
 func (r *replayer) addSideloads(rec *wal.Record, joined []changelog.Member, ops []command.Sideload) error {
 	t := r.partitions[rec.Group-1].Table
 	defer r.sideloads.After(rec.Group, rec.Index, t, ops)
 	return r.apply(rec, joined, func() error { return r.sideloads.Before(rec.Group, t, ops) })
 }
 
-// addFork adds the first record of a partition that was split off. If the partition has no snapshot, it
-// gets its first data from its parent, whose records before this one end with the split.
+// addFork applies the first record of a partition that was created by a split. If the partition has
+// no snapshot, its initial data is copied from its parent, whose log has been replayed exactly up
+// to the split at this point.
 func (r *replayer) addFork(rec *wal.Record) error {
 	r.drainAll()
 	if err := r.err(); err != nil {
@@ -211,14 +218,14 @@ func (r *replayer) addFork(rec *wal.Record) error {
 		return g.Add(rec)
 	}
 	f := r.forkOf(origin, q)
-	if f == nil { // the parent is damaged, or a later record removes this replica
+	if f == nil { // the parent is corrupt, or a later record removes this replica
 		g.SetMissingParent(origin)
 		if g.Damage == nil {
 			g.Damage = raftgroup.NewDamage(rec.Group, origin.Index, origin.Index)
 		}
 		return g.Add(rec)
 	}
-	q.Table.Clear() // it may have a part of a damaged snapshot
+	q.Table.Clear() // it may contain part of a corrupt snapshot
 	if err := f.Fill(q.Table, noPause); err != nil {
 		return err
 	}
@@ -229,7 +236,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	return g.Add(rec)
 }
 
-// forkOf returns the replayed split that has made q; nil: none.
+// forkOf returns the replayed split that created q, or nil if there is none.
 func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork.Fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil
@@ -242,8 +249,9 @@ func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork
 	return nil
 }
 
-// dropUnusedForks frees the moved keys of the splits whose child has started without them. Their views would
-// also keep the old value of every key that the rest of the log changes. All workers are idle.
+// dropUnusedForks frees the moved keys of each split whose child partition was recovered without
+// needing them. Left open, the fork's view would also retain the old value of every key that the
+// rest of the log modifies. All workers must be idle.
 func (r *replayer) dropUnusedForks() {
 	for _, p := range r.partitions {
 		for _, f := range p.Recovered.Forks {
@@ -254,13 +262,14 @@ func (r *replayer) dropUnusedForks() {
 			}
 			f.Restored = true
 			f.View.Close()
-			_ = p.Splits.DropMoved(p.Table, f.IsMoved, noPause) // only a pause can fail
+			_ = p.Splits.DropMoved(p.Table, f.IsMoved, noPause) // cannot fail with noPause
 			p.Table.Compact()
 		}
 	}
 }
 
-// drainAll waits until all workers have applied everything, and frees what splits have left behind.
+// drainAll waits until the workers have applied all queued records, and then frees the data left
+// over from splits.
 func (r *replayer) drainAll() {
 	r.sendAll()
 	for _, w := range r.workers {
@@ -270,8 +279,8 @@ func (r *replayer) drainAll() {
 	r.dropUnusedForks()
 }
 
-// sendAll passes the current batches to the workers, and waits for free ones. It sends all batches first, because a
-// worker may be waiting for the records of another.
+// sendAll sends each worker its current batch and then waits for an empty batch from each. It sends
+// all the batches before waiting, because one worker may be waiting for another worker's records.
 func (r *replayer) sendAll() {
 	for _, w := range r.workers {
 		w.pending.Add(1)
@@ -283,7 +292,7 @@ func (r *replayer) sendAll() {
 	}
 }
 
-// advance records that w has applied all its records below a number.
+// advance records that w has applied all of its records that are numbered below number.
 func (r *replayer) advance(w *replayWorker, number int64) {
 	w.next.Store(number)
 	if r.waiting.Load() > 0 {
@@ -293,7 +302,7 @@ func (r *replayer) advance(w *replayWorker, number int64) {
 	}
 }
 
-// awaitTurn waits until all records below a number are applied.
+// awaitTurn waits until every worker has applied all of its records that are numbered below number.
 func (r *replayer) awaitTurn(number int64) {
 	r.waiting.Add(1)
 	defer r.waiting.Add(-1)
@@ -304,6 +313,9 @@ func (r *replayer) awaitTurn(number int64) {
 	}
 }
 
+// run is a worker's main loop. It normally applies its records without regard to the other workers,
+// but switches to strict log order for the rest of a batch if memory use grows quickly or the
+// budget is exhausted.
 func (r *replayer) run(w *replayWorker) {
 	budget := r.memory.Budget()
 	for b := range w.in {
@@ -340,7 +352,7 @@ func (r *replayer) finish() error {
 	return r.err()
 }
 
-// err returns the first error of a worker.
+// err returns the first error that any worker encountered.
 func (r *replayer) err() error {
 	if failed := r.failed.Load(); failed != nil {
 		return *failed

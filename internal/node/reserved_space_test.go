@@ -18,12 +18,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// smallDisk has space for a dozen log segments. The tests write many times that, and the log's size never triggers a
-// snapshot.
+// smallDisk is a disk size that fits a dozen log segments. The tests write many times that amount,
+// and are configured so that the log's size never triggers a snapshot.
 const smallDisk = 12 * 32 << 10
 
-// The test overwrites a few keys with much more data than the disk holds. The log leaves space for snapshots, which
-// allow it to be truncated. A write may be refused temporarily.
+// This test overwrites a few keys with much more data than the disk can hold. The log must leave
+// enough space for the snapshots that allow it to be truncated, so writes are rejected only
+// temporarily.
 func TestReservedSpace_LogThatFillsItsDiskIsTruncatedAutomatically(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillByItself(t, policy) }) })
@@ -37,12 +38,13 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 	o.SnapshotLogBytes = 1 << 40
 	n := open(t, o)
 	model := map[string]string{}
-	mustPut(t, n, "idle", "written once") // its partition must not keep the log
+	// This key's partition stays idle, and must not prevent log truncation.
+	mustPut(t, n, "idle", "written once")
 	model["idle"] = "written once"
 	refused := 0
 	for i := range suite.Size(1200, 3000) {
 		m := put(n, fmt.Sprintf("key-%d", i%20), strings.Repeat(string(rune('a'+i%26)), 1000), command.PutOp{})
-		deadline := time.Now().Add(10 * time.Minute) // the bubble's clock
+		deadline := time.Now().Add(10 * time.Minute) // simulated time
 		err := write(t, n, m)
 		for ; errors.Is(err, wal.ErrNoSpace) && time.Now().Before(deadline); err = write(t, n, m) {
 			refused++
@@ -60,8 +62,9 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestReservedSpace_FullLogIsShortenedOnceThereIsRoomForSnapshots fills the log to its reserve while no snapshot can be written, with
-// a partition in it that is not written to any more. Then there is space for snapshots and for nothing else.
+// This test fills the log up to its reserve while snapshots cannot be written. One partition in the
+// log is idle. It then frees only enough space for snapshots, which must let the node truncate its
+// log and accept writes again.
 func TestReservedSpace_FullLogIsShortenedOnceThereIsRoomForSnapshots(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillThenSnapshot(t, policy) }) })
@@ -99,9 +102,9 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 	if free, _, limited := n.log.FreeBytes(); !errors.Is(err, wal.ErrNoSpace) || !limited || free > 100 {
 		t.Fatalf("%v, %d bytes of the log are free", err, free)
 	}
-	disk.SetLimit(disk.Used() + 2*40_000) // two snapshots of twenty keys
+	disk.SetLimit(disk.Used() + 2*40_000) // enough for two snapshots of 20 keys
 	s.clear()
-	for deadline := time.Now().Add(10 * time.Minute); ; time.Sleep(time.Second) { // the bubble's clock
+	for deadline := time.Now().Add(10 * time.Minute); ; time.Sleep(time.Second) { // simulated time
 		if err = write1(0, 1000); err == nil || time.Now().After(deadline) {
 			break
 		}
@@ -113,7 +116,8 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened is the same for a cluster.
+// Like a standalone node, the nodes of a cluster must truncate their logs automatically when their
+// disks fill up.
 func TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -126,7 +130,7 @@ func TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T
 		for i := range 4000 {
 			key := fmt.Sprintf("key-%d", i%20)
 			want[key] = strings.Repeat(string(rune('a'+i%26)), 1000)
-			c.put(key, want[key]) // again and again, for a minute at most
+			c.put(key, want[key]) // retries for up to a minute
 		}
 		for i, n := range c.nodes {
 			if n.snapshots.Status().Written == 0 {
@@ -137,7 +141,8 @@ func TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T
 	})
 }
 
-// TestReservedSpace_IsLeftFreeByTheLog is as much as the snapshots take that are not there yet.
+// The log must leave as much disk space free as the snapshots that have not been written yet will
+// need.
 func TestReservedSpace_IsLeftFreeByTheLog(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	for i := range 200 {

@@ -21,12 +21,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// setDisk gives a stopped node another disk.
+// A node is set back, or rolled back, when its data directory is replaced with an older copy, such
+// as a restored volume snapshot. It has then lost votes and entries that it acknowledged, so its
+// peers must reject it.
+
+// setDisk replaces the disk of stopped node i.
 func (c *testCluster) setDisk(i int, disk *vfs.Mem) {
 	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
 }
 
-// awaitReason waits until the status at a node has a text.
+// awaitReason waits until node i reports that the cluster is unhealthy, with a reason that contains
+// text.
 func (c *testCluster) awaitReason(i int, text string) {
 	c.t.Helper()
 	suite.EventuallySucceeds(c.t, func() error {
@@ -54,7 +59,8 @@ func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
 				}
 				c.put("key", "value")
 				c.settled(3)
-				time.Sleep(time.Second) // on the simulated clock; the peers store the node's mark
+				// Give the peers time to store the node's mark.
+				time.Sleep(time.Second)
 				for i := range c.nodes {
 					c.stop(i)
 				}
@@ -63,7 +69,8 @@ func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
 				for i := range c.nodes {
 					c.start(i)
 				}
-				for range 3 { // further starts must not hide it
+				// Restarting the node must not hide the rollback.
+				for range 3 {
 					for i := range c.nodes {
 						c.awaitReason(i, "was set back to an old copy")
 					}
@@ -90,7 +97,9 @@ func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
 	}
 }
 
-// Nodes 0 and 1 acknowledge a write. Node 1 is set back, and node 0 refuses it before it fails.
+// Nodes 0 and 1 acknowledge a write while node 2 is down. Node 1 is then rolled back, and node 0
+// rejects it before failing itself. Nodes 1 and 2 are both missing the write, so they must not
+// elect a leader.
 func TestSetBack_RefusedNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -110,7 +119,8 @@ func TestSetBack_RefusedNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 		time.Sleep(time.Second)
 		c.stop(0)
 		c.start(2)
-		for range 2 { // the second time after a restart
+		// The second iteration follows a restart of node 1.
+		for range 2 {
 			time.Sleep(10 * time.Second)
 			if leader, _ := c.nodes[2].leaders.Get(1); !leader.IsZero() {
 				t.Fatalf("node %v leads, want no leader without the acknowledged write", leader)
@@ -125,6 +135,8 @@ func TestSetBack_RefusedNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
 	})
 }
 
+// A node whose directory was not rolled back must never be rejected, even if its startup history
+// cannot be written, is corrupt, or has overflowed.
 func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -158,7 +170,7 @@ func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
 		restart("a start after that", func() {})
 
 		c.stop(2)
-		for range 300 { // more than a history holds
+		for range 300 { // more than the startup history holds
 			c.stop(1)
 			c.start(1)
 			time.Sleep(time.Millisecond)
@@ -169,7 +181,7 @@ func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
 	})
 }
 
-// filesOf returns the contents of the snapshots of a group.
+// filesOf returns the contents of a group's snapshot files, by path.
 func filesOf(t *testing.T, disk vfs.FS, group uint32) map[string]string {
 	all := map[string]string{}
 	for _, path := range snapshotsOf(t, disk, group) {
@@ -178,7 +190,9 @@ func filesOf(t *testing.T, disk vfs.FS, group uint32) map[string]string {
 	return all
 }
 
-// Nodes 0 and 1 acknowledge writes. Then node 1 is set back, and goes on with node 2, which cannot know that.
+// Nodes 0 and 1 acknowledge writes while node 2 is down. Node 1 is then rolled back and continues
+// with node 2, which cannot detect that. When node 0 returns, its replica has the only copy of
+// those writes. It must halt and keep its files instead of overwriting them.
 func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 	t.Parallel()
 	for _, catchUp := range []string{"log", "snapshot"} {
@@ -202,7 +216,9 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				c.start(1)
 				c.start(2)
 				c.put(key, "new")
-				for termAt(2) < oldTerm { // otherwise node 0 wins the next election, and the other two halt
+				// Raise the term, because node 0 would otherwise win the next election and the
+				// other two would halt.
+				for termAt(2) < oldTerm {
 					c.stop(2)
 					c.start(2)
 					c.put(key, "new")
@@ -211,7 +227,9 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				for range 10 {
 					c.put(key, "new")
 				}
-				if catchUp == "snapshot" { // a restart drops the entries in memory, and SAVE those on disk
+				// Force a catch-up by snapshot. A restart discards the entries in memory, and new
+				// snapshots truncate those on disk.
+				if catchUp == "snapshot" {
 					for _, i := range []int{1, 2} {
 						c.stop(i)
 						c.start(i)
@@ -225,14 +243,16 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				before := filesOf(t, c.disks[0], 1)
 				segments := files(t, c.disks[0], "log", "")
 
-				for range 2 { // the second time after a restart
+				// The second iteration follows a restart of node 0.
+				for range 2 {
 					c.start(0)
 					c.awaitReason(2, "may have the only copy of acknowledged writes")
 					suite.Eventually(t, "the replica has halted", func() bool { return c.nodes[0].dir.IsHalted(1) })
 					if got := c.nodes[0].status.Stats().Cluster.Snapshots.Halted; got == 0 {
 						t.Error("the metric counts no halted replica")
 					}
-					c.stop(2) // the election needs the vote of the node that was set back
+					// Force an election that needs the vote of the rolled-back node.
+					c.stop(2)
 					c.start(2)
 					c.put(key, "the others go on")
 					for range 3 {

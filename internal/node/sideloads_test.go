@@ -24,7 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// keyIn returns a key of a partition.
+// keyIn returns a key that belongs to the given partition.
 func keyIn(n *Node, partition int) []byte {
 	for i := 0; ; i++ {
 		if key := fmt.Append(nil, "list", i); n.set.Partition(key).Number == partition {
@@ -33,7 +33,8 @@ func keyIn(n *Node, partition int) []byte {
 	}
 }
 
-// growList appends enough elements to the list of a partition that it has a tree.
+// growList appends elements to the list at the partition's keyIn key, enough for the list to be
+// stored as a tree.
 func growList(t *testing.T, n *Node, partition, element int) {
 	t.Helper()
 	key := keyIn(n, partition)
@@ -46,7 +47,9 @@ func growList(t *testing.T, n *Node, partition, element int) {
 	}
 }
 
-// moveList renames the list of one partition to that of another, if it exists. Without lent, the file is written first.
+// moveList renames the list in partition from, if it exists, to the list key of partition to. The
+// list is sideloaded, which means that it is stored in a separate file instead of in the log entry.
+// If lent is false, that file is written before the entry.
 func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	p := n.set.Partitions()[from]
 	q := n.set.Partitions()[to]
@@ -79,7 +82,7 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	return n.set.Log.AwaitSafe(t.Context(), pos)
 }
 
-// lists returns the length and the checksum of each list.
+// lists returns the length and checksum of each list on n, in the format of canonical.
 func lists(n *Node) string {
 	all := map[string]string{}
 	visit(n, func(e *store.Entry) {
@@ -105,7 +108,9 @@ func refuseSideloaded(op vfs.Op) error {
 	return nil
 }
 
-// Lists move between partitions while single partitions get snapshots and the log is truncated. At times, their files cannot be written.
+// This test moves lists between partitions while it snapshots individual partitions and truncates
+// the log. During some phases, sideload files cannot be written. Recovery from a power failure at
+// any point must produce a valid state.
 func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -170,7 +175,8 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	snapshotNow(t, n)
 
 	damaged := disk.CrashClone(nil)
-	damage(t, damaged, slices.Max(files(t, damaged, "snapshots", ".snap"))) // the newest of partition 1
+	// Corrupt the newest snapshot of partition 1.
+	damage(t, damaged, slices.Max(files(t, damaged, "snapshots", ".snap")))
 	if got := listsOn(t, damaged.CrashClone(nil)); got != lists(n) {
 		t.Errorf("from the older snapshot: %q, want %q", got, lists(n))
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestSnapshot_IdlePartitionDoesNotPinTheLog writes to every partition, then to one
-// alone: the log must stay bounded although the others never get a new write.
+// This test writes to every partition and then to only one. The log must stay bounded even though
+// the other partitions receive no new writes.
 func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -63,8 +63,8 @@ func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 	}
 }
 
-// The test requests snapshots of an idle node. The first few shrink the log as far as possible, and later ones write
-// nothing.
+// This test repeatedly requests snapshots of an idle node. The first few rounds shrink the log as
+// far as possible, and later rounds must not write anything.
 func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 	for _, keep := range []int{1, 2, 3} {
 		rng := newRand(t)
@@ -107,8 +107,9 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 	}
 }
 
-// The log's growth is the size of the records since the last successful snapshot, including those replayed at
-// startup, but not the log kept as a fallback. It is compared with the larger of the setting and the data size.
+// A snapshot is due when the log's growth exceeds both SnapshotLogBytes and the size of the data.
+// Growth is the size of the records since the last successful snapshot. It includes records
+// replayed at startup, but not the older log that is retained as a fallback.
 func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
@@ -174,7 +175,8 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	closeNode(t, n)
 }
 
-// The meta state rarely changes, so its records are at the start of the log.
+// The meta state rarely changes, so its records are at the beginning of the log. They must not
+// prevent truncation.
 func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -191,7 +193,8 @@ func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 				}
 			}
 			for i, n := range c.nodes {
-				// Those of the two rounds that snapshots are kept of, and prepared ones.
+				// The limit allows for the segments of the two rounds whose snapshots are retained,
+				// plus the spare segments.
 				if st := n.log.Stats(); st.Segments > 14 {
 					t.Errorf("node %d of %d: the log still has %d segments after 12 rounds; laggards: %v", i, nodes, st.Segments, n.log.GroupsBlockingTruncation())
 				}

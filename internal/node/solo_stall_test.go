@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// resultHook calls a function while an entry is applied.
+// resultHook is a result callback that calls f while an entry is being applied.
 type resultHook struct {
 	waiter
 	f func()
@@ -18,7 +18,8 @@ type resultHook struct {
 
 func (h resultHook) Result(int, *command.Result) { h.f() }
 
-// The evictor must know which partitions it cannot read, or all writes of a full cache wait for it.
+// While a script's commit is being applied, its partitions must be excluded from Tables. Otherwise
+// the evictor would block on them, and all writes to a full cache would wait for the evictor.
 func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	o := smallOptions(nil, wal.Always)
 	o.Dir = ""

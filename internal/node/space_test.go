@@ -26,8 +26,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// tryPut writes at the leader, and returns the result. Like a client, it tries again while leadership moves.
-// A node whose disk is full gives up its leaderships, so a write that is under way can have an unknown outcome.
+// tryPut writes key on its partition's leader and returns the result. Like a client, it retries
+// while the leadership is moving or the node is busy. It also retries after an unknown outcome,
+// which can occur because a node with a full disk gives up its leaderships.
 func (c *testCluster) tryPut(key, value string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		err := c.putOnce(key, value)
@@ -55,11 +56,12 @@ func (c *testCluster) putOnce(key, value string) error {
 	}
 }
 
-// fillDisk uses up the free space on a node's disk.
+// fillDisk uses up the free space on the disk of node i.
 func (c *testCluster) fillDisk(i int)  { c.disks[i].SetLimit(c.disks[i].Used()) }
 func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 
-// fillLogs writes until every partition has refused a write for lack of space, and returns what was acknowledged.
+// fillLogs writes until every partition has rejected a write with ErrNoSpace. It adds the
+// acknowledged writes to want.
 func (c *testCluster) fillLogs(want map[string]string) {
 	c.t.Helper()
 	refused := map[int]bool{}
@@ -80,7 +82,8 @@ func (c *testCluster) fillLogs(want map[string]string) {
 	}
 }
 
-// readAll reads every key at every level. Like a client, it retries for a moment while leadership moves.
+// readAll checks every key in want at every consistency level. Like a client, it retries while the
+// leadership is moving.
 func (c *testCluster) readAll(want map[string]string) {
 	c.t.Helper()
 	for key, value := range want {
@@ -101,7 +104,7 @@ func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 	p := n.set.Partition([]byte(key))
 	arg := uint64(0)
 	if level == wire.Bounded {
-		arg = 1000 // ms
+		arg = 1000 // in milliseconds
 	}
 	o := newOutcome()
 	g, err := n.set.Reader.BeginRead(p, level, arg, o)
@@ -119,8 +122,8 @@ func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 	return got, n.set.Reader.EndRead(p, g)
 }
 
-// Writes are refused immediately. Reads at all levels continue, even after a leader has died. Writes succeed again
-// when there is space.
+// When all disks are full, writes must be rejected immediately while reads at all consistency
+// levels continue, even after a leader has died. Writes must succeed again once space is available.
 func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
@@ -169,14 +172,17 @@ func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *tes
 	}
 }
 
-// unknownGroup is the group of the filler records. Recovery must never see them.
+// unknownGroup is the group ID of records that tests append to fill the log. Recovery must never
+// see these records.
 const unknownGroup = 1 << 9
 
-// Even the log's reserve is used up. The groups' records wait in memory, and reads continue.
+// Here even the log's reserved space is used up. The groups' records must wait in memory while
+// reads continue.
 func TestFullDisk_CompletelyFullLogDoesNotStopReads(t *testing.T) {
 	t.Parallel()
-	// Such a log cannot store a vote. So a leader that a busy machine has stopped for an election timeout
-	// gets no successor, and the attempt is repeated. If the full log stops the heartbeats, all attempts fail.
+	// A completely full log cannot store a vote. If an overloaded machine stalls a leader for an
+	// election timeout, no successor can be elected, so the test tries again. If the full log
+	// itself blocks heartbeats, which would be a bug, every attempt fails.
 	keptLeaders := false
 	for deadline := time.Now().Add(3 * time.Minute); !keptLeaders && !t.Failed(); {
 		if time.Now().After(deadline) {
@@ -186,7 +192,7 @@ func TestFullDisk_CompletelyFullLogDoesNotStopReads(t *testing.T) {
 	}
 }
 
-// allLed reports whether each replica knows a leader, and no leadership moves.
+// allLed reports whether every replica knows its leader and no leadership transfer is in progress.
 func (c *testCluster) allLed() bool {
 	led := true
 	for _, n := range c.nodes {
@@ -200,7 +206,8 @@ func (c *testCluster) allLed() bool {
 	return led
 }
 
-// emptyDisksWithoutLeader empties all disks as soon as a group has no leader, and sets emptied before that.
+// emptyDisksWithoutLeader waits until some group has no leader. It then sets emptied and frees
+// space on all disks, so that an election can take place.
 func (c *testCluster) emptyDisksWithoutLeader(ctx context.Context, emptied *atomic.Bool) {
 	for c.allLed() {
 		if !timeutil.Sleep(ctx, 20*time.Millisecond) {
@@ -213,7 +220,8 @@ func (c *testCluster) emptyDisksWithoutLeader(ctx context.Context, emptied *atom
 	}
 }
 
-// readWithoutRoom returns false if it had to free the disks early, for an election.
+// readWithFullLog runs one attempt of the test. It returns false if it had to free the disks early
+// to allow an election.
 func readWithoutRoom(t *testing.T) bool {
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -251,7 +259,7 @@ func readWithoutRoom(t *testing.T) bool {
 			}
 		}
 	}
-	// The cluster has to store a record, but no node has space for it.
+	// Propose a command, which creates a record that no node has space for.
 	ctx, cancel := context.WithCancel(t.Context())
 	var background sync.WaitGroup
 	var emptied atomic.Bool
@@ -284,7 +292,8 @@ func readWithoutRoom(t *testing.T) bool {
 	return true
 }
 
-// Other nodes take over its partitions, and writes are refused only temporarily. It leads again when there is space.
+// When one node's disk is full, the other nodes must take over its partitions, so that writes are
+// rejected only temporarily. The node must become a leader again once it has space.
 func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -308,7 +317,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 		suite.Eventually(t, "it leads nothing", func() bool {
 			return !slices.ContainsFunc(full.set.Present(), full.set.Reader.Leads)
 		})
-		for round := range 300 { // more than its reserve
+		for round := range 300 { // more than the log's reserved space
 			key := fmt.Sprint("on-", round)
 			want[key] = strings.Repeat("y", 1000)
 			if err := c.tryPut(key, want[key]); err != nil {
@@ -316,7 +325,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 			}
 		}
 		c.readAll(want)
-		if got := lookUp(full.set.Partitions()[p], "k"); got != "before" { // a local read
+		if got := lookUp(full.set.Partitions()[p], "k"); got != "before" {
 			t.Errorf("a local read returned %q, want \"before\"", got)
 		}
 		c.emptyDisk(i)
@@ -325,8 +334,9 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	})
 }
 
-// The follower's worker was busy while the leader sent more than its log can hold. Only truncating the log frees
-// space, and for that the node must append a few records itself.
+// The follower's Raft loop is blocked while the leader sends more entries than the follower's log
+// can hold. Only truncating the log can free space, and to do that the node must still be able to
+// append a few records of its own.
 func TestFullDisk_FollowerThatFillsUpInOneTurnRecovers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -336,7 +346,8 @@ func TestFullDisk_FollowerThatFillsUpInOneTurnRecovers(t *testing.T) {
 		release := make(chan struct{})
 		let := sync.OnceFunc(func() { close(release) })
 		t.Cleanup(let)
-		hook.set(func(op vfs.Op) error { // no snapshot, so the log stays as long as it is
+		// Block snapshots, so that the log cannot be truncated.
+		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpCreate && strings.HasPrefix(op.Name, "data/snapshots") {
 				<-release
 			}
@@ -355,7 +366,8 @@ func TestFullDisk_FollowerThatFillsUpInOneTurnRecovers(t *testing.T) {
 			put()
 		}
 		i := slices.Index(c.nodes, n)
-		c.disks[i].SetLimit(c.disks[i].Used() + 200<<10) // enough for snapshots, not for another segment
+		// Leave enough space for snapshots, but not for another segment.
+		c.disks[i].SetLimit(c.disks[i].Used() + 200<<10)
 		for limited := false; !limited; _, _, limited = n.log.FreeBytes() {
 			put()
 		}

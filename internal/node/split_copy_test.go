@@ -25,7 +25,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// reserveSplit lets the meta group order a split in the middle, and returns the new partition.
+// reserveSplit proposes to the meta group that parent be split at the middle of its slot range, and
+// returns the number of the new partition.
 func (c *testCluster) reserveSplit(parent int) (into int) {
 	c.t.Helper()
 	n := c.nodes[0]
@@ -40,7 +41,7 @@ func (c *testCluster) reserveSplit(parent int) (into int) {
 	return into
 }
 
-// failSnapshotsOf lets no node write a snapshot of a partition.
+// failSnapshotsOf makes writing a snapshot of the given partition fail on every node.
 func (c *testCluster) failSnapshotsOf(number int) {
 	name, _, _ := strings.Cut(snapshot.FileName(partition.GroupID(number), 0), "-")
 	for _, hook := range c.hooks {
@@ -62,7 +63,7 @@ func (c *testCluster) putMany(want map[string]string, prefix string, count int, 
 	}
 }
 
-// restartAll cuts the power of all nodes, and starts them again.
+// restartAll simulates a power failure on all nodes and restarts them.
 func (c *testCluster) restartAll() {
 	for i := range c.nodes {
 		c.stop(i)
@@ -91,7 +92,8 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 				t.Fatal(err)
 			}
 		}
-		// The child of the child needs the logs of both.
+		// Split the child too. Recovering the grandchild then requires the logs of both its
+		// ancestors.
 		c.failSnapshotsOf(child)
 		grandchild := c.reserveSplit(child)
 		c.divided(child, grandchild)
@@ -114,8 +116,9 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 	})
 }
 
-// The child's leader can reach a lagging node before the parent's entry does. The child then needs a snapshot, which
-// fits only after the parent has deleted the moved keys.
+// A message from the child's leader can reach a lagging node before the parent's split entry does.
+// The child then starts empty and needs a snapshot, which fits in memory only after the parent has
+// deleted the moved keys.
 func TestSplit_FullNodeTakesTheSnapshotOfAChildThatStartedEmpty(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -135,7 +138,8 @@ func TestSplit_FullNodeTakesTheSnapshotOfAChildThatStartedEmpty(t *testing.T) {
 	})
 }
 
-// startEmptyChild starts a replica of a child of partition 0, as a message from the child's leader would.
+// startEmptyChild starts an empty replica of a child of partition 0 on n, as a message from the
+// child's leader would.
 func (c *testCluster) startEmptyChild(n *Node, into int) {
 	n.loop.DoAndWait(func() {
 		parent, _ := n.loop.Host().Status(partition.GroupID(0))
@@ -148,7 +152,8 @@ func (c *testCluster) startEmptyChild(n *Node, into int) {
 	})
 }
 
-// fillUpperHalf writes over a MiB to the keys that a split of partition 0 moves, and returns them with their values.
+// fillUpperHalf writes more than 1 MiB to keys that a split of partition 0 would move, and returns
+// the keys and values.
 func (c *testCluster) fillUpperHalf() map[string]string {
 	c.t.Helper()
 	written := map[string]string{}
@@ -173,7 +178,8 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			n.set.Limiter.Usage.SetLimit(n.set.Partitions()[0].Table.Stats().Data * 5 / 4)
 		}
 		into := c.reserveSplit(0)
-		for key := range want { // the parent keeps taking writes
+		// The parent must keep accepting writes while the split waits.
+		for key := range want {
 			want[key] = strings.Repeat("y", 6<<10)
 			c.put(key, want[key])
 		}
@@ -193,7 +199,8 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 	})
 }
 
-// backUpAtOneMoment returns the entries of a backup of all partitions. Each key must be in one file.
+// backUpAtOneMoment takes a single backup of all partitions and returns its keys and values. It
+// fails the test if a key appears in more than one file.
 func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "a backup is read", func() bool {
@@ -224,6 +231,9 @@ func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 	return all
 }
 
+// After a split, the parent still holds stale copies of the moved keys until it deletes them. This
+// test blocks that deletion, and checks that backups, key counts, SWAPDB and flushes work and
+// ignore the stale copies.
 func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -23,7 +23,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// split orders a partition to give its upper half to a new partition, and repeats that until the leader has done it.
+// split submits an entry that moves the upper half of the parent's slots to the new partition into.
+// It retries until the leader has applied the split.
 func (c *testCluster) split(parent, into int) {
 	c.t.Helper()
 	first, last := c.leader(parent).set.Slots().Load().Range(parent)
@@ -41,7 +42,8 @@ func (c *testCluster) split(parent, into int) {
 	})
 }
 
-// divided waits until nothing of a split is left to do on any node.
+// awaitSplit waits until the split is complete on every node: the new partition is running and the
+// parent has deleted the moved keys.
 func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
@@ -116,7 +118,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 	})
 }
 
-// One node or all nodes lose power at any moment of a split.
+// Either one node or all nodes lose power at a random point during a split. No write may be lost.
 func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	for round := range suite.Size(4, 8) {
@@ -171,7 +173,8 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	}
 }
 
-// The test follows a split from the request to the meta group until clients use the new partition.
+// This test covers a split end to end, from the request to the meta group until clients use the new
+// partition.
 func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -204,7 +207,7 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 			c.put(fmt.Sprint("key-", i), "again")
 			want[fmt.Sprint("key-", i)] = "again"
 		}
-		// A node that joins gets the new partition like the others.
+		// A node that joins later must receive the new partition like any other.
 		c.add(wal.Always)
 		c.settled(3)
 		c.holdEverywhere(want)
@@ -271,7 +274,8 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 	})
 }
 
-// An offered snapshot is on the disk before the log has a hard state of the replica.
+// A snapshot that is offered for a new replica reaches the disk before the log has a hard state for
+// that replica. The node must be able to restart after a power failure between the two.
 func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -286,7 +290,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		n := c.nodes[2]
 		parent := c.partitionOf("key")
 		c.holdEverywhere(map[string]string{"key": "value"})
-		for _, n := range c.nodes { // the split is reserved, but no node applies it
+		// Keep every node from applying the split once it is reserved.
+		for _, n := range c.nodes {
 			n.loop.DoAndWait(func() { n.splitter.Postpone(parent, time.Hour) })
 		}
 		into := n.set.Slots().Load().Len()
@@ -316,7 +321,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			t.Fatalf("an offer that exceeds the container gets %v, want %v", err, memory.ErrNoRoom)
 		}
 
-		// The power is cut when the replica has started, before the log stores that.
+		// Simulate a power failure after the replica has started, but before the log has recorded
+		// that.
 		disk := c.disks[2]
 		left := make(chan *vfs.Mem, 1)
 		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })

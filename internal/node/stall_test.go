@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A leader whose disk hangs still sends heartbeats, so no follower would start an election.
+// A leader whose disk hangs still sends heartbeats, so no follower would start an election. The
+// node must give up its leaderships itself, and take them back when the disk recovers.
 func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -30,7 +31,7 @@ func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *te
 		hook := c.hooks[slices.Index(c.nodes, stuck)]
 		release := make(chan struct{})
 		let := sync.OnceFunc(func() { close(release) })
-		t.Cleanup(let) // before the nodes are closed
+		t.Cleanup(let) // runs before the nodes are closed
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") {
 				<-release

@@ -18,10 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// transfer sends the node via an admin request to move the partition's leadership to the node to.
 func (c *testCluster) transfer(asked *Node, partition int, to *Node) (reply wire.AdminReply) {
 	c.t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: &partition}
-	suite.Eventually(c.t, "the transfer is possible", func() bool { // not while a leader is elected
+	// A transfer fails while an election is in progress.
+	suite.Eventually(c.t, "the transfer is possible", func() bool {
 		text, err := asked.Admin(c.t.Context(), request.Append(nil))
 		if err != nil {
 			c.t.Log(err)
@@ -35,12 +37,13 @@ func (c *testCluster) transfer(asked *Node, partition int, to *Node) (reply wire
 	return reply
 }
 
-// That it does not stay once may be an election, on a machine that is starved; a partition
-// that is handed back is so every time.
+// After a manual transfer, the leadership must not move straight back to the preferred leader. On
+// an overloaded machine an election can move it anyway, so the test fails only if that happens on
+// every attempt.
 func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		const attempts = 10 // on a busy machine, a leader is sometimes replaced meanwhile
+		const attempts = 10
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		for i, to := range c.nodes {
@@ -66,10 +69,11 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 	})
 }
 
-// staysAt transfers a partition's leadership, and reports whether it stays there beyond the next check for preferred
-// leaders.
+// staysAt transfers a partition's leadership to the node to, and reports whether it is still there
+// after the next check for preferred leaders.
 func (c *testCluster) staysAt(number int, asked, to *Node) bool {
-	// A new cluster still moves its leaders. A node that still knows only the former leader would do nothing.
+	// A new cluster is still moving its leaders. A node that knows only the former leader would not
+	// perform the transfer.
 	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
 		known, _ := asked.leaders.Get(partition.GroupID(number))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
@@ -88,7 +92,8 @@ func (c *testCluster) staysAt(number int, asked, to *Node) bool {
 	return true
 }
 
-// Nodes that stop at the same time must not wait for each other to take over.
+// Nodes that shut down at the same time must not wait for each other to take over their
+// leaderships.
 func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -97,13 +102,14 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		for _, n := range c.nodes {
 			n.loop.Do(func() { n.gossip.SetFlag(peers.Stopping, true) })
 		}
-		// For a moment, all groups may be between two leaders. That would show nothing.
+		// All groups may briefly be without a leader, in which case HandOver has nothing to do.
+		// Require at least one leader.
 		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
 			left := 0
 			leads := 0
 			for _, n := range c.nodes {
 				began := time.Now()
-				if n.HandOver(t.Context()); time.Since(began) > 0 { // on the simulated clock
+				if n.HandOver(t.Context()); time.Since(began) > 0 { // simulated time
 					left++
 				}
 				n.loop.DoAndWait(func() {
@@ -138,7 +144,9 @@ func TestTransfer_ToANodeWithoutAReplicaIsNotWorthARetryAtAnyNode(t *testing.T) 
 				}
 			}
 		}
-		if refusals < 2 { // the leader's, and one that has crossed the network
+		// Expect one rejection from the leader itself, and at least one that was forwarded by
+		// another node.
+		if refusals < 2 {
 			t.Errorf("%d refusals", refusals)
 		}
 	})

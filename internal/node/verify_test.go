@@ -26,7 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// administer executes a request at node 0.
+// administer executes an admin request on node 0 and returns the reply.
 func (c *testCluster) administer(r wire.AdminRequest) []byte {
 	c.t.Helper()
 	reply, err := c.nodes[0].Admin(c.t.Context(), r.Append(nil))
@@ -36,7 +36,8 @@ func (c *testCluster) administer(r wire.AdminRequest) []byte {
 	return reply
 }
 
-// verify runs a round of the consistency check, and returns the status with its results.
+// verify runs one round of the consistency check and returns the cluster status, which includes the
+// results.
 func (c *testCluster) verify() *wire.ClusterStatus {
 	c.t.Helper()
 	var started wire.AdminVerifyReply
@@ -66,7 +67,7 @@ func (c *testCluster) wantAllEqual(st *wire.ClusterStatus) {
 	}
 }
 
-// corrupt changes a value in the table of one node, without a log entry.
+// corrupt changes a value directly in one node's table, bypassing the log.
 func corrupt(n *Node, key, value string) {
 	table := n.set.Partition([]byte(key)).Table
 	h := table.Hash([]byte(key))
@@ -78,7 +79,8 @@ func corrupt(n *Node, key, value string) {
 	s.Put(h, []byte(key), []byte(value), store.Meta{Version: e.Version})
 }
 
-// wantProblem checks the problem that cluster status --check and the alert would report on each running node.
+// wantProblem checks that every running node reports a problem containing text, both in the output
+// of cluster status --check and in the metric that alerts use.
 func (c *testCluster) wantProblem(text string) {
 	c.t.Helper()
 	for i, n := range c.nodes {
@@ -152,7 +154,7 @@ func TestVerify_SilentReplicaIsNeitherEqualNorDifferent(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		c.put("key", "right")
-		c.verify() // all replicas have the key now
+		c.verify() // ensures that all replicas have the key
 		c.stop(2)
 		for _, p := range c.verify().Partitions {
 			v := p.Verification
@@ -165,7 +167,7 @@ func TestVerify_SilentReplicaIsNeitherEqualNorDifferent(t *testing.T) {
 		c.verify()
 		c.wantProblem("no majority agrees")
 
-		// The skipped replica is checked when it is back, and decides the vote.
+		// The skipped replica is checked when its node returns, and breaks the tie.
 		c.start(2)
 		time.Sleep(6 * time.Minute)
 		c.wantProblem("different data on " + c.nodes[0].meta.NameOf(c.ids[1]))
@@ -260,7 +262,8 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 	})
 }
 
-// A change of the leader may drop a marker. The node that has proposed it then times out.
+// A leader change can discard a checksum marker. The node that proposed the marker then times out,
+// and the marker must be proposed again.
 func TestVerify_LostMarkerIsProposedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

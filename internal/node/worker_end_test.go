@@ -21,7 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// The worker has failed and the process is about to exit. Pending and new requests must fail immediately.
+// When the Raft loop has failed and the process is about to exit, pending and new requests must
+// fail immediately instead of hanging.
 func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -48,7 +49,8 @@ func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
 				return false
 			}
 		})
-		p.Raft().SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.dir.Node)}) // a session may have looked before
+		// Simulate a session that read the status before the failure.
+		p.Raft().SetStatus(&raftgroup.Status{Leads: true, Conf: raftgroup.Alone(n.dir.Node)})
 		answered := make(chan string)
 		go func() {
 			defer close(answered)

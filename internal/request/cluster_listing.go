@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// ParseSlot parses the number of a slot.
+// ParseSlot parses a slot number.
 func ParseSlot(arg []byte) (uint16, *resp.Error) {
 	n, ok := resp.ParseInt(arg)
 	if !ok || n < 0 || n >= ring.Slots {
@@ -20,19 +20,24 @@ func ParseSlot(arg []byte) (uint16, *resp.Error) {
 	return uint16(n), nil
 }
 
-// ClusterScan holds the arguments of CLUSTERSCAN. One call lists keys of one partition.
+// ClusterScan holds the arguments of CLUSTERSCAN. Each call lists keys from a single partition.
 //
-// A cursor has the same form as in Valkey: 0-{TAG}-NUMBER. NUMBER is a cursor of the native protocol. TAG has a
-// slot of its partition, so clients find the node as they do for a key. Partitions are scanned in the order of
-// their numbers. A split moves keys only to a partition with a higher number, so the scan misses no key.
+// Cursors have the same format as in Valkey, 0-{TAG}-NUMBER, where NUMBER is a native protocol
+// cursor. TAG hashes to a slot in the cursor's partition, so a client can route the cursor to the
+// right node as if it were a key.
+//
+// Partitions are scanned in ascending order. A split only ever moves keys to a partition with a
+// higher number, so the scan cannot miss a key.
 type ClusterScan struct {
 	Scan
-	// Begins is set for the cursor 0. Every node answers it, with no keys and the first real cursor.
+	// Begins is set if the cursor is 0. Any node can handle this request, and replies with no keys
+	// and the first real cursor.
 	Begins bool
-	// Slot is the one in the cursor. If OneSlot is set, only its keys are listed.
+	// Slot is the slot that the cursor's tag hashes to. If OneSlot is set, only the keys in that
+	// slot are listed.
 	Slot    uint16
 	OneSlot bool
-	tag     string // a hash tag with that slot; "" if it is not known yet
+	tag     string // a hash tag for Slot, or "" if none is known yet
 }
 
 var errCursor = resp.Err("Invalid cursor")
@@ -65,7 +70,8 @@ func ParseClusterScan(args [][]byte, slots *ring.Table) (s ClusterScan, err *res
 	return s, nil
 }
 
-// narrowToPattern restricts the scan to one slot if its pattern begins with a hash tag.
+// narrowToPattern restricts the scan to a single slot if the literal prefix of its pattern contains
+// a hash tag.
 func (s *ClusterScan) narrowToPattern() {
 	if prefix := glob.LiteralPrefix(s.Pattern); !s.OneSlot && ring.HasTag(prefix) {
 		s.Slot = SlotOfKey(prefix)
@@ -89,13 +95,16 @@ func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error 
 	s.tag = tag
 	s.narrowToPattern()
 	s.Cursor = native
-	if partition := slots.OfSlot(s.Slot); CursorPartition(native) != partition { // a split has moved the slot
+	// A split may have moved the slot to another partition, which must then be scanned from its
+	// start.
+	if partition := slots.OfSlot(s.Slot); CursorPartition(native) != partition {
 		s.Cursor = uint64(partition) << CursorBits
 	}
 	return nil
 }
 
-// WriteReply writes the next cursor and the keys. next is the native cursor after them.
+// WriteReply writes the CLUSTERSCAN reply, which consists of the next cursor and the keys. next is
+// the native cursor at which the scan continues.
 func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slots *ring.Table) {
 	w.Array(2)
 	slot := s.Slot
@@ -108,7 +117,9 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 		keys.Write(w)
 		return
 	}
-	if moved && partition >= slots.Len() { // a router has not heard of a split yet: scan this partition again
+	// A router may not know about a recent split yet, and so cannot name a slot in the new
+	// partition. In that case, scan the current partition again.
+	if moved && partition >= slots.Len() {
 		next = s.Cursor >> CursorBits << CursorBits
 	} else if moved {
 		slot, _ = slots.Range(partition)
@@ -121,7 +132,8 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 	keys.Write(w)
 }
 
-// tagOf searches a hash tag that has the given slot. On average it tries as many tags as there are slots.
+// tagOf finds a hash tag for the given slot by brute force. On average, it tries as many tags as
+// there are slots.
 func tagOf(slot uint16) string {
 	var buf [8]byte
 	for i := int64(0); ; i++ {
@@ -134,7 +146,7 @@ func tagOf(slot uint16) string {
 // SlotStats holds the arguments of CLUSTER SLOT-STATS.
 type SlotStats struct {
 	First, Last uint16
-	// Sorted is set by ORDERBY key-count. Otherwise slots are in the order of their numbers.
+	// Sorted is set by ORDERBY key-count. Without it, slots are listed in numerical order.
 	Sorted, Ascending bool
 	Limit             int
 }
@@ -188,23 +200,26 @@ func parseSlotRange(first, last []byte) (s SlotStats, err *resp.Error) {
 	return s, err
 }
 
-// KeySizes is a histogram of the values of one type in one database. The size of a string is its length in
-// bytes, and that of a collection the number of its elements.
+// KeySizes is a histogram of value sizes for one type in one database. The size of a string is its
+// length in bytes, and the size of a collection is its number of elements.
 type KeySizes struct {
 	Database int
 	Kind     uint8
-	// Keys is indexed by the number of bits of the size: Keys[3] counts the sizes 4 to 7.
+	// Keys is indexed by the bit length of the size. For example, Keys[3] counts the values of size
+	// 4 to 7.
 	Keys [41]int64
 }
 
-// histogramNames has the types that Redis has histograms of, by kind. Read only.
+// histogramNames maps each kind of value for which Redis reports a histogram to the histogram's
+// name. It must not be modified.
 var histogramNames = map[uint8]string{
 	store.KindString: "strings_sizes", store.KindList: "lists_items", store.KindSet: "sets_items",
 	store.KindSorted: "zsets_items", store.KindHash: "hashes_items",
 }
 
-// Field returns the line of INFO keysizes, such as db0_distrib_strings_sizes and 0=1,16=4,2K=1. known is
-// false for a type without a histogram.
+// Field returns the name and value of the histogram's line in INFO keysizes, for example
+// db0_distrib_strings_sizes and 0=1,16=4,2K=1. known is false if Redis has no histogram for the
+// type.
 func (sizes *KeySizes) Field() (name, value string, known bool) {
 	name, known = histogramNames[sizes.Kind]
 	if !known {

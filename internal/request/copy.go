@@ -1,19 +1,23 @@
 package request
 
-// Copy is a Request with its own bytes. A backend makes one if it needs the request after Execute
-// has returned. The zero value is ready to use, and a Copy can be used again. It must not be moved.
+// Copy is a Request that owns its memory. The bytes in an ordinary Request belong to the front end,
+// so a backend makes a Copy if it still needs the request after Execute returns.
+//
+// The zero value is ready to use, and a Copy can be reused. It contains pointers into itself, so it
+// must not be copied or moved after first use.
 type Copy struct {
 	Request
-	query *Query // is allocated at its first use
+	query *Query // allocated on first use
 	arena Arena
-	// With these two arrays, a read of one short key needs no further allocation. That matters when thousands of
-	// reads wait, because each allocation would be a cache miss later.
+	// oneOp and fewBytes provide inline storage, so that a read of one short key needs no further
+	// allocations. This matters when thousands of reads are waiting, because every separate
+	// allocation would later cause a cache miss.
 	oneOp    [1]Op
 	fewBytes [48]byte
 }
 
-// Set replaces the contents with a copy of r. The copy lacks what no backend needs after Execute: the Frame, the
-// values of the ops, and the bytes of Query.Watch.
+// Set replaces the contents of c with a copy of r. It does not copy the parts that no backend needs
+// after Execute, namely the Frame, the ops' values, and the key in Query.Watch.
 func (c *Copy) Set(r *Request) {
 	if c.arena.bytes == nil {
 		c.arena.bytes = c.fewBytes[:]
@@ -50,17 +54,18 @@ func (c *Copy) Set(r *Request) {
 	c.Query.Scan.Prefix = c.arena.CopyBytes(r.Query.Scan.Prefix)
 }
 
-// Size returns the number of copied bytes.
+// Size returns the number of bytes that were copied.
 func (c *Copy) Size() int { return c.arena.Size() }
 
-// Arena copies arguments into few allocations. The zero value is ready to use.
+// Arena holds copies of command arguments, packing them into a small number of allocations. The
+// zero value is ready to use.
 type Arena struct {
 	bytes []byte
 	args  [][]byte
 	size  int
 }
 
-// arenaBytes is the size above which a copy gets an allocation of its own.
+// arenaBytes is the size above which a copy is allocated separately.
 const arenaBytes = 1 << 10
 
 // CopyBytes returns a copy of b that is valid until Reset.
@@ -98,7 +103,7 @@ func (a *Arena) allocate(n int) []byte {
 		return make([]byte, n)
 	}
 	if n > cap(a.bytes)-len(a.bytes) || a.bytes == nil {
-		// Earlier copies keep the old array.
+		// Start a new array. Earlier copies continue to point into the old one.
 		a.bytes = make([]byte, 0, min(2*cap(a.bytes)+n, 8*arenaBytes))
 	}
 	start := len(a.bytes)
@@ -106,10 +111,10 @@ func (a *Arena) allocate(n int) []byte {
 	return a.bytes[start : start+n : start+n]
 }
 
-// Size returns the number of bytes that were copied since Reset.
+// Size returns the number of bytes copied since the last Reset.
 func (a *Arena) Size() int { return a.size }
 
-// Reset frees all copies.
+// Reset invalidates all copies, so that their memory can be reused.
 func (a *Arena) Reset() {
 	clear(a.args)
 	a.bytes = a.bytes[:0]
@@ -117,5 +122,5 @@ func (a *Arena) Reset() {
 	a.size = 0
 }
 
-// CloneArgs returns a copy of a command's arguments.
+// CloneArgs returns a deep copy of a command's arguments.
 func CloneArgs(args [][]byte) [][]byte { return new(Arena).CopyArgs(args) }

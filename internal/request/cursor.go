@@ -2,30 +2,36 @@ package request
 
 import "github.com/prakashpandey/vegadb/internal/base/clusterversion"
 
-// A cursor of the native protocol has this layout. Package dataset explains the tag and the offset, which are
-// both 0 at the start of a partition.
+// Scan cursors come in three formats: native, short and wide.
+//
+// The native protocol uses the layout below. Package dataset explains the tag and the offset, both
+// of which are 0 at the start of a partition.
 //
 //	63     48 47 35  34 33     0
 //	partition | tag | 1 | offset
 //
-// RESP clients convert cursors to numbers and back. JavaScript keeps 53 bits, but Lua's tostring keeps only 14
-// digits. So they get a short cursor of 46 bits, which leaves out the last bits of the offset. Its 44 bits of
-// content are:
+// RESP clients often convert a cursor to a floating-point number and back. JavaScript preserves 53
+// bits, but Lua's tostring preserves only 14 decimal digits. RESP clients therefore receive a
+// short, 46-bit cursor that omits the low bits of the offset. It has 44 bits of content:
 //
 //	                      43  42 30 29     26 25   18 17     0
 //	partitions 0 to 15    0 | tag | partition | offset
 //	other partitions      1 | tag | partition         | offset
 //
-// A 1 is inserted as bit 8 and a 0 as bit 34, which tells a short cursor from a wide one. Nodes return wide
-// cursors before cluster version 4, and always accept them. See docs/decisions/0155.
+// The other two bits distinguish a short cursor from a wide one: a 1 is inserted as bit 8, and a 0
+// as bit 34.
+//
+// The wide format is the older, 53-bit format for RESP clients. Nodes return wide cursors until the
+// cluster reaches version 4, and always accept them. See docs/decisions/0155.
 //
 //	                      52        48 47 35  34 33     9 8            0
 //	partitions 0 to 31    partition   | tag | 1 | offset                  as in the native protocol
 //	other partitions      partition%32| tag | 0 | offset | partition/32   at most 127
 const (
-	// CursorBits is the number of bits below the partition in a scan cursor: see docs/protocol.md.
+	// CursorBits is the number of bits below the partition number in a native scan cursor. See
+	// docs/protocol.md.
 	CursorBits = 48
-	// OffsetBits is the number of bits of the offset in a scan cursor.
+	// OffsetBits is the width of the offset in a native scan cursor.
 	OffsetBits = 34
 
 	offsetMask = 1<<OffsetBits - 1
@@ -34,8 +40,8 @@ const (
 	tagMask    = 1<<(CursorBits-tagShift) - 1
 
 	shortBit      = 1 << 8
-	highBit       = 1 << 43 // of the content of a short cursor
-	placeBits     = 30      // for the partition and the offset in that content
+	highBit       = 1 << 43 // set in a short cursor's content for partitions 16 and up
+	placeBits     = 30      // bits of that content shared by the partition and the offset
 	lowPartitions = 16
 	lowSpare      = OffsetBits - (placeBits - 4)
 	highSpare     = OffsetBits - (placeBits - 12)
@@ -45,11 +51,11 @@ const (
 	wideSpareMask  = 1<<9 - 1
 )
 
-// CursorPartition returns the partition of a scan cursor.
+// CursorPartition returns the partition number in a native scan cursor.
 func CursorPartition(cursor uint64) int { return int(cursor >> CursorBits) }
 
-// CursorSpare returns how many of the lowest bits must be 0 in a native cursor of a partition, so that a RESP
-// client can get it.
+// CursorSpare returns the number of low offset bits that a short cursor omits for the given
+// partition. These bits must be 0 in any native cursor that is to be returned to a RESP client.
 func CursorSpare(partition int) int {
 	if partition < lowPartitions {
 		return lowSpare
@@ -57,7 +63,8 @@ func CursorSpare(partition int) int {
 	return highSpare
 }
 
-// respCursor returns the cursor for a RESP client.
+// respCursor converts a native cursor to the format for RESP clients, which is short or wide
+// depending on the cluster version v.
 func respCursor(native uint64, v clusterversion.Version) uint64 {
 	partition := CursorPartition(native)
 	switch {
@@ -96,7 +103,8 @@ func nativeCursor(cursor uint64) (native uint64) {
 	return native
 }
 
-// insertBit makes room for a bit, which is given as a mask, by shifting it and all higher bits to the left.
+// insertBit inserts a zero bit into x at the position given by the mask bit, shifting the bits at
+// and above that position to the left.
 func insertBit(x, bit uint64) uint64 { return x&^(bit-1)<<1 | x&(bit-1) }
 
 // removeBit is the inverse of insertBit.

@@ -7,10 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-// Lua's tostring keeps 14 digits, and JavaScript keeps 53 bits.
+// Clients often store a SCAN cursor as a floating-point number, so it must survive that conversion.
+// Lua's tostring preserves 14 digits, and a JavaScript number preserves 53 bits.
 func TestCursor_SurvivesConversionToANumberInEveryPartition(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	const maxPartitions = 4096 // of the setting partitions
+	const maxPartitions = 4096 // upper bound of the partitions setting
 	for version, limit := range map[clusterversion.Version]uint64{clusterversion.V3: 1 << 53, clusterversion.V4: 1e14} {
 		for partition := range maxPartitions {
 			start := uint64(partition) << CursorBits

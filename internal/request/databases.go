@@ -9,19 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Keyspace adds the selected database to the keys of commands.
+// Keyspace tracks the selected database and applies it to the keys in commands. All databases share
+// one table, so a key is stored with a prefix that identifies its database. Package database
+// defines this stored form.
 type Keyspace struct {
-	Database int    // of the next command; see SELECT
-	stored   []byte // buffer for stored keys
+	Database int    // database for the next command, as set by SELECT
+	stored   []byte // backing memory for the stored keys
 }
 
-// StoreKeys replaces the keys of a command with their stored keys (package database). It is the one
-// place where the commands of RESP clients and of scripts get their database. The keys are valid until
-// Release.
+// StoreKeys replaces the keys in args with their stored forms. This is the only place where the
+// selected database is applied to commands from RESP clients and scripts. The new keys are valid
+// until Release is called.
 func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
 	if k.Database == 0 && spec.FindKeys == nil {
 		if (spec.LastKey == 1 && database.Plain(args[1])) || spec.FirstKey == 0 {
-			return // the usual cases: one key, or none
+			return // fast path: no keys, or one key that needs no prefix
 		}
 	}
 	if spec.TargetDatabase != nil {
@@ -42,12 +44,13 @@ func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
 		*key = k.stored[start:len(k.stored):len(k.stored)]
 	}
 	if keys.Len() == 0 && k.Database != 0 && spec.IsScript() {
-		// A script without keys carries its database in the argument numkeys.
+		// A script without keys has no key that could carry the database, so its numkeys argument
+		// is prefixed instead.
 		args[2] = database.AppendKey(nil, k.Database, args[2])
 	}
 }
 
-// Release frees the stored keys of commands that were executed.
+// Release frees the stored keys. Call it after the commands that use them have been executed.
 func (k *Keyspace) Release() {
 	const keepBytes = 4 << 10
 	if len(k.stored) == 0 {
@@ -59,7 +62,8 @@ func (k *Keyspace) Release() {
 	}
 }
 
-// SlotOfKey returns the slot of a key as clients see it.
+// SlotOfKey returns the slot for a key in the form that clients send, as opposed to its stored
+// form.
 func SlotOfKey(key []byte) uint16 {
 	if !database.Plain(key) {
 		key = database.AppendKey(nil, 0, key)
@@ -69,7 +73,7 @@ func SlotOfKey(key []byte) uint16 {
 
 var errNoDatabase = resp.Err("DB index is out of range")
 
-// ParseDatabase parses the number of a database.
+// ParseDatabase parses a database number.
 func ParseDatabase(number []byte) (db int, err *resp.Error) {
 	n, ok := resp.ParseInt(number)
 	switch {
@@ -94,8 +98,8 @@ func ParseSwap(args [][]byte) (a, b int, err *resp.Error) {
 	return a, b, cmp.Or(errA, errB)
 }
 
-// RewriteMove returns the command that executes MOVE key db. The same key of another database has
-// another stored key in the same slot, so MOVE is a kind of rename.
+// RewriteMove translates MOVE key db into the internal command that implements it. In the target
+// database, the key has a different stored form but the same slot, so MOVE is effectively a rename.
 func RewriteMove(table *command.Table, args [][]byte) (Command, *resp.Error) {
 	own, key := database.Split(args[1])
 	db, err := ParseDatabase(args[2])
@@ -109,8 +113,8 @@ func RewriteMove(table *command.Table, args [][]byte) (Command, *resp.Error) {
 	return Command{Spec: table.Lookup(rename[0]).Sub(rename[1]), Args: rename}, nil
 }
 
-// FlushedDatabase checks the arguments of FLUSHDB or FLUSHALL, and returns the database to empty:
-// selected, or database.All.
+// FlushedDatabase validates the arguments of FLUSHDB or FLUSHALL, and returns the database to
+// flush. The result is selected for FLUSHDB, and database.All for FLUSHALL.
 func FlushedDatabase(spec *command.Spec, args [][]byte, selected int) (db int, err *resp.Error) {
 	if spec.Tag == command.TagFlushAll {
 		selected = database.All
@@ -118,8 +122,8 @@ func FlushedDatabase(spec *command.Spec, args [][]byte, selected int) (db int, e
 	return selected, CheckFlush(args)
 }
 
-// CheckFlush checks the arguments of a flush. ASYNC and SYNC have the same effect, because the time
-// does not depend on the amount of data.
+// CheckFlush validates the arguments of a flush command. ASYNC and SYNC are equivalent, because the
+// time that a flush takes does not depend on the amount of data.
 func CheckFlush(args [][]byte) *resp.Error {
 	validOption := len(args) == 2 && (resp.EqualFold(args[1], "async") || resp.EqualFold(args[1], "sync"))
 	if len(args) > 1 && !validOption {

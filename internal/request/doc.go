@@ -1,34 +1,38 @@
-// Package request is the contract between the front ends and the backends of a server.
+// Package request defines the interface between a server's front ends, which speak the client
+// protocols, and its backends, which execute requests.
 //
-//	RESP    (server/redis)  ─┐                ┌─▶ engine             the data of this node
+//	RESP    (server/redis)  ─┐                ┌─▶ engine             serves this node's data
 //	                         ├─▶  Request  ───┤
-//	native  (server/native) ─┘                └─▶ proxy.ConnBackend  the data of a whole cluster
+//	native  (server/native) ─┘                └─▶ proxy.ConnBackend  serves the whole cluster's data
 //
-// A front end turns whatever its client sends for data into a Request, and shows the Reply in its own protocol.
-// It does not know which Backend it has:
+// A front end converts every client request that accesses data into a [Request], passes it to a
+// [Backend], and sends the resulting [Reply] in its own protocol. It does not need to know which
+// kind of backend it is using:
 //
 //	r := request.Request{Commands: []request.Command{{Spec: hset, Args: args}}}
 //	if err := backend.Admit(&r); err != nil {
 //		request.WriteError(w, err)
 //	} else if out := (request.Reply{W: w}); backend.Execute(&r, &out) {
-//		// The reply comes later: the backend has called Client.Defer, and will call Reply.Done.
+//		// The reply is deferred. The backend has called Client.Defer and will call Reply.Done.
 //	}
 //
-// Admit stores its plan in the Backend, and Execute uses that plan. So no other Admit may come between the two
-// calls.
+// Admit checks the request and saves an execution plan in the backend, which Execute then follows.
+// The front end must therefore not admit another request between the two calls.
 //
-// The native front end translates the header of a frame into Options, and its body into Commands, Ops or a Query
-// (native.go). The engine reads only these. The frame itself is there for the proxy, which forwards it.
+// The native front end translates a frame's header into Options, and its body into Commands, Ops or
+// a Query (native.go). The engine reads only these fields. The original frame remains attached to
+// the request so that the proxy can forward it.
 //
-// The package also has the rules that both backends share, so that each exists once: the rights that requests
-// need (rights.go), the errors and their forms in both protocols (errors.go), databases (databases.go), the
-// arguments of listings (listing.go), and the form in which a Request travels to another node (envelope.go).
+// The package also contains logic that both backends need: permission checks (permissions.go),
+// errors and their representation in each protocol (errors.go), database selection (databases.go),
+// commands that list keys (listing.go, lister.go), and the encoding in which a Request is forwarded
+// to another node (envelope.go). Sockets, authentication and reply ordering are handled by package
+// session.
 //
 // # Invariants
 //
-//   - Every Request that Execute gets has exactly one Reply.
-//   - A Reply with Err has no bytes. The status of Err says whether the request may have taken effect.
-//   - A request that is answered immediately needs no allocation.
-//
-// Sockets, logins and the order of replies belong to package session.
+//   - Every Request that is passed to Execute receives exactly one Reply.
+//   - A Reply whose Err is set contains no output. The status of Err indicates whether the request
+//     may have taken effect.
+//   - A request that completes immediately does not require any allocation.
 package request

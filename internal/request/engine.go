@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Environment is what a server gives to its Engine. All fields are required.
+// Environment holds the dependencies that a server provides to its Engine. All fields are required.
 type Environment struct {
 	Host     Host
 	Commands *command.Table
@@ -25,58 +25,67 @@ type Environment struct {
 	Users    *auth.Users
 	// Scripts compiles, caches and runs Lua code.
 	Scripts *script.Engine
-	// Buffers counts the memory of connections and scripts against buffer-limit.
+	// Buffers counts the memory used by connections and scripts against buffer-limit.
 	Buffers *budget.Budget
-	// Limits are those that the server announces in the native protocol. Read only.
+	// Limits holds the limits that the server announces to native clients. It must not be modified.
 	Limits *wire.Limits
 	Logger *slog.Logger
 	Clock  func() time.Time
-	// Network reaches the targets of MIGRATE.
+	// Network is used to connect to the target of a MIGRATE command.
 	Network network.Network
 }
 
-// Host is the server around an Engine. Its methods are safe for concurrent use.
+// Host is the interface through which an Engine calls back into its server. Its methods are safe
+// for concurrent use.
 type Host interface {
-	// Answer executes a command that needs neither data nor a connection, such as PING or INFO, for a
-	// script or transaction. now is the time for TIME. Answer returns false for any other command.
+	// RunCommand executes a command that needs neither data nor a connection, such as PING or INFO,
+	// on behalf of a script or transaction. now is the time that TIME returns. For any other
+	// command, it returns false.
 	Answer(w *resp.Writer, caller *Caller, c Command, now time.Time) bool
-	// FindScript returns the source of a script that this node's cache lacks, if the cluster has it. It may wait
-	// for other nodes. An error means that the node cannot tell at the moment. arrived is the request's Now.
+	// FindScript looks in the rest of the cluster for the source of a script that is missing from
+	// this node's cache. It may block while it waits for other nodes. An error means that the node
+	// cannot currently determine whether the script exists. arrived is the request's Now.
 	FindScript(ctx context.Context, digest []byte, arrived int64) (source []byte, found bool, err error)
-	// Receivers returns the number of subscribers that a message would reach now.
+	// Receivers returns the number of subscribers that would currently receive m.
 	Receivers(ctx context.Context, m *wire.Message) int64
-	// Publish sends the messages of a commit whose log entries do not carry them, and keeps them. token identifies
-	// the commit. The messages may reveal the writes up to position, so subscribers get them only when the log is
-	// safe up to there. On a standalone node, Publish does not block, and may be called with keys locked.
+	// Publish sends the messages of a commit whose log entries do not contain them, and takes
+	// ownership of messages. token identifies the commit.
+	//
+	// The messages may reveal writes up to the given log position, so subscribers do not receive
+	// them until the log is safe up to that position. On a standalone node, Publish does not block
+	// and may be called while keys are locked.
 	Publish(ctx context.Context, token uint64, messages []Message, position uint64)
-	// ExpectMessages is called when a commit with messages in its log entries begins. It does not block.
+	// ExpectMessages is called at the start of a commit whose log entries contain messages. It does
+	// not block.
 	ExpectMessages(token uint64)
-	// AwaitMessages calls done, on any goroutine, when the cluster has delivered the messages of a commit. With the
-	// token 0, it waits for those of all entries that this node has applied. It needs cluster version 4.
+	// AwaitMessages calls done, from any goroutine, once the cluster has delivered the messages of
+	// the commit identified by token. If token is 0, it waits for the messages in all entries that
+	// this node has applied. It requires cluster version 4.
 	AwaitMessages(token uint64, done func(error))
-	// ReportsMisses reports whether KeyMissed has an effect: it publishes the event keymiss.
+	// ReportsMisses reports whether keymiss notifications are enabled. If they are not, KeyMissed,
+	// which publishes them, has no effect.
 	ReportsMisses() bool
 	KeyMissed(key []byte)
-	// ReadEvents waits for the keyspace events of a partition after an index, and returns the body of the
-	// reply to a native WATCH with the flag wire.WatchEvents.
+	// ReadEvents waits for keyspace events that follow the given index in a partition. It returns
+	// the reply body for a native WATCH request with wire.WatchEvents.
 	ReadEvents(ctx context.Context, partition int, after uint64) []byte
-	// TakeBuffers charges n bytes of buffer-limit to an account. It may close other clients or end other scripts
-	// to free that memory.
+	// TakeBuffers charges n bytes to account, counting them against buffer-limit. It may disconnect
+	// other clients or abort other scripts to free the memory.
 	TakeBuffers(account *budget.Account, n int) error
 }
 
-// Message is a PUBLISH of a script or transaction.
+// Message is a message published by a script or transaction.
 type Message struct {
 	wire.Message
 	From wire.Publisher
 }
 
-// Engine is the part of *engine.Engine that a server uses. Package engine documents the methods. A
-// router has no Engine.
+// Engine is the subset of *engine.Engine that a server uses. See package engine for the
+// documentation of its methods. Routers do not have an Engine.
 type Engine interface {
 	Connect(client Client) LocalBackend
 
-	// The server passes on the events of its node.
+	// The server calls these methods to forward events from its node.
 	KeyChanged(c *store.Change)
 	Cleared()
 	Swapped()

@@ -5,7 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// DefaultLevel returns the server's consistency level. arg is the age in ms for wire.Bounded.
+// DefaultLevel returns the server's default consistency level for reads. For wire.Bounded, arg is
+// the maximum staleness in milliseconds.
 func DefaultLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 	level, _ = wire.LevelOf(c.ReadConsistency)
 	switch level {
@@ -17,10 +18,13 @@ func DefaultLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 	return level, 0
 }
 
-// ForwardedLevel returns the level that a server passes on for a client that has not chosen one. That is the
-// server's setting, with two exceptions. A server that is content with a lease leaves the choice to the leader, whose
-// own setting may forbid it. And the setting session is not passed on, because a proxy tracks log indexes only for
-// clients that have chosen this level.
+// ForwardedLevel returns the consistency level that a server uses when it forwards a read for a
+// client that has not chosen a level.
+//
+// This is normally the server's own default, but there are two exceptions in which the choice is
+// left to the leader. The lease level is not forwarded, because the leader's own setting may forbid
+// lease reads. The session level is not forwarded, because a proxy tracks log indexes only for
+// clients that have chosen that level explicitly.
 func ForwardedLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 	level, arg = DefaultLevel(c)
 	if level == wire.Lease || level == wire.SessionReads {

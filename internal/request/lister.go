@@ -18,57 +18,68 @@ import (
 )
 
 const (
-	// KeyStep is how many entries are visited before their keys are compared.
+	// KeyStep is the number of entries that a Lister visits in one step, before it matches their
+	// keys against the pattern.
 	KeyStep = 64
-	// MaxSkippedInPage limits the work that one SCAN spends on other databases.
+	// MaxSkippedInPage limits how much work one SCAN call spends skipping entries in other
+	// databases.
 	MaxSkippedInPage = 4 * store.MaxSkipped
 
-	// LongStep replaces KeyStep in a long scan, and if each step is a request to another node.
+	// LongStep is used instead of KeyStep for long scans, and when each step is a request to
+	// another node.
 	LongStep = 1000
-	// remoteScanSteps is how many more such requests a SCAN may send until it has found COUNT keys, because
-	// matches may be rare.
+	// remoteScanSteps is the number of additional remote steps that a SCAN may take to find COUNT
+	// keys. They are needed because matching keys may be rare.
 	remoteScanSteps = 16
-	// freePartitions is how many partitions a SCAN with a smaller COUNT may finish without using up its steps.
+	// freePartitions is the number of partition boundaries that a SCAN may cross without those
+	// steps counting against its step limit. If COUNT is larger, it is used instead.
 	freePartitions = 64
 )
 
-// KeySource has the keys of a Lister: a node's tables, the workspace of a script, or a whole cluster.
+// KeySource supplies the keys for a Lister. It may represent a node's tables, a script's workspace
+// or a whole cluster.
 type KeySource interface {
-	// Walk visits about limit entries from a cursor on. It returns the next cursor, or 0 at the end.
+	// Walk visits approximately limit entries, starting at cursor. It returns the next cursor, or 0
+	// if it has reached the end.
 	Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64)
-	// Failure returns an error if the listing must end, or would be wrong.
+	// Failure returns an error if the listing must be aborted or its result would be incorrect.
 	Failure() error
-	// KeyCounts returns the number of keys that each partition has in a database. It only weights the choice
-	// of RANDOMKEY, so a number may be 0 if it is unknown.
+	// KeyCounts returns the number of keys that each partition holds in the given database. The
+	// counts are used only to weight RANDOMKEY's choice of partition, so an unknown count may be
+	// reported as 0.
 	KeyCounts(db int) []int64
 }
 
-// Lister executes one KEYS, SCAN or related command. It copies keys while their stripe is locked, and
-// compares them with the pattern afterwards. So a slow comparison does not block other clients.
+// Lister executes a single command that lists keys, such as KEYS, SCAN or RANDOMKEY.
+//
+// It works in steps. Each step copies a few keys while their lock stripe is held, and matches them
+// against the pattern only after the lock has been released. A slow pattern match therefore does
+// not block other clients.
 type Lister struct {
 	Source         KeySource
-	Remote         bool // each Walk is a request to another node
+	Remote         bool // whether each Walk sends a request to another node
 	Slots          func() *ring.Table
 	Commands       *command.Table
 	Account        resp.Account
 	OutputLimit    int64
 	ClusterVersion clusterversion.Version
-	// PageMayGrow reports whether the memory and the time allow a page of a scan to reach this many bytes.
+	// PageMayGrow reports whether there is enough memory and time for a scan page to grow to the
+	// given size.
 	PageMayGrow func(bytes int) bool
-	// Caller has the user, the database and the time.
+	// Caller provides the user, the selected database and the current time.
 	Caller
-	// Args are the parsed arguments. The Source may use them to visit fewer entries.
+	// Args holds the parsed arguments. Source may use them to visit fewer entries.
 	Args ClusterScan
 
 	only     store.Filter
 	list     KeyList
-	visited  int    // the entries that the Source has shown
-	compared int    // the bytes of keys that were compared with the pattern
-	buf      []byte // keys that were not compared yet
-	ends     []int  // end of each key in buf
+	visited  int    // number of entries visited so far
+	compared int    // total size of the keys matched against the pattern so far
+	buf      []byte // concatenated keys that have not been matched yet
+	ends     []int  // end offset of each key in buf
 }
 
-// Execute writes the reply of a command, unless it returns an error.
+// Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 	l.only.Database = l.Database
 	defer l.list.Release(l.Account)
@@ -85,13 +96,15 @@ func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 	return l.slot(w, cmd.Args)
 }
 
-// Sees reports whether an entry exists for the caller.
+// Sees reports whether an entry is visible to the caller, which means that it is in the selected
+// database, has not expired, and has a key that the user may see.
 func (c *Caller) Sees(e *store.Entry) bool {
 	db, _ := database.Split(e.Key)
 	return db == c.Database && !command.Expired(e.ExpireAt, c.Now) && c.Rights().SeesKey(e.Key)
 }
 
-// visit copies the key of an entry that may match.
+// visit is the callback for KeySource.Walk. It applies the cheap filters to an entry, and copies
+// the key to l.buf if it may still match.
 func (l *Lister) visit(e *store.Entry) {
 	l.visited++
 	_, key := database.Split(e.Key)
@@ -105,7 +118,8 @@ func (l *Lister) visit(e *store.Entry) {
 	}
 }
 
-// step visits about limit entries, advances the cursor, and calls found for the keys that match.
+// step visits approximately limit entries, advances the cursor, and calls found for each key that
+// matches the pattern.
 func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 	most := KeyStep
 	if l.Remote || l.Args.Count > maxShortScanCount {
@@ -125,11 +139,13 @@ func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 	return l.Source.Failure()
 }
 
-// walk takes steps from a cursor on, while more returns true for the next cursor. It charges l.list.
+// walk calls step repeatedly, starting at cursor, until the source is exhausted or more returns
+// false for the next cursor. It charges the memory used by l.list to l.Account as the list grows.
 func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint64) bool) error {
 	for {
 		if l.Remote {
-			// The next page arrives from another node before it can be counted, so it is charged in advance.
+			// The size of a remote page is not known until it is already in memory, so charge for
+			// it in advance.
 			if err := l.list.Charge(l.Account, ScanPageBytes, l.OutputLimit); err != nil {
 				return err
 			}
@@ -173,8 +189,8 @@ func (l *Lister) scan(w *resp.Writer, args [][]byte) error {
 	return err
 }
 
-// clusterScan executes CLUSTERSCAN. The Walk of the Source must stop at the end of a partition, because the next
-// partition may be on another node.
+// clusterScan executes CLUSTERSCAN. Source.Walk must stop at the end of each partition, because the
+// next partition may be on another node.
 func (l *Lister) clusterScan(w *resp.Writer, args [][]byte) (err error) {
 	scan, invalid := ParseClusterScan(args, l.Slots())
 	if invalid != nil {
@@ -191,15 +207,17 @@ func (l *Lister) clusterScan(w *resp.Writer, args [][]byte) (err error) {
 	return err
 }
 
-// page adds the keys of one page to l.list. The page ends after COUNT entries, or earlier at a limit.
+// page adds one page of keys to l.list and returns the next cursor. The page ends after COUNT
+// entries, or earlier if it reaches a limit on its size or on the work done. If onePartition is
+// set, it also ends at a partition boundary.
 func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	next = l.Args.Cursor
 	count := l.Args.Count
-	steps := 1 + count/(KeyStep/4) // a step ends early in a sparse table
+	steps := 1 + count/(KeyStep/4) // allows for steps that end early in a sparse table
 	examined := &l.visited
 	if l.Remote {
 		steps = remoteScanSteps + count/(LongStep/4)
-		examined = &l.list.N // the other nodes have left out some of the keys that do not match
+		examined = &l.list.N // remote nodes filter out some keys, so count the matches instead
 	}
 	free := max(count, freePartitions)
 	for stepSize := count; steps > 0; {
@@ -207,7 +225,9 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 		if err := l.step(&next, min(count-*examined, stepSize), l.list.Add); err != nil {
 			return 0, err
 		}
-		if !l.pageFits() && (from != l.Args.Cursor || stepSize > 1) { // undo the step
+		// If the page has become too large, undo the step. Return the keys from earlier steps if
+		// there were any, and otherwise start over with one entry per step.
+		if !l.pageFits() && (from != l.Args.Cursor || stepSize > 1) {
 			l.list.N = before.N
 			l.list.encoded = before.encoded
 			if from != l.Args.Cursor {
@@ -233,8 +253,9 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 	return next, nil
 }
 
-// pageFits reports whether l.list is small enough for a page, and charges a large one. A page may take half of
-// output-limit, which leaves the rest for the other replies of a pipeline or transaction.
+// pageFits reports whether l.list is small enough to be returned as a page, and charges the account
+// if the list is large. A page may use up to half of output-limit, which leaves the other half for
+// the other replies in the same pipeline or transaction.
 func (l *Lister) pageFits() bool {
 	size := l.list.Size()
 	if int64(size) > l.OutputLimit/2 || !l.PageMayGrow(size) {
@@ -243,13 +264,15 @@ func (l *Lister) pageFits() bool {
 	return size <= ScanPageBytes || l.list.Charge(l.Account, 0, 0) == nil
 }
 
-// randomKey chooses among the keys that follow a random position. If it took the first of them, a key after a
-// large gap would be chosen too often. It gives up after about a million entries of other databases or users.
+// randomKey executes RANDOMKEY. It collects a sample of the keys that follow a random position, and
+// picks one of them at random. Always picking the first one would favor keys that follow a large
+// gap in the table. It gives up after skipping about a million entries that belong to other
+// databases or that the user may not see.
 func (l *Lister) randomKey(w *resp.Writer) error {
 	const most, sample = 1 << 20, 16
 	var keys []string
 	found := func(key []byte) {
-		if !slices.Contains(keys, string(key)) { // the walk may pass its start again
+		if !slices.Contains(keys, string(key)) { // the walk may wrap around and revisit keys
 			keys = append(keys, string(key))
 		}
 	}
@@ -274,7 +297,8 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 	return nil
 }
 
-// randomCursor chooses a partition with a probability proportional to its size, and a random offset in it.
+// randomCursor returns a cursor at a random offset in a random partition. Each partition's
+// probability is proportional to its number of keys.
 func (l *Lister) randomCursor() (uint64, error) {
 	counts := l.Source.KeyCounts(l.Database)
 	partition := rand.IntN(len(counts))
@@ -285,11 +309,12 @@ func (l *Lister) randomCursor() (uint64, error) {
 			partition = i
 		}
 	}
-	// An offset is valid only with the tag of the partition's table, which a first step reveals.
+	// An offset is valid only together with the tag of the partition's table. Take one step to
+	// obtain a cursor that contains the tag.
 	start := uint64(partition) << CursorBits
 	cursor := start
 	err := l.step(&cursor, 1, func([]byte) {})
-	if cursor&begunBit == 0 || CursorPartition(cursor) != partition { // the step has finished the partition
+	if cursor&begunBit == 0 || CursorPartition(cursor) != partition { // the step reached the partition's end
 		return start, err
 	}
 	return cursor&^offsetMask | rand.Uint64N(1<<OffsetBits), err

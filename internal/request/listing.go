@@ -13,24 +13,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// The arguments and replies of commands that list keys. Both backends need them.
+// This file parses the arguments and builds the replies of commands that list keys. Both backends
+// use it.
 
-// ScanPageBytes is the size at which a page of a native scan ends, and that of a SCAN unless it is long.
+// ScanPageBytes is the size at which a scan page ends. It applies to native scans, and to SCAN
+// commands that are not long scans (see IsLongScan).
 const ScanPageBytes = 1 << 20
 
 const (
 	defaultScanCount = 10
-	// maxShortScanCount is the largest COUNT of a scan that is not long: see IsLongScan.
+	// maxShortScanCount is the largest COUNT for which a scan is not considered long. See
+	// IsLongScan.
 	maxShortScanCount = 1000
 )
 
 // Scan holds the arguments of SCAN.
 type Scan struct {
-	Cursor  uint64        // in the form of the native protocol
+	Cursor  uint64        // in native format
 	Count   int           // at least 1
-	Pattern []byte        // nil: all keys
-	Glob    *glob.Pattern // Pattern, compiled
-	Type    []byte        // nil: all types
+	Pattern []byte        // nil matches all keys
+	Glob    *glob.Pattern // compiled form of Pattern
+	Type    []byte        // nil matches all types
 }
 
 // ParseScan parses the arguments of SCAN.
@@ -49,7 +52,8 @@ func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
 	return s, err
 }
 
-// IsScan reports whether a request is SCAN or CLUSTERSCAN. Their pages end before they need too much memory.
+// IsScan reports whether r is a SCAN or CLUSTERSCAN command. These commands limit their own memory
+// use by ending a page early.
 func (r *Request) IsScan() bool {
 	if r.Form != Single {
 		return false
@@ -58,8 +62,8 @@ func (r *Request) IsScan() bool {
 	return tag == command.TagScan || tag == command.TagClusterScan
 }
 
-// IsLongScan reports whether the arguments of SCAN or CLUSTERSCAN have such a large COUNT that the command can
-// take as long as KEYS.
+// IsLongScan reports whether the arguments of SCAN or CLUSTERSCAN specify such a large COUNT that
+// the command may take as long as KEYS.
 func IsLongScan(args [][]byte) bool {
 	for i := 2; i+1 < len(args); i += 2 {
 		if n, _ := resp.ParseInt(args[i+1]); n > maxShortScanCount && resp.EqualFold(args[i], "count") {
@@ -91,8 +95,8 @@ func (s *Scan) parseOption(name, value []byte) (err *resp.Error) {
 	return err
 }
 
-// ParseSlotListing parses CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT. limit is the number of
-// keys to visit.
+// ParseSlotListing parses the arguments of CLUSTER COUNTKEYSINSLOT or CLUSTER GETKEYSINSLOT. limit
+// is the maximum number of keys to visit.
 func ParseSlotListing(args [][]byte) (slot uint16, limit int, err *resp.Error) {
 	n, ok := resp.ParseInt(args[2])
 	if !ok || n < 0 || n >= ring.Slots {
@@ -108,14 +112,15 @@ func ParseSlotListing(args [][]byte) (slot uint16, limit int, err *resp.Error) {
 	return uint16(n), int(min(count, math.MaxInt)), nil
 }
 
-// KeyList collects the keys of a reply.
+// KeyList accumulates the keys for a reply in RESP encoding, and tracks the memory charged for
+// them.
 type KeyList struct {
 	N       int
 	encoded resp.Writer
 	charged int
 }
 
-// Add appends a key.
+// Add appends a key to the list.
 func (l *KeyList) Add(key []byte) {
 	l.encoded.Bulk(key)
 	l.N++
@@ -124,8 +129,9 @@ func (l *KeyList) Add(key []byte) {
 // Size returns the size of the encoded keys in bytes.
 func (l *KeyList) Size() int { return len(l.encoded.Buf) }
 
-// Charge pays for the list, for extra bytes that may be added to it, and for its copy in the reply. It returns an
-// error if the list exceeds limit bytes, or if the account refuses the memory.
+// Charge charges account for the list plus extra bytes that may still be added to it. The amount is
+// doubled to cover the copy of the list in the reply. Charge returns an error if the list exceeds
+// limit bytes, or if the account cannot provide the memory. A limit of 0 means no limit.
 func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	const step = 16 << 10
 	if limit > 0 && int64(l.Size()) > limit {
@@ -142,17 +148,18 @@ func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	return nil
 }
 
-// RemoveRepeats leaves each key only once. A walk meets keys again after a split or a change of the leader. SCAN
-// may show that, but KEYS must not. RemoveRepeats fails if the account refuses the memory for sorting.
+// RemoveDuplicates removes duplicate keys from the list. A walk can visit a key twice after a split
+// or a leader change, which is acceptable for SCAN but not for KEYS. RemoveDuplicates fails if the
+// account cannot provide the memory needed for sorting.
 func (l *KeyList) RemoveRepeats(account resp.Account) error {
 	const sliceBytes = 24
-	if err := l.Charge(account, l.N*sliceBytes/2, 0); err != nil { // Charge doubles it
+	if err := l.Charge(account, l.N*sliceBytes/2, 0); err != nil { // Charge doubles the amount
 		return err
 	}
 	keys := make([][]byte, 0, l.N)
 	for rest := l.encoded.Buf; len(rest) > 0; {
 		var key []byte
-		key, rest, _ = resp.CutValue(rest) // cannot fail: Add has written it
+		key, rest, _ = resp.CutValue(rest) // cannot fail, because Add encoded the value
 		keys = append(keys, key)
 	}
 	slices.SortFunc(keys, bytes.Compare)
@@ -164,27 +171,29 @@ func (l *KeyList) RemoveRepeats(account resp.Account) error {
 	return nil
 }
 
-// Release returns the memory of the list to the account.
+// Release returns the memory charged for the list to account.
 func (l *KeyList) Release(account resp.Account) {
 	account.Give(l.charged)
 	l.charged = 0
 }
 
-// Write writes the keys as an array.
+// Write writes the keys to w as an array.
 func (l *KeyList) Write(w *resp.Writer) {
 	w.Array(l.N)
 	w.Raw(l.encoded.Buf)
 }
 
-// ListedSlot returns a slot of the one partition that has all keys which an AboutAllKeys command is
-// about. Example: KEYS {shop}:* is about the slot of "shop".
+// ListedSlot is used to route an AboutAllKeys command to a single partition. It returns a slot in
+// the partition that holds every key the command could match. For example, KEYS {shop}:* can match
+// only keys in the slot of "shop". If the keys could be in several partitions, it returns
+// ErrOnePartition.
 func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, error) {
 	var pattern []byte
 	switch spec.Tag {
 	case command.TagKeys:
 		pattern = args[1]
 	case command.TagScan:
-		scan, _ := ParseScan(args) // the command itself reports wrong arguments
+		scan, _ := ParseScan(args) // invalid arguments are reported when the command runs
 		pattern = scan.Pattern
 	}
 	prefix := glob.LiteralPrefix(pattern)

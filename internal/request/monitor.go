@@ -10,29 +10,33 @@ import (
 )
 
 const (
-	// MaxScriptCallBytes limits the lines that MONITOR shows for the scripts of one request: about
-	// 25,000 short commands. They travel with the reply.
+	// MaxScriptCallBytes is the maximum total size of the MONITOR lines for the scripts in one
+	// request, which is enough for about 25,000 short commands. The limit is needed because the
+	// lines are sent along with the reply.
 	MaxScriptCallBytes = 1 << 20
-	// EndOfScript separates the lines of the scripts in a transaction. No line contains it.
+	// EndOfScript separates the lines of different scripts in a transaction. It never occurs within
+	// a line.
 	EndOfScript = "\x00"
 )
 
-// MonitorLines are commands as MONITOR shows them, without the time:
+// MonitorLines accumulates commands in the format that MONITOR uses, but without the timestamp:
 //
 //	[0 lua] "INCR" "visits"
 type MonitorLines struct {
 	Text     []byte
-	Database int  // of the next command
-	full     bool // the last line says that the rest is left out
+	Database int  // database selected for the next command
+	full     bool // the limit was reached, and further commands are ignored
 }
 
-// Add appends the line of a command with stored keys. It leaves out commands for administrators, and commands
-// with a password. from is the client's address, or "lua". Text grows to about limit bytes.
+// Add appends the line for a command whose keys are in stored form. It skips administrative
+// commands and commands that contain a password. from is the client's address, or "lua" for a
+// command called by a script. Once Text reaches approximately limit bytes, Add truncates the line
+// and ignores all further commands.
 func (m *MonitorLines) Add(from string, c Command, limit int) {
 	if m.full || c.Spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
 		return
 	}
-	if c.Spec.Tag == command.TagSelect { // as in Redis, its line has the new database
+	if c.Spec.Tag == command.TagSelect { // as in Redis, the SELECT line shows the new database
 		if db, err := ParseDatabase(c.Args[1]); err == nil {
 			m.Database = db
 		}
@@ -42,7 +46,7 @@ func (m *MonitorLines) Add(from string, c Command, limit int) {
 	for i := range keys.Len() {
 		_, shown[keys.Place(i)] = database.Split(keys.At(i))
 	}
-	if c.Spec.IsScript() { // see Keyspace.StoreKeys
+	if c.Spec.IsScript() { // numkeys may have a database prefix; see Keyspace.StoreKeys
 		_, shown[2] = database.Split(shown[2])
 	}
 	m.Text = fmt.Appendf(m.Text, "[%d %s]", m.Database, from)

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A front end decodes all frames into the same memory, so a field without its flag has an old value.
+// A front end decodes every frame into the same struct, so a field whose flag is not set may still
+// hold a value from an earlier frame.
 func TestSetFrame_IgnoresFieldsWithoutTheirFlag(t *testing.T) {
 	frame := wire.Request{
 		Op: wire.OpPut, DeadlineMs: 30, Consistency: wire.SessionReads, Acks: wire.AcksLeader,
@@ -49,7 +50,8 @@ func TestCopy_OwnsThePrefixOfAScan(t *testing.T) {
 	}
 }
 
-// A router of release 0.3.0 sends these requests without its client's level.
+// Routers from release 0.3.0 send these requests without the client's consistency level, so the
+// server must default to linearizable.
 func TestSetFrame_MakesProgramsAndRouterScansLinearizableUnlessTheyHaveALevel(t *testing.T) {
 	script := wire.Request{Op: wire.OpCommand}
 	scan := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase}

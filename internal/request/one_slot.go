@@ -7,15 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// OneSlot enforces the rule of the Redis Cluster port: all keys are in one slot of database 0. The first
-// key chooses the slot.
+// OneSlot enforces the rule that applies on the Redis Cluster port: all keys in a request must be
+// in the same slot and in database 0. The first key determines the slot.
 type OneSlot struct {
 	slot   uint16
 	chosen bool
 }
 
-// Add returns an error if a command with stored keys breaks the rule. The keys that SORT finds by a
-// pattern count, too: SORT {shop}ids BY {shop}price_* stays in one slot.
+// Add checks the keys of cmd, which must be in stored form, and returns an error if they violate
+// the rule. The rule also covers the keys that SORT looks up through a pattern. For example, SORT
+// {shop}ids BY {shop}price_* is allowed, because the hash tag keeps it within one slot.
 func (s *OneSlot) Add(cmd Command) error {
 	for key := range cmd.Keys {
 		if !s.Admits(ring.Slot(key)) {
@@ -34,7 +35,8 @@ func (s *OneSlot) Add(cmd Command) error {
 	return nil
 }
 
-// Admits reports whether slot is the chosen one. The first call chooses it.
+// Admits reports whether slot is the request's slot. The first call determines that slot, and so
+// always returns true.
 func (s *OneSlot) Admits(slot uint16) bool {
 	if !s.chosen {
 		s.slot = slot

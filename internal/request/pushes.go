@@ -11,54 +11,60 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// MaxHandover is how long a write waits for a blocked client to fetch its element.
+// MaxHandover is the maximum time that a write waits for a blocked client to fetch its element.
 const MaxHandover = 200 * time.Millisecond
 
 const (
-	// The limits of one generation of RecentPushes.
+	// maxPushedKeys and maxPushedKeyBytes limit the size of one generation in RecentPushes.
 	maxPushedKeys     = 512
 	maxPushedKeyBytes = 16 << 10
-	// pushedKeyBytes is the memory of a pushedKey in a half-empty map.
+	// pushedKeyBytes is the estimated memory used by one pushedKey in a half-full map.
 	pushedKeyBytes = 96
-	// pushLifetimeMs is how long a push counts after its arrival. It allows for a slow commit.
+	// pushLifetimeMs is how long a push is considered recent, measured from its arrival. It is long
+	// enough to allow for a slow commit.
 	pushLifetimeMs = 2000
 	// pushesPerScript is the number of elements that a script is assumed to add to each of its declared keys.
 	pushesPerScript = 16
 )
 
-// RecentPushes has the keys to which one connection has just added elements. Redis serves a blocked client before
-// the writer's next command. Here that client fetches its element with a request of its own, so the DEL in
+// RecentPushes tracks the keys to which one connection has recently added elements.
+//
+// Redis serves a blocked client before it executes the pusher's next command. In VegaDB, the
+// blocked client has to fetch its element with a separate request. To behave like Redis, the DEL in
 //
 //	RPUSH q last; DEL q
 //
-// must wait for it. RecentPushes finds such requests, and no others wait. The zero value is ready to use.
+// must therefore wait until that has happened. RecentPushes identifies such requests, so that no
+// other requests have to wait. The zero value is ready to use.
 type RecentPushes struct {
-	// When newer is full, it replaces older. So the latest pushes are never forgotten. No key is in both.
+	// Keys are kept in two generations. When newer is full, it replaces older, which bounds the
+	// memory without ever discarding the latest pushes. A key is never in both generations.
 	newer, older pushGeneration
-	charged      int // its part of ClientState.BackendBytes
+	charged      int // bytes currently included in ClientState.BackendBytes
 }
 
 type pushGeneration struct {
 	byHash   map[uint64]pushedKey
-	names    []byte // the keys, one after the other, so that a push allocates nothing
-	mostKeys int    // the largest size of byHash, which never frees memory
+	names    []byte // concatenated keys, so that a push does not need to allocate
+	mostKeys int    // peak size of byHash, since a map never frees its memory
 }
 
 func (g *pushGeneration) bytes() int { return g.mostKeys*pushedKeyBytes + cap(g.names) }
 
+// pushedKey summarizes the recent pushes to one key.
 type pushedKey struct {
-	from, to int32  // its name is names[from:to]
-	elements int64  // at most so many were added
-	at       int64  // unix ms of the latest push
-	script   uint32 // the scriptHash of that push; 0: it was a command
-	certain  bool   // it was pushed to, not only written by a script or by a command such as RENAME
+	from, to int32  // the key is pushGeneration.names[from:to]
+	elements int64  // upper bound on the number of elements added
+	at       int64  // time of the latest push, in Unix ms
+	script   uint32 // scriptHash of the latest push, or 0 if it was not a script
+	certain  bool   // set for a real push, as opposed to a possible one by a script or RENAME
 }
 
 var pushSeed = maphash.MakeSeed()
 
 func scriptHash(cmd *Command) uint32 { return uint32(maphash.Bytes(pushSeed, cmd.Args[1])) }
 
-// AtRisk returns copies of the keys from which a request may remove a recently pushed element.
+// AtRisk returns copies of the keys from which r might remove a recently pushed element.
 func (p *RecentPushes) AtRisk(r *Request) (keys [][]byte) {
 	if len(p.newer.byHash)+len(p.older.byHash) == 0 {
 		return nil
@@ -82,8 +88,9 @@ func (p *RecentPushes) AtRisk(r *Request) (keys [][]byte) {
 		if !found {
 			k, found = p.older.byHash[hash]
 		}
-		// Queues such as BullMQ send one script after the other on the same keys. They would all have to wait
-		// if a possible push and a possible removal were enough.
+		// Require stronger evidence than a possible push followed by a possible removal. Otherwise
+		// every request from a job queue such as BullMQ would have to wait, because such queues
+		// send one script after another on the same keys.
 		if found && k.elements > keeps && (certain || k.certain || r.mayCleanUpAfter(k)) {
 			add(key, k)
 		}
@@ -91,8 +98,9 @@ func (p *RecentPushes) AtRisk(r *Request) (keys [][]byte) {
 	return keys
 }
 
-// mayCleanUpAfter reports whether a request is a script with only one key, and not the script that has pushed to
-// it. Native requests do not count, because a proxy would need a further round trip for each of them.
+// mayCleanUpAfter reports whether r looks like a script that cleans up after the push k. This is
+// assumed for a script that has exactly one key and differs from the script that pushed. Native
+// requests are excluded, because each of them would cost a proxy an additional round trip.
 func (r *Request) mayCleanUpAfter(k pushedKey) bool {
 	if r.Form != Single || !r.Ordered() || !r.FirstSpec().IsScript() {
 		return false
@@ -101,8 +109,8 @@ func (r *Request) mayCleanUpAfter(k pushedKey) bool {
 	return keys.Len() == 1 && scriptHash(&r.Commands[0]) != k.script
 }
 
-// Record adds the pushes of a request, and charges their memory to its client. It first forgets atRisk, because the
-// request waits for these keys.
+// Record adds the pushes in r to p, and charges the memory for them to client. It first removes the
+// keys in atRisk, because r already waits for their handover.
 func (p *RecentPushes) Record(r *Request, atRisk [][]byte, client Client) {
 	for _, key := range atRisk {
 		hash := maphash.Bytes(pushSeed, key)
@@ -120,7 +128,7 @@ func (p *RecentPushes) Record(r *Request, atRisk [][]byte, client Client) {
 			for key := range cmd.Keys {
 				p.add(key, push)
 			}
-		case len(cmd.Spec.KeySpecs) > 1 || cmd.Spec.GenericEvents: // it may store a whole collection
+		case len(cmd.Spec.KeySpecs) > 1 || cmd.Spec.GenericEvents: // may store a whole collection
 			if key, ok := cmd.destination(); ok {
 				p.add(key, pushedKey{elements: math.MaxInt32, at: r.Now})
 			}
@@ -132,13 +140,14 @@ func (p *RecentPushes) Record(r *Request, atRisk [][]byte, client Client) {
 	}
 }
 
-// Reset forgets all pushes, and frees their memory.
+// Reset discards all recorded pushes and frees their memory.
 func (p *RecentPushes) Reset(client Client) {
 	client.State().BackendBytes -= p.charged
 	*p = RecentPushes{}
 }
 
-// destination returns the key that a command overwrites: the first one of ZUNIONSTORE, or the last one of RENAME.
+// destination returns the key that a command overwrites, such as the first key of ZUNIONSTORE or
+// the last key of RENAME.
 func (c *Command) destination() (key []byte, ok bool) {
 	specs := c.Spec.KeySpecs
 	keys := c.KeyList()
@@ -172,7 +181,8 @@ func (p *RecentPushes) add(key []byte, push pushedKey) {
 	g.mostKeys = max(g.mostKeys, len(g.byHash))
 }
 
-// makeRoom prepares the newer generation for another key.
+// prepareAdd ensures that the newer generation can hold another key, rotating the generations if it
+// is full.
 func (p *RecentPushes) makeRoom() {
 	g := &p.newer
 	if len(g.byHash) == maxPushedKeys || len(g.names) > maxPushedKeyBytes {
@@ -198,9 +208,10 @@ func (r *Request) removesAllKeys() bool {
 	return r.Query != nil && r.Query.Code == wire.OpFlush
 }
 
-// EachRemoval calls visit for each declared key that may lose elements if it has more than keeps. certain is false
-// for a script, and for a command that usually adds data, such as SET. A blocking command does not count, because
-// it queues behind the other blocked clients.
+// EachRemoval calls visit for each declared key from which r may remove elements. The key loses
+// elements only if it has more than keeps of them. certain is false for scripts, and for commands
+// that usually add data, such as SET. Blocking commands are skipped, because they queue behind the
+// other blocked clients.
 func (r *Request) EachRemoval(visit func(key []byte, keeps int64, certain bool)) {
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
@@ -214,7 +225,7 @@ func (r *Request) EachRemoval(visit func(key []byte, keeps int64, certain bool))
 		if spec.Keeps != nil {
 			keeps = spec.Keeps(cmd.Args)
 		} else if spec.Pushes != command.NoPush {
-			n-- // the destination
+			n-- // skip the destination key
 		}
 		certain := !spec.IsScript() && spec.Flags&command.FlagDenyOOM == 0
 		for k := 0; k < n && keeps < math.MaxInt32; k++ {

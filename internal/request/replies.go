@@ -7,10 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// The functions of this file look into RESP replies that are already encoded: those of other nodes, and those of
-// the commands of a transaction.
+// This file contains helpers for inspecting RESP replies that have already been encoded, such as
+// replies from other nodes and the replies to the commands in a transaction.
 
-// ErrorCode returns the first word of an error reply; "" for any other reply.
+// ErrorCode returns the first word of an error reply, or "" if the reply is not an error.
 func ErrorCode(reply []byte) string {
 	if CountError(reply) == 0 {
 		return ""
@@ -20,7 +20,7 @@ func ErrorCode(reply []byte) string {
 	return cmp.Or(string(code), "ERR")
 }
 
-// CountError returns 1 for an error reply, otherwise 0.
+// CountError returns 1 if reply is an error, and 0 otherwise.
 func CountError(reply []byte) uint64 {
 	if len(reply) > 0 && reply[0] == '-' {
 		return 1
@@ -28,20 +28,20 @@ func CountError(reply []byte) uint64 {
 	return 0
 }
 
-// ErrorExcerpt returns a copy of the start of an error reply, for the statistics.
+// ErrorExcerpt returns a copy of the beginning of an error reply, for use in statistics.
 func ErrorExcerpt(reply []byte) []byte {
 	const maxBytes = 200
 	return bytes.Clone(reply[:min(len(reply), maxBytes)])
 }
 
-// IsNull reports whether a reply is null, in any of its forms.
+// IsNull reports whether reply is null, in any of the RESP2 or RESP3 encodings.
 func IsNull(reply []byte) bool {
 	r, _, ok := resp.CutReply(reply)
 	return ok && r.Null
 }
 
-// Elements returns the elements of a reply that is an array. ok is false for any other reply, and if the
-// array does not have n elements. A negative n accepts any number.
+// Elements splits an array reply into its encoded elements. ok is false if reply is not an array,
+// or if it does not have exactly n elements. A negative n accepts an array of any length.
 func Elements(reply []byte, n int) (elements [][]byte, ok bool) {
 	head, rest, ok := resp.CutReply(reply)
 	isArray := ok && head.Kind == '*' && !head.Null
@@ -59,7 +59,7 @@ func Elements(reply []byte, n int) (elements [][]byte, ok bool) {
 	return elements, len(rest) == 0
 }
 
-// Array is the reverse of Elements.
+// Array is the inverse of Elements.
 func Array(elements [][]byte) []byte {
 	var w resp.Writer
 	w.Array(len(elements))

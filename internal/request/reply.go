@@ -10,89 +10,100 @@ import (
 
 // Reply is the result of a Request.
 type Reply struct {
-	// W takes the reply in RESP, including the errors of commands. For a native operation it takes
-	// the body of the frame. The Backend appends to W.Buf.
+	// W receives the RESP reply, including any errors returned by commands. For a native operation,
+	// it receives the frame body. The backend appends to W.Buf.
 	W *resp.Writer
-	// Err is set if the request was not executed, or if its outcome is unknown. W then has nothing of
-	// this reply. See RESPError and StatusOf.
+	// Err is set if the request was not executed or its outcome is unknown. In that case, W
+	// contains no part of this reply. Use RESPError or StatusOf to convert the error for the
+	// client.
 	Err error
-	// Position is the position in this node's log of the newest write that the reply shows. The reply must not be
-	// sent before the log is safe up to there.
+	// Position is the position in this node's log of the newest write that the reply reflects. The
+	// reply must not be sent until the log is safe up to that position.
 	Position uint64
-	// Hits and Misses count the keys that reads have found, and not found.
+	// Hits and Misses count the keys that reads found and did not find.
 	Hits, Misses uint32
-	// Head is the header of a native reply, without ID and epoch. Only Version is set for RESP: the
-	// highest version that the request has written.
+	// Head is the header for a native reply, without its ID and epoch. For a RESP request, only
+	// Version is set, and it holds the highest version that the request wrote.
 	Head wire.Response
-	// Script is the digest of the last script that the request has sent as source, for the slow log.
+	// Script is the digest of the last script whose source the request included. It is used by the
+	// slow log.
 	Script string
 
-	// The other fields are for a deferred reply.
+	// The remaining fields are used only for deferred replies.
 
-	// Step completes the reply on the connection's goroutine, after Done. It may be nil.
+	// Step, if not nil, finishes the reply on the connection's goroutine after Done has been
+	// called.
 	Step Step
-	// InOrder delays Step until the earlier replies are in the output, and the output can take more. W is then
-	// the output itself. So a waiting read needs no memory for its values.
+	// InOrder delays Step until all earlier replies are in the output and the output can accept
+	// more. W is then the output buffer itself, so a waiting read does not need any memory for its
+	// values.
 	InOrder bool
-	// Memory is charged to the connection until the reply is in the output, beside the request's own
-	// bytes. It must be set before Execute returns.
+	// Memory is the number of bytes to charge to the connection, in addition to the size of the
+	// request, until the reply is in the output. It must be set before Execute returns.
 	Memory int
-	// Waited is set if the request has waited for keys. That time is not part of its latency.
+	// Waited is set if the request blocked waiting for keys. That time does not count toward its
+	// latency.
 	Waited bool
-	// Runs is zero if another node has executed the request.
+	// Runs describes the execution for the slow log. It is zero if another node executed the
+	// request.
 	Runs Runs
-	// Charged is the part of W that ChargeOutput has charged.
+	// Charged is the number of bytes of W that have been charged with Client.ChargeOutput.
 	Charged int
-	// Pooled is set if W.Buf is from package buffers and the Backend keeps no reference to it. The session then returns
-	// it to the pool when the reply is in the output.
+	// Pooled is set if W.Buf came from package buffers and the backend keeps no reference to it.
+	// The session then returns the buffer to the pool once the reply is in the output.
 	Pooled bool
 	// Owner is set by Client.Defer.
 	Owner interface{ Deliver() }
 }
 
-// Runs tells the slow log how a request was executed. For the rest of its duration, the request has waited.
+// Runs records how often and for how long a request ran, for the slow log. The rest of the
+// request's duration was spent waiting.
 type Runs struct {
-	Count int           // above 1 if it had to run again, for example after a conflict
-	Time  time.Duration // of all runs together; steps that are always short are not measured
+	Count int           // more than 1 if it was rerun, for example after a conflict
+	Time  time.Duration // total for all runs, excluding steps that are always short
 }
 
 // Step is the part of a pending request that runs on the connection's goroutine.
 type Step interface {
-	// Resume completes out. If it returns false, the Backend calls Done once more. now is in unix ms.
+	// Resume attempts to finish out. If it returns false, the backend will call Done again later.
+	// now is in Unix ms.
 	Resume(out *Reply, now int64) (complete bool)
 }
 
-// Done passes a deferred reply to the connection's goroutine. It is safe for concurrent use, and
-// does not block. Afterwards only Step may use the reply.
+// Done passes a deferred reply back to the connection's goroutine. It is safe for concurrent use
+// and does not block. After the call, only Step may access the reply.
 func (r *Reply) Done() { r.Owner.Deliver() }
 
-// SmallReplyBytes is the size up to which a deferred reply needs no charge, because the charge for its request
-// includes it.
+// SmallReplyBytes is the size up to which a deferred reply is not charged separately, because the
+// charge for its request already covers it.
 const SmallReplyBytes = 1 << 10
 
-// PromptReplyBytes is the size up to which a read is never delayed for lack of buffers.
+// PromptReplyBytes is the reply size up to which a read is never delayed by a shortage of buffer
+// memory.
 const PromptReplyBytes = 16 << 10
 
-// MaxBufferWait is how long a request waits for buffers before it fails without having been
-// executed. Clients that read nothing are closed much earlier, so only slow readers cause that.
+// MaxBufferWait is how long a request waits for buffer memory before it fails without being
+// executed. Clients that have stopped reading are disconnected much sooner, so only clients that
+// read slowly can cause this.
 const MaxBufferWait = 30 * time.Second
 
-// Charge counts a large deferred reply against buffer-limit. Many of them can exist before the first
-// one is sent.
+// Charge counts a large deferred reply against buffer-limit. This is necessary because many such
+// replies can accumulate before the first one is sent.
 func (r *Reply) Charge(client Client) {
 	if len(r.W.Buf) > SmallReplyBytes {
 		client.ChargeOutput(&r.Charged, cap(r.W.Buf))
 	}
 }
 
-// ListingFits reports whether the buffers can hold the reply of a listing now.
+// ListingFits reports whether there is currently enough buffer memory for a key listing of the
+// given size.
 func ListingFits(client Client, bytes int) bool {
 	return bytes <= PromptReplyBytes || !client.ReplyMustWait(bytes)
 }
 
-// ChargeListing is Charge for the reply of a request that has changed nothing and whose size was
-// not known in advance, such as KEYS. If the buffers are full, it replaces a large reply with
-// an error, unless the reply is the page of a scan, which has checked ListingFits while it grew.
+// ChargeListing is like Charge, but for a read-only request whose reply size was not known in
+// advance, such as KEYS. If the buffers are full, it replaces a large reply with ErrBuffersFull.
+// Scan pages are exempt, because a scan checks ListingFits as its page grows.
 func (r *Reply) ChargeListing(client Client, isScan bool) {
 	if !isScan && !ListingFits(client, len(r.W.Buf)) {
 		r.W.Buf = nil
@@ -101,18 +112,20 @@ func (r *Reply) ChargeListing(client Client, isScan bool) {
 	r.Charge(client)
 }
 
-// MarkUnrecorded tells a native client that the partition has not stored this reply under the idempotency key. So
-// the reply holds only for this attempt, and another attempt may have written.
+// MarkUnrecorded tells a native client that the partition did not store this reply under the
+// request's idempotency key. The reply then describes only this attempt, and another attempt may
+// have modified data.
 func (r *Reply) MarkUnrecorded() { r.Head.Flags |= wire.ReplyRetryAfter }
 
-// BeginLimit sets the size limit of the next reply in w, in bytes. It holds until EndLimit. account
-// may be nil.
+// BeginLimit limits the next reply written to w to the given number of bytes. The limit applies
+// until EndLimit is called. account may be nil.
 func BeginLimit(w *resp.Writer, l *resp.Limit, bytes int64, account resp.Account) {
 	*l = resp.Limit{Bytes: int(max(bytes, 0)), Account: account}
 	w.BeginLimit(l)
 }
 
-// EndLimit replaces a reply that has exceeded its limit with an error.
+// EndLimit removes the limit set by BeginLimit. If the reply exceeded the limit, or the account
+// could not provide the memory, it writes an error in place of the reply.
 func EndLimit(w *resp.Writer, l *resp.Limit) {
 	size, complete := w.EndLimit()
 	switch {
@@ -124,18 +137,19 @@ func EndLimit(w *resp.Writer, l *resp.Limit) {
 	}
 }
 
-// Window limits the number of pending requests of one connection. All their replies may be in memory
-// at the same time, and their sizes are not known in advance. So the limit depends on the sizes of
-// earlier replies.
+// Window limits the number of pending requests on one connection. The replies to all pending
+// requests may be in memory at the same time, and their sizes are not known in advance, so the
+// limit is based on the sizes of earlier replies.
 type Window struct {
-	// Allowed grows by one with every reply. So it doubles in each round trip while the whole window is used,
-	// like the slow start of TCP.
+	// Allowed increases by one with every reply. While the window is fully used, it therefore
+	// doubles with each round trip, as in TCP slow start.
 	Allowed int
 	// Largest is the size of the largest recent reply, in bytes.
 	Largest int
 }
 
-// Note records the size of a reply. The effect of a large reply decreases with each later one.
+// Record updates the window for a reply of the given size. The influence of a large reply decays
+// with each subsequent reply.
 func (w *Window) Note(bytes int) {
 	w.Largest = max(bytes, w.Largest-w.Largest/64)
 	w.Widen()
@@ -147,8 +161,8 @@ func (w *Window) Widen() {
 	w.Allowed = min(w.Allowed+1, most)
 }
 
-// Size returns how many requests may be pending: at most most, and so few that their replies fit
-// into budget bytes.
+// Size returns the number of requests that may be pending. The result does not exceed limit, and is
+// small enough that the expected replies fit in budget bytes.
 func (w *Window) Size(most int, budget int64) int {
 	most = min(most, w.Allowed)
 	if w.Largest > 0 {

@@ -10,11 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Package auth decides what a user may do. This file asks it for each kind of request.
+// This file checks permissions for each kind of request. The access rules themselves are
+// implemented in package auth.
 
-// Check returns an error if the caller may not run a command, or if its arguments are too large.
-// Every command passes it or CheckIn, whether it arrives alone, in a transaction or in a script.
-// maxValue is the setting max-value-bytes.
+// Check returns an error if the caller is not allowed to run a command, or if the command's
+// arguments are too large. Every command goes through either Check or CheckIn, whether it is sent
+// on its own, in a transaction or from a script. maxValue is the value of the max-value-bytes
+// setting.
 func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error {
 	if spec.Kind == command.KindEngine && writesToStandby(spec, args) && !r.Rights().MayAdmin() {
 		return r.User.Deny(spec.FullName(), auth.Administer)
@@ -22,7 +24,9 @@ func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error
 	if r.User != nil && !r.User.AllowsOnFastPath(spec, args) {
 		db := r.Database
 		if r.Form == Transaction || r.Form == AllOrNothing {
-			db = auth.AnyDatabase // a SELECT may come first, so the command is checked again when it runs
+			// An earlier SELECT in the transaction may change the database, so the command is
+			// checked again when it runs.
+			db = auth.AnyDatabase
 		}
 		if err := r.User.Authorize(spec, args, db); err != nil {
 			return err
@@ -31,7 +35,8 @@ func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error
 	return spec.Validate(args, maxValue)
 }
 
-// CheckAt is Check for a backend. It also refuses a command that is too new for the cluster.
+// CheckAt is the variant of Check that backends use. It also rejects a command that requires a
+// newer cluster version.
 func (r *Request) CheckAt(version *clusterversion.Gate, cmd *Command, maxValue int64) error {
 	if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
 		return err
@@ -39,7 +44,7 @@ func (r *Request) CheckAt(version *clusterversion.Gate, cmd *Command, maxValue i
 	return cmd.Spec.CheckVersion(cmd.Args, version.Current(), version)
 }
 
-// CheckIn is Request.Check for a command that runs while the database db is selected.
+// CheckIn is like Request.Check, but for a command that runs with database db selected.
 func (c *Caller) CheckIn(db int, spec *command.Spec, args [][]byte, maxValue int64) error {
 	if c.User != nil && !c.User.AllowsOnFastPath(spec, args) {
 		if err := c.User.Authorize(spec, args, db); err != nil {
@@ -49,26 +54,29 @@ func (c *Caller) CheckIn(db int, spec *command.Spec, args [][]byte, maxValue int
 	return spec.Validate(args, maxValue)
 }
 
-// writesToStandby reports whether a command is one with which a follower writes to a standby. Only an administrator
-// may send these. For example, the ops inside a VEGA REPLAY are not checked one by one.
+// writesToStandby reports whether a command is one that a follower uses to write to a standby.
+// These commands require administrator permissions, because they bypass other checks. For example,
+// the ops inside a VEGA REPLAY are not authorized individually.
 func writesToStandby(spec *command.Spec, args [][]byte) bool {
 	restoresFunctions := len(args) == 4 && spec.Tag == command.TagFunctionRestore
 	return spec.Tag == command.TagVegaReplay || (restoresFunctions && bytes.EqualFold(args[3], []byte("replay")))
 }
 
-// Rights returns the caller's user, or one with all rights if the caller needs no checks.
+// Permissions returns the caller's user, or an unrestricted user if no permission checks are
+// needed.
 func (c *Caller) Rights() *auth.User { return cmp.Or(c.User, auth.Everybody()) }
 
-// MayGet reports whether the caller may read a stored key with a native GET.
+// MayGet reports whether the caller may read the given stored key with a native GET.
 func (c *Caller) MayGet(key []byte) bool { return c.User == nil || c.User.MayOnKey(auth.Get, key, 0) }
 
-// MayExecute reports whether the caller has the rights for a native operation on a key.
+// MayExecute reports whether the caller has permission to execute a native operation on a key.
 func (c *Caller) MayExecute(op *Op) bool { return c.User == nil || mayExecute(c.User, op) }
 
-// Deny returns the error for an op that MayGet or MayExecute has refused.
+// Deny returns the error for an op that MayGet or MayExecute has rejected.
 func (c *Caller) Deny(op *Op) error { return c.User.DenyKey(NameOf(op.Code), op.Key) }
 
-// NameOf returns the name of a native operation in refusals and logs, such as "native.PUT".
+// NameOf returns the name of a native operation as it appears in permission errors and logs, such
+// as "native.PUT".
 func NameOf(op wire.Op) string { return "native." + op.Name() }
 
 func mayExecute(user *auth.User, op *Op) bool {
@@ -83,12 +91,13 @@ func mayExecute(user *auth.User, op *Op) bool {
 	return user.MayOnKey(action, op.Key, more)
 }
 
-// ActionOf returns what a native operation counts as. Those that it does not list need an administrator.
+// ActionOf returns the ACL action that a native operation is checked against. Operations that are
+// not listed here require administrator permissions.
 func ActionOf(op wire.Op) auth.Action {
 	switch op {
 	case wire.OpGet, wire.OpGetBatch, wire.OpWatch:
 		return auth.Get
-	case wire.OpHistory: // it shows values of all types
+	case wire.OpHistory: // reveals values of all types
 		return auth.Dump
 	case wire.OpPut, wire.OpWriteBatch:
 		return auth.Set
@@ -116,8 +125,8 @@ func ActionOf(op wire.Op) auth.Action {
 	return auth.Administer
 }
 
-// ScanShows reports whether a native SCAN with these flags may show an entry to a user. typed is set if
-// the value is not a string.
+// ScanShows reports whether a native SCAN with the given flags may return an entry to user. typed
+// is true if the entry's value is not a string.
 func ScanShows(user *auth.User, flags uint8, key []byte, typed bool) bool {
 	switch {
 	case flags&wire.ScanKeysOnly != 0:
@@ -128,7 +137,8 @@ func ScanShows(user *auth.User, flags uint8, key []byte, typed bool) bool {
 	return user.MayOnKey(auth.Get, key, 0)
 }
 
-// authorizeWatch returns an error unless a user may read all keys that a native WATCH or HISTORY can show.
+// authorizeWatch returns an error unless user may read every key that a native WATCH or HISTORY
+// request could reveal.
 func authorizeWatch(user *auth.User, op wire.Op, key []byte, isPrefix bool) error {
 	switch {
 	case user == nil:
@@ -141,12 +151,13 @@ func authorizeWatch(user *auth.User, op wire.Op, key []byte, isPrefix bool) erro
 	return nil
 }
 
-// MayStillWatch checks a client's right to a key or prefix again, after its native WATCH or HISTORY has waited.
+// MayStillWatch rechecks a client's permission to read a key or prefix after its native WATCH or
+// HISTORY request has waited, since the permissions may have changed in the meantime.
 func MayStillWatch(client Client, op wire.Op, key []byte, isPrefix bool) error {
 	return authorizeWatch(client.PresentUser(), op, key, isPrefix)
 }
 
-// AuthorizeMemoryScan returns an error unless a user may list keys and ask for their sizes.
+// AuthorizeMemoryScan returns an error unless user may both list keys and query their memory usage.
 func AuthorizeMemoryScan(user *auth.User) error {
 	for _, action := range []auth.Action{auth.Scan, auth.MemoryUsage} {
 		if !user.May(action) {

@@ -11,34 +11,40 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// The FT.* commands name an index instead of keys. Any node can execute a query. The other commands run where the
-// definitions of the selected database are, as if they named that key. Only the definition of an index tells which
-// keys a command is about, so a proxy sends the user's rights along, and the database:
+// FT.* commands name an index instead of keys, so they need special routing. Any node can execute a
+// query. The other FT.* commands are routed as if they named the key that stores the selected
+// database's index definitions.
+//
+// A proxy cannot authorize these commands, because only the index definition determines which keys
+// they cover. It therefore forwards the user's permissions and the selected database along with the
+// command:
 //
 //	VEGA AS rules 3 shop 10.0.0.7:50112 "~shop:* +@search" SELECT 3 FT.SEARCH products *
 
-// ErrSearchInMulti is shared, so never change it.
+// ErrSearchInMulti is returned for an FT.* command inside a transaction. It must not be modified.
 var ErrSearchInMulti = resp.Err(
 	"FT.* commands are not allowed inside a transaction (in redis-py, use pipeline(transaction=False))")
 
-// ErrSearchIncomplete is shared, too.
+// ErrSearchIncomplete is returned if a search could not cover all partitions in time. It must not
+// be modified.
 var ErrSearchIncomplete = resp.Err(
 	"Timeout limit was reached: the search could not cover all partitions; see vega-client cluster status")
 
-// DeletesDocuments reports whether a command is FT.DROPINDEX with DD, or FT.DROP without KEEPDOCS.
+// DeletesDocuments reports whether the command deletes an index's documents, which is the case for
+// FT.DROPINDEX with DD and for FT.DROP without KEEPDOCS.
 func (c *Command) DeletesDocuments() bool {
 	switch c.Spec.Tag {
 	case command.TagFTDropIndex:
 		return len(c.Args) == 3 && resp.EqualFold(c.Args[2], "dd")
-	case command.TagFTDrop: // old clients send an empty argument in place of KEEPDOCS
+	case command.TagFTDrop: // older clients send an empty argument when they omit KEEPDOCS
 		return len(c.Args) == 2 || (len(c.Args) == 3 && len(c.Args[2]) == 0)
 	}
 	return false
 }
 
-// AuthorizeIndex returns an *auth.Denial unless the caller may run the request's FT.* command on an index with
-// these prefixes. A count or a score reveals something about every document, so the caller must be allowed to read
-// all keys that the index could contain.
+// AuthorizeIndex returns an *auth.Denial unless the caller may run the request's FT.* command on an
+// index with the given key prefixes. Even a count or a score reveals information about every
+// document, so the caller must be allowed to read all keys that the index could contain.
 func (r *Request) AuthorizeIndex(prefixes []string) error {
 	cmd := &r.Commands[0]
 	use := auth.UseRead
@@ -53,11 +59,13 @@ func (r *Request) AuthorizeIndex(prefixes []string) error {
 	return nil
 }
 
-// CursorReadID is an option that a proxy adds to FT.CURSOR, with an idempotency key. The proxy repeats a read whose
-// reply is lost, and must then get the same page again.
+// CursorReadID is the name of an option that a proxy adds to FT.CURSOR to pass an idempotency key.
+// If a reply is lost and the proxy retries the read, the key ensures that it receives the same page
+// again.
 const CursorReadID = "READID"
 
-// WrapSearch returns the envelope of an FT.* command. address is that of the client.
+// WrapSearch returns the VEGA AS envelope for the request's FT.* command. address is the client's
+// address.
 func (r *Request) WrapSearch(address string) [][]byte {
 	selection := resp.Args("select", strconv.Itoa(r.Database))
 	args := slices.Concat(selection, r.Commands[0].Args)

@@ -8,18 +8,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// maxUsedKeysBytes limits a list of used keys, so that it fits into the frame beside any reply.
+// maxUsedKeysBytes is the maximum size of a list of used keys. It ensures that the list fits in a
+// frame together with any reply.
 const maxUsedKeysBytes = 256 << 10
 
-// UsedKeys is the Tracker of a job that a proxy has sent for a client with a cache (the flag
-// wire.CommandUsedKeys). The keys return to the proxy as one more RESP value after the reply:
+// UsedKeys is a Tracker that collects the keys used by a job. A proxy requests it with
+// wire.CommandUsedKeys when it forwards a job for a client that uses client-side caching. The keys
+// are returned to the proxy as an additional RESP value after the reply:
 //
-//	[[key that was read ...] [key that was written, index of its log entry ...]]
+//	[[read key ...] [written key, log index of the write ...]]
 type UsedKeys struct {
 	mu      sync.Mutex
 	read    map[string]struct{}
 	written map[string]uint64
-	bytes   int // if it exceeds maxUsedKeysBytes, the list is incomplete
+	bytes   int // the list is incomplete if this exceeds maxUsedKeysBytes
 }
 
 // NewUsedKeys returns an empty list.
@@ -27,7 +29,8 @@ func NewUsedKeys() *UsedKeys {
 	return &UsedKeys{read: map[string]struct{}{}, written: map[string]uint64{}}
 }
 
-// grow adds the size of a key, and reports whether the list may still take it. The caller holds u.mu.
+// grow adds the size of key to the total, and reports whether the list is still within its limit.
+// The caller must hold u.mu.
 func (u *UsedKeys) grow(key []byte) bool {
 	const overhead = 40
 	u.bytes += len(key) + overhead
@@ -59,7 +62,7 @@ func (u *UsedKeys) Wrote(key []byte, index uint64) {
 	}
 }
 
-// AppendTo appends the list. It appends null if the list is incomplete.
+// AppendTo writes the list to w, or null if the list is incomplete.
 func (u *UsedKeys) AppendTo(w *resp.Writer) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -76,8 +79,8 @@ func (u *UsedKeys) AppendTo(w *resp.Writer) {
 	}
 }
 
-// ReportUsedKeys passes the result of UsedKeys.AppendTo to a Tracker. Without a valid list, any key
-// may have been used.
+// ReportUsedKeys parses a list written by UsedKeys.AppendTo and reports its keys to a Tracker. If
+// the list is missing or malformed, it reports that any key may have been used.
 func ReportUsedKeys(list []byte, to Tracker) {
 	valid := true
 	next := func() (r resp.Reply) {
@@ -90,7 +93,7 @@ func ReportUsedKeys(list []byte, to Tracker) {
 		head := next()
 		return head.Following()
 	}
-	length() // of the outer array
+	length() // skip the header of the outer array
 	for range length() {
 		if key := next(); valid {
 			to.Read(key.Bulk)

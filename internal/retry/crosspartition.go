@@ -6,19 +6,27 @@ import (
 	"time"
 )
 
-// CrossPartitionTTL is how long a script goes directly to the coordinator after it has needed it.
+// CrossPartitionTTL is how long the client keeps sending a script directly to the coordinator after
+// a call of that script needed the coordinator.
 const CrossPartitionTTL = time.Minute
 
-// CrossPartitionScripts remembers the scripts that have used keys of several partitions without declaring
-// them. Their next calls skip the attempt at the leader of their first key. A wrong answer costs only
-// time, so two scripts may share a place. The zero value is ready to use. It is safe for concurrent use.
+// CrossPartitionScripts is a cache of the scripts that recently accessed keys in several partitions
+// without declaring them. Later calls of such a script go straight to the coordinator instead of
+// first trying the leader of the script's first key.
+//
+// The cache is a fixed-size hash table in which colliding scripts overwrite each other. That is
+// acceptable because a wrong result only adds latency. The zero value is ready to use, and the
+// methods are safe for concurrent use.
 type CrossPartitionScripts struct {
-	latestEnd atomic.Int64 // of all places, in unix seconds
-	// A place has the checksum of a script in its high half, and its end in unix seconds in the low half.
+	// latestExpiry is the expiration time of the newest entry, in Unix seconds.
+	latestEnd atomic.Int64
+	// Each entry packs a script's checksum into its high 32 bits and its expiration time, in Unix
+	// seconds, into its low 32 bits.
 	places [512]atomic.Uint64
 }
 
-// Add remembers a script for CrossPartitionTTL. name is its source, its digest or the name of its function.
+// Add caches a script for CrossPartitionTTL. The name is the script's source, its digest, or a
+// function name.
 func (c *CrossPartitionScripts) Add(name []byte, nowMs int64) {
 	sum := crc32.ChecksumIEEE(name)
 	end := (nowMs + CrossPartitionTTL.Milliseconds()) / 1000
@@ -26,7 +34,7 @@ func (c *CrossPartitionScripts) Add(name []byte, nowMs int64) {
 	c.latestEnd.Store(end)
 }
 
-// Has reports whether a script is remembered.
+// Has reports whether the script is in the cache and has not expired.
 func (c *CrossPartitionScripts) Has(name []byte, nowMs int64) bool {
 	now := nowMs / 1000
 	if now >= c.latestEnd.Load() {

@@ -1,41 +1,43 @@
-// Package retry is the retry policy of the client. It decides to which node a request goes, whether and
-// when it is repeated after a failure, and whether the outcome of a write is known.
+// Package retry implements the client's retry policy. It decides which node receives a request,
+// whether and when a failed request is retried, and whether the outcome of a write is known.
 //
-// Package client applies these rules with goroutines and sockets.
+// The package only makes decisions. Package client performs the I/O and calls it at each step:
 //
-//	s.Retriable(request, open)            // an attempt has failed: may there be another one?
-//	s.Next(elsewhere, hint, random)       // yes: after which pause, and with which preparation
-//	p.Pick(relaxed, &rotation, random, health) // which node to use
-//	s.Resend(request, session, keeps, now) // is it safe to send the request to this node?
-//	s.Unknown(request)                    // after the last attempt: may it have taken effect?
+//	s.Retriable(request, open)                         // an attempt failed: is a retry allowed?
+//	s.Next(elsewhere, hint, random)                    // if so, how long to wait and what to do first
+//	p.Pick(relaxed, &rotation, random, health)         // which node to use
+//	s.Resend(request, session, hasSessions, ages, now) // is it safe to send the request there?
+//	s.Unknown(request)                                 // at the end: could it have taken effect?
 //
-// Example: a client sends INCREMENT and the connection breaks before the reply. The write may have been
-// executed. The client repeats it with the same session and sequence number (an idempotency key), so the
-// server applies it only once.
+// For example, suppose that a client sends INCREMENT and the connection breaks before the reply
+// arrives. The server may already have executed the write. The client retries it with the same
+// session and sequence number, which together act as an idempotency key, so the server applies it
+// only once.
 //
 // # Files
 //
-//   - outcome.go: how an attempt ends, and the properties of a request that matter here.
-//   - state.go: the history of a request, and the decisions that follow from it.
-//   - pause.go: exponential backoff with jitter.
+//   - outcome.go: the possible outcomes of an attempt, and the request properties that affect
+//     retries.
+//   - state.go: the retry state of a request, and the decisions based on it.
+//   - pause.go: the bounds for exponential backoff with jitter.
 //   - session.go: client sessions and the sequence numbers of their writes.
-//   - partition.go: the leader and the replicas of a partition.
-//   - crosspartition.go: the scripts that go directly to the coordinator.
+//   - partition.go: the client's view of a partition's leader and replicas.
+//   - crosspartition.go: a cache of the scripts that should be sent directly to the coordinator.
 //
 // # Invariants
 //
-//   - If an attempt of a write may have been executed, the write is repeated only with the same session and
-//     number, only to a server that supports sessions, and only while the server still remembers the session
-//     ([Ages].Repeat).
-//   - [State].MayHaveExecuted, once set, stays set. Only a definite reply ([Decides]) makes the outcome of such a
-//     write known.
-//   - Each sequence number is used for one write. The acknowledged mark (a watermark) never passes a number
-//     that is not released.
-//   - The number of further attempts is limited, except after replies that say that nothing was executed:
-//     then attempts continue until the caller's deadline.
-//   - A topology that is older than the latest known leader does not replace that leader.
+//   - A write that may have been executed is retried only with the same session and sequence
+//     number, only on a server that supports sessions, and only while the server is certain to
+//     still have the session ([Ages].Retry).
+//   - [State].MayHaveExecuted is never cleared. Once it is set, only a reply that carries the
+//     result of the write (see [Decides]) makes the outcome known.
+//   - Each sequence number identifies exactly one write. A session's acknowledged watermark never
+//     advances past a number that has not been released.
+//   - The number of retries is limited, except after replies that guarantee that nothing was
+//     executed. In that case the client retries until the caller's deadline.
+//   - A stale topology never replaces a leader that the client learned about more recently.
 //
-// The package has no goroutines, locks, sockets, clocks or random sources: the current time and random
-// numbers are arguments. Only [Partition.Leader], [Partition.Pick], [Partition.Elsewhere] and
-// [CrossPartitionScripts] are safe for concurrent use.
+// The package does not use goroutines, locks, sockets, clocks or random sources. Callers pass in
+// the current time and random numbers. Only [Partition.Leader], [Partition.Pick],
+// [Partition.Elsewhere] and [CrossPartitionScripts] are safe for concurrent use.
 package retry

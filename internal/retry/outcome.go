@@ -2,22 +2,22 @@ package retry
 
 import "github.com/prakashpandey/vegadb/internal/protocol/wire"
 
-// Outcome is how an attempt has ended.
+// Outcome describes how one attempt to send a request ended.
 type Outcome uint8
 
 const (
 	Untried      Outcome = iota
-	Replied              // the server has replied, or its reply is known in advance
-	LostUnsent           // the connection failed or did not exist, and the request was certainly not sent
-	LostSent             // the connection failed after the request, or a part of it, may have been sent
-	Stalled              // sent on a connection that no longer answers, and moved to another
-	TimedOut             // deadline passed before it was sent
-	TimedOutSent         // deadline passed after it was sent
-	Canceled             // cancelled by the caller before it was sent
-	CanceledSent         // cancelled by the caller after it was sent
+	Replied              // the server replied, or its reply is known in advance
+	LostUnsent           // the connection was missing or failed before anything was sent
+	LostSent             // the connection failed, and some of the request may have been sent
+	Stalled              // sent on an unresponsive connection, then moved to another one
+	TimedOut             // the deadline passed before the request was sent
+	TimedOutSent         // the deadline passed after the request was sent
+	Canceled             // the caller canceled the request before it was sent
+	CanceledSent         // the caller canceled the request after it was sent
 )
 
-// Unanswered reports whether the request may have been executed without a reply.
+// Unanswered reports whether the request may have reached the server even though no reply arrived.
 func (o Outcome) Unanswered() bool {
 	switch o {
 	case LostSent, Stalled, TimedOutSent, CanceledSent:
@@ -26,31 +26,32 @@ func (o Outcome) Unanswered() bool {
 	return false
 }
 
-// Lost reports whether the attempt ended because of the connection.
+// Lost reports whether the attempt failed because of a connection problem.
 func (o Outcome) Lost() bool { return o == LostUnsent || o == LostSent || o == Stalled }
 
-// Request contains the properties of a request that matter for retries.
+// Request holds the properties of a request that determine whether it can be retried.
 type Request struct {
-	Writes   bool // it may change data or settings
-	Numbered bool // it is a write of a session, so the server recognizes a repetition
-	Own      bool // the session belongs to this client, which may replace it by another
-	Stays    bool // it must go to this node
-	Pinned   bool // it must go over this connection
+	Writes   bool // may change data or settings
+	Numbered bool // has a session and sequence number, so the server can detect a retry
+	Own      bool // the session belongs to this client, which is free to replace it
+	Stays    bool // cannot be redirected to another node
+	Pinned   bool // cannot be moved to another connection
 }
 
-// Repeatable reports whether the request may be repeated even if it may have been executed: it only reads,
-// or its session prevents that it takes effect twice.
+// Idempotent reports whether the request is safe to retry even if it may already have been
+// executed. That is true for reads, and for writes whose session prevents them from taking effect
+// twice.
 func (r Request) Repeatable() bool { return !r.Writes || r.Numbered }
 
-// Decides reports whether a status contains the result of an executed write. Other statuses are reasons why
-// it was not executed.
+// Decides reports whether status s is the result of executing a write. Every other status explains
+// why the server has no result to return.
 func Decides(s wire.Status) bool {
 	return s < wire.InvalidArgument || s == wire.WrongType || s == wire.NotInteger || s == wire.Overflow
 }
 
-// Permanent reports whether another connection to the same address would probably be refused in the same
-// way. In a cluster, a node of another cluster is not a permanent error: it may have taken over an old
-// address.
+// Permanent reports whether a new connection to the same address would probably be rejected with
+// the same status. For a cluster client, reaching a node of a different cluster is not a permanent
+// error, because that node may simply have taken over an old address.
 func Permanent(s wire.Status, clustered bool) bool {
 	switch s {
 	case wire.Unauthenticated, wire.PermissionDenied, wire.UnsupportedVersion:

@@ -2,30 +2,32 @@ package retry
 
 import "sync/atomic"
 
-// Health is the state of a node from the client's point of view.
+// Health is the state of a node as observed by the client.
 type Health uint8
 
 const (
-	Down   Health = iota // there is no connection to it
-	Silent               // replies are missing, and nothing has arrived for a while
+	Down   Health = iota // the client is not connected to the node
+	Silent               // replies are outstanding, and nothing has arrived for a while
 	Well
 )
 
-// Partition is the client's knowledge of the leader and the replicas of one partition. N is the client's
-// type for a node. The health functions must not block.
+// Partition is the client's view of the leader and replicas of one partition. N is the client's
+// node type. The health callbacks passed to its methods must not block.
 //
-// A newer topology replaces the whole Partition. Only the leader is changed in place, when a node redirects
-// the client.
+// When a newer topology arrives, the client replaces the entire Partition. Only the leader is
+// updated in place, when a node redirects the client.
 type Partition[N any] struct {
-	leader   atomic.Pointer[N] // nil: unknown
-	term     uint64            // term of the leader in the topology; 0: unknown
-	moved    bool              // the leader changed after the topology arrived
+	leader   atomic.Pointer[N] // nil if unknown
+	term     uint64            // the leader's term according to the topology, or 0 if unknown
+	moved    bool              // a redirect changed the leader after the topology arrived
 	replicas []*N              // all replicas, including the leader
-	near     []*N              // replicas in the client's zone; all replicas if there are none, or without a zone
+	// near lists the replicas in the client's zone. It lists all replicas if the client has no zone
+	// or the zone has no replica.
+	near []*N
 }
 
-// Set sets the partition from a topology. If the topology has no leader, leader is nil and term is 0. near
-// may be empty.
+// Set initializes the partition from a topology. If the topology does not name a leader, leader is
+// nil and term is 0. The near list may be empty.
 func (p *Partition[N]) Set(leader *N, term uint64, replicas, near []*N) {
 	p.leader.Store(leader)
 	p.term = term
@@ -37,12 +39,13 @@ func (p *Partition[N]) Set(leader *N, term uint64, replicas, near []*N) {
 	}
 }
 
-// KeepNewer keeps the leader from old if the new topology is outdated, because topologies come from many
-// nodes, and some of them are behind. named reports whether a node is in the topology.
+// KeepNewer carries the leader over from old if p was built from a stale topology. This can happen
+// because the client fetches topologies from many nodes, some of which lag behind. The named
+// callback reports whether a node is part of the new topology.
 //
-// A redirect contains a leader without a term. Such a leader is kept against a topology with the old term
-// only while the node is healthy: the redirecting node may have been outdated itself, and its leader may
-// have failed long ago.
+// A redirect names a leader but not its term. If the new topology has the same term as the old one,
+// a leader learned from a redirect is preferred only while that leader is healthy. The redirecting
+// node may itself have been out of date, and the leader that it named may have failed long ago.
 func (p *Partition[N]) KeepNewer(old *Partition[N], named func(*N) bool, health func(*N) Health) {
 	leader := old.leader.Load()
 	if leader == nil || !named(leader) || old.term == 0 {
@@ -59,15 +62,18 @@ func (p *Partition[N]) KeepNewer(old *Partition[N], named func(*N) bool, health 
 // Leader returns the leader, or nil if it is unknown.
 func (p *Partition[N]) Leader() *N { return p.leader.Load() }
 
-// Moved reports whether the leader changed after the topology arrived.
+// Moved reports whether a redirect has changed the leader since the topology arrived.
 func (p *Partition[N]) Moved() bool { return p.moved }
 
-// Pick returns the node for a request. A relaxed read need not go to the leader: it goes to a healthy
-// replica, preferably a near one. Other requests go to the leader, healthy or not. If the leader is
-// unknown, they go to the replicas in turn; rotation counts these attempts of one request. The result is nil if
-// no node is known for the partition. Any node may then have a newer topology.
+// Pick returns the node that a request should be sent to.
 //
-// Pick calls random at most once.
+// A relaxed read is a read that any replica may serve. It goes to a healthy replica, preferably one
+// in the client's zone. All other requests go to the leader, even if the leader is unhealthy. If
+// the leader is unknown, Pick cycles through the replicas that are not down, using rotation as the
+// request's position in that cycle.
+//
+// Pick returns nil if there is no usable node. The caller should then fetch a newer topology from
+// any node. Pick calls random at most once.
 func (p *Partition[N]) Pick(relaxed bool, rotation *uint32, random func() uint64, health func(*N) Health) *N {
 	if !relaxed {
 		if n := p.leader.Load(); n != nil {
@@ -95,7 +101,8 @@ func (p *Partition[N]) pick(relaxed bool, rotation *uint32, random func() uint64
 	return nil
 }
 
-// Replica returns a healthy replica, preferably a near one, or nil if there is none.
+// Replica returns a healthy replica, preferably one in the client's zone, or nil if no replica is
+// healthy.
 func (p *Partition[N]) Replica(random uint64, health func(*N) Health) *N {
 	if n := anyWell(p.near, random, health); n != nil {
 		return n
@@ -103,7 +110,7 @@ func (p *Partition[N]) Replica(random uint64, health func(*N) Health) *N {
 	return anyWell(p.replicas, random, health)
 }
 
-// anyWell returns one of the healthy nodes, or nil if there is none.
+// anyHealthy returns a randomly chosen healthy node, or nil if no node is healthy.
 func anyWell[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 	at := int(below(random, uint64(len(nodes))))
 	for i := range nodes {
@@ -114,33 +121,34 @@ func anyWell[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 	return nil
 }
 
-// Any returns a node for a request that every node can execute: a healthy one if possible, otherwise any.
-// Some of the nodes may be nil.
+// Any picks a node for a request that every node can execute. It prefers healthy nodes but falls
+// back to unhealthy ones. Nil elements of nodes are skipped.
 func Any[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 	if n := anyWell(nodes, random, health); n != nil {
 		return n
 	}
-	return anyWell(nodes, random, func(*N) Health { return Well }) // whatever its health
+	return anyWell(nodes, random, func(*N) Health { return Well }) // ignore health
 }
 
-// Redirect records that a node has redirected the client to another leader, named. named is nil if the node
-// does not know the leader. elsewhere means that there is another node to try immediately; changed means that
-// the known leader has changed.
+// Redirect records that the node from rejected a request and named another node as the leader. If
+// from does not know the leader, named is nil. The result elsewhere reports whether there is
+// another node to try immediately, and changed reports whether the known leader was updated.
 func (p *Partition[N]) Redirect(from, named *N) (elsewhere, changed bool) {
 	switch leader := p.leader.Load(); {
-	case named == from: // the node contradicts itself
+	case named == from: // the node claims to be the leader but rejected the request
 		return false, false
 	case named == leader:
-		return named != nil, false // another request was redirected already
+		return named != nil, false // another request already received this redirect
 	case named == nil && leader != from:
-		return leader != nil, false // the client knows a newer leader
+		return leader != nil, false // the client already knows a newer leader
 	}
 	p.leader.Store(named)
 	p.moved = true
 	return named != nil, true
 }
 
-// Elsewhere reports whether another node than silent can answer a request that waits for silent.
+// Elsewhere reports whether a request that is waiting for the unresponsive node silent could be
+// served by a different node.
 func (p *Partition[N]) Elsewhere(relaxed bool, silent *N, health func(*N) Health) bool {
 	if relaxed && p.Replica(0, health) != nil {
 		return true

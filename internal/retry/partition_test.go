@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// peer is a node of these tests.
+// peer is a fake node.
 type peer struct {
 	name   string
 	health Health
@@ -31,7 +31,7 @@ func peers() (a, b, c *peer) {
 	return &peer{"a", Well, true}, &peer{"b", Well, true}, &peer{"c", Well, true}
 }
 
-// random returns random numbers one after the other.
+// random returns a fake random source that yields the given numbers in order.
 func random(numbers ...uint64) func() uint64 {
 	return func() uint64 {
 		n := numbers[0]
@@ -47,7 +47,7 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 		leader  string
 		relaxed bool
 		near    string
-		want    []string // any of them
+		want    []string // every acceptable result
 	}{
 		{"the leader", Well, Well, Well, "b", false, "", []string{"b"}},
 		{"the leader, although it is silent", Well, Silent, Well, "b", false, "", []string{"b"}},
@@ -222,14 +222,15 @@ func TestPick_AsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
 	}
 }
 
-// TestPick_LeaderIsFollowed: nodes of a cluster in which leadership moves, some of which are behind, answer and are asked for the
-// topology. Once they have stopped changing, a client arrives at the leader.
+// TestPick_ConvergesOnTheLeader simulates a cluster whose leader changes at random while lagging
+// nodes send stale redirects and topologies. Once the cluster is stable, the client must reach the
+// leader within four attempts.
 func TestPick_LeaderIsFollowed(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		a, b, c := peers()
 		all := []*peer{a, b, c}
-		leaders := []*peer{nil, all[rapid.IntRange(0, 2).Draw(t, "leader")]} // by term
-		knows := map[*peer]int{a: 0, b: 0, c: 0}                             // which term
+		leaders := []*peer{nil, all[rapid.IntRange(0, 2).Draw(t, "leader")]} // indexed by term
+		knows := map[*peer]int{a: 0, b: 0, c: 0}                             // each node's latest term
 		var p Partition[peer]
 		p.Set(nil, 0, all, nil)
 		var rotation uint32
@@ -267,7 +268,7 @@ func TestPick_LeaderIsFollowed(t *testing.T) {
 				refresh(n)
 			case 3:
 				ask()
-			case 4: // a replica refuses a relaxed read
+			case 4: // a replica rejects a relaxed read
 				if n != leaders[len(leaders)-1] {
 					p.Redirect(n, leaders[knows[n]])
 				}

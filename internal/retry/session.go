@@ -8,44 +8,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Session gives sequence numbers to the writes of one connection, so that a repeated write takes effect
-// only once, over any connection. The server remembers the results of the writes above the acknowledged
-// mark. Each write contains the mark.
+// A Session assigns sequence numbers to the writes of one connection, so that a retried write takes
+// effect only once, even if the retry uses a different connection.
+//
+// The server stores the result of each write until the client acknowledges it. To do so, the client
+// includes the acknowledged watermark in every write. The watermark is the highest sequence number
+// up to which all writes have been released, and a write is released once no attempt can need its
+// result again.
 //
 // Invariants:
 //
-//   - Each sequence number is used for one write, and for all its attempts.
-//   - acked never passes a write that is not released. A write is released when no attempt will need its
-//     result again.
-//   - next - acked ≤ Window, the number of results that a server remembers of one session. A session
-//     becomes full if one write is blocked while thousands after it are done. New writes then use a new
-//     session.
+//   - Each sequence number identifies one write and is reused for all attempts of that write.
+//   - acked never advances past a write that has not been released.
+//   - next - acked ≤ Window. A session therefore fills up if one write is blocked while thousands
+//     of later writes complete. New writes must then use a new session.
 type Session struct {
 	ID        wire.SessionID
 	CreatedAt time.Time
 
-	next  uint64 // the last number used
+	next  uint64 // the most recently assigned sequence number
 	acked uint64
-	done  [Window / 64]uint64 // bit n mod Window: number n > acked is released
+	// done is a ring of bits for writes that were released out of order. For n > acked, bit n mod
+	// Window is set if write n has been released.
+	done [Window / 64]uint64
 }
 
-// Window is the number of results that a server remembers of one session.
+// Window is the number of results that a server stores for each session.
 const Window = 4096
 
-// Ages are the time limits for sessions and for the knowledge of a server's clock.
+// Ages holds the time limits that apply to sessions and to the client's estimate of the server's
+// clock.
 type Ages struct {
 	Use     time.Duration // how long after its creation a session accepts new writes
-	Repeat  time.Duration // how long after its creation writes of a session are repeated
-	Relearn time.Duration // minimum age of the known server time before NeedsResync may return true
+	Repeat  time.Duration // how long after its creation a session's writes may be retried
+	Relearn time.Duration // minimum age of the server's timestamp for NeedsResync to return true
 }
 
-// DefaultAges returns limits well below the server's limit of 10 minutes, because the two clocks may
-// differ.
+// DefaultAges returns the default limits. They are well below the server's limit of 10 minutes to
+// allow for clock skew between the client and the server.
 func DefaultAges() Ages {
 	return Ages{Use: 150 * time.Second, Repeat: 5 * time.Minute, Relearn: time.Minute}
 }
 
-// Begin makes s a new session, created now by the server's clock.
+// Begin resets s to a new session. The session ID consists of the current time according to the
+// server's clock c (or the local time, if c is unknown) followed by the random number.
 func (s *Session) Begin(c Clock, now time.Time, random uint64) {
 	*s = Session{CreatedAt: now}
 	ms := c.Read(now)
@@ -56,22 +62,25 @@ func (s *Session) Begin(c Clock, now time.Time, random uint64) {
 	binary.LittleEndian.PutUint64(s.ID[8:], random)
 }
 
-// Full reports whether the session has no unused numbers.
+// Full reports whether the session's window is exhausted, so that it cannot assign another sequence
+// number.
 func (s *Session) Full() bool { return s.Outstanding() >= Window }
 
-// Number returns a new sequence number and the acknowledged mark. The session must not be full.
+// Number assigns the next sequence number and returns it with the acknowledged watermark. The
+// session must not be full.
 func (s *Session) Number() (sequence, acked uint64) {
 	s.next++
 	return s.next, s.acked
 }
 
-// Acked returns the acknowledged mark: every write up to it is released.
+// Acked returns the acknowledged watermark. All writes up to and including it have been released.
 func (s *Session) Acked() uint64 { return s.acked }
 
-// Outstanding returns how many numbers above the mark are used.
+// Outstanding returns the number of sequence numbers assigned above the watermark.
 func (s *Session) Outstanding() uint64 { return s.next - s.acked }
 
-// Release records that the result of a write is no longer needed. Call it once for each number.
+// Release records that the result of a write is no longer needed, and advances the watermark as far
+// as possible. It must be called exactly once for each sequence number.
 func (s *Session) Release(sequence uint64) {
 	if sequence != s.acked+1 {
 		s.done[sequence/64%uint64(len(s.done))] |= 1 << (sequence % 64)
@@ -81,7 +90,7 @@ func (s *Session) Release(sequence uint64) {
 	for {
 		at := s.acked + 1
 		word := &s.done[at/64%uint64(len(s.done))]
-		run := uint64(bits.TrailingZeros64(^(*word >> (at % 64)))) // number of released writes from here on
+		run := uint64(bits.TrailingZeros64(^(*word >> (at % 64)))) // consecutive released writes
 		if run == 0 {
 			return
 		}
@@ -90,20 +99,20 @@ func (s *Session) Release(sequence uint64) {
 	}
 }
 
-// Joins reports whether the session accepts new writes.
+// AcceptsWrites reports whether the session is young enough for new writes.
 func (s *Session) Joins(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) <= a.Use }
 
-// repeats reports whether writes of the session may still be repeated.
+// allowsRetry reports whether the session is young enough for its writes to be retried.
 func (s *Session) repeats(a Ages, now time.Time) bool { return now.Sub(s.CreatedAt) < a.Repeat }
 
-// Clock is the server's time, as received in its hello.
+// Clock is a reading of the server's clock, taken from the server's hello message.
 type Clock struct {
-	Ms uint64    // unix ms; 0: unknown
-	At time.Time // when the hello arrived
+	Ms uint64    // Unix time in milliseconds, or 0 if unknown
+	At time.Time // local time at which the hello arrived
 }
 
-// Read returns the server's current time in unix ms, assuming that both clocks run at the same speed. It
-// returns 0 if the server's time is unknown.
+// Read estimates the server's current Unix time in milliseconds, assuming that both clocks run at
+// the same rate. It returns 0 if the server's time is unknown.
 func (c Clock) Read(now time.Time) uint64 {
 	if c.Ms == 0 {
 		return 0
@@ -111,12 +120,15 @@ func (c Clock) Read(now time.Time) uint64 {
 	return c.Ms + uint64(now.Sub(c.At)/time.Millisecond)
 }
 
-// NeedsResync reports whether the client should reconnect, to get the server's time again, after the server has
-// refused a session as too old. For the client the session was young, so the server's clock differs from
-// the expected time; for example, one of the machines was suspended. NeedsResync returns false if the time was
-// received only recently: otherwise a clock that a new hello cannot correct would cause reconnections
-// without end.
+// NeedsResync is called after the server has rejected session s as too old. It reports whether the
+// client should reconnect in order to read the server's clock again.
+//
+// If the client still considers the session young, its estimate of the server's clock must be
+// wrong, for example because one of the machines was suspended. NeedsResync nevertheless returns
+// false if the reading is recent. Otherwise, a clock error that a new hello cannot correct would
+// make the client reconnect forever.
 func (c Clock) NeedsResync(s *Session, a Ages, now time.Time) bool {
-	// By the wall clock, which continues while a machine is suspended.
+	// Round(0) forces a comparison of wall clock times. Unlike the monotonic clock, the wall clock
+	// keeps running while a machine is suspended.
 	return s.Joins(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Relearn
 }

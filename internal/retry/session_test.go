@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// The test assigns and releases sequence numbers in random order, and checks that the watermark
+// always stays just below the oldest outstanding write.
 func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		s := &Session{}
@@ -64,7 +66,7 @@ func TestSession_GetsItsAgeFromTheServersClock(t *testing.T) {
 		ms    uint64
 	}{
 		{Clock{Ms: 77_000, At: told}, 78_500},
-		{Clock{At: told}, uint64(now.UnixMilli())}, // it did not tell: by our own
+		{Clock{At: told}, uint64(now.UnixMilli())}, // falls back to the local clock
 	} {
 		var s Session
 		s.Begin(c.clock, now, 0x0102030405060708)
@@ -100,7 +102,7 @@ func TestSession_ClockNeedsResyncWhenAYoungSessionIsRefusedAndItsTimeIsOld(t *te
 	s := &Session{CreatedAt: born}
 	for _, c := range []struct {
 		name           string
-		session, clock time.Duration // ages
+		session, clock time.Duration // age of each
 		want           bool
 	}{
 		{"the news is fresh", time.Second, ages.Relearn, false},

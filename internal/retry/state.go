@@ -9,43 +9,49 @@ import (
 )
 
 const (
-	// MaxUnknownOutcomes is the maximum number of retries after UNKNOWN_OUTCOME, and MaxRenewals after
+	// MaxUnknownOutcomes is the maximum number of retries after an UNKNOWN_OUTCOME reply.
+	// MaxRenewals is the maximum number of times that a write moves to a new session after
 	// SESSION_EXPIRED.
 	MaxUnknownOutcomes = 3
 	MaxRenewals        = 2
 )
 
-// State is the history of a request. The zero value belongs to a request without attempts.
+// State is the retry state of one request. The zero value represents a request that has not been
+// attempted yet.
 type State struct {
-	// The result of the last attempt. The caller sets both fields.
+	// Outcome and Status describe the latest attempt. The caller sets both.
 	Outcome Outcome
-	Status  wire.Status // status of the reply; valid with Replied
+	Status  wire.Status // valid only if Outcome is Replied
 
-	// MayHaveExecuted is true if an attempt may have been executed without a reply.
+	// MayHaveExecuted is set once any attempt may have been executed without the client receiving
+	// its result.
 	MayHaveExecuted bool
-	// AtLeader is true if a replica has refused the read. Then it must go to the leader, even if another
-	// replica would be allowed.
+	// AtLeader is set once a replica has rejected the read. Later attempts must go to the leader,
+	// even if the consistency level would allow another replica.
 	AtLeader bool
 
-	redirects       uint8 // consecutive NOT_LEADER replies; counts up to 2
+	redirects       uint8 // consecutive NOT_LEADER replies, capped at 2
 	unknownOutcomes uint8 // UNKNOWN_OUTCOME replies
 	renewals        uint8 // SESSION_EXPIRED replies
 	pause           backoff.Pause
 }
 
-// Decided reports whether the last attempt returned the result of a write.
+// Decided reports whether the latest attempt returned the result of a write.
 func (s *State) Decided() bool { return s.Outcome == Replied && Decides(s.Status) }
 
-// Unknown reports whether the request may or may not have taken effect, if there is no further attempt. If
-// Unknown is false and there was no definite reply, the request has not taken effect.
+// Unknown reports whether the request may or may not have taken effect, assuming that it is not
+// retried again. If both Unknown and Decided are false, the request has definitely not taken
+// effect.
 func (s *State) Unknown(r Request) bool {
 	mayHaveExecuted := s.MayHaveExecuted || s.Outcome.Unanswered()
 	return r.Writes && mayHaveExecuted && !s.Decided()
 }
 
-// Retriable reports whether the same request may be sent again and may get another answer: nothing was
-// executed, or executing it twice is safe. It also sets MayHaveExecuted if the request may have been executed. open
-// is false after the client was closed: it then makes no new connections.
+// Retriable reports whether retrying the request is both safe and potentially useful. A retry is
+// safe if nothing was executed or if the request is idempotent. As a side effect, Retriable sets
+// MayHaveExecuted if the latest attempt may have been executed.
+//
+// The argument open is false once the client has been closed and can no longer create connections.
 func (s *State) Retriable(r Request, open bool) bool {
 	switch s.Outcome {
 	case LostUnsent:
@@ -58,7 +64,8 @@ func (s *State) Retriable(r Request, open bool) bool {
 		case wire.NotLeader, wire.WrongEpoch:
 			return !r.Stays
 		case wire.Busy:
-			// A proxy returns BUSY to the owner of the session, which may have to acknowledge replies.
+			// A proxy passes BUSY back to the session's owner instead of retrying, because the
+			// owner may need to acknowledge replies first.
 			return r.Own || !r.Numbered || s.MayHaveExecuted
 		case wire.Unavailable, wire.ShuttingDown, wire.Loading, wire.NoReplicas:
 			return true
@@ -72,26 +79,30 @@ func (s *State) Retriable(r Request, open bool) bool {
 	return false
 }
 
-// Renewal is what a write needs after its session was refused without executing it.
+// Renewal specifies how to proceed with a write after the server has rejected its session without
+// executing it.
 type Renewal uint8
 
 const (
-	Keep  Renewal = iota // nothing: it keeps its session and number, if it has them
-	Fresh                // a number in another session
-	Plain                // no session: the server accepts no session of this client
+	Keep  Renewal = iota // keep the current session and sequence number, if any
+	Fresh                // assign a sequence number from a different session
+	Plain                // send without a session, since the server keeps rejecting them
 )
 
 // Decision describes the next attempt.
 type Decision struct {
-	Again   bool          // false: there is no next attempt
-	Wait    time.Duration // pause before the next attempt
-	Refresh bool          // request the topology first, because it seems outdated
-	Renew   Renewal       // what the write needs first
+	Again   bool          // whether to make another attempt at all
+	Wait    time.Duration // how long to wait before the attempt
+	Refresh bool          // fetch the topology first, because it appears to be stale
+	Renew   Renewal       // how to change the write's session first
 }
 
-// Next decides about the next attempt from the result of the last one. elsewhere is for NOT_LEADER and
-// means that there is another node to try immediately, see [Partition.Redirect]. hint is the pause that the
-// server has requested, or 0.
+// Next plans the next attempt based on the result of the latest one. The argument elsewhere applies
+// only to NOT_LEADER, and is true if there is another node to try immediately (see
+// [Partition.Redirect]). The hint is the delay that the server requested, or 0.
+//
+// Only the first of several consecutive redirects is followed without a delay, so that two nodes
+// that name each other as the leader cannot cause a busy loop.
 func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision {
 	if s.Outcome != Replied {
 		return Decision{Again: true, Refresh: true}
@@ -130,23 +141,25 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 	return l
 }
 
-// Permission is whether a request may be sent over a connection.
+// Permission indicates whether a request may be sent over a particular connection.
 type Permission uint8
 
 const (
-	Refused Permission = iota // no: the request could take effect twice
-	Allowed                   // yes, unchanged
+	Refused Permission = iota // the request could take effect twice
+	Allowed                   // the request may be sent unchanged
 
-	// yes, but without its session, which this server does not accept; nothing was executed before
+	// Renumber means that the request may be sent, but not with its current session, which this
+	// server would not accept. No earlier attempt was executed.
 	Renumber
 )
 
-// Resend decides whether the request may be sent over a connection. If it may have been executed already,
-// it needs a session that is young enough and a server that knows the session. session is the client's
-// session of the request, or nil. keeps reports whether the server supports sessions.
+// Resend decides whether the request may be sent over a particular connection. A write that may
+// already have been executed can be resent only if its session is young enough and the server
+// supports sessions, as indicated by hasSessions. The session argument is the client's own session
+// for the request, or nil.
 func (s *State) Resend(r Request, session *Session, keeps bool, ages Ages, now time.Time) Permission {
 	if mutant.On(mutant.RepeatAsNew) && s.MayHaveExecuted && session != nil {
-		return Renumber // bug: treated as never executed
+		return Renumber // injected bug: treat the write as never executed
 	}
 	switch {
 	case session == nil && s.MayHaveExecuted && r.Writes && !keeps:

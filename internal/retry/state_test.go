@@ -9,22 +9,24 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The kinds of request that differ to the rules.
+// These are the kinds of request that the retry rules distinguish.
 var (
 	read     = Request{}
 	bare     = Request{Writes: true}                            // a write without a session
-	numbered = Request{Writes: true, Numbered: true, Own: true} // one with a place in a session of the client's
-	foreign  = Request{Writes: true, Numbered: true}            // one that a proxy passes on, with its caller's session
+	numbered = Request{Writes: true, Numbered: true, Own: true} // a write in the client's own session
+	foreign  = Request{Writes: true, Numbered: true}            // a write that a proxy forwards
 	pinned   = Request{Pinned: true, Stays: true}               // the next page of a scan
-	whole    = Request{Stays: true}                             // a batch that has its parts in several places
+	whole    = Request{Stays: true}                             // a batch that spans several partitions
 )
 
+// For every outcome and status, the test checks which kinds of request may be retried and whether
+// the attempt counts as possibly executed.
 func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 	type row struct {
 		name            string
 		outcome         Outcome
 		status          wire.Status
-		yes             []Request // of all the kinds
+		yes             []Request // the kinds that may be retried
 		unknownOutcomes bool
 	}
 	all := []Request{read, bare, numbered, foreign, pinned, whole}
@@ -85,7 +87,7 @@ func TestRetry_KnowsTheOutcomeOfAFailedRequest(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		state   State
-		unknown bool // of a write
+		unknown bool // for a write
 	}{
 		{"never tried", State{}, false},
 		{"never sent", State{Outcome: LostUnsent}, false},
@@ -123,8 +125,10 @@ func TestRetry_LearnsFromRefusals(t *testing.T) {
 		state     State
 		elsewhere bool
 		hint      time.Duration
-		want      Decision // Wait: the longest it may be, by chance half of that; or the hint
-		atLeader  bool
+		// Unless there is a hint, want.Wait is an upper bound, and jitter may reduce the delay by
+		// up to half.
+		want     Decision
+		atLeader bool
 	}{
 		{"the connection was lost", State{Outcome: LostSent}, false, 0, Decision{Again: true, Refresh: true}, false},
 		{"there was none", State{}, false, 0, Decision{Again: true, Refresh: true}, false},
@@ -249,8 +253,9 @@ func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 	}
 }
 
-// TestRetry_NothingIsExecutedTwice plays requests against servers that execute what they get, answer or not, and remember sessions
-// or not: whatever happens, a write takes effect once at most, and what its caller is told is so.
+// TestRetry_NothingIsExecutedTwice sends a write to simulated servers that randomly execute it,
+// reject it or lose the reply, and that do not always support sessions. The write must take effect
+// at most once, and the outcome reported to the caller must be accurate.
 func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var (
@@ -259,7 +264,7 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			r        = Request{Writes: true}
 			ages     = Ages{Use: 2 * time.Second, Repeat: 4 * time.Second, Relearn: time.Second}
 			now      = time.Unix(1_000_000, 0)
-			executed = map[[2]uint64]int{} // by session and number; all without one are {}
+			executed = map[[2]uint64]int{} // keyed by session and number; zero without a session
 			number   uint64
 			plain    = !rapid.Bool().Draw(t, "client keeps sessions")
 			total    = func() (n int) {

@@ -2,15 +2,16 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// The ways in which functions written in Go make values, so that the meter knows their size.
+// This file contains the helpers that native functions use to create Lua values. They report the
+// size of the values to the meter, so that the memory limit can be enforced.
 
-// pushNumber pushes the only result of a function, and returns 1.
+// pushNumber pushes f as the only result of a native function, and returns 1.
 func (L thread) pushNumber(f float64) int {
 	L.Push(L.arena.number(f))
 	return 1
 }
 
-// pushAll pushes values and returns their number, so that a function can return them as its results.
+// pushAll pushes values as the results of a native function, and returns their count.
 func (L thread) pushAll(values ...lua.LValue) int {
 	for _, v := range values {
 		L.Push(v)
@@ -18,34 +19,36 @@ func (L thread) pushAll(values ...lua.LValue) int {
 	return len(values)
 }
 
-// substring returns a copy of a part of a longer string. Without the copy, one byte would keep the
-// whole string in memory.
+// substring returns a Lua string with a copy of part, which is a slice of a longer string. Without
+// the copy, even a one-byte substring would keep the entire original in memory.
 func (L thread) substring(part string) lua.LValue {
 	L.reserve(slotBytes + len(part))
 	return L.arena.text(bytesOf(part))
 }
 
-// pushBuffer pushes a string that was built in arena.buffer and with thread.grow, and returns 1.
+// pushBuffer pushes b as a string and returns 1. The caller must have built b by starting with
+// arena.buffer and extending it with thread.grow.
 func (L thread) pushBuffer(b []byte) int {
-	L.reserve(min(len(b), len(L.arena.buffer))) // grow has reserved the rest
+	L.reserve(min(len(b), len(L.arena.buffer))) // grow already reserved the rest
 	L.Push(L.arena.text(b))
 	return 1
 }
 
-// newTable returns a table with room for some elements of an array.
+// newTable returns an empty table whose array part has capacity for the given number of elements.
 func (L thread) newTable(elements int) *lua.LTable {
 	elements = min(elements, arrayLimit)
 	L.reserve(tableBytes + slotBytes*elements)
 	return L.arena.table(elements)
 }
 
-// addElement sets element i of an array that is being filled from 1 on.
+// addElement sets element i of an array that is being filled in order, starting at index 1.
 func (L thread) addElement(t *lua.LTable, i int, v lua.LValue) {
 	L.reserve(elementBytes(i))
 	t.RawSetInt(i, v)
 }
 
-// elementBytes returns the memory of element i of an array, with a number as its value.
+// elementBytes returns the memory needed for element i of an array, assuming that its value is a
+// number.
 func elementBytes(i int) int {
 	if i < arrayLimit {
 		return slotBytes + 8
@@ -53,14 +56,14 @@ func elementBytes(i int) int {
 	return entryBytes + 16
 }
 
-// addEntry sets an entry of a table that is being filled.
+// addEntry adds a key and value to a table that is being built.
 func (L thread) addEntry(t *lua.LTable, key, v lua.LValue) {
-	size := entryBytes + 8 // with a number as its value
+	size := entryBytes + 8 // assumes that the value is a number
 	if len(fieldsOf(t).keys) == 0 {
 		size += smallMapBytes
 	}
 	if n, ok := key.(lua.LNumber); ok && n >= 1 && n < arrayLimit {
-		size += slotBytes * max(int(n)-t.MaxN(), 0) // the array is filled up to the key
+		size += slotBytes * max(int(n)-t.MaxN(), 0) // gopher-lua extends the array up to the key
 	}
 	L.reserve(size)
 	if _, ok := key.(lua.LString); ok {
@@ -70,12 +73,15 @@ func (L thread) addEntry(t *lua.LTable, key, v lua.LValue) {
 	}
 }
 
-// closure is native for a function that keeps values in memory.
+// closure is like native, but for a function that captures Lua values. Passing those values as
+// upvalues lets the meter find and count them.
 func (vm *machine) closure(f function, keeps ...lua.LValue) *lua.LFunction {
 	return vm.state.NewClosure(metered(f), keeps...)
 }
 
-// metered returns f for gopher-lua. When f returns, its values are reachable or garbage.
+// metered adapts f to gopher-lua's calling convention. It also releases f's temporary reservations
+// when f returns, because by then every value that f created is either reachable from the script or
+// garbage.
 func metered(f function) lua.LGFunction {
 	return func(state *lua.LState) int {
 		m := state.Context().(*meter)

@@ -7,31 +7,33 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An arena has the memory for the first values that functions written in Go make in a run. The next
-// run uses the same memory, so a short script allocates nothing. Later values come from the heap.
+// An arena provides the memory for the first values that native functions create during a run. The
+// next run reuses that memory, so a short script does not allocate. Once the arena is full, further
+// values are allocated on the heap.
 //
-// Therefore Go code that keeps a Lua string after the run must copy it.
+// Because the memory is reused, Go code must copy any Lua string that it retains after the run.
 type arena struct {
-	numbers     []float64 // the block that is being filled
+	numbers     []float64 // the block currently being filled
 	firstBlock  [256]float64
 	strings     [256]string
 	usedStrings int
-	bytes       [8 << 10]byte // of strings
+	bytes       [8 << 10]byte // backing storage for strings
 	usedBytes   int
-	tables      [128]*lua.LTable // empty from usedTables on; nil: not made yet
+	tables      [128]*lua.LTable // allocated lazily; empty from index usedTables on
 	usedTables  int
 
-	// buffer is for a function that builds a string and calls no Lua code meanwhile.
+	// buffer is scratch space for building a string. A function must not call Lua code while it is
+	// using the buffer.
 	buffer [4 << 10]byte
 }
 
-// A table is used again if it has room for at most so many elements and fields.
+// A table is recycled only if its capacity is within these limits.
 const (
 	recycledElements = 64
 	recycledFields   = 16
 )
 
-// reset ends the life of all values.
+// reset prepares the arena for the next run. It invalidates all values that the arena has returned.
 func (a *arena) reset() {
 	a.numbers = a.firstBlock[:0]
 	a.usedStrings = 0
@@ -44,21 +46,22 @@ func (a *arena) reset() {
 	a.usedTables = 0
 }
 
-// exhaust makes all further values of this run come from the heap, so that they can outlive it.
+// exhaust forces all later values in this run to be allocated on the heap, so that they can outlive
+// the run.
 func (a *arena) exhaust() {
 	a.numbers = nil
 	a.usedStrings = len(a.strings)
 	a.usedTables = len(a.tables)
 }
 
-// recycle empties a table, unless it is too large to be kept.
+// recycle empties t for reuse. It returns false if t is too large to be worth retaining.
 func recycle(t *lua.LTable) bool {
 	f := fieldsOf(t)
 	if cap(f.array) > recycledElements || len(f.keys) > recycledFields {
 		return false
 	}
 	f.Metatable = lua.LNil
-	clear(f.array[:cap(f.array)]) // table.remove leaves values behind the end
+	clear(f.array[:cap(f.array)]) // table.remove leaves stale values past the end
 	f.array = f.array[:0]
 	f.dict = nil
 	if len(f.keys) > 0 {
@@ -70,19 +73,21 @@ func recycle(t *lua.LTable) bool {
 	return true
 }
 
-// releaseTables leaves the tables in use to the garbage collector. Otherwise the arena would keep
-// contents in memory that the script cannot reach, and that are not counted.
+// releaseTables drops the arena's references to the tables in use, so that the garbage collector
+// can free them. Otherwise the arena would retain the contents of unreachable tables, which the
+// meter does not count.
 func (a *arena) releaseTables() { clear(a.tables[:a.usedTables]) }
 
 func emptyTable() *lua.LTable {
 	t := &lua.LTable{Metatable: lua.LNil}
-	f := fieldsOf(t) // for nil, gopher-lua would make room for 32 elements or fields
+	// The array and map must not be nil, or gopher-lua would allocate 32 entries on first use.
+	f := fieldsOf(t)
 	f.array = []lua.LValue{}
 	f.strdict = map[string]lua.LValue{}
 	return t
 }
 
-// table returns an empty table with room for some elements.
+// table returns an empty table whose array part has capacity for the given number of elements.
 func (a *arena) table(elements int) *lua.LTable {
 	var t *lua.LTable
 	if a.usedTables < len(a.tables) {
@@ -100,7 +105,8 @@ func (a *arena) table(elements int) *lua.LTable {
 	return t
 }
 
-// smallNumbers are 0, 1, 2 and so on. They never change.
+// smallNumbers holds the integers 0, 1, 2 and so on, so that they can be boxed without allocating.
+// It is never modified.
 var smallNumbers = func() (all [512]float64) {
 	for i := range all {
 		all[i] = float64(i)
@@ -108,6 +114,7 @@ var smallNumbers = func() (all [512]float64) {
 	return all
 }()
 
+// number returns f as a Lua value, avoiding a separate heap allocation for each number.
 func (a *arena) number(f float64) lua.LValue {
 	if i := uint(int(f)); i < uint(len(smallNumbers)) && math.Float64bits(smallNumbers[i]) == math.Float64bits(f) {
 		return boxAt(lua.LNumber(0), unsafe.Pointer(&smallNumbers[i]))
@@ -121,13 +128,13 @@ func (a *arena) number(f float64) lua.LValue {
 	return boxAt(lua.LNumber(0), unsafe.Pointer(&a.numbers[n]))
 }
 
-// shortString is a string with its bytes, in one allocation.
+// shortString combines a string header and its bytes, so that both need only one allocation.
 type shortString struct {
 	text  string
 	bytes [16]byte
 }
 
-// text returns a string with a copy of b.
+// text returns a Lua string that contains a copy of b.
 func (a *arena) text(b []byte) lua.LValue {
 	const longest = len(a.bytes) / 8
 	var header *string
@@ -151,7 +158,7 @@ func (a *arena) text(b []byte) lua.LValue {
 	return boxAt(lua.LString(""), unsafe.Pointer(header))
 }
 
-// bytesOf returns the bytes of a string without a copy. They must not be changed.
+// bytesOf returns the bytes of s without copying them. The caller must not modify them.
 func bytesOf(s string) []byte {
 	if s == "" {
 		return []byte{}
@@ -159,5 +166,6 @@ func bytesOf(s string) []byte {
 	return unsafe.Slice(unsafe.StringData(s), len(s))
 }
 
-// stringOf returns b as a string without a copy. b must not change while the string is in use.
+// stringOf converts b to a string without copying it. The caller must not modify b while the string
+// is in use.
 func stringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

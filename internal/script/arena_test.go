@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// One script fills every kind of arena table and sets metatables. The next script, which reuses
+// those tables, must not see any of that state.
 func TestArena_TablesAreEmptyInTheNextRun(t *testing.T) {
 	const spoil = `for _, t in ipairs({KEYS, ARGV, {}, {1, 2}, {a = 1}, redis.call('PING')}) do
 			for i = 1, tonumber(ARGV[1]) do t[i + 1] = i t['k' .. i] = i t[i + 0.5] = i end

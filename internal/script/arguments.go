@@ -2,7 +2,9 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// The arguments of functions written in Go, checked and converted as by Lua's auxiliary library.
+// This file contains the helpers that native functions use to read their arguments. They check and
+// convert values in the same way as the luaL_check and luaL_opt functions of Lua's auxiliary
+// library, and raise the same errors. Arguments are numbered from 1.
 
 func typeName(L thread, n int) string {
 	if n > L.GetTop() {
@@ -38,10 +40,10 @@ func (L thread) number(n int) float64 {
 	return float64(f)
 }
 
-// integer is luaL_checkinteger, a 64-bit number.
+// integer returns argument n as a 64-bit integer, like luaL_checkinteger.
 func (L thread) integer(n int) int { return int(toInt64(L.number(n))) }
 
-// int32 is luaL_checkint: the lower 32 bits.
+// int32 returns the low 32 bits of integer argument n, like luaL_checkint.
 func (L thread) int32(n int) int { return int(int32(L.integer(n))) }
 
 func (L thread) optInteger(n, otherwise int) int {
@@ -59,7 +61,8 @@ func (L thread) table(n int) *lua.LTable {
 	return t
 }
 
-// content is table for a function that only reads. For a read-only table, it returns the content.
+// content is like table, but for callers that only read. If the argument is a read-only proxy,
+// content returns the underlying table.
 func (L thread) content(n int) *lua.LTable { return L.open(L.table(n)) }
 
 func (L thread) function(n int) *lua.LFunction {
@@ -79,7 +82,7 @@ func (L thread) optText(n int, otherwise string) string {
 	return L.text(n)
 }
 
-// lastIndex returns an argument that ends a range of a table, or by default the table's length.
+// lastIndex returns argument n as the last index of a range in t. It defaults to the length of t.
 func (L thread) lastIndex(n int, t *lua.LTable) int {
 	if L.Get(n) == lua.LNil {
 		return tableLength(t)

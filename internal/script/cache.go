@@ -7,26 +7,28 @@ import (
 	"sync/atomic"
 )
 
-// cache holds compiled scripts by their digest, up to a number of bytes. It evicts by the
-// second-chance algorithm, so a hit changes no list and needs no lock.
+// cache maps digests to compiled scripts, up to a size limit in bytes. It uses second-chance
+// eviction instead of LRU, so that a hit only has to set a flag and does not need to lock or
+// reorder a list.
 type cache struct {
-	// front has the last script that was found for each value of frontIndex. It is written under mu.
+	// front is a direct-mapped cache of recent hits, indexed by frontIndex. It can be read without
+	// locking, but writes require mu.
 	front [frontSize]atomic.Pointer[cached]
 
 	flushes func() uint64 // Options.Flushes
-	flushed atomic.Uint64 // its result at the last flush; written under mu
+	flushed atomic.Uint64 // result of flushes at the last flush; writes require mu
 
 	mu      sync.Mutex
 	limit   func() int
 	changed func(bytes int)
-	bytes   int // guarded by mu, like all below
+	bytes   int // guarded by mu, as are the fields below
 	scripts map[string]*cached
-	queue   list.List // of *cached, the next candidate for eviction first
+	queue   list.List // of *cached, in eviction order
 }
 
 type cached struct {
 	script *Script
-	used   atomic.Bool // since it entered the queue
+	used   atomic.Bool // accessed since it was last moved to the back of the queue
 }
 
 const (
@@ -38,7 +40,8 @@ func frontIndex[T string | []byte](digest T) int {
 	return (int(digest[0])*529 + int(digest[1])*23 + int(digest[2])) % frontSize
 }
 
-// get returns the script with a digest in upper or lower case, or nil.
+// get returns the script with the given hexadecimal digest, or nil if it is not cached. The digest
+// is case-insensitive.
 func (c *cache) get(digest []byte) *Script {
 	if len(digest) != digestBytes {
 		return nil
@@ -57,6 +60,7 @@ func (c *cache) get(digest []byte) *Script {
 	return entry.script
 }
 
+// lookUp is the slow path of get. It searches the map and stores a hit in front.
 func (c *cache) lookUp(digest []byte) *cached {
 	var lower [digestBytes]byte
 	for i, b := range digest {
@@ -74,7 +78,8 @@ func (c *cache) lookUp(digest []byte) *cached {
 	return entry
 }
 
-// put adds a script and drops others to make room. The newest script always stays.
+// put adds s to the cache, evicting other scripts to stay within the limit. It never evicts s
+// itself, even if s alone exceeds the limit.
 func (c *cache) put(s *Script) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +119,7 @@ func (c *cache) followFlushes() {
 	}
 }
 
-// flush empties the cache. mu is held.
+// flush empties the cache. The caller must hold mu.
 func (c *cache) flush() {
 	for digest := range c.scripts {
 		c.front[frontIndex(digest)].Store(nil)

@@ -15,33 +15,38 @@ import (
 // scriptName is the name of the main chunk in error messages.
 const scriptName = "user_script"
 
-// A chunk is compiled source. Its prototypes can be shared by several VMs.
+// A chunk is a compiled piece of Lua source. Its function prototypes can be shared by several VMs.
 //
-// gopher-lua's error messages begin with the name of the source and the line. For messages such as Redis's
-// ("attempt to index field 'x' (a nil value)"), the engine must know the instruction that failed. Therefore
-// the name that the VM sees is a mark followed by the chunk's number, and a "line" is the number of the
-// instruction within the chunk. locate converts them back.
+// To produce the same error messages as Redis, such as "attempt to index field 'x' (a nil value)",
+// the engine needs to know which instruction failed. However, gopher-lua reports only a source name
+// and a line number. The compiler therefore repurposes both: the source name becomes nameMark
+// followed by the chunk's number, and the line number becomes the index of the instruction within
+// the chunk. The methods line and locate map that index back to the real line and function.
 type chunk struct {
-	name  string               // in messages
-	proto *lua.FunctionProto   // the main function, linked
-	funcs []*lua.FunctionProto // all functions in the chunk, as they were compiled
-	first []int                // the number of the first instruction of each
-	lines []int32              // the source line of each instruction
+	name  string               // shown in error messages
+	proto *lua.FunctionProto   // the main function, after linking
+	funcs []*lua.FunctionProto // all functions in the chunk, before linking
+	first []int                // index of each function's first instruction
+	lines []int32              // source line of each instruction
 
-	// sealedGlobals is set if the code must see the globals through machine.environment: it assigns
-	// to a global, or belongs to a library. Other code saves a lookup.
+	// sealedGlobals is set if the code must access globals through the read-only
+	// machine.environment, because it assigns to a global or belongs to a library. Other code reads
+	// the globals directly, which saves a lookup.
 	sealedGlobals bool
-	// slowInstructions is set if the code can fill a large array with one instruction, or may have long strings.
+	// slowInstructions is set if a single instruction may be expensive, because the code can extend
+	// a large array or may contain long string constants.
 	slowInstructions bool
 }
 
-// nameMark begins the names that the VM sees.
+// nameMark is the prefix of every source name that is passed to the VM.
 const nameMark = "\x00script"
 
-// compile compiles source. number distinguishes the chunks of one VM: 0 is the script itself.
+// compile parses, rewrites, compiles and links source. The number identifies the chunk among those
+// loaded in one VM. The script itself is chunk 0.
 func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	defer func() {
-		// The compiler panics where it finds a limit exceeded. Nothing is shared with it.
+		// gopher-lua's compiler panics when the source exceeds one of its limits. Recovering is
+		// safe because the compiler does not touch shared state.
 		if r := recover(); r != nil {
 			c = nil
 			err = fmt.Errorf("%s: cannot compile: %v", name, r)
@@ -69,7 +74,8 @@ func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	return c, nil
 }
 
-// The most that parser and compiler allocate, in bytes: see TestCompileCost_CoversTheCompiler.
+// These constants are upper bounds, in bytes, on what the parser and compiler allocate for each
+// element of the source. TestCompileCost_CoversTheCompiler verifies them.
 const (
 	sourceByteCost = 6
 	tokenCost      = 600
@@ -77,10 +83,12 @@ const (
 	blockCost      = 3 << 10
 )
 
-// blockTokens belong to statements that can get temporary variables, or marks of their scope.
+// blockTokens identify the statements to which the rewriter may add temporary variables or scope
+// markers.
 var blockTokens = []int{'=', parse.TDo, parse.TRepeat, parse.TIn, parse.TThen}
 
-// compileCost returns the memory that compiling source needs. It stops counting above limit.
+// compileCost returns an upper bound on the memory needed to compile source. It stops counting once
+// the total exceeds limit.
 func compileCost(source string, limit int) int {
 	cost := 2*functionCost + sourceByteCost*len(source)
 	scanner := parse.NewScanner(strings.NewReader(source), "")
@@ -100,11 +108,12 @@ func compileCost(source string, limit int) int {
 	return cost
 }
 
-// fixConstructors corrects the code of table constructors. Each SETLIST stores the next 50 elements.
-// gopher-lua gets its number wrong when a named field or a call follows a multiple of 50, and above 511.
+// fixConstructors repairs the bytecode of table constructors. Each SETLIST instruction stores the
+// next block of 50 elements, and its C operand is the block number. gopher-lua emits the wrong
+// block number when a named field or a call follows a multiple of 50 elements, and for blocks above 511.
 func fixConstructors(p *lua.FunctionProto) {
 	const largestC = 0x1ff
-	var stored [256]int // by the register of the table: its SETLISTs so far
+	var stored [256]int // SETLIST count so far, indexed by the table's register
 	for pc, inst := range instructions(p) {
 		a := argA(inst)
 		b := argB(inst)
@@ -113,13 +122,13 @@ func fixConstructors(p *lua.FunctionProto) {
 		case op == lua.OP_NEWTABLE:
 			stored[a] = 0
 			if c == 0 {
-				p.Code[pc] |= 1 << 9 // the first field gets a small map, and not one for 32 fields
+				p.Code[pc] |= 1 << 9 // allocate a small map instead of one for 32 fields
 			}
 		case op != lua.OP_SETLIST:
-		case c == 0: // the next word has the number
+		case c == 0: // the block number is in the next word
 			stored[a]++
 			p.Code[pc+1] = uint32(stored[a])
-		case c == stored[a] && b != 0: // a repetition
+		case c == stored[a] && b != 0: // duplicates the previous SETLIST
 			p.Code[pc] = filler
 		default:
 			stored[a]++
@@ -128,6 +137,8 @@ func fixConstructors(p *lua.FunctionProto) {
 	}
 }
 
+// index adds p and its nested functions to the chunk. It repairs their bytecode and replaces their
+// line numbers with instruction indexes, as described for chunk.
 func (c *chunk) index(p *lua.FunctionProto) {
 	endScopes(p)
 	fixConstructors(p)
@@ -141,7 +152,8 @@ func (c *chunk) index(p *lua.FunctionProto) {
 		p.DbgSourcePositions[pc] = len(c.lines)
 		c.lines = append(c.lines, int32(line))
 	}
-	// The compiler leaves room for a thousand instructions in each function.
+	// The compiler preallocates a thousand instructions per function. Cloning the slices releases
+	// the unused capacity.
 	p.Code = slices.Clone(p.Code)
 	p.Constants = slices.Clone(p.Constants)
 	p.DbgLocals = slices.Clone(p.DbgLocals)
@@ -159,18 +171,20 @@ func (c *chunk) line(instruction int) int {
 	return int(c.lines[instruction])
 }
 
-// position returns the place of an instruction as messages show it: "user_script:3".
+// position formats the location of an instruction for an error message, for example
+// "user_script:3".
 func (c *chunk) position(instruction int) string {
 	return c.name + ":" + strconv.Itoa(c.line(instruction))
 }
 
-// locate returns the function that an instruction belongs to, and its index there.
+// locate returns the function that contains an instruction, and the instruction's index within that
+// function.
 func (c *chunk) locate(instruction int) (*lua.FunctionProto, int) {
 	f := sort.SearchInts(c.first, instruction+1) - 1
 	return c.funcs[f], instruction - c.first[f]
 }
 
-// size estimates the memory of a chunk in bytes.
+// size estimates the chunk's memory usage in bytes.
 func (c *chunk) size() int {
 	n := 500 + 4*cap(c.lines)
 	for _, f := range c.funcs {
@@ -188,7 +202,7 @@ func (c *chunk) size() int {
 	return n
 }
 
-// explainSyntax returns the error in Lua's wording, as far as the parser's error allows.
+// explainSyntax rewords a parser or compiler error to match Lua's message as closely as possible.
 func explainSyntax(name, source string, err error) error {
 	lastLine := 1 + strings.Count(strings.TrimRight(source, "\n"), "\n")
 	var parsed *parse.Error
@@ -210,8 +224,9 @@ func explainSyntax(name, source string, err error) error {
 	return fmt.Errorf("%s:%d: %w", name, lastLine, err)
 }
 
-// chunkName is the name of a chunk that a script compiles itself: '=' and '@' introduce a name, anything
-// else is source, of which the first line is shown.
+// chunkName returns the display name of a chunk that a script compiles with load or loadstring. As
+// in Lua, a name that starts with '=' or '@' is used without that prefix. Any other name is treated
+// as source code and abbreviated to the start of its first line.
 func chunkName(name string) string {
 	const shown = 43
 	if strings.HasPrefix(name, "=") || strings.HasPrefix(name, "@") {

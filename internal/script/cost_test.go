@@ -7,10 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// workloads are typical scripts, and then loops over single features of the language.
+// workloads lists typical application scripts, followed by loops that each exercise one language
+// feature.
 var workloads = []struct {
 	name        string
-	allocations float64 // at most, for a run
+	allocations float64 // maximum per run
 	source      string
 }{
 	{"constant", 0, "return 1"},
@@ -44,7 +45,8 @@ var workloads = []struct {
 		event('completed', id)
 		return #job`},
 	{"loop", 1000, "local s = 0 for i = 1, 10000 do s = s + i % 7 * 2 end return s"},
-	// The race detector makes gopher-lua's pool of call frames drop some.
+	// This limit is generous because, under the race detector, gopher-lua's pool discards some call
+	// frames.
 	{"calls", 100, "local function f(n) if n < 2 then return n end return f(n - 1) + f(n - 2) end return f(16)"},
 	{"tables", 3200, `local t, s = {}, 0
 		for i = 1, 500 do t[#t + 1] = {id = i, n = i * 2} end
@@ -69,7 +71,7 @@ var workloads = []struct {
 		return n`},
 }
 
-// cannedReply answers the commands of workloads.
+// cannedReply returns fixed replies to the commands that the workloads issue.
 func cannedReply(dst []byte, _ int, args [][]byte) []byte {
 	switch string(args[0]) {
 	case "TIME":
@@ -88,7 +90,8 @@ func cannedReply(dst []byte, _ int, args [][]byte) []byte {
 	return append(dst, ":4711\r\n"...)
 }
 
-// repeatable returns a function that finds a script and runs it with a quota, as EVALSHA does.
+// newRunner returns a function that looks up the script by its digest and runs it with a quota, as
+// EVALSHA does.
 func repeatable(t testing.TB, source string) func() {
 	e := New(Options{})
 	digest := []byte(load(t, e, source).Digest())
@@ -110,7 +113,9 @@ func TestRun_AllocatesLittle(t *testing.T) {
 	for _, w := range workloads {
 		run := repeatable(t, w.source)
 		n := math.Inf(1)
-		for try := 0; try < 100 && n > w.allocations; try++ { // a run that is interrupted gets measured
+		// Take the best of several tries, because a run that is preempted triggers a memory
+		// measurement, which allocates.
+		for try := 0; try < 100 && n > w.allocations; try++ {
 			n = min(n, testing.AllocsPerRun(1, run))
 		}
 		if n > w.allocations {

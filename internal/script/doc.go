@@ -1,58 +1,75 @@
-// Package script compiles and runs Lua scripts as Redis does: for EVAL, EVALSHA and SCRIPT LOAD,
-// and the functions of FUNCTION and FCALL. It knows neither the server nor the store. A script's
-// commands are a function that the caller passes:
+// Package script compiles and runs Redis-compatible Lua scripts. It implements the Lua side of
+// EVAL, EVALSHA, SCRIPT LOAD, FUNCTION and FCALL.
+//
+// The package does not depend on the server or the store. Instead, the caller supplies a function
+// that executes the commands that a script issues:
 //
 //	e := script.New(script.Options{Version: "7.2.0"})
-//	s, err := e.Load("return redis.call('GET', KEYS[1])") // err is a whole error reply: "ERR Error compiling …"
+//	s, err := e.Load("return redis.call('GET', KEYS[1])") // err is a complete error reply: "ERR Error compiling …"
 //	e.Run(w, s, script.Input{Keys: keys, Args: args, Call: call})
-//	l, err := e.LoadLibrary("#!lua name=…") // l.Functions are scripts, too
+//	l, err := e.LoadLibrary("#!lua name=…") // l.Functions are also scripts
 //
-// Run writes the reply to a resp.Writer. call receives the arguments of a command and appends the
-// command's reply as the protocol has it. So a command has one implementation, and Redis's
-// documented conversions are all that lies between it and Lua.
+// Run writes the script's reply to a resp.Writer. The call function receives a command's arguments
+// and appends its RESP-encoded reply. Scripts and clients therefore share one implementation of
+// each command, and this package only applies the conversions between RESP and Lua values that
+// Redis documents.
+//
+// # Terms
+//
+// A run is one execution of a script or function. A machine is a Lua state that executes one run at
+// a time and is then reused. A native function is a Lua function implemented in Go. The meter is
+// the part of a machine that enforces limits during a run.
 //
 // # How a script is executed
 //
-//	source ──parse──▶ syntax tree ──rewrite, compile──▶ byte code ──link──▶ gopher-lua's VM
+//	source ──parse──▶ syntax tree ──rewrite, compile──▶ bytecode ──link──▶ gopher-lua's VM
 //
-// github.com/yuin/gopher-lua is Lua 5.1 with small differences, which would give wrong results
-// without an error: 1e15 as text, "010" + 1, string.format("%5.1f"). Therefore:
+// The interpreter is github.com/yuin/gopher-lua. It differs from Lua 5.1 in small ways that would
+// silently produce wrong results, for example when converting 1e15 to a string, or evaluating "010"
+// + 1 or string.format("%5.1f"). This package corrects those differences:
 //
-//   - rewrite.go replaces operators whose results differ by calls (operators.go);
-//   - statements.go replaces statements that gopher-lua compiles wrongly, such as a, b = b, a;
-//   - all library functions are this package's own (lib_*.go), written from the Lua 5.1 reference
-//     manual and the documentation of the libraries, and compared with a real Redis;
-//   - link.go turns the names of these functions into constants;
-//   - errors.go words the VM's errors as Lua does, with the names of variables (names.go, scopes.go).
+//   - rewrite.go replaces the affected operators with calls to the helpers in operators.go.
+//   - statements.go replaces statements that gopher-lua miscompiles, such as a, b = b, a.
+//   - lib_*.go reimplement all library functions. They were written from the Lua 5.1 reference
+//     manual and the documentation of each library, and are checked against a real Redis.
+//   - link.go resolves the names of those functions to constants at compile time.
+//   - errors.go translates the VM's error messages into Lua's wording, including variable names
+//     (names.go, scopes.go).
 //
 // # Invariants
 //
-//   - A run depends on its Input and on the functions in it alone: on no clock, random number,
-//     address or map order. A run that is repeated makes the same calls and has the same result.
-//   - Nothing of a run is visible to the next one. Globals and libraries are read-only
-//     (machine.seal); settings of cjson and the seed of math.random are reset, and so is all that a
-//     function has changed in its library (instance.go).
-//   - Control.Stop ends any script, also one that catches errors or is inside a long pattern match (meter.go).
-//   - A Quota ends a run in the same way, without a timer or a second goroutine.
-//   - A call stack, a nesting of calls between Go and Lua, and the source's nesting are bounded as
-//     in Redis, or by the stack of a goroutine.
+//   - Runs are deterministic. A run depends only on its Input, including the callbacks in it, and
+//     never on a clock, a random source, a memory address or map iteration order. Running a script
+//     again issues the same commands and produces the same result.
+//   - Runs are isolated from each other. Globals and libraries are read-only (see machine.seal).
+//     The cjson settings, the math.random seed, and any state that a function changed in its
+//     library (instance.go) are reset between runs.
+//   - Control.Stop aborts any script, even one that catches errors or is in the middle of a long
+//     pattern match (meter.go).
+//   - A Quota aborts a run through the same mechanism, without a timer or a second goroutine.
+//   - The depth of the call stack, of nested calls between Go and Lua, and of nesting in the source
+//     is limited, either as in Redis or to what fits on a goroutine's stack.
 //
 // # Memory
 //
-// A run that keeps more than Options.MaxMemory ends with an error that it cannot catch. The limit
-// includes its arguments, compiling, its reply, and the bytes that the caller keeps for it
-// (Input.Elsewhere). All of a run's own memory above 256 KiB is also charged to a Budget.
+// A run that retains more than Options.MaxMemory is aborted with an error that the script cannot
+// catch. The limit covers the arguments, compilation, the reply, and any memory that the caller
+// holds on the run's behalf (Input.ExternalBytes). The run's own memory beyond the first 256 KiB is
+// also charged to a Budget.
 //
-// Functions written in Go reserve memory before they allocate it (allocate.go). gopher-lua does not
-// count what it allocates, so the meter asks the Go runtime how much the process has allocated. When
-// that exceeds the run's allowance, all values that the script can reach are counted (reachable.go).
-// A check follows at most 16 slow instructions later, and one instruction can allocate 1 MiB.
+// Native functions reserve memory before they allocate it (allocate.go). Allocations inside
+// gopher-lua cannot be counted directly, so the meter queries the Go runtime for the number of
+// bytes that the whole process has allocated. When that figure exceeds the run's allowance, the
+// meter measures all values that are reachable from the script (reachable.go). At most 16 slow
+// instructions execute between two checks, and a single instruction can allocate 1 MiB.
 //
-// A short run allocates nothing but its closures: its strings, numbers and tables come from memory that
-// the next run uses again (arena.go). Only internals.go knows gopher-lua's unexported fields.
+// A short run allocates only its closures, because its strings, numbers and tables come from an
+// arena that the next run reuses (arena.go). All access to gopher-lua's unexported fields is
+// confined to internals.go.
 //
-// # Left out
+// # Out of scope
 //
-// Which keys a script may use, access rights, atomicity and the log belong to the caller.
-// docs/redis-compatibility.md lists what differs from Redis.
+// The caller is responsible for restricting the keys that a script may access, and for permissions,
+// atomicity and the log. The remaining differences from Redis are listed in
+// docs/redis-compatibility.md.
 package script

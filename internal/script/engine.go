@@ -11,35 +11,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Options are the limits of an Engine. The zero value of each field means its default.
+// Options configures an Engine. A zero field selects the default.
 type Options struct {
-	// Version is redis.REDIS_VERSION, such as "7.2.0".
+	// Version is the value of redis.REDIS_VERSION, such as "7.2.0".
 	Version string
-	// MaxMemory is how many bytes a running script may keep, or a compilation may need. Default: 256 MiB.
+	// MaxMemory is the maximum number of bytes that a running script may retain or that a
+	// compilation may use. The default is 256 MiB.
 	MaxMemory int
-	// CacheBytes returns the current limit on the memory of compiled scripts. Scripts that were not
-	// used for a long time are dropped first. Default: 64 MiB.
+	// CacheBytes returns the current size limit of the compiled script cache. Scripts that have not
+	// been used recently are evicted first. The default is 64 MiB.
 	CacheBytes func() int
-	// CacheChanged is called with each change of that memory, and of the memory of library
-	// instances, in bytes. It may be nil.
+	// CacheChanged, if not nil, is called with the difference in bytes whenever the memory used by
+	// cached scripts or library instances changes.
 	CacheChanged func(bytes int)
-	// Flushes returns a number that changes whenever the cache must be emptied. It is called for each
-	// lookup, and may be nil.
+	// Flushes, if not nil, returns a counter that changes whenever the cache must be emptied. It is
+	// called on every lookup.
 	Flushes func() uint64
-	// Budget covers Load and LoadLibrary, and runs without a budget of their own. Default: no limit.
+	// Budget is charged for the memory used by Load and LoadLibrary, and by runs that do not
+	// specify their own budget. The default is unlimited.
 	Budget Budget
-	// IdleVMs is how many Lua states are kept for the next scripts. Default: 4.
+	// IdleVMs is the number of Lua states that are pooled for reuse. The default is 4.
 	IdleVMs int
 }
 
-// Engine compiles and runs scripts. Its methods may be called by several goroutines concurrently.
+// An Engine compiles, caches and runs scripts. It is safe for concurrent use.
 type Engine struct {
 	options       Options
 	natives       natives
 	cache         *cache
-	idle          []atomic.Pointer[machine] // nil: a free place
-	generation    atomic.Uint64             // counts the calls of LibrariesChanged
-	instanceBytes atomic.Int64              // of all machines
+	idle          []atomic.Pointer[machine] // pooled machines; nil marks a free slot
+	generation    atomic.Uint64             // incremented by LibrariesChanged
+	instanceBytes atomic.Int64              // size of the library instances in all machines
 }
 
 // New returns an engine with an empty cache.
@@ -66,28 +68,30 @@ func New(o Options) *Engine {
 	}
 }
 
-// Script is a compiled script. It does not change.
+// A Script is a compiled script or library function. It is immutable.
 type Script struct {
 	digest string
 	source string
 	flags  Flags
 	chunk  *chunk
 	bytes  int
-	// function is set for a function of a library, whose code is the script.
+	// function is the function's name if the Script represents a library function. The chunk then
+	// contains the code of the entire library.
 	function      string
-	instanceBytes int // of its library: see libraryState
+	instanceBytes int // size of an instance of the library; see libraryState
 }
 
-// Digest is the script's name for EVALSHA.
+// Digest returns the SHA-1 digest that identifies the script in EVALSHA.
 func (s *Script) Digest() string { return s.digest }
 
-// Source returns the text that was loaded.
+// Source returns the script's source code.
 func (s *Script) Source() string { return s.source }
 
-// Flags returns what the script's first line declares.
+// Flags returns the flags declared in the script's shebang line.
 func (s *Script) Flags() Flags { return s.flags }
 
-// Load compiles a script and keeps it in the cache. The error's text is the whole error reply with its code.
+// Load compiles a script and adds it to the cache. The text of a returned error is a complete error
+// reply, including the error code.
 func (e *Engine) Load(source string) (*Script, error) {
 	digest := Digest(source)
 	if s := e.cache.get([]byte(digest)); s != nil {
@@ -106,7 +110,8 @@ func (e *Engine) Load(source string) (*Script, error) {
 	return s, nil
 }
 
-// compile compiles source within Options.MaxMemory and a budget.
+// compile compiles source, provided that the memory needed to do so fits within both
+// Options.MaxMemory and budget.
 func (e *Engine) compile(source, name string, budget Budget) (*chunk, error) {
 	cost := compileCost(source, e.options.MaxMemory)
 	if cost > e.options.MaxMemory {
@@ -121,11 +126,12 @@ func (e *Engine) compile(source, name string, budget Budget) (*chunk, error) {
 	return compile(source, name, 0, linker{natives: e.natives, helpersOnly: name == libraryChunk})
 }
 
-// Find returns a script of the cache by its digest, in upper or lower case, or nil.
-// It allocates nothing, and takes no lock for a script in frequent use.
+// Find returns the cached script with the given case-insensitive digest, or nil. It never
+// allocates, and it does not lock if the script is used frequently.
 func (e *Engine) Find(digest []byte) *Script { return e.cache.get(digest) }
 
-// FindSource is Load for a script that is in the cache. It returns nil for any other.
+// FindSource returns the cached script with the given source, or nil. Unlike Load, it never
+// compiles.
 func (e *Engine) FindSource(source []byte) *Script {
 	var digest [2 * sha1.Size]byte
 	sum := sha1.Sum(source)
@@ -133,14 +139,14 @@ func (e *Engine) FindSource(source []byte) *Script {
 	return e.cache.get(digest[:])
 }
 
-// Flush empties the cache. Running scripts continue.
+// Flush empties the cache. Running scripts are not affected.
 func (e *Engine) Flush() {
 	e.cache.mu.Lock()
 	defer e.cache.mu.Unlock()
 	e.cache.flush()
 }
 
-// Cached returns the number of scripts that Find knows, and about how many bytes they take.
+// Cached returns the number of cached scripts and their approximate size in bytes.
 func (e *Engine) Cached() (scripts, bytes int) {
 	e.cache.followFlushes()
 	e.cache.mu.Lock()
@@ -148,33 +154,36 @@ func (e *Engine) Cached() (scripts, bytes int) {
 	return len(e.cache.scripts), e.cache.bytes
 }
 
-// Input is what one run of a script depends on. Equal inputs, with equal replies of Call, give
-// equal results and equal calls: there is no other source of time or random numbers.
+// Input holds everything that one run of a script depends on. A script has no other source of time
+// or randomness, so two runs with the same input and the same replies from Call issue the same
+// commands and return the same result.
 type Input struct {
 	Keys, Args [][]byte
-	// Seed determines the numbers of math.random. Its lower 48 bits count, and n<<16 has the effect of
-	// math.randomseed(n).
+	// Seed seeds math.random. Only its low 48 bits are used. A seed of n<<16 is equivalent to
+	// calling math.randomseed(n).
 	Seed uint64
-	// Call executes a command and appends its reply to dst, encoded in RESP version 2 or 3. The arguments are
-	// valid only during the call. Call may replace one in the list, but must not change its bytes.
+	// Call executes a command and appends its reply to dst, encoded in the given RESP version (2 or
+	// 3). The arguments are valid only until Call returns. Call may replace elements of args, but
+	// must not modify their bytes.
 	Call func(dst []byte, version int, args [][]byte) []byte
-	// Allowed answers redis.acl_check_cmd. Without it, everything is allowed.
+	// Allowed implements redis.acl_check_cmd. If it is nil, all commands are allowed.
 	Allowed func(args [][]byte) (allowed, known bool)
-	// Elapsed is the time that os.clock returns. Without it, that is 0.
+	// Elapsed implements os.clock. If it is nil, os.clock returns 0.
 	Elapsed func() time.Duration
-	// Log receives the texts of redis.log. It may be nil.
+	// Log, if not nil, receives the messages passed to redis.log.
 	Log func(level int, text string)
-	// Quota limits the work of the run. It may be nil.
+	// Quota, if not nil, limits the amount of work that the run may do.
 	Quota *Quota
-	// Control can stop the run. It may be nil.
+	// Control, if not nil, allows another goroutine to abort the run.
 	Control *Control
-	// Stopped is called often during a long run, which ends with its error. It may be nil.
+	// Stopped, if not nil, is polled frequently during a long run. If it returns an error, the run
+	// is aborted with that error.
 	Stopped func() error
-	// Budget covers the memory of the run. Default: Options.Budget.
+	// Budget is charged for the run's memory. The default is Options.Budget.
 	Budget Budget
-	// Elsewhere returns how many bytes the caller keeps for this run, such as queued writes. They
-	// count for Options.MaxMemory; a negative number raises it. It is called at the start and after
-	// each Call, and may be nil.
+	// ExternalBytes, if not nil, returns the number of bytes that the caller holds on behalf of
+	// this run, such as queued writes. These bytes count toward Options.MaxMemory, so a negative
+	// result effectively raises the limit. It is called when the run starts and after each Call.
 	Elsewhere func() int
 }
 
@@ -195,8 +204,9 @@ func (in *Input) elsewhere() int {
 	return in.Elsewhere()
 }
 
-// Run executes a script and writes its result, or its error, as one reply. It also returns the error.
-// That is a *StopError if the script did not end by itself. After ErrQuota, nothing is written.
+// Run executes a script and writes its result or error to w as a single reply. An error is also
+// returned, and is a *StopError if the script was aborted. If the cause is ErrQuota, Run writes
+// nothing.
 func (e *Engine) Run(w *resp.Writer, s *Script, in Input) error {
 	if in.Budget == nil {
 		in.Budget = e.options.Budget
@@ -207,12 +217,13 @@ func (e *Engine) Run(w *resp.Writer, s *Script, in Input) error {
 	return err
 }
 
-// StopError is the error of a run that was ended from outside or by a limit.
+// StopError is the error of a run that was aborted by the caller or because it exceeded a limit.
 type StopError struct{ Cause error }
 
 func (e *StopError) Error() string { return e.Cause.Error() }
 func (e *StopError) Unwrap() error { return e.Cause }
 
+// take returns an idle machine from the pool, or creates a new one.
 func (e *Engine) take() *machine {
 	for i := range e.idle {
 		if vm := e.idle[i].Load(); vm != nil && e.idle[i].CompareAndSwap(vm, nil) {
@@ -226,7 +237,8 @@ func (e *Engine) take() *machine {
 	return vm
 }
 
-// release keeps a machine for the next run, unless it is broken or outdated, or enough are idle.
+// release returns a machine to the pool. It discards the machine instead if the machine is broken
+// or stale, or if the pool is full.
 func (e *Engine) release(vm *machine) {
 	if vm.broken || vm.generation != e.generation.Load() {
 		vm.instances.drop()

@@ -299,7 +299,8 @@ func FuzzScript(f *testing.F) {
 	})
 }
 
-// Each piece of a long string counts once. Otherwise the time for a table grows with the square of its size.
+// A long string that is built piece by piece must be charged only once for each piece. Otherwise,
+// the time to serialize a table would be quadratic in its size.
 func TestMemory_OfALongStringIsCountedOnce(t *testing.T) {
 	for _, build := range []string{"cmsgpack.pack(t)", "cjson.encode(t)", "table.concat(t)", "(table.concat(t):gsub('x', 'yy'))"} {
 		e := New(Options{MaxMemory: 1 << 20})

@@ -8,8 +8,13 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// site returns the chunk and the instruction that a function of the call stack is at. Level 0 is the running
-// function, level 1 its caller. It is not ok for a function written in Go.
+// This file raises errors from native functions, and translates the errors of gopher-lua's VM into
+// the messages that Lua 5.1 would produce. Scripts can inspect these messages through pcall, so the
+// wording must match Redis.
+
+// site returns the chunk and the current instruction of the function at the given level of the call
+// stack. Level 0 is the running function and level 1 is its caller. If that function is native, ok
+// is false.
 func (L thread) site(level int) (c *chunk, instruction int, ok bool) {
 	var frame *lua.Debug
 	for i := 0; i <= level; i++ {
@@ -18,28 +23,28 @@ func (L thread) site(level int) (c *chunk, instruction int, ok bool) {
 		}
 		if fn, err := L.GetInfo("fSl", frame, lua.LNil); err != nil {
 			return nil, 0, false
-		} else if fn == L.guard { // not there in Lua
+		} else if fn == L.guard { // skip a frame that real Lua would not have
 			level++
 		}
 	}
 	return L.siteOf(frame)
 }
 
-// siteOf is site for a frame whose source and line are filled in.
+// siteOf is like site, but takes a frame whose source and line have already been filled in.
 func (L thread) siteOf(frame *lua.Debug) (c *chunk, instruction int, ok bool) {
 	number, marked := strings.CutPrefix(frame.Source, nameMark)
 	if !marked {
 		return nil, 0, false
 	}
 	i, _ := strconv.Atoi(number)
-	if uint(i) >= uint(len(L.chunks)) { // a function of this package, written in Lua
+	if uint(i) >= uint(len(L.chunks)) { // one of this package's own Lua functions
 		return nil, 0, false
 	}
 	return L.chunks[i], frame.CurrentLine, true
 }
 
-// where is the beginning of a message about the function at a level: "user_script:3: ". It is empty if that
-// function is written in Go.
+// where returns the position prefix for an error in the function at the given level, for example
+// "user_script:3: ". It returns an empty string for a native function.
 func (L thread) where(level int) string {
 	c, instruction, ok := L.site(level)
 	if !ok {
@@ -48,12 +53,13 @@ func (L thread) where(level int) string {
 	return c.position(instruction) + ": "
 }
 
-// fail raises an error in the function that called the running one.
+// fail raises an error that is attributed to the caller of the running function, like luaL_error.
 func (L thread) fail(format string, args ...any) {
 	L.raiseText(L.where(1) + message(format, args))
 }
 
-// message formats a text. As in C, the texts in args end at their first zero byte.
+// message formats an error message. As in C, string arguments are truncated at their first zero
+// byte.
 func message(format string, args []any) string {
 	for i, arg := range args {
 		if text, ok := arg.(string); ok {
@@ -63,17 +69,18 @@ func message(format string, args []any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-// raise raises any value as an error. It does not return.
+// raise raises an arbitrary Lua value as an error. It does not return.
 func (L thread) raise(value lua.LValue) {
 	L.Error(value, 0)
 }
 
-// raiseText raises a string as it is, without a position.
+// raiseText raises text as an error without adding a position.
 func (L thread) raiseText(text string) { L.raise(lua.LString(text)) }
 
-// onError is called by the VM for each error, with the error value on top of the stack.
+// onError is the VM's error handler. It is called for every error, with the error value on top of
+// the stack.
 func (L thread) onError() {
-	if L.meter.stopped == ErrQuota { // this error is never read
+	if L.meter.stopped == ErrQuota { // the error is never reported, so skip formatting it
 		panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: lua.LNil, StackTrace: "-"})
 	}
 	value := L.Get(-1)
@@ -81,11 +88,13 @@ func (L thread) onError() {
 		value = lua.LString(L.explain(string(text)))
 	}
 	L.failedAt()
-	// With a stack trace in place, gopher-lua does not make one, which takes long for a deep stack.
+	// A nonempty StackTrace stops gopher-lua from building a real one, which is slow for a deep
+	// stack.
 	panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: value, StackTrace: "-"})
 }
 
-// failedAt records the position for the end of the reply: "on @user_script:3.".
+// failedAt records the position of the error for the suffix of the error reply, such as "on
+// @user_script:3.".
 func (L thread) failedAt() {
 	for level := range 2 {
 		if c, instruction, ok := L.site(level); ok {
@@ -96,11 +105,11 @@ func (L thread) failedAt() {
 	L.position = "=[C]:-1"
 }
 
-// explain words an error of the VM as Lua 5.1 does.
+// explain translates an error message from the VM into the wording of Lua 5.1.
 func (L thread) explain(raw string) string {
 	_, text, _ := strings.Cut(raw, ": ")
 	c, instruction, ok := L.site(0)
-	if !ok { // raised on behalf of a function in Go
+	if !ok { // raised on behalf of a native function
 		return plainText(text)
 	}
 	p, pc := c.locate(instruction)
@@ -129,6 +138,7 @@ func (L thread) explain(raw string) string {
 	return c.position(instruction) + ": " + o.typeError(verb, operand, o.value(operand))
 }
 
+// plainTexts maps gopher-lua's messages to Lua's, for errors that do not name a variable.
 var plainTexts = map[string]string{
 	"for statement init must be a number":  "'for' initial value must be a number",
 	"for statement limit must be a number": "'for' limit must be a number",
@@ -150,7 +160,7 @@ func plainText(text string) string {
 	return text
 }
 
-// operands are those of the instruction that failed.
+// operands provides access to the operands of the instruction that failed.
 type operands struct {
 	L     *lua.LState
 	proto *lua.FunctionProto
@@ -166,7 +176,8 @@ func (o operands) value(operand int) lua.LValue {
 	return v
 }
 
-// typeError returns a text such as "attempt to index field 'x' (a nil value)". v is the value of the operand.
+// typeError returns a message such as "attempt to index field 'x' (a nil value)" for an operand
+// whose value is v.
 func (o operands) typeError(verb string, operand int, v lua.LValue) string {
 	if operand&constantBit == 0 {
 		if kind, name := describe(o.proto, o.pc, operand); kind != "" {
@@ -176,8 +187,9 @@ func (o operands) typeError(verb string, operand int, v lua.LValue) string {
 	return fmt.Sprintf("attempt to %s a %s value", verb, v.Type())
 }
 
-// badOperand raises the error for the n-th operand (from 1) of an operation that the running function
-// carries out: a helper that was called in the operation's place, or a metamethod of strings.
+// badOperand raises a type error for operand n (counting from 1) of the operator that the running
+// function implements. That function is either a helper that the rewriter substituted for the
+// operator, or a string metamethod.
 func (L thread) badOperand(verb string, n int, v lua.LValue) {
 	c, instruction, ok := L.site(1)
 	if !ok {
@@ -196,7 +208,8 @@ func (L thread) badOperand(verb string, n int, v lua.LValue) {
 	L.raiseText(L.where(1) + text)
 }
 
-// badArgument raises the error for an argument (from 1) of the running function.
+// badArgument raises an error about argument n (counting from 1) of the running function, like
+// luaL_argerror.
 func (L thread) badArgument(n int, format string, args ...any) {
 	kind := ""
 	name := ""

@@ -2,7 +2,8 @@ package script
 
 import "testing"
 
-// A node that was cut off during SCRIPT FLUSH learns only the new count.
+// A node that was isolated during SCRIPT FLUSH sees only that the flush count has changed. It must
+// empty its cache exactly once, and keep the scripts loaded afterward.
 func TestCache_IsEmptiedOnceWhenTheCountOfFlushesChanges(t *testing.T) {
 	flushes := uint64(0)
 	e := New(Options{Flushes: func() uint64 { return flushes }})

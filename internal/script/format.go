@@ -5,14 +5,18 @@ import (
 	"strings"
 )
 
-// directive is one %… of string.format.
+// This file implements string.format. Lua delegates formatting to C's sprintf, so the code
+// reproduces the behavior of sprintf instead of using package fmt.
+
+// directive is a parsed conversion specification, such as %5.1f.
 type directive struct {
 	left, plus, blank, alt, zero bool
-	width, prec                  int // prec: -1 if there is none
+	width, prec                  int // prec is -1 if no precision was given
 	verb                         byte
 }
 
-// parseDirective reads a directive after its '%'.
+// parseDirective parses the directive at the start of s, which is the text after a '%'. It returns
+// the directive and its length.
 func (L thread) parseDirective(s string) (d directive, n int) {
 	n = len(s) - len(strings.TrimLeft(s, "-+ #0"))
 	has := func(flag string) bool { return strings.Contains(s[:n], flag) }
@@ -60,7 +64,7 @@ func stringFormat(L thread) int {
 		if arg > L.GetTop() {
 			L.badArgument(arg, "no value")
 		}
-		switch { // other directives add a few hundred bytes at most
+		switch { // the other verbs produce at most a few hundred bytes
 		case d.verb == 's' && d.prec < 0:
 			b = L.grow(b, len(L.text(arg)))
 		case d.verb == 'q':
@@ -74,7 +78,7 @@ func stringFormat(L thread) int {
 func (L thread) format(b []byte, d directive, arg int) []byte {
 	switch d.verb {
 	case 'c':
-		if c := byte(L.integer(arg)); c != 0 { // C's strlen ends there
+		if c := byte(L.integer(arg)); c != 0 { // in C, a zero byte would terminate the string
 			b = d.pad(b, "", string([]byte{c}))
 		}
 	case 'd', 'i':
@@ -89,7 +93,7 @@ func (L thread) format(b []byte, d directive, arg int) []byte {
 		b = appendQuoted(b, L.text(arg))
 	case 's':
 		s := L.text(arg)
-		if d.prec < 0 && len(s) >= 100 { // Lua adds a long text as it is
+		if d.prec < 0 && len(s) >= 100 { // Lua appends long strings unformatted
 			return append(b, s...)
 		}
 		s, _, _ = strings.Cut(s, "\x00")
@@ -99,12 +103,12 @@ func (L thread) format(b []byte, d directive, arg int) []byte {
 		d.zero = false
 		b = d.pad(b, "", s)
 	default:
-		L.fail("invalid option '%%%s' to 'format'", string([]byte{d.verb})) // fail drops a zero byte
+		L.fail("invalid option '%%%s' to 'format'", string([]byte{d.verb})) // fail omits a zero byte
 	}
 	return b
 }
 
-// toUint64 converts as gcc does on x86-64.
+// toUint64 converts f in the same way as a cast compiled by gcc for x86-64.
 func toUint64(f float64) uint64 {
 	if f >= 1<<63 {
 		return uint64(toInt64(f-1<<63)) ^ 1<<63
@@ -124,7 +128,8 @@ func (d directive) sign(negative bool) string {
 	return ""
 }
 
-// pad appends prefix and text, filled up to the width. Zeros go between the two.
+// pad appends prefix and text to b, padded to the directive's width. Zero padding is inserted
+// between the prefix and the text.
 func (d directive) pad(b []byte, prefix, text string) []byte {
 	fill := max(d.width-len(prefix)-len(text), 0)
 	switch {
@@ -183,13 +188,13 @@ func (d directive) float(b []byte, f float64) []byte {
 	if isUpper(d.verb) {
 		text = strings.ToUpper(text)
 	}
-	if !isDigit(text[0]) { // inf and nan are not filled with zeros
+	if !isDigit(text[0]) { // inf and nan are never padded with zeros
 		d.zero = false
 	}
 	return d.pad(b, d.sign(negative(f)), text)
 }
 
-// appendQuoted is %q: a form that Lua can read back.
+// appendQuoted implements %q. It appends s as a string literal that Lua can parse.
 func appendQuoted(b []byte, s string) []byte {
 	b = append(b, '"')
 	for i := range len(s) {

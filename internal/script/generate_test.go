@@ -10,7 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// gen draws valid Lua expressions. rapid shrinks a failing one.
+// gen generates random, syntactically valid Lua code for differential tests against Redis. It draws
+// from rapid, so a failing input is shrunk automatically.
 type gen struct{ *rapid.T }
 
 func (g gen) intn(n int) int { return rapid.IntRange(0, n-1).Draw(g.T, "n") }
@@ -37,7 +38,7 @@ func (g gen) number() string {
 	return strconv.Itoa(g.intn(100000))
 }
 
-// numeric is a number, or text that reads as one.
+// numeric returns a number or a string that converts to a number.
 func (g gen) numeric() string {
 	if g.intn(4) == 0 {
 		return `"` + g.pick("10", "010", " 7 ", "0x10", "1e3", "3.50", "-4", "007", "1.", ".5", "+6", "0x1F") + `"`
@@ -60,7 +61,9 @@ func (g gen) arithmetic(depth int) string {
 	left := g.arithmetic(depth - 1)
 	operator := g.pick("+", "-", "*", "/", "%")
 	right := g.arithmetic(depth - 1)
-	if operator == "/" { // the sign of a zero is a known difference, and math.max of the quotient would show it
+	// Adding 0 normalizes -0. The sign of zero is a known difference from Redis, which math.max of
+	// the quotient would expose.
+	if operator == "/" {
 		right = "(" + right + " + 0)"
 	}
 	return "(" + left + " " + operator + " " + right + ")"
@@ -72,7 +75,7 @@ func (g gen) text() string {
 		"\x00\x01zero\xff\xfe", "\r\n", strings.Repeat("long ", 15), strings.Repeat("longer ", 50)))
 }
 
-// quote writes a Lua string. Lua 5.1 has only decimal escapes.
+// quote returns s as a Lua string literal. Lua 5.1 supports only decimal escapes.
 func quote(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')
@@ -102,7 +105,7 @@ func (g gen) pattern() string {
 
 func (g gen) small() string { return strconv.Itoa(g.intn(16) - 5) }
 
-// value is any value without nested tables.
+// value returns a string, a number, a boolean or nil.
 func (g gen) value() string {
 	switch g.intn(8) {
 	case 0:
@@ -132,7 +135,8 @@ func (g gen) numbers() string {
 	return "{" + strings.Join(items, ", ") + "}"
 }
 
-// tree is a nested value. Tables have at most one key that is no index, because the order of pairs differs.
+// tree returns a nested value. Each table has at most one non-array key, because the iteration
+// order of pairs differs from Redis.
 func (g gen) tree(depth int) string {
 	if depth == 0 || g.intn(3) == 0 {
 		return g.pick(g.number(), g.text(), "true", "false", "cjson.null", "-5", "1.5")
@@ -147,7 +151,8 @@ func (g gen) tree(depth int) string {
 	return "{" + strings.Join(items, ", ") + "}"
 }
 
-// arguments may have the wrong types: the messages of the errors are compared.
+// arguments returns an argument list that may have the wrong types, so that error messages are
+// compared too.
 func (g gen) arguments() string {
 	items := make([]string, g.intn(4))
 	for i := range items {
@@ -156,7 +161,7 @@ func (g gen) arguments() string {
 	return strings.Join(items, ", ")
 }
 
-// joined turns a list of results into one text.
+// joined returns an expression that joins all results of call into one string.
 func joined(call string) string {
 	return "(function(...) local r = {} for i = 1, select('#', ...) do r[i] = tostring((select(i, ...))) end return table.concat(r, '|') end)(" + call + ")"
 }
@@ -166,6 +171,7 @@ func (g gen) json() string {
 		` [ "x" , { "y" : [ ] } ] `, `1 2`, ``, `"\x"`, `"\ud800"`, `"\u12g4"`, `[nan]`, `{1:2}`, `tru`, `[1.5e3,1E-2,-0]`, `]`, `"a\u0000b"`, `[[[[]]]]`)
 }
 
+// kinds maps each category of expression to its generator.
 var kinds = map[string]func(g gen) string{
 	"arithmetic": func(g gen) string { return g.arithmetic(1 + g.intn(3)) },
 	"compare": func(g gen) string {
@@ -238,7 +244,7 @@ var kinds = map[string]func(g gen) string{
 			return "table.concat(" + g.list() + ", " + g.pick(`""`, `","`, "7", "0.1") + g.pick("", ", 1, 2", ", 2", ", 3, 1") + ")"
 		case 1:
 			return "(function() local t = " + g.numbers() + ` table.sort(t) return table.concat(t, " ") end)()`
-		case 2: // ties: shows the order of equal elements
+		case 2: // ties reveal the order of equal elements
 			return "(function() local t = " + g.numbers() + ` table.sort(t, function(a, b) return a % 5 < b % 5 end) return table.concat(t, " ") end)()`
 		case 3:
 			return "(function() local t = " + g.numbers() + " local x = table.remove(t" + g.pick("", ", 1", ", 2", ", #t", ", 99", ", 0") + `) return tostring(x) .. "|" .. table.concat(t, " ") .. #t end)()`
@@ -248,18 +254,19 @@ var kinds = map[string]func(g gen) string{
 			return "#" + g.list() + " + select('#', unpack(" + g.list() + "))"
 		case 6:
 			return `(function() local s = 0 for i = "` + g.small() + `", "` + g.small() + `" do s = s + i end return s end)()`
-		case 7: // a bad order function
+		case 7: // an invalid comparator
 			return "(function() local t, n = " + g.numbers() + ", 0 table.sort(t, function(a, b) n = n + 1 return " + g.pick("true", "a <= b", "n % 2 == 0") + ` end) return table.concat(t, " ") .. n end)()`
 		}
 		return "(function() math.randomseed(" + strconv.Itoa(g.intn(1000)) + ") return math.random(" + g.pick("", "100", "5, 10", "0", "3, 1", "-5, 5") + ") end)()"
 	},
-	"errors": func(g gen) string { // any function with any arguments
+	"errors": func(g gen) string { // calls an arbitrary function with arbitrary arguments
 		name := g.pick("string.sub", "string.byte", "string.char", "string.format", "string.find", "string.gsub", "string.len", "string.upper",
 			"table.concat", "table.remove", "table.getn", "table.maxn", "unpack", "select", "tonumber", "tostring", "type", "ipairs", "pairs",
 			"rawget", "rawequal", "setmetatable", "getmetatable", "assert", "math.floor", "math.max", "math.random", "math.fmod", "bit.band", "bit.lshift", "bit.tohex",
 			"cjson.encode", "cjson.decode", "cmsgpack.unpack", "struct.pack", "struct.unpack", "struct.size", "redis.sha1hex", "redis.error_reply", "redis.status_reply",
 			"redis.log", "redis.setresp", "coroutine.wrap", "coroutine.create", "coroutine.resume", "coroutine.status", "pcall", "xpcall", "loadstring", "collectgarbage")
-		// Redis does not remove line feeds from some errors, and the client loses its place in the replies.
+		// Avoid line feeds. Redis leaves them in some error replies, which would desynchronize the
+		// client.
 		return name + "(" + strings.ReplaceAll(g.arguments(), `\010`, "n") + ")"
 	},
 	"json": func(g gen) string {
@@ -308,7 +315,7 @@ var kinds = map[string]func(g gen) string{
 	"bit": func(g gen) string {
 		return "bit." + g.pick("tobit", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap", "tohex") + "(" + g.numeric() + ", " + g.pick(g.small(), g.number()) + ")"
 	},
-	"argument": func(g gen) string { // numbers as arguments of commands
+	"argument": func(g gen) string { // numbers passed as command arguments
 		return "redis.call('ECHO', " + g.arithmetic(g.intn(2)) + ")"
 	},
 	"coroutine": func(g gen) string {
@@ -318,8 +325,8 @@ var kinds = map[string]func(g gen) string{
 	},
 }
 
-// program is a script with loops, functions and commands. It uses the variables n (a number), s (a text) and r
-// (the results).
+// program returns a script with loops, functions and commands. The script works on three variables:
+// a number n, a string s, and a list of results r.
 func (g gen) program() string {
 	var b strings.Builder
 	b.WriteString("local n, s, r = " + g.number() + ", " + g.text() + ", {}\n")

@@ -8,28 +8,32 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An instance is the result of running a library's code in one machine: its callbacks, and all that they can
-// reach. The machine keeps it, so that a call does not pay for the whole library. Each call must still start
-// from the same state, so the machine undoes its changes. Lua has only two kinds of changeable state:
+// An instance is the result of running a library's code in one machine. It consists of the
+// registered callbacks and everything that is reachable from them. The machine caches the instance
+// so that it does not have to run the whole library again for every call.
 //
-//   - Local variables of the library (upvalues) get their first values back.
-//   - Tables are copy-on-write. A frozen table is empty, and its metatable leads to the content, as with
-//     machine.seal. Before its first change, it is thawed: it becomes an ordinary table with a copy of the content.
+// Every call must nevertheless start from the same state, so the machine undoes a call's changes
+// afterward. Lua has only two kinds of mutable state:
+//
+//   - The library's local variables (upvalues) are reset to their initial values.
+//   - Tables are copy-on-write. A frozen table is an empty proxy whose metatable forwards reads to
+//     the real contents, as in machine.seal. On the first write the table is thawed, which turns it
+//     into an ordinary table with a copy of the contents.
 type instance struct {
 	callbacks map[string]*lua.LFunction
-	variables map[*lua.Upvalue]lua.LValue // those that a function may assign to, with their first values
-	contents  map[*lua.LTable]*lua.LTable // of the frozen tables
-	thawed    []*lua.LTable               // by the current call
+	variables map[*lua.Upvalue]lua.LValue // initial values of the assignable upvalues
+	contents  map[*lua.LTable]*lua.LTable // real contents of each frozen table
+	thawed    []*lua.LTable               // tables thawed by the current call
 }
 
-// instances are the libraries that a machine keeps.
+// instances is a machine's cache of library instances.
 type instances struct {
 	byCode  map[*chunk]*instance
 	engine  *Engine
-	bytes   int        // of byCode
-	room    int        // the limit of bytes
-	current *instance  // of the running function; nil: none
-	frozen  lua.LValue // the metatable of all frozen tables
+	bytes   int        // total size of the instances in byCode
+	room    int        // upper limit for bytes
+	current *instance  // instance of the running function, or nil
+	frozen  lua.LValue // metatable shared by all frozen tables
 }
 
 func (vm *machine) openInstances() {
@@ -39,7 +43,8 @@ func (vm *machine) openInstances() {
 	}
 }
 
-// callback returns a function of a library. It runs the library's code, unless the machine has kept the result.
+// callback returns the Lua function for the library function s. It runs the library's code first,
+// unless the machine has a cached instance.
 func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 	all := &vm.instances
 	all.current = all.byCode[s.chunk]
@@ -58,12 +63,15 @@ func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 		all.current = all.freeze(registered.callbacks)
 		all.byCode[s.chunk] = all.current
 		all.charge(s.instanceBytes)
-		vm.meter.grew = vm.reachable(idleBytes) > idleBytes // the instance itself is no reason to drop the machine
+		// The cached instance alone must not cause the machine to be discarded as too large.
+		vm.meter.grew = vm.reachable(idleBytes) > idleBytes
 	}
 	return registered.callbacks[s.function], nil
 }
 
-// fits reports whether the machine may keep another instance. Many machines together must not use up the budget.
+// fits reports whether the machine may cache another instance of the given size. It checks both the
+// machine's own limit and an engine-wide limit, so that many machines together cannot exhaust the
+// memory budget.
 func (all *instances) fits(bytes int) bool {
 	shared := all.engine.options.CacheBytes() - int(all.engine.instanceBytes.Load())
 	return bytes <= min(all.room-all.bytes, shared)
@@ -75,14 +83,15 @@ func (all *instances) charge(bytes int) {
 	all.engine.options.CacheChanged(bytes)
 }
 
-// drop must be called when the machine will not be used again.
+// drop releases the memory charged for the instances. It must be called when the machine is
+// discarded.
 func (all *instances) drop() { all.charge(-all.bytes) }
 
-// libraryState lists all that the callbacks of a library can reach.
+// libraryState lists the mutable objects that are reachable from a library's callbacks.
 type libraryState struct {
 	tables   []*lua.LTable
 	closures []*lua.LFunction
-	bytes    int // of an instance; math.MaxInt if no machine can keep it
+	bytes    int // size of an instance, or math.MaxInt if it cannot be cached
 }
 
 func stateOf(callbacks map[string]*lua.LFunction) (state libraryState) {
@@ -92,7 +101,8 @@ func stateOf(callbacks map[string]*lua.LFunction) (state libraryState) {
 		v := w.pop()
 		switch v := v.(type) {
 		case *lua.LTable:
-			if v.Metatable != lua.LNil { // it is the read-only table redis: a library's code has no setmetatable
+			// Library code cannot call setmetatable, so this must be the read-only redis table.
+			if v.Metatable != lua.LNil {
 				continue
 			}
 			state.tables = append(state.tables, v)
@@ -100,7 +110,7 @@ func stateOf(callbacks map[string]*lua.LFunction) (state libraryState) {
 		case *lua.LFunction:
 			if !v.IsG {
 				state.closures = append(state.closures, v)
-			} else if len(v.Upvalues) > 0 { // an iterator of gmatch, whose position is hidden in Go
+			} else if len(v.Upvalues) > 0 { // a gmatch iterator, whose state is in Go and cannot be reset
 				return libraryState{bytes: math.MaxInt}
 			}
 		}
@@ -110,7 +120,7 @@ func stateOf(callbacks map[string]*lua.LFunction) (state libraryState) {
 	return state
 }
 
-// freeze makes an instance of callbacks that have not run yet.
+// freeze creates an instance from callbacks that have not been called yet.
 func (all *instances) freeze(callbacks map[string]*lua.LFunction) *instance {
 	state := stateOf(callbacks)
 	in := &instance{
@@ -129,7 +139,7 @@ func (all *instances) freeze(callbacks map[string]*lua.LFunction) *instance {
 		}
 		for _, variable := range f.Upvalues {
 			value := variable.Value()
-			*variable = lua.Upvalue{} // gopher-lua links it to other variables, whose memory is not counted
+			*variable = lua.Upvalue{} // unlink it from other upvalues, whose memory is not counted
 			variable.SetValue(value)
 			if assigns[f.Proto] {
 				in.variables[variable] = value
@@ -139,7 +149,8 @@ func (all *instances) freeze(callbacks map[string]*lua.LFunction) *instance {
 	return in
 }
 
-// assignsUpvalue reports whether a function, or one inside it, assigns to a variable of an outer function.
+// assignsUpvalue reports whether p, or any function nested in it, assigns to a variable of an
+// enclosing function.
 func assignsUpvalue(p *lua.FunctionProto) bool {
 	for _, inst := range instructions(p) {
 		if opcode(inst) == lua.OP_SETUPVAL {
@@ -149,7 +160,8 @@ func assignsUpvalue(p *lua.FunctionProto) bool {
 	return slices.ContainsFunc(p.FunctionPrototypes, assignsUpvalue)
 }
 
-// assignFrozen is t[key] = value for a frozen table. Unlike those of rawset, its errors have a position.
+// assignFrozen implements t[key] = value for a frozen table. It differs from rawset only in that
+// its errors include a position.
 func assignFrozen(L thread) int {
 	key := L.Get(2)
 	if key == lua.LNil {
@@ -161,7 +173,8 @@ func assignFrozen(L thread) int {
 	return baseRawSet(L)
 }
 
-// thaw makes a frozen table an ordinary one until the end of the call. It ignores other tables.
+// thaw turns a frozen table into an ordinary one until the current call returns. It does nothing if
+// t is not frozen.
 func (L thread) thaw(t *lua.LTable) {
 	if t.Metatable != L.instances.frozen {
 		return
@@ -180,7 +193,7 @@ func (L thread) thaw(t *lua.LTable) {
 	}
 }
 
-// undoChanges restores the current instance at the end of a run.
+// undoChanges restores the current instance to its initial state at the end of a run.
 func (all *instances) undoChanges() {
 	in := all.current
 	if in == nil {
@@ -196,8 +209,9 @@ func (all *instances) undoChanges() {
 	all.current = nil
 }
 
-// addChanges counts the values that the running function has stored in its library. They stay in memory even if
-// only a frozen table leads to them.
+// addChanges counts the values that the running function has stored in its library. They must be
+// added explicitly, because they stay in memory even if they are reachable only through a frozen
+// table.
 func (w *walk) addChanges(in *instance) {
 	for variable := range in.variables {
 		w.add(variable.Value())

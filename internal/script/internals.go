@@ -7,23 +7,23 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// All that this package knows of gopher-lua's unexported fields is in this file.
-// TestInternals_MatchTheLibrary fails if a new version has changed them.
+// This file contains all of the package's dependencies on gopher-lua's unexported fields.
+// TestInternals_MatchTheLibrary fails if a new version of gopher-lua changes them.
 
-// tableFields has the layout of lua.LTable.
+// tableFields mirrors the memory layout of lua.LTable.
 type tableFields struct {
 	Metatable lua.LValue
-	array     []lua.LValue              // the values of the keys 1, 2, …; lua.LNil for a hole
-	dict      map[lua.LValue]lua.LValue // the other entries whose keys are not strings
+	array     []lua.LValue              // values for keys 1, 2, …, with lua.LNil for holes
+	dict      map[lua.LValue]lua.LValue // remaining entries with non-string keys
 	strdict   map[string]lua.LValue
-	keys      []lua.LValue       // of both maps in the order of insertion, also of removed entries
-	k2i       map[lua.LValue]int // the place of each in keys
+	keys      []lua.LValue       // keys of both maps in insertion order, including removed ones
+	k2i       map[lua.LValue]int // index of each key in keys
 }
 
 func fieldsOf(t *lua.LTable) *tableFields { return (*tableFields)(unsafe.Pointer(t)) }
 
-// setField is t.RawSet for a key that is a string. It does not allocate the key again. capacity is the number
-// of fields that the table will probably get.
+// setField is like t.RawSet for a string key, but avoids allocating the key again. The capacity is
+// a hint for the number of fields that the table will have.
 func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
 	f := fieldsOf(t)
 	name := string(key.(lua.LString))
@@ -38,7 +38,7 @@ func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
 		f.keys = make([]lua.LValue, 0, capacity)
 		f.k2i = make(map[lua.LValue]int, capacity)
 	}
-	complete := len(f.strdict) == len(f.keys) // no entry was removed
+	complete := len(f.strdict) == len(f.keys) // no entry has been removed
 	f.strdict[name] = value
 	known := len(f.strdict) == len(f.keys)
 	if !complete {
@@ -50,7 +50,7 @@ func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
 	}
 }
 
-// The offsets of fields of lua.LState and of its call frames.
+// These variables locate unexported fields of lua.LState and its call frames.
 var (
 	upvaluesOffset = fieldOf(reflect.TypeFor[lua.LState](), "uvcache").Offset
 	frameField     = fieldOf(reflect.TypeFor[lua.LState](), "currentFrame")
@@ -65,21 +65,25 @@ func fieldOf(t reflect.Type, name string) reflect.StructField {
 	return f
 }
 
-// openUpvalues returns the head of the list of variables that closures share with running functions.
+// openUpvalues returns a pointer to the head of the list of open upvalues, which are the variables
+// that closures share with functions that are still running.
 func openUpvalues(L *lua.LState) **lua.Upvalue {
 	return (**lua.Upvalue)(unsafe.Add(unsafe.Pointer(L), upvaluesOffset))
 }
 
-// expectedResults returns how many results the caller of the running function uses, or lua.MultRet for all.
+// expectedResults returns the number of results that the caller of the running function expects, or
+// lua.MultRet if it accepts any number.
 func expectedResults(L *lua.LState) int {
 	frame := *(*unsafe.Pointer)(unsafe.Add(unsafe.Pointer(L), frameField.Offset))
 	return *(*int)(unsafe.Add(frame, resultsOffset))
 }
 
-// resultsIgnored reports whether the running function was called as a statement.
+// resultsIgnored reports whether the running function was called as a statement, so that its
+// results are discarded.
 func resultsIgnored(L *lua.LState) bool { return expectedResults(L) == 0 }
 
-// registers returns all registers of a coroutine or of the main thread, and how many are in use.
+// registers returns the register array of a coroutine or the main thread, and the number of
+// registers in use.
 func registers(L *lua.LState) (values []lua.LValue, top int) {
 	registry := reflect.ValueOf(L).Elem().FieldByName("reg").Elem()
 	array := registry.FieldByName("array")
@@ -87,15 +91,16 @@ func registers(L *lua.LState) (values []lua.LValue, top int) {
 	return values, int(registry.FieldByName("top").Int())
 }
 
-// An interface value is a type and the address of the data. Go allocates the data for each conversion
-// of a number or a string. gopher-lua avoids that for its own numbers in the same way as boxAt.
+// interfaceWords mirrors the layout of an interface value: a type word and a pointer to the data.
+// Go normally allocates that data whenever a number or string is converted to an interface. boxAt
+// avoids the allocation with the same technique that gopher-lua uses for its own numbers.
 type interfaceWords struct{ kind, data unsafe.Pointer }
 
-// addressOf returns the place of the data that an interface value refers to.
+// addressOf returns the address of the data that v points to.
 func addressOf(v lua.LValue) uintptr { return uintptr((*interfaceWords)(unsafe.Pointer(&v)).data) }
 
-// boxAt returns a value with the type of like whose data is at an address. The data must not change
-// while the value is in use.
+// boxAt returns a Lua value that has the same type as like and points to data. The data must not
+// change while the value is in use.
 func boxAt(like lua.LValue, data unsafe.Pointer) lua.LValue {
 	(*interfaceWords)(unsafe.Pointer(&like)).data = data
 	return like

@@ -26,7 +26,8 @@ func TestInternals_MatchTheLibrary(t *testing.T) {
 	}
 }
 
-// Otherwise each # would pass all removed elements, and emptying a stack would take quadratic time.
+// tableLength must trim removed elements from the array. Otherwise every use of # would scan past
+// all of them, and emptying a stack would take quadratic time.
 func TestTableLength_ForgetsRemovedElements(t *testing.T) {
 	table := new(lua.LTable)
 	for i := 1; i <= 100; i++ {

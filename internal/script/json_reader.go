@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
-// jsonReader is cjson.decode. Its errors name the kinds of tokens as Lua CJSON does.
+// jsonReader is the recursive descent parser behind cjson.decode. Its error messages use the same
+// token names as Lua CJSON.
 type jsonReader struct {
 	*jsonOptions
 	thread
@@ -17,10 +18,10 @@ type jsonReader struct {
 	at    int
 	depth int
 
-	// The current token.
-	kind  string // "T_OBJ_BEGIN" …, or the reason why there is none
+	// The remaining fields describe the current token.
+	kind  string // a token name such as "T_OBJ_BEGIN", or a description of a lexical error
 	start int
-	value lua.LValue // of strings, numbers, booleans and null
+	value lua.LValue // set for strings, numbers, booleans and null
 }
 
 func (r *jsonReader) document() lua.LValue {
@@ -46,7 +47,7 @@ func (r *jsonReader) descend() {
 	}
 }
 
-// parse returns the value that begins with the current token.
+// parse parses and returns the value that starts at the current token.
 func (r *jsonReader) parse() lua.LValue {
 	switch r.kind {
 	case "T_STRING", "T_NUMBER", "T_BOOLEAN", "T_NULL":
@@ -89,13 +90,14 @@ func (r *jsonReader) array() lua.LValue {
 	return t
 }
 
-// first moves to the first item of a container that ends with the token end. It returns false if there is none.
+// first advances to the first item of an array or object whose closing token is end. It returns
+// false if the container is empty.
 func (r *jsonReader) first(end string) bool {
 	r.next()
 	return r.kind != end
 }
 
-// following is first for the items after a comma.
+// following is like first, but advances to a subsequent item, which must be preceded by a comma.
 func (r *jsonReader) following(end, expected string) bool {
 	if !r.first(end) {
 		return false
@@ -105,7 +107,7 @@ func (r *jsonReader) following(end, expected string) bool {
 	return true
 }
 
-// expect raises an error unless the current token is of this kind.
+// expect raises an error unless the current token is of the given kind.
 func (r *jsonReader) expect(kind, what string) {
 	if r.kind != kind {
 		r.expected(what)
@@ -123,6 +125,7 @@ var jsonMarks = [256]string{
 
 func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
+// next scans the next token and makes it the current one.
 func (r *jsonReader) next() {
 	for isJSONSpace(byteAt(r.data, r.at)) {
 		r.at++
@@ -165,7 +168,8 @@ func (r *jsonReader) word(kind string, value lua.LValue, length int) {
 	r.at += length
 }
 
-// irregular reports whether a number is not JSON, but C's strtod may read it.
+// irregular reports whether s starts with a number that is invalid in JSON but that C's strtod may
+// accept, such as +1, 0x10, 01 or inf.
 func irregular(s string) bool {
 	if s[0] == '+' {
 		return true
@@ -186,7 +190,8 @@ func (r *jsonReader) number() {
 	r.word("T_NUMBER", r.arena.number(f), n)
 }
 
-// text reads a string. After an error, the token starts at the byte that has caused it.
+// text scans a string token. On error, it moves the start of the token to the offending byte, so
+// that the message reports that position.
 func (r *jsonReader) text() {
 	r.at++
 	rest := r.data[r.at:]

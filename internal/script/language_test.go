@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// TestStatements_GiveTheResultsOfRedis compares generated uses of variables, closures and constructors,
-// where a compiler can confuse its registers.
+// TestStatements_MatchRedis runs generated code in both Redis and the engine and compares the
+// results. The code concentrates on variables, closures and table constructors, where a compiler is
+// most likely to make register allocation mistakes.
 func TestStatements_GiveTheResultsOfRedis(t *testing.T) {
 	const frame = `local u, t, log, later = 'u', {x = 'x', 7, 8}, {}, {}
 local function show(v)
@@ -63,7 +64,7 @@ func (g gen) values(least, most, depth int) string {
 	return g.several(least, most, ", ", func() string { return g.term(depth) })
 }
 
-// term draws an expression of any type that raises no error.
+// term returns an expression of any type that never raises an error.
 func (g gen) term(depth int) string {
 	if depth == 0 {
 		return g.pick(g.variable(), g.variable(), "nil", "true", "false", "2", "'s'", "t.x", "t.y", "t[1]",

@@ -8,6 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// baseFunctions is the subset of Lua's base library that Redis makes available to scripts.
 var baseFunctions = map[string]function{
 	"assert":         baseAssert,
 	"collectgarbage": baseCollectGarbage,
@@ -32,7 +33,7 @@ var baseFunctions = map[string]function{
 	"xpcall":         baseXpcall,
 }
 
-// openBase makes the global environment: the functions of Lua's base library that Redis offers.
+// openBase creates the global environment and installs the base library in it.
 func (vm *machine) openBase() {
 	vm.globals = vm.module(vm.natives[""], field{"_VERSION", lua.LString("Lua 5.1")})
 	vm.pairsStep = vm.natives[""]["next"]
@@ -61,7 +62,8 @@ func baseAssert(L thread) int {
 	return L.GetTop()
 }
 
-// baseCollectGarbage does nothing: the Go runtime collects garbage by itself.
+// baseCollectGarbage only validates its arguments, because the Go runtime collects garbage
+// automatically.
 func baseCollectGarbage(L thread) int {
 	option := L.optText(1, "collect")
 	switch option {
@@ -103,7 +105,7 @@ func baseGetMetatable(L thread) int {
 	return 1
 }
 
-// protected returns the metatable's field __metatable if it has one.
+// protected returns the __metatable field of meta if that field is set, and meta itself otherwise.
 func (vm *machine) protected(meta lua.LValue) lua.LValue {
 	if t, ok := meta.(*lua.LTable); ok {
 		if v := vm.open(t).RawGetString("__metatable"); v != lua.LNil {
@@ -177,16 +179,17 @@ func baseRawSet(L thread) int {
 	key := L.any(2)
 	value := L.any(3)
 	L.writable(t)
-	L.meter.watchClosely() // like an assignment to an index
+	L.meter.watchClosely() // may extend a large array, like t[i] = v
 	L.RawSet(t, key, value)
 	L.SetTop(1)
 	return 1
 }
 
-// basePcall returns the text of an error that redis.call or redis.error_reply has made, as Redis does since
-// version 7: scripts from before expect text.
+// basePcall implements pcall. If the error is a table created by redis.call or redis.error_reply,
+// it returns only the message. Redis has done the same since version 7, because older scripts
+// expect a string.
 func basePcall(L thread) int {
-	if L.GetTop() == 0 { // Redis does not check this
+	if L.GetTop() == 0 { // Redis does not raise an error here
 		L.Push(lua.LFalse)
 		return 1
 	}
@@ -269,8 +272,9 @@ func baseToString(L thread) int {
 	return 1
 }
 
-// describeValue is tostring without metamethods. Tables and functions get numbers in the order in which they
-// are first shown, and not their addresses: equal runs give equal texts.
+// describeValue implements tostring for a value without a __tostring metamethod. To keep runs
+// deterministic, it identifies tables and functions by sequential numbers, assigned on first use,
+// instead of by their addresses.
 func (vm *machine) describeValue(v lua.LValue) string {
 	if text, ok := toText(v); ok {
 		return text
@@ -311,7 +315,7 @@ func baseToNumber(L thread) int {
 	return L.pushAll(lua.LNil)
 }
 
-// parseInteger is C's strtoul, with white space around the figures.
+// parseInteger parses s like C's strtoul, allowing white space around the digits.
 func parseInteger(s string, base int) (float64, bool) {
 	s = strings.Trim(s, space)
 	negative := strings.HasPrefix(s, "-")
@@ -322,14 +326,15 @@ func parseInteger(s string, base int) (float64, bool) {
 		s = s[2:]
 	}
 
-	// ParseUint stops at an overflow, and would not see an invalid figure after it.
+	// Validate the digits first, because ParseUint stops on overflow and would miss an invalid
+	// digit after that point.
 	figures := "0123456789abcdefghijklmnopqrstuvwxyz"[:base]
 	if s == "" || strings.Trim(s, figures+strings.ToUpper(figures)) != "" {
 		return 0, false
 	}
 	n, err := strconv.ParseUint(s, base, 64)
 	if err != nil {
-		return float64(n), true // the largest number, whatever the sign
+		return float64(n), true // saturate on overflow, regardless of the sign
 	}
 	if negative {
 		n = -n
@@ -378,7 +383,7 @@ func baseLoad(L thread) int {
 	}
 }
 
-// load pushes the function of a chunk, or nil and an error message.
+// load compiles source and pushes the resulting function, or nil and an error message.
 func (L thread) load(source, name string) int {
 	L.reserve(compileCost(source, L.meter.limit))
 	c, err := compile(source, chunkName(name), len(L.chunks), linker{natives: L.natives})

@@ -9,7 +9,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The library bit of LuaJIT, for 32-bit numbers.
+// bitFunctions implements LuaJIT's bit library, which operates on 32-bit integers.
 var bitFunctions = map[string]function{
 	"tobit":   func(L thread) int { return pushBits(L, L.bits(1)) },
 	"bnot":    func(L thread) int { return pushBits(L, ^L.bits(1)) },
@@ -25,8 +25,8 @@ var bitFunctions = map[string]function{
 	"tohex":   bitToHex,
 }
 
-// bits converts an argument: rounded to a whole number, modulo 2^32. Adding 1.5 · 2^52 moves these bits to the
-// end of the number's representation.
+// bits returns argument n rounded to an integer, modulo 2^32. Adding 1.5 · 2^52 shifts the integer
+// part into the low bits of the floating-point representation.
 func (L thread) bits(n int) uint32 {
 	return uint32(math.Float64bits(L.number(n) + 3<<51))
 }
@@ -39,7 +39,7 @@ func pushBits(L thread, v uint32) int {
 func fold(op func(a, b uint32) uint32) function {
 	return func(L thread) int {
 		v := L.bits(1)
-		for i := L.GetTop(); i > 1; i-- { // in LuaJIT's order, for errors
+		for i := L.GetTop(); i > 1; i-- { // same order as LuaJIT, so that errors match
 			v = op(v, L.bits(i))
 		}
 		return pushBits(L, v)

@@ -2,7 +2,8 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// The coroutine library of the Lua 5.1 reference manual, section 5.2.
+// coroutineFunctions implements the coroutine library described in section 5.2 of the Lua 5.1
+// reference manual.
 var coroutineFunctions = map[string]function{
 	"create": func(L thread) int { L.Push(L.newThread()); return 1 },
 	"resume": func(L thread) int {
@@ -42,20 +43,22 @@ var coroutineFunctions = map[string]function{
 	"yield": yield,
 }
 
-// yield is coroutine.yield.
+// yield implements coroutine.yield.
 //
-// gopher-lua's Resume returns one nil in place of no values. So a coroutine passes one extra value before its own
-// ones: the number of results that its call of yield expects from the next resume, or lua.MultRet.
+// gopher-lua's Resume cannot return zero values, and substitutes a single nil. To work around this,
+// a coroutine always passes one extra value before its own. That value is the number of results
+// that the call to yield expects from the next resume, or lua.MultRet.
 func yield(L thread) int {
 	if L.LState == L.state || !L.mayYield() {
 		L.raiseText("attempt to yield across metamethod/C-call boundary")
 	}
 	L.Insert(lua.LNumber(expectedResults(L.LState)), 1)
-	return -1 // as LState.Yield, for all values on the stack
+	return -1 // yield all values on the stack, like LState.Yield
 }
 
-// mayYield reports whether all running functions are written in Lua, and are executing an ordinary call.
-// gopher-lua cannot leave pcall, a metamethod or the iterator of a loop, and come back. Neither can Lua 5.1.
+// mayYield reports whether every function on the call stack is a Lua function that is executing an
+// ordinary call. Like Lua 5.1, gopher-lua cannot yield across pcall, a metamethod or a loop
+// iterator.
 func (L thread) mayYield() bool {
 	for level := 1; ; level++ {
 		frame, ok := L.GetStack(level)
@@ -97,9 +100,10 @@ func status(L, th *lua.LState) string {
 	return "suspended"
 }
 
-// newStarter compiles the function that each coroutine begins with. It lets enter prepare the coroutine, and
-// calls the coroutine's own function. That must not be a tail call, or a tail call of yield would leave
-// gopher-lua no function to return to. For the first result, see yield.
+// newStarter compiles the wrapper in which every coroutine starts. The wrapper calls enter to
+// prepare the coroutine, and then calls the script's function. That call must not be a tail call,
+// because gopher-lua would otherwise have no frame to return to after a tail call to yield. The
+// extra first result is explained at yield.
 func (vm *machine) newStarter() *lua.LFunction {
 	const source = "local enter, f = ... return function(...) enter() return -1, f(...) end"
 	c, err := compile(source, "coroutine", -1, linker{})
@@ -128,11 +132,12 @@ func (L thread) newThread() *lua.LState {
 	return th
 }
 
-// maxThreadDepth is how deep a coroutine's calls may be for it to resume another one. It bounds the stack of
-// the goroutine, together with maxNesting.
+// maxThreadDepth is the maximum call depth from which a coroutine may resume another coroutine.
+// Together with maxNesting, it bounds the size of the goroutine's stack.
 const maxThreadDepth = 1000
 
-// resume returns the results of a coroutine, or the value of the error that ended it, which may be lua.LNil.
+// resume runs th until it yields or returns, and returns its results. If th fails, the second
+// result is the error value, which may be lua.LNil.
 func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LValue) {
 	if s := status(L.LState, th); s != "suspended" {
 		return nil, lua.LString("cannot resume " + s + " coroutine")
@@ -142,7 +147,7 @@ func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LVa
 	}
 	fn := L.threads[th]
 	delete(L.threads, th)
-	if fn == nil { // it has yielded
+	if fn == nil { // th is suspended in a yield
 		args = adjust(args, int(th.Get(-1).(lua.LNumber)))
 		th.Pop(1)
 	}
@@ -164,13 +169,13 @@ func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LVa
 		return nil, value
 	}
 	if state == lua.ResumeYield {
-		th.Push(results[0]) // the next resume needs it
+		th.Push(results[0]) // save the expected result count for the next resume
 	}
 	return results[1:], nil
 }
 
-// adjust cuts or pads the values of a resume to the number that yield must return. gopher-lua would leave the
-// missing ones undefined.
+// adjust truncates or pads the arguments of resume to the number of results that yield must return.
+// Without padding, gopher-lua would leave the missing results undefined.
 func adjust(values []lua.LValue, expected int) []lua.LValue {
 	if expected == lua.MultRet {
 		return values

@@ -9,10 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
-// jsonOptions are the settings of one cjson module. Every run begins with the defaults.
+// jsonOptions holds the settings of one cjson module. They are reset to defaultJSON before every
+// run.
 type jsonOptions struct {
 	sparseConvert, keepBuffer    bool
-	markArrays                   bool // decoded arrays get the metatable machine.arrayMark
+	markArrays                   bool // set machine.arrayMark as the metatable of decoded arrays
 	sparseRatio, sparseSafe      int
 	encodeDepth, decodeDepth     int
 	precision                    int
@@ -22,10 +23,11 @@ type jsonOptions struct {
 var defaultJSON = jsonOptions{sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000, precision: 14,
 	keepBuffer: true, encodeInvalid: "off", decodeInvalid: "on"}
 
-// arrayField in a metatable makes cjson.encode write a table as an array, also an empty one.
+// arrayField is the metatable field that makes cjson.encode write a table as an array, even if the
+// table is empty.
 const arrayField = "__is_cjson_array"
 
-// openJSON adds the library cjson of Redis: Lua CJSON 2.1.
+// openJSON installs the cjson library. Like the one in Redis, it follows Lua CJSON 2.1.
 func (vm *machine) openJSON() {
 	mark := vm.state.CreateTable(0, 1)
 	mark.RawSetString(arrayField, lua.LTrue)
@@ -90,7 +92,8 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 	}), field{"null", vm.null}, field{"_NAME", lua.LString("cjson")}, field{"_VERSION", lua.LString("2.1.0")})
 }
 
-// most checks the number of arguments, and adds nil for those that are missing.
+// maxArgs raises an error if there are more than args arguments, and pads missing arguments with
+// nil.
 func (L thread) most(args int) {
 	if L.GetTop() > args {
 		L.badArgument(args+1, "found too many arguments")
@@ -98,7 +101,8 @@ func (L thread) most(args int) {
 	L.SetTop(args)
 }
 
-// The options set a value if there is an argument, and push the value.
+// The following helpers implement the cjson configuration functions. Each one updates a setting if
+// an argument was given, and then pushes the setting's current value.
 
 func (L thread) integerOption(n int, target *int, low, high int) int {
 	if L.Get(n) != lua.LNil {
@@ -144,6 +148,7 @@ func (L thread) choiceOption(target *string, choices ...string) int {
 	return 1
 }
 
+// jsonWriter implements cjson.encode.
 type jsonWriter struct {
 	*jsonOptions
 	thread
@@ -154,7 +159,7 @@ func (w *jsonWriter) refuse(v lua.LValue, reason string) {
 	w.fail("Cannot serialise %s: %s", v.Type(), reason)
 }
 
-// maxJSONDepth bounds the stack, whatever a script sets as its own limit.
+// maxJSONDepth bounds the stack depth, regardless of the nesting limit that a script configures.
 const maxJSONDepth = maxStack - 3
 
 func (w *jsonWriter) value(v lua.LValue, depth int) {
@@ -226,7 +231,9 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	w.buf = append(w.buf, '}')
 }
 
-// arrayLength returns the number of elements if all keys are positive whole numbers, else -1.
+// arrayLength returns the length of t as a JSON array, which is its largest key. It returns -1 if t
+// must be encoded as an object, because it is too sparse or has a key that is not a positive
+// integer.
 func (w *jsonWriter) arrayLength(t *lua.LTable) int {
 	entries, key := w.shape(t)
 	largest := int(min(key, math.MaxInt32))
@@ -275,7 +282,7 @@ func (w *jsonWriter) text(s string) {
 	w.buf = append(w.buf, '"')
 }
 
-// escapedBytes returns the most that a quoted string needs, in JSON or in Lua.
+// escapedBytes returns an upper bound on the length of s when it is quoted for JSON or Lua.
 func escapedBytes(s string) int {
 	n := len(s) + 2
 	for i := range len(s) {

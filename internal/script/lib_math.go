@@ -6,10 +6,11 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// random is the generator of C's lrand48, which Redis uses on every system.
+// random is the state of the linear congruential generator used by C's lrand48. Redis uses this
+// generator on every platform, so math.random returns the same sequence here.
 type random uint64
 
-// seedFiller is the lower 16 bits of the state after srand48.
+// seedFiller is the value to which srand48 sets the low 16 bits of the state.
 const seedFiller = 0x330e
 
 func (r *random) seed(n int32) { *r = random(uint32(n))<<16 | seedFiller }
@@ -40,7 +41,7 @@ func mathRandom(L thread) int {
 	return L.pushNumber(math.Floor(r*float64(int32(to-from+1))) + float64(from))
 }
 
-// mathFunctions returns the math library of the reference manual, section 5.6.
+// mathFunctions returns the math library described in section 5.6 of the Lua 5.1 reference manual.
 func mathFunctions() map[string]function {
 	functions := map[string]function{
 		"random":     mathRandom,

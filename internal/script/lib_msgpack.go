@@ -7,8 +7,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The library cmsgpack: MessagePack (https://msgpack.org) without binary data and extension types.
-// Like Redis's, it writes tables that are nested deeper than 16 levels as nil.
+// messageFunctions implements the cmsgpack library, which supports MessagePack
+// (https://msgpack.org) except for the binary and extension types. As in Redis, tables nested more
+// than 16 levels deep are encoded as nil.
 var messageFunctions = map[string]function{
 	"pack":   packMessage,
 	"unpack": func(L thread) int { return unpackMessage(L, 0, 0) },
@@ -24,7 +25,7 @@ var messageFields = []field{{"_NAME", lua.LString("cmsgpack")}, {"_VERSION", lua
 
 const (
 	maxPackDepth     = 16
-	messageHeadBytes = 9 // the most for a number, or for the type and length of another value
+	messageHeadBytes = 9 // maximum size of a number, or of another value's type and length
 )
 
 func packMessage(L thread) int {
@@ -65,7 +66,9 @@ func (L thread) appendMessage(b []byte, v lua.LValue, depth int) []byte {
 	return append(b, 0xc0)
 }
 
-// appendHeader writes a length: below limit together with small, else after large (16 bits) or large + 1 (32).
+// appendHeader appends the header of a string, array or map of length n. If n is below limit, the
+// header is the single byte small|n. Otherwise it is the type byte large followed by a 16-bit
+// length, or large+1 followed by a 32-bit length.
 func appendHeader(b []byte, n int, small byte, limit int, large byte) []byte {
 	switch {
 	case n < limit:
@@ -151,6 +154,7 @@ func unpackMessage(L thread, limit, from int) int {
 	return n + 1
 }
 
+// messageReader decodes MessagePack data into Lua values.
 type messageReader struct {
 	thread
 	data  string
@@ -199,7 +203,8 @@ func (r *messageReader) value() lua.LValue {
 	case c == 0xcb:
 		return r.arena.number(math.Float64frombits(r.unsigned(8)))
 	case c >= 0xcc && c <= 0xcf:
-		return r.arena.number(float64(int64(r.unsigned(1 << (c - 0xcc))))) // Redis, too, reads 64 bits as signed
+		// Redis also reads uint64 as signed
+		return r.arena.number(float64(int64(r.unsigned(1 << (c - 0xcc)))))
 	case c >= 0xd0 && c <= 0xd3:
 		unused := 64 - 8<<(c-0xd0)
 		return r.arena.number(float64(int64(r.unsigned(1<<(c-0xd0))<<unused) >> unused))
@@ -216,7 +221,7 @@ func (r *messageReader) value() lua.LValue {
 	return nil
 }
 
-// size reads a length of 16 (0) or 32 (1) bits.
+// size reads a 16-bit length if large is 0, or a 32-bit length if large is 1.
 func (r *messageReader) size(large byte) int { return int(r.unsigned(2 << large)) }
 
 func (r *messageReader) descend(function string) {

@@ -10,9 +10,10 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// redisFunctions implements the redis table, through which scripts call commands and build replies.
 var redisFunctions = map[string]function{
 	"acl_check_cmd":      redisAllowed,
-	"breakpoint":         func(L thread) int { L.Push(lua.LFalse); return 1 }, // there is no debugger
+	"breakpoint":         func(L thread) int { L.Push(lua.LFalse); return 1 }, // no debugger support
 	"call":               func(L thread) int { return redisCall(L, true) },
 	"debug":              func(L thread) int { return 0 },
 	"error_reply":        redisErrorReply,
@@ -25,7 +26,7 @@ var redisFunctions = map[string]function{
 	"status_reply":       redisStatusReply,
 }
 
-// The levels of redis.log.
+// These are the log levels accepted by redis.log.
 const (
 	LogDebug = iota
 	LogVerbose
@@ -37,9 +38,9 @@ func (vm *machine) openRedis(version string) {
 	fields := append(logLevels(), number("REPL_NONE", 0), number("REPL_AOF", 1),
 		number("REPL_SLAVE", 2), number("REPL_REPLICA", 2), number("REPL_ALL", 3))
 	vm.library("redis", append(fields, versionFields(version)...)...)
-	vm.globals.RawSetString("server", vm.globals.RawGetString("redis")) // Valkey's name for it
+	vm.globals.RawSetString("server", vm.globals.RawGetString("redis")) // Valkey's alias
 	vm.openLibraries(version, []string{"redis", "server"})
-	vm.library("os") // since Redis 7.4
+	vm.library("os") // available since Redis 7.4
 }
 
 func number(name string, n int) field { return field{name, lua.LNumber(n)} }
@@ -55,7 +56,7 @@ func versionFields(version string) []field {
 	return []field{{"REDIS_VERSION", lua.LString(version)}, number("REDIS_VERSION_NUM", versionNumber(version))}
 }
 
-// osClock returns a time in seconds, for measuring.
+// osClock implements os.clock. It returns Input.Elapsed in seconds.
 func osClock(L thread) int {
 	elapsed := time.Duration(0)
 	if L.input.Elapsed != nil {
@@ -64,7 +65,8 @@ func osClock(L thread) int {
 	return L.pushNumber(elapsed.Seconds())
 }
 
-// versionNumber is 0x070200 for "7.2.0".
+// versionNumber converts a version string to the format of REDIS_VERSION_NUM. For example, "7.2.0"
+// becomes 0x070200.
 func versionNumber(version string) int {
 	n := 0
 	for _, part := range strings.SplitN(version+".0.0", ".", 4)[:3] {
@@ -74,10 +76,11 @@ func versionNumber(version string) int {
 	return n
 }
 
-// raiseTable raises an error as the table that errorTable makes.
+// raiseTable raises text as an error table of the form that errorTable returns.
 func (L thread) raiseTable(text string) { L.raise(L.errorTable(text)) }
 
-// commandLine returns the arguments of a command. They are valid until the next call.
+// commandLine converts the values on the stack to the arguments of a command, which are valid until
+// the next call. If the values are invalid, it returns an error message instead.
 func (L thread) commandLine() ([][]byte, string) {
 	n := L.GetTop()
 	if n == 0 {
@@ -93,7 +96,7 @@ func (L thread) commandLine() ([][]byte, string) {
 			word = bytesOf(string(v))
 		case lua.LNumber:
 			from := len(numbers)
-			numbers = appendArgument(numbers, float64(v)) // if it moves, earlier words keep the old bytes
+			numbers = appendArgument(numbers, float64(v)) // earlier words stay valid if this reallocates
 			word = slices.Clip(numbers[from:])
 		default:
 			return nil, "Lua redis lib command arguments must be strings or integers"
@@ -108,10 +111,10 @@ func (L thread) commandLine() ([][]byte, string) {
 	return L.words, ""
 }
 
-// keepBytes is the size up to which the buffers of redis.call are used again.
+// keepBytes is the maximum size of a redis.call buffer that is retained for reuse.
 const keepBytes = 64 << 10
 
-// dropCommandLine frees the result of commandLine.
+// dropCommandLine releases the arguments that commandLine returned.
 func (vm *machine) dropCommandLine() {
 	const wordBytes = 24
 	clear(vm.words)
@@ -130,7 +133,8 @@ func redisCall(L thread, raise bool) int {
 	return 1
 }
 
-// command executes the command on the stack, and returns its reply or its error.
+// command executes the command whose arguments are on the stack. It returns the converted reply, or
+// an error table and true if the command failed.
 func (L thread) command() (result lua.LValue, failed bool) {
 	building := L.meter.building
 	args, problem := L.commandLine()
@@ -185,13 +189,15 @@ func redisDigest(L thread) int {
 	return 1
 }
 
-// Digest returns the name of a script for EVALSHA: the SHA-1 of its source in hexadecimal.
+// Digest returns the identifier of a script for EVALSHA, which is the hexadecimal SHA-1 hash of its
+// source.
 func Digest(source string) string {
 	sum := sha1.Sum([]byte(source))
 	return hex.EncodeToString(sum[:])
 }
 
-// oneText returns the only argument of error_reply and status_reply.
+// oneText returns the argument of error_reply or status_reply, and reports whether there is exactly
+// one argument and it is a string.
 func oneText(L thread) (string, bool) {
 	s, ok := L.Get(1).(lua.LString)
 	return string(s), ok && L.GetTop() == 1
@@ -216,7 +222,7 @@ func redisStatusReply(L thread) int {
 	return L.pushAll(L.errorTable("wrong number or type of arguments"))
 }
 
-// maxLogBytes limits the text of redis.log.
+// maxLogBytes is the length at which a redis.log message is truncated.
 const maxLogBytes = 1 << 10
 
 func redisLog(L thread) int {
@@ -241,11 +247,12 @@ func redisLog(L thread) int {
 			remaining -= len(text) + 1
 		}
 	}
-	L.input.Log(int(level), strings.Clone(strings.Join(words, " "))) // see arena
+	L.input.Log(int(level), strings.Clone(strings.Join(words, " "))) // must outlive the arena
 	return 0
 }
 
-// redisSetReplication checks its argument and does nothing else: all writes of a script are replicated.
+// redisSetReplication implements redis.set_repl. It only validates its argument, because all of a
+// script's writes are always replicated.
 func redisSetReplication(L thread) int {
 	if L.GetTop() != 1 {
 		L.raiseTable("redis.set_repl() requires one argument.")

@@ -8,14 +8,15 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The string library of the Lua 5.1 reference manual, section 5.4.
+// stringFunctions implements the string library described in section 5.4 of the Lua 5.1 reference
+// manual.
 var stringFunctions = map[string]function{
 	"byte":    stringByte,
 	"char":    stringChar,
 	"dump":    stringDump,
 	"find":    func(L thread) int { return stringFind(L, true) },
 	"format":  stringFormat,
-	"gfind":   stringGmatch, // its name in Lua 5.0
+	"gfind":   stringGmatch, // the Lua 5.0 name of gmatch
 	"gmatch":  stringGmatch,
 	"gsub":    stringGsub,
 	"len":     func(L thread) int { return L.pushNumber(float64(len(L.text(1)))) },
@@ -27,7 +28,8 @@ var stringFunctions = map[string]function{
 	"upper":   func(L thread) int { return mapBytes(L, isLower) },
 }
 
-// mapBytes changes the case of the letters for which change is true.
+// mapBytes implements string.lower and string.upper. It flips the case of each letter for which
+// change returns true.
 func mapBytes(L thread, change func(byte) bool) int {
 	s := L.text(1)
 	L.reserve(len(s))
@@ -41,7 +43,8 @@ func mapBytes(L thread, change func(byte) bool) int {
 	return 1
 }
 
-// offset converts a position in a string: negative ones count from the end.
+// offset converts a negative position, which counts from the end of a string, to the equivalent
+// position from the start.
 func offset(i, length int) int {
 	if i < 0 {
 		i = max(i+length+1, 0)
@@ -114,7 +117,8 @@ func stringReverse(L thread) int {
 	return 1
 }
 
-// stringFind is find, which returns positions, and match, which does not.
+// stringFind implements string.find if find is true, and string.match otherwise. Only string.find
+// returns the position of the match.
 func stringFind(L thread, find bool) int {
 	s := L.text(1)
 	pattern := L.text(2)
@@ -158,7 +162,7 @@ func stringGmatch(L thread) int {
 				continue
 			}
 			from = end
-			if end == at { // an empty match: continue after the next character
+			if end == at { // after an empty match, skip one character to make progress
 				from++
 			}
 			return m.push(at, end, true)
@@ -191,7 +195,7 @@ func stringGsub(L thread) int {
 		}
 		if end > at {
 			at = end
-		} else { // no match or an empty one: the next character stays
+		} else { // no match or an empty match, so copy one character
 			b = m.append(b, s[at:min(at+1, len(s))])
 			at++
 		}
@@ -205,7 +209,8 @@ func stringGsub(L thread) int {
 	return L.pushAll(lua.LString(b), lua.LNumber(count))
 }
 
-// replace appends what gsub puts in the place of a match.
+// replace appends to b the gsub replacement for the match between from and to. The argument by is a
+// string, a table or a function.
 func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 	var value lua.LValue
 	building := m.meter.building
@@ -222,7 +227,7 @@ func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 		text, _ := toText(by)
 		return m.expand(b, text, from, to)
 	}
-	m.meter.building = building // the captures are reachable or garbage
+	m.meter.building = building // the captures are now either reachable or garbage
 	if lua.LVIsFalse(value) {
 		return m.append(b, m.subject[from:to])
 	}
@@ -233,7 +238,8 @@ func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 	return m.append(b, text)
 }
 
-// expand appends a replacement text with its %0 to %9.
+// expand appends the replacement string text to b, substituting the match for %0 and the captures
+// for %1 to %9.
 func (m *matcher) expand(b []byte, text string, from, to int) []byte {
 	m.work(len(text))
 	for i := 0; i < len(text); i++ {

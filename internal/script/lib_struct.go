@@ -8,12 +8,18 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The library struct packs values as C structures do.
+// structFunctions implements the struct library, which converts between Lua values and C-style
+// binary structures. A format string consists of these options:
 //
-//	> <       big, little endian           b h i l   signed integer of 1, 2, 4, 8 bytes; iN: of N bytes
-//	!N        alignment                    B H I L   unsigned
-//	x         one byte of padding          f d       float, double
-//	cN        N characters; c0: all        s         text that ends with a zero byte
+//	> <       big or little endian
+//	!N        align to N bytes
+//	x         one byte of padding
+//	b h i l   signed integer of 1, 2, 4 or 8 bytes
+//	iN        signed integer of N bytes
+//	B H I L   unsigned integers of the same sizes
+//	f d       float or double
+//	cN        string of N characters (c0 packs the entire string)
+//	s         zero-terminated string
 var structFunctions = map[string]function{
 	"pack":   structPack,
 	"size":   structSize,
@@ -22,21 +28,21 @@ var structFunctions = map[string]function{
 
 const maxIntegerSize = 32
 
-// layout is a format string that is being read.
+// layout is a parser for a struct format string.
 type layout struct {
 	thread
 	format string
 	big    bool
 	align  int
-	sizing bool // size ignores letters that it does not know
+	sizing bool // set for struct.size, which ignores unknown letters
 }
 
 func (L thread) layout() *layout {
 	return &layout{thread: L, format: L.text(1), align: 1}
 }
 
-// next returns the next option with its size. Options that set the byte order or the alignment are carried out
-// and returned as ' '. The option is 0 at the end.
+// next returns the next option and its size, or 0 at the end of the format. Options that set the
+// byte order or alignment take effect immediately and are returned as ' '.
 func (l *layout) next() (option byte, size int) {
 	l.tick()
 	c := byteAt(l.format, 0)
@@ -98,7 +104,8 @@ func (l *layout) count(otherwise int) int {
 	return n
 }
 
-// padding is what aligns a value of a size that begins at an offset.
+// padding returns the number of bytes needed to align a value of the given size that would start at
+// offset.
 func (l *layout) padding(option byte, offset, size int) int {
 	if size == 0 || option == 'c' {
 		return 0
@@ -109,11 +116,11 @@ func (l *layout) padding(option byte, offset, size int) int {
 
 func structPack(L thread) int {
 	l := L.layout()
-	L.Push(lua.LNil) // Redis calls a missing value nil
+	L.Push(lua.LNil) // Redis reports a missing argument as nil
 	var b []byte
 	arg := 2
 	for option, size := l.next(); option != 0; option, size = l.next() {
-		b = L.grow(b, 2*maxIntegerSize) // for the padding and a number
+		b = L.grow(b, 2*maxIntegerSize) // enough for padding and a number
 		b = append(b, make([]byte, l.padding(option, len(b), size))...)
 		if option == 'x' {
 			b = append(b, 0)
@@ -125,13 +132,13 @@ func structPack(L thread) int {
 	return L.pushAll(lua.LString(b))
 }
 
-// appendArgument packs one argument.
+// appendArgument packs argument arg according to option and appends it to b.
 func (l *layout) appendArgument(b []byte, arg int, option byte, size int) []byte {
 	if option == 'c' || option == 's' {
 		s := l.text(arg)
 		size = cmp.Or(size, len(s))
 		if len(s) < size {
-			l.badArgument(arg+1, "string too short") // Redis counts one too many
+			l.badArgument(arg+1, "string too short") // Redis's argument number is off by one
 		}
 		b = append(l.grow(b, size+1), s[:size]...)
 		if option == 's' {
@@ -153,7 +160,8 @@ func (l *layout) appendArgument(b []byte, arg int, option byte, size int) []byte
 	return b
 }
 
-// significance converts between the place of a byte in a number of this size, and its distance from the lowest byte.
+// significance maps the index of a byte in a number of the given size to its rank, where 0 is the
+// least significant byte. The mapping is its own inverse.
 func (l *layout) significance(i, size int) int {
 	if l.big {
 		return size - 1 - i
@@ -203,7 +211,7 @@ func structUnpack(L thread) int {
 	return L.GetTop() - 2
 }
 
-// take returns a part of the data, or raises an error if the data is too short.
+// take returns size bytes of data starting at offset at. It raises an error if data is too short.
 func (l *layout) take(data string, at, size int) string {
 	if size > len(data) || uint(at) > uint(len(data)-size) {
 		l.badArgument(2, "data string too short")
@@ -211,7 +219,8 @@ func (l *layout) take(data string, at, size int) string {
 	return data[at : at+size]
 }
 
-// unpack pushes the value of one option, and returns its size in the data.
+// unpack decodes and pushes the value for one option, and returns the number of bytes that it
+// consumed.
 func (l *layout) unpack(data string, at int, option byte, size int) int {
 	field := l.take(data, at, size)
 	switch option {
@@ -221,7 +230,7 @@ func (l *layout) unpack(data string, at int, option byte, size int) int {
 	case 'd':
 		l.Push(lua.LNumber(math.Float64frombits(l.bytes(field))))
 	case 'c':
-		if size == 0 { // the previous value is the size, and is no result
+		if size == 0 { // c0 uses the previous value as the size and removes it from the results
 			n, ok := toNumber(l.Get(-1))
 			if !ok || l.GetTop() < 3 {
 				l.fail("format 'c0' needs a previous size")
@@ -243,7 +252,7 @@ func (l *layout) unpack(data string, at int, option byte, size int) int {
 	return len(field)
 }
 
-// bytes returns the lower 64 bits of a number of any size.
+// bytes decodes an integer of any size and returns its low 64 bits.
 func (l *layout) bytes(data string) uint64 {
 	var v uint64
 	for i := range min(len(data), 8) {

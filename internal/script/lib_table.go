@@ -7,8 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The table library of the Lua 5.1 reference manual, section 5.5, with the functions of Lua 5.0
-// that 5.1 still has.
+// tableFunctions implements the table library described in section 5.5 of the Lua 5.1 reference
+// manual, including the Lua 5.0 functions that 5.1 still provides.
 var tableFunctions = map[string]function{
 	"concat":   tableConcat,
 	"foreach":  tableForeach,
@@ -23,15 +23,16 @@ var tableFunctions = map[string]function{
 	"sort":   tableSort,
 }
 
-// tableLength is #t. Arrays longer than the array part continue in the hash part; there, the end is found by
-// bisection.
+// tableLength returns #t. An array that outgrows the array part (see arrayLimit) continues in the
+// hash part, where its end is found by binary search.
 func tableLength(t *lua.LTable) int {
 	f := fieldsOf(t)
 	n := len(f.array)
 	for n > 0 && f.array[n-1] == lua.LNil {
 		n--
 	}
-	f.array = f.array[:n] // otherwise, emptying a stack with t[#t] = nil takes quadratic time
+	// Trim trailing nils. Otherwise, emptying a stack with t[#t] = nil would take quadratic time.
+	f.array = f.array[:n]
 	if n < arrayLimit-1 {
 		return n
 	}
@@ -57,9 +58,9 @@ func tableGet(t *lua.LTable, i int) lua.LValue {
 	return t.RawGet(lua.LNumber(i))
 }
 
-// nextEntry is t.Next for a table that may have lost entries since it has returned key. If table.remove or #
-// has moved the end of the array before that key, gopher-lua would skip the first other field
-// (findings/gopher-lua-next-skips-a-field.sh).
+// nextEntry is like t.Next, but also works if entries were removed after key was returned. If
+// table.remove or the # operator has shrunk the array part to end before key, gopher-lua would skip
+// the first entry of the hash part (see findings/gopher-lua-next-skips-a-field.sh).
 func nextEntry(t *lua.LTable, key lua.LValue) (next, value lua.LValue) {
 	end := len(fieldsOf(t).array)
 	if n, ok := key.(lua.LNumber); ok && n > lua.LNumber(end) && n < arrayLimit && n == lua.LNumber(int(n)) {
@@ -71,7 +72,7 @@ func nextEntry(t *lua.LTable, key lua.LValue) (next, value lua.LValue) {
 	return t.Next(key)
 }
 
-// pairs yields the keys and values of a table, as Lua's function of that name does.
+// pairs iterates over the keys and values of t, like Lua's pairs.
 func pairs(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	return func(yield func(key, value lua.LValue) bool) {
 		key, value := t.Next(lua.LNil)
@@ -81,7 +82,8 @@ func pairs(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	}
 }
 
-// entries is pairs without allocations for the keys. The table must not change meanwhile.
+// entries is like pairs, but does not allocate the keys. The table must not be modified during the
+// iteration.
 func (vm *machine) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	return func(yield func(key, value lua.LValue) bool) {
 		f := fieldsOf(t)
@@ -98,8 +100,8 @@ func (vm *machine) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	}
 }
 
-// shape returns the number of a table's entries, and its largest key if all keys are positive whole
-// numbers, else -1.
+// shape returns the number of entries in t and its largest key. If any key is not a positive
+// integer, largest is -1.
 func (L thread) shape(t *lua.LTable) (entries int, largest float64) {
 	f := fieldsOf(t)
 	L.scan(slotBytes * (len(f.array) + len(f.keys)))
@@ -131,7 +133,7 @@ func tableInsert(L thread) int {
 	case 2:
 	case 3:
 		at = L.int32(2)
-		L.meter.watchClosely() // like an assignment to an index
+		L.meter.watchClosely() // may extend a large array, like t[i] = v
 	default:
 		L.fail("wrong number of arguments to 'insert'")
 	}
@@ -208,7 +210,7 @@ func tableConcat(L thread) int {
 }
 
 func tableForeach(L thread) int {
-	L.thaw(L.table(1)) // the loop must see the changes that its function makes
+	L.thaw(L.table(1)) // the loop must see any changes made by the callback
 	t := L.content(1)
 	fn := L.function(2)
 	for key, value := range pairs(t) {
@@ -220,7 +222,7 @@ func tableForeach(L thread) int {
 }
 
 func tableForeachi(L thread) int {
-	L.thaw(L.table(1)) // the loop must see the changes that its function makes
+	L.thaw(L.table(1)) // the loop must see any changes made by the callback
 	t := L.content(1)
 	fn := L.function(2)
 	for i, n := 1, tableLength(t); i <= n; i++ {
@@ -231,7 +233,8 @@ func tableForeachi(L thread) int {
 	return 0
 }
 
-// visit calls fn for an entry. If it returns a value, that value stays on the stack and ends the loop.
+// visit calls fn for one entry. If fn returns a value other than nil, visit leaves that value on
+// the stack and returns true to stop the loop.
 func (L thread) visit(fn *lua.LFunction, key, value lua.LValue) bool {
 	L.tick()
 	L.pushAll(fn, key, value)
@@ -252,11 +255,11 @@ func tableSort(L thread) int {
 	}
 	L.writable(t)
 	L.reserve(slotBytes * n)
-	s.values = make([]lua.LValue, n+2) // a bad order function leads one element too far, on both sides
+	s.values = make([]lua.LValue, n+2) // an invalid comparator can overrun by one at each end
 	for i := range s.values {
 		s.values[i] = tableGet(t, i)
 	}
-	defer func() { // also if a comparison fails
+	defer func() { // write back even if a comparison raises an error
 		for i := 1; i <= n; i++ {
 			t.RawSetInt(i, s.values[i])
 		}
@@ -265,8 +268,9 @@ func tableSort(L thread) int {
 	return 0
 }
 
-// sorter is a quicksort that takes the median of the first, the middle and the last element as its pivot. Lua's
-// does the same, so that elements that compare equal come in the same order, and as many comparisons are made.
+// sorter implements table.sort as a quicksort whose pivot is the median of the first, middle and
+// last elements. Lua uses the same algorithm, so equal elements end up in the same order and the
+// comparator is called the same number of times.
 type sorter struct {
 	thread
 	less   *lua.LFunction
@@ -292,7 +296,7 @@ func (s *sorter) sort(low, high int) {
 			return
 		}
 		at := s.partition(low, high, middle)
-		if at-low < high-at { // the smaller part first: that bounds the recursion
+		if at-low < high-at { // recurse into the smaller part to bound the depth
 			s.sort(low, at-1)
 			low = at + 1
 		} else {
@@ -302,7 +306,8 @@ func (s *sorter) sort(low, high int) {
 	}
 }
 
-// partition returns the final place of the pivot. The elements at low and high are already on their sides.
+// partition partitions the range around the element at middle and returns the pivot's final index.
+// The elements at low and high must already be on the correct sides of the pivot.
 func (s *sorter) partition(low, high, middle int) int {
 	v := s.values
 	pivot := v[middle]

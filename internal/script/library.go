@@ -11,46 +11,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Library is a compiled library of functions, as FUNCTION LOAD gets it:
+// A Library is a compiled function library, as passed to FUNCTION LOAD:
 //
 //	#!lua name=counters
 //	redis.register_function('raise', function(keys, args) return redis.call('INCRBY', keys[1], args[1]) end)
 //
-// Each call of a function finds the library's variables and tables as its code has left them: see instance.
+// Every function call sees the library's variables and tables in the state in which the library's
+// top-level code left them. See instance for how this is implemented.
 type Library struct {
 	Name      string
-	Functions []*Function // in the order of registration
-	Bytes     int         // of its memory, roughly
+	Functions []*Function // in registration order
+	Bytes     int         // approximate memory usage
 }
 
-// Function is one of its functions. As a Script, it can be passed to Run.
+// A Function is a function that a library has registered. Pass its embedded Script to Engine.Run to
+// call it.
 type Function struct {
 	Script
 	Name        string
 	Description string
 }
 
-// errLoadTimeout ends the code of a library that runs for longer than loadTime.
+// errLoadTimeout aborts a library whose top-level code runs for longer than loadTime.
 var errLoadTimeout error = redisError("FUNCTION LOAD timeout")
 
 const (
 	loadTime = 500 * time.Millisecond
-	// libraryChunk is the name of a library's code in error messages.
+	// libraryChunk is the chunk name that error messages show for library code.
 	libraryChunk = "user_function"
 )
 
-// LoadLibrary compiles a library and executes its code, which registers the functions. The error's
-// text is the whole error reply with its code.
+// LoadLibrary compiles a library and runs its top-level code, which registers the functions. The
+// text of a returned error is a complete error reply, including the error code.
 func (e *Engine) LoadLibrary(source string) (*Library, error) {
 	return e.loadLibrary(source, e.options.Budget)
 }
 
-// ReloadLibrary is LoadLibrary for a library that was accepted earlier. The budget cannot refuse it.
+// ReloadLibrary is like LoadLibrary, but for a library that has already been accepted. It bypasses
+// the budget, so that memory pressure cannot make the load fail.
 func (e *Engine) ReloadLibrary(source string) (*Library, error) {
 	return e.loadLibrary(source, unlimited{})
 }
 
-// LibrariesChanged frees the machines, because their instances keep deleted libraries in memory.
+// LibrariesChanged discards all pooled machines, because their cached instances would keep deleted
+// libraries in memory. Machines that are in use are discarded when their runs finish.
 func (e *Engine) LibrariesChanged() {
 	e.generation.Add(1)
 	for i := range e.idle {
@@ -89,7 +93,8 @@ func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 	return &Library{Name: name, Functions: all.functions, Bytes: c.size() + len(source) + all.bytes}, nil
 }
 
-// parseLibraryHeader returns the library's name, and the source with an empty first line.
+// parseLibraryHeader parses the shebang line of a library. It returns the library's name and the
+// source with that line blanked out, which preserves line numbers.
 func parseLibraryHeader(source string) (name, body string, err error) {
 	if !strings.HasPrefix(source, "#!") {
 		return "", "", errors.New("ERR Missing library metadata")
@@ -137,15 +142,16 @@ func validName(name string) bool {
 	return name != "" && span(name, func(c byte) bool { return c == '_' || isAlnum(c) }) == len(name)
 }
 
-// registration is what the code of a library has registered.
+// registration collects the functions that a library's code registers.
 type registration struct {
 	functions     []*Function
 	callbacks     map[string]*lua.LFunction // valid only during the run
-	bytes         int                       // of functions
-	instanceBytes int                       // see libraryState; only register sets it
+	bytes         int                       // memory used by functions
+	instanceBytes int                       // see libraryState; set only by register
 }
 
-// register executes the code of a library, which sees nothing but redis.register_function and a few relatives.
+// register runs a library's top-level code in a restricted environment that contains only
+// redis.register_function, redis.log and a few constants.
 func (vm *machine) register(s *Script, in *Input) (*registration, error) {
 	vm.begin(s, in)
 	defer vm.end()
@@ -170,7 +176,7 @@ func (vm *machine) registerFunctions(s *Script) (*registration, *lua.ApiError) {
 	return vm.registration, failure
 }
 
-// pushFunction pushes the callback of a library's function, with its arguments.
+// pushFunction pushes the callback of a library function, followed by its keys and arguments.
 func (vm *machine) pushFunction(s *Script, in *Input) *lua.ApiError {
 	vm.showLists(false)
 	callback, failure := vm.callback(s)
@@ -183,13 +189,14 @@ func (vm *machine) pushFunction(s *Script, in *Input) *lua.ApiError {
 	return nil
 }
 
-// show makes a table the one that global variables are read from.
+// show redirects reads of global variables to the given table.
 func (vm *machine) show(globals *lua.LTable) {
 	vm.environment.Metatable.(*lua.LTable).RawSetString("__index", globals)
 	vm.sealed[vm.environment] = globals
 }
 
-// openLibraries makes the globals of a library's code, with tables of these names.
+// openLibraries creates the global environment in which library code is loaded. The API is exposed
+// under each of the given names.
 func (vm *machine) openLibraries(version string, names []string) {
 	vm.loading = vm.state.CreateTable(0, len(names))
 	vm.loading.Metatable = vm.globals.Metatable
@@ -205,10 +212,12 @@ func (vm *machine) openLibraries(version string, names []string) {
 	}
 }
 
-// registerFunction is redis.register_function(name, callback), or with one table of named arguments.
+// registerFunction implements redis.register_function, which accepts either a name and a callback
+// or a single table of named arguments. The argument own is the name under which it appears in
+// error messages.
 func registerFunction(L thread, own string) int {
 	into := L.registration
-	if into == nil { // a function has kept it in a local variable
+	if into == nil { // called after loading, through a saved reference
 		L.raiseTable(own + " can only be called on FUNCTION LOAD command")
 	}
 	f := &Function{Script: Script{flags: Flags{Declared: true}}}
@@ -243,9 +252,9 @@ func registerFunction(L thread, own string) int {
 	if problem != "" {
 		L.raiseTable(problem)
 	}
-	size := 2*entryBytes + 2*len(f.Name) + len(f.Description) // its name is also kept in lower case
+	size := 2*entryBytes + 2*len(f.Name) + len(f.Description) // the name is also stored in lowercase
 	L.reserve(size)
-	// see arena
+	// Copy the strings, because they must outlive the arena.
 	f.Name = strings.Clone(f.Name)
 	f.Description = strings.Clone(f.Description)
 	into.bytes += size
@@ -254,7 +263,8 @@ func registerFunction(L thread, own string) int {
 	return 0
 }
 
-// readArguments reads the table of named arguments.
+// readArguments fills in f from a table of named arguments. It returns the callback, or an error
+// message if the table is invalid.
 func (f *Function) readArguments(t *lua.LTable, own string) (callback lua.LValue, problem string) {
 	callback = lua.LNil
 	named := false

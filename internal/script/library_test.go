@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// loadFunction returns the only function of a library named lib with this code.
+// loadFunction loads code as a library named lib and returns its only function.
 func loadFunction(t *testing.T, e *Engine, code string) *Function {
 	t.Helper()
 	l, err := e.LoadLibrary("#!lua name=lib\n" + code)
@@ -22,7 +22,7 @@ func loadFunction(t *testing.T, e *Engine, code string) *Function {
 	return l.Functions[0]
 }
 
-// callFunction calls a function with the keys a and b and the argument c, and returns its reply.
+// callFunction calls f with the keys a and b and the argument c, and returns its reply.
 func callFunction(e *Engine, f *Function) string {
 	w := resp.Writer{Proto: 2}
 	e.Run(&w, &f.Script, Input{Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("c")}, Call: echo})
@@ -61,7 +61,8 @@ func TestFunctions_AreCalledWithTheirKeysAndArguments(t *testing.T) {
 	check("return KEYS", "-ERR user_function:3: Script attempted to access nonexistent global variable 'KEYS'"+place)
 	check("x = 1", "-ERR user_function:3: Attempt to modify a readonly table"+place)
 
-	// A function cannot register another one, not even with a reference that its library has kept.
+	// A function cannot register another function, even through a reference that was saved while
+	// the library was loading.
 	check("return redis.register_function('g', function() end)",
 		"-ERR user_function:3: attempt to call field 'register_function' (a nil value)"+place)
 	check("return register('g', function() end)",
@@ -71,7 +72,8 @@ func TestFunctions_AreCalledWithTheirKeysAndArguments(t *testing.T) {
 	resptest.Check(t, evaluate(e, "return {type(KEYS), type(redis.register_function)}"), []any{"table", "nil"})
 }
 
-// Each call must give the same reply as a script that builds the library's state itself.
+// Each function body modifies or inspects the library's state. Every call must return the same
+// reply as a script that builds that state from scratch.
 func TestLibrary_NothingOfACallIsVisibleToTheNext(t *testing.T) {
 	const state = `local n, text, list = 1000.5 % 700, 'a' .. 'b', {3, 1, 2} ` +
 		`local record = {x = 1, inner = {y = 2}, [true] = list} ` +
@@ -115,6 +117,8 @@ func TestLibrary_NothingOfACallIsVisibleToTheNext(t *testing.T) {
 	}
 }
 
+// A library that fits in the machine's instance cache runs its top-level code only once, whereas a
+// larger library runs it for every call. LibrariesChanged empties the cache.
 func TestLibrary_RunsOnceInAMachineThatHasRoomForIt(t *testing.T) {
 	e := New(Options{})
 	padding := strings.Repeat("x", 10_000)

@@ -4,13 +4,14 @@ import (
 	"runtime"
 )
 
-// DefaultMaxMemory limits one script of a server: its Lua values and its reply. Input.Elsewhere adjusts it.
-// Valkey's test of cmsgpack keeps about 70 MiB in gopher-lua's tables.
+// DefaultMaxMemory is the memory limit that a server applies to each script. It covers the script's
+// Lua values and its reply, adjusted by Input.ExternalBytes. The limit must accommodate Valkey's
+// cmsgpack test, which retains about 70 MiB in gopher-lua's tables.
 const DefaultMaxMemory = 80 << 20
 
-// CodeBytes returns the limit of a server's script cache, and that of its function libraries, for the
-// setting buffer-limit.
+// CodeBytes derives a size limit for code from the buffer-limit setting. A server applies this
+// limit both to its script cache and to its function libraries.
 func CodeBytes(bufferLimit int64) int { return int(min(64<<20, bufferLimit/8)) }
 
-// Concurrency returns how many slow scripts a server runs at the same time.
+// Concurrency returns the maximum number of slow scripts that a server runs concurrently.
 func Concurrency() int { return max(4, 2*runtime.GOMAXPROCS(0)) }

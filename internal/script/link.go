@@ -6,19 +6,22 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A linker changes the byte code of a function so that it finds library functions without a lookup:
+// A linker rewrites bytecode so that references to library functions become constants, which avoids
+// table lookups at run time:
 //
 //	GETGLOBAL  r, "redis"     →  LOADK r, (the function redis.call)
 //	GETTABLEKS r, r, "call"
 //
-// Error messages use the original code: each instruction keeps its number (see chunk).
+// Error messages are derived from the original bytecode. This works because every remaining
+// instruction keeps its original index as its line number (see chunk).
 type linker struct {
 	natives natives
-	// helpersOnly is set for the code of a library, which sees other globals while it is loaded.
+	// helpersOnly restricts linking to the rewriter's helpers. It is set for the code of a function
+	// library, which sees a different set of globals while it is being loaded.
 	helpersOnly bool
 }
 
-// link returns a changed copy of a function and of the functions in it.
+// link returns a linked copy of a function and of all functions nested in it.
 func (l linker) link(original *lua.FunctionProto) *lua.FunctionProto {
 	p := *original
 	p.Code = slices.Clone(p.Code)
@@ -45,18 +48,19 @@ func (l linker) link(original *lua.FunctionProto) *lua.FunctionProto {
 			p.Code[pc+1] = filler
 		}
 	}
-	original.Constants = p.Constants // one list for both
+	original.Constants = p.Constants // share one constant list between the two versions
 	removeFillers(&p)
 	original.DbgSourcePositions = nil
 	return &p
 }
 
-// filler takes the place of an instruction that is not needed. It differs from the compiler's own NOP,
-// which must stay behind a test.
+// filler marks an instruction for removal. It is distinct from the compiler's own NOP, which must
+// be preserved when it follows a test.
 const filler = uint32(lua.OP_NOP)<<26 | 0xff<<18
 
+// removeFillers deletes all filler instructions from p and adjusts the jump offsets.
 func removeFillers(p *lua.FunctionProto) {
-	moved := make([]int, len(p.Code)+1) // the new place of each instruction
+	moved := make([]int, len(p.Code)+1) // new index of each instruction
 	for pc, inst := range p.Code {
 		moved[pc+1] = moved[pc]
 		if inst != filler {
@@ -78,11 +82,13 @@ func removeFillers(p *lua.FunctionProto) {
 	}
 	p.Code = code
 	p.DbgSourcePositions = numbers
-	p.DbgLocals = nil // their places have changed
+	p.DbgLocals = nil // their instruction ranges are no longer valid
 }
 
-// resolve returns the function that the GETGLOBAL at pc loads, alone or with the next instruction,
-// and the number of these instructions. entered is set if a jump leads to the next instruction.
+// resolve returns the native function that the GETGLOBAL at pc loads, either alone or together with
+// the next instruction, and the number of instructions involved. It returns nil if there is no such
+// function. The argument entered is true if the next instruction is a jump target, in which case
+// the two cannot be merged.
 func (l linker) resolve(p *lua.FunctionProto, pc int, entered bool) (*lua.LFunction, int) {
 	name := p.Constants[argBx(p.Code[pc])].String()
 	register := argA(p.Code[pc])
@@ -99,7 +105,8 @@ func (l linker) resolve(p *lua.FunctionProto, pc int, entered bool) (*lua.LFunct
 	return l.natives[name][constantText(p, argC(next))], 2
 }
 
-// jumpTargets returns the instructions at which an "and" or "or" can continue.
+// jumpTargets returns the set of instructions that are targets of a jump, such as the point at
+// which an "and" or "or" expression continues.
 func jumpTargets(p *lua.FunctionProto) map[int]bool {
 	targets := map[int]bool{}
 	for pc, inst := range instructions(p) {

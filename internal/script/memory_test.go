@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// testBudget has limit bytes, and none to spare.
+// testBudget is a Budget of limit bytes that never grants spare memory.
 type testBudget struct{ limit, used, most int }
 
 var errTestBudget = errors.New("the budget is used up")
@@ -67,7 +67,8 @@ func TestLoad_RefusesSourceThatNeedsTooMuchMemory(t *testing.T) {
 	}
 }
 
-// Each script ends with a call of a command, during which the heap is measured.
+// Each script retains memory in a different way and then calls a command. During that call, the
+// test checks that the growth of the live heap is covered by the charge to the budget.
 func TestRun_ChargesTheMemoryThatTheScriptKeeps(t *testing.T) {
 	const loop = "local s, t = ('x'):rep(5e4), {} for i = 1, %d do %s end " +
 		"for i = 1, 300 do local x = s .. i end redis.call('PING')"
@@ -108,7 +109,8 @@ func TestRun_ChargesTheMemoryThatTheScriptKeeps(t *testing.T) {
 	}
 }
 
-// Each script would need 100 MB or more in one step.
+// Each script would allocate 100 MB or more in a single step. It must be aborted before that memory
+// is allocated.
 func TestRun_EndsBeforeALargeResultIsAllocated(t *testing.T) {
 	const limit = 4 << 20
 	const begin = "local s, t = ('x'):rep(1e5), {} for i = 1, 1000 do t[i] = s end " +

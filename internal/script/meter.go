@@ -7,16 +7,18 @@ import (
 	"time"
 )
 
-// ErrMemory is the error of a script that needs more memory than Options.MaxMemory.
+// ErrMemory is the error of a script that exceeds Options.MaxMemory.
 var ErrMemory = errors.New("not enough memory")
 
-// Budget is memory that scripts share with others. Sizes are in bytes.
+// A Budget is a pool of memory that scripts share with other consumers. All sizes are in bytes.
 type Budget interface {
-	// Take charges n bytes that are needed. Its error ends the script or the compilation.
+	// Take charges n bytes that are required to continue. If it returns an error, the script or
+	// compilation is aborted.
 	Take(n int) error
-	// TakeSpare charges n bytes that only save time, and reports whether there was plenty of room.
+	// TakeSpare tries to charge n bytes that are not required but would save time. It reports
+	// whether it did so, which it does only if plenty of memory is free.
 	TakeSpare(n int) bool
-	// Give returns n bytes.
+	// Give returns n bytes to the pool.
 	Give(n int)
 }
 
@@ -26,46 +28,56 @@ func (unlimited) Take(int) error     { return nil }
 func (unlimited) TakeSpare(int) bool { return true }
 func (unlimited) Give(int)           {}
 
-// A meter limits the memory of a run, and stops the run on request. gopher-lua asks the context of a
-// state before each instruction whether it is done; the meter is this context.
+// A meter enforces a run's memory limit and quota, and aborts the run on request. It hooks into the
+// VM by implementing context.Context, because gopher-lua calls its context's Done method before
+// every instruction.
 //
-// The run has an allowance, which the budget covers. Functions written in Go call reserve before
-// they allocate. The VM's own allocations are seen in the statistics of the Go runtime. When either
-// may have used up the allowance, measure counts what the script can still reach.
+// The work is divided into three levels of increasing cost. Done only counts down steps. Every
+// stride steps it calls poll, which applies the quota and reads the clock. Less often, poll calls
+// check, which looks for a stop request and reads the Go runtime's allocation counter.
+//
+// For memory, each run has an allowance that is charged to the budget in advance. Native functions
+// call reserve before they allocate, while the VM's own allocations show up in the runtime's
+// counter. When either source suggests that the allowance may be used up, measure walks the
+// script's reachable values to find its actual usage.
 type meter struct {
 	vm      *machine
 	input   *Input
-	limit   int // bytes that a script may keep
+	limit   int // maximum bytes that a script may retain
 	stopped error
 
-	left      int           // steps until the next call of look; not positive in a stopped run
-	granted   int           // left, when the steps were last counted
-	stride    int           // steps between calls of look
+	left      int           // steps until the next poll; at most 0 once stopped
+	granted   int           // value of left when steps were last counted
+	stride    int           // steps between polls
 	unchecked int           // steps since the last check
-	began     time.Time     // of the first look at the clock; zero: none in this run
-	checked   time.Duration // from then to the last check
+	began     time.Time     // first clock reading of this run, or zero
+	checked   time.Duration // time from began to the last check
 
-	charged   int    // to the budget; the allowance is freeBytes more
-	kept      int    // at the last measurement, and all that was reserved since
-	building  int    // reserved by the running functions in Go, so not reachable yet
-	elsewhere int    // see Input.Elsewhere
-	next      uint64 // allocations of the process at which to measure; 0: not yet known
-	grew      bool   // the run has kept more than idleBytes
+	charged   int    // charged to the budget; the allowance is this plus freeBytes
+	kept      int    // last measurement plus all reservations since then
+	building  int    // reserved by running native functions and not yet reachable
+	elsewhere int    // latest result of Input.ExternalBytes
+	next      uint64 // allocation count at which to measure next, or 0 if not set
+	grew      bool   // the run has retained more than idleBytes
 	sample    [1]metrics.Sample
 }
 
 const (
-	// freeBytes is the allowance of a run or a compilation that charges nothing. So small scripts
-	// work when the budget is used up.
+	// freeBytes is the amount of memory that a run or compilation may use without charging the
+	// budget. It allows small scripts to work even when the budget is exhausted.
 	freeBytes = 256 << 10
-	// idleBytes is about the most that an idle machine keeps in memory through stale registers.
+	// idleBytes is roughly the maximum amount of memory that an idle machine may retain through
+	// stale registers.
 	idleBytes = 1 << 20
-	// A check follows after checkSteps instructions, or after checkTime. The time matters, because
-	// one instruction can fill a megabyte: t[60000] = 1.
+	// A check is due after checkSteps instructions or after checkTime, whichever comes first. The
+	// time limit is needed because a single instruction, such as t[60000] = 1, can allocate a
+	// megabyte.
 	checkSteps = 1 << 10
 	checkTime  = 500 * time.Microsecond
-	// Reading the clock costs as much as several instructions. It is read every shortStride steps if
-	// an instruction can be slow: the code assigns to an index, or the run has had long strings.
+	// Reading the clock is as expensive as several instructions, so it normally happens only every
+	// longStride steps. The meter switches to shortStride when instructions may be slow, which is
+	// the case if the code assigns to an index or the run has created a string longer than
+	// longString.
 	shortStride = 1 << 4
 	longStride  = 1 << 7
 	longString  = 16 << 10
@@ -78,7 +90,7 @@ func (m *meter) start(in *Input, c *chunk) {
 	}
 }
 
-// watchClosely changes to the short stride for the rest of the run.
+// watchClosely switches to the short stride for the rest of the run.
 func (m *meter) watchClosely() {
 	if m.stride == shortStride {
 		return
@@ -90,7 +102,7 @@ func (m *meter) watchClosely() {
 	}
 }
 
-// end returns the memory of the run to the budget.
+// end returns the run's memory to the budget.
 func (m *meter) end() {
 	m.countSteps()
 	if m.charged > 0 {
@@ -102,7 +114,8 @@ func (m *meter) end() {
 
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
-// Done is called before each instruction.
+// Done implements context.Context. The VM calls it before every instruction, and aborts if it
+// returns a closed channel.
 func (m *meter) Done() <-chan struct{} {
 	m.left--
 	if m.left > 0 || m.look() {
@@ -111,13 +124,15 @@ func (m *meter) Done() <-chan struct{} {
 	return closed
 }
 
-// spend counts the work of a function written in Go. After false, the script is stopped.
+// spend accounts for work done by a native function. It returns false if the script has been
+// stopped.
 func (m *meter) spend(steps int) bool {
 	m.left -= steps
 	return m.left > 0 || m.look()
 }
 
-// stop ends the run at its next step, unless err is nil. The first error stays.
+// stop aborts the run at its next step. It does nothing if err is nil or the run has already been
+// stopped.
 func (m *meter) stop(err error) {
 	if m.stopped == nil && err != nil {
 		m.countSteps()
@@ -126,7 +141,7 @@ func (m *meter) stop(err error) {
 	}
 }
 
-// countSteps charges the steps since its last call to the quota.
+// countSteps charges the steps taken since its previous call to the quota, and starts a new stride.
 func (m *meter) countSteps() {
 	if m.stopped != nil {
 		return
@@ -140,7 +155,8 @@ func (m *meter) countSteps() {
 	}
 }
 
-// afterCommand stops the run if a command has met a limit.
+// afterCommand updates the meter after a command has run. It stops the run if the command exhausted
+// the quota or if Control.Stop was called.
 func (m *meter) afterCommand() {
 	m.elsewhere = m.input.elsewhere()
 	if q := m.input.Quota; q != nil && q.Steps < 0 {
@@ -151,9 +167,10 @@ func (m *meter) afterCommand() {
 	}
 }
 
-// look applies the quota, and makes a check if one is due. It reports whether the run continues.
+// poll enforces the quota and performs a check if one is due. It reports whether the run may
+// continue.
 func (m *meter) look() bool {
-	if m.input == nil { // the machine is being set up
+	if m.input == nil { // the machine is still being initialized
 		return true
 	}
 	if m.stopped != nil {
@@ -176,12 +193,13 @@ func (m *meter) look() bool {
 	return m.stopped == nil
 }
 
-// check stops the run if the caller wants that, or if the run keeps too much memory.
+// check stops the run if the caller has requested it or if the run retains too much memory. The
+// argument slow is true if more than checkTime has passed since the previous check.
 func (m *meter) check(slow bool) {
 	m.stop(m.input.stopped())
 	switch allocated := m.allocated(); {
 	case m.stopped != nil:
-	case m.next == 0 && !slow: // the first check; a short time cannot fill much memory
+	case m.next == 0 && !slow: // first check, and too little time has passed to allocate much
 		m.next = allocated + freeBytes
 	case allocated >= m.next:
 		m.measure()
@@ -190,19 +208,21 @@ func (m *meter) check(slow bool) {
 	m.checked = time.Since(m.began)
 }
 
-// allocated returns how many bytes the process has allocated since its start. Freed memory is included.
+// allocated returns the cumulative number of bytes that the process has allocated, including memory
+// that has since been freed.
 func (m *meter) allocated() uint64 {
 	m.sample[0].Name = "/gc/heap/allocs:bytes"
 	metrics.Read(m.sample[:])
 	return m.sample[0].Value.Uint64()
 }
 
-// most returns the size at which a run is measured at the latest. It is above the limit, so that a
-// script just below the limit is not measured all the time.
+// measureAt returns the estimated usage that forces a measurement. It is an eighth above the limit,
+// so that a script that stays just below the limit is not measured constantly.
 func (m *meter) most() int { return m.limit + m.limit/8 - m.elsewhere }
 
-// measure stops the script if it keeps more than the limit, and otherwise renews its allowance.
-// What was allocated since the last measurement may be garbage, or belong to others.
+// measure computes the script's actual memory usage. It stops the script if the usage exceeds the
+// limit, and otherwise adjusts the allowance. Measuring is necessary because the bytes allocated
+// since the last measurement may be garbage or may belong to other goroutines.
 func (m *meter) measure() {
 	m.vm.arena.releaseTables()
 	limit := m.limit - m.elsewhere
@@ -212,7 +232,9 @@ func (m *meter) measure() {
 		m.stop(ErrMemory)
 		return
 	}
-	// A buffer that grows, or becomes a string, exists twice for a moment.
+	// Count building twice, because a buffer briefly exists in two copies when it grows or is
+	// converted to a string. The run requires needed bytes to continue. If the budget has memory to
+	// spare, it receives ample bytes instead, so that it is measured less often.
 	needed := m.kept + m.kept/8 + m.building + freeBytes/2
 	ample := max(needed, min(4*m.kept+4*freeBytes, m.most()+m.building))
 	budget := m.input.Budget
@@ -235,7 +257,8 @@ func (m *meter) measure() {
 	m.next = m.allocated() + uint64(min(allowance-m.building, m.most())-m.kept)
 }
 
-// fits is reserve for callers that cannot raise an error. After false, the script is stopped.
+// fits is like reserve, for callers that cannot raise an error. It returns false if the script has
+// been stopped.
 func (m *meter) fits(n int) bool {
 	if !m.spend(n / bytesPerStep) {
 		return false
@@ -251,15 +274,16 @@ func (m *meter) fits(n int) bool {
 	return m.stopped == nil
 }
 
-// reserve must be called before a function written in Go allocates n bytes. They count until the
-// function returns, and afterwards if the script can reach them.
+// reserve must be called before a native function allocates n bytes. It raises an error if they
+// exceed the limit. The bytes are counted until the function returns, and after that only if the
+// script can reach them.
 func (L thread) reserve(n int) {
 	if !L.meter.fits(n) {
 		L.raiseText(L.meter.stopped.Error())
 	}
 }
 
-// grow returns b with room for n more bytes.
+// grow returns b with capacity for n more bytes, reserving memory if it has to reallocate.
 func (L thread) grow(b []byte, n int) []byte {
 	if n <= cap(b)-len(b) {
 		return b
@@ -269,25 +293,25 @@ func (L thread) grow(b []byte, n int) []byte {
 	return append(slices.Grow([]byte(nil), size), b...)
 }
 
-// append is the built-in append after grow.
+// append is like the built-in append, but reserves memory through grow.
 func (L thread) append(b []byte, s string) []byte {
 	return append(L.grow(b, len(s)), s...)
 }
 
-// tick is called by long loops of functions written in Go.
+// tick accounts for one step. Native functions must call it in every loop that may run for long.
 func (L thread) tick() { L.work(1) }
 
-// work is spend that raises the error.
+// work is like meter.spend, but raises an error if the script has been stopped.
 func (L thread) work(steps int) {
 	if !L.meter.spend(steps) {
 		L.raiseText(L.meter.stopped.Error())
 	}
 }
 
-// scan is work for reading n bytes.
+// scan accounts for the work of reading n bytes.
 func (L thread) scan(n int) { L.work(n / bytesPerStep) }
 
-// The rest of context.Context.
+// The remaining methods complete the context.Context interface.
 
 func (m *meter) Err() error                  { return m.stopped }
 func (m *meter) Deadline() (time.Time, bool) { return time.Time{}, false }

@@ -7,7 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The fields of an instruction; see opcode.go of gopher-lua.
+// This file analyzes bytecode to find the variable names that appear in error messages. The
+// following functions decode the fields of an instruction, as defined in gopher-lua's opcode.go.
 
 func opcode(inst uint32) int { return int(inst >> 26) }
 func argA(inst uint32) int   { return int(inst>>18) & 0xff }
@@ -18,10 +19,11 @@ func argSbx(inst uint32) int { return argBx(inst) - 0x3ffff>>1 }
 
 const maxBx = 0x3ffff
 
-// instruction is the reverse. bx can also be B and C: C<<9 | B.
+// instruction encodes an instruction. To set the B and C operands, pass C<<9 | B as bx.
 func instruction(op, a, bx int) uint32 { return uint32(op)<<26 | uint32(a)<<18 | uint32(bx) }
 
-// instructions yields the instructions of a function with their places. It skips words that are data.
+// instructions iterates over the instructions of p and their indexes. It skips code words that hold
+// data for the preceding instruction.
 func instructions(p *lua.FunctionProto) iter.Seq2[int, uint32] {
 	return func(yield func(int, uint32) bool) {
 		for pc := 0; pc < len(p.Code); pc++ {
@@ -39,14 +41,15 @@ func instructions(p *lua.FunctionProto) iter.Seq2[int, uint32] {
 	}
 }
 
-// constantBit marks an operand that is a constant, not a register.
+// constantBit is set in an operand that refers to a constant instead of a register.
 const constantBit = 1 << 8
 
-// describe returns how a script calls the value in a register when the instruction pc is executed:
-// ("field", "x") for t.x. It returns "" if the value has no name, such as the result of a sum.
+// describe returns the kind and name by which the source refers to the value in a register at
+// instruction pc. For example, it returns ("field", "x") for t.x. It returns empty strings for an
+// unnamed value, such as the result of an addition.
 func describe(p *lua.FunctionProto, pc, register int) (kind, name string) {
 	if local := localName(p, pc, register); local != "" && !strings.HasPrefix(local, temporaryPrefix) {
-		if local[0] == '(' { // the VM's own, such as a loop's limit
+		if local[0] == '(' { // internal to the VM, such as a loop limit
 			return "", ""
 		}
 		return "local", local
@@ -73,7 +76,8 @@ func describe(p *lua.FunctionProto, pc, register int) (kind, name string) {
 	return "", ""
 }
 
-// localName returns the variable that a register holds, or "".
+// localName returns the name of the local variable that occupies a register at instruction pc, or
+// "" if there is none.
 func localName(p *lua.FunctionProto, pc, register int) string {
 	for _, v := range p.DbgLocals {
 		if v.StartPc > pc {
@@ -98,7 +102,8 @@ func constantText(p *lua.FunctionProto, operand int) string {
 	return "?"
 }
 
-// lastWrite returns the last instruction before pc that sets a register, or -1.
+// lastWrite returns the index of the last instruction before pc that writes to a register, or -1 if
+// there is none.
 func lastWrite(p *lua.FunctionProto, pc, register int) int {
 	last := -1
 	for i := 0; i < pc; i++ {
@@ -127,7 +132,7 @@ func lastWrite(p *lua.FunctionProto, pc, register int) int {
 			writes = a <= register && register <= a+3
 		case lua.OP_VARARG:
 			writes = register >= a && (b == 0 || register < a+b-1)
-		case lua.OP_CLOSURE: // one more word for each upvalue
+		case lua.OP_CLOSURE: // followed by one word for each upvalue
 			i += int(p.FunctionPrototypes[argBx(inst)].NumUpvalues)
 		}
 		if writes {

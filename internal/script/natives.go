@@ -2,17 +2,20 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// function is a library function. As in gopher-lua, it pushes its results and returns their number.
+// function is a native function, which is a Lua function implemented in Go. Following gopher-lua's
+// convention, it pushes its results and returns their count.
 type function func(L thread) int
 
-// native returns f as a Lua value, which works in any machine.
+// native wraps f in a Lua function value that can be used in any machine.
 func native(f function) *lua.LFunction { return &lua.LFunction{IsG: true, GFunction: metered(f)} }
 
-// natives are the functions that all machines of an engine share, by library and name. The base
-// library has the name "". Scripts cannot replace them, so compiled code has them as constants (link.go).
+// natives holds the functions that all machines of an engine share, indexed by library and then by
+// name. The base library's name is "". Scripts cannot replace these functions, so the linker embeds
+// them in compiled code as constants.
 type natives map[string]map[string]*lua.LFunction
 
-// helperLibrary has the functions that rewritten scripts call. No script can spell its name.
+// helperLibrary is the name of the library of helpers that rewritten scripts call. It is not a
+// valid identifier, so scripts cannot refer to it.
 const helperLibrary = "(helpers)"
 
 func newNatives() natives {

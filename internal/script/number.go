@@ -10,7 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// appendNumber writes f as Lua 5.1 does: C's "%.14g".
+// This file converts between numbers and strings. It reproduces the results of the C library
+// functions that Lua 5.1 uses, because scripts can observe the differences from Go's.
+
+// appendNumber formats f like Lua 5.1, which uses C's "%.14g", and appends it to b.
 func appendNumber(b []byte, f float64) []byte {
 	i := int64(f)
 	shortInteger := float64(i) == f && i > -1e14 && i < 1e14
@@ -31,13 +34,16 @@ func numberText(n lua.LNumber) string {
 	return string(appendNumber(scratch[:0], float64(n)))
 }
 
-// negative is C's signbit. Where C's functions return the NaN of an x86 processor, whose sign is set, Go's
-// functions return math.NaN(). No processor makes that value, so the two can be told apart.
+// negative reports whether C would see the sign bit of f as set. For invalid operations, C's math
+// functions return the x86 default NaN, whose sign bit is set, whereas Go's return math.NaN(). No
+// processor generates the bit pattern of math.NaN(), so that value can be recognized and its sign
+// inverted.
 func negative(f float64) bool {
 	return math.Signbit(f) != (math.Float64bits(f)&^(1<<63) == math.Float64bits(math.NaN()))
 }
 
-// digits formats |f| with C's %e, %f or %g; alt is the flag '#'.
+// digits formats the absolute value of f like C's %e, %f or %g. The argument alt corresponds to the
+// '#' flag.
 func digits(f float64, verb byte, prec int, alt bool) string {
 	f = math.Abs(f)
 	if math.IsInf(f, 0) {
@@ -73,24 +79,25 @@ func digits(f float64, verb byte, prec int, alt bool) string {
 	return mantissa + exp
 }
 
-// appendArgument writes f as Redis passes a number to a command.
+// appendArgument formats f in the way that Redis does when a script passes a number to a command,
+// and appends it to b.
 func appendArgument(b []byte, f float64) []byte {
 	if f != f && negative(f) {
 		b = append(b, '-')
 	}
-	return resp.AppendDouble(b, f+0) // 0 instead of -0
+	return resp.AppendDouble(b, f+0) // adding 0 turns -0 into 0
 }
 
 const space = " \t\n\v\f\r"
 
-// parseNumber reads text as Lua 5.1 does: C's strtod, with white space around it.
+// parseNumber parses s like Lua 5.1, which uses C's strtod and allows surrounding white space.
 func parseNumber(s string) (lua.LNumber, bool) {
 	s = s[span(s, isSpace):]
 	f, n := scanNumber(s)
 	return lua.LNumber(f), n > 0 && n+span(s[n:], isSpace) == len(s)
 }
 
-// scanNumber is resp.ScanDouble with a short way for whole numbers.
+// scanNumber is resp.ScanDouble with a fast path for integers.
 func scanNumber(s string) (f float64, length int) {
 	const exactFigures = 15
 	whole := int64(0)
@@ -112,7 +119,7 @@ func span(s string, is func(byte) bool) int {
 	return n
 }
 
-// toNumber is Lua's silent conversion of an operand or argument.
+// toNumber applies Lua's implicit conversion to a number, as used for operands and arguments.
 func toNumber(v lua.LValue) (lua.LNumber, bool) {
 	switch v := v.(type) {
 	case lua.LNumber:
@@ -123,7 +130,8 @@ func toNumber(v lua.LValue) (lua.LNumber, bool) {
 	return 0, false
 }
 
-// toText is the conversion of an operand of .. or of an argument that must be a string.
+// toText applies Lua's implicit conversion to a string, as used for the .. operator and for string
+// arguments.
 func toText(v lua.LValue) (string, bool) {
 	switch v := v.(type) {
 	case lua.LString:
@@ -134,7 +142,8 @@ func toText(v lua.LValue) (string, bool) {
 	return "", false
 }
 
-// toInt64 converts as C does on x86-64: what does not fit becomes the smallest integer.
+// toInt64 converts f like a C cast on x86-64, where an out-of-range value becomes the minimum
+// integer.
 func toInt64(f float64) int64 {
 	if f >= -1<<63 && f < 1<<63 {
 		return int64(f)
@@ -142,7 +151,7 @@ func toInt64(f float64) int64 {
 	return math.MinInt64
 }
 
-// The classes of C's ctype.h in the "C" locale.
+// These functions match the character classes of ctype.h in the "C" locale.
 
 func isDigit(c byte) bool { return c-'0' < 10 }
 func isLower(c byte) bool { return c-'a' < 26 }

@@ -6,7 +6,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The helpers that rewritten scripts call in place of operators.
+// This file contains the helpers that the rewriter (rewrite.go) substitutes for operators and table
+// constructors.
 
 var helperFunctions = map[string]function{
 	concatName: concat, moduloName: modulo, lengthName: length, boundName: bound,
@@ -14,7 +15,7 @@ var helperFunctions = map[string]function{
 	powerName: func(L thread) int { return L.pushAll(L.arithmetic("__pow", power)) },
 }
 
-// newList is {a, b, c}.
+// newList implements a constructor of the form {a, b, c}.
 func newList(L thread) int {
 	n := L.GetTop()
 	t := L.newTable(n)
@@ -25,8 +26,9 @@ func newList(L thread) int {
 	return 1
 }
 
-// newRecord is {a = x, b = y}. Its arguments are the names and the values. Like the tables of the VM, its
-// table is small and is not reserved.
+// newRecord implements a constructor of the form {a = x, b = y}. Its arguments are alternating
+// names and values. The table is small, so its memory is not reserved, just as for the tables that
+// the VM creates.
 func newRecord(L thread) int {
 	n := L.GetTop()
 	t := L.arena.table(0)
@@ -38,7 +40,8 @@ func newRecord(L thread) int {
 	return 1
 }
 
-// concat is a .. b .. c, from right to left.
+// concat implements a chain of concatenations, such as a .. b .. c. The operator is
+// right-associative.
 func concat(L thread) int {
 	n := L.GetTop()
 	size := 0
@@ -74,10 +77,11 @@ func concat(L thread) int {
 	return 1
 }
 
-// numberTextBytes is the most that appendNumber appends.
+// numberTextBytes is the maximum number of bytes that appendNumber appends.
 const numberTextBytes = 24
 
-// concatValues is concat where an operand is neither text nor a number: metamethods decide.
+// concatValues is the slow path of concat. It handles operands that are neither strings nor numbers
+// by calling their __concat metamethods.
 func concatValues(L thread, n int) int {
 	right := L.Get(n)
 	for i := n - 1; i > 0; i-- {
@@ -101,7 +105,8 @@ func concatValues(L thread, n int) int {
 	return 1
 }
 
-// binary calls the metamethod of one of the operands. Without one it calls raiseTypeError, which raises the error.
+// binary calls the metamethod for event on a, or else on b. If neither operand has that metamethod,
+// it calls raiseTypeError, which must not return.
 func (L thread) binary(event string, a, b lua.LValue, raiseTypeError func()) lua.LValue {
 	fn := metamethod(L, a, event)
 	if fn == lua.LNil {
@@ -113,7 +118,8 @@ func (L thread) binary(event string, a, b lua.LValue, raiseTypeError func()) lua
 	return L.apply(fn, a, b)
 }
 
-// metamethod is that of a table or userdata. The metatable of strings has only this package's own ones.
+// metamethod returns the metamethod for event if v is a table or userdata, and nil otherwise.
+// Strings are excluded because their metatable contains only this package's internal metamethods.
 func metamethod(L thread, v lua.LValue, event string) lua.LValue {
 	switch v.Type() {
 	case lua.LTTable, lua.LTUserData:
@@ -133,7 +139,7 @@ func modulo(L thread) int {
 }
 
 func remainder(a, b float64) float64 {
-	return a - float64(math.Floor(a/b)*b) // the conversion forbids a fused multiply-add
+	return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add
 }
 
 func length(L thread) int {
@@ -141,22 +147,23 @@ func length(L thread) int {
 	case lua.LString:
 		L.pushNumber(float64(len(v)))
 	case *lua.LTable:
-		L.pushNumber(float64(tableLength(L.open(v)))) // Lua 5.1 ignores a table's __len
+		L.pushNumber(float64(tableLength(L.open(v)))) // Lua 5.1 ignores __len for tables
 	default:
 		L.badOperand("get length of", 1, v)
 	}
 	return 1
 }
 
-// bound converts a limit or the step of a numeric for.
+// bound converts the start, limit or step of a numeric for loop to a number.
 func bound(L thread) int {
 	if n, ok := toNumber(L.Get(1)); ok {
 		L.pushNumber(float64(n))
 	}
-	return 1 // anything else: the VM raises the error
+	return 1 // otherwise return the argument, so that the VM raises the error
 }
 
-// arithmetic applies op to two operands of which at least one may be text.
+// arithmetic applies op to the two arguments after converting strings to numbers. If a conversion
+// fails, it calls the metamethod for event instead.
 func (L thread) arithmetic(event string, op func(a, b float64) float64) lua.LValue {
 	a := L.Get(1)
 	b := L.Get(2)
@@ -173,8 +180,9 @@ func (L thread) arithmetic(event string, op func(a, b float64) float64) lua.LVal
 	})
 }
 
-// textArithmetic goes into the metatable of strings. The VM looks there before it converts text itself, which
-// would read "010" as octal.
+// textArithmetic lists the arithmetic metamethods that are installed for strings. The VM checks the
+// metatable before it converts a string itself, so these override its conversion, which would parse
+// "010" as octal.
 var textArithmetic = map[string]func(a, b float64) float64{
 	"__add": func(a, b float64) float64 { return a + b },
 	"__sub": func(a, b float64) float64 { return a - b },
@@ -201,7 +209,7 @@ func (vm *machine) openStrings() {
 		return 1
 	}))
 	shown := vm.globals.RawGetString("string").(*lua.LTable)
-	meta.RawSetString("__index", vm.open(shown)) // not reachable for scripts: see getmetatable
+	meta.RawSetString("__index", vm.open(shown)) // hidden from scripts; see baseGetMetatable
 	vm.state.SetMetatable(lua.LString(""), meta)
 	vm.stringMeta = vm.seal(vm.module(nil, field{"__index", shown}))
 }

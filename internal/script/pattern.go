@@ -6,9 +6,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A matcher matches one subject with a pattern of the Lua 5.1 reference manual, section 5.4.1. Like
-// Lua's own it goes back over alternatives, so that the time can grow exponentially with the
-// pattern. It therefore counts its steps with the meter, which can stop it.
+// A matcher matches a subject string against a Lua pattern, as defined in section 5.4.1 of the Lua
+// 5.1 reference manual. Like Lua's own matcher, it backtracks, so its running time can be
+// exponential in the length of the pattern. It therefore reports its steps to the meter, which can
+// abort it.
+//
+// In the methods below, s is an offset into the subject and p is an offset into the pattern.
 type matcher struct {
 	thread
 	subject  string
@@ -19,7 +22,8 @@ type matcher struct {
 
 type capture struct{ from, length int }
 
-// The length of a capture that is not yet closed, and of one that is a position: "()".
+// These special capture lengths mark a capture that has not been closed yet, and a position
+// capture, which is written "()".
 const (
 	unclosed = -1
 	position = -2
@@ -27,10 +31,11 @@ const (
 
 const (
 	maxCaptures     = 32
-	maxPatternDepth = 20000 // bounds the stack; only a pattern with thousands of items gets there
+	maxPatternDepth = 20000 // bounds the stack; reached only by patterns with thousands of items
 )
 
-// match returns the end of the match of the pattern from p at the subject's position s, or -1.
+// match matches the pattern from offset p against the subject at offset s. It returns the end of
+// the match, or -1.
 func (m *matcher) match(s, p int) int {
 	m.tick()
 	m.depth++
@@ -42,7 +47,7 @@ func (m *matcher) match(s, p int) int {
 	return end
 }
 
-// items is match without the counting.
+// items does the work of match, without tracking the depth.
 func (m *matcher) items(s, p int) int {
 	for s >= 0 && p < len(m.pattern) {
 		switch c := m.pattern[p]; {
@@ -68,7 +73,7 @@ func (m *matcher) items(s, p int) int {
 			continue
 		}
 
-		// The item matches one character, and may have a quantifier.
+		// The item matches a single character and may be followed by a quantifier.
 		end := m.itemEnd(p)
 		m.tick()
 		fits := m.fits(s, p, end)
@@ -96,7 +101,8 @@ func (m *matcher) items(s, p int) int {
 	return s
 }
 
-// frontier matches %f[set]; p is the position of the set. It returns s or -1, and the end of the set.
+// frontier matches %f[set], where p is the offset of the set. It returns s on success or -1 on
+// failure, along with the offset after the set.
 func (m *matcher) frontier(s, p int) (_, end int) {
 	if byteAt(m.pattern, p) != '[' {
 		m.fail("missing '[' after '%%f' in pattern")
@@ -108,7 +114,7 @@ func (m *matcher) frontier(s, p int) (_, end int) {
 	return s, end
 }
 
-// byteAt returns a byte of a string, and 0 before and after it.
+// byteAt returns s[i], or 0 if i is out of range.
 func byteAt(s string, i int) byte {
 	if uint(i) < uint(len(s)) {
 		return s[i]
@@ -116,7 +122,8 @@ func byteAt(s string, i int) byte {
 	return 0
 }
 
-// longest matches as many repetitions of the item between p and end as the rest of the pattern allows.
+// longest matches the item between p and end greedily, then backtracks until the rest of the
+// pattern matches.
 func (m *matcher) longest(s, p, end int) int {
 	n := 0
 	for m.fits(s+n, p, end) {
@@ -131,7 +138,8 @@ func (m *matcher) longest(s, p, end int) int {
 	return -1
 }
 
-// shortest matches as few repetitions as the rest of the pattern needs.
+// shortest matches the item between p and end as few times as possible for the rest of the pattern
+// to match.
 func (m *matcher) shortest(s, p, end int) int {
 	for {
 		if e := m.match(s, end+1); e >= 0 {
@@ -144,7 +152,7 @@ func (m *matcher) shortest(s, p, end int) int {
 	}
 }
 
-// open starts a capture, and matches the rest of the pattern.
+// open starts a capture and matches the rest of the pattern.
 func (m *matcher) open(s, p int) int {
 	c := capture{s, unclosed}
 	p++
@@ -164,7 +172,7 @@ func (m *matcher) open(s, p int) int {
 	return e
 }
 
-// close ends the innermost open capture, and matches the rest of the pattern.
+// close closes the innermost open capture and matches the rest of the pattern.
 func (m *matcher) close(s, p int) int {
 	for i := len(m.captures) - 1; i >= 0; i-- {
 		c := &m.captures[i]
@@ -182,7 +190,7 @@ func (m *matcher) close(s, p int) int {
 	return -1
 }
 
-// balanced matches %bxy; p is the position of x.
+// balanced matches %bxy, where p is the offset of x.
 func (m *matcher) balanced(s, p int) int {
 	if p+1 >= len(m.pattern) {
 		m.fail("unbalanced pattern")
@@ -207,7 +215,8 @@ func (m *matcher) balanced(s, p int) int {
 	return -1
 }
 
-// backReference matches the text of an earlier capture: %1 to %9. A position is no text, and matches nothing.
+// backReference matches %1 to %9 against the text of an earlier capture. A reference to a position
+// capture never matches.
 func (m *matcher) backReference(s int, figure byte) int {
 	i := int(figure) - '1'
 	if i < 0 || i >= len(m.captures) || m.captures[i].length == unclosed {
@@ -221,7 +230,7 @@ func (m *matcher) backReference(s int, figure byte) int {
 	return s + c.length
 }
 
-// itemEnd returns the end of the single-character item at p.
+// itemEnd returns the pattern offset just past the single-character item at p.
 func (m *matcher) itemEnd(p int) int {
 	c := m.pattern[p]
 	p++
@@ -249,7 +258,7 @@ func (m *matcher) itemEnd(p int) int {
 	return p
 }
 
-// fits reports whether the subject has a character at s that matches the item between p and end.
+// fits reports whether the subject character at s exists and matches the item between p and end.
 func (m *matcher) fits(s, p, end int) bool {
 	if s >= len(m.subject) {
 		return false
@@ -266,7 +275,7 @@ func (m *matcher) fits(s, p, end int) bool {
 	return m.pattern[p] == c
 }
 
-// inSet reports whether c is in the set between p, its '[', and end, which follows its ']'.
+// inSet reports whether c is in the set that starts with the '[' at p and ends just before end.
 func (m *matcher) inSet(c byte, p, end int) bool {
 	m.work((end - p) / 8)
 	p++
@@ -294,13 +303,15 @@ func (m *matcher) inSet(c byte, p, end int) bool {
 	return negated
 }
 
-// classes has the test for each letter of a class such as %d. Read only.
+// classes maps the letter of each character class, such as the d in %d, to its predicate. It is
+// never modified.
 var classes = [256]func(c byte) bool{
 	'a': isAlpha, 'c': isCntrl, 'd': isDigit, 'l': isLower, 'p': isPunct, 's': isSpace, 'u': isUpper, 'w': isAlnum,
 	'x': isHex, 'z': func(c byte) bool { return c == 0 },
 }
 
-// inClass reports whether c matches the character after a %. A capital letter is the complement of its class.
+// inClass reports whether c matches the pattern item %class. An uppercase letter selects the
+// complement of a class, and any other character matches itself.
 func inClass(c, class byte) bool {
 	if in := classes[class|32]; in != nil {
 		return in(c) != isUpper(class)
@@ -308,7 +319,8 @@ func inClass(c, class byte) bool {
 	return class == c
 }
 
-// value returns a capture (from 0). Without captures, the whole match counts as the first.
+// value returns a copy of capture i, counting from 0. If the pattern has no captures, the whole
+// match serves as capture 0.
 func (m *matcher) value(i, from, to int) lua.LValue {
 	v := m.view(i, from, to)
 	if part, ok := v.(lua.LString); ok {
@@ -317,7 +329,7 @@ func (m *matcher) value(i, from, to int) lua.LValue {
 	return v
 }
 
-// view is value without a copy, so the script must not get it.
+// view is like value, but does not copy the string. The result must not be exposed to the script.
 func (m *matcher) view(i, from, to int) lua.LValue {
 	if i >= len(m.captures) {
 		if i > 0 {
@@ -336,7 +348,8 @@ func (m *matcher) view(i, from, to int) lua.LValue {
 	}
 }
 
-// push pushes all captures, and without captures the whole match if whole is set.
+// push pushes all captures and returns their count. If there are none and whole is true, it pushes
+// the whole match instead.
 func (m *matcher) push(from, to int, whole bool) int {
 	n := len(m.captures)
 	if n == 0 && whole {
@@ -348,7 +361,7 @@ func (m *matcher) push(from, to int, whole bool) int {
 	return n
 }
 
-// try matches the whole pattern at a position of the subject.
+// try matches the entire pattern at subject offset s. It returns the end of the match, or -1.
 func (m *matcher) try(s int) int {
 	m.captures = m.captures[:0]
 	return m.match(s, 0)

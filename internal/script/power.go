@@ -2,21 +2,23 @@ package script
 
 import "math"
 
-// The C library that Redis uses rounds powers and logarithms correctly in nearly all cases. Go's can be wrong in
-// the last bits, and math.floor turns that into another whole number: 100 * 64^1.5 becomes 51199. So this file
-// computes them with about 64 bits, and rounds once.
+// This file implements powers and logarithms with extra precision. The C library that Redis uses
+// rounds them correctly in nearly all cases, whereas Go's results can be off in the last few bits.
+// A script can observe the difference: math.floor(100 * 64^1.5) would return 51199 instead of 51200.
+// The functions here therefore compute with about 64 bits of precision and round only once.
 
-// wide is the sum of two floats, of which low is much smaller (Dekker, A Floating-Point Technique for Extending
-// the Available Precision, 1971).
+// wide is a double-double number. It represents the sum high + low, where low is much smaller than
+// high (Dekker, A Floating-Point Technique for Extending the Available Precision, 1971).
 type wide struct{ high, low float64 }
 
-// times returns the product. Here and below, a conversion to float64 forbids a fused multiply-add.
+// times returns a × b. The explicit conversion to float64 prevents the compiler from emitting a
+// fused multiply-add.
 func (a wide) times(b wide) wide {
 	high := float64(a.high * b.high)
 	return wide{high, math.FMA(a.high, b.high, -high) + a.high*b.low + a.low*b.high}
 }
 
-// plus returns the sum, in which high is the nearest float.
+// plus returns a + b, normalized so that high is the float nearest to the sum.
 func (a wide) plus(b wide) wide {
 	sum := a.high + b.high
 	fromB := sum - a.high
@@ -25,8 +27,9 @@ func (a wide) plus(b wide) wide {
 	return wide{high, low - (high - sum)}
 }
 
-// wideLog returns the natural logarithm of a positive, finite number. With x = m × 2^k and s = (m-1) / (m+1),
-// it is k ln 2 + 2 (s + s³/3 + s⁵/5 + …), in which |s| < 0.172.
+// wideLog returns the natural logarithm of x, which must be positive and finite. Writing x = m ×
+// 2^k and s = (m-1) / (m+1), the logarithm is k ln 2 + 2 (s + s³/3 + s⁵/5 + …). The series
+// converges quickly because |s| < 0.172.
 func wideLog(x float64) wide {
 	m, k := math.Frexp(x)
 	if m < math.Sqrt2/2 {
@@ -49,9 +52,9 @@ func wideLog(x float64) wide {
 	return ln2.times(wide{high: float64(k)}).plus(wide{2 * half.high, 2 * half.low})
 }
 
-// wideExp returns e^x. It corrects Go's result by one step of Newton's method.
+// wideExp returns e^x. It refines the result of math.Exp with one step of Newton's method.
 func wideExp(x wide) float64 {
-	if math.Abs(x.high) > 700 { // Go's result may overflow too early, or lose precision
+	if math.Abs(x.high) > 700 { // math.Exp may overflow prematurely or lose precision
 		scale := math.Copysign(64, x.high)
 		return math.Ldexp(wideExp(x.plus(wideLog(2).times(wide{high: -scale}))), int(scale))
 	}
@@ -60,7 +63,8 @@ func wideExp(x wide) float64 {
 	return math.FMA(rough, (x.high-log.high)+(x.low-log.low), rough)
 }
 
-// maxExponent limits the arguments of wideExp to those whose results are not certain to overflow or underflow.
+// maxExponent bounds the magnitude of the arguments passed to wideExp. Beyond it, the result is
+// certain to overflow or underflow.
 const maxExponent = 740
 
 func isPositiveAndFinite(x float64) bool { return x > 0 && x <= math.MaxFloat64 }
@@ -95,7 +99,7 @@ func power(x, y float64) float64 {
 	}
 	exponent := wideLog(math.Abs(x)).times(wide{high: y})
 	switch {
-	case !(math.Abs(exponent.high) < maxExponent): // also if it is not a number
+	case !(math.Abs(exponent.high) < maxExponent): // also true for NaN
 		return math.Pow(x, y)
 	case x < 0 && math.Mod(y, 2) != 0:
 		return -wideExp(exponent)

@@ -6,38 +6,42 @@ import (
 	"time"
 )
 
-// ErrQuota is returned by Run when the run's Quota is used up or was cancelled. Run has then written
-// nothing, and the caller must undo the script's commands.
+// ErrQuota is returned by Run when the run's Quota is exhausted or canceled. In that case Run has
+// not written a reply, and the caller must undo the script's commands.
 var ErrQuota = errors.New("the script has used up its quota")
 
-// Quota limits the work of a run whose goroutine has other duties, such as an event loop. The script
-// cannot catch the end of its quota. Only the goroutine of the run may use a Quota, for example in
-// Input.Call. Several runs can share one; Run subtracts the steps of each.
+// A Quota limits the work of a run, so that a script can execute on a goroutine that has other
+// duties, such as an event loop. A script cannot catch the error that is raised when its quota runs
+// out.
+//
+// A Quota may be used only by the goroutine that executes the run, for example from Input.Call.
+// Several runs may share a Quota, in which case Run deducts the steps of each.
 type Quota struct {
-	// Steps is the work that is left. A step is an instruction of the VM, or work of a library
-	// function that takes about as long, such as copying bytesPerStep bytes. A run can exceed
-	// the quota by longStride steps.
+	// Steps is the remaining amount of work. One step is a VM instruction or a comparable amount of
+	// work in a library function, such as copying bytesPerStep bytes. A run may overshoot the quota
+	// by up to longStride steps.
 	Steps int
-	// Time also ends the run, unless it is 0. It covers the few instructions that can be slow, such as
-	// a comparison of long strings. Very short runs never read the clock.
+	// Time, if nonzero, also limits the duration of the run. It guards against the few instructions
+	// that can be slow, such as comparing long strings. Very short runs never read the clock.
 	Time time.Duration
 }
 
-// bytesPerStep is how many bytes a function may allocate, copy or scan for one step.
+// bytesPerStep is the number of bytes allocated, copied or scanned that count as one step.
 const bytesPerStep = 32
 
-// Charge subtracts the work of a command. After false, the run ends when Input.Call returns.
+// Charge deducts the work done by a command and reports whether the quota covered it. If not, the
+// run is aborted when Input.Call returns.
 func (q *Quota) Charge(steps int) bool {
 	q.Steps -= steps
 	return q.Steps >= 0
 }
 
-// usedUp reports whether a run that has taken this long must end.
+// exhausted reports whether a run that has lasted for elapsed must be aborted.
 func (q *Quota) usedUp(elapsed time.Duration) bool {
 	return q.Steps < 0 || (q.Time > 0 && elapsed > q.Time)
 }
 
-// Cancel ends the run when Input.Call returns. The reply of that call is ignored.
+// Cancel aborts the run as soon as Input.Call returns. The reply from that call is ignored.
 func (q *Quota) Cancel() { q.Steps = cancelled }
 
 const cancelled = math.MinInt / 2

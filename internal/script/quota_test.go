@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// runWithQuota checks that a run ends with ErrQuota, writes nothing, and leaves a machine that works.
+// runWithQuota checks that a run fails with ErrQuota, writes no reply, and leaves its machine
+// usable.
 func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
 	t.Helper()
 	vm := e.take()

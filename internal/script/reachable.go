@@ -6,22 +6,24 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The memory of gopher-lua's values in bytes, for 64-bit processors.
+// These constants estimate the size in bytes of gopher-lua's data structures on a 64-bit processor.
 const (
-	slotBytes     = 16  // a value in an array or a register, or the header of a string
+	slotBytes     = 16  // an array element, a register or a string header
 	tableBytes    = 160 // an empty table
-	entryBytes    = 128 // an entry in the two maps of a table, at their average load
-	smallMapBytes = 400 // what these maps need beyond entryBytes for their first entries
-	// argTableBytes is the map of a function's table "arg", which has room for 32 entries.
+	entryBytes    = 128 // an entry in a table's two maps, at their average load factor
+	smallMapBytes = 400 // additional overhead of those maps for their first entries
+	// argTableBytes is the size of the map in a vararg function's "arg" table, which is
+	// preallocated for 32 entries.
 	argTableBytes = 2400
-	// numberBlock is the size of the blocks in which the VM allocates numbers. One number keeps its
-	// whole block in memory.
+	// numberBlock is the size of the blocks from which the VM allocates numbers. A single live
+	// number keeps its whole block in memory.
 	numberBlock    = 256
-	coroutineBytes = 24 << 10 // without its registers
-	frameBytes     = 80       // a call, which has at least one register
+	coroutineBytes = 24 << 10 // a coroutine, excluding its registers
+	frameBytes     = 80       // a call frame, which uses at least one register
 )
 
-// reachable estimates the bytes of all values that the run can reach. It stops counting above limit.
+// reachable estimates the total size in bytes of all values that the run can reach. It stops
+// counting once the total exceeds limit.
 func (vm *machine) reachable(limit int) int {
 	w := walk{bytes: vm.compiled, seen: map[uintptr]bool{}}
 	w.add(vm.state)
@@ -48,11 +50,13 @@ func (vm *machine) reachable(limit int) int {
 	return w.bytes
 }
 
+// A walk traverses a graph of Lua values, like the mark phase of a garbage collector, and adds up
+// their sizes.
 type walk struct {
 	bytes int
 	seen  map[uintptr]bool
-	block uintptr      // of the last number
-	todo  []lua.LValue // tables, functions and coroutines whose contents are not yet counted
+	block uintptr      // the block of the most recently counted number
+	todo  []lua.LValue // tables, functions and coroutines that remain to be scanned
 }
 
 func (w *walk) add(v lua.LValue) {
@@ -62,7 +66,7 @@ func (w *walk) add(v lua.LValue) {
 			w.block = block
 			w.bytes += numberBlock
 		}
-	case lua.LString: // no string is a part of a longer one: see thread.substring
+	case lua.LString: // substrings never share memory; see thread.substring
 		w.bytes += slotBytes
 		if len(typed) <= 64 || w.first(uintptr(unsafe.Pointer(unsafe.StringData(string(typed))))) {
 			w.bytes += len(typed)
@@ -80,6 +84,7 @@ func (w *walk) pop() lua.LValue {
 	return v
 }
 
+// first marks an address as visited and reports whether this is its first visit.
 func (w *walk) first(address uintptr) bool {
 	if w.seen[address] {
 		return false

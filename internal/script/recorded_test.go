@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// A record is a line of testdata/recorded.tsv: a script and the reply of Redis 7.2, quoted as in Go. If the
-// engine's reply differs, a third column has it; docs/redis-compatibility.md explains these differences.
+// A record is one line of testdata/recorded.tsv. It contains a script and the reply that Redis 7.2
+// returned for it, as a quoted Go string. If the engine's reply is known to differ, it appears in a
+// third column. Those differences are explained in docs/redis-compatibility.md.
 type record struct{ script, redis, ours string }
 
 func readRecords(t *testing.T) []record {
@@ -39,7 +40,7 @@ func readRecords(t *testing.T) []record {
 	return list
 }
 
-// evaluate returns the reply to a client with RESP 2. The commands ECHO and PING exist.
+// evaluate runs source and returns its RESP2 reply. The only available commands are ECHO and PING.
 func evaluate(e *Engine, source string) string {
 	w := resp.Writer{Proto: 2}
 	s, err := e.Load(source)
@@ -65,7 +66,7 @@ func echo(dst []byte, version int, args [][]byte) []byte {
 
 var address = regexp.MustCompile(`(table|function|thread|userdata): 0x[0-9a-f]+`)
 
-// sameReply ignores the addresses of tables and functions.
+// sameReply reports whether two replies are equal, ignoring the addresses of tables and functions.
 func sameReply(a, b string) bool {
 	return a == b || address.ReplaceAllString(a, "$1") == address.ReplaceAllString(b, "$1")
 }

@@ -24,16 +24,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// These tests compare the engine with a real redis-server of version 7.2 or later. They are run by
-// make test-redis
+// These tests compare the engine with a real redis-server, version 7.2 or later. Run them with
+// "make test-redis".
 
-// A bench runs scripts in Redis and in the engine. The engine's commands go to another database of the same
-// server, so that both see equal data.
+// A bench runs each script in both Redis and the engine. The engine's commands are sent to a second
+// database on the same Redis server, so that both sides start from identical data.
 type bench struct {
 	redis  *resptest.Client
-	data   [4]*resptest.Client // for the engine, by RESP version
+	data   [4]*resptest.Client // the engine's connections, indexed by RESP version
 	engine *Engine
-	server *resptest.Client // a VegaDB that takes the place of the engine; nil: none
+	server *resptest.Client // if not nil, a VegaDB server that is used instead of engine
 	resp   int
 }
 
@@ -47,7 +47,7 @@ func newBench(t *testing.T, version int) *bench {
 	return b
 }
 
-// replies runs a script in both and returns the replies.
+// replies runs a script on both sides and returns the two replies.
 func (b *bench) replies(source string, keys []string, args ...string) (redis, ours string) {
 	command := append([]string{"EVAL", source, strconv.Itoa(len(keys))}, keys...)
 	command = append(command, args...)
@@ -80,7 +80,8 @@ func (b *bench) call(dst []byte, version int, args [][]byte) []byte {
 	return append(dst, reply...)
 }
 
-// resetJSON resets the options that earlier scripts have set: Redis keeps them.
+// resetJSON restores the default cjson options, because Redis preserves the options set by earlier
+// scripts.
 const resetJSON = "cjson.encode_sparse_array(false, 2, 10) cjson.encode_number_precision(14) cjson.encode_invalid_numbers(false) " +
 	"cjson.decode_invalid_numbers(true) cjson.encode_max_depth(1000) cjson.decode_max_depth(1000) "
 
@@ -94,7 +95,8 @@ func asBytes(list []string) [][]byte {
 
 var update = flag.Bool("update", false, "write the server's replies to testdata/recorded.tsv")
 
-// TestRecords_AreTrue keeps testdata/recorded.tsv honest.
+// TestRecords_MatchRedis checks the replies in testdata/recorded.tsv against a real Redis. With
+// -update, it rewrites the file instead.
 func TestRecords_AreTrue(t *testing.T) {
 	b := newBench(t, 2)
 	if version := b.redis.Do("EVAL", "return redis.REDIS_VERSION", "0"); !strings.Contains(version, "7.2.") {
@@ -119,8 +121,11 @@ func TestRecords_AreTrue(t *testing.T) {
 	}
 }
 
-// equivalent allows for known differences: gopher-lua loses the sign of a zero, so that a division by it can have
-// the other sign, too; Redis does not always find the shortest text of a number; and it leaves "\r" in errors.
+// equivalent reports whether two replies are equal apart from these known differences:
+//
+//   - gopher-lua loses the sign of zero, which can also flip the sign of a division by zero.
+//   - Redis does not always format a number with the fewest possible digits.
+//   - Redis leaves "\r" in error messages.
 func equivalent(redis, ours string) bool {
 	if sameReply(redis, ours) {
 		return true
@@ -134,7 +139,10 @@ func equivalent(redis, ours string) bool {
 
 var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
 
-// TestExpressions_GiveTheResultsOfRedis compares generated expressions:  go test -tags redis -run Expressions -rapid.checks 10000
+// TestExpressions_MatchRedis evaluates generated expressions in both Redis and the engine. For a
+// longer run, use:
+//
+//	go test -tags redis -run Expressions -rapid.checks 10000
 func TestExpressions_GiveTheResultsOfRedis(t *testing.T) { newBench(t, 2).compareExpressions(t) }
 
 func (b *bench) compareExpressions(t *testing.T) {
@@ -155,7 +163,8 @@ func (b *bench) compareExpressions(t *testing.T) {
 	}
 }
 
-// TestPrograms_GiveTheResultsOfRedis compares generated scripts that use commands, and the data that they leave.
+// TestPrograms_MatchRedis runs generated scripts that issue commands, and compares both their
+// replies and the resulting data with Redis.
 func TestPrograms_GiveTheResultsOfRedis(t *testing.T) {
 	for version := 2; version <= 3; version++ {
 		b := newBench(t, version)
@@ -163,14 +172,15 @@ func TestPrograms_GiveTheResultsOfRedis(t *testing.T) {
 	}
 }
 
-// showKey is a script that returns the type and the value of a key.
+// showKey is a script that returns a key's type and value.
 const showKey = `local key = KEYS[1]
 local kind = redis.call('TYPE', key).ok
 local read = {none = {'GET', key}, string = {'GET', key}, list = {'LRANGE', key, 0, -1}, hash = {'HGETALL', key},
 	set = {'SORT', key, 'ALPHA'}, zset = {'ZRANGE', key, 0, -1, 'WITHSCORES'}}
 return {kind, redis.call(unpack(read[kind]))}`
 
-// comparePrograms needs a connection to the data that our scripts change.
+// comparePrograms compares generated scripts with Redis. The data client must be connected to the
+// database that our side's scripts modify.
 func (b *bench) comparePrograms(t *testing.T, data *resptest.Client) {
 	property.Check(t, func(t *rapid.T) {
 		b.redis.Do("FLUSHALL")
@@ -190,8 +200,8 @@ func (b *bench) comparePrograms(t *testing.T, data *resptest.Client) {
 	})
 }
 
-// CompareServer runs the generated scripts in Redis and in the VegaDB at an address. It is for package
-// script_test, which alone can import the server.
+// CompareServer runs the generated scripts in both Redis and the VegaDB server at address. It is
+// exported for package script_test, because only an external test package can import the server.
 func CompareServer(t *testing.T, address string) {
 	for version := 2; version <= 3; version++ {
 		b := newBench(t, version)

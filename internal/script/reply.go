@@ -15,10 +15,11 @@ import (
 
 var errReply = errors.New("ERR malformed reply of a command")
 
-// A replyReader converts a command's reply to Lua values, as Redis documents it in "Data type conversion".
+// A replyReader converts a command's RESP reply to Lua values, following the rules in the "Data
+// type conversion" section of the Redis documentation.
 type replyReader struct {
 	thread
-	buf   []byte // the RESP that has not been read yet
+	buf   []byte // the unread part of the reply
 	depth int    // current nesting, up to maxReplyDepth
 }
 
@@ -52,7 +53,7 @@ func (r *replyReader) convert() (lua.LValue, error) {
 	r.buf = after
 	kind := line[0]
 	rest := line[1:]
-	if kind != '$' && kind != ':' && kind != '*' { // most of the others become a table with one field
+	if kind != '$' && kind != ':' && kind != '*' { // most other types become a table with one field
 		r.reserve(tableBytes + smallMapBytes + entryBytes + len(rest))
 	}
 	switch kind {
@@ -101,7 +102,7 @@ func (r *replyReader) convert() (lua.LValue, error) {
 		return r.table("map", n, true)
 	case '~':
 		return r.table("set", n, false)
-	case '|': // an attribute comes before the reply, and is not shown to scripts
+	case '|': // an attribute precedes the reply and is hidden from scripts
 		if _, err := r.table("", n, true); err != nil {
 			return nil, err
 		}
@@ -111,7 +112,7 @@ func (r *replyReader) convert() (lua.LValue, error) {
 }
 
 func (r *replyReader) array(n int) (lua.LValue, error) {
-	t := r.newTable(min(n, len(r.buf)/3)) // an element takes at least 3 bytes, so a false n cannot allocate much
+	t := r.newTable(min(n, len(r.buf)/3)) // an element is at least 3 bytes, so a bogus n is harmless
 	for i := range n {
 		v, err := r.value()
 		if err != nil {
@@ -122,7 +123,8 @@ func (r *replyReader) array(n int) (lua.LValue, error) {
 	return t, nil
 }
 
-// table reads a map, or a set as a table from each member to true.
+// table reads a map or a set and wraps it in a table with the single field kind. A set becomes a
+// table that maps each member to true.
 func (r *replyReader) table(kind string, n int, hasValues bool) (lua.LValue, error) {
 	t := r.newTable(0)
 	for range n {
@@ -152,7 +154,7 @@ func (vm *machine) record(name, value lua.LValue) *lua.LTable {
 
 const okField = lua.LString("ok")
 
-// commandError is the error table for a reply "-CODE text".
+// commandError returns the error table for the error reply "-CODE text".
 func (vm *machine) commandError(text string) *lua.LTable {
 	t := vm.errorTable("-" + text)
 	t.RawSetString("ignore_error_stats_update", lua.LTrue)
@@ -171,12 +173,12 @@ func (vm *machine) errorTable(text string) *lua.LTable {
 	return vm.record(lua.LString("err"), lua.LString(code+" "+strings.Trim(message, "\r\n")))
 }
 
-// A replyWriter converts the result of a script to a reply.
+// A replyWriter converts a script's result to a RESP reply.
 type replyWriter struct {
 	*resp.Writer
 	vm      *machine
 	depth   int
-	prepaid int // bytes that array has charged for values that are not written yet
+	prepaid int // bytes that array has already charged for values not yet written
 }
 
 // maxResultDepth is the nesting depth at which Redis runs out of Lua stack.
@@ -184,7 +186,8 @@ const maxResultDepth = maxStack - 5
 
 // value writes a Lua value as RESP. Numbers are truncated to integers, as in Redis.
 func (w *replyWriter) value(v lua.LValue) {
-	if !w.fits("") { // charge every value: a small table can refer to a large one many times
+	// Charge for every value, because a small table can refer to the same large table many times.
+	if !w.fits("") {
 		return
 	}
 	if w.depth >= maxResultDepth {
@@ -217,8 +220,8 @@ func (w *replyWriter) value(v lua.LValue) {
 	}
 }
 
-// fits charges a value with this text to the script's memory limit. If it returns false, the script is
-// stopped, and its reply is dropped.
+// fits charges a value that contains text against the script's memory limit. If it returns false,
+// the script has been stopped and its reply will be discarded.
 func (w *replyWriter) fits(text lua.LString) bool {
 	size := valueOverhead + len(text)
 	paid := min(size, w.prepaid)
@@ -226,7 +229,8 @@ func (w *replyWriter) fits(text lua.LString) bool {
 	return w.vm.meter.Done() == nil && w.vm.meter.fits(size-paid)
 }
 
-// valueOverhead is the average size of the type, the length and the line ends of a value in a reply.
+// valueOverhead is the average number of bytes that the type, length and line endings add to a
+// value in a reply.
 const valueOverhead = 12
 
 // table writes a Lua table. A special field selects the type of the reply: {err = "ERR no"} is an error,
@@ -257,7 +261,7 @@ func (w *replyWriter) table(t *lua.LTable) {
 		format, hasFormat := text.RawGetString("format").(lua.LString)
 		content, hasContent := text.RawGetString("string").(lua.LString)
 		if hasFormat && hasContent && w.fits(content) {
-			// RESP3 requires a format of exactly three bytes, so cut or pad it.
+			// RESP3 requires the format to be exactly three bytes long, so truncate or pad it.
 			w.Verbatim((string(format[:min(len(format), 3)]) + "   ")[:3], string(content))
 			return
 		}
@@ -289,7 +293,9 @@ func (w *replyWriter) array(t *lua.LTable) {
 		size = min(size+valueOverhead+len(text), 1<<30)
 		n++
 	}
-	if size > keepBytes && w.vm.meter.fits(size) { // growing step by step would leave four times as much garbage
+	// Grow the buffer once, because growing it incrementally would create four times as much
+	// garbage.
+	if size > keepBytes && w.vm.meter.fits(size) {
 		w.Buf = slices.Grow(w.Buf, size)
 		w.prepaid += size
 	}
@@ -307,12 +313,12 @@ func entryCount(t *lua.LTable) int {
 	return n
 }
 
-// failure writes an error whose text begins with its code.
+// failure writes an error reply. The text must begin with the error code.
 func (w *replyWriter) failure(text string) {
 	w.Buf = fmt.Appendf(w.Buf, "-%s\r\n", oneLine(text))
 }
 
-// oneLine replaces CR and LF with spaces, because they would end a line of RESP.
+// oneLine replaces CR and LF with spaces, because they would terminate a RESP line.
 func oneLine(s string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(s, "\r", " "), "\n", " ")
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// The names of helperFunctions. No script can spell them.
+// These are the names of the helperFunctions. They are not valid identifiers, so scripts cannot
+// refer to them.
 const (
 	concatName = "(concat)"
 	moduloName = "(modulo)"
@@ -21,27 +22,30 @@ const (
 	recordName = "(record)"
 )
 
-// maxSyntaxDepth bounds the recursion of the compiler. Lua allows 200 levels of nesting, but counts chains
-// such as a + b + c as one level, which the syntax tree does not.
+// maxSyntaxDepth bounds the compiler's recursion depth. Lua allows only 200 levels of nesting, but
+// it counts a chain such as a + b + c as a single level. In the syntax tree each operator adds a
+// level, so this limit must be much higher.
 const maxSyntaxDepth = 8000
 
-// rewriter replaces the operations whose results differ inside gopher-lua's VM by calls of helpers.
+// A rewriter walks the syntax tree and replaces each operation that gopher-lua evaluates
+// differently from Lua 5.1 with a call to a helper.
 type rewriter struct {
-	operands  int  // registers that the enclosing table constructors need as calls
-	functions int  // how many functions enclose the current node
+	operands  int  // registers needed if the enclosing table constructors become calls
+	functions int  // number of functions that enclose the current node
 	vararg    bool // the main function uses "..."
-	closures  int  // how many functions were seen
-	locals    int  // how many declarations of variables the function has had, with loops
-	breaks    bool // the current loop has a break
+	closures  int  // number of function expressions seen so far
+	locals    int  // variable declarations in the current function, including loops
+	breaks    bool // the current loop contains a break
 	depth     int
 	err       error
 }
 
-// rewriteChunk returns the statements of a chunk whose only function is the script's main function:
+// rewriteChunk rewrites a script and wraps it in a function, so that the chunk has this form:
 //
 //	return function() SCRIPT end
 //
-// A chunk itself would get a table "arg" for each run.
+// The wrapper is needed because gopher-lua would otherwise allocate an "arg" table for the chunk on
+// every run.
 func rewriteChunk(chunk []ast.Stmt, source string) ([]ast.Stmt, error) {
 	var r rewriter
 	r.stmts(chunk)
@@ -59,7 +63,8 @@ func (r *rewriter) enter() bool {
 	return r.err == nil
 }
 
-// setSingle decides whether a call or "..." gives one value, also at the end of a list.
+// setSingle controls whether a call or "..." is truncated to one value, even at the end of an
+// expression list.
 func setSingle(e ast.Expr, single bool) {
 	switch e := e.(type) {
 	case *ast.FuncCallExpr:
@@ -69,7 +74,7 @@ func setSingle(e ast.Expr, single bool) {
 	}
 }
 
-// call returns a call of a helper that gets one value of each argument.
+// call builds a call to the named helper in which every argument is truncated to one value.
 func call(at ast.Expr, name string, args ...ast.Expr) ast.Expr {
 	if len(args) > 0 {
 		setSingle(args[len(args)-1], true)
@@ -77,7 +82,8 @@ func call(at ast.Expr, name string, args ...ast.Expr) ast.Expr {
 	return openCall(at, name, args)
 }
 
-// openCall returns a call of a helper that gets all values of its last argument.
+// openCall builds a call to the named helper in which the last argument may expand to multiple
+// values.
 func openCall(at ast.Expr, name string, args []ast.Expr) ast.Expr {
 	fn := &ast.IdentExpr{Value: name}
 	c := &ast.FuncCallExpr{Func: fn, Args: args, AdjustRet: true}
@@ -92,7 +98,7 @@ func place(at ast.PositionHolder, nodes ...ast.PositionHolder) {
 	}
 }
 
-// replace rewrites expressions in their places, and skips those that are nil.
+// replace rewrites the given expressions in place, skipping any that are nil.
 func (r *rewriter) replace(places ...*ast.Expr) {
 	for _, e := range places {
 		if *e != nil {
@@ -159,7 +165,8 @@ func (r *rewriter) function(e *ast.FunctionExpr) {
 	r.functions--
 }
 
-// number writes a literal in a form that gopher-lua reads alike: it would take 010 for octal.
+// number normalizes a numeric literal so that gopher-lua parses it to the same value as Lua. For
+// example, gopher-lua would treat 010 as octal.
 func (r *rewriter) number(e *ast.NumberExpr) {
 	if f, ok := parseNumber(e.Value); ok {
 		e.Value = strconv.FormatFloat(float64(f), 'g', -1, 64)
@@ -180,7 +187,7 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 		rest = next.Rhs
 	}
 	args = append(args, r.expr(rest))
-	for len(args) > maxOperands { // a call has a limited number of registers
+	for len(args) > maxOperands { // split the chain, because a call has a limited number of registers
 		at := len(args) - maxOperands
 		args = append(args[:at], call(e, concatName, args[at:]...))
 	}
@@ -189,12 +196,12 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 
 const maxOperands = 50
 
-// power replaces x ^ y by a call, or by its result if that is a constant such as 2^32.
+// power replaces x ^ y with a helper call, or folds it if it is a constant expression such as 2^32.
 func (r *rewriter) power(e *ast.ArithmeticOpExpr) ast.Expr {
 	base, baseIsNumber := e.Lhs.(*ast.NumberExpr)
 	exponent, exponentIsNumber := e.Rhs.(*ast.NumberExpr)
 	if baseIsNumber && exponentIsNumber {
-		x, _ := parseNumber(base.Value) // rewriter.number reports an invalid one
+		x, _ := parseNumber(base.Value) // rewriter.number reports invalid literals
 		y, _ := parseNumber(exponent.Value)
 		if result := power(float64(x), float64(y)); isPositiveAndFinite(result) {
 			base.Value = strconv.FormatFloat(result, 'g', -1, 64)
@@ -204,17 +211,19 @@ func (r *rewriter) power(e *ast.ArithmeticOpExpr) ast.Expr {
 	return call(e, powerName, e.Lhs, e.Rhs)
 }
 
-// table replaces a short constructor by a call, which takes its table from the arena. The constructor
-// must have only elements, or only named fields.
+// table replaces a short table constructor with a helper call, so that the table is allocated from
+// the arena. It does so only if the constructor consists entirely of list elements or entirely of
+// named fields.
 func (r *rewriter) table(e *ast.TableExpr) ast.Expr {
 	outer := r.operands
 	r.operands += 1 + 2*len(e.Fields)
-	short := r.operands <= maxOperands/2 // a function has 200 registers
+	short := r.operands <= maxOperands/2 // a function is limited to 200 registers
 	var elements, named []ast.Expr
 	for _, f := range e.Fields {
 		r.replace(&f.Key, &f.Value)
 		if f.Key != nil {
-			setSingle(f.Value, true) // gopher-lua would add the further values of the last field as elements
+			// Otherwise, gopher-lua would append the last field's extra values as list elements.
+			setSingle(f.Value, true)
 		}
 		switch f.Key.(type) {
 		case nil:
@@ -233,7 +242,8 @@ func (r *rewriter) table(e *ast.TableExpr) ast.Expr {
 	return e
 }
 
-// bound prepares an expression of a numeric for: Lua accepts text with a number there.
+// bound rewrites the start, limit or step of a numeric for loop. Unlike gopher-lua, Lua accepts a
+// numeric string there.
 func (r *rewriter) bound(e ast.Expr) ast.Expr {
 	if e == nil {
 		return nil
@@ -245,10 +255,10 @@ func (r *rewriter) bound(e ast.Expr) ast.Expr {
 	return call(e, boundName, e)
 }
 
-// arrayLimit bounds the array part of a table. gopher-lua fills an array up to the largest index: with its
-// default, t[60000000] = 1 allocates a gigabyte. Larger indexes go to the hash part; tableLength and the
-// functions of the table library know that.
+// arrayLimit bounds the array part of a table. gopher-lua extends the array part up to the largest
+// index, so with its default limit, t[60000000] = 1 would allocate a gigabyte. Indexes beyond the
+// limit are stored in the hash part, which tableLength and the table library take into account.
 const arrayLimit = 1 << 16
 
-// limitArrays sets the limit in gopher-lua, which has one for the whole process.
+// limitArrays installs arrayLimit in gopher-lua, where it is a process-wide setting.
 var limitArrays = sync.OnceFunc(func() { lua.MaxArrayIndex = arrayLimit })

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// run executes one script. Nothing of it stays reachable.
+// run executes one script and writes its reply to w. Afterward, none of the script's values remain
+// reachable.
 func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	vm.begin(s, in)
 	defer vm.end()
@@ -42,7 +43,7 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 		}
 		w.Buf = w.Buf[:start]
 		if vm.meter.stopped != ErrQuota {
-			w.Buf = slices.Clone(w.Buf) // frees the unfinished reply
+			w.Buf = slices.Clone(w.Buf) // release the memory of the partial reply
 		}
 	}
 	if vm.meter.stopped == ErrQuota {
@@ -56,14 +57,16 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	return errors.New(text)
 }
 
-// protectRun calls the function on the stack, below its arguments.
+// protectRun calls the function that is on the stack below its arguments, and catches any error. A
+// Go panic marks the machine as broken.
 func (L thread) protectRun(arguments int) *lua.ApiError {
 	failure := L.protect(arguments, 1)
 	L.broken = L.broken || (failure != nil && failure.Type == lua.ApiErrorPanic)
 	return failure
 }
 
-// errorText returns an error as Redis's error handler completes it.
+// errorText formats a failure in the same way as Redis's error handler, adding the code ERR unless
+// the error is an error table.
 func (vm *machine) errorText(failure *lua.ApiError) string {
 	if vm.meter.stopped != nil {
 		return "ERR " + vm.meter.stopped.Error()
@@ -78,11 +81,13 @@ func (vm *machine) errorText(failure *lua.ApiError) string {
 	return "ERR unknown error"
 }
 
-// maxErrorBytes limits the text of an error that ends a script. It is copied several times.
+// maxErrorBytes is the length at which error messages are truncated, because they are copied
+// several times.
 const maxErrorBytes = 64 << 10
 
 func shortError(text string) string { return text[:min(len(text), maxErrorBytes)] }
 
+// begin resets the machine's per-run state and starts the meter.
 func (vm *machine) begin(s *Script, in *Input) {
 	vm.input = *in
 	vm.resp = 2
@@ -96,7 +101,7 @@ func (vm *machine) begin(s *Script, in *Input) {
 	vm.meter.elsewhere = in.elsewhere()
 }
 
-// listBytes returns the memory that list needs.
+// listBytes returns the memory that fill needs to store values.
 func listBytes(values [][]byte) (n int) {
 	for i, v := range values {
 		n += elementBytes(i) + slotBytes + len(v)
@@ -104,7 +109,7 @@ func listBytes(values [][]byte) (n int) {
 	return n
 }
 
-// fill adds the keys or the arguments of a run to an empty table, and returns it.
+// fill stores a run's keys or arguments in the empty table t, and returns t.
 func (vm *machine) fill(t *lua.LTable, values [][]byte) *lua.LTable {
 	f := fieldsOf(t)
 	f.array = slices.Grow(f.array, min(len(values), arrayLimit))
@@ -114,7 +119,8 @@ func (vm *machine) fill(t *lua.LTable, values [][]byte) *lua.LTable {
 	return t
 }
 
-// showLists adds KEYS and ARGV to the globals, or removes them.
+// showLists adds KEYS and ARGV to the globals if show is true, and removes them otherwise. Scripts
+// use these globals, whereas functions receive the lists as parameters.
 func (vm *machine) showLists(show bool) {
 	if show == vm.listsShown {
 		return
@@ -143,9 +149,11 @@ func (vm *machine) pushMain(c *chunk) {
 	vm.state.Push(&vm.main)
 }
 
+// end releases everything that the run used and prepares the machine for reuse.
 func (vm *machine) end() {
 	clear(vm.chunks)
-	// Large registers and lists would stay with the machine. A new one is cheap compared with such a run.
+	// Discard the machine if the run used a lot of memory, because it would retain its enlarged
+	// registers and lists. Creating a new machine is cheap compared with such a run.
 	vm.broken = vm.broken || vm.meter.grew
 	vm.meter.end()
 	vm.input = Input{}

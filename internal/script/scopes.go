@@ -7,24 +7,26 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// Error messages name local variables. gopher-lua records where each begins, but its record of the end
-// is wrong after the first block of a function. So the rewriter marks the blocks with variables of its
-// own, endScopes reads the marks, and the linker removes their instructions.
+// Error messages name local variables, so the scope of each variable must be known. gopher-lua
+// records where a scope begins, but records the wrong end for everything after a function's first
+// block. As a workaround, the rewriter brackets blocks with dummy variables that have the following
+// names. After compilation, endScopes uses these markers to correct the scopes, and the linker
+// removes their instructions.
 const (
 	beginMark = "(begin)"
-	elseMark  = "(else)" // ends a block and begins the next
+	elseMark  = "(else)" // ends one block and begins the next
 	endMark   = "(end)"
-	loopMark  = "(loop)" // only keeps a loop from beginning with a jump: see rewriter.loop
+	loopMark  = "(loop)" // prevents a loop from starting with a jump; see rewriter.loop
 )
 
-// mark returns: do local name end
+// mark returns the statement "do local NAME end".
 func mark(at ast.Stmt, name string) ast.Stmt {
 	b := newBlock(at)
 	b.add(&ast.LocalAssignStmt{Names: []string{name}})
 	return &b.DoBlockStmt
 }
 
-// markScope returns a statement that has blocks, between marks.
+// markScope wraps a statement that contains blocks in begin and end markers.
 func markScope(s ast.Stmt) ast.Stmt {
 	if choice, ok := s.(*ast.IfStmt); ok && len(choice.Else) > 0 {
 		choice.Else = slices.Insert(choice.Else, 0, mark(s, elseMark))
@@ -34,10 +36,11 @@ func markScope(s ast.Stmt) ast.Stmt {
 	return &b.DoBlockStmt
 }
 
-// endScopes corrects the ends of a function's variables, and replaces the marks by the filler.
+// endScopes corrects the end of each local variable's scope in p, and replaces the markers'
+// instructions with filler.
 func endScopes(p *lua.FunctionProto) {
 	var all, open []*lua.DbgLocalInfo
-	var begins []int // of the open blocks, in open
+	var begins []int // for each open block, the index of its first variable in open
 	for _, v := range p.DbgLocals {
 		switch v.Name {
 		case beginMark, loopMark:

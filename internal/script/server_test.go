@@ -12,7 +12,8 @@ import (
 
 var nodes = flag.Int("nodes", 1, "more than 1: use the client port of a cluster with 12 partitions")
 
-// In a cluster, the keys a, b and c are in three partitions, and the scripts do not declare c.
+// TestServer_MatchesRedis runs the generated scripts against a complete server. In a cluster, the
+// keys a, b and c belong to three different partitions, and the scripts use c without declaring it.
 func TestServer_GivesTheResultsOfRedis(t *testing.T) {
 	script.CompareServer(t, inprocess.OneServer(t, *nodes))
 }

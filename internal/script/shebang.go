@@ -7,26 +7,28 @@ import (
 	"strings"
 )
 
-// Flags are the restrictions and permissions that a script declares in its first line:
+// Flags holds the restrictions and permissions that a script declares in its shebang line:
 //
 //	#!lua flags=no-writes,allow-stale
 type Flags struct {
-	Declared       bool // there is such a line
+	Declared       bool // the script has a shebang line
 	NoWrites       bool // the script must not write
-	AllowOOM       bool // it may run when memory is full
-	AllowStale     bool // it may run on a replica with old data
-	NoCluster      bool // it refuses to run in a cluster
-	AllowCrossSlot bool // it may use keys of several slots
+	AllowOOM       bool // may run when the memory limit has been reached
+	AllowStale     bool // may run on a stale replica
+	NoCluster      bool // must not run in a cluster
+	AllowCrossSlot bool // may access keys in several slots
 }
 
-// FlagsOf returns the flags in the first line of a script, or none if that line is invalid.
+// FlagsOf returns the flags declared in a script's shebang line. It returns the zero value if the
+// line is missing or invalid.
 func FlagsOf(source []byte) Flags {
 	firstLine := source[:bytes.IndexByte(source, '\n')+1]
 	flags, _, _ := parseShebang(string(firstLine))
 	return flags
 }
 
-// parseShebang returns the flags, and the source with an empty first line in their place.
+// parseShebang returns a script's flags and its source with the shebang line blanked out, which
+// preserves line numbers.
 func parseShebang(source string) (Flags, string, error) {
 	if !strings.HasPrefix(source, "#!") {
 		return Flags{}, source, nil
@@ -54,15 +56,15 @@ func parseShebang(source string) (Flags, string, error) {
 	return f, source[end:], nil
 }
 
-// flagNames are the names of the flags, in the order in which Redis lists them.
+// flagNames lists the flag names in the same order as Redis.
 var flagNames = []string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
 
-// fields returns the flags in the order of flagNames.
+// fields returns pointers to the flags, in the order of flagNames.
 func (f *Flags) fields() []*bool {
 	return []*bool{&f.NoWrites, &f.AllowOOM, &f.AllowStale, &f.NoCluster, &f.AllowCrossSlot}
 }
 
-// set sets a flag and reports whether there is one with that name.
+// set sets the named flag and reports whether the name is valid.
 func (f *Flags) set(name string) bool {
 	i := slices.Index(flagNames, name)
 	if i >= 0 {

@@ -8,10 +8,12 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// gopher-lua compiles some statements wrongly: a, b = b, a gives both variables the value of b. The
-// rewriter replaces such statements by simpler ones with temporary variables.
+// This file works around statements that gopher-lua miscompiles. For example, a, b = b, a sets both
+// variables to the value of b. The rewriter replaces such statements with equivalent, simpler ones
+// that use temporary variables.
 
-// temporaryPrefix begins the name of a temporary variable. Error messages name the origin of its value.
+// temporaryPrefix is the prefix of every temporary variable's name. Error messages skip such
+// variables and name the source of their value instead.
 const temporaryPrefix = "(temporary "
 
 func (r *rewriter) stmts(list []ast.Stmt) {
@@ -75,7 +77,7 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 	return s
 }
 
-// A block is a do … end that is being built in the place of a statement.
+// A block is a do … end statement that is being built to replace another statement.
 type block struct {
 	ast.DoBlockStmt
 	temporaries int
@@ -92,7 +94,8 @@ func (b *block) add(s ast.Stmt) {
 	b.Stmts = append(b.Stmts, s)
 }
 
-// declare adds n temporary variables with the values of a list, and returns them.
+// declare adds a declaration of n temporary variables that are initialized from values, and returns
+// the variables.
 func (b *block) declare(n int, values ...ast.Expr) []ast.Expr {
 	declaration := &ast.LocalAssignStmt{Exprs: values}
 	variables := make([]ast.Expr, n)
@@ -107,11 +110,13 @@ func (b *block) declare(n int, values ...ast.Expr) []ast.Expr {
 	return variables
 }
 
-// assignment returns a statement that evaluates all expressions before it changes any variable.
-// gopher-lua uses a local variable on the left as its place of work.
+// assignment rewrites s so that all expressions are evaluated before any variable is changed. This
+// is necessary because gopher-lua uses a local variable on the left-hand side as a scratch
+// register.
 func assignment(s *ast.AssignStmt) ast.Stmt {
 	if len(s.Lhs) == 1 && len(s.Rhs) == 1 {
-		setSingle(s.Rhs[0], false) // otherwise a call can overwrite the locals that follow the target
+		// Without this, a call could overwrite the locals that follow the target.
+		setSingle(s.Rhs[0], false)
 		_, toName := s.Lhs[0].(*ast.IdentExpr)
 		if _, logical := s.Rhs[0].(*ast.LogicalOpExpr); !toName || !logical {
 			return s
@@ -127,14 +132,15 @@ func assignment(s *ast.AssignStmt) ast.Stmt {
 		}
 	}
 	values := b.declare(len(s.Lhs), s.Rhs...)
-	for i := len(s.Lhs) - 1; i >= 0; i-- { // in Lua's order
+	for i := len(s.Lhs) - 1; i >= 0; i-- { // assign from right to left, as Lua does
 		b.add(&ast.AssignStmt{Lhs: s.Lhs[i : i+1], Rhs: values[i : i+1]})
 	}
 	return &b.DoBlockStmt
 }
 
-// hideFromItsValue keeps "local f = function" from being compiled as "local function f", whose body
-// sees f. The parser sets the last line only for the second form.
+// hideFromItsValue prevents "local f = function" from being compiled as "local function f", in
+// which the body can see f. The two forms can be distinguished because the parser sets the last
+// line only for the second one.
 func hideFromItsValue(s *ast.LocalAssignStmt) {
 	if len(s.Exprs) != 1 || s.LastLine() != 0 {
 		return
@@ -146,8 +152,9 @@ func hideFromItsValue(s *ast.LocalAssignStmt) {
 	}
 }
 
-// iteration returns a generic for whose three control values are all set. gopher-lua sets as many as
-// the loop has variables, unless they come from one call.
+// iteration rewrites a generic for loop so that all three control values are initialized. Unless
+// the values come from a single call, gopher-lua initializes only as many as the loop has
+// variables.
 func iteration(s *ast.GenericForStmt) ast.Stmt {
 	if c, ok := s.Exprs[0].(*ast.FuncCallExpr); ok && len(s.Exprs) == 1 && !c.AdjustRet {
 		return s
@@ -158,8 +165,9 @@ func iteration(s *ast.GenericForStmt) ast.Stmt {
 	return &b.DoBlockStmt
 }
 
-// loop rewrites the body of a loop. At a break, gopher-lua does not close the upvalues of inner blocks.
-// So a loop with a break and a function goes into a block that has an upvalue, and closes all at its end:
+// loop rewrites the body of a loop. gopher-lua does not close the upvalues of inner blocks at a
+// break. A loop that contains both a break and a function is therefore wrapped in a block with a
+// dummy upvalue, which forces all upvalues to be closed at the end of that block:
 //
 //	do local t; if false then t = function() return t end end; LOOP end
 func (r *rewriter) loop(s ast.Stmt, body *[]ast.Stmt) ast.Stmt {
@@ -168,7 +176,8 @@ func (r *rewriter) loop(s ast.Stmt, body *[]ast.Stmt) ast.Stmt {
 	r.breaks = false
 	r.locals++
 	r.stmts(*body)
-	*body = slices.Insert(*body, 0, mark(s, loopMark)) // a jump back to a jump would get a wrong target
+	// gopher-lua computes the wrong target for a backward jump that lands on another jump.
+	*body = slices.Insert(*body, 0, mark(s, loopMark))
 	needed := r.breaks && r.closures > closures
 	r.breaks = outer
 	if !needed {

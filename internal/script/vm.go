@@ -11,65 +11,66 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// machine is one Lua state with Redis's libraries. It runs one script at a time, and keeps nothing of it.
+// A machine is a Lua state with Redis's libraries installed. It runs one script at a time and is
+// reset after each run.
 type machine struct {
 	state       *lua.LState
-	globals     *lua.LTable                 // what scripts see as globals; they cannot change it
-	loading     *lua.LTable                 // the same for the code of a library
-	environment *lua.LTable                 // leads to one of them
-	arrayMark   *lua.LTable                 // the metatable of decoded JSON arrays: see arrayField
-	sealed      map[*lua.LTable]*lua.LTable // read-only table → its content
+	globals     *lua.LTable                 // the globals that scripts see
+	loading     *lua.LTable                 // the globals that a library sees while loading
+	environment *lua.LTable                 // read-only proxy for globals or loading
+	arrayMark   *lua.LTable                 // metatable for decoded JSON arrays; see arrayField
+	sealed      map[*lua.LTable]*lua.LTable // maps each read-only proxy to its contents
 	natives     natives
-	main        lua.LFunction     // of the current run
+	main        lua.LFunction     // main function of the current run
 	keys, args  *lua.LTable       // KEYS and ARGV
-	listsShown  bool              // they are among the globals; functions of libraries do not see them
-	errorHook   func(*lua.LState) // onError
+	listsShown  bool              // KEYS and ARGV are currently globals; see showLists
+	errorHook   func(*lua.LState) // calls onError
 	null        *lua.LUserData    // cjson.null
 	guard       *lua.LFunction    // see protect
 	enter       *lua.LFunction    // see newStarter
 	starter     *lua.LFunction    // see lib_coroutine.go
 	meter       meter
 
-	stringMeta *lua.LTable // what getmetatable("") returns
-	globalMeta *lua.LTable // the same for _G
+	stringMeta *lua.LTable // result of getmetatable("")
+	globalMeta *lua.LTable // result of getmetatable(_G)
 	pairsStep  *lua.LFunction
 	ipairsStep *lua.LFunction
 	arena      arena
 	instances  instances
-	generation uint64 // of the Engine when it made the machine
+	generation uint64 // Engine.generation when the machine was created
 
-	// The current run.
-	chunks       []*chunk // 0 is the script; others were compiled by it
-	compiled     int      // bytes of the others
+	// The following fields describe the current run.
+	chunks       []*chunk // the script, followed by the chunks that it has loaded
+	compiled     int      // size in bytes of the loaded chunks
 	input        Input
-	registration *registration // of a library whose code is running; nil: none
-	resp         int           // the version that the script has chosen for replies
+	registration *registration // non-nil while a library is being loaded
+	resp         int           // RESP version selected with redis.setresp
 	random       random
 	json         jsonOptions
-	nesting      int    // calls from Go into Lua
+	nesting      int    // depth of nested calls from Go into Lua
 	position     string // where the last error was raised
 	names        map[lua.LValue]int
-	threads      map[*lua.LState]*lua.LFunction // coroutines that were not yet started
-	broken       bool                           // by a panic, or too large: not to be used again
+	threads      map[*lua.LState]*lua.LFunction // coroutines that have not started yet
+	broken       bool                           // panicked or grew too large; must not be reused
 
-	// Buffers of redis.call.
+	// These buffers are reused by redis.call.
 	words [][]byte
 	reply []byte
 }
 
-// A thread is a machine and the Lua state that is running in it: the main state or a coroutine.
-// Functions written in Go take their arguments from its stack, and push their results there. It is
-// passed by value and called L, as in Lua's C API.
+// A thread pairs a machine with the Lua state that is running in it, which is either the main state
+// or a coroutine. Native functions read their arguments from the thread's stack and push their
+// results onto it. A thread is passed by value and is named L, as in Lua's C API.
 type thread struct {
 	*machine
 	*lua.LState
 }
 
-// The limits of Lua 5.1.
+// These constants match Lua 5.1's limits.
 const (
 	maxCalls   = 20000 // LUAI_MAXCALLS
-	maxNesting = 199   // LUAI_MAXCCALLS, without the server's own call
-	maxStack   = 8000  // LUAI_MAXCSTACK: arguments and results of a function written in C
+	maxNesting = 199   // LUAI_MAXCCALLS, minus the server's own call
+	maxStack   = 8000  // LUAI_MAXCSTACK, the stack size of a C function
 )
 
 func newVM(o Options, shared natives) *machine {
@@ -106,7 +107,8 @@ func newVM(o Options, shared natives) *machine {
 	return vm
 }
 
-// library adds a read-only table of functions to the globals. more has other fields.
+// library installs the named library as a read-only global table that contains its native functions
+// and any additional fields.
 func (vm *machine) library(name string, more ...field) {
 	vm.globals.RawSetString(name, vm.seal(vm.module(vm.natives[name], more...)))
 }
@@ -118,7 +120,7 @@ type field struct {
 
 func (vm *machine) module(functions map[string]*lua.LFunction, more ...field) *lua.LTable {
 	t := vm.state.CreateTable(0, len(functions)+len(more))
-	for _, name := range slices.Sorted(maps.Keys(functions)) { // pairs follows the order of insertion
+	for _, name := range slices.Sorted(maps.Keys(functions)) { // sorted, because pairs uses insertion order
 		t.RawSetString(name, functions[name])
 	}
 	for _, f := range more {
@@ -127,9 +129,9 @@ func (vm *machine) module(functions map[string]*lua.LFunction, more ...field) *l
 	return t
 }
 
-// seal returns a table that reads like content and cannot be changed. gopher-lua has no read-only tables:
-// the result is an empty one whose metatable leads to content. The functions that bypass metatables (pairs,
-// rawget and others) call open.
+// seal returns a read-only proxy for content. gopher-lua does not support read-only tables, so the
+// proxy is an empty table whose metatable forwards reads to content and rejects writes. Functions
+// that bypass metatables, such as pairs and rawget, must call open to reach the contents.
 func (vm *machine) seal(content *lua.LTable) *lua.LTable {
 	facade := vm.state.CreateTable(0, 0)
 	meta := vm.state.CreateTable(0, 2)
@@ -147,7 +149,7 @@ func refuseChange(L thread) int {
 
 const readOnly = "Attempt to modify a readonly table"
 
-// open returns the content of a read-only or frozen table, and any other table as it is.
+// open returns the contents of a read-only or frozen proxy. It returns any other table unchanged.
 func (vm *machine) open(t *lua.LTable) *lua.LTable {
 	if t.Metatable == lua.LNil {
 		return t
@@ -161,8 +163,8 @@ func (vm *machine) open(t *lua.LTable) *lua.LTable {
 	return t
 }
 
-// writable must be called before a table is changed. It raises an error for a read-only table, with the text that
-// Redis gives to functions in C.
+// writable must be called before a native function modifies t. It thaws a frozen table. For a
+// read-only table, it raises the same error that Redis raises from a C function.
 func (L thread) writable(t *lua.LTable) {
 	L.thaw(t)
 	if t.Metatable != lua.LNil && L.sealed[t] != nil {
@@ -170,7 +172,8 @@ func (L thread) writable(t *lua.LTable) {
 	}
 }
 
-// invoke calls a Lua value from Go. The function and its arguments are on the stack, as for L.Call.
+// invoke calls a Lua value from Go, enforcing the nesting limit. As with L.Call, the function and
+// its arguments must be on the stack.
 func (L thread) invoke(args, results int) {
 	if v := L.Get(-1 - args); v.Type() != lua.LTFunction && metamethod(L, v, "__call") == lua.LNil {
 		L.raiseText("attempt to call a " + v.Type().String() + " value")
@@ -183,7 +186,7 @@ func (L thread) invoke(args, results int) {
 	L.nesting--
 }
 
-// apply is invoke for a function that is not on the stack. It returns the first result.
+// apply calls fn with args and returns its first result.
 func (L thread) apply(fn lua.LValue, args ...lua.LValue) lua.LValue {
 	L.Push(fn)
 	L.invoke(L.pushAll(args...), 1)
@@ -192,12 +195,13 @@ func (L thread) apply(fn lua.LValue, args ...lua.LValue) lua.LValue {
 	return result
 }
 
-// protect is invoke that returns an error instead of raising it.
+// protect is like invoke, but returns an error instead of raising it.
 func (L thread) protect(args, results int) *lua.ApiError {
 	nesting := L.nesting
 	building := L.meter.building
 	L.Insert(L.guard, L.GetTop()-args)
-	// An error makes gopher-lua close all upvalues of the list, also those of the callers, which go on.
+	// On an error, gopher-lua closes every open upvalue, even if it belongs to a caller that will
+	// keep running. Hide the callers' upvalues for the duration of the call.
 	callers := *openUpvalues(L.LState)
 	*openUpvalues(L.LState) = nil
 	err := L.PCall(args+1, results, nil)
@@ -207,7 +211,7 @@ func (L thread) protect(args, results int) *lua.ApiError {
 	if err == nil {
 		return nil
 	}
-	if L.meter.stopped != nil && nesting > 0 { // nothing in the script can handle this
+	if L.meter.stopped != nil && nesting > 0 { // a script must not be able to catch an abort
 		panic(err)
 	}
 	var api *lua.ApiError
@@ -217,7 +221,8 @@ func (L thread) protect(args, results int) *lua.ApiError {
 	return api
 }
 
-// guard is called by protect with a function and its arguments. From here, errors go through onError.
+// guard is the function through which protect makes its call. It installs onError as the error
+// handler, and then calls its first argument with the remaining ones.
 func guard(L thread) int {
 	L.Panic = L.errorHook
 	defer L.repair()
@@ -225,7 +230,9 @@ func guard(L thread) int {
 	return L.GetTop()
 }
 
-// repair turns a panic of gopher-lua into an ordinary error. One is expected: a full call stack.
+// repair converts a Go panic inside gopher-lua to an ordinary Lua error. The only expected panic is
+// a call stack overflow. A panic with a value of an unexpected type also marks the machine as
+// broken.
 func (L thread) repair() {
 	switch r := recover().(type) {
 	case nil:

@@ -1,13 +1,14 @@
-// Package search has no code. The packages below it are the search engine behind the FT.* commands:
+// Package search contains no code itself. Its subpackages implement the search engine behind the
+// FT.* commands, and are best read in this order:
 //
-//	schema   the arguments of FT.CREATE, and the rules that split text into words
-//	query    the query language: from text to a tree
-//	index    words, tags, numbers and locations; evaluates a tree, scores the matches, and meters a search
-//	vector   nearest-neighbour search for one VECTOR field
-//	rows     the options of FT.SEARCH and FT.AGGREGATE, their pipeline, and the replies
+//	schema   parses the arguments of FT.CREATE, and defines how text is split into words
+//	query    parses the query language into a tree
+//	index    indexes words, tags, numbers and locations, and evaluates, scores and meters queries
+//	vector   performs nearest-neighbor search on one VECTOR field
+//	rows     implements the options, result pipeline and replies of FT.SEARCH and FT.AGGREGATE
 //
-// Read them in this order. They know nothing of Raft, partitions, sessions or the store, take no
-// locks and start no goroutines, so they can be read and tested alone. Documents come in through
-// the interface index.Document. Package engine/search connects an index to the tables, and is
+// These packages do not depend on Raft, partitions, sessions or the store, and they do not use
+// locks or goroutines, so they can be read and tested in isolation. They access documents through
+// the index.Document interface. Package engine/search connects an index to the tables and is
 // responsible for consistency.
 package search

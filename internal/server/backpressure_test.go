@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A few bytes of input ask for gigabytes of output: the session stops and goes on
-// as its output is taken.
+// A few kilobytes of pipelined reads request about a gigabyte of output. The session must pause
+// when its output buffer fills up, and resume as the output is drained.
 func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 	const size, gets = 512 << 10, 2000
 	for name, o := range harness.Policies() {
@@ -26,7 +26,7 @@ func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 			h := harness.New(t, o)
 			c := h.Connect()
 			c.SetLarge("k", size)
-			for range 10 { // enough data for commands to be looked at ahead
+			for range 10 { // store enough data to enable prefetching
 				c.SetLarge(fmt.Sprint("more", c.Session.Now), size)
 			}
 			native := h.ConnectNative()
@@ -61,7 +61,9 @@ func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 	}
 }
 
-// In a cluster, the replies of many writes may exist before the first is sent.
+// In a cluster, many writes can complete before the first reply is sent. If the writes return old
+// values, the session must limit how many are in flight, so that the replies stay within
+// buffer-limit.
 func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	const size, total = 200 << 10, 1 << 20
 	h, p := harness.NewWithPeer(t, harness.Options{Settings: func(c *config.Server) { c.BufferLimit = total }})
@@ -85,7 +87,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 		t.Errorf("%d bytes stay counted", held)
 	}
 
-	h.Server.Limits.MaxFrame = 1 << 20 // and in one reply
+	h.Server.Limits.MaxFrame = 1 << 20 // the old values within a single reply are bounded too
 	batch := wire.BeginBatch(nil)
 	for range 10 {
 		start := len(batch)
@@ -100,8 +102,8 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	}
 }
 
-// A stream whose reads always end within a command is not a command that never
-// ends.
+// A client whose input always happens to be split in the middle of a command is still making
+// progress, so the frame timeout must not disconnect it.
 func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.FrameTimeout = 30 * time.Second }})
 	c := h.Connect()
@@ -120,7 +122,7 @@ func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
 	}
 }
 
-// slowFrontEnd calls meanwhile before it executes its input.
+// slowFrontEnd simulates a slow command by calling beforeConsume before it executes its input.
 type slowFrontEnd struct {
 	session.FrontEnd
 	meanwhile func()
@@ -154,8 +156,9 @@ func TestFrameTimeout_DoesNotCountTheWorkOfTheServer(t *testing.T) {
 	}
 }
 
-// The applier brings waits back in its own order. A wait that it has rendered and
-// not brought back yet is still its own.
+// The applier delivers pending replies to the session in any order. A reply that the applier has
+// written but not yet delivered still belongs to the applier, so the session must neither send it
+// nor reuse it.
 func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -175,7 +178,8 @@ func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 	resptest.Check(t, c.Take(), "+OK", "+OK", "+OK")
 }
 
-// A session that is over waits for what it has begun, and takes nothing more.
+// After a protocol error, a session must finish the commands that it has already started, and must
+// not accept any more.
 func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	h := guarded(t, harness.Options{})
 	c := h.Connect()

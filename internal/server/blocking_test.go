@@ -48,7 +48,8 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 	})
 }
 
-// A client that has disconnected takes nothing, and the next client gets the element.
+// A blocked client that has disconnected must not consume an element. The element goes to the next
+// blocked client instead.
 func TestBLPop_ElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		gone := dialRESP(h)
@@ -65,7 +66,8 @@ func TestBLPop_ElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
 	})
 }
 
-// Each element is handed out once, whatever clients do at the same time.
+// Several workers pop concurrently from two lists with different blocking commands. Each element
+// must be delivered to exactly one of them.
 func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, h *harness.Harness) {
@@ -143,7 +145,7 @@ func TestRetry_OfACommandThatFindsTheNodeBusyIsShownOnce(t *testing.T) {
 	}
 }
 
-// busyEngine refuses a number of requests, as a proxy with full queues does.
+// busyEngine rejects a set number of requests, like a proxy whose queues are full.
 type busyEngine struct {
 	request.Engine
 	refusals atomic.Int32
@@ -170,7 +172,7 @@ func (b *busyBackend) Await(r *request.Request, wake func()) request.Waiter {
 	return timedWaiter{b.LocalBackend.Await(r, wake)}
 }
 
-// timedWaiter lets the timeout begin with the first attempt, as the waiter of a proxy does.
+// timedWaiter starts the timeout at the first attempt, like the proxy's waiter.
 type timedWaiter struct{ request.Waiter }
 
 func (timedWaiter) Waits() bool { return true }
@@ -189,7 +191,7 @@ func TestBLPop_DoesNotTimeOutWhileItsBackendIsBusy(t *testing.T) {
 	listen(h, "streams")
 	c := dialRESP(h)
 	c.Want(1, "RPUSH q a")
-	busy.refusals.Store(30) // for much longer than the timeout
+	busy.refusals.Store(30) // stay busy for much longer than the timeout
 	c.Want([]any{"q", "a"}, "BLPOP q 0.001")
 	if left := busy.refusals.Load(); left > 0 {
 		t.Errorf("%d refusals are left", left)

@@ -28,6 +28,8 @@ func smallBuffers() harness.Options {
 	}}
 }
 
+// One connection accumulates memory in various ways until it reaches buffer-limit. It must receive
+// an error, other connections must keep working, and all of its memory must be released afterward.
 func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 	word := strings.Repeat("x", 30<<10)
 	for name, test := range map[string]struct{ first, again string }{
@@ -91,6 +93,8 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	}
 }
 
+// When the buffers are nearly full, a request from another connection must still succeed, because
+// the server frees the memory of the connection that is using the most.
 func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 	key := strings.Repeat("k", 30<<10)
 	blocked := append(append([]string{"BLPOP"}, strings.Fields(strings.Repeat("{a} ", 24_000))...), "0")
@@ -188,6 +192,8 @@ func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
 	}
 }
 
+// Even when subscriptions and connections have exhausted the pool, existing clients must be able to
+// run requests and an operator must be able to connect.
 func TestPool_LeavesRoomForRequestsAndOperators(t *testing.T) {
 	h := harness.New(t, smallBuffers())
 	listen(h, "streams")
@@ -206,7 +212,7 @@ func TestPool_LeavesRoomForRequestsAndOperators(t *testing.T) {
 	}
 	resptest.Check(t, reply, "-ERR max number of clients reached")
 	first.Want(1, "EXISTS k")
-	for range 50 { // connections that send nothing must not lock the operator out
+	for range 50 { // silent connections must not lock the operator out
 		dial(h)
 	}
 	operator := dialRESP(h)

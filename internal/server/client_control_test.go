@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// The texts are those of Redis 7.4.
+// The expected error messages are taken from Redis 7.4.
 func TestClientControl_AnswersAsRedisDoes(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("-ERR No such client", "CLIENT KILL 1.1.1.1:1")
@@ -24,7 +24,7 @@ func TestClientControl_AnswersAsRedisDoes(t *testing.T) {
 	c.Want("-ERR No such user 'nosuch'", "CLIENT KILL USER nosuch")
 	c.Want("-ERR syntax error", "CLIENT KILL SKIPME x")
 	c.Want("-ERR maxage is not an integer or out of range", "CLIENT KILL MAXAGE x")
-	c.Want(0, "CLIENT KILL USER default") // not itself
+	c.Want(0, "CLIENT KILL USER default") // the caller is skipped by default
 	c.Want("-ERR timeout is not an integer or out of range", "CLIENT PAUSE x")
 	c.Want("-ERR timeout is negative", "CLIENT PAUSE -1")
 	c.Want("-ERR CLIENT PAUSE mode must be WRITE or ALL", "CLIENT PAUSE 1 x")

@@ -20,10 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// TestCluster_PipelinesOnANodeWithPeersAreAnsweredAsIfOneByOne is the test without "on a node
-// with peers", where writes are committed and reads get leave at random moments.
+// This is the model-based pipeline test for a node with peers, where writes commit and read
+// barriers complete at random times. The replies must be the same as if the commands had been
+// executed one at a time.
 func TestCluster_PipelinesOnANodeWithPeersAreAnsweredAsIfOneByOne(t *testing.T) {
-	for _, ballast := range []int{0, harness.PrefetchBytes} { // with it, reads are looked at ahead
+	for _, ballast := range []int{0, harness.PrefetchBytes} { // the ballast enables prefetching for reads
 		t.Run(fmt.Sprint("ballast=", ballast), func(t *testing.T) { pipelinesWithPeers(t, ballast) })
 	}
 }
@@ -52,11 +53,12 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 		var asked []string
 		for range rapid.IntRange(1, 60).Draw(rt, "commands") {
 			args := drawCommand(rt)
-			// the one is the node's affair, the other names a key
+			// Skip the FLUSH commands, which the node handles itself, and GETX, whose expected
+			// error quotes a key without the hash tag.
 			if strings.HasPrefix(args[0], "FLUSH") || args[0] == "GETX" {
 				continue
 			}
-			if args[0] == "SELECT" { // refused, or nothing changes
+			if args[0] == "SELECT" { // either rejected or a no-op
 				input = appendCommand(input, args, true)
 				if args[1] == "0" {
 					want.WriteString(modelOK)
@@ -84,8 +86,8 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 	})
 }
 
-// Reads that wait together are executed one by one, as there is room for their
-// replies.
+// Reads that were waiting for the same barrier must not all execute as soon as it completes. They
+// are executed one at a time, as space for their replies becomes available.
 func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 	const size, gets = 512 << 10, 500
 	h, p := harness.NewWithPeer(t, harness.Options{})
@@ -156,7 +158,7 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	if got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	// Behind what waits, a redirection keeps its place.
+	// A redirection that is pipelined after a waiting command must stay in order.
 	c.Try("GET "+here, "GET "+nowhere, "SET "+there+" v", "GET "+h.KeyIn(4))
 	p.Grant(0, nil)
 	c.Poll()

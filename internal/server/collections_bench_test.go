@@ -12,9 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// BenchmarkCollections sends pipelines of 100 commands, with the work of the rows about data types in
-// bench. It reports CPU time, which other
-// programs disturb less than the duration. Run it with -benchtime 10000x for a million commands.
+// BenchmarkCollections sends pipelines of 100 commands, using the same workloads as the data type
+// benchmarks in the bench directory. It reports CPU time, which is less affected by other processes
+// than elapsed time is. Use -benchtime 10000x to run a million commands.
 func BenchmarkCollections(b *testing.B) {
 	const value = " v-23456789abcdefghijklmnopqrstuv"
 	fields := ""
@@ -27,7 +27,7 @@ func BenchmarkCollections(b *testing.B) {
 	}{
 		{"RPUSH", "", "RPUSH big elt:#", 1_000_000},
 		{"LPUSH", "", "LPUSH big elt:#", 1_000_000},
-		{"HSET-create", "", "HSET hash:#" + fields, 100_000}, // with -benchtime 1000x
+		{"HSET-create", "", "HSET hash:#" + fields, 100_000}, // run with -benchtime 1000x
 		{"HSET-small", "HSET hash:#" + fields, "HSET hash:# field5 value--x", 100_000},
 		{"HSET-new", "", "HSET big fld:#" + value, 1_000_000},
 		{"HSET-old", "HSET big fld:#" + value, "HSET big fld:#" + value, 1_000_000},
@@ -53,7 +53,8 @@ func BenchmarkCollections(b *testing.B) {
 	}
 }
 
-// pipelinesOf returns a request for each of so many numbers, in a scattered order. The number replaces each #.
+// pipelinesOf builds pipelines of 100 requests from a template. It generates one request for each
+// integer below numbers, in a scattered order, by substituting the integer for every "#".
 func pipelinesOf(request string, numbers int) (all [][]byte) {
 	if request == "" {
 		return nil

@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// logEntry is an entry of SLOWLOG or COMMANDLOG. amount is a number of microseconds or of bytes.
+// logEntry returns the expected form of a SLOWLOG or COMMANDLOG entry. amount is in microseconds or
+// bytes, depending on the log.
 func logEntry(id, amount any, command ...any) []any {
 	return []any{id, harness.StartUnix, amount, command, "127.0.0.1:4000", ""}
 }
@@ -56,7 +57,8 @@ func TestCommandLog_NamesTheKeyOfADeferredReply(t *testing.T) {
 
 func TestCommandLog_SharesTheSlowCommandsWithSlowLog(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
-	c.Want("+OK", "CONFIG SET commandlog-execution-slower-than 0") // the first slow command
+	// This command is itself the first one to be logged as slow.
+	c.Want("+OK", "CONFIG SET commandlog-execution-slower-than 0")
 	c.Want(nil, "GET k")
 	c.Want("+OK", "CONFIG SET slowlog-log-slower-than 1000000000")
 
@@ -151,7 +153,7 @@ func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
 	set := &h.Server.Counters.Commands[h.Server.Commands.Find("set").ID]
 	set.Add(98, 10*time.Microsecond)
 	set.Add(2, time.Millisecond)
-	set.Add(900, 0) // inside scripts: they must not lower the percentiles
+	set.Add(900, 0) // calls from scripts must not lower the percentiles
 	for line, want := range map[string]string{
 		"INFO latencystats": `\nlatency_percentiles_usec_set:p50=8\.\d{3},p99=512\.000,p99\.9=9\d\d\.\d{3}\r`,
 		"INFO commandstats": `\ncmdstat_set:calls=1000,usec=2980,usec_per_call=2\.98,rejected_calls=0,failed_calls=0\r`,

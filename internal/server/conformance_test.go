@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// TestConformance_SessionsAnswerAsRedisDoes puts the conformance cases of package types to
-// sessions of nodes that keep their data in each way.
+// This test runs the conformance cases from package types through real sessions, in both RESP2 and
+// RESP3, under every persistence policy.
 func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
 	t.Parallel()
 	for name, o := range harness.Policies() {

@@ -1,29 +1,33 @@
-// Package server assembles the client side of vega-server and vega-router: it opens the ports, and joins
-// the packages that serve their connections.
+// Package server assembles the client-facing part of vega-server and vega-router. It opens the
+// listening ports and wires together the packages that serve their connections.
 //
 //	s := server.New(server.Options{Commands: table, Live: settings, Local: l, NewEngine: e}) // a node
 //	s := server.New(server.Options{Commands: table, Live: settings, Cluster: cluster})       // a router
 //	err := s.Start("127.0.0.1:8342")
 //
-// Bytes take this way, and replies the opposite one:
+// Requests flow from left to right in this diagram, and replies flow back the same way:
 //
-//	                          ┌─▶ redis  ─┐                      ┌─▶ engine   the data of this node
+//	                          ┌─▶ redis  ─┐                      ┌─▶ engine   this node's data
 //	netloop ──▶ session ──────┤           ├─▶ request.Request ───┤
-//	sockets     a connection  └─▶ native ─┘                      └─▶ proxy    the data of a cluster
+//	sockets     a connection  └─▶ native ─┘                      └─▶ proxy    the cluster's data
 //
-// Read package session first. Packages redis and native import it, and not each other. None of the three
-// imports the engine or the node: Options.NewEngine and Options.Local supply them, and a router has
-// neither.
+// Start reading with package session, which holds the state of a connection. Packages redis and
+// native implement the two client protocols. Both import session, but they do not import each
+// other. None of these three packages imports the engine or the node. A node supplies them through
+// Options.NewEngine and Options.Local, and a router runs without either.
 //
 // # Goroutines
 //
-//	drivers      see package netloop
-//	reaper       closes connections that exceed a time limit, and frees the buffers of idle ones
-//	pusher       sends new topologies to native clients
-//	background   one for each command that takes long, such as a login, SAVE or ADMIN
+// A Server runs the following goroutines:
 //
-// Stop lets all sessions answer their earlier requests, and waits for all of these goroutines. When its
-// context ends, it closes the remaining connections.
+//	drivers      perform network I/O; see package netloop
+//	reaper       closes connections that exceed a timeout, and frees the buffers of idle connections
+//	pusher       sends topology updates to native clients
+//	background   one for each slow command, such as a login, SAVE or ADMIN
 //
-// The tests of this package cover protocols, sessions and connections. Those of what requests do are in package engine.
+// Stop lets every session reply to the requests it has already received, and waits for all of these
+// goroutines to exit. If its context is done first, it closes the remaining connections.
+//
+// The tests in this package cover protocols, sessions and connections. The effects of requests are
+// tested in package engine.
 package server

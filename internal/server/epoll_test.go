@@ -19,6 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// openDescriptors returns the number of file descriptors that the process has open, and what each
+// one refers to.
 func openDescriptors(t *testing.T) (n int, what []string) {
 	t.Helper()
 	entries, err := os.ReadDir("/proc/self/fd")
@@ -32,7 +34,9 @@ func openDescriptors(t *testing.T) (n int, what []string) {
 	return len(entries), what
 }
 
-// TestEventLoop_NoDescriptorIsLeaked leaves connections in every state when the server stops.
+// This test stops the server while connections are in every possible state (idle, in the middle of
+// a command, half-closed, with an unread reply, and reset), and checks that all descriptors are
+// closed.
 func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
@@ -56,7 +60,7 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 			}
 			conns = append(conns, conn)
 		}
-		// a reset one may have gone unseen
+		// The server may never see the connections that were reset, so do not wait for all 200.
 		suite.Eventually(t, "they are open", func() bool { return h.Server.Stats().Accepted > 160 })
 		stop(h, harness.Timeout)
 		for _, conn := range conns {
@@ -70,8 +74,8 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 	})
 }
 
-// TestEventLoop_IdleConnectionIsCheap measures what connections hold that have worked and
-// now rest. The clients are bare descriptors, so the process's memory is the server's.
+// This test measures the memory held by connections that have run commands and are now idle. The
+// clients are raw file descriptors, so all of the measured memory belongs to the server.
 func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	const each = 8 << 10
 	var limit unix.Rlimit
@@ -112,12 +116,14 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	h.Clock.Advance(2 * session.TrimAfter)
 	h.Server.ReapAll(h.Server.NowMs())
 	trimmed := make(chan struct{})
-	for _, ses := range h.Server.Sessions.Open() { // behind what the reaper has posted
+	// Wait for the work that the reaper has posted to each socket, by queuing a function after it.
+	for _, ses := range h.Server.Sessions.Open() {
 		ses.Link.(*session.Connection).Socket.Do(func() { trimmed <- struct{}{} })
 		<-trimmed
 	}
 	idle := memoryInUse()
-	// The buffers of the log have grown, too, by an amount that depends on the speed of the disk.
+	// Measure the baseline after closing the connections. The log's buffers have also grown, by an
+	// amount that depends on the speed of the disk.
 	for _, fd := range fds {
 		unix.Close(fd)
 	}

@@ -19,17 +19,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// What one fuzzed input may allocate in all, over its whole run. It bounds what a
-// length that nobody has sent the bytes for could make the server take.
+// These constants limit the total memory that one fuzz input may allocate. The limit catches a
+// server that allocates according to a declared length before the bytes have actually arrived.
 const (
 	fuzzAllocBase      = 48 << 20
 	fuzzAllocPerInput  = 4 << 10 // per byte of input
-	fuzzAllocPerOutput = 24      // per byte of output: it is copied while it grows
+	fuzzAllocPerOutput = 24      // per byte of output, which is copied as the buffer grows
 )
 
-// FuzzSession gives a session bytes of either protocol, cut at random places. It
-// must not panic, must stay within its memory, and every byte it says must make
-// sense to a client.
+// FuzzSession feeds a session input in either protocol, split at random points. The session must
+// not panic, must stay within its memory limit, and must produce only output that a client can
+// parse.
 func FuzzSession(f *testing.F) {
 	for _, seed := range sessionInputs() {
 		f.Add([]byte(seed), uint64(len(seed)))
@@ -52,7 +52,7 @@ func FuzzSession(f *testing.F) {
 			o.Peer.SetLeader("10.0.0.2:7000", 2)
 			o.Peer.AutoComplete(t, rand.New(rand.NewPCG(seed, 1)))
 		}
-		if seed&2 != 0 { // commands are looked at ahead
+		if seed&2 != 0 { // store enough data to enable prefetching
 			for i := range harness.PrefetchBytes>>20 + 1 {
 				h.Preload(fmt.Sprint("preloaded-", i), 1<<20)
 			}
@@ -66,7 +66,7 @@ func FuzzSession(f *testing.F) {
 		for len(input) > 0 && !c.Session.Closing {
 			n := 1 + rng.IntN(len(input))
 			c.Session.Input(input[:n])
-			clear(input[:n]) // it is not the session's to keep
+			clear(input[:n]) // the session must not retain its input
 			input = input[n:]
 			c.Settle()
 			out = append(out, c.Take()...)
@@ -82,7 +82,7 @@ func FuzzSession(f *testing.F) {
 	})
 }
 
-// sessionInputs returns examples of what clients send.
+// sessionInputs returns the seed corpus, which contains typical client input in both protocols.
 func sessionInputs() []string {
 	hello := string((&wire.ClientHello{MinVersion: 1, MaxVersion: 1, ClientName: "fuzz"}).Append(nil))
 	login := string((&wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root",
@@ -122,7 +122,8 @@ func commandFrame(id uint32, flags, version uint8, args ...string) []byte {
 	return r.Append(nil)
 }
 
-// wellFormed reports what a client could not read in a session's whole output.
+// wellFormed checks a session's complete output, and returns an error if a client could not parse
+// it.
 func wellFormed(p metrics.Protocol, out []byte) error {
 	if p == metrics.ProtocolNative {
 		_, n, err := wire.ParseHello(out)
@@ -153,7 +154,7 @@ func wellFormed(p metrics.Protocol, out []byte) error {
 
 var errShort = errors.New("cut off")
 
-// replyLength returns the length of the RESP reply at the front of out.
+// replyLength returns the length of the RESP reply at the start of out.
 func replyLength(out []byte, depth int) (int, error) {
 	line, _, found := bytes.Cut(out, []byte("\r\n"))
 	switch {

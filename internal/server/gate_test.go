@@ -15,9 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestDurability_ClientsAreServedWhileAnFsyncHangs is the same over sockets: replies that wait are counted
-// as output, and a client
-// for which too much of it waits is not read from.
+// This test uses real sockets to check that other clients are served while an fsync hangs. Replies
+// that are waiting for the log count as output, so the server stops reading from a client that has
+// too many of them.
 func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 	const size, gets = 100 << 10, 200
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -46,13 +46,14 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 	})
 }
 
-// Large writes fill the log's queue. Both protocols then empty it and go on, instead of refusing a write.
+// Large writes fill the log's queue. On a single node, the session must drain the queue and
+// continue instead of rejecting a write. This applies to both protocols.
 func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
-	// a new segment could be late
+	// Use large segments, because the next segment might not be ready in time.
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.EverySec, SegmentBytes: 64 << 20})
 	c := h.ConnectNative()
 	var requests string
-	for i := range 10 { // 7 MB, with room for 4 MiB
+	for i := range 10 { // 7 MB in total, but the queue holds only 4 MiB
 		requests += string(harness.Frame(uint32(i+1), wire.OpPut, 0,
 			wire.AppendPut(nil, 0, "k", strings.Repeat("x", 700<<10), 0, 0)))
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// The texts are those of Redis 7.4.
+// The expected error messages are taken from Redis 7.4.
 func TestACL_AnswersItsSubcommands(t *testing.T) {
 	h := guarded(t, harness.Options{})
 	shop := h.Connect()

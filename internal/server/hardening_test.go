@@ -28,8 +28,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// testUsers writes a users file: root (admin), shop (write, keys shop:*), viewer
-// (read), each with its name as password.
+// testUsers writes a users file and returns a manager for it. The users are root (admin), viewer
+// (read-only), shop (may write keys that match shop:*) and default (may write any key). Each user's
+// password is its name.
 func testUsers(t testing.TB) (users *auth.Manager, path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "users.acl")
@@ -44,7 +45,7 @@ func testUsers(t testing.TB) (users *auth.Manager, path string) {
 	return users, path
 }
 
-// hashes has the hash of each password, because hundreds of tests need the same few.
+// hashes caches password hashes, because hundreds of tests use the same few passwords.
 var hashes sync.Map
 
 func hashOf(t testing.TB, password string) string {
@@ -60,7 +61,7 @@ func hashOf(t testing.TB, password string) string {
 	return hash
 }
 
-// writeUsers writes a users file from names and what is to be said of them.
+// writeUsers writes a users file. Each element of users holds a name and that user's ACL rules.
 func writeUsers(t testing.TB, path string, users [][2]string) {
 	t.Helper()
 	var text strings.Builder
@@ -72,7 +73,8 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 	}
 }
 
-// rewriteUsers leaves one user in the users file and has it read again.
+// rewriteUsers replaces the users file with one that contains a single user, and makes the server
+// reload it.
 func rewriteUsers(h *harness.Harness, name, rest string) {
 	h.T.Helper()
 	writeUsers(h.T, h.UsersFile, [][2]string{{name, rest}})
@@ -81,6 +83,8 @@ func rewriteUsers(h *harness.Harness, name, rest string) {
 	}
 }
 
+// newAuthHarness returns a harness whose server requires authentication as one of the users from
+// testUsers.
 func guarded(t *testing.T, o harness.Options) *harness.Harness {
 	users, path := testUsers(t)
 	o.Server = func(so *server.Options) { so.UserManager = users }
@@ -112,7 +116,7 @@ func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 	} {
 		c := h.Connect()
 		c.Session.Input([]byte(input))
-		if name == "a negative count" { // no arguments: Redis ignores it as well
+		if name == "a negative count" { // an empty command, which Redis also ignores
 			continue
 		}
 		if !c.Session.Closing {
@@ -130,7 +134,8 @@ func TestAuth_OpensWhatTheRoleAllows(t *testing.T) {
 			h := guarded(t, o)
 			as := func(user string) *harness.Conn {
 				c := h.Connect()
-				// Sent in one write: the command behind AUTH waits for its outcome.
+				// Send both commands in one write, to check that the command after AUTH waits for
+				// its result.
 				resptest.Check(t, c.DoAll("AUTH "+user+" "+user, "PING"), "+OK", "+PONG")
 				return c
 			}
@@ -179,6 +184,8 @@ func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
 	}
 }
 
+// A client that keeps retrying the same outdated password must not trigger a lockout. Guessing
+// different passwords must, and the lockout is logged once without revealing the passwords.
 func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
 	var log strings.Builder
 	users, _ := testUsers(t)
@@ -231,7 +238,8 @@ func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 	}
 }
 
-// reaped advances the clock and says why the session was cut off, if it was.
+// reaped advances the clock, runs the reaper on c, and returns the reason why the connection was
+// closed. It returns "" if the reaper did not close it.
 func reaped(h *harness.Harness, c *harness.Conn, after time.Duration) string {
 	before := h.Server.Stats().Closed
 	h.Clock.Advance(after)
@@ -250,7 +258,8 @@ func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
 	goOn := make(chan struct{})
 	hold := sync.OnceFunc(func() { close(checking); <-goOn })
 	var armed atomic.Bool
-	h.Server.LoginLimiter = auth.NewLimiter(10, func() time.Time { // each check asks for the time
+	// Every password check reads this clock, which lets the test block the check.
+	h.Server.LoginLimiter = auth.NewLimiter(10, func() time.Time {
 		if armed.Load() {
 			hold()
 		}
@@ -285,7 +294,8 @@ func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 
 	dripping := h.Connect()
 	dripping.Do("AUTH root root")
-	for range 10 { // a byte now and then does not buy more time: the deadline is for the whole frame
+	// Sending an occasional byte does not extend the deadline, which applies to the whole frame.
+	for range 10 {
 		dripping.Exchange("*")
 		h.Clock.Advance(2 * time.Second)
 	}
@@ -303,6 +313,9 @@ func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 	}
 }
 
+// This test covers the three limits on unread replies. When all clients together exceed
+// buffer-limit, only a stalled client with a large backlog is closed. A single client is closed
+// when it exceeds output-limit, or when it reads nothing until the write timeout expires.
 func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	const mib = 1 << 20
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})

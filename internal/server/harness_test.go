@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// beforeLoad gives the server a node that has not loaded its data yet.
+// beforeLoad attaches the server to a node that has not loaded its data yet, and returns that node.
 func beforeLoad(h *harness.Harness) *node.Node {
 	n, err := node.Open(node.Options{Commands: types.Table(), Partitions: 8, Machine: node.Machine{Clock: h.Clock.Now}})
 	if err != nil {
@@ -28,7 +28,7 @@ func beforeLoad(h *harness.Harness) *node.Node {
 	return n
 }
 
-// sendSplit is send with the bytes cut at random places.
+// sendSplit sends data in randomly sized pieces and returns the combined output.
 func sendSplit(c *harness.Conn, rng *rand.Rand, data string) string {
 	var out string
 	for len(data) > 0 {
@@ -39,12 +39,14 @@ func sendSplit(c *harness.Conn, rng *rand.Rand, data string) string {
 	return out
 }
 
-// fieldOf returns a private field of a backend. A counter that leaks shows in no reply until much later.
+// fieldOf returns an unexported field of a backend. Tests use it to inspect counters directly,
+// because a leaking counter would not affect any reply until much later.
 func fieldOf(b request.Backend, name string) reflect.Value {
 	return reflect.ValueOf(b).Elem().FieldByName(name)
 }
 
-// withProxy gives a server the proxy of a node with a peer address. It never reaches the cluster.
+// withProxy configures a proxy, as on a node that has a peer address. The proxy never connects to a
+// cluster.
 func withProxy(t testing.TB, o *server.Options) {
 	o.Cluster = proxy.New(proxy.Options{
 		Open: func(ctx context.Context) (proxy.Client, error) {

@@ -27,7 +27,8 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	if len(found) < 2 || string(found[0].Key) != "hot" || string(found[1].Key) != "warm" {
 		t.Fatalf("HotKeys() = %+v, want hot, then warm", found)
 	}
-	// 16,000 reads and 1,600 writes, of which one in 16 is counted: five standard deviations.
+	// One in 16 of the 16,000 reads and 1,600 writes is sampled. The bounds allow for five standard
+	// deviations.
 	if reads := found[0].Reads; reads < 13_500 || reads > 18_500 || found[0].Writes != 0 {
 		t.Errorf("%.0f reads of hot", reads)
 	}
@@ -58,7 +59,7 @@ func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 	}
 }
 
-// BenchmarkCountingHotKeys compares commands with and without somebody who looks at the hot keys.
+// BenchmarkCountingHotKeys compares the cost of commands with hot key sampling on and off.
 func BenchmarkCountingHotKeys(b *testing.B) {
 	for _, on := range []bool{false, true} {
 		b.Run(fmt.Sprintf("on=%t", on), func(b *testing.B) {

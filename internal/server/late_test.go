@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// seconds returns the sum of a command's latencies, and its calls.
+// seconds returns the total latency of a command, in seconds, and its number of calls.
 func seconds(h *harness.Harness, command string) (float64, uint64) {
 	for _, c := range h.Server.Stats().Commands {
 		if c.Name == command {

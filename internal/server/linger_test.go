@@ -25,7 +25,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// keepSending writes until the connection ends.
+// keepSending writes text repeatedly until the connection is closed.
 func keepSending(conn net.Conn, text string) {
 	for {
 		if _, err := io.WriteString(conn, text); err != nil {
@@ -34,7 +34,8 @@ func keepSending(conn net.Conn, text string) {
 	}
 }
 
-// A reset would destroy the error on its way to a client that has more to say.
+// Closing a socket while the client is still sending causes a TCP reset, which would discard the
+// final error before the client reads it. The server must linger to avoid that.
 func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxConnections = 1 }})
@@ -46,7 +47,9 @@ func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 			conn := dial(h)
 			write(t, conn, test.first)
 			go keepSending(conn, strings.Repeat("PING\r\n", 100))
-			time.Sleep(20 * time.Millisecond) // the client reads late: what it sends meets a connection that is over
+			// Read late, so that the client's writes arrive after the server has finished with the
+			// connection.
+			time.Sleep(20 * time.Millisecond)
 			if out, err := io.ReadAll(conn); string(out) != test.want || err != nil {
 				t.Errorf("%s: the client read %q, %v, want %q and EOF", test.name, out, err, test.want)
 			}
@@ -63,7 +66,7 @@ func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 	})
 }
 
-// withTLS gives a server a certificate.
+// withTLS returns an option that enables TLS with a self-signed certificate.
 func withTLS(t *testing.T) func(*server.Options) {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -85,14 +88,14 @@ func TestLinger_ClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
 	conn := tls.Client(dial(h), &tls.Config{InsecureSkipVerify: true})
 	write(t, conn, "*1\r\nx\r\n")
 	go keepSending(conn, strings.Repeat("PING\r\n", 100))
-	time.Sleep(20 * time.Millisecond) // the client reads late, as above
+	time.Sleep(20 * time.Millisecond) // read late, as in the test above
 	if out, err := io.ReadAll(conn); string(out) != "-ERR Protocol error: expected '$', got 'x'\r\n" || err != nil {
 		t.Errorf("the client read %q, %v, want the protocol error and EOF", out, err)
 	}
 }
 
-// Clients that always have commands under way get a reply for each one that was executed, and then the
-// connection's end.
+// The server shuts down while every client has commands in flight. Each client must receive a reply
+// for every command that was executed, followed by a clean EOF.
 func TestStop_LosesNoReply(t *testing.T) {
 	const clients, batch, batches = 16, 50, 4
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -152,7 +155,7 @@ func TestStop_LosesNoReply(t *testing.T) {
 	})
 }
 
-// counter reads an integer from the table, past sessions.
+// counter reads an integer directly from the partition's table, without going through a session.
 func counter(h *harness.Harness, key string) (n int64) {
 	p := h.Engine.Partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
@@ -166,7 +169,7 @@ func counter(h *harness.Harness, key string) (n int64) {
 	return n
 }
 
-// Connections of a pool that nobody reads from must not delay a restart.
+// Idle connections in a client's pool, which nobody is reading from, must not delay a restart.
 func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Every goroutine that a test of this package starts has ended with it.
+// TestMain verifies that the tests in this package do not leak goroutines.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
 	suite.CollectLessOften()

@@ -58,7 +58,8 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 	})
 }
 
-// A write that the source has confirmed is at the target when the key is no longer at the source.
+// One client keeps writing a key while another migrates it. Once the key is gone from the source,
+// the target must hold the last write that the source acknowledged.
 func TestMigrate_LosesNoWriteOfOtherClients(t *testing.T) {
 	t.Parallel()
 	from := harness.New(t, harness.Options{})

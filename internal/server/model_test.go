@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// model is what a session must look like from outside: commands one after another
-// on a map.
+// model is a reference implementation of a session. It executes commands one at a time on plain
+// maps, and a real session must produce the same replies.
 type model struct {
 	modelDatabase
 	all  [3]modelDatabase
@@ -30,7 +30,7 @@ type modelDatabase struct {
 	ttl  map[string]int
 }
 
-// newModel returns a model with keys in database 0.
+// newModel returns a model whose database 0 contains a copy of data.
 func newModel(data map[string]string) *model {
 	m := &model{}
 	for i := range m.all {
@@ -152,7 +152,7 @@ func (m *model) do(args []string) string {
 	return m.doServer(args)
 }
 
-// doServer is do for commands that are neither reads nor writes of keys.
+// doServer is like do, for commands that do not read or write individual keys.
 func (m *model) doServer(args []string) string {
 	switch args[0] {
 	case "PING":
@@ -205,7 +205,8 @@ func (m *model) doServer(args []string) string {
 	panic(args[0])
 }
 
-// wireForm is the command as it is sent, where that differs from the model's.
+// wireForm translates one of the model's pseudo-commands, such as SETGET, to the real command.
+// Other commands are returned unchanged.
 func wireForm(args []string) []string {
 	switch args[0] {
 	case "SETGET":
@@ -222,7 +223,7 @@ func wireForm(args []string) []string {
 	return args
 }
 
-// modelKeys share partitions and stripes here and there.
+// modelKeys is a small set of keys, some of which share a partition or a lock stripe.
 var modelKeys = []string{"a", "b", "c", "{a}1", "{a}2", "d", "e"}
 
 func drawCommand(t *rapid.T) []string {
@@ -268,7 +269,8 @@ func drawCommand(t *rapid.T) []string {
 	return []string{name}
 }
 
-// appendCommand writes a command as an array, or as a line where that is possible.
+// appendCommand appends the encoding of a command to dst. It uses the inline format if line is true
+// and the arguments allow it, and a RESP array otherwise.
 func appendCommand(dst []byte, args []string, line bool) []byte {
 	args = wireForm(args)
 	text := strings.Join(args, " ")
@@ -278,11 +280,12 @@ func appendCommand(dst []byte, args []string, line bool) []byte {
 	return append(dst, resptest.Command(args)...)
 }
 
-// TestPipelines_AreAnsweredAsIfOneByOne sends random pipelines, cut at random, while
-// finished writes come back and output is taken at random moments.
+// This test sends random pipelines split at random points, while completed writes are delivered and
+// output is drained at random times. The replies must match the model, which executes the commands
+// one at a time.
 func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 	for name, o := range harness.Policies() {
-		for _, ballast := range []int{0, harness.PrefetchBytes} { // with it, commands are looked at ahead
+		for _, ballast := range []int{0, harness.PrefetchBytes} { // the ballast enables prefetching
 			t.Run(fmt.Sprint(name, "/ballast=", ballast), func(t *testing.T) {
 				h := harness.New(t, o)
 				base := newModel(nil)
@@ -324,15 +327,15 @@ func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 	}
 }
 
-// drive gives the session input in random pieces, mixed with what else a driver
-// does, and returns all its output.
+// drive feeds input to the session in random pieces, interleaved with the other calls that a
+// network driver makes, and returns all of the session's output.
 func drive(c *harness.Conn, rng *rand.Rand, input []byte) string {
 	for len(input) > 0 {
 		switch rng.IntN(5) {
 		case 0, 1:
 			n := min(len(input), 1+rng.IntN(1<<rng.IntN(20)))
 			c.Session.Input(input[:n])
-			clear(input[:n]) // the session may not keep it
+			clear(input[:n]) // the session must not retain its input
 			input = input[n:]
 		case 2:
 			select {

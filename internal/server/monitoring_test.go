@@ -58,7 +58,7 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	c := h.Connect()
 	c.Want("+OK", "CONFIG SET slowlog-log-slower-than 0")
 
-	// SET is in a pipeline whose earlier commands have taken an hour.
+	// Pretend that the SET is part of a pipeline whose earlier commands took an hour.
 	c.Session.Meter.Batch.Began = time.Now().Add(-time.Hour)
 	c.Session.FrontEnd.Consume([]byte(resptest.Inline("SET k v")))
 	p.Commit(1)
@@ -71,9 +71,9 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	}
 }
 
-// The texts and shapes are those of Redis 7.4.
+// The expected messages and reply formats are taken from Redis 7.4.
 func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
-	// run gives each test a new node that has seen two slow commands.
+	// run runs a subtest on a new node that has already recorded two slow commands.
 	run := func(name string, test func(c *harness.Conn)) {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{})
@@ -207,7 +207,8 @@ func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
 		"DEL " + long + "1 " + long + "2":         "del " + long + "... ... (more keys)",
 		"MIGRATE host 1 a 0 1 AUTH secret":        "migrate a",
 
-		// This EXEC replies after its batch, and shares the batch's entry.
+		// This EXEC replies after its batch of pipelined commands has finished, and shares that
+		// batch's log entry.
 		"MULTI\r\nDEL " + long + " " + long + "\r\nFCALL f 0\r\nEXEC": "pipeline f " + long + " ... (more keys)",
 	} {
 		h := harness.New(t, harness.Options{})
@@ -243,7 +244,7 @@ func TestSlowLog_ShowsAUserOnlyItsKeys(t *testing.T) {
 	}
 }
 
-// redis-cli --hotkeys prints this error.
+// redis-cli --hotkeys shows this error to the user, so it must suggest a command that works.
 func TestObjectFreq_PointsToHotKeys(t *testing.T) {
 	const advice = "HOTKEYS START METRICS 2 CPU NET"
 	c := harness.New(t, harness.Options{}).Connect()

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// backup sends one BACKUP.
+// backup sends one BACKUP request and returns the response along with its decoded piece.
 func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wire.BackupPiece) {
 	c.T.Helper()
 	r := c.Call(wire.OpBackup, flags, b.Append(nil))
@@ -27,7 +27,8 @@ func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wir
 	return r, piece
 }
 
-// backupAll reads a partition's whole file and loads it.
+// backupAll downloads a partition's backup file in pieces of at most maxPiece bytes, and returns
+// the keys and values in it.
 func backupAll(c *harness.Conn, token uint64, partition int, most uint32) map[string]string {
 	t := c.T
 	t.Helper()

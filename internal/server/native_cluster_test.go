@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// A request for a partition that another node leads must be rejected with the leader's address. If
+// the client routed the request with an outdated topology, the reply must also carry the current
+// epoch.
 func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.SetTopology(threeNodes(8))
@@ -81,7 +84,7 @@ func TestNative_RunsRedisCommands(t *testing.T) {
 				"-ERR invalid expire time in 'set' command\r\n"},
 			{harness.Command(0, 2, "MSET", "a", "1", "b"), wire.OK,
 				"-ERR wrong number of arguments for 'mset' command\r\n"},
-			// a node alone accepts any keys
+			// A standalone node accepts keys from different partitions in one command.
 			{harness.Command(0, 2, "MSET", h.KeyIn(0), "1", h.KeyIn(1), "2"), wire.OK, "+OK\r\n"},
 			{harness.Command(wire.CommandReads, 2, "EXISTS", h.KeyIn(0), h.KeyIn(1)), wire.OK, ":2\r\n"},
 			{harness.Command(0, 2, "SUNIONSTORE", h.KeyIn(2), h.KeyIn(3)), wire.OK, ":0\r\n"},

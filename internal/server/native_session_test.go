@@ -84,7 +84,7 @@ func TestNative_RequestsAreRefusedWhileLoading(t *testing.T) {
 	h.Connect().Want("-LOADING VegaDB is loading the dataset in memory", "GET k")
 }
 
-// Every operation of a user is held to the user's role and prefixes.
+// Every operation is checked against the user's permitted commands and key prefixes.
 func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
@@ -173,7 +173,7 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 	harness.WantReply(t, "the sum", c.Call(wire.OpGet, 0, []byte("n")), wire.OK, "100")
 }
 
-// A session in which a reloaded users file has something to say.
+// Changes to the users file apply to connections that are already open, in both protocols.
 func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 	h := guarded(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
 	c := h.Connect()
@@ -192,7 +192,8 @@ func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 	})
 	harness.WantReply(t, "over native", native.Put("shop:1", "w"), wire.PermissionDenied, "")
 	rewriteUsers(h, "somebody", authtest.Admin)
-	// The very first command may be the login that has become necessary.
+	// The user no longer exists, so the connection must log in again. AUTH has to work even as the
+	// first command after the reload.
 	c.Pipelined(func(p *resptest.Pipeline) {
 		p.Want("+OK", "AUTH somebody somebody")
 		p.Want("+OK", "SET other w")

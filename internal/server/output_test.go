@@ -17,10 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Many clients do: both sides would only write if the server stopped reading.
+// Many clients write an entire pipeline before reading any replies. If the server stopped reading,
+// both sides would block on writes and deadlock.
 func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 	t.Parallel()
-	const size, gets = 4 << 10, 20_000 // 80 MiB: more than the kernel's buffers hold
+	const size, gets = 4 << 10, 20_000 // 80 MiB, more than the kernel buffers can hold
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
 		h.Preload("k", size)
@@ -45,7 +46,8 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 		settings func(*config.Server)
 		reason   metrics.CloseReason
 	}{
-		// The kernel may take up to 4 MiB after the refusal, so the limits are well above that.
+		// The kernel may accept up to 4 MiB more after the limit is hit, so the limits are set well
+		// above that.
 		"output-limit": {func(c *config.Server) { c.OutputLimit = 8 << 20 }, metrics.ClosedOutputLimit},
 		"buffer-limit": {func(c *config.Server) { c.BufferLimit = 16 << 20 }, metrics.ClosedBufferLimit},
 	} {

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// parkedLoops returns the number of event loops that wait in Go's network poller.
+// parkedLoops returns the number of event loops that are parked in Go's network poller.
 func parkedLoops() (n int) {
 	buf := make([]byte, 4<<20)
 	for stack := range strings.SplitSeq(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
@@ -30,7 +30,8 @@ func epollDescriptors(t *testing.T) int {
 	return strings.Count(strings.Join(targets, " "), "[eventpoll]")
 }
 
-// onOneLoop serves h with one event loop, and returns a function that makes it take a turn.
+// onOneLoop serves h with a single event loop. It returns a function that wakes the loop by sending
+// a PING.
 func onOneLoop(t *testing.T, h *harness.Harness) (ping func()) {
 	h.Server.SetDriver(netloop.New(h.Server.DriverOptions(session.ClientPort), 1))
 	listen(h, "loops")

@@ -24,8 +24,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Clients increment counters while the leader of every partition changes. No increment is lost or repeated, and
-// each node ends up with the last value.
+// Clients increment counters while the leader of every partition changes. No increment may be lost
+// or applied twice, and every node must eventually serve the final value.
 func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
@@ -76,19 +76,22 @@ func newClusterClient(t *testing.T, h *harness.Harness) *redis.ClusterClient {
 		Addrs:        []string{topology.Nodes[1].RedisClusterAddress},
 		MaxRedirects: 16,
 		PoolSize:     256,
-		// Otherwise new connections can wait for a mutex of go-redis, which stops the simulated clock.
+		// With maintenance notifications enabled, new connections can block on a mutex in go-redis,
+		// which stalls the simulated clock.
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// clusterCounter is a key with a single writer, who therefore knows its value.
+// clusterCounter is a counter with a single writer, so the writer always knows what its value
+// should be.
 type clusterCounter struct {
 	key     string
 	value   int64
 	cluster *redis.ClusterClient
-	// node follows no redirections. A client that does would repeat a refused write after the read behind it.
+	// node is a plain connection that does not follow redirections. A client that followed them
+	// could retry a rejected write after the read that was pipelined behind it.
 	node *resptest.Client
 }
 
@@ -106,7 +109,7 @@ func (c *clusterCounter) increment(ctx context.Context) error {
 	return c.checkReadBehindWrite()
 }
 
-// reload finds out whether an increment with an unknown outcome took effect.
+// reload reads the counter to find out whether an increment with an unknown outcome took effect.
 func (c *clusterCounter) reload(ctx context.Context) (err error) {
 	c.value, err = c.cluster.Get(ctx, c.key).Int64()
 	if errors.Is(err, redis.Nil) {
@@ -115,7 +118,8 @@ func (c *clusterCounter) reload(ctx context.Context) (err error) {
 	return err
 }
 
-// checkReadBehindWrite sends SET and GET in one pipeline. If the node executes both, the read must see the write.
+// checkReadAfterWrite sends SET and GET in one pipeline. If the node executes both, the read must
+// see the write.
 func (c *clusterCounter) checkReadBehindWrite() error {
 	key := "{" + c.key + "}copy"
 	value := fmt.Sprint(c.value)
@@ -131,8 +135,9 @@ func (c *clusterCounter) checkReadBehindWrite() error {
 	return nil
 }
 
-// moveLeaders requests a leader transfer for each partition, and waits for half as many elections. It ignores
-// the replies, because a partition may return to its preferred leader before the transfer is noticed.
+// moveLeaders requests a leader transfer for every partition, and waits until there have been half
+// as many elections as partitions. It ignores the replies, because a partition may move back to its
+// preferred leader before the transfer is observed.
 func moveLeaders(t *testing.T, h *harness.Harness) {
 	sumOfTerms := func() (sum int) {
 		for _, p := range h.Engine.Present() {
@@ -160,7 +165,8 @@ func dialNative(t *testing.T, h *harness.Harness) (net.Conn, *bufio.Reader) {
 	return conn, in
 }
 
-// checkReadLevels reads a key at one node: natively at each consistency level, and with READONLY.
+// checkReadLevels reads a key from one node, first over the native protocol at each consistency
+// level and then over RESP with READONLY.
 func checkReadLevels(t *testing.T, h *harness.Harness, key, want string) {
 	conn, in := dialNative(t, h)
 	get := func(level wire.Consistency, arg uint64) wire.Response {

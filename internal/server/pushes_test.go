@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// A client that never reads must be disconnected once its unread push messages reach
+// MaxUnreadMessages. The limit has to hold for every kind of push, regardless of which queue or
+// buffer the messages are waiting in.
 func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T) {
 	t.Parallel()
 	large := strings.Repeat("x", 60_000)
@@ -46,17 +49,20 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 					}
 					return false
 				})
-				const kernel = 8 << 20 // at most in the buffers of the two sockets
+				const kernel = 8 << 20 // upper bound for the buffers of both sockets
 				sent := 0
 				for ; !ses.Disconnecting.Load() && sent <= session.MaxUnreadMessages+kernel; sent += len(large) {
 					sender.Exchange(test.cause)
-					if driver == "loops" && strings.Contains(test.listen, "TRACKING") { // a full queue of invalidations would shrink
+					// Let the queue drain, because a full queue of invalidations would be collapsed
+					// into a single message.
+					if driver == "loops" && strings.Contains(test.listen, "TRACKING") {
 						suite.Eventually(t, "the queue is empty", func() bool {
 							return ses.Messages.Queued.Load() == 0 || ses.Disconnecting.Load()
 						})
 					}
 				}
-				// Invalidations that wait for a blocked writer become one message about all keys.
+				// Invalidations that queue up behind a blocked writer are collapsed into one
+				// message that invalidates all keys, so the client may stay connected.
 				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
 				cut := ses.Disconnecting.Load()
 				used := h.Server.Buffers.Used()
@@ -80,7 +86,7 @@ func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
 		sender := h.Connect()
 		c.Want([]any{"subscribe", "news", 1}, "SUBSCRIBE news")
 		publish := resptest.Command("PUBLISH", "news", strings.Repeat("x", 1<<20))
-		for i := range 48 { // always 8 MiB behind
+		for i := range 48 { // the subscriber lags 8 MiB behind
 			if sender.Exchange(publish); i >= 8 {
 				c.WantNext([]any{"message", "news", "x..."})
 			}
@@ -88,7 +94,8 @@ func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
 	})
 }
 
-// The subscribers read one after another, so all but one have a full socket. Copies would take many times buffer-limit.
+// The subscribers read one after another, so all but one of them have a full socket at any time. If
+// each had its own copy of the messages, the total would be many times buffer-limit.
 func TestBroadcast_IsStoredOnceForAllSubscribers(t *testing.T) {
 	const limit = 32 << 20
 	for _, test := range []struct{ subscribers, messages, size int }{
@@ -113,7 +120,7 @@ func TestBroadcast_IsStoredOnceForAllSubscribers(t *testing.T) {
 					if used := h.Server.Buffers.Used() - before; used > limit/2 {
 						t.Fatalf("the messages take %d bytes, want at most %d", used, limit/2)
 					}
-					c.Send("PUNSUBSCRIBE") // its reply must follow all messages
+					c.Send("PUNSUBSCRIBE") // the reply must come after all messages
 					for n := range test.messages {
 						if c.Receive() != resptest.Command("pmessage", pattern(i), "news", fmt.Sprint(n, filler)) {
 							t.Fatalf("subscriber %d: message %d is missing or corrupt", i, n)
@@ -135,7 +142,7 @@ func TestSubscriber_ThatExhaustsSmallBuffersIsClosedWithoutAGap(t *testing.T) {
 		reader := dialRESP(h, "SUBSCRIBE news")
 		sender := h.Connect()
 		message := func(n int) string { return fmt.Sprint(n, strings.Repeat("x", 200_000)) }
-		const messages = 120 // less than MaxUnreadMessages
+		const messages = 120 // in total, less than MaxUnreadMessages
 		for n := range messages {
 			sender.Want(resptest.AnyInt, "PUBLISH news", message(n))
 			reader.WantNext([]any{"message", "news", message(n)})

@@ -15,14 +15,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// connectAs returns a RESP3 connection of a user of testUsers.
+// connectAs returns a RESP3 connection that is authenticated as one of the users from testUsers.
 func connectAs(h *harness.Harness, user string) *harness.Conn {
 	c := h.Connect()
 	c.Do("HELLO 3 AUTH " + user + " " + user)
 	return c
 }
 
-// connectNativeAs returns a native connection of a user of testUsers.
+// connectNativeAs is like connectAs, but uses the native protocol.
 func connectNativeAs(h *harness.Harness, user string) *harness.Conn {
 	c := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: user, Password: user}
@@ -30,7 +30,7 @@ func connectNativeAs(h *harness.Harness, user string) *harness.Conn {
 	return c
 }
 
-// setUsers replaces all users but root.
+// setUsers replaces all users except root.
 func setUsers(h *harness.Harness, users ...[2]string) {
 	h.T.Helper()
 	writeUsers(h.T, h.UsersFile, append(users, [2]string{"root", authtest.Admin}))
@@ -39,6 +39,10 @@ func setUsers(h *harness.Harness, users ...[2]string) {
 	}
 }
 
+// A client starts listening for one kind of push message and then loses access to the key or
+// channel. It must not receive the message, even if the message was already queued. A tracking
+// client must still receive an invalidation, without the key's name, so that it does not keep a
+// stale value.
 func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 	for name, listen := range map[string]string{
 		"channel":       "SUBSCRIBE secret",
@@ -62,7 +66,7 @@ func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 			},
 			"another login": func(_ *harness.Harness, c *harness.Conn) { c.Exchange(resptest.Inline("AUTH shop shop")) },
 		} {
-			for _, queued := range []bool{false, true} { // the message already waits when the rights change
+			for _, queued := range []bool{false, true} { // whether the message is queued before the change
 				if queued && change == "another login" {
 					continue
 				}
@@ -139,7 +143,7 @@ func TestWatch_ShowsNoChangeToAUserWhoHasLostTheKey(t *testing.T) {
 	c := connectNativeAs(h, "viewer")
 	body := wire.WatchBody{Key: []byte("k"), WaitMs: 30_000}
 	c.Call(wire.OpWatch, wire.WatchBegin, body.Append(nil))
-	body.From.Index = 2 // behind the entry that has begun the watch
+	body.From.Index = 2 // just after the entry that started the watch
 	c.TryRaw(string((&wire.Request{ID: 9, Op: wire.OpWatch, Body: body.Append(nil)}).Append(nil)))
 	suite.Eventually(t, "the watch waits", func() bool {
 		waiting, _, _ := h.Engine.FeedStats()

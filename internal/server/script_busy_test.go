@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// reportedEngine knows of overdue scripts only by reports, as a client port does of those on other nodes.
+// reportedEngine learns about overdue scripts only through reports that the test controls, in the
+// same way that a client port learns about scripts on other nodes.
 type reportedEngine struct {
 	request.Engine
 	overdue atomic.Bool
@@ -21,6 +22,8 @@ type reportedEngine struct {
 
 func (e *reportedEngine) ScriptOverdue(bool) bool { return e.overdue.Load() }
 
+// Reports of overdue scripts arrive late. A client that has just received the reply to its own
+// script must not get BUSY because of a stale report about that script.
 func TestBusy_EndsForAClientWithTheReplyToItsScript(t *testing.T) {
 	reported := new(reportedEngine)
 	h := harness.New(t, harness.Options{Server: func(o *server.Options) {
@@ -41,6 +44,6 @@ func TestBusy_EndsForAClientWithTheReplyToItsScript(t *testing.T) {
 		p.Want("+OK", "SCRIPT KILL")
 	})
 	runner.WantNext("-ERR...", "+PONG")
-	h.Clock.Advance(time.Second) // by now, the report is about another script
+	h.Clock.Advance(time.Second) // by now, the report must be about a different script
 	runner.Want("-BUSY...", "PING")
 }

@@ -15,7 +15,8 @@ import (
 
 const endless = `EVAL "while true do end" 0` + "\r\n"
 
-// tooSlow is in the error of a script that was ended for other requests.
+// tooSlow is part of the error for a script that was aborted because it was blocking other
+// requests.
 const tooSlow = "the script or transaction was ended without a write, because it ran for too long while other requests waited for it"
 
 func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
@@ -41,6 +42,8 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 	}
 }
 
+// Once more than PauseInput is buffered, the server stops reading and cannot notice a disconnect.
+// An endless script must be aborted in that state too.
 func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Engine.SetTimeouts(10*time.Millisecond, 0)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestSentinel_AnswersForASingleNode(t *testing.T) {
-	c := harness.New(t, harness.Options{}).Connect() // at 127.0.0.1:4000
+	c := harness.New(t, harness.Options{}).Connect() // the server's address is 127.0.0.1:4000
 	c.Want([]any{"127.0.0.1", "4000"}, "SENTINEL get-master-addr-by-name mymaster")
 	c.Want(resptest.NilArray, "SENTINEL get-master-addr-by-name other")
 	c.Want("-ERR No such master with that name", "SENTINEL MASTER other")

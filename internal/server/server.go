@@ -27,21 +27,22 @@ import (
 // Options configure a Server.
 type Options = session.Options
 
-// Server has the listeners and sessions of one process.
+// A Server owns the client listeners and sessions of one process, which is either a node or a
+// router.
 type Server struct {
-	*session.Shared // the state that all sessions share, with its statistics
+	*session.Shared // state and statistics shared by all sessions
 
 	redis  *redis.Service
 	native *native.Service
 
-	driver       netloop.Driver   // of the client port
-	otherDrivers []netloop.Driver // of the other ports, and of the Unix socket
+	driver       netloop.Driver   // serves the client port
+	otherDrivers []netloop.Driver // serve the other ports and the Unix socket
 	unixSocket   *net.UnixListener
-	nodes        *netloop.Streams // of connections from other nodes and from this process
+	nodes        *netloop.Streams // serves connections from other nodes and from this process
 	stopOnce     sync.Once
 }
 
-// New returns a server. Start opens it.
+// New returns a server that is not listening yet. Call Start to accept connections.
 func New(o Options) *Server {
 	shared := session.NewShared(o, redis.Version)
 	s := &Server{Shared: shared, redis: redis.NewService(shared)}
@@ -70,7 +71,8 @@ func New(o Options) *Server {
 	return s
 }
 
-// Start listens on addr and serves clients. While the node is loading, clients get an error that says so.
+// Start listens on addr and begins serving clients. While the node is still loading its data,
+// clients receive an error that tells them so.
 func (s *Server) Start(addr string) error {
 	bound, err := s.driver.Start(addr)
 	if err != nil {
@@ -92,12 +94,14 @@ func (s *Server) Start(addr string) error {
 	return nil
 }
 
-// StartRedisCluster opens the Redis Cluster port, and returns its address. To be called after Start.
+// StartRedisCluster opens the Redis Cluster port and returns its address. It must be called after
+// Start.
 func (s *Server) StartRedisCluster(addr string) (netip.AddrPort, error) {
 	return s.startPort(session.RedisClusterPort, addr, s.Live.Current().IOThreads)
 }
 
-// StartDiscovery opens the port of sentinel-addr, and returns its address. To be called after Start.
+// StartDiscovery opens the Sentinel discovery port (the sentinel-addr setting) and returns its
+// address. It must be called after Start.
 func (s *Server) StartDiscovery(addr string) (netip.AddrPort, error) {
 	return s.startPort(session.DiscoveryPort, addr, 1)
 }
@@ -111,8 +115,8 @@ func (s *Server) startPort(port session.Port, addr string, threads int) (netip.A
 	return bound, err
 }
 
-// StartUnix opens a Unix socket, whose clients see one server in both protocols, without TLS. To be called
-// after Start.
+// StartUnix listens on a Unix socket. The socket does not use TLS, and in both protocols it
+// presents the cluster as a single server. StartUnix must be called after Start.
 func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 	ln, err := network.ListenUnix(path, mode)
 	if err != nil {
@@ -132,8 +136,9 @@ func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 // Addr returns the address that clients connect to.
 func (s *Server) Addr() netip.AddrPort { return *s.Shared.Addr.Load() }
 
-// Stop refuses new connections and reads no more input. It answers all earlier requests and closes every
-// connection, until ctx ends.
+// Stop shuts the server down gracefully. It stops accepting connections and reading input, replies
+// to the requests that it has already received, and then closes every connection. If ctx is done
+// first, the remaining connections are closed without waiting for their replies.
 func (s *Server) Stop(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
 		var nameSuccessor func()
@@ -182,7 +187,7 @@ func (s *Server) DisconnectAll() {
 	}
 }
 
-// stopPorts stops the drivers of all listeners at the same time.
+// stopPorts stops the drivers of all listeners concurrently.
 func (s *Server) stopPorts(ctx context.Context) error {
 	errs := make([]error, len(s.otherDrivers))
 	var stopping sync.WaitGroup
@@ -192,34 +197,37 @@ func (s *Server) stopPorts(ctx context.Context) error {
 	err := s.driver.Stop(ctx)
 	stopping.Wait()
 	if s.unixSocket != nil {
-		s.unixSocket.Close() // removes the file; some drivers have closed it already
+		s.unixSocket.Close() // removes the socket file; some drivers have already closed it
 	}
 	return errors.Join(err, errors.Join(errs...))
 }
 
-// awaitLastReply waits until a stopping server has answered its clients, and they have had time to read the
-// replies. go-redis drops unread replies when it learns of another master, and repeats their commands.
+// awaitLastReply waits until a server that is shutting down has replied to its clients and they
+// have had time to read the replies. Announcing a new master any earlier would be unsafe, because
+// go-redis then discards unread replies and retries their commands.
 func (s *Server) awaitLastReply(ctx context.Context) {
 	const timeToRead = 200 * time.Millisecond
-	// A client without a login has no writes, and must not keep the others without a master.
+	// An unauthenticated client cannot have writes in flight, and must not be able to delay the
+	// announcement for everyone else.
 	isLoggedIn := func(c *session.Session) bool { return c.Login.LoadUser() != nil }
 	for slices.ContainsFunc(s.Clients(), isLoggedIn) && timeutil.Sleep(ctx, 10*time.Millisecond) {
 	}
 	timeutil.Sleep(ctx, timeToRead)
 }
 
-// ServeNode serves a connection on which another node, or this one, forwards requests of its
-// clients. That node has checked the clients' rights and counted their connections. It returns immediately.
+// ServeNode serves a connection on which a node, possibly this one, forwards requests from its
+// clients. The forwarding node has already checked the clients' permissions and counted their
+// connections. ServeNode returns immediately.
 func (s *Server) ServeNode(conn net.Conn) { s.nodes.Serve(conn, s.AcceptNode) }
 
-// ServeUser serves a connection inside this process, for a user who has logged in outside of it,
-// for example in the console. from is the user's address. Its commands reach the whole cluster. It
-// returns immediately.
+// ServeUser serves an in-process connection for a user who has been authenticated elsewhere, for
+// example by the console. from is the user's address. Commands sent on the connection can reach the
+// whole cluster. ServeUser returns immediately.
 func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) {
 	s.nodes.Serve(conn, func(c netloop.Socket) netloop.Session { return s.AcceptUser(c, from, user) })
 }
 
-// HotKeys returns the keys that clients use most; see metrics.HotKeys.Top.
+// HotKeys returns the most frequently accessed keys. See metrics.HotKeys.Top.
 func (s *Server) HotKeys() []metrics.HotKey { return s.HotKeySampler.Top(s.NowMs()) }
 
 // engineHost implements request.Host.

@@ -114,7 +114,8 @@ func hotNative() [][]byte {
 		harness.Frame(2, wire.OpGet, 0, []byte("key:000000000001")), read.Append(nil), write.Append(nil)}
 }
 
-// allocatesNothing gives a session each request many times.
+// checkNoAllocs sends each request to the session many times and checks that none of them
+// allocates.
 func allocatesNothing(t *testing.T, c *harness.Conn, requests ...[]byte) {
 	t.Helper()
 	for _, request := range requests {
@@ -124,14 +125,15 @@ func allocatesNothing(t *testing.T, c *harness.Conn, requests ...[]byte) {
 			c.FlushLog()
 			c.Discard()
 		})
-		// Assertions may allocate, and under the race detector a sync.Pool drops items at random.
+		// Invariant checks may allocate, and the race detector makes sync.Pool drop items at
+		// random.
 		if allocs != 0 && !invariants.Enabled && !raceDetector {
 			t.Errorf("%q: %v allocations per command, want none", request, allocs)
 		}
 	}
 }
 
-// With peers, reads do not allocate, whether or not they wait for their read barrier.
+// On a node with peers, reads must not allocate, whether or not they wait for a read barrier.
 func TestGet_AllocatesNothingInACluster(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	h.Preload("key:000000000001", 8)
@@ -168,8 +170,8 @@ func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
 	}
 }
 
-// BenchmarkReadWithPeers is a pipeline of reads on a node that has peers: with leave at
-// once, and with leave that comes while the session goes on.
+// BenchmarkReadWithPeers measures a pipeline of reads on a node with peers. Local reads may proceed
+// immediately, while linearizable reads wait for a read barrier that completes asynchronously.
 func BenchmarkReadWithPeers(b *testing.B) {
 	for _, level := range []string{"local", "linearizable"} {
 		b.Run(level, func(b *testing.B) {
@@ -209,8 +211,8 @@ func BenchmarkSession(b *testing.B) {
 	}
 }
 
-// BenchmarkPipelineOfScatteredKeys has more data than the processor's cache: the
-// cost is that of waiting for memory.
+// BenchmarkPipelineOfScatteredKeys uses more data than fits in the CPU cache, so its cost is
+// dominated by memory latency.
 func BenchmarkPipelineOfScatteredKeys(b *testing.B) {
 	const keys = 1_000_000
 	c := harness.New(b, harness.Options{Settings: func(c *config.Server) { c.Partitions = 64 }}).Connect()

@@ -24,7 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// listen opens the harness's server with the driver of that name.
+// listen starts the harness's server with the named network driver, "loops" or "streams".
 func listen(h *harness.Harness, driver string) {
 	h.T.Helper()
 	if driver == "streams" {
@@ -36,7 +36,7 @@ func listen(h *harness.Harness, driver string) {
 	h.T.Cleanup(func() { stop(h, harness.Timeout) })
 }
 
-// stop ends the server and says how long that took.
+// stop shuts the server down and returns how long that took.
 func stop(h *harness.Harness, within time.Duration) time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
@@ -47,10 +47,10 @@ func stop(h *harness.Harness, within time.Duration) time.Duration {
 	return time.Since(began)
 }
 
-// dial connects by a real socket.
+// dial connects to the server over a real TCP socket.
 func dial(h *harness.Harness) *net.TCPConn { return open(h).(*net.TCPConn) }
 
-// open connects on the test's network.
+// open connects to the server over the test's network, which may be simulated.
 func open(h *harness.Harness) net.Conn {
 	h.T.Helper()
 	conn, err := bubble.Dial(h.T, h.Server.Addr().String())
@@ -62,13 +62,14 @@ func open(h *harness.Harness) net.Conn {
 	return conn
 }
 
-// dialRESP connects a client to a server that listens. The commands of setup must succeed.
+// dialRESP connects a RESP client to a listening server and runs the setup commands, which must
+// succeed.
 func dialRESP(h *harness.Harness, setup ...string) *resptest.Client {
 	h.T.Helper()
 	return resptest.Dial(h.T, h.Server.Addr().String(), setup...)
 }
 
-// onDrivers runs a test with sockets of both drivers.
+// onDrivers runs test once for each network driver.
 func onDrivers(t *testing.T, test func(t *testing.T, driver string)) {
 	for _, driver := range []string{"loops", "streams"} {
 		t.Run(driver, func(t *testing.T) { test(t, driver) })
@@ -111,7 +112,8 @@ func TestSockets_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	})
 }
 
-// The error and the replies before it must arrive although the session is over.
+// A protocol error closes the session, but the client must still receive the earlier replies and
+// the error itself.
 func TestSockets_RepliesBeforeAProtocolErrorArrive(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, o := range harness.Policies() {
@@ -143,8 +145,9 @@ func TestSockets_SlowReaderGetsAllBytesInOrderAndIsSlowedDown(t *testing.T) {
 			fmt.Fprintf(&asked, "GET k%c\r\nPING\r\n", 'a'+i)
 			want.WriteString(resptest.Bulk(value) + "+PONG\r\n")
 		}
-		// A reader that the scheduler delays for 5 ms counts as silent and gets more room (see netloop), so
-		// one run with little held output shows the backpressure. Without it, every run holds more.
+		// If the scheduler delays the reader for 5 ms, the server treats it as stalled and buffers
+		// more output for it (see package netloop). Retry until one run shows little buffered
+		// output. Without backpressure, every run would buffer more.
 		suite.Eventually(t, "a reader that is slowed down", func() bool {
 			conn := dial(h)
 			defer conn.Close()
@@ -186,7 +189,7 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 			for i, conn := range conns {
 				resptest.New(t, conn).WantNext("+PONG")
 				if i%3 == 0 {
-					conn.(*net.TCPConn).SetLinger(0) // ends with a reset
+					conn.(*net.TCPConn).SetLinger(0) // close with a TCP reset
 				}
 				conn.Close()
 			}
@@ -261,7 +264,7 @@ func readServerHello(t *testing.T, in *bufio.Reader) (reply wire.ServerHello) {
 	}
 }
 
-// readReply reads one frame; its body is a copy.
+// readReply reads one frame. The returned body does not alias the reader's buffer.
 func readReply(t *testing.T, in *bufio.Reader) (reply wire.Response) {
 	t.Helper()
 	head, err := in.Peek(4)
@@ -278,8 +281,8 @@ func readReply(t *testing.T, in *bufio.Reader) (reply wire.Response) {
 	return reply
 }
 
-// What comes behind a hello waits for the outcome of the login, whatever else
-// goes on at the server meanwhile.
+// A request that is sent right after the hello must wait until the login completes, regardless of
+// what else the server is doing.
 func TestSockets_RequestsMayFollowAHelloWithAPassword(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := guarded(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
@@ -298,7 +301,7 @@ func TestSockets_RequestsMayFollowAHelloWithAPassword(t *testing.T) {
 	})
 }
 
-// onServers runs a test with both drivers and all fsync policies.
+// onServers runs test for every combination of network driver and fsync policy.
 func onServers(t *testing.T, test func(t *testing.T, h *harness.Harness)) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, o := range harness.Policies() {
@@ -312,7 +315,8 @@ func onServers(t *testing.T, test func(t *testing.T, h *harness.Harness)) {
 	})
 }
 
-// pipeline runs a pipeline on a new connection, which must get no further output.
+// pipeline runs a pipeline on a new connection, and checks that the connection closes cleanly after
+// the expected replies.
 func pipeline(h *harness.Harness, add func(p *resptest.Pipeline)) {
 	h.T.Helper()
 	c := dialRESP(h)

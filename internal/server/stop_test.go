@@ -22,8 +22,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// repliesTo returns the size of the replies to INCRs of one key, and to GETs that see at least as many
-// digits as the last one.
+// repliesTo returns the total size of the replies to a number of INCRs and GETs on one key. It
+// assumes that every GET returns as many digits as the final value has.
 func repliesTo(increments, reads int) (size int64) {
 	for i := range increments {
 		size += int64(len(fmt.Sprintf(":%d\r\n", i+1)))
@@ -69,8 +69,8 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 	})
 }
 
-// Clients that send without pause must not keep a server from stopping, and what
-// they were told must be on the disk.
+// Clients that send continuously must not prevent the server from stopping, and every acknowledged
+// write must be on disk.
 func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	const clients = 20
@@ -92,20 +92,20 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 		if took := stop(h, harness.Timeout); took > 20*time.Second {
 			t.Errorf("stopping took %v", took)
 		}
-		after := disk.CrashClone(nil) // the power goes: what is not synced is lost
+		after := disk.CrashClone(nil) // simulate a power failure, which loses unsynced data
 		wg.Wait()
 		c := harness.New(t, harness.Options{Dir: "data", FS: after, Policy: wal.Always}).Connect()
 		for i, n := range told {
 			got := c.Do(fmt.Sprintf("GET client-%d", i))
 			have, _ := strconv.Atoi(resptest.Words(got)) // 0 if the key is absent
-			if have != n && have != n+1 {                // one more may have been written and not told
+			if have != n && have != n+1 {                // the last write may be durable but unacknowledged
 				t.Errorf("client %d was told %d, the disk has %q", i, n, got)
 			}
 		}
 	})
 }
 
-// A peer that does not read is waited for a little while and no more.
+// Stop waits for a client that is not reading its replies, but only for netloop.StopTimeout.
 func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -144,8 +144,9 @@ func TestStop_WhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
 	})
 }
 
-// The same for reads: those that wait for leave, and those that have it and for whose
-// replies there is no room.
+// A connection that closes while its reads are pending must not leave them counted as in flight.
+// This covers reads that are waiting for their read barrier, and reads that have passed it but are
+// waiting for output space.
 func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	const size, gets = 512 << 10, 40
 	onDrivers(t, func(t *testing.T, driver string) {
@@ -167,14 +168,14 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 					return reads > 0 && (name == "resp" || h.Server.InFlight.Load() == gets)
 				})
 				grant := func() {
-					for reads, _ := p.Waiting(); reads > 0; reads-- { // one for each input
+					for reads, _ := p.Waiting(); reads > 0; reads-- { // one barrier per chunk of input
 						p.Grant(0, nil)
 					}
 				}
 				if leave {
 					grant()
 					suite.Eventually(t, "the output is full", func() bool {
-						if name == "resp" { // its reads wait in the input
+						if name == "resp" { // RESP reads wait in the input buffer
 							return h.Server.Unsent.Load() > 0
 						}
 						return h.Server.InFlight.Load() < gets && h.Server.InFlight.Load() > 0
@@ -183,7 +184,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				conn.SetLinger(0)
 				conn.Close()
 				suite.Eventually(t, "the connection has gone", func() bool {
-					grant() // the input that has arrived is still executed
+					grant() // input that has already arrived is still executed
 					return len(h.Server.Sessions.Open()) == 0
 				})
 				suite.Eventually(t, name+": nothing is in flight", func() bool { return h.Server.InFlight.Load() == 0 })
@@ -192,7 +193,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	})
 }
 
-// A connection that goes away while its writes wait must not leave them counted.
+// A connection that closes while its writes are waiting for the disk must not leave them counted.
 func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := harness.NewStallingDisk()

@@ -48,7 +48,7 @@ func TestSubscribe_RepliesAndMessagesAreThoseOfRedis(t *testing.T) {
 	sub.Want(nil, "GET k")
 	pub.Want([]any{}, "PUBSUB SHARDCHANNELS")
 
-	// In RESP3, pushes differ from replies, so every command is allowed.
+	// RESP3 distinguishes pushes from replies, so a subscriber may run any command.
 	sub.Want(resptest.Any, "HELLO 3")
 	sub.Want(resptest.Push{"subscribe", "news", 1}, "SUBSCRIBE news")
 	sub.Want(nil, "GET k")
@@ -56,16 +56,15 @@ func TestSubscribe_RepliesAndMessagesAreThoseOfRedis(t *testing.T) {
 	sub.WantNext(resptest.Push{"message", "news", "hello"})
 }
 
-// A message that was on its way when the client unsubscribed must not arrive behind the confirmation,
-// where it would be taken for the reply to
-// the next command.
+// A message that is already queued when the client unsubscribes must arrive before the
+// confirmation. Otherwise the client would mistake it for the reply to its next command.
 func TestUnsubscribe_FollowsTheMessagesThatWereCounted(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	sub := h.Connect()
 	pub := h.Connect()
 	sub.Do("SUBSCRIBE news")
 	pub.Want(1, "PUBLISH news late")
-	// The message waits for the session's goroutine, which executes UNSUBSCRIBE first.
+	// The message is waiting for the session's goroutine, which executes UNSUBSCRIBE first.
 	sub.SendAll("UNSUBSCRIBE", "PING")
 	sub.Settle()
 	resptest.Check(t, sub.Take(), []any{"message", "news", "late"}, []any{"unsubscribe", "news", 0}, "+PONG")
@@ -88,7 +87,8 @@ func TestSubscriber_ThatDoesNotReadIsCutOff(t *testing.T) {
 	}
 }
 
-// A message that was sent behind a write tells others of it, so it waits for the log like a reply.
+// A message that is published after a write can reveal that write to other clients. Like a reply,
+// it must therefore wait until the write is durable.
 func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
@@ -125,7 +125,8 @@ func TestSubscribe_UserWhoWasRemovedHearsNothing(t *testing.T) {
 	}
 }
 
-// The subscriber is cut off by its own command, while its session is locked.
+// The subscriber exceeds the limit through its own PUBLISH, so it is disconnected while its session
+// is locked. This must not deadlock.
 func TestPublish_ClientMayFloodItself(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	listen(h, "streams")

@@ -14,9 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestEventLoop_ThatHangsInASyncIsTakenOver: with writers alone, the event loop syncs itself. If the disk
-// then hangs, other
-// clients are served all the same, again and again.
+// When all of its clients are writing, the event loop syncs the log inline. If the disk hangs
+// during such a sync, another goroutine must take over the loop so that other clients are still
+// served. The test repeats this to check that a takeover works more than once.
 func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
@@ -45,7 +45,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	}
 }
 
-// countingLog counts the syncs that an event loop does itself.
+// countingLog counts the syncs that an event loop performs inline.
 type countingLog struct {
 	netloop.Log
 	syncs atomic.Uint64

@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// lockPartition locks all stripes of a key's partition, as a long command does, until unlock is called.
+// lockPartition simulates a long-running command by holding all lock stripes of the key's partition
+// until unlock is called.
 func lockPartition(h *harness.Harness, key string) (unlock func()) {
 	table := h.Engine.Partition([]byte(key)).Table
 	table.LockAll()
@@ -25,6 +26,9 @@ func lockPartition(h *harness.Harness, key string) (unlock func()) {
 	return unlock
 }
 
+// Ten connections block on a locked partition, all on the same event loop. The loop must keep
+// serving another connection, whose input must not overwrite the commands that the blocked
+// connections still have buffered.
 func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: "data", FS: harness.NewStallingDisk().FS(), Policy: wal.Always,
 		Settings: func(c *config.Server) { c.IOThreads = 1 }})
@@ -40,7 +44,7 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 	for round := 1; round <= 3; round++ {
 		unlock := lockPartition(h, "slow")
 		for i, conn := range conns {
-			// The commands behind the one that waits are in the loop's input buffer.
+			// The commands after the blocked INCR are still in the loop's input buffer.
 			conn.SendAll("SET fast{fast} 1", fmt.Sprint("INCR {slow}", i), fmt.Sprint("ECHO first", i))
 		}
 		for range 20 {
@@ -57,6 +61,8 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 	}
 }
 
+// A session whose command is blocked on a lock is detached from its event loop. Messages and a
+// CLIENT KILL that arrive during that time must take effect once the command finishes.
 func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.IOThreads = 1 }})
 	listen(h, "loops")

@@ -15,11 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// nodeIDs are those of threeNodes.
+// nodeIDs holds the IDs of the nodes in threeNodes.
 var nodeIDs = [3]string{strings.Repeat("a", 32), strings.Repeat("b", 32), strings.Repeat("c", 32)}
 
-// threeNodes is the topology of three nodes that lead partitions in turns and have
-// replicas of all of them.
+// threeNodes returns a topology in which three nodes each hold a replica of every partition, and
+// leaders are assigned round-robin.
 func threeNodes(partitions int) wire.Topology {
 	t := wire.Topology{Epoch: 7, ClusterID: strings.Repeat("f", 32)}
 	for i, id := range nodeIDs {
@@ -38,8 +38,9 @@ func threeNodes(partitions int) wire.Topology {
 func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	topology := threeNodes(8)
-	topology.Partitions[2].Leader = topology.Partitions[1].Leader // neighbours that are served alike
-	// all that the third node leads: the fourth is its replica
+	topology.Partitions[2].Leader = topology.Partitions[1].Leader // adjacent partitions with the same leader
+	// Partition 5 is now the only one that the third node leads. Make the fourth node a replica of
+	// it.
 	topology.Partitions[5].Replicas = []uint16{0, 1, 2, 3}
 	topology.Nodes = append(topology.Nodes,
 		wire.TopologyNode{ID: strings.Repeat("d", 32), RedisClusterAddress: "db-4.example:7000", State: wire.StateDown},
@@ -81,7 +82,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		[]any{2048, 6143, node(1)},
 		[]any{8192, 10239, node(1)},
 		[]any{14336, 16383, node(1)},
-		[]any{10240, 12287, node(2)}, // without the replica that is down
+		[]any{10240, 12287, node(2)}, // omits the replica that is down
 	}, "CLUSTER SLOTS")
 
 	shards := c.Try("CLUSTER SHARDS")
@@ -132,7 +133,7 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	for name, tc := range map[string]struct {
 		settings func(*config.Server)
 		peer     *harness.Peer
-		cluster  bool // at the Redis Cluster port
+		cluster  bool // connect to the Redis Cluster port
 	}{
 		"a standalone node":         {nil, nil, false},
 		"its Redis Cluster port":    {nil, nil, true},
@@ -172,7 +173,7 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	}
 }
 
-// connectPushed opens a native session that wants topologies pushed.
+// connectPushed opens a native session that asks for topology updates to be pushed.
 func connectPushed(h *harness.Harness) (*harness.Conn, wire.ServerHello) {
 	c := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: wire.FeaturePush | wire.FeatureSessions | 1<<40}
@@ -205,7 +206,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	if h.Server.Native().PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed what the client has been told of")
 	}
-	for range 3 { // several changes in a row: the newest is pushed, once
+	for range 3 { // after several changes, only the newest is pushed
 		topology.Epoch++
 		p.SetTopology(topology)
 	}
@@ -218,7 +219,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	if h.Server.Native().PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed twice")
 	}
-	// A client that does not take what it is sent gets nothing for now.
+	// The push is deferred while the client is not reading its output.
 	topology.Epoch++
 	p.SetTopology(topology)
 	c.Session.Status.OutSince.Store(1)
@@ -230,7 +231,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	if got := pushed(); len(got) != 1 || got[0].Epoch != 11 {
 		t.Errorf("after it has read: %+v", got)
 	}
-	// Who has asked itself need not be told.
+	// A client that has fetched the new topology itself does not need a push.
 	topology.Epoch++
 	p.SetTopology(topology)
 	if r := c.One(c.TryRequest(wire.Request{Op: wire.OpTopology})); r.Status != wire.OK {

@@ -12,7 +12,8 @@ import (
 
 func invalidation(key string) resptest.Push { return resptest.Push{"invalidate", []any{key}} }
 
-// A message that must not be sent would arrive in the place of the next wanted one.
+// The checks below also catch unwanted invalidations, because such a message would arrive in place
+// of the next expected one.
 func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		c := dialRESP(h, "HELLO 3")
@@ -45,22 +46,22 @@ func checkDefaultTracking(c, writer *resptest.Client) {
 	writer.Want("+OK", "SET a 2")
 	c.WantNext(invalidation("a"))
 
-	// A key is invalidated once, until the client reads it again.
+	// A key is invalidated only once until the client reads it again.
 	writer.Want("+OK", "SET a 3")
 	writer.Want(1, "RPUSH b x")
 	c.WantNext(invalidation("b"))
 
-	// The reply to the client's own write comes first.
+	// The reply to the client's own write precedes the invalidation.
 	c.SendAll("GET own", "SET own 1")
 	c.WantNext(nil, "+OK", invalidation("own"))
 
-	// Reads in a transaction count.
+	// Reads inside a transaction are tracked.
 	c.SendAll("MULTI", "PTTL a", "GET a", "EXEC")
 	c.WantNext("+OK", "+QUEUED", "+QUEUED", []any{-1, "3"})
 	writer.Want(1, "DEL a")
 	c.WantNext(invalidation("a"))
 
-	// So do reads of absent keys.
+	// Reads of missing keys are tracked too.
 	c.Want(nil, "GET a")
 	writer.Want("+OK", "SET a 1 PX 1")
 	c.WantNext(invalidation("a"))
@@ -103,7 +104,8 @@ func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t 
 	c.Want(nil, "GET k")
 	c.Want("+OK", "SET k 1")
 
-	target.Send("PING") // the session gets this input before the signal that a message waits
+	// The session receives this input before it is signaled that a message is waiting.
+	target.Send("PING")
 	resptest.Check(t, target.Take(), invalidation("k"), "+PONG")
 }
 
@@ -158,7 +160,7 @@ func TestKeyspaceEvents_ChangesOfKeysArePublished(t *testing.T) {
 		c.Want("2", "RPOP l")
 		wantEvents("l", "rpop", "del")
 
-		c.Want(0, "PEXPIRE none 1") // causes no event
+		c.Want(0, "PEXPIRE none 1") // does not cause an event
 		c.Want("+OK", "SET e 1 PX 5")
 		wantEvents("e", "set", "expire")
 		h.Clock.Advance(time.Second)

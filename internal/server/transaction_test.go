@@ -15,7 +15,7 @@ import (
 
 func TestExec_AnswersAsRedisDoes(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
-		// Each part uses the keys that the earlier ones have left.
+		// Each part depends on the keys left behind by the earlier ones.
 		checkQueuedCommands(h)
 		checkTransactionControl(h)
 		checkWatch(h)
@@ -23,7 +23,7 @@ func TestExec_AnswersAsRedisDoes(t *testing.T) {
 }
 
 func checkQueuedCommands(h *harness.Harness) {
-	// Commands see the writes before them.
+	// Each command sees the writes that precede it.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET a 1")
@@ -46,7 +46,7 @@ func checkQueuedCommands(h *harness.Harness) {
 		p.Want([]any{"+OK", []any{"z", nil, "x"}, 2, 2, "+PONG", "hi"}, "EXEC")
 	})
 
-	// An error during EXEC concerns one command.
+	// An error during EXEC affects only the command that caused it.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET s x")
@@ -77,7 +77,7 @@ func checkQueuedCommands(h *harness.Harness) {
 		p.Want([]any{"+list", "+string", "-WRONGTYPE...", 1}, "EXEC")
 	})
 
-	// Commands about the server can be queued,
+	// Server commands such as CONFIG can be queued.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET c 1")
@@ -85,7 +85,7 @@ func checkQueuedCommands(h *harness.Harness) {
 		p.Want([]any{"+OK", []any{"databases", "16"}}, "EXEC")
 	})
 
-	// also beside a script,
+	// Server commands can also be queued together with a script.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET c 2")
@@ -95,7 +95,7 @@ func checkQueuedCommands(h *harness.Harness) {
 		p.Want("2", "GET c")
 	})
 
-	// but SAVE cannot.
+	// SAVE cannot be queued.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("-ERR Command not allowed inside a transaction...", "SAVE")
@@ -104,7 +104,7 @@ func checkQueuedCommands(h *harness.Harness) {
 }
 
 func checkTransactionControl(h *harness.Harness) {
-	// MULTI and WATCH are refused in a transaction, and do not abort it.
+	// MULTI and WATCH are rejected inside a transaction, but do not abort it.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("-ERR MULTI calls can not be nested...", "MULTI")
@@ -113,7 +113,7 @@ func checkTransactionControl(h *harness.Harness) {
 		p.Want([]any{"+OK"}, "EXEC")
 	})
 
-	// DISCARD drops the queued commands.
+	// DISCARD discards the queued commands.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET s 1")
@@ -123,7 +123,7 @@ func checkTransactionControl(h *harness.Harness) {
 		p.Want("-ERR DISCARD without MULTI...", "DISCARD")
 	})
 
-	// So does RESET.
+	// RESET discards them too.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "MULTI")
 		p.Want("+QUEUED", "SET s 1")
@@ -153,7 +153,7 @@ func checkWatch(h *harness.Harness) {
 		p.Want("1", "GET s")
 	})
 
-	// The client's own write aborts it,
+	// The client's own write to a watched key aborts the transaction.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "WATCH s")
 		p.Want("+OK", "SET s 2")
@@ -165,7 +165,7 @@ func checkWatch(h *harness.Harness) {
 		p.Want(nil, "GET t")
 	})
 
-	// unless UNWATCH follows.
+	// After UNWATCH, the write no longer aborts the transaction.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "WATCH s")
 		p.Want("+OK", "SET s 4")
@@ -175,7 +175,7 @@ func checkWatch(h *harness.Harness) {
 		p.Want([]any{"+OK"}, "EXEC")
 	})
 
-	// Creating a watched key is a change, even for an empty transaction.
+	// Creating a watched key counts as a change, and aborts even an empty transaction.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "WATCH none")
 		p.Want("+OK", "SET none 1")
@@ -184,7 +184,7 @@ func checkWatch(h *harness.Harness) {
 		p.Want(1, "DEL none")
 	})
 
-	// EXEC forgets the watched keys.
+	// EXEC clears the watched keys.
 	pipeline(h, func(p *resptest.Pipeline) {
 		p.Want("+OK", "WATCH s")
 		p.Want("+OK", "MULTI")
@@ -206,7 +206,7 @@ func TestExec_IsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
 	c.Want("-EXECABORT Transaction discarded because of: NOPERM...", "EXEC")
 	c.Want(nil, "GET shop:1")
 
-	// Watched keys count towards the size of a transaction.
+	// Watched keys count toward the size of a transaction.
 	key := "shop:" + strings.Repeat("k", 300<<10)
 	for range 3 {
 		c.Want("+OK", "WATCH", key)

@@ -11,6 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// If leadership moves after WATCH, EXEC must return nil as if a watched key had changed, so that
+// the client restarts the transaction from WATCH.
 func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 	aborted := []any{"+OK", "+QUEUED", resptest.NilArray}
 	for name, move := range map[string]func(*harness.Peer){

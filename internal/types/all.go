@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/zset"
 )
 
-// all lists the data types, in the order of the documentation.
+// all returns the data types in the order in which they are documented.
 func all() []*command.Type {
 	return []*command.Type{
 		strings.Type(),
@@ -30,16 +30,17 @@ func all() []*command.Type {
 	}
 }
 
-// Table returns the table of all commands and types. Each call returns the same table.
+// Table returns the table of all commands and types. The table is built once and is shared by all
+// callers.
 func Table() *command.Table { return table() }
 
 var table = sync.OnceValue(NewTable)
 
-// NewTable builds a separate table, whose specs a test may change.
+// NewTable builds a private copy of the table, for tests that need to modify its specs.
 func NewTable() *command.Table {
 	t, err := command.NewTable(all(), keys.Commands(), catalog.Commands())
 	if err != nil {
-		panic(err) // a programming error, which every test finds
+		panic(err) // a programming error that any test would catch
 	}
 	return t
 }

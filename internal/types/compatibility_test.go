@@ -11,10 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// redisCommand is a line of testdata/redis.txt.
+// redisCommand is one line of testdata/redis.txt, which lists Redis's commands.
 type redisCommand struct {
 	name string
-	has  bool   // VegaDB has it
+	has  bool   // whether VegaDB supports the command
 	note string // how it differs, or why it is missing
 }
 
@@ -25,7 +25,7 @@ func redisCommands(t *testing.T) (all []redisCommand) {
 	}
 	for line := range strings.Lines(string(data)) {
 		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' || line[0] == '[' { // a comment, or the name of a group
+		if line == "" || line[0] == '#' || line[0] == '[' { // a comment or a group heading
 			continue
 		}
 		name, note, missing := strings.Cut(line, " ! ")
@@ -54,7 +54,8 @@ func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 	}
 }
 
-// The part of docs/redis-compatibility.md that is written from testdata/redis.txt.
+// The markers delimit the part of docs/redis-compatibility.md that is generated from
+// testdata/redis.txt.
 const (
 	compatibilityPath = "../../docs/redis-compatibility.md"
 	commandsBegin     = "<!-- commands:begin, written by go test ./internal/types -update -->\n"
@@ -82,7 +83,8 @@ func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
 	}
 }
 
-// compatibilityTables lists the commands that differ, and then those that are missing.
+// compatibilityTables returns two Markdown tables, one for the commands that differ from Redis and
+// one for the unsupported commands.
 func compatibilityTables(all []redisCommand) string {
 	var differing, missing []redisCommand
 	for _, c := range all {
@@ -99,7 +101,7 @@ func compatibilityTables(all []redisCommand) string {
 		rowsByNote(differing), rowsByNote(missing))
 }
 
-// rowsByNote returns the rows of a table in which commands with the same note share a row.
+// rowsByNote returns Markdown table rows for the commands. Commands with the same note share a row.
 func rowsByNote(commands []redisCommand) string {
 	var notes []string
 	names := map[string][]string{}

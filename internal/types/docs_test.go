@@ -52,7 +52,8 @@ func TestTable_EveryCommandIsDescribed(t *testing.T) {
 	}
 }
 
-// The numbers are those of Redis. Package differential compares all commands with a real one.
+// The expected arities are the ones that Redis reports. This is only a sample, since package
+// differential compares every command against a real Redis server.
 func TestTable_ArityFollowsFromTheSyntax(t *testing.T) {
 	for name, want := range map[string]int{
 		"dbsize": 1, "get": 2, "set": -3, "mset": -3, "lmove": 5, "linsert": 5, "hexpire": -6, "xread": -4,

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// newFilledExecutor returns an commandtest.Executor with about 100 kB of each type.
+// newFilledExecutor returns an Executor that holds about 100 kB of data in each of several types.
 func newFilledExecutor(t *testing.T) *commandtest.Executor {
 	x := commandtest.New(t, types.Table(), 2)
 	long := strings.Repeat("v", 200)
@@ -46,6 +46,9 @@ func words(line string) (args [][]byte) {
 
 func replyOf(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
 
+// Each command exceeds one of the four limits. The leader must reply with that limit's error, and
+// the data must stay unchanged both on the leader and on a follower, which applies the entry
+// without a result callback.
 func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 	times := strings.Repeat
 	reply := command.Limits{Reply: 20_000}
@@ -110,7 +113,8 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 				t.Fatalf("%s has changed the data", name)
 			}
 		}
-		for _, line := range c.lines { // with room, the limits change nothing
+		// With generous limits, each command must behave as it does without limits.
+		for _, line := range c.lines {
 			var replies []string
 			leader.ApplyLimited(command.Limits{Reply: 1 << 30, Scratch: 1 << 30, Growth: 1 << 30, Work: 1 << 30}, &replies, line)
 			if want := follower.Run(words(line)); replies[0] != want {
@@ -120,6 +124,8 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 	}
 }
 
+// DELREF and ACKED visit every consumer group for each stream entry, so the work they count must
+// grow with the number of groups.
 func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 	x := newFilledExecutor(t)
 	for i := range 100 {
@@ -155,7 +161,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 		"INCRBYFLOAT float 1e4000,":                    command.ErrReplyLimit,
 		"HINCRBYFLOAT hash float 1e4000,":              command.ErrReplyLimit,
 		"RENAME string a,RENAMENX a string,":           command.ErrWorkLimit,
-		"LPOS list " + strings.Repeat("v", 200) + "0,": nil, // it is the first element
+		"LPOS list " + strings.Repeat("v", 200) + "0,": nil, // cheap, because the first element matches
 	} {
 		var replies []string
 		all := strings.TrimSuffix(strings.Repeat(lines, 100), ",")
@@ -186,7 +192,7 @@ func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
 func TestRestore_CountsTheDecodedSizeOfItsPayload(t *testing.T) {
 	stream := &rdb.Stream{Last: rdb.StreamID{Ms: 100}, Added: 100}
 	for i := range uint64(100) {
-		fields := [][]byte{make([]byte, 1000), []byte("v")} // the payload has the name only once
+		fields := [][]byte{make([]byte, 1000), []byte("v")} // the payload stores the field name only once
 		stream.Entries = append(stream.Entries, rdb.StreamEntry{ID: rdb.StreamID{Ms: i + 1}, Fields: fields})
 	}
 	x := commandtest.New(t, types.Table(), 2)
@@ -216,7 +222,7 @@ func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
 	follower := newFilledExecutor(t)
 	limits := command.Limits{Reply: 30_000, Growth: 250_000, Work: 1 << 20}
 	lines := []string{
-		"LRANGE list 0 -1", // too large, and a follower does not execute it
+		"LRANGE list 0 -1", // exceeds the reply limit, and is skipped by followers
 		"COPY string a", "COPY string b", "COPY string c", "SETBIT d 7 1",
 		"LPOP list 100", "LPOP list 100", "LPOP list 10",
 	}
@@ -272,7 +278,8 @@ func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
 		call := command.Call{Limits: command.Limits{Reply: 200_000}}
 		w := resp.Writer{Proto: 2}
 		allocated := allocatedBy(func() { call.Read(spec, args, &w, x, x.Now, 1) })
-		if string(w.Buf) != replyOf(command.ErrReplyLimit) || allocated > 1<<20 { // the reply would have 10 MB
+		// The full reply would be 10 MB.
+		if string(w.Buf) != replyOf(command.ErrReplyLimit) || allocated > 1<<20 {
 			t.Errorf("%.40s: %d bytes allocated for %.60q", line, allocated, w.Buf)
 		}
 	}
@@ -283,12 +290,13 @@ func TestApply_BuildsNoReplyWithoutASink(t *testing.T) {
 	x.Entry = command.AppendCall(command.Begin(nil), words("HGETEX hash FIELDS 5000"+strings.Repeat(" f", 5000)))
 	x.Entry = command.AppendCall(x.Entry, words("SRANDMEMBER set -50000"))
 	command.SetCount(x.Entry, 2)
-	if allocated := allocatedBy(func() { x.Apply(nil) }); allocated > 1<<20 { // the replies would have 20 MB
+	// The full replies would be 20 MB.
+	if allocated := allocatedBy(func() { x.Apply(nil) }); allocated > 1<<20 {
 		t.Errorf("%d bytes allocated", allocated)
 	}
 }
 
-// heapPeak is a command.Checkpoint that records the largest live heap.
+// heapPeak is a command.Checkpoint that records the peak size of the live heap.
 type heapPeak struct{ bytes uint64 }
 
 func (p *heapPeak) MayContinue(int) bool {

@@ -21,7 +21,8 @@ unless it is marked as applying to one *node* or to [the whole *cluster*](redis-
 
 `
 
-// writeReference writes docs/commands.md: every command with its arguments.
+// writeReference writes the contents of docs/commands.md, which lists every command with its
+// arguments.
 func writeReference(t *command.Table, out io.Writer) error {
 	var links []string
 	var groups strings.Builder
@@ -59,7 +60,7 @@ func writeCommand(b *strings.Builder, indent string, s *command.Spec) {
 	}
 }
 
-// usage returns the command line as a user types it.
+// usage returns the command's name and syntax, as a user would type them.
 func usage(s *command.Spec) string {
 	words := strings.ToUpper(strings.ReplaceAll(s.FullName(), "|", " "))
 	if len(s.Args) > 0 {

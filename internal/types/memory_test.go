@@ -18,7 +18,7 @@ func TestMemoryUsage_IsNearTheRealMemory(t *testing.T) {
 			fmt.Sscanf(x.Line("MEMORY USAGE k SAMPLES 0"), ":%d", &estimate)
 			return estimate, x.Data.Stats().Bytes
 		}
-		estimateBefore, realBefore := add(0, 1000) // excludes the memory of an empty table
+		estimateBefore, realBefore := add(0, 1000) // baseline that excludes the table's fixed overhead
 		estimate, real := add(1000, 10_000)
 		if ratio := float64(estimate-estimateBefore) / float64(real-realBefore); ratio < 0.85 || ratio > 1.15 {
 			t.Errorf("%s: the estimate is %.2f times the memory", form, ratio)

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// A sorted set with one 2,000-byte member is stored in packed form from cluster version 4 on, and
+// as a large collection before that. The test checks this for every way of creating the key.
 func TestSortedSet_IsPackedUpTo4KiBFromVersion4On(t *testing.T) {
 	member := strings.Repeat("m", 2000)
 	for _, version := range []clusterversion.Version{clusterversion.V3, clusterversion.V4} {

@@ -13,8 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// The diff of this file shows each change in how a command is treated. Its ACL categories decide the rights of
-// stored users. returns-data decides what a log entry with a function Do means.
+// traitsFile is a golden file that records how each command is treated, so that any change shows up
+// in review. Two kinds of change need particular care. ACL categories determine the permissions of
+// existing users, and the returns-data trait determines the meaning of log entries for commands
+// that have a Do function.
 const traitsFile = "testdata/traits.txt"
 
 func TestTraits_AreThoseOfTheGoldenFile(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// specs returns the commands and subcommands.
+// specs returns all commands and subcommands.
 func specs() (all []*command.Spec) {
 	for id := range types.Table().MaxID() + 1 {
 		all = append(all, types.Table().ByID(uint16(id)))
@@ -34,8 +34,9 @@ func tokensOf(args []syntax.Arg) (tokens []string) {
 	return tokens
 }
 
-// describeVersion lists the types, and the commands that can enter a log with their arity and options.
-// Reads are among them, because a transaction takes them into its entry.
+// describeVersion lists the types available at cluster version v, and the commands that can appear
+// in a log entry, with their arities and options. Reads are included because a transaction stores
+// its reads in its entry.
 func describeVersion(v clusterversion.Version) (lines []string) {
 	for kind := range store.Kinds {
 		if typ := types.Table().TypeOf(uint8(kind)); typ != nil && typ.Introduced <= v {
@@ -55,7 +56,8 @@ func describeVersion(v clusterversion.Version) (lines []string) {
 	return lines
 }
 
-// The file of a released version never changes. -update only writes that of a new release.
+// Each released cluster version has a golden file, which must never change. The -update flag only
+// creates the file for a new release.
 func TestVersions_EveryCommandAndOptionHasTheVersionThatIntroducedIt(t *testing.T) {
 	for v := clusterversion.V1; v <= clusterversion.Released; v++ {
 		path := fmt.Sprintf("testdata/version%d.txt", v)
@@ -82,11 +84,14 @@ func TestVersions_EveryCommandAndOptionHasTheVersionThatIntroducedIt(t *testing.
 	}
 }
 
-// newOptionExamples has a valid request for each entry of a Spec.NewOptions.
+// newOptionExamples holds a valid request for every option that is listed in a Spec.NewOptions.
 var newOptionExamples = map[string]string{
 	"json.merge FORMAT": "JSON.MERGE k $ 1 FORMAT JSON",
 }
 
+// Before the cluster version that introduced it, an option must be rejected in requests. It must
+// also not be recognized when an older log entry is applied, because that would change the meaning
+// of the entry.
 func TestVersions_NewOptionIsRefusedAndIsNoOptionInOlderEntries(t *testing.T) {
 	for _, s := range specs() {
 		for token, introduced := range s.NewOptions {
@@ -100,7 +105,7 @@ func TestVersions_NewOptionIsRefusedAndIsNoOptionInOlderEntries(t *testing.T) {
 				t.Errorf("before version %d, %s gets %v, want a refusal of the option", introduced, example, err)
 			}
 			if s.Do == nil || s.Kind != command.KindWrite {
-				continue // Executor puts only the arguments of such a write into an entry
+				continue // Executor logs the raw arguments only for writes with Do
 			}
 			x := commandtest.New(t, types.Table(), 2)
 			x.Version = introduced - 1

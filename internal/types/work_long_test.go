@@ -23,7 +23,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// largeValues returns a large value of each type. Their keys begin with "original:".
+// largeValues returns an Executor that holds a large value of each type, along with the key names.
+// Each value is stored under its name with the prefix "original:".
 func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
 	x = commandtest.New(t, types.Table(), 2)
 	do := func(format string, args ...any) {
@@ -69,7 +70,8 @@ func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
 	return x, keys
 }
 
-// workRequests returns the requests of testdata/work.txt.
+// workRequests parses the requests in testdata/work.txt. Text in angle brackets is repeated 20,000
+// times, with % replaced by a counter.
 func workRequests(t *testing.T, x *commandtest.Executor) (all [][][]byte) {
 	text, err := os.ReadFile("testdata/work.txt")
 	if err != nil {
@@ -98,7 +100,8 @@ func workRequests(t *testing.T, x *commandtest.Executor) (all [][][]byte) {
 	return all
 }
 
-// threadTime is the CPU time of the calling thread. Other programs on the machine hardly change it.
+// threadTime returns the CPU time used by the calling thread. Unlike wall time, it is barely
+// affected by other processes.
 func threadTime() time.Duration {
 	var now unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now); err != nil {
@@ -107,10 +110,10 @@ func threadTime() time.Duration {
 	return time.Duration(now.Nano())
 }
 
-// cost is what one command has used. It implements command.Checkpoint.
+// cost records the time and work that one command used. It implements command.Checkpoint.
 type cost struct {
 	began, total time.Duration
-	unnoticed    time.Duration // before the first checkpoint
+	unnoticed    time.Duration // time before the first checkpoint
 	work         int
 	reply        []byte
 }
@@ -120,6 +123,8 @@ func (c *cost) MayContinue(int) bool {
 	return true
 }
 
+// measure runs one command on fresh copies of the keys that it names, with garbage collection
+// disabled, and returns its cost.
 func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args [][]byte) (c cost) {
 	x.Line("DEL new number")
 	for _, key := range keys {
@@ -146,7 +151,7 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 		x.Index++
 		call.Write(spec, args, &x.W, x, x.Now, command.MaxValueBytes, x.Index)
 		used = call.Used()
-	default: // an op of the log, which copies at most one value
+	default: // a log op, which copies at most one value
 		x.Run(args)
 		used.Work = x.Data.ValueBytes(append([]byte("original:"), args[1]...)) / command.BytesPerStep
 	}
@@ -157,21 +162,28 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 	return c
 }
 
-// Both work-limit and the engine's treatment of slow commands depend on the work that commands count. The
-// unit of time is a step of SINTERCARD, measured besides each command, so the machine's speed does not count.
+// Commands count their own work in steps, and both work-limit and the engine's handling of slow
+// commands rely on that count. This test checks that every command's CPU time is bounded by the
+// steps it counts, and that a read reaches its first checkpoint soon enough.
+//
+// To be independent of the machine's speed, time is expressed in units of one SINTERCARD step,
+// which is measured again alongside each command.
 func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 	const (
-		factor        = 32 // by which a step may be slower than that unit, which is one of the fastest
-		samples       = 5  // noise only adds time, so the fastest one counts
+		// A step may take this many units, since SINTERCARD's steps are among the fastest.
+		factor = 32
+		// Noise can only add time, so the test uses the fastest sample.
+		samples       = 5
 		freeSteps     = 1000
-		argumentSteps = 4 // the size of a request has separate limits
+		argumentSteps = 4 // request size is limited separately
 	)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	x, keys := largeValues(t)
 	table := types.Table()
-	// The first is always refused, and the front end turns the second into VEGA MOVE. The last two
-	// copy only what their requests have brought, in a form that no line of text can have.
+	// These commands are exempt. OBJECT FREQ is always rejected, and the front end rewrites MOVE as
+	// VEGA MOVE. The last two only copy the data in their own request, which has a binary form that
+	// cannot be written in a text file.
 	tested := map[string]bool{"object|freq": true, "move": true, "vega|stage": true, "vega|install": true}
 	for _, args := range workRequests(t, x) {
 		name := fmt.Sprintf("%.30q", args[:min(len(args), 7)])
@@ -194,7 +206,7 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 			c = measure(x, keys, spec, args)
 			ratio = min(ratio, float64(c.total)/unit/float64(given+c.work))
 			if spec.Kind == command.KindWrite {
-				c.unnoticed = 0 // nothing can stop it
+				c.unnoticed = 0 // writes cannot be interrupted
 			}
 			before := given + command.CheckpointSteps + command.StepsOf(len(c.reply))
 			ratioUnnoticed = min(ratioUnnoticed, float64(c.unnoticed)/unit/float64(before))

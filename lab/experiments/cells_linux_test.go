@@ -13,10 +13,11 @@ import (
 
 var seeds = flag.Int("seeds", 1, "run each cell with this many seeds, from its own on")
 
-// Every cell of every table is run; in the quick form, one of each row.
-// Its sentences, cards and finding must agree with the run. Each change
-// of the product changes the run of a seed, so a finding must not depend on the seed:
-// try a new experiment with -tags long -seeds 50.
+// This test runs the cells of every experiment, and checks that the sentences, node cards and
+// finding agree with the run. Without the long build tag, it runs only one cell per row.
+//
+// Any change to VegaDB changes the run that a seed produces, so a finding must hold for every seed.
+// Try a new experiment with -tags long -seeds 50.
 func TestCells_EveryCellEndsAsItsTextSays(t *testing.T) {
 	var runner labtest.Runner
 	defer runner.Remove()

@@ -1,16 +1,19 @@
-// Package experiments contains the laboratory's thirteen experiments as data: their texts, and the
-// runs for the simulator.
+// Package experiments defines the laboratory's thirteen experiments as data: the texts that the
+// reader sees, and the runs that the simulator executes.
 //
-// All have the same form. A person has a small goal. The reader predicts the outcome, watches the
-// run and reads the verdict. Then the reader changes one thing at a time: each cell of a table is
-// another run with the same seed. [Experiment.Order] returns the run of a cell, and [Finding]
-// contains the text for its result. The tests execute all cells. They compare each sentence of
-// the story (sentences_test.go) and the claims of each finding (findings_test.go) with the run's
-// cards, arrows and answers.
+// All experiments follow the same pattern. A person tries to do something simple, such as saving a
+// note. The reader predicts the outcome, watches the run and reads the verdict. The reader then
+// explores a table of variations, in which each cell is another run with the same seed and one
+// changed setting. [Experiment.Order] returns the run for a cell, and a [Finding] describes its
+// result.
 //
-// [Recorded] contains the first run of each experiment, for the page and for lab/lessons. Run
-// `go -C test/browser run ./learn` after a change of an experiment or of the narrator's sentences.
+// The tests run every cell. They check each sentence of the story (sentences_test.go) and each
+// claim in a finding (findings_test.go) against the node cards, arrows and replies of the run.
 //
-// The texts are for beginners. Sentences are short, and a technical term follows its explanation.
-// They are Markdown, as in package lab.
+// [Recorded] returns a recording of each experiment's first run, which both the web page and
+// lab/lessons use. After you change an experiment or the narrator's sentences, regenerate the
+// recordings with `go -C test/browser run ./learn`.
+//
+// The texts are written for beginners, so keep sentences short and explain each technical term when
+// you introduce it. They use the same subset of Markdown as package lab.
 package experiments

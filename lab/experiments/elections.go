@@ -5,8 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// notes are what both experiments with elections have Ana do: one note after the other, so that it
-// shows when nobody serves her.
+// notes returns the order that both election experiments share. Ana writes one note after another,
+// so any period in which the cluster cannot serve her shows up as a long wait.
 func notes() lab.Order {
 	return lab.Order{
 		Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "notes", Nothing: "0", Measure: "wait",

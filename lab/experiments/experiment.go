@@ -8,57 +8,61 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// Experiment is one of the thirteen experiments.
+// Experiment describes one experiment: a question for the reader, and a table of runs that explore
+// it.
 type Experiment struct {
 	Number   int      `json:"number"`
-	Topic    string   `json:"topic"` // technical term
-	Title    string   `json:"title"` // a question
-	Hello    string   `json:"hello"` // explanation below the empty diagram
+	Topic    string   `json:"topic"` // the technical name of the subject
+	Title    string   `json:"title"` // usually a question
+	Hello    string   `json:"hello"` // shown below the diagram before the run starts
 	Intro    string   `json:"intro"`
-	Suppose  string   `json:"suppose"`  // how the first run differs from VegaDB's defaults; "": not at all
-	Question string   `json:"question"` // the reader predicts the answer
+	Suppose  string   `json:"suppose"`  // how the first run departs from the defaults, if it does
+	Question string   `json:"question"` // what the reader is asked to predict
 	Options  []string `json:"options"`
-	Answer   string   `json:"answer"` // the right option
+	Answer   string   `json:"answer"` // the correct option
 
-	Corner   string      `json:"corner"` // heading of the rows
+	Corner   string      `json:"corner"` // table heading above the row labels
 	Rows     []string    `json:"rows"`
-	Tags     []Tag       `json:"tags"` // one for each row; nil if the rows are not about VegaDB's behaviour
+	Tags     []Tag       `json:"tags"` // one per row; nil if the rows are not about VegaDB's behavior
 	Cols     []string    `json:"cols"`
 	Findings [][]Finding `json:"findings"`
-	Moral    string      `json:"moral"` // shown when the table is complete
+	Moral    string      `json:"moral"` // shown once the reader has run every cell
 
-	Code []Source `json:"code"` // functions of the product
+	Code []Source `json:"code"` // related functions in VegaDB
 	Read []Link   `json:"read"` // documentation and papers
 
-	// Run is the common part of all runs. Turn changes it for one cell of the table.
+	// Run holds the settings that all cells share. Turn adjusts a copy of Run for one cell of the
+	// table.
 	Run  lab.Order                        `json:"-"`
 	Turn func(o *lab.Order, row, col int) `json:"-"`
 
-	Slug string `json:"slug"` // name of its page in lab/lessons
+	Slug string `json:"slug"` // base name of the experiment's page in lab/lessons
 }
 
-// Tag relates a row of the table to the product.
+// Tag describes how a table row relates to VegaDB's actual behavior.
 type Tag string
 
-// The tags of rows.
+// The possible row tags.
 const (
 	Product  Tag = "VegaDB's default"
 	Choice   Tag = "an option"
-	Unsafe   Tag = "safeguard off" // the run has a known bug: see package mutant
+	Unsafe   Tag = "safeguard off" // the run enables a known bug from package mutant
 	Textbook Tag = "not VegaDB"
 )
 
-// Finding is the content of a table cell after its run.
+// Finding is the text that a table cell shows once it has been run, along with the result that the
+// text assumes.
 type Finding struct {
 	Found string `json:"found"` // expected lab.Story.Found; see Fits
 	Legal bool   `json:"legal"` // expected lab.Verdict.Legal
-	Note  string `json:"note"`  // below the value
-	Tone  string `json:"tone"`  // good, odd (allowed but surprising), bad
+	Note  string `json:"note"`  // short label below the value
+	Tone  string `json:"tone"`  // "good", "odd" (allowed but surprising) or "bad"
 	Title string `json:"title"`
 	Text  string `json:"text"`
 }
 
-// Fits reports whether a run found the expected value. "under 100" accepts 1 to 99.
+// Fits reports whether found is the expected result. An expectation of the form "under 100" matches
+// any number from 1 to 99.
 func (f *Finding) Fits(found string) bool {
 	under, is := strings.CutPrefix(f.Found, "under ")
 	if !is {
@@ -69,27 +73,28 @@ func (f *Finding) Fits(found string) bool {
 	return n > 0 && n < limit
 }
 
-// Source is a function of the product.
+// Source points to a function in VegaDB's source code, and describes what it does.
 type Source struct {
 	File string `json:"file"`
 	Func string `json:"func"`
 	Does string `json:"does"`
 }
 
-// Link is a link to a file of this repository or to a URL.
+// Link refers to a file in this repository or to a URL.
 type Link struct {
 	Text string `json:"text"`
 	To   string `json:"to"`
 }
 
-// Order returns the run for a cell.
+// Order returns the order that runs the given table cell.
 func (e *Experiment) Order(row, col int) *lab.Order {
-	o := &All()[e.Number-1].Run // a fresh copy, which Turn may change
+	o := &All()[e.Number-1].Run // a fresh copy, which Turn may modify
 	e.Turn(o, row, col)
 	return o
 }
 
-// MarshalJSON adds the orders of all cells and the exercises, for the page.
+// MarshalJSON encodes the experiment for the web page, including its exercises and the order for
+// every cell.
 func (e *Experiment) MarshalJSON() ([]byte, error) {
 	type plain Experiment
 	orders := make([][]*lab.Order, len(e.Rows))

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// root is the module's directory.
+// root is the path to the module root.
 const root = "../.."
 
-// The functions, pages and mutants that an experiment names must exist.
+// Every function, page and mutant that an experiment refers to must exist.
 func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 	has := func(pattern, text string) bool {
 		files, _ := filepath.Glob(filepath.Join(root, pattern))
@@ -47,7 +47,8 @@ func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 	}
 }
 
-// A reader must know what the first run assumes, and which row is the product.
+// Readers must be able to tell which row shows VegaDB's default behavior, and what the first run
+// assumes if it departs from that.
 func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 	for _, e := range All() {
 		if !slices.Contains(e.Options, e.Answer) {
@@ -73,8 +74,9 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 	}
 }
 
-// The browser plays the recording, so lab/lessons describes the same run. A change of the product does
-// not fail this test; a change of an experiment does, until `go -C test/browser run ./learn` has run.
+// The browser plays the recording, so the pages in lab/lessons must describe that same run.
+// Changing VegaDB does not break this test. Changing an experiment does, until you run `go -C
+// test/browser run ./learn`.
 func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 	recorded := Recorded()
 	for _, e := range All() {

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// claims maps words of an experiment's findings to the fact that they state. A claim is checked in
-// each cell whose title or text has its words.
+// claims maps a phrase from an experiment's findings to a function that checks what the phrase
+// asserts. A claim is checked in every cell whose title or text contains the phrase.
 type claims map[string]func(r run) bool
 
 const (
@@ -31,19 +31,19 @@ func even(r run) bool {
 	return slices.Max(shares)-slices.Min(shares) <= 1
 }
 
-// leads reports whether a node is the only leader for a whole period.
+// leads reports whether node is the only leader throughout p.
 func (r run) leads(node int, p period) bool {
 	return r.leader(p.from) == node && !slices.ContainsFunc(r.States, func(s lab.State) bool {
 		return p.has(s.At) && (s.Role == "leader") != (s.Node == node)
 	})
 }
 
-// onDisks returns how many disks had Ana's note when she got her answer.
+// onDisks returns how many disks had Ana's note when she received her reply.
 func onDisks(r run) int {
 	return len(r.marks(anyone, "disk", until(r.marks(ana, "reply", always)[0].At)))
 }
 
-// gone reports whether no card shows Ana's note at the end.
+// gone reports whether Ana's note is missing from every node's card at the end of the run.
 func gone(r run) bool {
 	return !slices.ContainsFunc([]int{1, 2, 3}, func(node int) bool { return r.card(node, end).Value == "milk" })
 }
@@ -52,7 +52,7 @@ func asksNode2InVain(r run) bool {
 	return r.sent(anyone, 2, "status?", always) && !r.arrived(2, anyone, "home", since(400)) && afterTimeout(r)
 }
 
-// findings has the claims of each experiment.
+// findings holds the claims for each experiment, keyed by experiment number.
 var findings = map[int]claims{
 	1: {
 		"two of three nodes had the note on disk": func(r run) bool { return onDisks(r) >= 2 },
@@ -217,7 +217,8 @@ var findings = map[int]claims{
 	},
 }
 
-// answers derives the right guess from the first run, where it is not simply Story.Found.
+// answers derives the correct option from the first run, for the experiments in which it is not
+// simply Story.Found.
 var answers = map[int]func(r run) string{
 	1:  noteIsThere,
 	3:  noteIsThere,
@@ -238,7 +239,7 @@ func choose(first bool, a, b string) string {
 	return b
 }
 
-// claimsOf returns the words of the claims that a finding makes.
+// claimsOf returns the phrases of all claims that appear in f.
 func claimsOf(e *Experiment, f Finding) (made []string) {
 	for words := range findings[e.Number] {
 		if strings.Contains(f.Title+" "+f.Text, words) {
@@ -248,9 +249,10 @@ func claimsOf(e *Experiment, f Finding) (made []string) {
 	return made
 }
 
-// checkCell compares everything that the page says in a cell with the cell's run.
+// checkCell verifies everything that the page says about a table cell against that cell's run.
 func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
-	const least, most = 4, 22 // a readable number of sentences; a second election adds some
+	// A story should be short enough to read. The upper bound allows for a second election.
+	const least, most = 4, 22
 	want := e.Findings[row][col]
 	if !want.Fits(r.Found) || r.Verdict.Legal != want.Legal || len(r.Steps) < least || len(r.Steps) > most {
 		t.Errorf("%q, %+v in %d sentences; the text is for %q, legal: %v in %d to %d",
@@ -278,7 +280,8 @@ func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 	}
 }
 
-// Editing a text must not silently disable its check.
+// Claims are matched by phrase, so rewording a finding could silently disable its check. This test
+// requires every finding to match a claim, and every claim to match a finding.
 func TestFindings_EachHasAClaimAndEachClaimIsMade(t *testing.T) {
 	for _, e := range All() {
 		var made []string

@@ -1,13 +1,13 @@
 package experiments
 
-// Paper contains the background and the exercises of an experiment.
+// Paper contains an experiment's background reading and exercises.
 type Paper struct {
-	Behind  []string `json:"behind"`            // paragraphs: the answer behind the question
-	Mutants []string `json:"mutants,omitempty"` // known bugs for the reader to try: patches in sim/mutants
-	Puzzles []string `json:"puzzles"`           // for free play, or for paper and pencil
+	Behind  []string `json:"behind"`            // paragraphs that explain the outcome
+	Mutants []string `json:"mutants,omitempty"` // known bugs to try, named after patches in sim/mutants
+	Puzzles []string `json:"puzzles"`           // exercises for free play, or for pencil and paper
 }
 
-// papers are in the order of the experiments.
+// papers holds the Paper for each experiment, in the same order as All.
 var papers = []Paper{
 	{
 		Behind: []string{
@@ -219,5 +219,5 @@ var papers = []Paper{
 	},
 }
 
-// Paper returns the background and the exercises.
+// Paper returns the experiment's background reading and exercises.
 func (e *Experiment) Paper() Paper { return papers[e.Number-1] }

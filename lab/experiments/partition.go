@@ -31,7 +31,8 @@ func partition() *Experiment {
 			},
 			Scenario: &world.Scenario{EndMs: 3400, Faults: []world.ScheduledFault{
 				{AtMs: 100, What: "isolate", Node: "1"},
-				// or else it is luck whether node 1 stops leading before the others have a leader
+				// Without this pause, it would be a matter of luck whether node 1 steps down before
+				// the others elect a new leader.
 				{AtMs: 160, ForMs: 2320, What: "pause", Node: "1"},
 			}},
 		},
@@ -40,7 +41,7 @@ func partition() *Experiment {
 			o.Scenario.Clients = [][]world.Step{
 				{{AtMs: 20, Do: "put", Key: "price", Value: "10"}, {AtMs: 2400, Do: "put", Key: "price", Value: "12"}},
 				{
-					{AtMs: 70, Do: "get", Key: "price", Level: history.Lease}, // the leader gets its lease
+					{AtMs: 70, Do: "get", Key: "price", Level: history.Lease}, // acquires the lease
 					{
 						AtMs:  []int64{2500, 150}[col],
 						Do:    "get",

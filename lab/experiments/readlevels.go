@@ -41,13 +41,13 @@ func readLevels() *Experiment {
 		Turn: func(o *lab.Order, row, col int) {
 			home := world.Step{AtMs: 20, Do: "put", Key: "status", Value: "home"}
 			away := world.Step{AtMs: 200, Do: "put", Key: "status", Value: "away"}
-			early := world.Step{AtMs: 60, Do: "get", Key: "status"} // Ben has seen "home"
+			early := world.Step{AtMs: 60, Do: "get", Key: "status"} // ensures that Ben has seen "home"
 			read := world.Step{AtMs: 400, Do: "get", Key: "status", Node: "2", AgeMs: 200,
 				Level: []history.Level{
 					history.Local, history.Bounded, history.Session, history.Lease, history.Linearizable,
 				}[row]}
 			if read.Level == history.Lease {
-				early.Level = history.Lease // the leader renews its lease only while it is used
+				early.Level = history.Lease // The leader renews its lease only while the lease is in use.
 			}
 			o.Scenario.Clients = [][]world.Step{{home, away}, {early, read}}
 			if col == 1 {

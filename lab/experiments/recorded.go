@@ -9,21 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// Recordings contains the first run of each experiment, by Experiment.Slug.
+// Recordings holds the first run of each experiment, keyed by Experiment.Slug.
 type Recordings map[string]Recording
 
-// Recording is a run of the simulator that the page can play before it has loaded the simulator.
+// Recording is a saved run, which the web page can play before the simulator has loaded.
 type Recording struct {
 	Order *lab.Order `json:"order"`
-	Story *lab.Story `json:"story"` // abridged
+	Story *lab.Story `json:"story"` // without minor arrows and marks
 }
 
 //go:embed recorded.json
 var recorded []byte
 
-// Recorded returns the runs that `go -C test/browser run ./learn` has recorded.
-// After a change of the product, the
-// simulator may bring other details, such as the winner of an election, but the same outcome.
+// Recorded returns the runs that `go -C test/browser run ./learn` recorded. If VegaDB has changed
+// since then, a live run may differ in details, such as the winner of an election, but it has the
+// same outcome.
 func Recorded() (all Recordings) {
 	if err := json.Unmarshal(recorded, &all); err != nil {
 		panic(err)
@@ -34,7 +34,8 @@ func Recorded() (all Recordings) {
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// Page returns the experiment's page for lab/lessons, which tells the first run.
+// Page renders the experiment's Markdown page for lab/lessons. The page narrates first, the story
+// of the experiment's first run.
 func (e *Experiment) Page(first *lab.Story) (string, error) {
 	t, err := template.New("page").Parse(pageTemplate)
 	if err != nil {

@@ -9,22 +9,25 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// run answers questions about the facts of a story: its cards, arrows, marks and answers. It never
-// looks at the sentences, because the tests compare those with the facts.
+// run provides queries over the facts in a story: its node cards, arrows, marks and operation
+// outcomes. It never looks at the sentences, because the tests check the sentences against these
+// facts.
 type run struct {
 	*lab.Story
 	order *lab.Order
 }
 
 const (
-	instant = .002 // ms; a story moves events by less than this to give them an order
+	// instant is a tolerance in milliseconds. A story shifts simultaneous events by less than this
+	// to put them in order.
+	instant = .002
 	end     = math.MaxFloat64
 	anyone  = 0
 	ana     = world.FirstClient
 	ben     = ana + 1
 )
 
-// period is a time in ms, with both ends.
+// period is a time interval in milliseconds. Both ends are inclusive.
 type period struct{ from, to float64 }
 
 var always = period{0, end}
@@ -35,7 +38,7 @@ func since(at float64) period  { return period{at - instant, end} }
 
 func (p period) has(at float64) bool { return p.from <= at && at <= p.to }
 
-// place returns the lane of a node's number or of a person's name.
+// place returns the diagram lane for a node number or a person's name.
 func (r run) place(name string) int {
 	if i := slices.Index(r.People, name); i >= 0 {
 		return ana + i
@@ -48,7 +51,7 @@ func number(text string) int {
 	return n
 }
 
-// card returns the state of a node at a time.
+// card returns the state that a node's card shows at the given time.
 func (r run) card(node int, at float64) (card lab.State) {
 	for _, s := range r.States {
 		if s.Node == node && (card.Node == 0 || s.At <= at+instant) {
@@ -58,7 +61,7 @@ func (r run) card(node int, at float64) (card lab.State) {
 	return card
 }
 
-// leader returns the node that leads in the newest term at a time; 0: none.
+// leader returns the leader with the highest term at the given time, or 0 if there is no leader.
 func (r run) leader(at float64) int {
 	var best lab.State
 	for node := 1; node <= r.Nodes; node++ {
@@ -69,7 +72,8 @@ func (r run) leader(at float64) int {
 	return best.Node
 }
 
-// arrows returns the messages with a text that left in a period. "" is any text.
+// arrows returns the messages with the given text that were sent during p. An empty text matches
+// any message.
 func (r run) arrows(from, to int, text string, p period) []*lab.Arrow {
 	return slices.DeleteFunc(slices.Clone(r.Arrows), func(a *lab.Arrow) bool {
 		return (from != anyone && a.From != from) || (to != anyone && a.To != to) ||
@@ -89,7 +93,7 @@ func (r run) lost(from, to int, text string, p period) bool {
 	return slices.ContainsFunc(r.arrows(from, to, text, p), func(a *lab.Arrow) bool { return a.Lost })
 }
 
-// marks returns the marks of a kind in a period.
+// marks returns the marks of the given kind that were placed during p.
 func (r run) marks(place int, kind string, p period) []lab.Mark {
 	return slices.DeleteFunc(slices.Clone(r.Marks), func(m lab.Mark) bool {
 		return (place != anyone && m.Place != place) || m.Kind != kind || !p.has(m.At)
@@ -98,7 +102,7 @@ func (r run) marks(place int, kind string, p period) []lab.Mark {
 
 func (r run) marked(place int, kind string, p period) bool { return len(r.marks(place, kind, p)) > 0 }
 
-// told reports whether a person's card gets a result at a time.
+// told reports whether the person received the given result at the given time.
 func (r run) told(person int, text string, at float64) bool {
 	return slices.ContainsFunc(append(r.marks(person, "reply", around(at)), r.marks(person, "odd", around(at))...),
 		func(m lab.Mark) bool { return m.Text == text })
@@ -114,7 +118,7 @@ func (r run) lastRead() (read lab.Answer) {
 	return read
 }
 
-// answered reports whether a person's operation had an outcome.
+// answered reports whether one of the person's operations of kind do had the given outcome.
 func (r run) answered(who, do, value string) bool {
 	return slices.ContainsFunc(r.Answers, func(a lab.Answer) bool {
 		return a.Who == who && a.Do == do && a.Value == value
@@ -128,12 +132,13 @@ func (r run) longestMs() (ms float64) {
 	return ms
 }
 
-// logs reports whether the card of a node shows an entry at a time.
+// logs reports whether a node's card shows a log entry with the given text at the given time.
 func (r run) logs(node int, text string, at float64) bool {
 	return slices.ContainsFunc(r.card(node, at).Log, func(c lab.Cell) bool { return c.Text == text })
 }
 
-// shares returns the numbers of partitions on the cards of the first nodes.
+// shares returns how many partitions each node holds at the given time, for the nodes numbered 1
+// through nodes.
 func (r run) shares(nodes int, at float64) (shares []int) {
 	for node := 1; node <= nodes; node++ {
 		shares = append(shares, number(r.card(node, at).Value))

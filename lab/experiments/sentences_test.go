@@ -12,21 +12,22 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// said is a sentence of a story, with the groups that a pattern has found in it.
+// said is one sentence of a story, together with the groups that a pattern captured in it.
 type said struct {
 	run
 	at     float64
 	groups []string
 }
 
-// who returns the lane that a group names.
+// who returns the lane of the node or person named by the given capture group.
 func (s said) who(group int) int     { return s.place(s.groups[group]) }
 func (s said) now() period           { return around(s.at) }
 func (s said) node() lab.State       { return s.card(s.who(1), s.at) }
 func (s said) nodeBefore() lab.State { return s.card(s.who(1), s.at-2*instant) }
 func (s said) term(group int) uint64 { return uint64(number(s.groups[group])) }
 
-// waited reports whether an answer took a number of seconds or ms, rounded as in the sentence.
+// waited reports whether ms matches the duration that a sentence quotes as figure and unit,
+// allowing for rounding.
 func (s said) waited(ms float64, figure, unit string) bool {
 	n, _ := strconv.ParseFloat(figure, 64)
 	if unit == "ms" {
@@ -51,11 +52,11 @@ func ends(what string) func(said) bool {
 	}
 }
 
-// explains is for a sentence that states nothing about the run.
+// explains is the check for a purely explanatory sentence, which asserts nothing about the run.
 func explains(said) bool { return true }
 
-// meanings has the fact behind each sentence of the experiments' stories. The patterns match whole
-// sentences without Markdown.
+// meanings maps each sentence that can appear in an experiment's story to a function that checks it
+// against the run. A pattern must match a whole sentence, with Markdown removed.
 var meanings = map[string]func(s said) bool{
 	// Faults.
 	`The power of node (\d) fails`: func(s said) bool { return begins("power")(s) && s.node().Role == "down" },
@@ -226,7 +227,7 @@ var meanings = map[string]func(s said) bool{
 		return (s.card(node, s.at).Value != s.card(node, 0).Value) == (s.groups[1] == "commit")
 	},
 
-	// Members.
+	// Membership changes.
 	`The operator removes node (3) from the cluster`: func(s said) bool { return s.node().Role != "spare" },
 	`The new node becomes a learner: .*`:             func(s said) bool { return !s.marked(4, "leads", until(s.at)) },
 	`(From one moment to the next, nodes 1, 2 and 4 decide, .*|The change starts)`: func(s said) bool {
@@ -234,7 +235,7 @@ var meanings = map[string]func(s said) bool{
 	},
 	`From now on nodes 1, 2 and 4 decide`: func(s said) bool { return s.marked(3, "odd", until(s.at)) },
 
-	// Starts and snapshots.
+	// Restarts and snapshots.
 	`Node (\d) starts(?: again|, too)`: func(s said) bool {
 		return s.marked(s.who(1), "start", period{s.at - 100, s.at + 100})
 	},
@@ -290,7 +291,7 @@ var meanings = map[string]func(s said) bool{
 	},
 	`Done: (\d+) of 12 partitions moved`: func(s said) bool { return len(s.Arrows) == number(s.groups[1]) },
 
-	// These continue a sentence that is checked above.
+	// These sentences only elaborate on a sentence that is checked above.
 	`Clients still reach it|Meanwhile one bit .*|Her app stands still .*|0.4 seconds of silence`:         explains,
 	`Was the request lost, or the answer\?|It refuses to answer|There is no answer|It stops leading: .*`: explains,
 	`Until it is complete, .*|The change is complete|Its message: .*|Its memory is empty`:                explains,
@@ -298,7 +299,7 @@ var meanings = map[string]func(s said) bool{
 	`VegaDB starts with a ring .*|Now one more node takes turns, .*`:                                     explains,
 }
 
-// accountNode has the leader of each account's partition.
+// accountNode maps each account to the node that leads its partition.
 var accountNode = map[string]int{"savings": 2, "checking": 3}
 
 func (r run) locked(node int, at float64) bool {
@@ -313,7 +314,7 @@ func wasTold(s said) bool { return s.told(s.who(1), s.groups[2], s.at) }
 
 func (s said) stepsDown() bool { return s.nodeBefore().Role == "leader" && s.node().Role != "leader" }
 
-// written reports whether a client writes a value in the scenario.
+// written reports whether any client in the scenario writes value.
 func (r run) written(value string) bool {
 	for _, st := range slices.Concat(r.order.Scenario.Clients...) {
 		if st.Value == value {
@@ -323,7 +324,8 @@ func (r run) written(value string) bool {
 	return false
 }
 
-// clockwise returns the node of the point after a partition, among the first nodes.
+// clockwise returns the node that owns the first point after the partition on the ring. It
+// considers only the nodes numbered 1 through nodes.
 func (r run) clockwise(partition, nodes int) (node int) {
 	nearest := 1.
 	for _, p := range r.Ring.Points {
@@ -345,14 +347,14 @@ var patterns = func() map[string]*regexp.Regexp {
 
 var sentenceEnd = regexp.MustCompile(`(\?) |\.(?: |$)`)
 
-// sentences splits a text, and removes its Markdown and its full stops.
+// sentences splits text into sentences, and strips Markdown and final periods.
 func sentences(text string) []string {
 	text = strings.NewReplacer("**", "", "`", "").Replace(text)
 	return strings.Split(strings.TrimSpace(sentenceEnd.ReplaceAllString(text, "$1\n")), "\n")
 }
 
-// checkSentences compares each sentence with the facts. A sentence without a meaning is an error,
-// so that a new one gets its check.
+// checkSentences verifies each sentence of the story against the run. A sentence that matches no
+// pattern in meanings is an error, which forces every new sentence to come with a check.
 func checkSentences(t *testing.T, r run) {
 	for _, step := range r.Steps {
 		for _, text := range sentences(step.Text) {
@@ -371,7 +373,7 @@ func checkSentences(t *testing.T, r run) {
 	}
 }
 
-// checkPicture looks for cards and arrows that contradict each other.
+// checkPicture checks that the node cards and the arrows do not contradict each other.
 func checkPicture(t *testing.T, r run) {
 	for _, a := range r.arrows(anyone, anyone, "still leader?", always) {
 		if r.card(a.From, a.Left).Role != "leader" {
@@ -379,7 +381,8 @@ func checkPicture(t *testing.T, r run) {
 		}
 	}
 	for _, c := range r.States {
-		// A new node gets its values without their entries.
+		// Runs with spare nodes are exempt, because a new node receives its values without their
+		// log entries.
 		if r.Ring == nil && r.order.Spares == 0 && c.About == "" && c.Value != r.order.Nothing && len(c.Log) == 0 && c.Snapshot == 0 {
 			t.Errorf("at %.3f ms, node %d shows %q above an empty log", c.At, c.Node, c.Value)
 		}

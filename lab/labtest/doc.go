@@ -1,5 +1,5 @@
-// Package labtest executes orders of package lab in tests, without a browser. Each run is a
-// process. It needs Linux, as seeded.Build does.
+// Package labtest lets tests execute laboratory orders (see package lab) without a browser. Each
+// run takes place in its own process. Like seeded.Build, the package requires Linux.
 //
 //	var runner labtest.Runner
 //	func TestMain(m *testing.M) { defer runner.Remove(); m.Run() }

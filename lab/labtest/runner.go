@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
-// Runner is the laboratory's simulator. The first run builds it.
+// Runner executes orders with the laboratory's simulator, which it builds on first use. The zero
+// value is ready to use.
 type Runner struct {
 	once sync.Once
 	dir  string
@@ -30,7 +31,7 @@ func (r *Runner) build() {
 	}
 }
 
-// Run executes an order. An error ends the test.
+// Run executes an order and returns its story. It fails the test on any error.
 func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
 	t.Helper()
 	r.once.Do(r.build)
@@ -57,5 +58,5 @@ func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
 	return story
 }
 
-// Remove removes the program.
+// Remove deletes the simulator binary.
 func (r *Runner) Remove() { os.RemoveAll(r.dir) }

@@ -1,4 +1,5 @@
-// Command lab is VegaDB's laboratory: thirteen experiments with a simulated cluster, in the browser.
+// Command lab serves VegaDB's laboratory, a set of thirteen experiments that run a simulated
+// cluster in the browser.
 package main
 
 import (
@@ -60,7 +61,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return serve(ctx, l, where, out)
 }
 
-// serve serves the page immediately, and the simulator as soon as it is built.
+// serve starts serving the page immediately, and builds the simulator while it does. Requests for
+// the simulator wait until the build is complete.
 func serve(ctx context.Context, l net.Listener, dir string, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

@@ -1,11 +1,12 @@
-// Package site builds the laboratory's web page, and serves it on this computer.
+// Package site builds the laboratory's website and serves it locally.
 //
 //	err := site.Write(ctx, "dist/lab", os.Stderr)
 //
-// The result is a directory of static files for any web server. The folder page contains the page
-// itself: plain JavaScript modules that need no build. The Go toolchain builds the rest from the
-// source code: the simulator as WebAssembly, and the experiments.
+// The result is a directory of static files that any web server can host. The page itself is in the
+// page directory, and consists of plain JavaScript modules with no build step. The rest is
+// generated from the Go source: the simulator, compiled to WebAssembly, and the experiments.
 //
-// Each experiment comes with a recording of its first run, so the first verdict does not wait for
-// the simulator. The page loads the simulator meanwhile, and shows a progress bar.
+// Each experiment includes a recording of its first run, so the reader reaches the first verdict
+// without waiting for the simulator. The page loads the simulator in the background and shows a
+// progress bar.
 package site

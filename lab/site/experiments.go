@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/lab/experiments"
 )
 
-// entry is an experiment in the list of the home page.
+// entry describes an experiment in the list on the home page.
 type entry struct {
 	Number int        `json:"number"`
 	Topic  string     `json:"topic"`
@@ -21,7 +21,8 @@ type entry struct {
 	Sketch lab.Sketch `json:"sketch"`
 }
 
-// writeExperiments writes each experiment, its first run (null if there is no recording), and their list.
+// writeExperiments writes the list of experiments to dir, along with each experiment's definition
+// and its recorded first run. A missing recording is written as null.
 func writeExperiments(dir string, recorded experiments.Recordings) error {
 	var list []entry
 	for _, e := range experiments.All() {
@@ -42,7 +43,8 @@ func writeExperiments(dir string, recorded experiments.Recordings) error {
 	return writeJSON(dir, "experiments.json", list)
 }
 
-// copySources copies the files that an experiment links to, so that readers see the version that runs.
+// copySources copies the files that an experiment links to, so that readers see the same version of
+// the code that the simulator runs.
 func copySources(dir string, e *experiments.Experiment) error {
 	var names []string
 	for _, s := range e.Code {
@@ -61,7 +63,8 @@ func copySources(dir string, e *experiments.Experiment) error {
 		if err != nil {
 			return fmt.Errorf("%w\n%s", err, needsCheckout)
 		}
-		// The ending keeps a site inside the checkout from looking like Go packages.
+		// The .txt suffix keeps the Go tools from treating these files as packages when the site is
+		// written inside the checkout.
 		to := filepath.Join(dir, "source", name+".txt")
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 			return err

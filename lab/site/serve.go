@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// Serve serves a directory from Write until ctx ends. Requests for the simulator wait until built
-// is closed, so that the page can be read during the build. nil: they do not wait.
+// Serve serves a directory created by Write until ctx is done. Requests for the simulator block
+// until built is closed, which lets readers use the page during the build. If built is nil, they do
+// not block.
 func Serve(ctx context.Context, l net.Listener, dir string, built <-chan struct{}) error {
 	files := http.FileServer(http.Dir(dir))
 	s := &http.Server{

@@ -34,8 +34,8 @@ func Write(ctx context.Context, dir string, progress io.Writer) error {
 	return WriteSimulator(ctx, dir, progress)
 }
 
-// WritePage writes all of the site but the simulator, and compiles nothing. The page simulates the
-// first run of an experiment only if recorded lacks it.
+// WritePage writes the whole site except for the simulator, and does not compile anything. If an
+// experiment is missing from recorded, the page falls back to simulating its first run.
 func WritePage(dir string, recorded experiments.Recordings) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -82,8 +82,9 @@ func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 	return pack(wasm, packed)
 }
 
-// cached returns the name of the uncompressed WebAssembly. It stays in the user's cache, because
-// the Go toolchain builds it again only after a change. Each checkout has its own file.
+// cached returns the path of the uncompressed WebAssembly binary. The file is kept in the user's
+// cache directory, so that the Go toolchain rebuilds it only when the source changes. Each checkout
+// has its own file.
 func cached() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

@@ -1,4 +1,5 @@
-// Step 1 writes two requests into one stream, and reads them back although the bytes arrive one by one.
+// Step 1 writes two requests to a stream, and then reads them back while the bytes arrive one at a
+// time.
 package main
 
 import (
@@ -25,7 +26,7 @@ func main() {
 	}
 	fmt.Printf("stream: % x\n", stream.Bytes())
 
-	network := iotest.OneByteReader(&stream) // TCP is allowed to do this.
+	network := iotest.OneByteReader(&stream) // TCP may deliver bytes this way too.
 	for {
 		payload, err := protocol.ReadFrame(network)
 		if errors.Is(err, io.EOF) {

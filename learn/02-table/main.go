@@ -1,4 +1,4 @@
-// Step 2 uses a table, first from one goroutine and then from eight.
+// Step 2 uses a table, first from a single goroutine and then from eight goroutines concurrently.
 package main
 
 import (

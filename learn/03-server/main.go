@@ -1,4 +1,4 @@
-// Step 3 serves a table on a TCP port, until you press Ctrl-C.
+// Step 3 serves a table on a TCP port until you press Ctrl-C.
 package main
 
 import (

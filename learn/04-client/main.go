@@ -1,4 +1,4 @@
-// Step 4 sends one request to a server, and prints the reply.
+// Step 4 sends one request to a server and prints the reply.
 package main
 
 import (

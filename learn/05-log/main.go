@@ -1,4 +1,5 @@
-// Step 5 is the server of step 3 with a log. Stop it in any way, and start it again: the data is still there.
+// Step 5 adds a log to the server from step 3. However you stop the server, the data is still there
+// when you restart it.
 package main
 
 import (
@@ -22,6 +23,7 @@ func main() {
 		log.Fatal(err)
 	}
 	log.Println("writes replayed from the log:", store.Index())
-	// The program never closes the store. Each end is a crash, so each start tests the recovery.
+	// The program never closes the store. Every exit is therefore a crash, and every startup
+	// exercises recovery.
 	log.Fatal(server.ListenAndServe(*address, store))
 }

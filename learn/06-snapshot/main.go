@@ -1,4 +1,5 @@
-// Step 6 recovers a store, writes 250 times to the same ten keys, and crashes. Run it more than once.
+// Step 6 recovers a store, performs 250 writes to the same ten keys, and then exits as if it had
+// crashed. Run it more than once.
 package main
 
 import (

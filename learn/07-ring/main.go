@@ -1,4 +1,5 @@
-// Step 7 adds a fifth node to four, and counts the partitions that must move. It compares three methods.
+// Step 7 adds a fifth node to a four-node cluster, and counts how many partitions have to move
+// under each of three placement methods.
 package main
 
 import (
@@ -24,7 +25,7 @@ func main() {
 	report("product", before, after)
 }
 
-// report compares two lists that have the node of each partition.
+// report compares two placements, each of which lists the node for every partition.
 func report(method string, before, after []string) {
 	moved := 0
 	shares := map[string]int{}
@@ -55,7 +56,8 @@ func byRing(nodes []string) (owners []string) {
 	return owners
 }
 
-// byProduct uses VegaDB's own placement, which also looks at the present one. A node's letter is its id.
+// byProduct uses VegaDB's own placement algorithm, which also takes the current placement into
+// account. Each node's letter serves as its ID.
 func byProduct(nodes []string, present [][]ring.NodeID) (owners []string, placed [][]ring.NodeID) {
 	var members []ring.Member
 	for _, node := range nodes {

@@ -1,4 +1,5 @@
-// Step 8 starts three servers in one process, and spreads keys over them. Then it stops one server.
+// Step 8 starts three servers in one process and spreads keys across them. It then stops one server
+// to show which keys remain available.
 package main
 
 import (
@@ -15,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/learn/08-routing/router"
 )
 
-// node is a server of step 3, on a port that the operating system has chosen.
+// node is a server from step 3, listening on a port chosen by the operating system.
 type node struct {
 	table    *table.Table
 	listener net.Listener

@@ -1,4 +1,5 @@
-// Step 9 is the whole store. With -node it is one node of a cluster. Otherwise it is a client of that cluster.
+// Step 9 is the complete store. With -node, it runs one node of a cluster. Without -node, it acts
+// as a client of that cluster.
 package main
 
 import (
@@ -38,7 +39,7 @@ func main() {
 	}
 }
 
-// runNode serves until the process is killed.
+// runNode serves requests until the process is killed.
 func runNode(layout *cluster.Layout, address, dir string) {
 	node, err := cluster.Open(layout, address, dir)
 	if err != nil {
@@ -54,7 +55,7 @@ func runClient(layout *cluster.Layout, words []string) {
 		log.Fatalf("%v; or start a node with -node 1", err)
 	}
 	connect := func(node string) protocol.Store { return client.New(node, 3*time.Second) }
-	reply := router.New(layout.Placement, connect, 5*time.Second).Do(request) // time for a few elections
+	reply := router.New(layout.Placement, connect, 5*time.Second).Do(request) // allows for a few elections
 	if !reply.Executed() {
 		log.Fatal(reply)
 	}

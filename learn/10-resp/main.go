@@ -1,4 +1,4 @@
-// Step 10 serves a table to Redis clients, until you press Ctrl-C.
+// Step 10 serves a table to Redis clients until you press Ctrl-C.
 package main
 
 import (

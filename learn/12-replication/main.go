@@ -1,4 +1,5 @@
-// Step 12 runs three of your nodes in the simulator, cuts off their leader, and draws what happens.
+// Step 12 runs three of your nodes in the simulator, isolates their leader, and draws a diagram of
+// what happens.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Step 13 is the store of step 9 on your own Raft. With -node it is one node of a cluster. Otherwise it is a
-// client of that cluster.
+// Step 13 runs the store from step 9 on your own Raft. With -node, it runs one node of a cluster.
+// Without -node, it acts as a client of that cluster.
 package main
 
 import (
@@ -40,9 +40,9 @@ func main() {
 	}
 }
 
-// runNode serves until the process is killed.
+// runNode serves requests until the process is killed.
 func runNode(layout *cluster.Layout, address, dir string) {
-	node, err := cluster.OpenWith(layout, address, dir, store.Open) // This line is the difference from step 9.
+	node, err := cluster.OpenWith(layout, address, dir, store.Open) // This is the only change from step 9.
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func runClient(layout *cluster.Layout, words []string) {
 		log.Fatalf("%v; or start a node with -node 1", err)
 	}
 	connect := func(node string) protocol.Store { return client.New(node, 3*time.Second) }
-	reply := router.New(layout.Placement, connect, 5*time.Second).Do(request) // time for a few elections
+	reply := router.New(layout.Placement, connect, 5*time.Second).Do(request) // allows for a few elections
 	if !reply.Executed() {
 		log.Fatal(reply)
 	}

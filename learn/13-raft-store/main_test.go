@@ -11,7 +11,8 @@ import (
 
 func TestMain(m *testing.M) { killtest.Main(m, main) }
 
-// The real processes come second, because the simulator explains a mistake far better than they can.
+// The simulator runs first, because it explains a bug far better than a test with real processes
+// can.
 func TestStore_FollowsTheRulesAndIsLinearizableWhileProcessesAreKilled(t *testing.T) {
 	simulated := t.Run("simulator", func(t *testing.T) {
 		simulator.Report(t, raftgrader.Grade(store.Parts()))

@@ -1,4 +1,5 @@
-// Step 14 lets two clients shop on both sides of a cut network, and prints what is left when it has healed.
+// Step 14 has two clients shop on opposite sides of a network partition, and prints the result
+// after the partition heals.
 package main
 
 import (
@@ -16,12 +17,13 @@ import (
 
 const diagram = "vega-data-learn/gossip.html"
 
-// purchase is a client's request to put an item into the shared cart.
+// purchase is a client's request to add an item to the shared cart.
 type purchase struct{ client, item string }
 
 func (p purchase) String() string { return p.client + " adds " + p.item }
 
-// shop keeps the cart and the number of its items twice: with timestamps, and with the types that merge.
+// shop stores the cart and its item count in two ways, for comparison: as last-write-wins values,
+// and as types that merge concurrent writes.
 type shop struct {
 	world *simulator.World
 	nodes [4]*gossip.Node
@@ -34,7 +36,7 @@ func (s *shop) Start(id int) {
 func (s *shop) Tick(id int)                    { s.nodes[id].Tick() }
 func (s *shop) Receive(_, id int, message any) { s.nodes[id].Receive(message.(gossip.Message)) }
 
-// Request does what an application would do: it reads, changes the value, and writes it back.
+// Request behaves like a typical application. It reads a value, modifies it and writes it back.
 func (s *shop) Request(id int, request any) {
 	n := s.nodes[id]
 	item := request.(purchase).item

@@ -12,24 +12,24 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// warmUp is the number of ticks before the first request, for an election.
+// warmUp is the number of ticks before the first request, which leaves time for an election.
 const warmUp = 100
 
-// finalRead follows the workload.
+// finalRead is an extra read after the workload, which shows the final cart.
 const finalRead request = requests + 2
 
-// cartStore is a store of the course, with a shopping cart in it.
+// cartStore is one of the course's stores, adapted to hold a shopping cart.
 type cartStore interface {
 	simulator.System
-	// leader returns the node that will be cut off, or 0 if there is none.
+	// leader returns the node to isolate, or 0 if the store has not elected a leader.
 	leader() int
 }
 
-// clients records the answers of a run in the simulator.
+// clients records the replies that the clients receive during a simulator run.
 type clients struct {
 	world    *simulator.World
 	history  history
-	finished bool // the final read was answered
+	finished bool // whether the final read has completed
 }
 
 func (c *clients) answer(r request, cart string) {
@@ -51,7 +51,8 @@ func runCourse(name string, newStore func(*clients) cartStore) (*history, error)
 		s = newStore(c)
 		return s
 	}
-	// Runs are repeatable, so a short one tells which node will lead in the real one.
+	// Runs are deterministic, so a short trial run reveals which node will be the leader in the
+	// real run.
 	plan := simulator.Plan{Seed: 1, Nodes: nodes, Ticks: warmUp}
 	if result := simulator.Run(plan, build); result.Rule != "" || s.leader() == 0 {
 		return nil, fmt.Errorf("%s does not start. Do the tests of steps 11 to 14 pass? %s", name, result.Detail)
@@ -79,14 +80,16 @@ func runCourse(name string, newStore func(*clients) cartStore) (*history, error)
 	return &c.history, nil
 }
 
-// raftCart is the Raft of steps 11 to 13. Each entry of its log is an item.
+// raftCart stores the cart in the Raft implementation from steps 11 to 13. Each log entry adds one
+// item.
 type raftCart struct {
 	*clients
 	nodes [nodes + 1]*raft.Node
 	carts [nodes + 1]string
 }
 
-// Only a leader can read, so a follower passes a read on.
+// Only the leader can serve reads, so a follower uses these messages to forward a read and receive
+// its result.
 type (
 	forwardedRead struct{ request request }
 	forwardedCart struct {
@@ -100,7 +103,7 @@ func newRaftCart(c *clients) cartStore { return &raftCart{clients: c} }
 func (s *raftCart) Start(id int) {
 	s.nodes[id] = raft.NewNode(raft.Config{
 		ID: id, Nodes: nodes, Rand: s.world.Rand(id), Parts: store.Parts(),
-		Save: func(raft.Record) {}, // No node crashes.
+		Save: func(raft.Record) {}, // No node crashes in this run.
 		Send: func(m raft.Message) { s.world.Send(id, m.To, m) },
 		Apply: func(item []byte) protocol.Reply {
 			s.carts[id] += " " + string(item)
@@ -149,7 +152,8 @@ func (s *raftCart) Receive(from, id int, message any) {
 	}
 }
 
-// gossipCart is the store of step 14. To add an item, a node reads the cart and writes it back.
+// gossipCart stores the cart in the gossip store from step 14. To add an item, a node reads the
+// cart and writes back an updated one.
 type gossipCart struct {
 	*clients
 	lastWriteWins bool
@@ -184,7 +188,7 @@ func (s *gossipCart) Request(id int, content any) {
 	s.answer(r, cart)
 }
 
-// runCourseStores returns the histories of all the course's stores.
+// runCourseStores runs the workload on each of the course's stores, and returns their histories.
 func runCourseStores() ([]*history, error) {
 	withRaft, raftErr := runCourse("your Raft", newRaftCart)
 	timestamped, timestampedErr := runCourse("your gossip, last write wins", newTimestampedCart)

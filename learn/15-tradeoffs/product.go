@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/learn/10-resp/resp"
 )
 
-// levels are the arguments of VEGA CONSISTENCY. Each level has its own clients and its own cart.
+// levels lists the read levels to compare, as arguments to VEGA CONSISTENCY. Each level gets its
+// own clients and its own cart.
 var levels = []string{"linearizable", "lease", "session", "bounded 5000", "local"}
 
 var hosts = [nodes]string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}
@@ -32,14 +33,14 @@ const (
 	startTimeout = 2 * time.Minute
 )
 
-// cluster is the real VegaDB. Only its network and its disks are simulated.
+// cluster is a real VegaDB cluster. Only its network and disks are simulated.
 type cluster struct {
 	network   *simnet.Network
 	processes [nodes]*simnet.Process
 	nodes     [nodes]*app.Node
 }
 
-// runProduct runs the workload on one cluster, at all read levels at the same time.
+// runProduct runs the workload on a single VegaDB cluster, at all read levels concurrently.
 func runProduct() ([]*history, error) {
 	c := &cluster{network: simnet.New(1)}
 	defer c.close()
@@ -92,7 +93,7 @@ func runProduct() ([]*history, error) {
 	return histories, nil
 }
 
-// start forms a cluster with one partition, and returns the index of its leader.
+// start forms a cluster with one partition, and returns the index of the node that leads it.
 func (c *cluster) start() (leader int, err error) {
 	var launching sync.WaitGroup
 	var errs [nodes]error
@@ -139,7 +140,8 @@ func (c *cluster) start() (leader int, err error) {
 	return 0, ctx.Err()
 }
 
-// setCut cuts or heals the links between one node and the others. Clients always reach their node immediately.
+// setCut cuts or restores the links between node i and the other nodes. Links to clients are never
+// cut, and have no latency.
 func (c *cluster) setCut(i int, cut bool) {
 	for _, other := range hosts {
 		if other != hosts[i] {
@@ -150,7 +152,7 @@ func (c *cluster) setCut(i int, cut bool) {
 }
 
 func (c *cluster) close() {
-	// The data is not needed any more, so the nodes get no time to hand anything over.
+	// The data is no longer needed, so do not wait for a graceful shutdown.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 	defer cancel()
 	for i, n := range c.nodes {
@@ -162,7 +164,8 @@ func (c *cluster) close() {
 	c.network.Close()
 }
 
-// connection is a minimal Redis client. As in step 4, it drops its connection after a failure.
+// connection is a minimal Redis client. Like the client in step 4, it closes its connection after
+// any failure.
 type connection struct {
 	machine     *simnet.Process
 	host, level string
@@ -212,7 +215,7 @@ func (c *connection) exchange(ctx context.Context, words []string) (string, erro
 	case line[0] == '-':
 		return "", errors.New(strings.TrimSpace(line[1:]))
 	case line[0] == '$' && line != "$-1\r\n":
-		return c.replies.ReadString('\n') // A cart has no line breaks.
+		return c.replies.ReadString('\n') // A cart never contains line breaks.
 	}
 	return "", nil
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 )
 
-// problems returns the names of the bad outcomes that occur in a history, such as "refused stale".
+// problems returns the names of the bad outcomes that occur in the history, such as "refused
+// stale", or "nothing" if there are none.
 func (h *history) problems() string {
 	var names []string
 	for _, o := range []outcome{refused, stale, lost} {
@@ -22,8 +23,9 @@ func (h *history) problems() string {
 	return strings.Join(names, " ")
 }
 
-// parsePrediction reads lines such as "your Raft: stale lost". It returns the problems of each store in the
-// form of history.problems, and leaves out the stores that still have a question mark.
+// parsePrediction parses lines such as "your Raft: stale lost". It returns the predicted problems
+// for each store, in the same format as history.problems. Stores whose prediction is still a
+// question mark are omitted.
 func parsePrediction(text string) (map[string]string, error) {
 	prediction := map[string]string{}
 	for line := range strings.Lines(text) {
@@ -48,7 +50,7 @@ func parsePrediction(text string) (map[string]string, error) {
 	return prediction, nil
 }
 
-// table returns the figures, and the verdict on each prediction.
+// table formats each store's counts, along with whether the prediction for that store was right.
 func table(histories []*history, prediction map[string]string) string {
 	const row = "%-29s %8v %8v %6v %5v   %s\n"
 	text := fmt.Sprintf(row, "store", "answered", "refused", "stale", "lost", "your prediction")
@@ -68,12 +70,13 @@ func table(histories []*history, prediction map[string]string) string {
 // The layout of the picture, in pixels.
 const (
 	left, top  = 250, 56
-	cell, pace = 14, 8 // the size of a request, and the distance between two
+	cell, pace = 14, 8 // the size of a request's mark, and the spacing between marks
 	rowHeight  = 2*cell + 16
 	width      = left + requests*pace + 24
 )
 
-// Shapes repeat what the colours say, for readers who cannot tell them apart.
+// shapes gives each outcome its own shape as well as its own color, for readers who cannot
+// distinguish the colors.
 var shapes = []string{
 	good:    `<circle cx="7" cy="7" r="3.5" fill="var(--good)"/>`,
 	refused: `<rect x="2" y="2" width="10" height="10" fill="none" stroke="var(--soft)" stroke-width="1.5"/>`,
@@ -81,7 +84,7 @@ var shapes = []string{
 	lost:    `<path d="M2 2 12 12M12 2 2 12" stroke="var(--bad)" stroke-width="3"/>`,
 }
 
-// picture returns an SVG file with a mark for each request.
+// picture returns an SVG image with one mark per request.
 func picture(histories []*history) string {
 	var b strings.Builder
 	text := func(x, y int, content string) { fmt.Fprintf(&b, `<text x="%d" y="%d">%s</text>`+"\n", x, y, content) }

@@ -13,14 +13,15 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-// The test runs on a simulated clock, so it takes no time and does not depend on the machine's load.
+// This test runs on a simulated clock, so it finishes quickly and does not depend on the machine's
+// load.
 func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	histories, err := runCourseStores()
 	if err != nil {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		defer time.Sleep(time.Minute) // lets sleeping goroutines end
+		defer time.Sleep(time.Minute) // lets sleeping goroutines exit
 		product, err := runProduct()
 		if err != nil {
 			t.Fatal(err)
@@ -58,7 +59,7 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	}
 }
 
-// The row of Raft is left out: it depends on when the solution draws its random timeouts.
+// The Raft row is not compared, because it depends on when the solution picks its random timeouts.
 func TestSolution_ShowsTheRealFiguresOfGossip(t *testing.T) {
 	histories, err := runCourseStores()
 	if err != nil {
@@ -79,7 +80,7 @@ func TestTable_JudgesThePrediction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := table([]*history{{store: "a"}, {store: "b"}, {store: "c"}}, prediction) // All requests are refused.
+	got := table([]*history{{store: "a"}, {store: "b"}, {store: "c"}}, prediction) // Every request fails.
 	for i, want := range []string{"right", "wrong: stale lost", "none"} {
 		if row := strings.Split(got, "\n")[i+1]; !strings.HasSuffix(row, want) {
 			t.Errorf("the row is %q; want the verdict %q", row, want)

@@ -9,55 +9,59 @@ import (
 
 const (
 	nodes    = 3
-	tick     = 25 * time.Millisecond // a message between two nodes takes this long, in every store
-	interval = 10 * tick             // between two requests; each client sends every second one
-	timeout  = 19 * tick             // a client waits this long for an answer
+	tick     = 25 * time.Millisecond // one-way latency between nodes, for every store
+	interval = 10 * tick             // time between requests, which alternate between the clients
+	timeout  = 19 * tick             // how long a client waits for a reply
 
-	// The numbers of the first request during the cut, of the first one after it, and of all requests.
+	// The network is partitioned just before request number cutAt, and heals just before request
+	// number healAt. requests is the total number of requests.
 	cutAt, healAt, requests = 16, 48, 80
 
-	// recovery is the time between the last request and the final read, which shows the lost writes.
+	// recovery is the delay between the last request and the final read, which reveals any lost
+	// writes.
 	recovery = 2 * time.Second
 )
 
-// Ana uses only the node that is cut off, which is the leader if there is one. Ben uses only one other node.
+// Ana talks only to the node that gets isolated, which is the leader if the store has one. Ben
+// talks only to one of the other nodes.
 const ana, ben = 0, 1
 
 var clientNames = []string{"Ana", "Ben"}
 
-// request is the number of a request. The clients repeat: Ana adds, Ben adds, Ana reads, Ben reads.
+// request is a request's position in the workload. The workload cycles through four requests: Ana
+// adds an item, Ben adds an item, Ana reads, and Ben reads.
 type request int
 
 func (r request) client() int       { return int(r) % 2 }
 func (r request) isWrite() bool     { return r%4 < 2 }
 func (r request) at() time.Duration { return time.Duration(r) * interval }
 
-// item returns what a write adds to the cart. A cart is its items, separated by spaces.
+// item returns the item that a write adds to the cart. A cart is a space-separated list of items.
 func (r request) item() string { return fmt.Sprint("item", int(r)) }
 
 func (r request) isIn(cart string) bool { return slices.Contains(strings.Fields(cart), r.item()) }
 
-// answer is what a client got for a request.
+// answer is the result that a client received for a request.
 type answer struct {
 	ok   bool          // false after an error or a timeout
-	at   time.Duration // since the first request
-	cart string        // of a read
+	at   time.Duration // arrival time, relative to the first request
+	cart string        // the cart that a read returned
 }
 
-// history is what the clients of one store saw.
+// history records what the clients of one store observed.
 type history struct {
 	store   string
 	answers [requests]answer
-	final   string // the cart at the end
+	final   string // the cart at the end of the run
 }
 
 type outcome int
 
 const (
 	good    outcome = iota
-	refused         // an error, or no answer in time; a write may have taken effect anyway
-	stale           // a read without an item whose write had been acknowledged before the read started
-	lost            // an acknowledged write whose item is not in the final cart
+	refused         // an error or a timeout; a write may still have taken effect
+	stale           // a read that misses a write acknowledged before the read started
+	lost            // an acknowledged write that is missing from the final cart
 )
 
 var outcomeNames = []string{"good", "refused", "stale", "lost"}

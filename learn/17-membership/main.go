@@ -1,5 +1,5 @@
-// Step 17 runs five of your nodes in the simulator, changes the voters from {1,2,3} to {3,4,5}, and draws what
-// happens.
+// Step 17 runs five of your nodes in the simulator, changes the voters from {1,2,3} to {3,4,5}, and
+// draws a diagram of what happens.
 package main
 
 import (

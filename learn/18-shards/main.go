@@ -1,4 +1,5 @@
-// Step 18 moves a shard while a client is retrying a write to it, and crashes the mover halfway.
+// Step 18 moves a shard while a client is retrying a write to it, and crashes the mover halfway
+// through the move.
 package main
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// balance returns the money in an account. An account that has never been written holds 100.
+// balance parses the value of an account. An account that has never been written has a balance of 100.
 func balance(value string) int {
 	if amount, err := strconv.Atoi(value); err == nil {
 		return amount
@@ -21,6 +21,8 @@ func balance(value string) int {
 	return 100
 }
 
+// transfer returns a transaction that moves amount between two accounts. The transaction writes
+// nothing if the source account has insufficient funds.
 func transfer(id, amount int, from, to string) grader.Request {
 	compute := func(values map[string]string) map[string]string {
 		if balance(values[from]) < amount {

@@ -13,11 +13,11 @@ import (
 	"strings"
 )
 
-// maxReportLines limits the test output that is shown for a step that fails.
+// maxReportLines is the maximum number of lines of test output shown for a failing step.
 const maxReportLines = 12
 
-// grade runs this repository's tests on the student's code in dir, for the given steps or for all of them.
-// It returns an error unless all of them pass.
+// grade runs this repository's tests on the student's code in dir. It grades the steps with the
+// given numbers, or all steps if there are none, and returns an error unless they all pass.
 func grade(dir string, numbers []string, out io.Writer) error {
 	if isHandout() {
 		return fmt.Errorf("%w: grade in the full repository", errHandout)
@@ -66,7 +66,8 @@ func grade(dir string, numbers []string, out io.Writer) error {
 	return nil
 }
 
-// grade returns the reason why the student's version of a step fails, or "" if it passes.
+// grade tests the student's version of the step. It returns a description of the failure, or "" if
+// the tests pass.
 func (s step) grade(dir string) (problem string, err error) {
 	if _, err := os.Stat(filepath.Join(dir, s.path(s.File))); err != nil {
 		return err.Error(), nil
@@ -81,7 +82,8 @@ func (s step) grade(dir string) (problem string, err error) {
 	}
 	defer os.RemoveAll(scratch)
 	overlayFile := filepath.Join(scratch, "overlay.json")
-	overlay, _ := json.Marshal(map[string]any{"Replace": replace}) // A map of strings always has an encoding.
+	// Encoding a map of strings cannot fail.
+	overlay, _ := json.Marshal(map[string]any{"Replace": replace})
 	if err := createFile(overlayFile, overlay); err != nil {
 		return "", err
 	}
@@ -90,7 +92,7 @@ func (s step) grade(dir string) (problem string, err error) {
 		return "", err
 	}
 
-	// In GOFLAGS, the overlay also applies to the programs that a test builds.
+	// Pass the overlay in GOFLAGS so that it also applies to any binaries that a test builds.
 	test := exec.Command("go", "test", "-json", "-count=1", "-vet=off", "-timeout=2m", "./learn/"+s.Folder+"/...")
 	test.Env = append(os.Environ(), fmt.Sprintf("GOFLAGS=%s '-overlay=%s'", bytes.TrimSpace(flags), overlayFile))
 	output, err := test.CombinedOutput()
@@ -101,9 +103,10 @@ func (s step) grade(dir string) (problem string, err error) {
 	return summarize(output, err == nil), nil
 }
 
-// overlay tells the compiler which files to read from the student's folder: the exercises in the step's
-// package, and the files that the student has added to it. Tests and all other packages are the teacher's,
-// so a mistake in one package does not fail the next.
+// overlay returns the file replacements for go's -overlay flag. Only the exercise files in the
+// step's package, and any files that the student added to that package, are read from the student's
+// directory. The tests and all other packages come from the teacher's copy, so a mistake in one
+// package does not cause later steps to fail.
 func (s step) overlay(dir string) (replace map[string]string, err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
@@ -123,7 +126,8 @@ func (s step) overlay(dir string) (replace map[string]string, err error) {
 			replace[path] = filepath.Join(dir, path)
 		}
 	}
-	// The tests of the wrong solutions are about the grader, not about the student. "" hides a file.
+	// The tests that run incorrect solutions check the grader rather than the student, so hide
+	// them. Mapping a file to "" removes it from the build.
 	err = filepath.WalkDir(s.path("."), func(path string, _ fs.DirEntry, err error) error {
 		if hasSolutions(path) && strings.HasSuffix(path, "_test.go") {
 			replace[path] = ""
@@ -142,7 +146,8 @@ func isExercise(path string) bool {
 	return false
 }
 
-// summarize turns the output of "go test -json" into the reason for a failure, or "" if there is none.
+// summarize extracts a description of the failure from the output of "go test -json". It returns ""
+// if the tests passed.
 func summarize(output []byte, succeeded bool) string {
 	var report strings.Builder
 	ranTests := map[string]bool{} // by package
@@ -155,7 +160,8 @@ func summarize(output []byte, succeeded bool) string {
 		if event.Action == "pass" && event.Test != "" {
 			ranTests[event.Package] = true
 		}
-		// Go also reports success for a package whose init function calls os.Exit(0).
+		// go test also reports success if an init function calls os.Exit(0), so require at least
+		// one passing test.
 		if event.Action == "pass" && !ranTests[event.Package] {
 			return "The program exited before its tests ran."
 		}

@@ -11,14 +11,16 @@ import (
 	"strings"
 )
 
-// handoutMarker exists only in a handout.
+// handoutMarker is a file that exists only in a handout, the copy of the repository without
+// solutions that a teacher gives to students.
 const handoutMarker = "learn/handout.txt"
 
 var errHandout = errors.New("this is a handout, which has no solutions")
 
-// handoutEntries are the patterns of the top-level files and folders that a handout gets. The pages link to
-// the product, and the projects change it, so it is included. Everything else stays behind: Git's history,
-// and any notes or students' folders that a teacher keeps in the top folder.
+// handoutEntries lists glob patterns for the top-level files and directories that are copied into a
+// handout. VegaDB itself is included because the course pages link to it and the projects modify
+// it. Everything else is omitted, including the Git history and any notes or submissions that a
+// teacher keeps in the root directory.
 var handoutEntries = strings.Fields(`go.mod go.sum *.go README.md CONTRIBUTING.md CHANGELOG.md LICENSE Makefile
 	SECURITY.md .github findings
 	.gitignore bench client cmd docs examples internal lab learn packaging scripts sim test vegadbtest`)
@@ -28,7 +30,8 @@ func isHandout() bool {
 	return err == nil
 }
 
-// hasSolutions reports whether a file or folder contains solutions, right or wrong, or is a test that needs them.
+// hasSolutions reports whether path is a file or directory that contains solutions, correct or not,
+// or a test that depends on them.
 func hasSolutions(path string) bool {
 	path = filepath.ToSlash(path)
 	if !strings.HasPrefix(path, "learn/") {
@@ -41,14 +44,15 @@ func hasSolutions(path string) bool {
 		strings.HasPrefix(name, "solution") || strings.HasPrefix(name, "attempt-")
 }
 
-// isScratch reports whether a name is that of a hidden file, an editor's backup or a leftover of a merge.
-// Any of them may be a copy of a solution.
+// isScratch reports whether name looks like a hidden file, an editor backup or a leftover from a
+// merge. Any of these could be a copy of a solution.
 func isScratch(name string) bool {
 	isBackup := strings.HasSuffix(name, "~") || slices.Contains([]string{".orig", ".rej", ".bak"}, filepath.Ext(name))
 	return isBackup || (strings.HasPrefix(name, ".") && name != ".gitignore")
 }
 
-// makeHandout copies the repository to the new folder dir, with a stub in place of each solution.
+// makeHandout copies the repository to dir, which must not exist yet, and replaces each solution
+// with a stub.
 func makeHandout(dir string, out io.Writer) error {
 	// List the files first, because dir may be inside the repository.
 	paths, err := handoutFiles()
@@ -86,7 +90,8 @@ func handoutFiles() (paths []string, err error) {
 		return nil
 	}
 	for _, pattern := range handoutEntries {
-		matches, _ := filepath.Glob(pattern) // The patterns are valid.
+		// Glob fails only for a malformed pattern.
+		matches, _ := filepath.Glob(pattern)
 		for _, match := range matches {
 			if err := filepath.WalkDir(match, visit); err != nil {
 				return nil, err
@@ -96,7 +101,8 @@ func handoutFiles() (paths []string, err error) {
 	return paths, nil
 }
 
-// copyToHandout copies one file. A solution is replaced in memory, so it never reaches dir.
+// copyToHandout copies one file into dir. It replaces any solution in memory, so the solution is
+// never written to dir.
 func copyToHandout(path, dir string) error {
 	info, err := os.Stat(path)
 	if err != nil {

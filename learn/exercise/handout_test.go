@@ -13,7 +13,8 @@ import (
 	"testing"
 )
 
-// That each stub compiles is tested in main_test.go.
+// A handout must not contain solutions, Git history or stray files. The tests in main_test.go check
+// that each stub compiles.
 func TestHandout_HasNoSolutions(t *testing.T) {
 	inCopy(t)
 	secrets := []string{
@@ -47,7 +48,8 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 		}
 	}
 	for _, s := range steps {
-		// Single lines are bound to occur elsewhere. Most of a solution is not.
+		// Individual lines are bound to occur elsewhere by chance, so report a leak only if most of
+		// the solution's long lines are found.
 		lines := 0
 		found := 0
 		stub := read(t, filepath.Join("handout", s.path(s.File)))
@@ -76,7 +78,8 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 func TestGrade_RunsTheTeachersTestsOnTheStudentsCode(t *testing.T) {
 	root := inCopy(t)
 	student, _ := os.Getwd()
-	// Step 1 is not done, and its test is deleted. Step 2 is done, with a file of the student's own.
+	// The student has not solved step 1 and has deleted its test. Step 2 is solved with the help of
+	// an additional file. Step 7 tries to cheat by exiting before the tests run.
 	mustRun(t, "1")
 	write(t, "learn/01-protocol/protocol/protocol_test.go", []byte("package protocol"))
 	table := "learn/02-table/table/table.go"

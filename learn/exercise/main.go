@@ -19,12 +19,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/syllabus"
 )
 
-// hints has the stub of each step: the body of a function, or a whole file.
+// hints contains the stub for each step, which is either a function body or a whole file.
 //
 //go:embed hints
 var hints embed.FS
 
-// step is an exercise, with the operations of this command.
+// step adds this command's operations to a syllabus.Step.
 type step syllabus.Step
 
 var steps = allSteps()
@@ -90,18 +90,20 @@ func findStep(number string) (step, error) {
 	return step{}, fmt.Errorf("the steps with an exercise are 1 to %d\n%w", steps[len(steps)-1].Number, errUsage)
 }
 
-// path returns the path of a file in the step's folder.
+// path returns the path of a file in the step's directory.
 func (s step) path(name string) string {
 	return filepath.Join("learn", s.Folder, name)
 }
 
-// isOut reports whether the heart has been taken out.
+// inProgress reports whether the step's solution has been replaced with a stub or with the
+// student's code.
 func (s step) isOut() bool {
 	_, err := os.Stat(s.path("solution.txt"))
 	return err == nil
 }
 
-// takeOut saves the original file, and only then replaces the heart.
+// begin replaces the solution with a stub. It saves the original file first, so that a failure
+// cannot lose it.
 func (s step) takeOut(out io.Writer) error {
 	if s.isOut() {
 		return fmt.Errorf("the heart of step %d is out already, and nothing was changed.\n"+
@@ -133,7 +135,8 @@ func (s step) takeOut(out io.Writer) error {
 	return nil
 }
 
-// stub returns the step's file with the hint in place of the solution.
+// stub returns source, the content of the step's file, with the solution replaced by the step's
+// hint.
 func (s step) stub(source []byte) ([]byte, error) {
 	hint, err := hints.ReadFile(fmt.Sprintf("hints/%d.txt", s.Number))
 	if err != nil || s.Function == "" {
@@ -153,7 +156,8 @@ func (s step) printTask(out io.Writer) {
 
 func (s step) printSolution(out io.Writer) error {
 	source, err := os.ReadFile(s.path("solution.txt"))
-	if errors.Is(err, os.ErrNotExist) { // The heart is in its place.
+	// The step is not in progress, so its own file still contains the solution.
+	if errors.Is(err, os.ErrNotExist) {
 		source, err = os.ReadFile(s.path(s.File))
 	}
 	if err != nil {
@@ -167,7 +171,8 @@ func (s step) printSolution(out io.Writer) error {
 	return err
 }
 
-// restore saves the student's file, and only then puts the original back.
+// restore restores the original file. It first saves the student's version under a new name,
+// attempt-N.txt.
 func (s step) restore(out io.Writer) error {
 	original, err := os.ReadFile(s.path("solution.txt"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -177,7 +182,8 @@ func (s step) restore(out io.Writer) error {
 		return err
 	}
 	attempt, err := os.ReadFile(s.path(s.File))
-	if err != nil && !errors.Is(err, os.ErrNotExist) { // A deleted file leaves nothing to save.
+	// If the student deleted the file, there is nothing to save.
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	for n := 1; len(attempt) > 0 && !bytes.Equal(attempt, original); n++ {
@@ -198,9 +204,12 @@ func (s step) restore(out io.Writer) error {
 	return os.Remove(s.path("solution.txt"))
 }
 
-// span has the offsets of a function in its file: of "func", of the body's "{", and after the body's "}".
+// span locates a function in its file. start is the offset of "func", body is the offset of the
+// opening brace, and end is the offset just after the closing brace.
 type span struct{ start, body, end int }
 
+// findSolution locates the code that the student writes, which is either one function or the whole
+// of source.
 func (s step) findHeart(source []byte) (span, error) {
 	if s.Function == "" {
 		return span{end: len(bytes.TrimSpace(source))}, nil
@@ -219,7 +228,8 @@ func (s step) findHeart(source []byte) (span, error) {
 	return span{}, fmt.Errorf("%s has no function %s", s.path(s.File), s.Function)
 }
 
-// createFile writes a new file. If the name is taken, the error is os.ErrExist.
+// createFile writes a new file. If the file already exists, it returns an error that matches
+// os.ErrExist.
 func createFile(name string, content []byte) error {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
@@ -227,7 +237,8 @@ func createFile(name string, content []byte) error {
 	}
 	_, err = file.Write(content)
 	if err = errors.Join(err, file.Close()); err != nil {
-		return errors.Join(err, os.Remove(name)) // Half a copy must never replace the original.
+		// Remove the partial copy, so that it can never be restored over the original.
+		return errors.Join(err, os.Remove(name))
 	}
 	return nil
 }

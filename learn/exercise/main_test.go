@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
-// inCopy moves the test into a copy of the folder learn, and returns the root of the real repository.
+// inCopy copies the learn directory to a temporary directory and makes that the working directory.
+// It returns the root of the real repository.
 func inCopy(t *testing.T) (root string) {
 	root, err := filepath.Abs("../..")
 	if err != nil {
@@ -56,6 +57,8 @@ func write(t *testing.T, name string, content []byte) {
 	}
 }
 
+// For every step, the stub must be formatted and must compile, and the step's tests must fail with
+// useful advice rather than panic. Restoring the step must then reproduce the original file.
 func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 	advice := map[int]string{
 		1:  "take them as a big-endian length",
@@ -92,7 +95,7 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 			t.Errorf("step %d: gofmt would change the file with the hint (%v)", s.Number, err)
 		}
 
-		// The overlay shows the changed file to the compiler. The real tree stays as it is.
+		// The overlay makes the compiler read the stubbed file without modifying the real tree.
 		changed, _ := filepath.Abs(file)
 		overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(root, file): changed}})
 		overlayFile := filepath.Join(t.TempDir(), "overlay.json")

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// A mistake changes the solution of a step. The step's tests must then fail with the advice.
+// A mistake is a set of edits that introduces a bug into a step's solution. The step's tests must
+// then fail with a message that contains advice.
 type mistake struct {
 	step, name string
 	advice     string
@@ -100,7 +101,7 @@ var mistakes = []mistake{
 		`"-" + oneLine(reply.Text)`, `"-" + reply.Text`}},
 }
 
-// Each mistake needs a run of the compiler, so this test is not part of "go test ./...".
+// Each mistake requires a separate compilation, so this test runs only with the build tag long.
 func TestSteps_CatchPlausibleMistakes(t *testing.T) {
 	t.Chdir("../..")
 	for _, m := range mistakes {
@@ -117,7 +118,7 @@ func TestSteps_CatchPlausibleMistakes(t *testing.T) {
 				source = strings.ReplaceAll(source, m.edits[i], m.edits[i+1])
 			}
 			student := submit(t, s, source)
-			// not the programs
+			// Test only the package that contains the exercise, and skip the step's main package.
 			s.Folder = filepath.Join(s.Folder, filepath.Dir(s.File))
 			s.File = filepath.Base(s.File)
 			if problem, err := s.grade(student); err != nil || !strings.Contains(problem, m.advice) {
@@ -127,7 +128,7 @@ func TestSteps_CatchPlausibleMistakes(t *testing.T) {
 	}
 }
 
-// submit returns a student's folder with a version of a step's file.
+// submit creates a student's directory in which the step's file contains source.
 func submit(t *testing.T, s step, source string) (dir string) {
 	dir = t.TempDir()
 	file := filepath.Join(dir, s.path(s.File))
@@ -138,6 +139,8 @@ func submit(t *testing.T, s step, source string) (dir string) {
 	return dir
 }
 
+// This test inserts an endless loop or a deadlock into each step's solution, and checks that the
+// report names the likely cause, the file and the function.
 func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 	t.Chdir("../..")
 	type hang struct {
@@ -151,7 +154,8 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 		{11, "memory", "for { e.Send(raft.Message{}) }", "endless loop"},
 	}
 	for _, s := range steps {
-		// The defer prevents inlining. An inlined empty loop is reported at the line of its caller.
+		// The defer prevents inlining. If an empty loop is inlined, it is reported at its caller's
+		// line.
 		hangs = append(hangs, hang{s.Number, "loop", "defer func() {}(); for {}", "endless loop"})
 	}
 	inWholeFile := map[int]string{10: "oneLine", 11: "campaign", 12: "advanceCommit", 13: "Ready", 14: "Count"}

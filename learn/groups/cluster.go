@@ -9,11 +9,12 @@ import (
 )
 
 const (
-	// Count is the number of groups. They are the nodes 1 to Count, and the drivers follow.
+	// Count is the number of groups. The groups are nodes 1 to Count, and all higher-numbered nodes
+	// are drivers.
 	Count = 3
 
-	// Period is the number of simulator ticks between two calls of a driver's Tick. On a reliable network, that
-	// is enough for an operation and its reply.
+	// Period is the number of simulator ticks between calls to a driver's Tick method. On a
+	// reliable network, that is enough time for an operation and its reply to arrive.
 	Period = 3
 )
 
@@ -23,11 +24,13 @@ type Group[Op, Reply any] interface {
 	Apply(Op) Reply
 }
 
-// Driver is a process that gets something done by sending operations to groups.
+// Driver is a process, such as a client or a coordinator, that carries out a task by sending
+// operations to groups.
 type Driver[Op, Reply any] interface {
 	// Tick is called regularly. It sends the operations for which the driver still needs a reply.
 	Tick(send func(group int, op Op))
-	// Receive delivers a group's reply to an operation that this driver sent at any earlier time.
+	// Receive delivers a group's reply to an operation that this driver may have sent at any
+	// earlier time.
 	Receive(group int, op Op, reply Reply)
 }
 
@@ -42,9 +45,10 @@ type Message[T any] interface {
 type Judge[Op, Reply any] interface {
 	Name(node int) string
 	NewGroup(group int) Group[Op, Reply]
-	NewDriver(node int) Driver[Op, Reply] // at the start of the run, and after each crash
-	// Applied is called after a group has applied an operation. The judge can find out more about the group's
-	// state by applying further operations to replica, a copy of the group that is discarded afterwards.
+	NewDriver(node int) Driver[Op, Reply] // called at the start of the run and after each crash
+	// Applied is called after a group has applied an operation. The judge can examine the group's
+	// state by applying further operations to replica, a copy of the group that is discarded
+	// afterward.
 	Applied(group int, op Op, reply Reply, replica Group[Op, Reply])
 	Request(node int, request any)
 	State(node int) simulator.State
@@ -59,11 +63,12 @@ type Cluster[Op Message[Op], Reply Message[Reply]] struct {
 	world   *simulator.World
 	logs    [Count + 1]log[Op, Reply]
 	drivers map[int]*process[Op, Reply] // by node
-	faults  []Fault                     // that are waiting for their message
-	copies  map[string]int              // how often each message has been sent; only for diagrams
+	faults  []Fault                     // faults whose target message has not been sent yet
+	copies  map[string]int              // how many times each message has been sent; used only for diagrams
 }
 
-// process is one life of a driver, from its start to its crash.
+// process is one incarnation of a driver, from its startup until it crashes. Comparing pointers to
+// processes identifies replies that were meant for an earlier incarnation.
 type process[Op, Reply any] struct{ Driver[Op, Reply] }
 
 // call is an operation on its way to a group.
@@ -84,19 +89,19 @@ type response[Op, Reply any] struct {
 
 func (r response[Op, Reply]) String() string { return fmt.Sprintf("%v, for %v", r.reply, r.call) }
 
-// repetition is true for a message that has been sent so often that diagrams can leave it out.
+// redundant is true for a message that has been sent so many times that diagrams can omit it.
 type repetition bool
 
 func (r repetition) Routine() bool { return bool(r) }
 
-// NewCluster returns the system for one run.
+// NewCluster returns a cluster for one run.
 func NewCluster[Op Message[Op], Reply Message[Reply]](w *simulator.World, judge Judge[Op, Reply]) *Cluster[Op, Reply] {
 	return &Cluster[Op, Reply]{
 		Judge: judge, world: w, drivers: map[int]*process[Op, Reply]{}, copies: map[string]int{},
 	}
 }
 
-// Start rebuilds a group from its log, or creates a driver that knows nothing.
+// Start rebuilds a group from its log, or creates a new driver with no state.
 func (c *Cluster[Op, Reply]) Start(node int) {
 	if node > Count {
 		c.drivers[node] = &process[Op, Reply]{c.NewDriver(node)}
@@ -106,7 +111,8 @@ func (c *Cluster[Op, Reply]) Start(node int) {
 	c.logs[node].leader = c.replay(node)
 }
 
-// Tick lets a driver send its operations. It also ends a run in which nothing more can happen.
+// Tick lets a driver send its operations. It also stops the run early once the faults are over, no
+// messages are in flight, and all work is done.
 func (c *Cluster[Op, Reply]) Tick(node int) {
 	if node == 1 && c.world.Calm() > 0 && c.world.InFlight() == 0 && c.Idle() {
 		c.world.Note("all work is done, so the run ends")
@@ -136,7 +142,8 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 		outbox = append(outbox, outgoing{group, call[Op, Reply]{op.Clone(), sender, repeated}})
 	})
 	returned = true
-	// A driver that iterates over a map sends in a random order. Sorting keeps such a run repeatable.
+	// A driver that iterates over a map sends its operations in random order. Sorting them keeps
+	// the run deterministic.
 	slices.SortStableFunc(outbox, func(a, b outgoing) int {
 		if a.group != b.group {
 			return a.group - b.group
@@ -148,7 +155,8 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 	}
 }
 
-// Order puts the drivers to the left of the groups, where their arrows do not cover the states of the groups.
+// Order places the drivers to the left of the groups in diagrams, so that their arrows do not cover
+// the groups' states.
 func (c *Cluster[Op, Reply]) Order() (nodes []int) {
 	for i := range c.world.Nodes() {
 		nodes = append(nodes, 1+(Count+i)%c.world.Nodes())
@@ -176,7 +184,7 @@ func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
 	}
 }
 
-// Request arms a [Fault]. Any other request goes to the judge.
+// Request schedules a [Fault], and forwards any other request to the judge.
 func (c *Cluster[Op, Reply]) Request(node int, request any) {
 	if fault, ok := request.(Fault); ok {
 		c.faults = append(c.faults, fault)
@@ -185,7 +193,7 @@ func (c *Cluster[Op, Reply]) Request(node int, request any) {
 	c.Judge.Request(node, request)
 }
 
-// State describes a node, if the run is being recorded.
+// State describes a node for the diagram. It returns the zero State unless the run is being traced.
 func (c *Cluster[Op, Reply]) State(node int) simulator.State {
 	if !c.world.Tracing() {
 		return simulator.State{}
@@ -193,7 +201,8 @@ func (c *Cluster[Op, Reply]) State(node int) simulator.State {
 	return c.Judge.State(node)
 }
 
-// repeats counts a message, and reports whether it has been sent so often that it is no longer of interest.
+// repeats counts a message and reports whether it has been sent so many times that diagrams can
+// omit it.
 func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) repetition {
 	if !c.world.Tracing() {
 		return false
@@ -204,5 +213,6 @@ func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) repe
 	if isCalm {
 		return c.copies[key] > 2
 	}
-	return c.copies[key] > 4 // While messages are being lost, a retry may be the one that matters.
+	// Show more copies while faults are active, because a retry may be the one that gets through.
+	return c.copies[key] > 4
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// Effect is what a fault does to its message.
+// Effect specifies what a fault does to its target message.
 type Effect int
 
-// The effects of faults.
+// The fault effects.
 const (
 	Lose      Effect = iota // the message never arrives
 	Crash                   // the sender crashes immediately after sending the message
@@ -18,21 +18,24 @@ const (
 	Duplicate               // the message arrives on time, and a copy arrives late
 )
 
-// Fault is a request that aims a fault at one future message, which may be an operation or a reply.
+// Fault is a plan request that injects a fault into one future message, which may be an operation
+// or a reply.
 type Fault struct {
 	Message int // 1 for the next message that any node sends, 2 for the one after it, and so on
 	Effect  Effect
-	Ticks   int // how long a late message takes
+	Ticks   int // the delivery time of a delayed or duplicated message
 }
 
-// Routine keeps the request out of diagrams, which show the fault where it strikes.
+// Routine returns true so that diagrams omit the request. They show the fault at the affected
+// message instead.
 func (Fault) Routine() bool { return true }
 
-// send puts a message on the network, and applies the fault that is aimed at it, if any.
+// send puts a message on the network and applies the fault that targets it, if any.
 func (c *Cluster[Op, Reply]) send(from, to int, message any) {
 	w := c.world
 	if !w.Up(from) {
-		return // The driver has crashed earlier in the same Tick.
+		// The driver crashed earlier in the same Tick.
+		return
 	}
 	for i := range c.faults {
 		c.faults[i].Message--
@@ -60,13 +63,14 @@ func (c *Cluster[Op, Reply]) send(from, to int, message any) {
 	}
 }
 
-// At returns the event that gives a request to a node.
+// At returns an event that delivers request to a node at the given tick.
 func At(tick, node int, request any) simulator.Event {
 	return simulator.Event{At: tick, Kind: simulator.Request, Nodes: []int{node}, Request: request}
 }
 
-// Sweep returns many variations of a plan, each with one fault. Every effect strikes each of the plan's first
-// messages in turn, and late messages arrive in each period up to maxDelay ticks later.
+// Sweep returns variations of a plan that each add a single fault. There is one variation for each
+// combination of an effect and one of the plan's first messages. For Delay and Duplicate, it also
+// tries every delay that is a multiple of Period, up to maxDelay ticks.
 func Sweep(plan simulator.Plan, messages, maxDelay int, effects ...Effect) (plans []simulator.Plan) {
 	add := func(fault Fault) {
 		variation := plan
@@ -87,8 +91,9 @@ func Sweep(plan simulator.Plan, messages, maxDelay int, effects ...Effect) (plan
 	return plans
 }
 
-// RandomPlan is [simulator.RandomPlan] with additional faults. Some of them delay a message for so long that the
-// work it belongs to has finished in the meantime.
+// RandomPlan is like [simulator.RandomPlan], but also delays and duplicates individual messages.
+// Some of the delays are so long that the message arrives after the work that it belongs to has
+// finished.
 func RandomPlan(seed uint64, nodes, ticks int, request func(*rand.Rand, int) simulator.Event) simulator.Plan {
 	return simulator.RandomPlan(seed, nodes, ticks, func(random *rand.Rand, number int) simulator.Event {
 		if random.IntN(4) > 0 {
@@ -99,7 +104,7 @@ func RandomPlan(seed uint64, nodes, ticks int, request func(*rand.Rand, int) sim
 	})
 }
 
-// Script returns a plan without drivers, in which the events happen one after the other.
+// Script returns a plan without drivers in which the given events happen in order, one per tick.
 func Script(seed uint64, events ...simulator.Event) simulator.Plan {
 	events = slices.Clone(events)
 	for i := range events {
@@ -108,8 +113,9 @@ func Script(seed uint64, events ...simulator.Event) simulator.Plan {
 	return simulator.Plan{Seed: seed, Nodes: Count, Ticks: len(events), Events: events}
 }
 
-// Echoes returns a script for each moment of a story. At that moment, all earlier operations arrive again, first
-// from the newest to the oldest, and then the other way round.
+// Echoes tests a sequence of operations against late duplicates. It returns one script for each
+// position in story. At that position, all earlier operations are delivered again, first from
+// newest to oldest and then from oldest to newest.
 func Echoes(story []simulator.Event) (plans []simulator.Plan) {
 	for moment := 1; moment <= len(story); moment++ {
 		past := story[:moment]

@@ -2,30 +2,33 @@ package groups
 
 import "reflect"
 
-// The rules that hold for every protocol.
+// The rules that apply to every protocol.
 const (
 	RuleReplay  = "A new replica that applies the same log must return the same replies."
 	RuleSharing = "A group must never change a map or a slice that belongs to an operation or a reply."
 	RuleAddress = "An operation must be sent to a group that exists, and only during Tick."
 )
 
-// log is the durable state of a group, together with the state machines that apply it.
+// log holds a group's durable log, together with the state machines that apply it.
 type log[Op, Reply any] struct {
 	entries []entry[Op, Reply]
 	leader  Group[Op, Reply]
 
-	// spare is the state machine for the next replay. It is created in advance, so that a constructor cannot hide
-	// the use of global variables by resetting them.
+	// spare is the state machine for the next replay. It is created in advance so that a
+	// constructor cannot hide the use of global variables by resetting them.
 	spare Group[Op, Reply]
 }
 
-// entry is an operation and its reply. The shared values are the ones that the group has had access to.
+// entry holds an operation and its reply. The group has had access to sharedOp and sharedReply,
+// whereas op and reply are private copies. Comparing them reveals whether the group modified memory
+// that it does not own.
 type entry[Op, Reply any] struct {
 	op, sharedOp       Op
 	reply, sharedReply Reply
 }
 
-// Apply gives an operation directly to a group, without a driver or the network, and returns the group's reply.
+// Apply applies an operation directly to a group, bypassing the drivers and the network, and
+// returns the group's reply.
 func (c *Cluster[Op, Reply]) Apply(group int, op Op) Reply {
 	reply := c.commit(group, op)
 	c.world.Note("replies %v", reply)
@@ -43,7 +46,8 @@ func (c *Cluster[Op, Reply]) commit(group int, op Op) Reply {
 	return e.reply
 }
 
-// inspect checks a group after its latest operation.
+// inspect checks a group after its latest operation. It verifies that the group has not modified
+// earlier operations or replies, and then passes a replayed copy of the group to the judge.
 func (c *Cluster[Op, Reply]) inspect(group int) {
 	l := &c.logs[group]
 	latest := l.entries[len(l.entries)-1]
@@ -61,7 +65,8 @@ func (c *Cluster[Op, Reply]) inspect(group int) {
 	c.Applied(group, latest.op, latest.reply, c.replay(group))
 }
 
-// replay returns a new replica that has applied a group's whole log.
+// replay returns a new replica that has applied the group's whole log. It fails the run if any
+// reply differs from the original one.
 func (c *Cluster[Op, Reply]) replay(group int) Group[Op, Reply] {
 	l := &c.logs[group]
 	replica := l.spare

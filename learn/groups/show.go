@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// Show ends the program of a step. It prints the events of a run, and saves the diagram under the given file name.
-// It returns an error if the run broke a rule.
+// Show presents the result of a step's demo program. It prints the events of the run and saves the
+// diagram under the given file name in the directory vega-data-learn. It returns an error if the
+// run broke a rule.
 func Show(result *simulator.Result, events []string, file, title string) error {
 	const folder = "vega-data-learn"
 	for _, event := range events {

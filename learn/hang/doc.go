@@ -1,14 +1,18 @@
-// Package hang ends a test or a program when the code of an exercise does not return, and prints where it is.
+// Package hang detects exercise code that never returns. It prints where the code is stuck and
+// terminates the test or program.
 //
 //	func TestMain(m *testing.M) { hang.Main(m) }
 //
-// A background goroutine samples all stacks. A call of an exercise counts as the same call for as long as every
-// sample finds it on the same goroutine, with the same callers. It is stuck if, during that call,
+// A background goroutine periodically samples all stacks. It assumes that a call to an exercise
+// function is still in progress as long as every sample finds the function on the same goroutine
+// with the same callers. The call is considered stuck if any of the following happens before it
+// returns:
 //
-//   - the process uses a second of CPU time, or three if the call sometimes waits (an endless loop),
-//   - the heap grows by 512 MiB (an endless loop that appends), or
-//   - no goroutine is able to run for five seconds (a deadlock, or a loop that sleeps).
+//   - The process uses one second of CPU time, or three seconds if the call sometimes blocks (an
+//     endless loop).
+//   - The heap grows by 512 MiB (an endless loop that appends).
+//   - No goroutine is runnable for five seconds (a deadlock, or a loop that sleeps).
 //
-// Time spent waiting for a CPU or for a disk does not count. So an overloaded machine or a breakpoint delays
-// the report, but does not cause one.
+// Time spent waiting for a CPU or a disk does not count, so an overloaded machine or a debugger
+// breakpoint can delay a report but cannot cause one.
 package hang

@@ -14,51 +14,56 @@ import (
 )
 
 const (
-	interval = 50 * time.Millisecond // between two samples
+	interval = 50 * time.Millisecond // time between samples
 
-	// The limits for one call.
-	maxSpin       = time.Second     // of CPU time, for a call that has never been seen waiting
-	maxCPU        = 3 * time.Second // for any other call
+	// The limits for a single call to an exercise function.
+	maxSpin       = time.Second     // CPU time, for a call that has never been seen blocked
+	maxCPU        = 3 * time.Second // CPU time, for any other call
 	maxBlocked    = 5 * time.Second
-	maxHeapGrowth = 512 << 20 // bytes
-	maxStack      = 16 << 20  // bytes. Go reports an endless recursion itself, but by default only after 1 GB.
+	maxHeapGrowth = 512 << 20 // in bytes
+	// maxStack is the stack size limit, in bytes. Go detects endless recursion on its own, but by
+	// default only after the stack has grown to 1 GB.
+	maxStack = 16 << 20
 
 	firstClusterStep = 9
 )
 
-// Main is the TestMain of a step.
+// Main runs a step's tests with hang detection enabled. Call it from TestMain.
 func Main(m interface{ Run() int }) {
 	Watch()
 	os.Exit(m.Run())
 }
 
-// Watch watches all exercises until the process ends. The process must not wait for other processes.
+// Watch monitors all exercise functions until the process exits. The process must not wait for
+// other processes; use WatchCluster if it does.
 func Watch() {
 	w := &watcher{steps: syllabus.Steps}
 	w.start()
 }
 
-// WatchCluster is Watch for a process that talks to other processes, which may be slow. It leaves out steps 1
-// to 8, whose job is to wait for them. A call counts as blocked only while it waits in the student's own code.
+// WatchCluster is like Watch, but for a process that communicates with other processes, which may
+// be slow. It ignores steps 1 to 8, whose code is expected to wait for those processes, and counts
+// a call as blocked only while it is waiting in the student's own code.
 func WatchCluster() {
 	w := &watcher{steps: syllabus.Steps[firstClusterStep-1:], inCluster: true}
 	w.start()
 }
 
-// progress is global because a process has only one watcher.
+// progress counts the calls to Progress. It is global because a process has only one watcher.
 var progress atomic.Uint64
 
-// Progress reports that all calls so far have returned. Call it in a long loop around an exercise, where samples
-// cannot tell many slow calls from an endless one.
+// Progress signals that all calls so far have returned. Use it in a long loop that calls an
+// exercise function, where sampling cannot distinguish many slow calls from a single endless one.
 func Progress() { progress.Add(1) }
 
+// watcher tracks the calls to exercise functions from one stack sample to the next.
 type watcher struct {
 	steps     []syllabus.Step
 	inCluster bool
-	calls     map[string]usage // those of the last sample, by their goroutine and their callers
+	calls     map[string]usage // the calls seen in the last sample, keyed by goroutine and callers
 }
 
-// usage is what the process has done during one call.
+// usage records the resources that the process has consumed during one call.
 type usage struct {
 	cpu, blocked time.Duration
 	hasWaited    bool
@@ -67,7 +72,8 @@ type usage struct {
 
 func (w *watcher) start() {
 	debug.SetMaxStack(maxStack)
-	buffer := make([]byte, 4<<20) // Allocated before the tests start, because one of them measures allocations.
+	// Allocate the buffer before the tests start, because one of them measures allocations.
+	buffer := make([]byte, 4<<20)
 	go w.run(buffer)
 }
 
@@ -76,7 +82,8 @@ func (w *watcher) run(buffer []byte) {
 	for {
 		before := cpuTime()
 		time.Sleep(interval)
-		cpu := min(cpuTime()-before, interval) // A verdict needs many samples, however many cores are busy.
+		// Cap the charge, so that a report requires many samples no matter how many cores are busy.
+		cpu := min(cpuTime()-before, interval)
 		runtime.ReadMemStats(&memory)
 		goroutines := otherGoroutines(buffer)
 		if problem := w.sample(goroutines, cpu, memory.HeapAlloc); problem != "" {
@@ -88,7 +95,8 @@ func (w *watcher) run(buffer []byte) {
 
 func (w *watcher) isExercise(f frame) bool { return slices.ContainsFunc(w.steps, f.isPartOf) }
 
-// entry returns the index of the outermost frame that is part of an exercise, or -1.
+// entry returns the index of g's outermost frame that belongs to an exercise, or -1 if there is
+// none.
 func (w *watcher) entry(g goroutine) int {
 	for i, f := range slices.Backward(g.frames) {
 		if w.isExercise(f) {
@@ -98,7 +106,8 @@ func (w *watcher) entry(g goroutine) int {
 	return -1
 }
 
-// sample charges one interval to each running call. It returns why a call is stuck, or "".
+// sample charges one interval to each call in progress. If a call has exceeded a limit, it returns
+// a description of the problem, and otherwise "".
 func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64) (problem string) {
 	idle := !slices.ContainsFunc(goroutines, goroutine.canRun)
 	previous := w.calls
@@ -136,8 +145,8 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 	return ""
 }
 
-// places lists where the student's code is. Goroutines that wait for the network come last, because they are
-// usually the victims.
+// places describes where the student's code is running or blocked. Goroutines that are waiting for
+// the network are listed last, because they are usually victims of the hang rather than its cause.
 func (w *watcher) places(goroutines []goroutine) string {
 	var places []string
 	for _, g := range goroutines {
@@ -149,9 +158,10 @@ func (w *watcher) places(goroutines []goroutine) string {
 		if !g.canRun() {
 			place = fmt.Sprintf("\nIt is waiting here (%s):\n", g.state)
 		}
-		for _, f := range g.frames[:min(len(g.frames), entry+2)] { // with the caller of the exercise
+		for _, f := range g.frames[:min(len(g.frames), entry+2)] { // include the exercise's caller
 			if i := strings.LastIndex(f.place, "learn/"); i >= 0 {
-				file := strings.TrimSuffix(f.place[i:], ":1") // The compiler may put an empty loop on line 1.
+				// The compiler may attribute an empty loop to line 1.
+				file := strings.TrimSuffix(f.place[i:], ":1")
 				place += fmt.Sprintf("  %s, in %s\n", file, f.function)
 			}
 		}

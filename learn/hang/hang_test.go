@@ -11,11 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/syllabus"
 )
 
-// Package exercise has a long test that puts a real loop into each step.
+// This test feeds synthetic samples to the watcher. A long test in package exercise inserts a real
+// endless loop into each step.
 func TestWatcher_TellsAStuckCallFromASlowMachine(t *testing.T) {
 	for _, c := range []struct {
 		name         string
-		state, other string // of the student's goroutine, and of a second one
+		state, other string // the states of the student's goroutine and of a second goroutine
 		cpu          time.Duration
 		growth       uint64
 		returns      bool

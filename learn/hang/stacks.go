@@ -9,17 +9,20 @@ import (
 	"github.com/prakashpandey/vegadb/learn/syllabus"
 )
 
+// goroutine is one goroutine from a stack dump.
 type goroutine struct {
 	id, state string
-	frames    []frame // innermost first, without those of the standard library
+	frames    []frame // innermost first, excluding the standard library
 }
 
+// frame is one function call on a goroutine's stack.
 type frame struct {
-	function string // "table.(*Table).Do"
-	place    string // the file's path, a colon, and the line
+	function string // for example, "table.(*Table).Do"
+	place    string // in the form "path:line"
 }
 
-// otherGoroutines returns all goroutines except the caller's, as far as their stacks fit into buffer.
+// otherGoroutines returns all goroutines except the calling one. Stacks that do not fit into buffer
+// are omitted.
 func otherGoroutines(buffer []byte) (all []goroutine) {
 	dump := string(buffer[:runtime.Stack(buffer, true)])
 	for _, stack := range strings.Split(dump, "\n\n")[1:] {
@@ -38,19 +41,22 @@ func otherGoroutines(buffer []byte) (all []goroutine) {
 	return all
 }
 
-// canRun reports whether the goroutine needs only the operating system or the garbage collector to continue.
+// canRun reports whether the goroutine can make progress without help from another goroutine, a
+// timer or the network. A goroutine that is waiting only for the operating system or the garbage
+// collector counts as runnable.
 func (g goroutine) canRun() bool {
 	waits := []string{"chan ", "select", "sync.", "synctest", "sleep", "IO wait"}
 	return !slices.ContainsFunc(waits, func(wait string) bool { return strings.HasPrefix(g.state, wait) })
 }
 
-// isPartOf reports whether the student writes the frame's function in a step.
+// isPartOf reports whether the frame's function is one that the student writes in step s.
 func (f frame) isPartOf(s syllabus.Step) bool {
 	_, file, inStep := strings.Cut(f.place, "learn/"+s.Folder+"/")
 	if !inStep || strings.Contains(file, "_test.go:") {
 		return false
 	}
-	if s.Function == "" { // The student may add files.
+	// Match the whole package, because the student may add files to it.
+	if s.Function == "" {
 		return path.Dir(file) == path.Dir(s.File)
 	}
 	return strings.HasPrefix(file, s.File) && strings.Contains(f.function+".", "."+s.Function+".")

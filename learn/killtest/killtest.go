@@ -1,5 +1,6 @@
-// Package killtest tests the stores of steps 9 and 13 as three real processes. It kills them under load, and
-// passes all requests and replies to the product's linearizability checker. Only tests import it.
+// Package killtest tests the stores from steps 9 and 13 as a cluster of three real processes. It
+// kills the processes under load and passes all requests and replies to VegaDB's linearizability
+// checker. It is imported only by tests.
 package killtest
 
 import (
@@ -26,16 +27,19 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
-// asNode is set in the environment of a node's process. That process is this test's own binary.
+// asNode is the environment variable that makes the test binary run as a node. The tests start
+// nodes by executing their own binary with this variable set.
 const asNode = "VEGA_LEARN_NODE"
 
-// Main is the TestMain of a step. In the process of a node, it runs the step's main function instead of the tests.
+// Main implements a step's TestMain. In a node process, it runs the step's main function instead of
+// the tests.
 func Main(m *testing.M, main func()) {
 	hang.WatchCluster()
 	if os.Getenv(asNode) == "" {
 		os.Exit(m.Run())
 	}
-	go func() { // A node ends with its test, however the test ends.
+	// Stdin closes when the test process exits for any reason, so the node never outlives the test.
+	go func() {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
 	}()
@@ -43,7 +47,8 @@ func Main(m *testing.M, main func()) {
 	main()
 }
 
-// withoutRequests prints what a node logs, except its requests and its connections.
+// withoutRequests is a log writer that filters out a node's messages about requests and
+// connections.
 type withoutRequests struct{}
 
 func (withoutRequests) Write(line []byte) (int, error) {
@@ -54,7 +59,9 @@ func (withoutRequests) Write(line []byte) (int, error) {
 	return os.Stderr.Write(line)
 }
 
-// KillNodes kills a leader, then another node, and then all three.
+// KillNodes runs a workload while it kills and restarts a leader, then another node, and finally
+// all three nodes. It checks that no acknowledged write is lost and that the history is
+// linearizable.
 func KillNodes(t *testing.T) {
 	c := startCluster(t)
 	stopLoad := c.startLoad()
@@ -66,7 +73,8 @@ func KillNodes(t *testing.T) {
 	c.start(leader)
 	other := (leader + 1) % 3
 	c.kill(other)
-	c.awaitProgress() // Now each write needs the node that has just come back.
+	// Every write now depends on the node that just restarted.
+	c.awaitProgress()
 	c.start(other)
 	c.awaitProgress()
 
@@ -82,7 +90,8 @@ func KillNodes(t *testing.T) {
 	}
 }
 
-// EraseDisks shows that KillNodes can fail. Here the nodes do lose their data, and both checks must notice.
+// EraseDisks verifies that the checks in KillNodes are able to fail. It deletes the data of all
+// nodes, and expects both checks to detect the loss.
 func EraseDisks(t *testing.T) {
 	c := startCluster(t)
 	c.kill(0, 1, 2)
@@ -95,22 +104,24 @@ func EraseDisks(t *testing.T) {
 	}
 }
 
-// testCluster is three processes, and the history of all requests to them.
+// testCluster manages three node processes and records the history of all requests sent to them.
 type testCluster struct {
 	t         *testing.T
 	dir       string
 	nodes     []string
 	layout    *cluster.Layout
 	processes [3]*exec.Cmd
-	ended     [3]chan struct{} // closed when the process has ended
+	ended     [3]chan struct{} // closed when the process has exited
 	recorder  *history.Recorder
-	successes atomic.Int64 // operations of the load that were executed
+	successes atomic.Int64 // the number of workload operations that were executed
 
-	keys         int      // how many keys newKey has tried
-	acknowledged []string // keys that were written once, with the reply OK. Each has itself as its value.
+	keys int // how many keys newKey has tried
+	// acknowledged lists the keys that writeOnce wrote successfully. The value of each key is the
+	// key itself.
+	acknowledged []string
 }
 
-// startCluster returns a cluster in which each partition has acknowledged writes.
+// startCluster starts a cluster and waits until every partition has acknowledged some writes.
 func startCluster(t *testing.T) *testCluster {
 	c := &testCluster{t: t, dir: t.TempDir(), recorder: history.NewRecorder(history.Monotonic())}
 	first := testports.Take(t, 6)
@@ -149,7 +160,7 @@ func (c *testCluster) start(nodes ...int) {
 	}
 }
 
-// kill sends SIGKILL to all the nodes, before it waits for any of them.
+// kill sends SIGKILL to all the given nodes, and only then waits for them to exit.
 func (c *testCluster) kill(nodes ...int) {
 	for _, i := range nodes {
 		if cmd := c.processes[i]; cmd != nil {
@@ -159,7 +170,8 @@ func (c *testCluster) kill(nodes ...int) {
 	for _, i := range nodes {
 		if cmd := c.processes[i]; cmd != nil {
 			<-c.ended[i]
-			if code := cmd.ProcessState.ExitCode(); code >= 0 && runtime.GOOS != "windows" { // -1: by a signal
+			// The exit code is -1 if the process was terminated by a signal.
+			if code := cmd.ProcessState.ExitCode(); code >= 0 && runtime.GOOS != "windows" {
 				c.t.Errorf("node %d had ended by itself, with the code %d", i+1, code)
 			}
 			c.processes[i] = nil
@@ -168,7 +180,8 @@ func (c *testCluster) kill(nodes ...int) {
 	}
 }
 
-// eventually waits for a condition. It gives up when a node ends by itself, as after a panic or an endless loop.
+// eventually waits until holds returns true. It fails the test early if a node exits on its own,
+// for example after a panic or a detected endless loop.
 func (c *testCluster) eventually(what string, holds func() bool) {
 	suite.Eventually(c.t, what, func() bool {
 		for i, ended := range c.ended {
@@ -182,7 +195,7 @@ func (c *testCluster) eventually(what string, holds func() bool) {
 	})
 }
 
-// connect returns a client of one node.
+// connect returns a client that is connected to a single node.
 func (c *testCluster) connect(node string) protocol.Store {
 	conn := client.New(node, 5*time.Second)
 	c.t.Cleanup(conn.Close)
@@ -193,7 +206,7 @@ func (c *testCluster) newRouter() protocol.Store {
 	return router.New(c.layout.Placement, c.connect, time.Second)
 }
 
-// startLoad starts clients that get, put and delete the same few keys at the same time.
+// startLoad starts clients that concurrently get, put and delete the same few keys.
 func (c *testCluster) startLoad() (stop func()) {
 	workload := history.Workload{
 		Seed: suite.Seed(c.t), Clients: 6, Keys: 4, OpsPerKey: 100, Pause: 5 * time.Millisecond,
@@ -212,7 +225,7 @@ func (c *testCluster) startLoad() (stop func()) {
 	return stop
 }
 
-// newKey returns a key of a partition that has never been used.
+// newKey returns an unused key that belongs to the given partition.
 func (c *testCluster) newKey(partition int) string {
 	for {
 		c.keys++
@@ -222,7 +235,7 @@ func (c *testCluster) newKey(partition int) string {
 	}
 }
 
-// writeOnce puts a new key, and reports whether the write was acknowledged.
+// writeOnce writes a new key and reports whether the write was acknowledged.
 func (c *testCluster) writeOnce(store protocol.Store, partition int) bool {
 	key := c.newKey(partition)
 	call := c.recorder.Begin(history.Op{Client: 100, Kind: history.Put, Key: key, Value: key})
@@ -247,15 +260,17 @@ func (c *testCluster) writeToEachPartition() {
 	}
 }
 
-// awaitProgress waits until all partitions work, and the load has had successes. So the test moves on by events
-// and not by time, however slow the machine is.
+// awaitProgress waits until every partition accepts writes and the workload has completed 100 more
+// operations. Waiting for progress rather than for a fixed time keeps the test reliable on slow
+// machines.
 func (c *testCluster) awaitProgress() {
 	c.writeToEachPartition()
 	goal := c.successes.Load() + 100
 	c.eventually("the load makes progress", func() bool { return c.successes.Load() >= goal })
 }
 
-// leaderOf returns the node that accepts both a write and a read for a partition.
+// leaderOf returns the partition's leader, which it identifies as the node that accepts both a
+// write and a read.
 func (c *testCluster) leaderOf(partition int) (node int) {
 	clients := []protocol.Store{c.connect(c.nodes[0]), c.connect(c.nodes[1]), c.connect(c.nodes[2])}
 	c.eventually("a node leads", func() bool {
@@ -266,7 +281,8 @@ func (c *testCluster) leaderOf(partition int) (node int) {
 	return node
 }
 
-// check reads all keys. It returns the acknowledged keys that are gone, and the checker's report.
+// check reads all keys. It returns the acknowledged keys that are missing, and the linearizability
+// checker's report.
 func (c *testCluster) check() (lost []string, report history.Report) {
 	r := c.newRouter()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -287,7 +303,7 @@ func (c *testCluster) check() (lost []string, report history.Report) {
 	return lost, history.Check(c.recorder.History(), history.Options{MinimiseTime: time.Second})
 }
 
-// checked is a Store as the checker needs it.
+// checked adapts a protocol.Store to the history.Store interface, and counts successful operations.
 type checked struct {
 	store     protocol.Store
 	successes *atomic.Int64
@@ -304,7 +320,8 @@ func (c checked) Do(_ context.Context, op history.Op) history.Reply {
 	return forChecker(reply)
 }
 
-// forChecker holds the store to its word: a refused write must never take effect.
+// forChecker converts a reply for the linearizability checker. It reports a rejected request as
+// Failed, so the checker verifies that such a write never takes effect.
 func forChecker(reply protocol.Reply) history.Reply {
 	switch {
 	case reply.Executed():

@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// The reasons why a membership change is rejected, besides ErrNotLeader.
+// Errors returned by Node.Change, in addition to ErrNotLeader.
 var (
 	ErrChangeInProgress = errors.New("another membership change is in progress")
 	ErrInvalidVoters    = errors.New("a configuration needs at least two voters, all of which must exist")
 )
 
-// Set is a set of node IDs, with one bit for each ID. The zero value is the empty set. Go's bit operators work
-// on sets: a|b is the union, a&b is the intersection, and a&^b contains the nodes of a that are not in b.
+// Set is a set of node IDs, represented as a bit mask. The zero value is the empty set. You can
+// combine sets with Go's bitwise operators: a|b is the union, a&b is the intersection, and a&^b
+// contains the nodes in a that are not in b.
 type Set uint64
 
 // NewSet returns the set of the given IDs.
@@ -31,7 +32,7 @@ func (s Set) Has(id int) bool { return s&NewSet(id) != 0 }
 // Len returns the number of nodes in the set.
 func (s Set) Len() int { return bits.OnesCount64(uint64(s)) }
 
-// IDs returns the nodes of the set in ascending order.
+// IDs returns the IDs in the set in ascending order.
 func (s Set) IDs() (ids []int) {
 	for ; s != 0; s &= s - 1 {
 		ids = append(ids, bits.TrailingZeros64(uint64(s)))
@@ -43,8 +44,8 @@ func (s Set) String() string {
 	return "{" + strings.ReplaceAll(strings.Trim(fmt.Sprint(s.IDs()), "[]"), " ", ",") + "}"
 }
 
-// Configuration says which nodes belong to the cluster. Configurations can be compared with ==. A change from
-// the voters A to the voters B passes through these values:
+// Configuration specifies which nodes belong to the cluster. Configurations can be compared with
+// ==. A change from the voters A to the voters B passes through the following values:
 //
 //	Configuration{Voters: A}                         stable
 //	Configuration{Voters: A, Next: B}                catching up: the nodes that are only in B are learners
@@ -53,7 +54,7 @@ func (s Set) String() string {
 type Configuration struct {
 	Voters Set  // never empty in a real configuration
 	Next   Set  // the voters after the change; empty if no change is in progress
-	Joint  bool // whether Next already takes part in decisions
+	Joint  bool // whether the nodes in Next already count toward a quorum
 }
 
 // String returns "{1,2}" when stable, "{1,2}→{2,3}" when catching up, and "{1,2}&{2,3}" when joint.
@@ -67,8 +68,9 @@ func (c Configuration) String() string {
 	return c.Voters.String()
 }
 
-// Change asks the leader to replace the voters. A nil error means that the change has begun. Like any other
-// entry, it can still be lost if the leader fails before its first entry is committed.
+// Change asks the leader to replace the set of voters. A nil error means only that the change has
+// begun. The change can still be lost if the leader fails before the change's first entry is
+// committed.
 func (n *Node) Change(voters Set) error {
 	if n.Role != Leader {
 		return ErrNotLeader
@@ -82,8 +84,10 @@ func (n *Node) Change(voters Set) error {
 	return err
 }
 
-// updatePeers makes Core.Peers follow the configuration. The list never changes during a call of another part.
-// When a leader gains a peer, its replication starts afresh, so that it has a guess about the new peer's log.
+// updatePeers updates the result of Core.Peers to match the current configuration. The node calls
+// it only between calls to the parts, so a part never sees the list change during a call. When a
+// leader gains a peer, updatePeers calls Replication.Lead again, so that the replication part
+// initializes its estimate of the new peer's log.
 func (n *Node) updatePeers() {
 	if n.membership == nil {
 		return
@@ -96,25 +100,30 @@ func (n *Node) updatePeers() {
 	}
 }
 
-// Ignores reports whether Step would drop a message unseen. A node that was removed may never learn of it, and
-// then starts one election after another. So a node with a working leader ignores all candidates (section 4.2.3
-// of Ongaro's dissertation).
+// Ignores reports whether Step would discard m without passing it to any part. A node that has been
+// removed from the cluster may never learn of its removal, and would then disrupt the cluster by
+// starting one election after another. To prevent this, a node that has a working leader ignores
+// all vote requests (section 4.2.3 of Ongaro's dissertation).
 func (n *Node) Ignores(m Message) bool {
 	hearsLeader := n.Leader != 0 && n.ticks-n.lastHeartbeat < ElectionTicks
 	return n.membership != nil && m.Kind == VoteRequest && (n.Role == Leader || hearsLeader)
 }
 
-// stepMembership closes two gaps in step 11 that matter only when the configuration can change.
+// stepMembership handles two cases that the election rules in step 11 omit, because they matter
+// only when the configuration can change. It also records the time of the latest heartbeat for
+// Ignores.
 func (n *Node) stepMembership(m Message) {
 	carriesLog := m.Kind == Append || m.Kind == InstallSnapshot
 	switch {
 	case m.Kind == Heartbeat && m.Term < n.Term:
-		// The leader ignores candidates, and a learner never campaigns, so nothing else reveals our newer term.
+		// Notify the stale leader of our newer term. It might never find out otherwise, because a
+		// leader ignores vote requests and a learner never campaigns.
 		n.Send(Message{Kind: NewerTerm, To: m.From})
 	case m.Kind == Heartbeat:
 		n.lastHeartbeat = n.ticks
 	case carriesLog && m.Term == n.Term && n.Role == Candidate:
-		// The candidate must give up first, or it could count its votes under the leader's configuration.
+		// The message may change our configuration. Deliver a heartbeat first so that the candidate
+		// becomes a follower, or it could count its votes under the leader's configuration.
 		n.election.Step(Message{Kind: Heartbeat, From: m.From, To: m.To, Term: m.Term})
 	}
 }

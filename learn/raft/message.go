@@ -6,14 +6,15 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
-// Kind is the kind of a message.
+// Kind identifies the type of a message.
 type Kind int
 
-// The kinds of messages, with the fields that each one uses.
+// The message kinds. Each comment names the step that introduces the kind and the fields that it
+// uses.
 const (
 	VoteRequest Kind = iota + 1 // step 11: LastIndex, LastTerm
 	VoteReply                   // step 11: OK
-	Heartbeat                   // step 11; it has no reply
+	Heartbeat                   // step 11: no fields and no reply
 
 	Append      // step 12: PrevIndex, PrevTerm, Entries, Commit
 	AppendReply // step 12: OK, Index
@@ -21,26 +22,30 @@ const (
 	Confirm      // step 13: Round
 	ConfirmReply // step 13: Round
 
-	Forward // a write on its way to the leader; Node handles it
-	Result  // the reply to Forward; Node handles it
+	Forward // a write that is forwarded to the leader; handled by Node
+	Result  // the reply to Forward; handled by Node
 
-	InstallSnapshot // step 16: Snapshot; its reply is an AppendReply
-	NewerTerm       // step 17: the reply to a Heartbeat of an older term; Node sends it
+	InstallSnapshot // step 16: Snapshot; the reply is an AppendReply
+	NewerTerm       // step 17: the reply to a Heartbeat from an older term; sent by Node
 )
 
-// Message goes from one node to another.
+// Message is a message from one node to another. Its Kind determines which of the other fields are
+// used.
 type Message struct {
 	Kind     Kind
 	From, To int
-	Term     int // of the sender
+	Term     int // the sender's term
 
-	LastIndex, LastTerm int // of the candidate's last entry
-	PrevIndex, PrevTerm int // of the entry before Entries, in the leader's log
+	LastIndex, LastTerm int // the candidate's last entry
+	PrevIndex, PrevTerm int // the entry that precedes Entries in the leader's log
 	Entries             []Entry
 	Commit              int // the leader's commit index
 
-	OK    bool // the vote is granted, or the entries are accepted
-	Index int  // with OK, the follower's log matches the leader's up to here; otherwise a hint of your choice
+	// OK reports whether the vote was granted or the entries were accepted.
+	OK bool
+	// If OK is true, Index is the index up to which the follower's log matches the leader's.
+	// Otherwise, it can carry any hint that you choose.
+	Index int
 	Round int
 
 	Snapshot Snapshot
@@ -49,7 +54,8 @@ type Message struct {
 	Reply   protocol.Reply
 }
 
-// String returns the message for a diagram. "2@1" is the entry with index 2 and term 1.
+// String formats the message for a diagram. The notation "2@1" means the entry with index 2 and
+// term 1.
 func (m Message) String() string {
 	answer := map[bool]string{true: "yes", false: "no"}[m.OK]
 	switch m.Kind {
@@ -82,7 +88,8 @@ func (m Message) String() string {
 	return fmt.Sprintf("a message of kind %d", m.Kind)
 }
 
-// Routine reports whether a diagram may leave the message out, if it does not change its receiver.
+// Routine reports whether a diagram may omit the message when it does not change the receiver's
+// state.
 func (m Message) Routine() bool {
 	return m.Kind == Heartbeat || (m.Kind == Append && len(m.Entries) == 0) || (m.Kind == AppendReply && m.OK)
 }

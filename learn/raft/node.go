@@ -7,29 +7,33 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
-// Config connects a node to the world.
+// Config connects a node to its environment: the disk, the network and the key-value table.
 type Config struct {
 	ID, Nodes int
-	Rand      *rand.Rand // must produce new numbers after a restart, because it names the sessions
-	Parts     Parts
+	// Rand must produce different numbers after each restart, because the node uses it to generate
+	// session IDs.
+	Rand  *rand.Rand
+	Parts Parts
 
-	Records []Record // the content of the disk
-	State   State    // the state to start from if there is no Parts.Storage
+	Records []Record // the records on disk
+	State   State    // the initial state if Parts.Storage is nil
 
-	Save  func(Record) // returns when the record is durable
+	Save  func(Record) // must not return until the record is durable
 	Send  func(Message)
-	Apply func(data []byte) protocol.Reply // executes a committed write; starts from an empty table
+	Apply func(data []byte) protocol.Reply // executes a committed write; the table is initially empty
 
 	// These fields are needed only with Parts.Snapshots.
-	Snapshot     Snapshot               // the snapshot on the disk, if there is one
-	SaveSnapshot func(Snapshot, Record) // atomically replaces the snapshot and all records on the disk
+	Snapshot     Snapshot               // the snapshot on disk, if any
+	SaveSnapshot func(Snapshot, Record) // atomically replaces the snapshot and all records on disk
 	Table        func() string          // encodes the table
 	Restore      func(table string)     // replaces the table
 
-	Voters Set // the first configuration, for Parts.Membership; the default is all nodes
+	Voters Set // the initial configuration for Parts.Membership; defaults to all nodes
 }
 
-// Node joins the parts to a member of a Raft cluster.
+// Node combines the parts into a working member of a Raft cluster. It passes ticks, messages and
+// client requests to the parts. After each of these events, it saves any changed state, applies
+// newly committed entries, and sends the queued messages.
 type Node struct {
 	Core
 	config Config
@@ -41,19 +45,19 @@ type Node struct {
 	sessions    Sessions
 	snapshots   Snapshots
 
-	savedSnapshot Snapshot // the snapshot on the disk
+	savedSnapshot Snapshot // the snapshot on disk
 	lastHeartbeat int      // the tick in which the last heartbeat arrived
 
-	ledTerm int // the last term for which the parts were told to lead
+	ledTerm int // the last term in which the parts' Lead methods were called
 	applied int // the index of the last applied entry
 
 	ticks    int
 	writes   []*session
 	readers  []reader
-	lastRead int // the ID of the last read
+	lastRead int // the ID of the most recent read
 }
 
-// NewNode starts a node as a follower.
+// NewNode recovers a node's state from config and starts the node as a follower.
 func NewNode(config Config) *Node {
 	n := &Node{Core: Core{ID: config.ID, Nodes: config.Nodes, Rand: config.Rand, State: config.State}, config: config}
 	parts := config.Parts
@@ -90,7 +94,7 @@ func NewNode(config Config) *Node {
 	return n
 }
 
-// Tick advances the node's clock.
+// Tick advances the node's clock by one tick.
 func (n *Node) Tick() {
 	n.ticks++
 	if n.snapshots != nil {
@@ -136,7 +140,8 @@ func (n *Node) Step(m Message) {
 	n.flush()
 }
 
-// deliver passes a message to the parts that come after the election and the snapshots.
+// deliver passes a message to the remaining parts, after the election and snapshot parts have seen
+// it.
 func (n *Node) deliver(m Message) {
 	if n.replication != nil {
 		n.replication.Step(m)
@@ -150,7 +155,8 @@ func (n *Node) deliver(m Message) {
 	n.stepClient(m)
 }
 
-// Propose adds a command to the log, if the node leads. Nothing reports the outcome: see Write for that.
+// Propose appends a command to the log if the node is the leader. It does not report the outcome;
+// use Write if you need a reply.
 func (n *Node) Propose(command Command) {
 	if n.Role == Leader {
 		n.replication.Propose(command)
@@ -158,6 +164,7 @@ func (n *Node) Propose(command Command) {
 	}
 }
 
+// noticeLeadership calls the parts' Lead methods if the node has just won an election.
 func (n *Node) noticeLeadership() {
 	if n.Role != Leader || n.ledTerm == n.Term {
 		return
@@ -174,8 +181,10 @@ func (n *Node) noticeLeadership() {
 	}
 }
 
-// flush carries out what the parts have decided. The disk comes first, because a message is a promise: a node
-// that has granted a vote or accepted an entry must still know that after a crash.
+// flush carries out the parts' decisions: it saves the state, applies committed entries, completes
+// the reads that are ready, and sends the queued messages. The state must be saved before anything
+// is sent, because a message is a promise. A node that has granted a vote or accepted an entry must
+// still remember that after a crash.
 func (n *Node) flush() {
 	n.save()
 	for n.sessions != nil && n.applied < min(n.Commit, n.LastIndex()) {
@@ -185,7 +194,8 @@ func (n *Node) flush() {
 	if n.reads != nil {
 		saved := n.LastIndex()
 		n.answerReads()
-		if n.LastIndex() > saved { // Ready has proposed an entry.
+		// Reads.Ready proposed an entry, which must be saved too.
+		if n.LastIndex() > saved {
 			n.save()
 		}
 	}
@@ -201,6 +211,7 @@ func (n *Node) flush() {
 	n.outbox = n.outbox[:0]
 }
 
+// save writes any changes to the node's durable state to disk.
 func (n *Node) save() {
 	if n.storage == nil {
 		return

@@ -2,8 +2,8 @@ package raft
 
 import "github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 
-// Parts has the constructors of a node's parts. They are called at every start of the node. The parts of later
-// steps may be nil.
+// Parts holds the constructors for a node's parts, which are called every time the node starts. The
+// constructors for steps that you have not reached yet may be nil.
 type Parts struct {
 	Election    func(*Core) Election
 	Replication func(*Core) Replication
@@ -14,80 +14,97 @@ type Parts struct {
 	Membership  func(core *Core, propose func(Command)) Membership
 }
 
-// Election owns Term, Vote, Role and Leader. It gets every tick and every message before the other parts do.
+// Election is the part that owns Term, Vote, Role and Leader. Its Tick and Step methods are called
+// before the corresponding methods of the other parts.
 type Election interface {
 	Tick()
 	Step(Message)
 }
 
-// Replication owns Log and Commit.
+// Replication is the part that owns Log and Commit.
 type Replication interface {
 	Tick()
 	Step(Message)
-	Lead()           // the node has just become the leader
-	Propose(Command) // called only while the node leads
+	Lead()           // called when the node has just become the leader
+	Propose(Command) // called only on the leader
 }
 
 // Storage decides what a node writes to its disk.
 type Storage interface {
-	// Recover is called once, first. It gets all records that were ever saved, oldest first.
+	// Recover is called once, before any call to Changes. It receives all the records that were
+	// ever saved, oldest first, and returns the state that they describe.
 	Recover([]Record) State
-	// Changes is called after every tick, message and request. If it returns true, the record is made durable
-	// before any message is sent.
+	// Changes is called after every tick, message and request. It returns a record to save, and
+	// whether anything has changed. If so, the node makes the record durable before it sends any
+	// message.
 	Changes(State) (Record, bool)
 }
 
-// Reads decides when a leader may answer a read from its own table.
+// Reads decides when a leader may serve a read from its own table.
 type Reads interface {
 	Tick()
 	Step(Message)
-	Lead()        // the node has just become the leader; the reads of earlier terms have been refused
-	Start(id int) // a read has arrived; called only while the node leads
-	// Ready returns the reads that may now be answered, each of them once. It is called only while the node
-	// leads, after every tick, message and request, when all committed entries have been applied.
+	// Lead is called when the node has just become the leader. All reads from earlier terms have
+	// already been rejected.
+	Lead()
+	// Start is called on the leader when a read arrives.
+	Start(id int)
+	// Ready returns the IDs of the reads that may now be served. It must return each ID only once.
+	// It is called only on the leader, after every tick, message and request, once all committed
+	// entries have been applied.
 	Ready() []int
 }
 
-// Sessions executes each write at most once. It is a part of the state machine, so a restart rebuilds it.
+// Sessions ensures that each write is executed at most once. It belongs to the state machine, so
+// after a restart it is rebuilt by applying the log again.
 type Sessions interface {
-	// Apply is called for each committed write, in the order of the log. execute changes the table.
+	// Apply is called for each committed write, in log order, and returns the write's reply.
+	// Calling execute applies the write to the table.
 	Apply(command Command, execute func() protocol.Reply) protocol.Reply
 }
 
-// Snapshots keeps the log short, and sends a snapshot to a follower that needs discarded entries. It owns
-// Core.Snapshot. The sessions are part of every snapshot, so it also takes the place of Parts.Sessions.
+// Snapshots keeps the log short and sends a snapshot to any follower that needs discarded entries.
+// It owns Core.Snapshot. Because every snapshot includes the sessions, this part also replaces
+// Parts.Sessions.
 type Snapshots interface {
 	Sessions
-	// Restore replaces the sessions with those that a Snapshot.Sessions encodes. The node calls it whenever it
-	// loads a snapshot into its table: at startup, and after Incoming has installed one.
+	// Restore replaces the sessions with the ones encoded in a snapshot's Sessions field. The node
+	// calls it whenever it loads a snapshot into its table, which happens at startup and after
+	// Incoming has installed a snapshot.
 	Restore(sessions string)
-	// Compact is called at the start of every tick. The entries up to the index applied have been applied, and
-	// table encodes the result. If Compact returns true, the node adopts the snapshot and discards its entries.
+	// Compact is called at the start of every tick. applied is the index of the last applied entry,
+	// and table returns the encoded table at that index. If Compact returns true, the node adopts
+	// the returned snapshot and discards the entries that it covers.
 	Compact(applied int, table func() string) (Snapshot, bool)
 	// Outgoing is called for every message that the node is about to send, and returns the message to send.
 	Outgoing(Message) Message
-	// Incoming is called for every message, after the election has seen it. It returns the message that the
-	// other parts get, or the zero Message if they should get none.
+	// Incoming is called for every received message, after the election part has seen it. It
+	// returns the message to pass to the remaining parts, or the zero Message to pass nothing.
 	Incoming(Message) Message
 }
 
 // Membership derives the configuration from the log and the snapshot, and carries out changes on the leader.
 type Membership interface {
-	// At returns the configuration that is in effect at an index from Snapshot.Index to LastIndex().
+	// At returns the configuration in effect at index, which is between Snapshot.Index and
+	// LastIndex(), inclusive.
 	At(index int) Configuration
 	// Peers returns the other members of the current configuration, including the learners, in any order.
 	Peers() []int
-	// Quorum reports whether the nodes for which agrees returns true may decide in the current configuration.
+	// Quorum reports whether the nodes for which agrees returns true form a quorum in the current
+	// configuration.
 	Quorum(agrees func(id int) bool) bool
-	// MayCampaign reports whether the node may start elections. While it may not, its election timer stands still.
+	// MayCampaign reports whether the node may start elections. While it returns false, the node's
+	// election timer is paused.
 	MayCampaign() bool
 
 	// Lead is called when the node has just become the leader.
 	Lead()
-	// Step is called for the messages that the replication gets, after it has seen them.
+	// Step is called for each message that the replication part receives, after that part has
+	// handled it.
 	Step(Message)
 	// Change begins a change to the given voters, or returns ErrChangeInProgress. It is called only on the leader.
 	Change(voters Set) error
-	// Advance takes the next step of a change, if one is due. It is called at the start of every tick of a leader.
+	// Advance performs the next step of a change, if one is due. It is called on the leader at the
+	// start of every tick.
 	Advance()
 }

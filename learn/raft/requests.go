@@ -8,34 +8,36 @@ import (
 )
 
 const (
-	// RequestTicks is how long a read or a write may take.
+	// RequestTicks is the timeout for a read or a write.
 	RequestTicks = 60
-	// retryTicks is the time between two attempts of a write.
+	// retryTicks is the interval between attempts to replicate a write.
 	retryTicks = 8
 )
 
-// The reasons why a request fails.
+// Errors that can cause a read or a write to fail.
 var (
 	ErrNoLeader  = errors.New("no leader is known")
 	ErrNotLeader = errors.New("this node is not the leader")
 	ErrTimeout   = errors.New("no majority has answered in time")
 )
 
-// session sends one write at a time, and repeats it with the same Seq until it has the reply or gives up.
+// session sends one write at a time. It retries the write with the same Seq until it receives the
+// reply or times out.
 type session struct {
 	command Command
-	started int                  // a tick
-	done    func(protocol.Reply) // nil while the session is free
+	started int                  // the tick in which the write began
+	done    func(protocol.Reply) // nil while the session is idle
 }
 
-// reader is a read that waits for Reads.Ready.
+// reader is a read that is waiting for Reads.Ready to return its ID.
 type reader struct {
 	id, started int
 	done        func(error)
 }
 
-// Write replicates a write, through whichever node leads, and calls done with the reply of Config.Apply. The
-// reply is Refused if no leader is known, and Unknown after RequestTicks. done must not call the node.
+// Write replicates a write, forwarding it to the leader if necessary, and calls done with the reply
+// from Config.Apply. The reply's status is Refused if no leader is known, and Unknown if the write
+// does not complete within RequestTicks. done must not call the node's methods.
 func (n *Node) Write(data []byte, done func(protocol.Reply)) {
 	if n.Leader == 0 {
 		done(protocol.Failure(protocol.Refused, ErrNoLeader))
@@ -55,6 +57,8 @@ func (n *Node) Write(data []byte, done func(protocol.Reply)) {
 	n.flush()
 }
 
+// attempt proposes command if this node is the leader. Otherwise it forwards command to the leader,
+// if one is known.
 func (n *Node) attempt(command Command) {
 	if n.Role == Leader {
 		n.replication.Propose(command)
@@ -75,6 +79,7 @@ func (n *Node) retryWrites() {
 	}
 }
 
+// stepClient handles the messages that carry forwarded writes and their results.
 func (n *Node) stepClient(m Message) {
 	if m.Kind == Forward && n.Role == Leader {
 		n.replication.Propose(m.Command)
@@ -84,7 +89,8 @@ func (n *Node) stepClient(m Message) {
 	}
 }
 
-// apply executes a committed command. The leader also sends the reply.
+// apply executes a committed command. On the leader, it also sends the reply to the node where the
+// write originated.
 func (n *Node) apply(command Command) {
 	if command == (Command{}) || command.Config != (Configuration{}) {
 		return
@@ -110,8 +116,10 @@ func (n *Node) finishWrite(command Command, reply protocol.Reply) {
 	}
 }
 
-// Read calls done with nil at a moment when the table contains every acknowledged write, or with an error.
-// Only the leader serves reads. done must not call the node.
+// Read waits until the table is known to contain every acknowledged write, and then calls done with
+// nil, at which point it is safe to read the table. Only the leader serves reads, so done receives
+// ErrNotLeader if the node is not the leader or loses its leadership, and ErrTimeout after
+// RequestTicks. done must not call the node's methods.
 func (n *Node) Read(done func(error)) {
 	if n.Role != Leader {
 		done(ErrNotLeader)
@@ -123,6 +131,7 @@ func (n *Node) Read(done func(error)) {
 	n.flush()
 }
 
+// completeReads calls done for each waiting read that is ready or has failed.
 func (n *Node) answerReads() {
 	var ready []int
 	if n.Role == Leader {

@@ -6,27 +6,32 @@ import (
 )
 
 const (
-	// MaxApplied is the largest number of applied entries that a log may still hold after Snapshots.Compact.
-	// It is tiny so that diagrams stay short. Real systems keep thousands.
+	// MaxApplied is the maximum number of applied entries that may remain in the log after
+	// Snapshots.Compact. It is tiny in order to keep the diagrams short. Real systems retain
+	// thousands of entries.
 	MaxApplied = 4
-	// Discarded is the term of the markers that stand in the log where a snapshot has replaced the entries.
+	// Discarded is the term of the markers that take the place of log entries covered by a
+	// snapshot.
 	Discarded = -1
 )
 
-// Snapshot replaces the entries up to and including Index. Snapshots can be compared with ==. A node that has
-// never taken or received a snapshot has one with Index 0.
+// Snapshot replaces the log entries up to and including Index. Snapshots can be compared with ==.
+// Until a node takes or receives its first snapshot, the Index of its Snapshot is 0.
 type Snapshot struct {
 	Index, Term int           // the index and the term of the last entry that the snapshot covers
 	Table       string        // the encoded table after that entry was applied
-	Sessions    string        // the encoded sessions at the same moment, in a format of the student's choice
-	Config      Configuration // the configuration at Index; Node fills it in
+	Sessions    string        // the sessions at the same point, encoded in any format that you choose
+	Config      Configuration // the configuration at Index; filled in by Node
 }
 
-// compact offers the snapshots part the chance to take a snapshot.
+// compact lets the snapshot part take a snapshot, and discards the entries that the new snapshot
+// covers.
 func (n *Node) compact() {
 	current := n.Snapshot
 	snapshot, taken := n.snapshots.Compact(n.applied, n.config.Table)
-	n.Snapshot = current // Only the result counts, and Membership.At still needs the current snapshot.
+	// Undo any change that Compact made to the field, because Membership.At below still needs the
+	// current snapshot. Only the returned snapshot counts.
+	n.Snapshot = current
 	if !taken || snapshot.Index == current.Index {
 		return
 	}
@@ -38,7 +43,8 @@ func (n *Node) compact() {
 	n.discardEntries()
 }
 
-// filterIncoming passes a message through the snapshots part, and loads the snapshot that it may have installed.
+// filterIncoming passes a message through the snapshot part. If the part installs a snapshot,
+// filterIncoming loads it.
 func (n *Node) filterIncoming(m Message) Message {
 	before := n.Snapshot
 	m = n.snapshots.Incoming(m)
@@ -49,9 +55,10 @@ func (n *Node) filterIncoming(m Message) Message {
 	return m
 }
 
-// discardEntries overwrites the entries that the snapshot covers, and extends the log if it ends before the
-// snapshot does. A real log would free the memory and subtract an offset from every index. The markers let the
-// code of steps 11 to 13 keep using Log[i] for the entry with index i.
+// discardEntries overwrites the entries covered by the snapshot with markers, and extends the log
+// if it ends before the snapshot does. A real log would free the memory and subtract an offset from
+// every index. Using markers instead lets the code from steps 11 to 13 continue to use Log[i] for
+// the entry with index i.
 func (n *Node) discardEntries() {
 	retained := n.retainedEntries()
 	n.Log = slices.Repeat([]Entry{{Term: Discarded}}, n.Snapshot.Index+1)
@@ -65,7 +72,8 @@ func (n *Node) retainedEntries() []Entry {
 	return n.Log[min(n.Snapshot.Index+1, len(n.Log)):]
 }
 
-// loadSnapshot replaces the table and the sessions, if the snapshot is ahead of them.
+// loadSnapshot restores the table and the sessions from the snapshot if it is ahead of the applied
+// index.
 func (n *Node) loadSnapshot() {
 	if n.Snapshot.Index > n.applied {
 		n.config.Restore(n.Snapshot.Table)
@@ -74,7 +82,8 @@ func (n *Node) loadSnapshot() {
 	}
 }
 
-// recoverSnapshot joins the snapshot on the disk with the log that the storage has recovered.
+// recoverSnapshot combines the snapshot on disk with the log that the storage part recovered, which
+// contains only the entries after the snapshot.
 func (n *Node) recoverSnapshot() {
 	n.Snapshot = n.config.Snapshot
 	if n.Snapshot.Index == 0 {
@@ -86,8 +95,9 @@ func (n *Node) recoverSnapshot() {
 	n.Commit = n.Snapshot.Index
 }
 
-// stateAfterSnapshot returns the state that the storage saves. Its log has only the placeholder and the entries
-// after the snapshot, so the storage of step 13 needs to know nothing about snapshots.
+// stateAfterSnapshot returns the state for the storage part to save. The returned log contains only
+// the placeholder and the entries after the snapshot, so the storage from step 13 does not need to
+// know about snapshots.
 func (n *Node) stateAfterSnapshot() State {
 	state := n.State
 	if n.Snapshot.Index > 0 {
@@ -96,11 +106,14 @@ func (n *Node) stateAfterSnapshot() State {
 	return state
 }
 
-// saveSnapshot replaces the contents of the disk with the snapshot and the first record of a new storage.
+// saveSnapshot replaces the disk's contents with the snapshot and a single record that holds the
+// rest of the state. It obtains that record from a new storage part, which assumes that the disk is
+// empty.
 func (n *Node) saveSnapshot() {
 	n.storage = n.config.Parts.Storage()
 	n.storage.Recover(nil)
-	record, _ := n.storage.Changes(n.stateAfterSnapshot()) // The term is not 0, so there is always a change.
+	// The term is not 0, so Changes always reports a change.
+	record, _ := n.storage.Changes(n.stateAfterSnapshot())
 	n.config.SaveSnapshot(n.Snapshot, record)
 	n.savedSnapshot = n.Snapshot
 }

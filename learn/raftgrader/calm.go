@@ -8,27 +8,31 @@ import (
 )
 
 const (
-	// calmTicks is the time limit of the calm period. It is generous: a good solution needs a tenth of it.
+	// calmTicks is the maximum length of the calm period. It is generous: a good solution needs
+	// only a tenth of it.
 	calmTicks = 800
-	// drainTicks is how long it takes until the last delayed message has arrived.
+	// drainTicks is how long the grader waits at the start of the calm period for delayed messages
+	// to arrive.
 	drainTicks = 30
-	// stableTicks is how long a leader must stay.
+	// stableTicks is how long a leader must remain in office during the calm period.
 	stableTicks = 3 * raft.ElectionTicks
 )
 
-// calm is the progress of the period without faults. The cluster must agree on a leader, then answer a read
-// without the help of a write, and then commit a write on all nodes.
+// calm tracks the cluster's progress during the calm period, the fault-free period at the end of a
+// run that tests liveness. The cluster must agree on a leader, then serve a read without relying on
+// a client write, and finally commit a write on all nodes.
 type calm struct {
 	leader, term, since int
 	reading, hasRead    bool
-	index               int // of the write
+	index               int // the log index of the final write
 }
 
 func (c *cluster) all(condition func(*node) bool) bool {
 	return !slices.ContainsFunc(c.nodes[1:], func(n *node) bool { return !condition(n) })
 }
 
-// checkCalm is called after each tick of a node. It stops the run when nothing is left to check.
+// checkCalm advances the checks of the calm period after each tick of a node. It stops the run once
+// they have all passed.
 func (c *cluster) checkCalm(n *node) {
 	p := &c.calm
 	if c.Calm() < drainTicks {
@@ -63,7 +67,8 @@ func (c *cluster) checkCalm(n *node) {
 	}
 }
 
-// Finish is called if the run has reached its time limit.
+// Finish is called when a run reaches its time limit. It reports what the cluster failed to
+// accomplish, if anything.
 func (c *cluster) Finish() {
 	switch p := c.calm; {
 	case c.finish != nil:

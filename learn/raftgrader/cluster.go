@@ -10,86 +10,96 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// cluster is the student's nodes in one run, and all that the grader has seen of them.
+// cluster is the simulator.System for one run. It hosts the student's nodes and records everything
+// that the grader has observed about them. The checks for each step of the course are methods of
+// cluster in separate files, and observe invokes them.
 type cluster struct {
 	*simulator.World
 	scenario
 	parts raft.Parts
 	nodes []*node // by ID
-	steps int     // counts the calls into nodes, and so orders all events
+	steps int     // counts the calls into nodes, which gives all events a total order
 
 	elections  int
-	leaders    map[int]int          // by term
-	leaderLogs map[int][]raft.Entry // by term
-	committed  []commitment         // by index
-	unanswered int                  // reads
+	leaders    map[int]int          // the leader of each term
+	leaderLogs map[int][]raft.Entry // the leader's log in each term
+	committed  []commitment         // the committed entries, by index
+	unanswered int                  // the number of reads that have not been served
 	calm       calm
 }
 
-// node is one node, across its restarts.
+// node is one of the student's nodes, together with the grader's observations of it. It persists
+// across restarts, which replace only the embedded raft.Node.
 type node struct {
 	*raft.Node
-	Log   []raft.Entry   // hides Core.Log: the complete log, including the entries that the snapshot has replaced
-	seen  raft.Core      // a copy from the end of the last step
-	sent  []raft.Message // in the current step
+	// Log shadows Core.Log. It is the complete log, including the entries that the snapshot has
+	// replaced.
+	Log   []raft.Entry
+	seen  raft.Core      // a copy of Core after the previous event
+	sent  []raft.Message // the messages sent during the current event
 	disk  []raft.Record
-	saves int                   // records in the current step
-	votes map[int]int           // by term
-	last  map[lateCopy]envelope // the last message of each kind and peer, except refusals of entries
+	saves int         // the number of records saved during the current event
+	votes map[int]int // the node's vote in each term
+	// last holds the latest message of each kind from each peer, except for rejected Appends, so
+	// that a scenario can deliver it again.
+	last map[lateCopy]envelope
 
 	timer     timer
-	inherited int // the last index of the log when the node became the leader
-	echoes    int // empty Appends in answer to a confirmation, since the log or the commit index changed
-	hasSaved  bool
-	executed  map[string]protocol.Reply // by the data of the write
-	silence   map[stream]int            // ticks since the node, as a leader, sent such a message
-	replies   map[int]*peerReplies      // by peer, in the current term
+	inherited int // the last log index when the node became the leader
+	// echoes counts the empty Appends sent in response to a successful AppendReply since the log or
+	// the commit index last changed.
+	echoes   int
+	hasSaved bool
+	executed map[string]protocol.Reply // keyed by the write's data
+	silence  map[stream]int            // ticks since the leader last sent a message on each stream
+	replies  map[int]*peerReplies      // by peer, for the current term
 
 	compaction
 	reconfiguration
 }
 
-// stream is the messages of one kind to one peer.
+// stream identifies the messages of one kind that are sent to one peer.
 type stream struct {
 	kind raft.Kind
 	to   int
 }
 
-// peerReplies is what a node has received from one peer in one term.
+// peerReplies summarizes the messages that a node has received from one peer in one term.
 type peerReplies struct {
 	voted    bool
-	answered bool // an Append
-	matched  int  // the highest confirmed index
-	lastSent int  // the step in which the newest message was sent
+	answered bool // whether the peer has replied to an Append
+	matched  int  // the highest index that the peer has confirmed
+	lastSent int  // the value of cluster.steps when the peer sent its newest message
 }
 
-// envelope is a message on the network.
+// envelope is a message on the network, tagged with the value of cluster.steps when it was sent.
 type envelope struct {
 	raft.Message
 	step int
 }
 
-// The requests of a plan.
+// The requests that a plan can send to a node.
 type (
 	timeout  struct{} // runs the node's clock until it starts an election
 	proposal string
 	write    string
 	read     struct{}
 
-	// lateCopy delivers the last message of a kind from a node again.
+	// lateCopy redelivers the last message of the given kind from the given node.
 	lateCopy struct {
 		kind raft.Kind
 		from int
 	}
-	// emptyAppend delivers an Append that any leader may send, although the student's leader may never do so.
+	// emptyAppend delivers an Append without entries. Any leader is allowed to send such a message,
+	// so followers must handle it even if the student's leader never sends one.
 	emptyAppend struct{ from, prevIndex int }
-	// distraction delivers a message that is no reason to restart a timer.
+	// distraction delivers a message that must not reset the receiver's election timer.
 	distraction struct {
 		kind       raft.Kind
 		from       int
-		termsAhead int // of the receiver
+		termsAhead int // relative to the receiver's term
 		ok         bool
-		atEnd      bool // whether Index is the last index of the receiver
+		atEnd      bool // whether to set Index to the receiver's last index
 	}
 )
 
@@ -117,7 +127,8 @@ func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
 	for id := 1; id <= w.Nodes(); id++ {
 		n := &node{votes: map[int]int{}, last: map[lateCopy]envelope{}}
 		n.seen.Log = []raft.Entry{{}}
-		if parts.Replication == nil { // Nothing fills the logs yet, so we invent a past.
+		// In step 11, nothing appends entries yet, so start each node with a made-up log.
+		if parts.Replication == nil {
 			n.seen.Term = 3
 			for term := 1; term <= 3; term++ {
 				n.seen.Log = append(n.seen.Log, slices.Repeat([]raft.Entry{{Term: term}}, w.Rand(0).IntN(3))...)
@@ -128,9 +139,12 @@ func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
 	return c
 }
 
+// Start creates or restarts a node, and checks that it recovers the state that it had before it
+// crashed.
 func (c *cluster) Start(id int) {
 	n := c.nodes[id]
-	state := n.seen.State // Until step 13, the grader is a perfect disk.
+	// Before step 13, the grader preserves the state across crashes on the node's behalf.
+	state := n.seen.State
 	state.Log = slices.Clone(state.Log)
 	n.timer.mustRestart("started")
 	n.hasSaved = false
@@ -159,7 +173,8 @@ func (c *cluster) Start(id int) {
 	n.remember()
 }
 
-// partsOf returns the parts for a node, with the means to observe those of steps 16 and 17.
+// partsOf returns the parts for node n. It wraps the constructors from steps 16 and 17 so that the
+// grader can observe those parts.
 func (c *cluster) partsOf(n *node) raft.Parts {
 	parts := c.parts
 	if parts.Snapshots != nil {
@@ -179,6 +194,7 @@ func (c *cluster) partsOf(n *node) raft.Parts {
 // state returns the node's state with the complete log.
 func (n *node) state() raft.State { return raft.State{Term: n.Term, Vote: n.Vote, Log: n.Log} }
 
+// remember saves a copy of the node's state in n.seen, for comparison after the next event.
 func (n *node) remember() {
 	log := n.seen.Log
 	if !slices.Equal(log, n.Log) {
@@ -195,7 +211,7 @@ func (n *node) repliesOf(peer int) *peerReplies {
 	return n.replies[peer]
 }
 
-// supporters returns the nodes that meet a condition. The node itself always does.
+// supporters returns the node itself, plus every peer whose replies satisfy condition.
 func (n *node) supporters(condition func(*peerReplies) bool) raft.Set {
 	supporters := raft.NewSet(n.ID)
 	for peer, replies := range n.replies {
@@ -206,7 +222,9 @@ func (n *node) supporters(condition func(*peerReplies) bool) raft.Set {
 	return supporters
 }
 
-// observe runs one step of a node, and checks it. in is the message that the step handles, or zero.
+// observe calls step to run one event on node n, sends the resulting messages, and checks the event
+// against all rules that apply. in is the message being handled, or the zero Message for a tick or
+// a request.
 func (c *cluster) observe(n *node, in raft.Message, step func()) {
 	c.steps++
 	n.sent = n.sent[:0]
@@ -249,6 +267,7 @@ func (c *cluster) Tick(id int) {
 	}
 }
 
+// tick advances a node's clock and checks the rules that set deadlines.
 func (c *cluster) tick(n *node) {
 	n.timer.required.age++
 	n.timer.allowed.age++
@@ -271,6 +290,8 @@ func (c *cluster) tick(n *node) {
 	}
 }
 
+// Receive delivers a message to a node. It first records any vote or confirmation in the message,
+// so that the grader can count quorums independently of the student's code.
 func (c *cluster) Receive(from, to int, message any) {
 	n := c.nodes[to]
 	m := message.(envelope)
@@ -367,7 +388,8 @@ func (c *cluster) State(id int) simulator.State {
 	return state
 }
 
-// formatLog returns the terms of the last entries, with a bar after the committed ones: "[1 1|2]".
+// formatLog formats the terms of the last limit entries, with a bar after the last committed entry,
+// as in "[1 1|2]".
 func formatLog(log []raft.Entry, commit, limit int) string {
 	var b strings.Builder
 	first := max(1, len(log)-limit)
@@ -386,5 +408,5 @@ func formatLog(log []raft.Entry, commit, limit int) string {
 	return b.String() + "]"
 }
 
-// show formats a log for the description of a failure.
+// show formats a log for a failure message.
 func show(log []raft.Entry) string { return formatLog(log, 0, 30) }

@@ -1,14 +1,19 @@
-// Package raftgrader tests the Raft of steps 11 to 13, 16 and 17 in the simulator.
+// Package raftgrader uses the simulator to test the Raft implementation from steps 11 to 13, 16 and 17.
 //
-// After every tick, message and request, it compares a node's raft.Core with the one before, and reads the
-// messages that the node has sent. It never looks inside a part, so any code that follows the rules passes.
-// It reports the first step that breaks a rule, which is usually long before a client would see any damage.
+// Each call into a node to handle a tick, a message or a request is an event. After every event,
+// the grader compares the node's raft.Core with its previous value and inspects the messages that
+// the node sent. It never looks inside a part, so any implementation that follows the rules passes.
+// The grader reports the first event that breaks a rule, which usually happens long before a client
+// would notice a problem.
 //
-// Steps 16 and 17 keep all earlier rules. To check them, the grader fills in the entries that a snapshot has
-// replaced, and computes configurations and quorums from that complete log. It also calls the methods of these two
-// parts that only report something, and compares their results with its own.
+// All earlier rules still apply in steps 16 and 17. To check them, the grader reconstructs each
+// node's complete log by filling in the entries that a snapshot has replaced, and computes
+// configurations and quorums from that log. It also calls the read-only methods of these two parts
+// and compares their results with its own.
 //
-// A run ends with a calm period without faults, in which the cluster must elect a leader and serve requests.
+// A run ends with a calm period: a period without faults in which the cluster must elect a leader
+// and serve requests.
 //
-// The runs are a sample of all possible runs. Passing them is good evidence, but it is not a proof.
+// The grader tries only a sample of all possible runs, so passing is good evidence of correctness
+// but not a proof.
 package raftgrader

@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// checkElection checks one step against the rules of step 11. Only the first failure of a run is reported, so
-// causes are checked before their effects.
+// checkElection checks one event against the rules of step 11. Only the first failure in a run is
+// reported, so the checks are ordered to find a cause before its effects.
 func (c *cluster) checkElection(n *node, in raft.Message) {
 	c.checkTerm(n, in)
 	if n.Term > max(n.seen.Term, in.Term) {
@@ -19,6 +19,8 @@ func (c *cluster) checkElection(n *node, in raft.Message) {
 	c.checkRole(n, in)
 }
 
+// checkTerm checks that the node's term never decreases, that the node adopts a newer term, and
+// that it does not act on a message from an older term.
 func (c *cluster) checkTerm(n *node, in raft.Message) {
 	old := &n.seen
 	switch {
@@ -40,6 +42,7 @@ func (c *cluster) checkTerm(n *node, in raft.Message) {
 	}
 }
 
+// checkNewElection checks a node that has just increased its term on its own to start an election.
 func (c *cluster) checkNewElection(n *node) {
 	c.elections++
 	if n.seen.Role == raft.Leader {
@@ -58,6 +61,7 @@ func (c *cluster) checkNewElection(n *node) {
 	}
 }
 
+// checkVotes checks the votes that the node requested, granted or withheld during the event.
 func (c *cluster) checkVotes(n *node, in raft.Message) {
 	last := n.LastIndex()
 	lastTerm := n.Log[last].Term
@@ -103,6 +107,8 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 	}
 }
 
+// checkRole checks that the node's Role and Leader are consistent with the votes and heartbeats
+// that it has received.
 func (c *cluster) checkRole(n *node, in raft.Message) {
 	voters := n.supporters(func(r *peerReplies) bool { return r.voted })
 	votes := voters.Len()
@@ -112,7 +118,8 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 			c.Fail(RuleMajority, "Node %d leads term %d with the votes of %d of %d nodes, including its own. "+
 				"Refusals, duplicates and votes of earlier terms do not count.", n.ID, n.Term, votes, c.Nodes())
 		}
-		c.leaders[n.Term] = n.ID // Two majorities overlap, so RuleOneVote ensures that it is the only one.
+		// Any two majorities overlap, so RuleOneVote guarantees that this term has no other leader.
+		c.leaders[n.Term] = n.ID
 		n.silence = map[stream]int{}
 	}
 	if n.Role == raft.Candidate && c.isQuorum(n, voters) {
@@ -138,7 +145,7 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 			c.Fail(RuleOnlyLeader, "Node %d is a %v, and sent %v.", n.ID, n.Role, m)
 		} else if n.Role == raft.Leader {
 			if m.Kind == raft.InstallSnapshot {
-				m.Kind = raft.Append // which it replaces
+				m.Kind = raft.Append // a snapshot takes the place of an Append
 			}
 			n.silence[stream{m.Kind, m.To}] = 0
 		}
@@ -149,12 +156,13 @@ func (n *node) becameLeader() bool {
 	return n.Role == raft.Leader && (n.seen.Role != raft.Leader || n.seen.Term != n.Term)
 }
 
-// steppedDown reports whether the node has stopped leading without seeing a newer term.
+// steppedDown reports whether the node gave up its leadership without seeing a newer term.
 func (n *node) steppedDown() bool {
 	return n.seen.Role == raft.Leader && n.Role != raft.Leader && n.Term == n.seen.Term
 }
 
-// checkSilence is called after each tick of a leader, for a kind of message that it must send regularly.
+// checkSilence checks that a leader sends the given kind of message to every peer regularly. It is
+// called after each of the leader's ticks.
 func (c *cluster) checkSilence(n *node, kind raft.Kind, name, rule string) {
 	for _, peer := range n.Peers() {
 		s := stream{kind, peer}

@@ -10,21 +10,23 @@ import (
 )
 
 const (
-	// patienceTicks is how long a leader may wait before it takes a step of a change that is due.
+	// maxOverdueTicks is how long a leader may delay the next step of a membership change once that
+	// step is due.
 	patienceTicks = raft.ElectionTicks
-	// maxEmptyEntries is far more empty commands than a leader needs in one term.
+	// maxEmptyEntries limits the empty commands that a leader may propose in one term. A correct
+	// leader needs far fewer.
 	maxEmptyEntries = 5
 )
 
-// reconfiguration is what the grader knows about a node's part in membership changes.
+// reconfiguration holds the grader's per-node state for checking membership changes.
 type reconfiguration struct {
 	membership   raft.Membership
-	requested    raft.Set // the voters that the current step was asked for, if any
-	overdue      int      // the ticks for which the leader has left a due step undone
-	emptyEntries int      // how many the leader has proposed on its timer in this term
+	requested    raft.Set // the voters passed to Change in the current event, if any
+	overdue      int      // how many ticks the leader's next step has been due
+	emptyEntries int      // the empty commands that the leader has proposed during ticks in this term
 }
 
-// change is a request to replace the voters.
+// change is a plan request to replace the set of voters.
 type change raft.Set
 
 func (c change) String() string {
@@ -38,7 +40,8 @@ func (c *cluster) firstConfiguration() raft.Configuration {
 	return raft.Configuration{Voters: 1<<(c.Nodes()+1) - 2} // all nodes
 }
 
-// lastConfiguration returns the last configuration of a complete log, and the index of its entry.
+// lastConfiguration returns the last configuration in a complete log and the index of its entry. If
+// the log has no configuration entry, it returns the initial configuration and 0.
 func (c *cluster) lastConfiguration(log []raft.Entry) (raft.Configuration, int) {
 	for index := len(log) - 1; index > 0 && c.parts.Membership != nil; index-- {
 		if config := log[index].Command.Config; config != (raft.Configuration{}) {
@@ -50,7 +53,8 @@ func (c *cluster) lastConfiguration(log []raft.Entry) (raft.Configuration, int) 
 
 func (c *cluster) latest(n *node) (raft.Configuration, int) { return c.lastConfiguration(n.Log) }
 
-// electorates returns the sets of which a decision needs a majority.
+// electorates returns the sets of voters in which a decision needs a majority. A joint
+// configuration has two.
 func electorates(config raft.Configuration) []raft.Set {
 	if config.Joint {
 		return []raft.Set{config.Voters, config.Next}
@@ -62,19 +66,23 @@ func hasVote(config raft.Configuration, id int) bool {
 	return slices.ContainsFunc(electorates(config), func(s raft.Set) bool { return s.Has(id) })
 }
 
+// decides reports whether supporters form a quorum in config.
 func decides(config raft.Configuration, supporters raft.Set) bool {
 	blocks := func(s raft.Set) bool { return (s &^ supporters).Len() >= (s & supporters).Len() }
 	return !slices.ContainsFunc(electorates(config), blocks)
 }
 
-// isQuorum reports whether the supporters may decide in the node's configuration. It uses no code of the student.
+// isQuorum reports whether supporters form a quorum in the node's latest configuration. It does not
+// rely on the student's code.
 func (c *cluster) isQuorum(n *node, supporters raft.Set) bool {
 	config, _ := c.latest(n)
 	return decides(config, supporters)
 }
 
-// blameQuorum is called when the given step has misjudged a quorum. In step 17, it finds out whether the
-// student's Quorum is wrong, or the earlier step has not asked it.
+// blameQuorum is called when the code from the given course step has misjudged a quorum. In step
+// 17, there are two possible causes: the student's Quorum method is wrong, or the earlier step does
+// not call it. blameQuorum determines which and fails the run. Before step 17, it does nothing, and
+// the caller reports the failure.
 func (c *cluster) blameQuorum(n *node, step int, format string, args ...any) {
 	if c.parts.Membership == nil {
 		return
@@ -82,7 +90,9 @@ func (c *cluster) blameQuorum(n *node, step int, format string, args ...any) {
 	config, _ := c.latest(n)
 	damage := fmt.Sprintf("Node %d %s. ", n.ID, fmt.Sprintf(format, args...))
 	commit := n.Commit
-	n.Commit = n.seen.Commit // A wrong Quorum may depend on the commit index at the time of the decision.
+	// An incorrect Quorum may depend on the commit index, so restore the value that it had before
+	// the decision.
+	n.Commit = n.seen.Commit
 	c.checkQuorum(n, damage)
 	n.Commit = commit
 	c.Fail(RuleUseQuorum, "%sIts configuration is %v. Your Membership.Quorum is right, so look at your step %d. Does "+
@@ -90,10 +100,12 @@ func (c *cluster) blameQuorum(n *node, step int, format string, args ...any) {
 		"node's own ID. See \"Prepare steps 11 to 13\" on the page of step 17.", damage, config, step)
 }
 
-// checkQuorum asks the student's Quorum about every set of nodes.
+// checkQuorum calls the student's Quorum method with every possible set of nodes and checks the
+// results. If one is wrong, the failure message starts with symptom.
 func (c *cluster) checkQuorum(n *node, damage string) {
 	misjudged := func(config raft.Configuration) (raft.Set, bool) {
-		for s := raft.Set(0); s < 1<<(c.Nodes()+1); s += 2 { // Bit 0 is no node.
+		// Node IDs start at 1, so bit 0 is always clear.
+		for s := raft.Set(0); s < 1<<(c.Nodes()+1); s += 2 {
 			if n.membership.Quorum(s.Has) != decides(config, s) {
 				return s, true
 			}
@@ -117,7 +129,8 @@ func (c *cluster) checkQuorum(n *node, damage string) {
 			continue
 		}
 		hint = fmt.Sprintf(" Its results would be right for the earlier configuration %v.", other)
-		if !config.Joint { // Otherwise, it may just as well have forgotten about Next.
+		// In a joint configuration, simply ignoring Next would produce the same results.
+		if !config.Joint {
 			rule = c.ruleForConfiguration(n, n.LastIndex(), other)
 		}
 	}
@@ -144,7 +157,8 @@ func (c *cluster) ruleForConfiguration(n *node, index int, got raft.Configuratio
 	return RuleLatest
 }
 
-// checkConfiguration compares what the student's part reports with the node's complete log.
+// checkConfiguration compares the results of the student's At, Peers, MayCampaign and Quorum
+// methods with the results that the node's complete log implies.
 func (c *cluster) checkConfiguration(n *node) {
 	for index := n.LastIndex(); index >= n.Snapshot.Index; index-- {
 		want, entry := c.lastConfiguration(n.Log[:index+1])
@@ -177,7 +191,7 @@ func (c *cluster) checkConfiguration(n *node) {
 	}
 }
 
-// checkMembership checks one step against the rules of step 17.
+// checkMembership checks one event against the rules of step 17.
 func (c *cluster) checkMembership(n *node, in raft.Message) {
 	kept := commonPrefix(n.seen.Log, n.Log)
 	if n.seen.Role == raft.Leader && n.Term == n.seen.Term {
@@ -206,7 +220,8 @@ func (c *cluster) checkMembership(n *node, in raft.Message) {
 	}
 }
 
-// noteLearner makes the diagram show a learner's progress, which would otherwise be left out as routine.
+// noteLearner adds a learner's progress to the diagram, which would otherwise omit the reply as
+// routine.
 func (c *cluster) noteLearner(n *node, m raft.Message) {
 	config, _ := c.latest(n)
 	isLearner := config.Next.Has(m.From) && !hasVote(config, m.From)
@@ -240,7 +255,8 @@ func (c *cluster) checkTransition(n *node, index int, in raft.Message) {
 	case n.requested == 0 && from.Next == 0:
 		fail(RulePhases, "Nobody has asked for a change.")
 	case from.Next == 0:
-		// Without new nodes, nobody needs to catch up, so the first phase is optional.
+		// If the change adds no nodes, there are no learners to catch up, so the first phase is
+		// optional.
 		want = raft.Configuration{Voters: from.Voters, Next: n.requested, Joint: to.Joint}
 	case !from.Joint:
 		want = raft.Configuration{Voters: from.Voters, Next: from.Next, Joint: true}
@@ -264,6 +280,8 @@ func (c *cluster) checkTransition(n *node, index int, in raft.Message) {
 	}
 }
 
+// change requests a membership change from node n, and checks that the node begins it if and only
+// if no other change is in progress.
 func (c *cluster) change(n *node, voters raft.Set) {
 	config, index := c.latest(n)
 	if n.Role != raft.Leader || voters == config.Voters {
@@ -295,7 +313,8 @@ func (c *cluster) change(n *node, voters raft.Set) {
 	}
 }
 
-// checkProgress is called after each tick of a leader, with the length of its log before the tick.
+// checkProgress checks that a leader does not stall a membership change. It is called after each of
+// the leader's ticks, and length is the length of the log before the tick.
 func (c *cluster) checkProgress(n *node, length int) {
 	last := n.Log[n.LastIndex()]
 	if len(n.Log) > length && last.Command == (raft.Command{}) {
@@ -334,8 +353,9 @@ func (c *cluster) checkProgress(n *node, length int) {
 	}
 }
 
-// checkCalmMembers is checkCalm for step 17. The cluster must finish its change, and then commit a write on all
-// members. The leader may be replaced meanwhile, because it may be removed.
+// checkCalmMembers replaces checkCalm in step 17. The cluster must finish any membership change and
+// then commit a write on all members. Unlike checkCalm, it allows the leader to change, because the
+// membership change may remove the leader.
 func (c *cluster) checkCalmMembers(n *node) {
 	if c.Calm() < drainTicks || n != c.latestLeader() {
 		return
@@ -355,7 +375,7 @@ func (c *cluster) checkCalmMembers(n *node) {
 	}
 }
 
-// finishMembership explains why the calm period has reached its time limit.
+// finishMembership reports why the cluster failed to finish its work within the calm period.
 func (c *cluster) finishMembership() {
 	for _, n := range c.nodes[1:] {
 		c.checkQuorum(n, "The cluster has stopped making progress. ")

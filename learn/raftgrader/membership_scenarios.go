@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// machines is the number of nodes in step 17. The first three are the voters at the start.
+// machines is the number of nodes in step 17. The first three are the initial voters.
 const machines = 5
 
 func changeTo(voters ...int) change { return change(raft.NewSet(voters...)) }
@@ -24,8 +24,8 @@ func demonstrateChange(parts raft.Parts, seed uint64) *simulator.Result {
 	return demonstrate(plan, parts, seed)
 }
 
-// twoOfThree finds out whether steps 11 to 13 use Core.Quorum. Two nodes are a majority of the voters, but not
-// of all nodes.
+// twoOfThree checks that the code from steps 11 to 13 uses Core.Quorum. Only two nodes are running,
+// which is a majority of the three voters but not of all five nodes.
 func twoOfThree() scenario {
 	s := newScript(event(1, simulator.Crash, 3, 4, 5)).write(1, 1).settle().ask(1, read{}).settle().scripted(machines)
 	s.plans[0].Fixed = true
@@ -39,15 +39,17 @@ func twoOfThree() scenario {
 	return s
 }
 
-// withCalm returns the script's plan, followed by a period in which the change must be completed.
+// withCalm returns the script's plan, followed by a calm period in which the change must complete.
 func (s *script) withCalm() simulator.Plan {
 	plan := s.plan(machines)
-	plan.Calm = calmTicks / 2 // The logs of a script are short.
+	// Scripts produce short logs, so half the usual time is enough.
+	plan.Calm = calmTicks / 2
 	return plan
 }
 
-// forgetLeader restarts a follower. Its clock stands still in a script, so it would otherwise believe in its last
-// leader forever, and ignore all candidates. It first waits for the heartbeats that are on their way.
+// forgetLeader restarts a follower so that it is willing to vote again. A follower's clock does not
+// advance in a scripted run, so it would otherwise consider its last leader alive forever and
+// ignore all candidates. forgetLeader first waits for any heartbeats in flight to arrive.
 func (s *script) forgetLeader(node int) *script {
 	return s.wait(2).fault(simulator.Crash, node).fault(simulator.Restart, node)
 }
@@ -61,7 +63,8 @@ func plainChanges() scenario {
 	return s
 }
 
-// brokenVoter adds a node while a voter is down. The change must not wait for that voter, whether it stays or goes.
+// brokenVoter adds a node while a voter is down. The change must not wait for that voter, whether
+// or not it is part of the new configuration.
 func brokenVoter() scenario {
 	s := scenario{scripted: true}
 	for _, target := range []change{changeTo(1, 2, 4), changeTo(1, 2, 3, 4)} {
@@ -90,7 +93,8 @@ func busyChange() scenario {
 	return result
 }
 
-// slowLearner keeps one of two learners behind, and sends the leader replies that prove nothing about it.
+// slowLearner isolates one of two learners, and sends the leader replies in its name that must not
+// be taken as evidence that it has caught up.
 func slowLearner() scenario {
 	s := newScript().write(1, 1).ask(1, changeTo(1, 4, 5)).fault(simulator.Cut, 5).settle()
 	s.ask(1, distraction{kind: raft.AppendReply, from: 5, atEnd: true}).settle()
@@ -109,8 +113,9 @@ func overlappingChanges() scenario {
 	return s.scripted(machines)
 }
 
-// overwrittenChange lets another leader remove a configuration entry that only a learner has confirmed. The first
-// leader then returns and adds the same learner again, whose old confirmation no longer proves anything.
+// overwrittenChange has a new leader overwrite a configuration entry that only a learner has
+// confirmed. The first leader is then reelected and adds the same learner again. It must not rely
+// on the learner's earlier confirmation.
 func overwrittenChange() scenario {
 	s := newScript().fault(simulator.Cut, 1, 4).ask(1, changeTo(1, 2, 4)).write(1, enoughWrites).settle()
 	s.forgetLeader(3).elect(2).write(2, 1).fault(simulator.Cut, 4).settle().settle()
@@ -118,15 +123,17 @@ func overwrittenChange() scenario {
 	return s.elect(1).ask(1, changeTo(1, 2, 4)).settle().settle().scripted(machines)
 }
 
-// changeInSnapshot compacts the entry of an unfinished change, and then restarts all nodes.
+// changeInSnapshot compacts the configuration entry of an unfinished change into a snapshot, and
+// then restarts all nodes.
 func changeInSnapshot() scenario {
 	s := newScript(event(1, simulator.Crash, 5)).ask(1, changeTo(1, 2, 5)).write(1, enoughWrites).settle()
 	s.fault(simulator.Crash, 1, 2, 3)
 	return scenario{plans: []simulator.Plan{s.withCalm()}}
 }
 
-// interruptedChange changes {1,2,3} to {3,4,5}, and splits the cluster at every phase of the change. No client
-// writes, so a new leader must make progress on its own.
+// interruptedChange changes the voters from {1,2,3} to {3,4,5}, and partitions the network during
+// each phase of the change. There are no client writes, so a new leader must make progress on its
+// own.
 func interruptedChange() (s scenario) {
 	for delay := 1; delay < 20; delay += 2 {
 		for _, side := range [][]int{{1}, {1, 2}, {1, 4, 5}} {

@@ -7,14 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// maxEchoes is far more than a leader needs to pass on a new commit index.
+// maxEchoes limits node.echoes. A correct leader needs far fewer empty Appends to propagate a new
+// commit index.
 const maxEchoes = 100
 
-// commitment is an entry that a leader has committed.
+// commitment records an entry that has been committed, along with the leader that committed it and
+// that leader's term.
 type commitment struct {
 	entry        raft.Entry
 	leader, term int
-	tooEarly     bool // it broke RuleCommitOwnTerm
+	tooEarly     bool // whether committing it broke RuleCommitOwnTerm
 }
 
 func (c *cluster) propose(n *node, data string) {
@@ -30,7 +32,8 @@ func (c *cluster) propose(n *node, data string) {
 	}
 }
 
-// commonPrefix returns the first index at which two logs differ.
+// commonPrefix returns the length of the longest common prefix of two logs, which is the first
+// index at which they differ.
 func commonPrefix(a, b []raft.Entry) (index int) {
 	for index < min(len(a), len(b)) && a[index] == b[index] {
 		index++
@@ -38,7 +41,7 @@ func commonPrefix(a, b []raft.Entry) (index int) {
 	return index
 }
 
-// checkReplication checks one step against the rules of step 12.
+// checkReplication checks one event against the rules of step 12.
 func (c *cluster) checkReplication(n *node, in raft.Message) {
 	if n.Role == raft.Leader {
 		c.checkLeaderLog(n)
@@ -69,7 +72,8 @@ func (c *cluster) checkReplication(n *node, in raft.Message) {
 	}
 }
 
-// checkAcceptance finds a follower that does less with an Append than it must.
+// checkAcceptance checks that a follower that receives a matching Append stores all of its entries
+// and adopts its commit index.
 func (c *cluster) checkAcceptance(n *node, in raft.Message) {
 	if in.PrevIndex > n.seen.LastIndex() || n.seen.Log[in.PrevIndex].Term != in.PrevTerm {
 		return
@@ -85,6 +89,8 @@ func (c *cluster) checkAcceptance(n *node, in raft.Message) {
 	}
 }
 
+// checkLeaderLog checks that a leader only appends to its log, and that each Append that it sends
+// is consistent with that log.
 func (c *cluster) checkLeaderLog(n *node) {
 	if commonPrefix(n.seen.Log, n.Log) < len(n.seen.Log) {
 		c.Fail(RuleAppendOnly, "Node %d changed its log from %s to %s.", n.ID, show(n.seen.Log), show(n.Log))
@@ -117,8 +123,9 @@ func (c *cluster) checkLeaderLog(n *node) {
 	}
 }
 
-// checkEchoes finds a leader that answers every confirmation with another Append. Each heartbeat then starts
-// an exchange that never ends. The traffic grows too slowly for the simulator's own limit.
+// checkEchoes detects a leader that responds to every successful AppendReply with another Append.
+// With such a leader, each heartbeat starts an exchange that never ends, but the traffic grows too
+// slowly to reach the simulator's own limit.
 func (c *cluster) checkEchoes(n *node, in raft.Message) {
 	if n.becameLeader() || n.Commit != n.seen.Commit || len(n.Log) != len(n.seen.Log) {
 		n.echoes = 0
@@ -134,6 +141,8 @@ func (c *cluster) checkEchoes(n *node, in raft.Message) {
 	}
 }
 
+// checkCompleteness checks that a new leader has every entry that was committed in an earlier term.
+// The Raft paper calls this the Leader Completeness property.
 func (c *cluster) checkCompleteness(n *node) {
 	for index, committed := range c.committed {
 		if committed.term >= n.Term || (index < len(n.Log) && n.Log[index] == committed.entry) {
@@ -149,6 +158,8 @@ func (c *cluster) checkCompleteness(n *node) {
 	}
 }
 
+// checkFollowerLog checks that a follower changes its log only to match the leader's, and confirms
+// only entries that do match.
 func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 	leaderLog := c.leaderLogs[n.Term]
 	kept := commonPrefix(n.seen.Log, n.Log)
@@ -174,6 +185,8 @@ func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 	}
 }
 
+// checkLeaderCommit checks a leader that has just advanced its commit index, and records the newly
+// committed entries.
 func (c *cluster) checkLeaderCommit(n *node) {
 	copies := n.supporters(func(r *peerReplies) bool { return r.matched >= n.Commit })
 	if !c.isQuorum(n, copies) {

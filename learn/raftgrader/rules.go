@@ -1,6 +1,9 @@
 package raftgrader
 
-// The rules of step 11.
+// This file lists the rules that the grader enforces. When a run fails, the student sees the text
+// of the broken rule, followed by a description of what happened.
+
+// The rules for step 11 (elections).
 const (
 	RuleTermGrows   = "A node's term must never decrease."
 	RuleNewerTerm   = "A node that sees a newer term, in any message, must adopt it and become a follower."
@@ -26,7 +29,7 @@ const (
 	RuleElect       = "When all nodes can reach each other, they must elect a leader."
 )
 
-// The rules of step 12.
+// The rules for step 12 (log replication).
 const (
 	RulePropose    = "A leader that is given a command must append the entry to its log, with its current term."
 	RuleAppendOnly = "A leader must never remove or change an entry of its own log."
@@ -48,7 +51,7 @@ const (
 	RuleReplicate      = "When all nodes can reach each other, a new entry must become committed on all of them."
 )
 
-// The rules of step 13.
+// The rules for step 13 (persistence, reads and sessions).
 const (
 	RuleSaveTerm = "A node's term must be on the disk before the node sends a message."
 	RuleSaveVote = "A node's vote must be on the disk before the node sends a message."
@@ -63,7 +66,7 @@ const (
 	RuleSameReply = "Every attempt of a write must get the reply of that write's one execution."
 )
 
-// The rules of step 16.
+// The rules for step 16 (snapshots).
 const (
 	RuleBounded      = "After Compact, a log must hold at most MaxApplied applied entries."
 	RuleOnlyApplied  = "A node may compact only entries that it has applied."
@@ -79,7 +82,7 @@ const (
 	RuleBelow        = "A follower must confirm an Append that starts inside its snapshot, and keep its log intact."
 )
 
-// The rules of step 17.
+// The rules for step 17 (membership changes).
 const (
 	RuleUseQuorum      = "Steps 11 to 13 must leave it to Core.Quorum to decide whether enough nodes agree."
 	RuleLatest         = "A node must use the latest configuration in its log, whether or not it is committed."

@@ -7,11 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
+// This file checks the rules of step 13: durable state, sessions and linearizable reads.
+
 func sameState(a, b raft.State) bool {
 	return a.Term == b.Term && a.Vote == b.Vote && slices.Equal(a.Log, b.Log)
 }
 
-// cloneRecords copies records, because a real disk shares no memory with a node.
+// cloneRecords returns a deep copy of records, because a real disk does not share memory with the
+// node.
 func cloneRecords(records []raft.Record) []raft.Record {
 	records = slices.Clone(records)
 	for i := range records {
@@ -24,12 +27,15 @@ func (c *cluster) save(n *node, record raft.Record) {
 	record.Entries = slices.Clone(record.Entries)
 	n.disk = append(n.disk, record)
 	n.saves++
-	if c.parts.Snapshots == nil { // Later, the indexes of a record count from the snapshot, which would confuse.
+	// With snapshots, a record's indexes are relative to the snapshot, so showing them would be
+	// confusing.
+	if c.parts.Snapshots == nil {
 		c.Note("saves %v", record)
 	}
 }
 
-// checkDisk finds out what the node would remember if it crashed after this step.
+// checkDisk checks that the node would recover its current state if it crashed after this event. It
+// also checks that the node did not write to disk unnecessarily.
 func (c *cluster) checkDisk(n *node) {
 	changed := !sameState(n.state(), n.seen.State)
 	if n.saves > 0 && !changed && n.hasSaved {
@@ -61,7 +67,8 @@ func (c *cluster) compareWithDisk(n *node, want, got raft.State) {
 	}
 }
 
-// execute is the state machine. Every write of a run has different data, and so a different reply.
+// execute acts as the node's state machine, and checks that no write is executed twice. Every write
+// in a run has different data, and therefore a different reply.
 func (c *cluster) execute(n *node, data string) protocol.Reply {
 	c.Note("executes %q", data)
 	if slices.Contains(n.loaded, data) {
@@ -83,6 +90,7 @@ func replyTo(data string) protocol.Reply {
 	return protocol.Reply{Status: protocol.OK, Value: "did " + data}
 }
 
+// write starts a client write on node n and checks its eventual reply.
 func (c *cluster) write(n *node, data string) {
 	done := func(reply protocol.Reply) {
 		c.Note("the write %q returns: %v", data, reply)
@@ -97,6 +105,9 @@ func (c *cluster) write(n *node, data string) {
 	c.observe(n, raft.Message{}, func() { n.Write([]byte(data), done) })
 }
 
+// read starts a client read on node n. When the node serves the read, the grader checks that a
+// quorum has confirmed the node's leadership since the read arrived, and that the node has
+// committed an entry from its own term. finished is called when the read succeeds or fails.
 func (c *cluster) read(n *node, finished func(error)) {
 	arrived := c.steps + 1
 	tick := c.Now()
@@ -109,7 +120,8 @@ func (c *cluster) read(n *node, finished func(error)) {
 		}
 		c.Note("answers the read of tick %d", tick)
 		c.unanswered--
-		n.Log = append(n.Log, n.Core.Log[len(n.Log):]...) // This very step may have appended a configuration.
+		// The current event may have appended a configuration that n.Log does not include yet.
+		n.Log = append(n.Log, n.Core.Log[len(n.Log):]...)
 		confirmed := n.supporters(func(r *peerReplies) bool { return r.lastSent > arrived })
 		if !c.isQuorum(n, confirmed) {
 			c.blameQuorum(n, 13, "answered a read that only %v have confirmed", confirmed)

@@ -9,28 +9,37 @@ import (
 )
 
 const (
-	// randomRuns is the number of random plans for each of the steps 11 to 13.
+	// randomRuns is the number of random plans used for each of steps 11 to 13.
 	randomRuns = 150
-	// laterRandomRuns is that number for steps 16 and 17, whose scripted scenarios cover more.
+	// laterRandomRuns is the number of random plans used for steps 16 and 17. It is lower because
+	// their scripted scenarios cover more cases.
 	laterRandomRuns = 40
 )
 
-// scenario is a group of plans, and how the cluster behaves in them.
+// scenario is a group of plans, together with options that control how the cluster runs and checks
+// them.
 type scenario struct {
-	plans      []simulator.Plan
-	scripted   bool // only the clocks of leaders run, so the plan decides who starts an election
-	showDamage bool // let some mistakes pass until they do harm, which makes a more instructive diagram
-	reliable   bool // there are no faults, so a learner that has caught up also keeps up
+	plans []simulator.Plan
+	// scripted stops the clocks of all nodes except leaders, so that the plan decides which node
+	// starts an election.
+	scripted bool
+	// showHarm tolerates certain mistakes until they cause harm, which results in a more
+	// instructive diagram.
+	showDamage bool
+	// reliable indicates that there are no faults, so a learner that has caught up also stays up to
+	// date.
+	reliable bool
 
-	finish func(*cluster) // replaces the usual checks at the end of a run
+	finish func(*cluster) // if not nil, replaces the usual checks at the end of a run
 }
 
 func (s scenario) build(parts raft.Parts) simulator.Build {
 	return func(w *simulator.World) simulator.System { return newCluster(w, parts, s) }
 }
 
-// Grade tests the given parts, which must include those of the earlier steps. It returns the first failure,
-// shrunk, or nil. The simplest runs come first.
+// Grade tests the given parts, which must include the parts from all earlier steps. It tries the
+// simplest scenarios first, and returns the first failure after shrinking it, or nil if all runs
+// pass.
 func Grade(parts raft.Parts) *simulator.Result {
 	perfectNetwork := scenario{plans: []simulator.Plan{{Nodes: 3, Calm: calmTicks}}}
 	scenarios := []scenario{loneNode(), perfectNetwork}
@@ -56,7 +65,8 @@ func Grade(parts raft.Parts) *simulator.Result {
 	return nil
 }
 
-// Search tests the parts of step 16 or 17 with any number of random runs, for a longer search than Grade's.
+// Search tests the parts for step 16 or 17 with the given number of random runs, which allows a
+// more thorough search than Grade performs.
 func Search(parts raft.Parts, runs int) *simulator.Result {
 	s := randomSnapshots(runs)
 	if parts.Membership != nil {
@@ -65,8 +75,8 @@ func Search(parts raft.Parts, runs int) *simulator.Result {
 	return simulator.Find(s.plans, s.build(parts))
 }
 
-// Demonstrate returns a short run that shows the last of the given parts at work. In steps 11 and 12, the first
-// leader is cut off, and later comes back.
+// Demonstrate returns a short run that shows the most advanced of the given parts in action. In
+// steps 11 and 12, the first leader is isolated and later reconnects.
 func Demonstrate(parts raft.Parts, seed uint64) *simulator.Result {
 	switch {
 	case parts.Membership != nil:
@@ -95,9 +105,11 @@ func request(at, node int, content any) simulator.Event {
 	return simulator.Event{At: at, Kind: simulator.Request, Nodes: []int{node}, Request: content}
 }
 
+// randomFaults returns the random plans for steps 11 to 13. They include only requests that the
+// given parts can handle.
 func randomFaults(parts raft.Parts) (s scenario) {
 	for seed := uint64(1); seed <= randomRuns; seed++ {
-		// The diagrams of small clusters and short runs are easier to read, so they come first.
+		// Start with small clusters and short runs, because their diagrams are easier to read.
 		nodes := 3
 		if seed > randomRuns/2 {
 			nodes = 4 + int(seed%2)
@@ -127,18 +139,21 @@ func randomFaults(parts raft.Parts) (s scenario) {
 	return s
 }
 
-// loneNode lets a node time out again and again, with no messages that could affect its timer.
+// loneNode makes a single node time out repeatedly, without any messages that could affect its
+// timer.
 func loneNode() scenario {
 	events := []simulator.Event{event(1, simulator.Crash, 2, 3)}
 	const ticks = (maxRepeats + 1) * longestTimeout
 	plan := simulator.Plan{Nodes: 3, Ticks: ticks, Events: events, Fixed: true}
-	return scenario{plans: []simulator.Plan{plan}, finish: func(*cluster) {}} // No leader can be elected.
+	// Skip the final checks, because a single node cannot elect a leader.
+	return scenario{plans: []simulator.Plan{plan}, finish: func(*cluster) {}}
 }
 
-// distractions keeps sending a node one kind of message. If that restarts its timer, the node never times out.
+// distractions repeatedly sends a node one kind of message that must not reset its election timer.
+// If the node resets the timer anyway, it never times out.
 func distractions() (s scenario) {
 	for _, d := range []distraction{
-		{kind: raft.VoteRequest}, // with an empty log
+		{kind: raft.VoteRequest}, // from a candidate with an empty log
 		{kind: raft.VoteRequest, termsAhead: 1},
 		{kind: raft.VoteRequest, termsAhead: -1},
 		{kind: raft.VoteReply},
@@ -156,7 +171,7 @@ func distractions() (s scenario) {
 	return s
 }
 
-// bareMajority gives the leader a request while as many nodes are down as the cluster tolerates.
+// bareMajority sends a request to the leader while the maximum tolerable number of nodes is down.
 func bareMajority(content any) scenario {
 	events := []simulator.Event{event(1, simulator.Crash, 2, 5), request(1, 1, timeout{}), request(10, 1, content)}
 	plan := simulator.Plan{Nodes: 5, Ticks: 10 + raft.RequestTicks, Events: events, Fixed: true}
@@ -171,10 +186,13 @@ func bareMajority(content any) scenario {
 	return scenario{plans: []simulator.Plan{plan}, scripted: true, finish: finish}
 }
 
-// figure8 is figure 8 of the Raft paper, with three nodes. Random faults rarely get that far.
+// figure8 reproduces figure 8 of the Raft paper with three nodes. It shows that an entry from an
+// older term can be overwritten even after it has reached a majority. Random faults rarely produce
+// this sequence.
 func figure8() scenario {
 	events := []simulator.Event{
-		request(1, 1, timeout{}), // Node 1 wins term 1, and gets an entry that it cannot pass on.
+		// Node 1 wins term 1 and appends an entry that it cannot replicate.
+		request(1, 1, timeout{}),
 		event(8, simulator.Cut, 1),
 		request(9, 1, proposal("a")),
 		event(10, simulator.Crash, 1),
@@ -195,8 +213,8 @@ func figure8() scenario {
 	return scenario{plans: []simulator.Plan{plan}, scripted: true, showDamage: true}
 }
 
-// secondLeadership lets a node lead again after its log was overwritten. What a follower confirmed in the
-// first term is then no longer true.
+// secondLeadership reelects a former leader after its log has been overwritten. The confirmations
+// that it received during its first term no longer apply, so it must not count them.
 func secondLeadership() scenario {
 	events := []simulator.Event{
 		request(1, 1, timeout{}),
@@ -217,7 +235,8 @@ func secondLeadership() scenario {
 	return scenario{plans: []simulator.Plan{{Nodes: 5, Ticks: 75, Events: events}}, scripted: true}
 }
 
-// staleSuffix tells a follower the commit index before its conflicting entries have been replaced.
+// staleSuffix sends a follower the leader's commit index before the follower's conflicting entries
+// have been replaced.
 func staleSuffix() scenario {
 	events := []simulator.Event{
 		request(1, 1, timeout{}),
@@ -231,7 +250,8 @@ func staleSuffix() scenario {
 	return scenario{plans: []simulator.Plan{{Nodes: 3, Ticks: 31, Events: events, Fixed: true}}, scripted: true}
 }
 
-// longAbsence makes a follower miss more entries than fit into a message, and then replaces the leader.
+// longAbsence makes a follower miss more entries than fit in one message, and then replaces the
+// leader.
 func longAbsence() scenario {
 	events := []simulator.Event{event(1, simulator.Crash, 3)}
 	for i := range 2 * raft.MaxEntries {
@@ -241,7 +261,7 @@ func longAbsence() scenario {
 	return scenario{plans: []simulator.Plan{{Nodes: 3, Ticks: 140, Calm: calmTicks, Events: events}}}
 }
 
-// lostConfirmation loses the first messages that a leader sends for a read.
+// lostConfirmation drops the first messages that a leader sends to confirm a read.
 func lostConfirmation() scenario {
 	events := []simulator.Event{
 		request(1, 1, timeout{}),
@@ -253,8 +273,8 @@ func lostConfirmation() scenario {
 	return scenario{plans: []simulator.Plan{plan}, scripted: true}
 }
 
-// oldConfirmation lets a node lead again after a crash, which has made it count its rounds from the start.
-// The messages of a read in its first term then look as if they belonged to a new read.
+// oldConfirmation reelects a leader after a crash, which resets its round counter. Delayed messages
+// for a read in its first term then look as if they belonged to a new read.
 func oldConfirmation() scenario {
 	events := []simulator.Event{
 		request(1, 1, timeout{}),

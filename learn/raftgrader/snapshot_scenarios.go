@@ -9,16 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// enoughWrites forces every correct solution to take a snapshot.
+// enoughWrites is the number of writes that forces every correct solution to take a snapshot.
 const enoughWrites = raft.MaxApplied + 1
 
-// script builds the events of a plan in the order of time.
+// script builds the events of a plan in chronological order. Its methods add events at the current
+// tick, now, and return the script so that calls can be chained.
 type script struct {
 	now, written int
 	events       []simulator.Event
 }
 
-// newScript begins a script in which node 1 has just been elected.
+// newScript returns a script that applies the given events and then elects node 1.
 func newScript(first ...simulator.Event) *script {
 	s := &script{now: 1, events: first}
 	return s.elect(1)
@@ -41,7 +42,8 @@ func (s *script) ask(node int, content any) *script {
 
 func (s *script) elect(node int) *script { return s.ask(node, timeout{}).wait(6) }
 
-// settle waits until even a slow leader has exchanged a few rounds of messages with its followers.
+// settle waits long enough for even a slow leader to exchange a few rounds of messages with its
+// followers.
 func (s *script) settle() *script { return s.wait(5 * raft.HeartbeatTicks) }
 
 func (s *script) write(node, count int) *script {
@@ -70,7 +72,8 @@ func snapshotScenarios() []scenario {
 	}
 }
 
-// laggingFollower lets the leader discard entries that node 3 has never received.
+// laggingFollower returns a script in which the leader discards entries that node 3 has never
+// received.
 func laggingFollower() *script {
 	return newScript().fault(simulator.Cut, 3).write(1, enoughWrites).settle()
 }
@@ -82,13 +85,14 @@ func demonstrateSnapshot(parts raft.Parts, seed uint64) *simulator.Result {
 	return demonstrate(plan, parts, seed)
 }
 
-// demonstrate runs a plan with all clocks running, and without a calm period.
+// demonstrate runs a plan with all clocks running and without a calm period.
 func demonstrate(plan simulator.Plan, parts raft.Parts, seed uint64) *simulator.Result {
 	plan.Seed = seed
 	return simulator.Run(plan, scenario{finish: func(*cluster) {}}.build(parts))
 }
 
-// retryAfterRestart commits a late copy of a write on a node that knows the write only from its snapshot.
+// retryAfterRestart commits a late duplicate of a write on a node whose only record of the original
+// is in its snapshot.
 func retryAfterRestart() scenario {
 	s := newScript(event(1, simulator.Crash, 3)).write(2, 1).settle().write(1, enoughWrites).settle()
 	s.fault(simulator.Crash, 1).fault(simulator.Restart, 1).elect(1).ask(1, lateCopy{raft.Forward, 2}).settle()
@@ -97,14 +101,16 @@ func retryAfterRestart() scenario {
 	return result
 }
 
-// uncommittedTail makes a node compact in a new term, while its log ends with entries that are not committed.
+// uncommittedTail makes a node compact its log in a new term, while the log ends with uncommitted
+// entries.
 func uncommittedTail() scenario {
 	s := newScript(event(1, simulator.Crash, 3)).write(1, enoughWrites).settle()
 	s.fault(simulator.Cut, 2).write(1, 1).ask(2, delayed{raft.Append, 1})
 	return s.ask(2, distraction{kind: raft.VoteReply, from: 1, termsAhead: 1}).ask(2, oneTick{}).scripted(3)
 }
 
-// matchingSuffix delivers a snapshot to a follower that has confirmed later entries, but has committed none.
+// matchingSuffix delivers a snapshot to a follower that has confirmed entries beyond the snapshot
+// but has not committed any entries.
 func matchingSuffix() scenario {
 	s := laggingFollower().fault(simulator.Cut, 1).write(1, 1)
 	return s.ask(3, delayed{raft.Append, raft.MaxEntries}).ask(3, delayed{kind: raft.InstallSnapshot}).scripted(3)
@@ -116,15 +122,17 @@ func conflictingSuffix() scenario {
 	return s.ask(1, delayed{kind: raft.InstallSnapshot}).scripted(3)
 }
 
-// unprovenSuffix delivers a snapshot twice to a follower that has its last entry, followed by an entry that the
-// new leader lacks. The follower must keep that entry, but must neither confirm nor commit it.
+// unprovenSuffix delivers a snapshot twice to a follower whose log contains the snapshot's last
+// entry, followed by an entry that the new leader does not have. The follower must keep that extra
+// entry, but must neither confirm nor commit it.
 func unprovenSuffix() scenario {
 	s := laggingFollower().fault(simulator.Cut, 1).write(1, 1).ask(3, delayed{raft.Append, raft.MaxEntries})
 	s.fault(simulator.Crash, 1).fault(simulator.Cut, 3).elect(2).write(2, 1).settle()
 	return s.ask(3, delayed{kind: raft.InstallSnapshot}).ask(3, delayed{kind: raft.InstallSnapshot}).scripted(5)
 }
 
-// steadyWrites applies one entry at a time, so that the log passes through every length.
+// steadyWrites applies one entry at a time, so that the limit on the log's length is checked at
+// every index.
 func steadyWrites() scenario {
 	s := newScript(event(1, simulator.Crash, 3))
 	for range 2 * enoughWrites {
@@ -133,20 +141,21 @@ func steadyWrites() scenario {
 	return s.scripted(3)
 }
 
-// staleSnapshot delivers the leader's first snapshot to a follower that has moved on.
+// staleSnapshot delivers the leader's first snapshot to a follower that is already past it.
 func staleSnapshot() scenario {
 	first := delayed{raft.InstallSnapshot, raft.MaxEntries}
 	s := laggingFollower().write(1, 1).settle().ask(2, first)
 	return s.write(1, enoughWrites).settle().ask(2, oneTick{}).ask(2, first).scripted(3)
 }
 
-// deposedSender delivers the messages of a leader to followers that are already in the next term.
+// deposedSender delivers a leader's messages to followers that have already moved to the next term.
 func deposedSender() scenario {
 	s := laggingFollower().fault(simulator.Cut, 1).ask(2, oneTick{}).ask(3, timeout{}).wait(3)
 	return s.ask(3, delayed{kind: raft.InstallSnapshot}).ask(2, delayed{raft.Append, raft.MaxEntries}).scripted(3)
 }
 
-// appendInsideSnapshot delivers Appends that start at every index of a follower's snapshot.
+// appendInsideSnapshot delivers Appends that start at each of the indexes covered by a follower's
+// snapshot.
 func appendInsideSnapshot() scenario {
 	s := laggingFollower().ask(2, oneTick{}).fault(simulator.Cut, 1).write(1, 1)
 	for age := enoughWrites + 3; age >= 0; age-- {
@@ -155,13 +164,15 @@ func appendInsideSnapshot() scenario {
 	return s.scripted(3)
 }
 
-// emptyProbe lets the leader look for the end of a follower's log with an Append that has no entries.
+// emptyProbe makes the leader search for the end of a follower's log with an Append that has no
+// entries.
 func emptyProbe() scenario {
 	return laggingFollower().ask(1, probe{to: 3}).scripted(3)
 }
 
-// commitInsideSnapshot tells a deposed leader the new commit index in an Append that starts inside its snapshot.
-// The message proves nothing about the entry after that snapshot, which the new leader has replaced.
+// commitInsideSnapshot sends a deposed leader the new commit index in an Append that starts inside
+// the deposed leader's snapshot. The receiver must not commit the entry after its snapshot, because
+// the message does not cover that entry, and the new leader has replaced it.
 func commitInsideSnapshot() scenario {
 	s := newScript().write(1, enoughWrites).settle().fault(simulator.Cut, 1).write(1, 1)
 	return s.elect(2).write(2, 1).settle().ask(1, emptyAppend{from: 2}).scripted(3)
@@ -171,7 +182,8 @@ func commitInsideSnapshot() scenario {
 // snapshot to node 2, whose conflicting entry at the same index has a later term, as in figure 8 of the paper.
 func olderLastTerm() scenario {
 	s := newScript().fault(simulator.Cut, 1).write(1, enoughWrites).fault(simulator.Crash, 1)
-	s.ask(2, timeout{}).wait(3) // Node 2 wins term 2, and is cut off before any of its entries can arrive.
+	// Node 2 wins term 2, but is isolated before it can replicate any entries.
+	s.ask(2, timeout{}).wait(3)
 	s.fault(simulator.Cut, 2).write(2, enoughWrites+1).fault(simulator.Crash, 2).wait(3)
 	s.fault(simulator.Cut, 5).fault(simulator.Restart, 1).elect(1).elect(1) // Node 1 loses term 2, and wins term 3.
 	s.write(1, 1).settle().settle()
@@ -181,14 +193,16 @@ func olderLastTerm() scenario {
 	return s.ask(2, delayed{kind: raft.InstallSnapshot}).scripted(5)
 }
 
-// otherStatus needs no run, because it calls the student's part directly.
+// otherStatus checks that a snapshot preserves reply statuses other than OK. The check calls the
+// student's part directly, so the plan has no events.
 func otherStatus() scenario {
 	plan := simulator.Plan{Nodes: 3, Ticks: 1, Fixed: true}
 	return scenario{plans: []simulator.Plan{plan}, scripted: true, finish: (*cluster).checkStatusSurvives}
 }
 
-// randomPlans returns plans that grow longer with their number. next returns the content of a request and its
-// node, or nil for an ordinary read or write.
+// randomPlans returns count random plans of increasing length. For each request, next returns the
+// target node and the request's content. If the content is nil, an ordinary read or write is used
+// instead.
 func randomPlans(count int, nodes func(seed uint64) int, next func(*rand.Rand, int) (int, any)) (s scenario) {
 	for seed := uint64(1); seed <= uint64(count); seed++ {
 		size := nodes(seed)

@@ -10,28 +10,32 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// compaction is what the grader knows about a node's table and snapshots.
+// compaction holds the grader's per-node state for checking tables and snapshots.
 type compaction struct {
 	table     string          // the data of the executed writes, in order, each followed by a space
-	tables    map[int]string  // earlier values of table, by the applied index
-	loaded    []string        // the writes in the last snapshot that the node has loaded
-	snapshots []raft.Snapshot // all that the node has ever had, oldest first
+	tables    map[int]string  // earlier values of table, keyed by applied index
+	loaded    []string        // the writes contained in the last snapshot that the node loaded
+	snapshots []raft.Snapshot // every snapshot that the node has had, oldest first
 
-	intercepted bool // whether Incoming has kept the current Append from step 12, because it is an old one
+	// intercepted reports whether Incoming handled the current Append itself because it is an old
+	// one, instead of passing it to the replication part.
+	intercepted bool
 }
 
-// The requests of step 16.
+// The requests that plans use in step 16.
 type (
 	// oneTick advances a follower's clock in a scripted run, so that it can compact its log.
 	oneTick struct{}
 
-	// probe makes a leader send an Append without entries from the start of its log, as some solutions of step 12 do.
+	// probe makes a leader send an empty Append that starts at the beginning of its log, as some
+	// solutions to step 12 do.
 	probe struct{ to int }
 
-	// delayed delivers a message that a leader could have sent earlier, even across a cut.
+	// delayed delivers a message that the leader could have sent earlier, even if the network is
+	// currently partitioned.
 	delayed struct {
 		kind raft.Kind // Append or InstallSnapshot
-		age  int       // how many of the leader's snapshots, or of its entries, are newer than the start of the message
+		age  int       // how many snapshots or entries to go back from the leader's latest one
 	}
 )
 
@@ -45,7 +49,8 @@ func (p probe) String() string {
 func (c *cluster) sendProbe(n *node, to int) {
 	if n.Role == raft.Leader && n.Snapshot.Index > 0 {
 		n.Send(raft.Message{Kind: raft.Append, To: to, Commit: n.Commit})
-		c.tick(n) // This empties the outbox.
+		// Ticking the node flushes its outbox.
+		c.tick(n)
 	}
 }
 
@@ -92,7 +97,8 @@ func (c *cluster) deliverDelayed(n *node, d delayed) {
 	c.Receive(leader.ID, n.ID, envelope{m, c.steps})
 }
 
-// watchedSnapshots checks the results of the student's part before the frame acts on them.
+// watchedSnapshots wraps the student's snapshot part and checks its results before the framework
+// acts on them.
 type watchedSnapshots struct {
 	raft.Snapshots
 	cluster *cluster
@@ -119,7 +125,7 @@ func (w watchedSnapshots) Compact(applied int, table func() string) (raft.Snapsh
 func (w watchedSnapshots) Outgoing(m raft.Message) raft.Message {
 	out := w.Snapshots.Outgoing(m)
 	n := w.node
-	out.From = m.From // as Node does
+	out.From = m.From // Node fills in these fields too
 	out.Term = m.Term
 	needsSnapshot := m.Kind == raft.Append && m.PrevIndex < n.Snapshot.Index
 	sendsSnapshot := out.Kind == raft.InstallSnapshot && out.To == m.To && out.Snapshot == n.Snapshot
@@ -165,7 +171,9 @@ func (w watchedSnapshots) checkUnchanged(method string, in, out raft.Message) {
 	}
 }
 
-// completeLog returns the committed entries up to index, followed by the entries of rest after its first.
+// completeLog reconstructs a complete log for a node whose snapshot ends at index. It returns the
+// committed entries up to index, followed by rest[1:]. The first element of rest corresponds to
+// index itself.
 func (c *cluster) completeLog(index int, rest []raft.Entry) []raft.Entry {
 	if index == 0 {
 		return rest
@@ -185,8 +193,8 @@ func (c *cluster) restore(n *node, table string) {
 	clear(n.executed)
 }
 
-// checkSnapshots checks one step against the rules of step 16, and updates the node's complete log. It returns
-// false if the node is in a state that the other checks cannot interpret.
+// checkSnapshots checks one event against the rules of step 16 and updates the node's complete log.
+// It returns false if the node's state is too inconsistent for the other checks to run.
 func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
 	old, now := n.seen.Snapshot, n.Snapshot
 	isSnapshot := in.Kind == raft.InstallSnapshot
@@ -225,7 +233,9 @@ func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
 		if in.Term == n.Term && isSnapshot {
 			c.checkInstallation(n, in)
 		} else if in.Term == n.Term && in.Kind == raft.Append && (startsInside || n.intercepted) {
-			known := max(old.Index, in.PrevIndex+1) // Any less, and the leader would send the same message forever.
+			// If the follower confirmed a lower index, the leader would resend the same message
+			// forever.
+			known := max(old.Index, in.PrevIndex+1)
 			c.checkConfirmation(n, in, RuleBelow, min(known, in.PrevIndex+len(in.Entries)))
 		}
 		n.tables[n.Commit] = n.table
@@ -252,8 +262,9 @@ func (c *cluster) checkCompaction(n *node) {
 	}
 }
 
-// checkSessions loads the node's new snapshot into another node, which has applied only the first entries, and
-// then retries every write.
+// checkSessions checks the sessions in the node's new snapshot. It restores them into another
+// instance of the student's part that has applied only the first few writes, and then retries every
+// write on that instance.
 func (c *cluster) checkSessions(n *node) {
 	s := n.Snapshot
 	core := &raft.Core{
@@ -279,7 +290,7 @@ func (c *cluster) checkSessions(n *node) {
 	for _, command := range writes[:len(writes)/3] {
 		apply(command)
 	}
-	core.Log = slices.Clone(n.Core.Log[:s.Index+1]) // as after an installation
+	core.Log = slices.Clone(n.Core.Log[:s.Index+1]) // as if the snapshot had been installed
 	core.Snapshot = s
 	core.Commit = s.Index
 	other.Restore(s.Sessions)
@@ -308,8 +319,8 @@ func (c *cluster) checkSessions(n *node) {
 	}
 }
 
-// checkStatusSurvives finds sessions that lose the status of a reply in a snapshot. The writes of a run cannot
-// reveal that, because they all return OK.
+// checkStatusSurvives checks that a snapshot preserves the status of each session's reply.
+// Simulated runs cannot detect a lost status, because all their writes return OK.
 func (c *cluster) checkStatusSurvives() {
 	start := func() (*raft.Core, raft.Snapshots) {
 		core := &raft.Core{
@@ -324,7 +335,8 @@ func (c *cluster) checkStatusSurvives() {
 	var snapshot raft.Snapshot
 	for taken := false; !taken; {
 		if sender.Commit == enoughWrites {
-			return // The other checks report a node that does not compact.
+			// The part never compacts, which the other checks report.
+			return
 		}
 		sender.Commit++
 		command := raft.Command{Origin: 1, Client: uint64(sender.Commit), Seq: 1, Data: "w"}
@@ -345,7 +357,7 @@ func (c *cluster) checkStatusSurvives() {
 	}
 }
 
-// checkInstallation checks what a follower has done with a snapshot of its leader.
+// checkInstallation checks how a follower handled a snapshot from its current leader.
 func (c *cluster) checkInstallation(n *node, in raft.Message) {
 	s := in.Snapshot
 	before := n.seen.Log
@@ -367,7 +379,9 @@ func (c *cluster) checkInstallation(n *node, in raft.Message) {
 	c.checkConfirmation(n, in, RuleConfirm, s.Index)
 }
 
-// checkConfirmation checks that the node has confirmed an index that is at least atLeast, and that is true.
+// checkConfirmation checks that the node replied to in with a successful AppendReply. The reply's
+// index must be no less than atLeast, and no greater than the last index at which the node's log
+// matches the leader's.
 func (c *cluster) checkConfirmation(n *node, in raft.Message, rule string, atLeast int) {
 	atMost := commonPrefix(n.Log, c.leaderLogs[n.Term]) - 1
 	i := slices.IndexFunc(n.sent, func(m raft.Message) bool { return m.Kind == raft.AppendReply && m.To == in.From })
@@ -383,7 +397,8 @@ func (c *cluster) checkConfirmation(n *node, in raft.Message, rule string, atLea
 		n.ID, n.Snapshot.Index, in, reply, atLeast, atMost)
 }
 
-// checkRetained is called after each tick, with the index that was applied when the tick began.
+// checkRetained checks that the node retains at most raft.MaxApplied applied entries. It is called
+// after each tick, with the applied index from the start of that tick.
 func (c *cluster) checkRetained(n *node, applied int) {
 	if retained := applied - n.Snapshot.Index; retained > raft.MaxApplied {
 		c.Fail(RuleBounded, "Node %d has applied its log up to index %d, and its snapshot ends at index %d. So it "+
@@ -392,7 +407,8 @@ func (c *cluster) checkRetained(n *node, applied int) {
 	}
 }
 
-// formatRetained returns the index of the snapshot and the terms of the last entries after it: "S5 [1 1|2]".
+// formatRetained formats the snapshot's index and the terms of the last entries after it, as in "S5
+// [1 1|2]".
 func formatRetained(core *raft.Core, limit int) string {
 	index := core.Snapshot.Index
 	if index == 0 {

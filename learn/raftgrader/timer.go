@@ -9,22 +9,28 @@ import (
 )
 
 const (
-	// Both limits have one tick to spare, because it does not matter whether a timer counts the first tick.
+	// The bounds for an election timeout. Each allows one extra tick, because a solution may or may
+	// not count the tick in which the timer is reset.
 	shortestTimeout = raft.ElectionTicks - 1
 	longestTimeout  = 2 * raft.ElectionTicks
-	// maxRepeats is more equal timeouts in a row than chance produces.
+	// maxRepeats is the number of consecutive identical timeouts at which the grader concludes that
+	// they are not random.
 	maxRepeats = 30
 )
 
-// timer is what the grader can infer about a node's election timer.
+// timer is the grader's model of a node's election timer. The grader cannot see the real timer, and
+// some resets are optional, so it tracks two bounds. An election is too early if it comes too soon
+// after the last required reset, and overdue if it has not started long after the last allowed
+// reset.
 type timer struct {
-	required restart  // the last event at which the timer had to restart
-	allowed  restart  // the last event at which it was allowed to
-	suspects []string // the events since then, at which it had to keep running
+	required restart  // the last event at which the node had to reset the timer
+	allowed  restart  // the last event at which the node was allowed to reset it
+	suspects []string // the events since then that must not reset it
 
-	timeout, repeats int // the last timeout, and how often in a row it has been repeated
+	timeout, repeats int // the last timeout, and how many times in a row it has occurred
 }
 
+// restart describes an event that resets the timer.
 type restart struct {
 	age    int // in ticks
 	reason string
@@ -46,7 +52,8 @@ func (t *timer) mustKeepRunning(event string) {
 	}
 }
 
-// followTimer records what a message means for the node's timer. leader has won the node's term, or is 0.
+// followTimer updates the timer model after the node has handled the message in. leader is the
+// winner of the node's current term, or 0 if there is none.
 func (n *node) followTimer(in raft.Message, leader int) {
 	granted := slices.ContainsFunc(n.sent, func(m raft.Message) bool { return m.Kind == raft.VoteReply && m.OK })
 	repeatsVote := n.Term == n.seen.Term && n.Vote == n.seen.Vote
@@ -75,10 +82,12 @@ func (n *node) followTimer(in raft.Message, leader int) {
 	}
 }
 
-// checkTimeout is called when a node has started an election.
+// checkTimeout is called when a node starts an election. It checks that the node waited long enough
+// and that its timeouts vary.
 func (c *cluster) checkTimeout(n *node) {
 	if c.parts.Membership != nil {
-		return // The timer of a node without a vote stands still, so the grader cannot follow it.
+		// The timer is paused while a node may not campaign, so the grader cannot model it.
+		return
 	}
 	t := &n.timer
 	if t.required.age < shortestTimeout {
@@ -97,7 +106,8 @@ func (c *cluster) checkTimeout(n *node) {
 	t.mustRestart("started its last election")
 }
 
-// checkOverdue is called after each tick of a follower or a candidate.
+// checkOverdue checks that a follower or candidate has not missed its election timeout. It is
+// called after each of the node's ticks.
 func (c *cluster) checkOverdue(n *node) {
 	t := &n.timer
 	if t.allowed.age < longestTimeout || c.parts.Membership != nil {

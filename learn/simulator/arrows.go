@@ -5,22 +5,26 @@ import (
 	"math"
 )
 
-// clearance is the distance, in pixels, that an arrow tries to keep from dots and arrows on a lane that it crosses.
+// clearance is the distance, in pixels, that an arrow tries to keep from dots and other arrows when
+// it crosses a lane. A lane is the vertical line that represents a node in the diagram.
 const clearance = 15.0
 
-// arrow is a message in the diagram. It is a parabola: a quadratic Bézier curve with its control point halfway
-// between the two lanes.
+// arrow represents a message in the diagram. It is drawn as a quadratic Bézier curve whose control
+// point is halfway between the sender's lane and the receiver's lane.
 type arrow struct {
-	from, to    int // nodes
+	from, to    int // lane numbers
 	top, bottom int
-	bend        float64 // 0 is straight. From -1 to 1, no part of the arrow runs backwards in time.
+	// bend is 0 for a straight arrow. For values from -1 to 1, no part of the arrow runs backward
+	// in time.
+	bend float64
 }
 
 func (a arrow) controlY() float64 {
 	return float64(a.top) + float64(a.bottom-a.top)*(1+a.bend)/2
 }
 
-// crossings returns the arrow's y on each lane between its ends, by node.
+// crossings returns the y coordinate at which the arrow crosses each lane between its endpoints,
+// keyed by lane.
 func (a arrow) crossings() map[int]float64 {
 	ys := map[int]float64{}
 	for node := min(a.from, a.to) + 1; node < max(a.from, a.to); node++ {
@@ -35,11 +39,12 @@ func (a arrow) path() string {
 	return fmt.Sprintf("M%d %dQ%d %.0f %d %d", x1, a.top, (x1+x2)/2, a.controlY(), x2, a.bottom)
 }
 
-// obstacles has the y of each dot and each crossing arrow on a lane, by node.
+// obstacles holds the y coordinates of the dots and crossing arrows on each lane.
 type obstacles map[int][]float64
 
-// route bends an arrow just enough to avoid the obstacles, and adds it to them. Straight arrows from node 1 to
-// nodes 2 and 3 would lie on one line, and node 2 would seem to forward the message.
+// route bends an arrow just enough to avoid the obstacles, and then records it as an obstacle for
+// later arrows. Without bending, the arrows from node 1 to nodes 2 and 3 would overlap, and node 2
+// would appear to forward the message.
 func (o obstacles) route(a arrow) arrow {
 	best := a
 	for _, a.bend = range []float64{.25, -.25, .5, -.5, .75, -.75, 1, -1} {
@@ -53,7 +58,7 @@ func (o obstacles) route(a arrow) arrow {
 	return best
 }
 
-// distance returns how close the arrow comes to an obstacle, up to clearance.
+// distance returns the distance from the arrow to the nearest obstacle, capped at clearance.
 func (o obstacles) distance(a arrow) float64 {
 	nearest := clearance
 	for node, y := range a.crossings() {

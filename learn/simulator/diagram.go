@@ -20,15 +20,16 @@ const (
 
 const crashed = "crashed"
 
-// step is one call into the system, or a change of the network.
+// step is one entry in the trace of a run. It records either a call into the system or a change to
+// the network.
 type step struct {
-	tick, node  int // node is 0 for the network
+	tick, node  int // node is 0 for a change to the network
 	kind        stepKind
 	content     any
-	from, cause int   // of a message: its sender, and the index of the step that sent it
-	state       State // afterwards
+	from, cause int   // for a message: the sender, and the index of the step that sent it
+	state       State // the node's state after the step
 	changed     bool
-	lost        []packet // the messages of this step that never arrived
+	lost        []packet // the messages sent in this step that never arrived
 	notes       []string
 }
 
@@ -53,12 +54,17 @@ func (r *Result) describe(s step) string {
 	return fmt.Sprintf("%s %v", r.name(s.node), s.content)
 }
 
-// rows returns the indexes of the last steps that are worth showing, and how many earlier ones there are.
+// rows selects the steps to display. It returns the trace indexes of the last limit interesting
+// steps, and the number of earlier interesting steps that it omitted. A tick or a routine message
+// is interesting only if it changed a node's state, has a note, sent a message that is displayed,
+// or is the last step of the run.
 func (r *Result) rows(limit int) (rows []int, omitted int) {
 	shown := make([]bool, len(r.trace))
 	for i, s := range slices.Backward(r.trace) {
 		if r.namer != nil && s.tick == 0 && i < len(r.trace)-1 {
-			continue // Showing the first start of a node would give it a lane.
+			// Skip the initial startup, which would create a lane even for a node that is never
+			// involved.
+			continue
 		}
 		quiet := s.kind == tickStep || isRoutine(s.content)
 		if shown[i] || !quiet || s.changed || len(s.notes) > 0 || i == len(r.trace)-1 {
@@ -73,7 +79,7 @@ func (r *Result) rows(limit int) (rows []int, omitted int) {
 	return rows[omitted:], omitted
 }
 
-// Story returns the last steps of the run as text, at most limit of them.
+// Story formats the end of the run as text, with one line for each of at most limit steps.
 func (r *Result) Story(limit int) string {
 	var b strings.Builder
 	rows, _ := r.rows(limit)
@@ -91,7 +97,7 @@ func (r *Result) Story(limit int) string {
 	return b.String()
 }
 
-// The layout of the diagram, in pixels. Each step has a row of its own, so texts cannot overlap.
+// The layout of the diagram, in pixels. Each step has its own row, so labels cannot overlap.
 const (
 	maxRows    = 250
 	rowHeight  = 34
@@ -99,7 +105,7 @@ const (
 	firstLane  = 70
 	firstRow   = 50
 	textWidth  = 490
-	textLength = 76 // characters that fit into textWidth
+	textLength = 76 // the number of characters that fit in textWidth
 )
 
 const diagramStyle = `
@@ -116,13 +122,14 @@ const diagramStyle = `
 
 func laneX(lane int) int { return firstLane + (lane-1)*laneWidth }
 
-// SVG returns a space-time diagram of the run: each node is a vertical line, and time runs downwards.
+// SVG returns a space-time diagram of the run, in which each node is a vertical line and time runs
+// downward.
 func (r *Result) SVG() string {
 	rows, _ := r.rows(maxRows)
 	nodes, lane := r.lanes(rows)
 	width := laneX(len(nodes)+1) + textWidth
 	height := firstRow + len(rows)*rowHeight
-	var bands, lines, texts strings.Builder // three layers
+	var bands, lines, texts strings.Builder // layers, from back to front
 	line := func(class string, x1, y1, x2, y2 int) {
 		fmt.Fprintf(&lines, `<path class="%s" d="M%d %dL%d %d"/>`+"\n", class, x1, y1, x2, y2)
 	}
@@ -183,7 +190,8 @@ func (r *Result) SVG() string {
 		}
 		for _, p := range s.lost {
 			if !isRoutine(p.message) {
-				end := x + (laneX(lane[p.to])-x)/17 // Short and steep, to stay clear of the other arrows.
+				// Keep the line short and steep, so that it stays clear of the other arrows.
+				end := x + (laneX(lane[p.to])-x)/17
 				line("lost", x, y, end, y+23)
 				fmt.Fprintf(&texts, `<text class="bad" x="%d" y="%d">×<title>lost on its way to %s: %s`+
 					`</title></text>`, end-4, y+28, r.name(p.to), html.EscapeString(fmt.Sprint(p.message)))
@@ -206,7 +214,7 @@ func laneClass(state State) string {
 	return "lane"
 }
 
-// HTML returns a page with the diagram. It needs no other file.
+// HTML returns a self-contained web page that shows the diagram.
 func (r *Result) HTML(title string) string {
 	legend := r.origin() + " Time runs downwards. A green line is a leader, a dotted line is a crashed node, and" +
 		" × is a lost message. Routine messages that change nothing are left out."

@@ -1,15 +1,18 @@
-// Package simulator runs a distributed system in one goroutine, with a virtual clock and a faulty network.
-// It is the test bench of the second part of the course, and knows nothing about the protocol under test.
+// Package simulator runs a distributed system in a single goroutine, with a virtual clock and an
+// unreliable network. It is the test harness for the course's distributed protocols, and is
+// independent of the protocol under test.
 //
-// A [Plan] lists the faults and the requests of one run. The same plan always produces the same run, provided
-// that the nodes use no clock, goroutine or randomness of their own. So a failure can be repeated, shrunk to a
-// few events, and drawn:
+// A [Plan] lists the faults and requests of one run. The same plan always produces the same run,
+// provided that the nodes do not use their own clocks, goroutines or random numbers. A failure can
+// therefore be reproduced, shrunk to a few events, and drawn as a diagram:
 //
 //	simulator.Report(t, simulator.Find(plans, build))
 //
-// Nodes are numbered from 1. Time is counted in ticks. In each tick, the plan's events happen first, then the
-// messages that are due arrive, and then the clock of each running node ticks. A message takes one tick,
-// unless the network is [Unreliable].
+// Nodes are numbered from 1, and time is measured in ticks. In each tick, the simulator first
+// executes the plan's events, then delivers the messages that are due, and finally advances the
+// clock of each running node. A message takes one tick to arrive, unless the network is
+// [Unreliable].
 //
-// There is no disk. A [System] keeps the durable state of each node, and rebuilds the node from it in Start.
+// Disks are not simulated. A [System] stores each node's durable state itself, and rebuilds the
+// node from that state in Start.
 package simulator

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Namer is implemented by a [System] whose nodes have different roles. Its diagrams call the nodes by their
-// names, and leave out the nodes that take no part in the run.
+// Namer is an optional interface for a [System] whose nodes have different roles. The diagrams of
+// such a system label the nodes by name, and omit nodes that are not involved in the run.
 type Namer interface {
 	Name(node int) string
-	Order() []int // all nodes, from left to right
+	Order() []int // returns all nodes, from left to right
 }
 
 func (r *Result) name(node int) string {
@@ -30,7 +30,8 @@ func (r *Result) names(nodes []int) string {
 	return strings.Join(names, ", ")
 }
 
-// lanes returns the nodes that a diagram with the given rows shows, and the lane of each, counted from 1.
+// lanes returns the nodes to show in a diagram with the given rows, and the position of each node's
+// vertical line, starting at 1.
 func (r *Result) lanes(rows []int) (nodes []int, lane map[int]int) {
 	involved := map[int]bool{}
 	for _, i := range rows {

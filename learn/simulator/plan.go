@@ -5,43 +5,48 @@ import (
 	"slices"
 )
 
-// Kind is the kind of an event.
+// Kind identifies the type of an event.
 type Kind int
 
-// The kinds of events.
+// The event kinds.
 const (
-	Crash      Kind = iota // the nodes stop, and lose their memory
-	Restart                // the nodes start again, if they have crashed
-	Cut                    // the nodes can reach only each other; replaces an earlier cut
-	Heal                   // the cut ends
+	Crash      Kind = iota // the nodes stop and lose their in-memory state
+	Restart                // the nodes restart if they have crashed
+	Cut                    // partitions the nodes from all others, replacing any earlier partition
+	Heal                   // removes the network partition
 	Unreliable             // the network starts to lose, delay, reorder and duplicate messages
-	Reliable               // the network stops doing so
-	Request                // the nodes get a request, unless they have crashed
+	Reliable               // the network becomes reliable again
+	Request                // the nodes receive a request, unless they have crashed
 )
 
-// Leader can be used as a node of an event. It stands for the running node that most recently became a leader.
+// Leader can be used in place of a node ID in Event.Nodes. It refers to the running node that most
+// recently became a leader.
 const Leader = -1
 
-// Event is something that happens to the system from outside.
+// Event is an external input to the system: a fault, the end of a fault, or a request.
 type Event struct {
-	At      int // the tick, from 1
+	At      int // the tick, starting at 1
 	Kind    Kind
 	Nodes   []int
 	Request any
 }
 
-// Plan determines a run.
+// Plan describes one run completely. The run consists of Ticks ticks in which the events happen,
+// followed by a calm period in which all nodes are running and the network is reliable.
 type Plan struct {
-	Seed   uint64 // for the network, and for World.Rand
+	Seed   uint64 // seeds the network's faults and World.Rand
 	Nodes  int
-	Ticks  int     // how long the events last
-	Calm   int     // how many ticks follow, with all nodes running and a perfect network
-	Events []Event // in the order of their ticks
-	Fixed  bool    // do not shrink it, because it tells a story or its checks need all its events
+	Ticks  int     // the length of the period in which events happen
+	Calm   int     // the length of the calm period
+	Events []Event // sorted by tick
+	// Fixed prevents shrinking. Set it if the plan illustrates a specific scenario or if its checks
+	// depend on all its events.
+	Fixed bool
 }
 
-// RandomPlan returns a plan with random faults. Unless request is nil, the plan also has requests: request
-// returns the nodes and the content of the one with the given number.
+// RandomPlan returns a plan with random faults. If request is not nil, the plan also contains
+// requests at random times. RandomPlan calls request with the sequence number of each one to obtain
+// its target nodes and its content.
 func RandomPlan(seed uint64, nodes, ticks int, request func(random *rand.Rand, number int) Event) Plan {
 	random := rand.New(rand.NewPCG(seed, 0))
 	plan := Plan{Seed: seed, Nodes: nodes, Ticks: ticks}
@@ -54,7 +59,8 @@ func RandomPlan(seed uint64, nodes, ticks int, request func(random *rand.Rand, n
 	if random.IntN(4) > 0 {
 		add(1, Unreliable)
 	}
-	// Some bugs need many faults in a row, and others need time to make progress between them.
+	// Vary the spacing of the faults, because some bugs need many faults in quick succession, while
+	// others need time for the system to make progress between them.
 	gap := 8 << random.IntN(4)
 	for at := 1 + random.IntN(gap); at <= ticks; at += 1 + random.IntN(gap) {
 		switch random.IntN(8) {

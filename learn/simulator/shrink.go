@@ -7,22 +7,23 @@ import (
 	"slices"
 )
 
-// maxShrinkRuns limits the time that shrinking takes.
+// maxShrinkRuns is the maximum number of plans that shrink tries, which bounds its running time.
 const maxShrinkRuns = 300
 
 // Result is the outcome of a run.
 type Result struct {
 	Plan   Plan
 	Rule   string // the rule that was broken, or "" if the run passed
-	Detail string // how it was broken
-	Before int    // how many events the plan had before it was shrunk
+	Detail string // a description of how the rule was broken
+	Before int    // the number of events in the plan before it was shrunk
 
 	end   int // the tick in which the run was stopped
 	trace []step
-	namer Namer // nil if the nodes only have numbers
+	namer Namer // nil if the nodes have no names
 }
 
-// Find runs the plans, and returns the first failure after shrinking it. It returns nil if all runs pass.
+// Find runs the plans in order until one fails, and returns that failure after shrinking it. It
+// returns nil if all runs pass.
 func Find(plans []Plan, build Build) *Result {
 	for _, plan := range plans {
 		failure := run(plan, build, false)
@@ -41,8 +42,9 @@ func Find(plans []Plan, build Build) *Result {
 	return nil
 }
 
-// shrink returns a plan with fewer events and shorter pauses that breaks the same rule. It removes ever smaller
-// groups of events, like delta debugging (Zeller and Hildebrandt, 2002).
+// shrink returns a simpler plan that breaks the same rule as failure. It first tries to remove
+// progressively smaller groups of events, as in delta debugging (Zeller and Hildebrandt, 2002), and
+// then shortens the pauses between the remaining events.
 func shrink(failure *Result, build Build) Plan {
 	best := failure.Plan
 	runs := 0
@@ -82,7 +84,8 @@ func shrink(failure *Result, build Build) Plan {
 	return best
 }
 
-// pauseBefore returns the number of ticks before event i, or before the calm if i is past the last event.
+// pauseBefore returns the number of ticks between event i and the previous event. If i is past the
+// last event, it returns the number of ticks from the last event to the calm period.
 func pauseBefore(plan Plan, i int) int {
 	from := 0
 	to := plan.Ticks
@@ -105,14 +108,14 @@ func halvePause(plan Plan, i int) Plan {
 	return plan
 }
 
-// T is the part of testing.T that Report needs.
+// T is the subset of testing.T that Report uses.
 type T interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// Report fails a test with the broken rule, and writes the diagram to failure.html in the current directory.
-// It does nothing if result is nil or has passed.
+// Report fails a test with a description of the broken rule, and writes the diagram to failure.html
+// in the current directory. It does nothing if result is nil or the run passed.
 func Report(t T, result *Result) {
 	t.Helper()
 	if result == nil || result.Rule == "" {
@@ -126,7 +129,7 @@ func Report(t T, result *Result) {
 		result.Rule, result.Detail, result.origin(), result.Story(12), diagram)
 }
 
-// Save writes the diagram to a file, and returns an address that a browser can open.
+// Save writes the diagram to the named file and returns a URL that a browser can open.
 func (r *Result) Save(name, title string) (address string, err error) {
 	path, err := filepath.Abs(name)
 	if err != nil {
@@ -135,7 +138,7 @@ func (r *Result) Save(name, title string) (address string, err error) {
 	return "file://" + filepath.ToSlash(path), os.WriteFile(path, []byte(r.HTML(title)), 0o644)
 }
 
-// origin describes the plan in a sentence.
+// origin returns a sentence that describes the plan's seed and size.
 func (r *Result) origin() string {
 	text := fmt.Sprintf("Seed %d, with %d nodes", r.Plan.Seed, r.Plan.Nodes)
 	if r.Before > len(r.Plan.Events) {

@@ -10,7 +10,8 @@ import (
 
 const ruleKeep = "A node must keep its <value>."
 
-// forgetful passes each request to the next node, which fails if it crashes after it has received one.
+// forgetful is a System in which each node forwards requests to the next node. The run fails if a
+// node restarts after it has received a forwarded request.
 type forgetful struct {
 	world    *World
 	received [4]bool
@@ -75,7 +76,7 @@ func TestRun_ReportsWhereANodePanics(t *testing.T) {
 	}
 }
 
-// broadcaster passes each request to all other nodes.
+// broadcaster is a System in which a node forwards each request to all other nodes.
 type broadcaster struct{ forgetful }
 
 func (*broadcaster) Start(int)             {}
@@ -88,6 +89,8 @@ func (b *broadcaster) Request(node int, request any) {
 	}
 }
 
+// This test parses the arrows of a broadcast from the SVG output, and checks that they cross each
+// lane at visibly different heights.
 func TestSVG_KeepsTheArrowsOfABroadcastApart(t *testing.T) {
 	for _, sender := range allNodes(5) {
 		plan := Plan{Nodes: 5, Ticks: 2, Events: []Event{{At: 1, Kind: Request, Nodes: []int{sender}}}}

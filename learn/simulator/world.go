@@ -12,28 +12,30 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
-// The rules that hold for every system.
+// The rules that apply to every system.
 const (
 	RuleNoPanic = "A node must not panic, whichever messages arrive in whichever order."
 	RuleNoFlood = "Nodes must not flood the network: answering every message with more messages never ends."
 )
 
 const (
-	maxInFlight = 5000 // messages
-	maxDelay    = 25   // ticks, on an unreliable network
+	maxInFlight = 5000 // in messages
+	maxDelay    = 25   // in ticks, on an unreliable network
 )
 
-// System is all the nodes of a run, and the checks of their behaviour. If it also has a method Finish(),
-// that is called at the end of a run which has neither failed nor been stopped.
+// System is the system under test. It contains all the nodes of a run and checks their behavior. If
+// it also has a Finish() method, the simulator calls that method at the end of any run that has not
+// already failed or been stopped.
 type System interface {
-	Start(node int) // at the start of the run, and after each crash
+	Start(node int) // called at the start of the run and after each crash
 	Tick(node int)
 	Receive(from, to int, message any)
 	Request(node int, request any)
 	State(node int) State
 }
 
-// State describes a node in the diagram. Each text has space for about 20 characters.
+// State describes a node in the diagram. Text and Detail should each be at most about 20 characters
+// long.
 type State struct {
 	Text, Detail string
 	Leader       bool
@@ -42,7 +44,8 @@ type State struct {
 // Build creates a new system for one run.
 type Build func(*World) System
 
-// World is the clock and the network of a run.
+// World simulates the clock and the network for one run. A System uses it to send messages,
+// annotate the diagram, and report a broken rule.
 type World struct {
 	plan   Plan
 	system System
@@ -50,32 +53,33 @@ type World struct {
 	now    int
 	ended  bool
 
-	nodes      []host // by number; 0 is unused
+	nodes      []host // indexed by node ID; element 0 is unused
 	unreliable bool
-	due        map[int][]packet // by the tick of arrival
+	due        map[int][]packet // messages in flight, keyed by arrival tick
 	inFlight   int
 	sent       map[[2]int]uint64 // how many messages each link has carried in this tick
 
 	tracing bool
-	steps   int // how many calls into the system there have been
-	current int // the index of the running step in the trace
+	steps   int // the number of calls into the system so far
+	current int // the trace index of the step that is executing
 }
 
-// host is what the world knows about a node.
+// host holds the simulator's state for one node.
 type host struct {
 	up, cutOff bool
 	random     *rand.Rand
-	leadsSince int // a value of World.steps, or 0
+	leadsSince int // the value of World.steps when the node became a leader, or 0 if it is not one
 	state      State
 }
 
+// packet is a message in flight.
 type packet struct {
 	from, to int
 	message  any
 	cause    int // the index of the step that sent it
 }
 
-// Run executes a plan, and records it for a diagram.
+// Run executes a plan and records a trace for the diagram.
 func Run(plan Plan, build Build) *Result { return run(plan, build, true) }
 
 func run(plan Plan, build Build, tracing bool) *Result {
@@ -92,6 +96,8 @@ func run(plan Plan, build Build, tracing bool) *Result {
 	return w.result
 }
 
+// runTicks is the simulator's main loop. It reports a panic in the system as a violation of
+// RuleNoPanic.
 func (w *World) runTicks() {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -125,7 +131,8 @@ func (w *World) runTicks() {
 	}
 }
 
-// panicSite returns the file and the line that caused the current panic.
+// panicSite returns the file and line of the innermost call outside the standard library that led
+// to the current panic.
 func panicSite() string {
 	callers := make([]uintptr, 32)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
@@ -138,7 +145,8 @@ func panicSite() string {
 	}
 }
 
-// call runs one step of the system, unless the run has ended.
+// call runs f as one step of the system, and records the step and the node's resulting state. It
+// does nothing if the run has ended.
 func (w *World) call(s step, f func()) {
 	if w.ended {
 		return
@@ -171,7 +179,8 @@ func (w *World) call(s step, f func()) {
 	h.state = state
 }
 
-// resolve replaces Leader by a node, and leaves out duplicates.
+// resolve replaces the Leader placeholder in nodes with the current leader's ID, or removes it if
+// there is no leader. It also removes duplicates.
 func (w *World) resolve(nodes []int) (resolved []int) {
 	for _, node := range nodes {
 		if node == Leader {
@@ -237,7 +246,8 @@ func (w *World) deliver() {
 	packets := w.due[w.now]
 	delete(w.due, w.now)
 	w.inFlight -= len(packets)
-	// A node that iterates over a map sends in a random order. Sorting keeps such a run repeatable.
+	// A node that iterates over a map sends its messages in random order. Sorting them keeps the
+	// run deterministic.
 	slices.SortStableFunc(packets, func(a, b packet) int { return cmp.Or(a.to-b.to, a.from-b.from) })
 	for _, p := range packets {
 		if !w.Up(p.to) || !w.connected(p.from, p.to) {
@@ -257,15 +267,18 @@ func (w *World) lose(p packet) {
 	}
 }
 
-// Send puts a message on the network. The message must not change afterwards. It is printed with %v. If it has
-// a method Routine() bool that returns true, diagrams leave it out unless it changes the state of its receiver.
+// Send puts a message on the network. The caller must not modify the message afterward. Diagrams
+// print the message with %v. If it has a Routine() bool method that returns true, they omit it
+// unless it changes the receiver's state.
 func (w *World) Send(from, to int, message any) {
 	if to < 1 || to > w.plan.Nodes {
 		w.Fail("A message must go to a node that exists.", "Node %d sent %v to node %d.", from, message, to)
 		return
 	}
 	p := packet{from: from, to: to, message: message, cause: w.current}
-	// The dice depend only on the link and the time. So removing an event from a plan changes little else.
+	// Derive the message's fate from the seed, the link and the time, rather than from a shared
+	// random stream. That way, removing an event during shrinking has little effect on the rest of
+	// the run.
 	link := [2]int{from, to}
 	w.sent[link]++
 	dice := mix(mix(w.plan.Seed) ^ uint64(w.now)<<32 ^ uint64(from)<<26 ^ uint64(to)<<20 ^ w.sent[link])
@@ -308,7 +321,8 @@ func (w *World) Nodes() int { return w.plan.Nodes }
 // Now returns the current tick.
 func (w *World) Now() int { return w.now }
 
-// Calm returns the number of ticks since all faults ended, or 0 before that.
+// Calm returns the number of ticks since the start of the calm period, in which there are no
+// faults. It returns 0 before that period.
 func (w *World) Calm() int { return max(0, w.now-w.plan.Ticks) }
 
 // Up reports whether a node is running.
@@ -317,7 +331,8 @@ func (w *World) Up(node int) bool { return w.nodes[node].up }
 // Rand returns a node's source of random numbers.
 func (w *World) Rand(node int) *rand.Rand { return w.nodes[node].random }
 
-// Tracing reports whether the run is recorded. If it is not, System.State may leave its texts empty.
+// Tracing reports whether the run is being recorded for a diagram. If it is not, System.State may
+// leave Text and Detail empty.
 func (w *World) Tracing() bool { return w.tracing }
 
 // Note adds a comment to the current step in the diagram.
@@ -328,8 +343,9 @@ func (w *World) Note(format string, args ...any) {
 	}
 }
 
-// Fail ends the run, unless it has ended already. rule is a constant sentence, by which shrinking recognizes
-// the same failure. The other arguments describe what happened.
+// Fail ends the run with a failure, unless it has already ended. rule must be a constant string,
+// because shrinking compares it to recognize the same failure. The remaining arguments describe
+// what happened.
 func (w *World) Fail(rule, format string, args ...any) {
 	if !w.ended {
 		w.result.Rule = rule

@@ -1,15 +1,15 @@
 // Package syllabus lists the code that a student writes in each step.
 package syllabus
 
-// Step names the exercise of one step.
+// Step identifies the code that a student writes in one step of the course.
 type Step struct {
 	Number   int
-	Folder   string // in learn
-	File     string // in Folder
+	Folder   string // the step's directory, relative to learn
+	File     string // relative to the step's directory
 	Function string // the function that the student writes, or "" for the whole file
 }
 
-// Steps has the steps with an exercise, in their order.
+// Steps lists the steps that have an exercise, in course order.
 var Steps = []Step{
 	{1, "01-protocol", "protocol/frame.go", "ReadFrame"},
 	{2, "02-table", "table/table.go", "Do"},

@@ -1,5 +1,7 @@
-// Package monitoring holds no code: Prometheus's configuration and alerts for VegaDB, a dashboard
-// for Grafana, and the tests that run both against a real Prometheus (`make test-packaging`).
+// Package monitoring contains a Prometheus configuration, alerting rules and a Grafana dashboard
+// for VegaDB. Its only Go code is a test that checks these files against a real Prometheus server.
+// Run it with `make test-packaging`.
 //
-// To change the dashboard, import grafana-dashboard.json into Grafana, edit it there, and export it again.
+// To change the dashboard, import grafana-dashboard.json into Grafana, edit it there, and export it
+// again.
 package monitoring

@@ -21,17 +21,18 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// emptyWhenWell are panels whose queries find nothing in a healthy cluster.
+// emptyWhenHealthy lists the panels that are expected to show no data for a healthy cluster.
 var emptyWhenWell = map[string]bool{"Errors by command": true}
 
-// TestPrometheus_FillsTheDashboard runs a cluster, a load and a Prometheus that watches them. Every query of
-// the dashboard must find data, every rule must evaluate, and no alert may fire.
+// TestPrometheus_FillsTheDashboard runs a cluster under load and a Prometheus server that scrapes
+// it. Every dashboard query must return data, every rule must evaluate successfully, and no alert
+// may fire.
 func TestPrometheus_FillsTheDashboard(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	config := vegadb.DefaultConfig()
 	config.MemoryLimit = 1 << 30
-	config.Partitions = 12 // the dashboard also shows transactions across them
+	config.Partitions = 12 // the dashboard includes cross-partition transactions
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: config})
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +61,8 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 	api.checkRules(ctx, t)
 }
 
-// putLoad writes and reads until the test ends, so that rates are above zero.
+// startLoad writes and reads keys in the background until the test ends, so that the dashboard's
+// rates are nonzero.
 func putLoad(ctx context.Context, t *testing.T, addrs []string) {
 	c, err := client.Open(ctx, client.Options{Addresses: addrs})
 	if err != nil {
@@ -79,7 +81,8 @@ func putLoad(ctx context.Context, t *testing.T, addrs []string) {
 	t.Cleanup(func() { stop(); <-done; c.Close() })
 }
 
-// dashboardQueries returns the queries of each panel, with Grafana's variables filled in.
+// dashboardQueries returns the dashboard's queries by panel title, with Grafana's variables
+// substituted.
 func dashboardQueries(t *testing.T) map[string][]string {
 	text, err := os.ReadFile("grafana-dashboard.json")
 	if err != nil {
@@ -107,14 +110,15 @@ func dashboardQueries(t *testing.T) map[string][]string {
 	return queries
 }
 
-// prometheus is the address of a running server's API.
+// prometheus is the base URL of a running Prometheus server's HTTP API.
 type prometheus string
 
-// security matches the lines of prometheus.yml that are to be removed for nodes without TLS and users.
-// Package test/operations runs the file with them.
+// security matches the TLS and authentication lines in prometheus.yml. This test removes them
+// because its nodes use neither. Package test/operations tests the file with these lines intact.
 var security = regexp.MustCompile(`(?m)^ *(scheme|tls_config|basic_auth):.*\n`)
 
-// startPrometheus runs it with the configuration of this folder, but for the targets and a shorter interval.
+// startPrometheus starts Prometheus with this directory's configuration, modified to scrape the
+// cluster's nodes at a shorter interval.
 func startPrometheus(t *testing.T, cluster *vegadb.DevCluster) prometheus {
 	config, err := os.ReadFile("prometheus.yml")
 	if err != nil {
@@ -186,7 +190,8 @@ func (p prometheus) get(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-// query reports whether a query finds anything. The error is Prometheus's own.
+// query runs a PromQL query and reports whether it returned any data. If Prometheus rejects the
+// query, its error message is returned unchanged.
 func (p prometheus) query(ctx context.Context, query string) (found bool, err error) {
 	var reply struct {
 		Error string

@@ -1,5 +1,6 @@
-// Command licenses collects the licences of the libraries in VegaDB's programs, and writes them to
-// internal/base/licenses/LICENSES.txt:
+// Command licenses collects the licenses of all libraries that are linked into VegaDB's binaries,
+// and writes them to internal/base/licenses/LICENSES.txt. Run it from the module root after
+// changing a dependency:
 //
 //	go run ./scripts/licenses
 package main
@@ -16,7 +17,8 @@ import (
 	"strings"
 )
 
-// target is the file that the programs embed, relative to the module's root.
+// target is the path of the generated file, relative to the module root. The binaries embed this
+// file.
 const target = "internal/base/licenses/LICENSES.txt"
 
 func main() {
@@ -29,16 +31,17 @@ func main() {
 	}
 }
 
-// systems are the operating systems of a release. Some libraries are linked on only one of them.
+// systems lists the operating systems that VegaDB is released for. Each one has to be checked,
+// because some libraries are linked on only one of them.
 var systems = []string{"linux", "darwin", "windows"}
 
-// licenceFile matches the names of files with licences and notices.
+// licenseFile matches the names of license and notice files.
 var licenceFile = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)([-._].*)?$`)
 
-// notice is one text and the libraries that it belongs to.
+// notice is a license text and the libraries that use it.
 type notice struct {
 	text  string
-	names []string // "module version", with the file's folder if that is not the module's root
+	names []string // "module version", plus the subdirectory if the file is in one
 }
 
 // collect returns the contents of LICENSES.txt for the module in root.
@@ -63,7 +66,8 @@ func collect(root string) (string, error) {
 	return format(notices), nil
 }
 
-// format returns the notices as one text: VegaDB's own first, then the others by the name of the library.
+// format concatenates the notices. VegaDB's own license comes first, followed by the others sorted
+// by library name.
 func format(notices []notice) string {
 	for i, n := range notices {
 		slices.Sort(n.names)
@@ -79,15 +83,15 @@ func format(notices []notice) string {
 	return b.String()
 }
 
-// pkg is a package of a library.
+// pkg is a Go package that belongs to a dependency.
 type pkg struct {
 	dir    string
-	root   string // the root directory of the library
+	root   string // root directory of the dependency
 	module string // "path version"
 }
 
-// linked lists the packages of libraries in the programs for one system. A package of the standard
-// library gets the root of that library as its folder.
+// linked returns the packages from other modules that are linked into the binaries for the given
+// operating system. For standard library packages, the directory is reported as GOROOT.
 func linked(root, system string) (packages []pkg, err error) {
 	const fields = "{{if .Standard}}{{.Root}}\t{{.Root}}\tThe Go standard library{{else if not " +
 		".Module.Main}}{{.Dir}}\t{{.Module.Dir}}\t{{.Module.Path}} {{.Module.Version}}{{end}}"
@@ -107,8 +111,9 @@ func linked(root, system string) (packages []pkg, err error) {
 	return packages, nil
 }
 
-// addNotices adds the licences and notices in the package's folder and in its parents, up to the library's
-// root. It returns an error if there are none. Libraries with the same text share a notice.
+// addNotices adds the license and notice files found in the package's directory and its parents, up
+// to the root of its module. It returns an error if there are no such files. Libraries with
+// identical texts share one notice.
 func (p pkg) addNotices(notices []notice) ([]notice, error) {
 	found := false
 	for dir := p.dir; strings.HasPrefix(dir, p.root); dir = filepath.Dir(dir) {

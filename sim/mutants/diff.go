@@ -7,16 +7,18 @@ import (
 	"strings"
 )
 
-// hunk replaces consecutive lines of a file. Both texts include the unchanged lines around the change.
+// hunk is a change to consecutive lines of a file. Both before and after include the surrounding
+// context lines.
 type hunk struct {
 	file          string
 	before, after string
 }
 
 var (
-	// fileDiff matches the name of a changed file, and its hunks.
+	// fileDiff matches the part of a diff for one file. It captures the file name and the hunks.
 	fileDiff = regexp.MustCompile(`(?m)^\+\+\+ b/(.+)\n((?:[@ ].*\n|[-+]\n|[-+][^-+].*\n|\n)+)`)
-	// hunkDiff matches a hunk: its numbers of lines before and after the change, and its lines.
+	// hunkDiff matches one hunk. It captures the line counts before and after the change, and the
+	// hunk's lines.
 	hunkDiff = regexp.MustCompile(`@@ -\d+,(\d+) \+\d+,(\d+) @@.*\n((?:[-+ ].*\n|\n)+)`)
 )
 
@@ -25,7 +27,8 @@ func parseDiff(diff string) (hunks []hunk, err error) {
 	for _, file := range fileDiff.FindAllStringSubmatch(diff, -1) {
 		for _, fields := range hunkDiff.FindAllStringSubmatch(file[2], -1) {
 			h := hunk{file: file[1], before: linesWithout('+', fields[3]), after: linesWithout('-', fields[3])}
-			// git apply refuses a hunk whose numbers are wrong, which is easy to miss in an edit by hand.
+			// git apply rejects a hunk whose line counts are wrong, and that mistake is easy to
+			// make when editing a patch by hand.
 			before := strings.Count(h.before, "\n")
 			after := strings.Count(h.after, "\n")
 			if fmt.Sprint(before) != fields[1] || fmt.Sprint(after) != fields[2] {
@@ -40,10 +43,12 @@ func parseDiff(diff string) (hunks []hunk, err error) {
 	return hunks, nil
 }
 
-// linesWithout returns the lines of a hunk that do not have a mark, without their first column.
+// linesWithout returns the lines of a hunk that do not start with mark, with their first column
+// removed.
 func linesWithout(mark byte, lines string) (text string) {
 	for line := range strings.Lines(lines) {
-		if line == "\n" { // an unchanged empty line, whose space an editor has removed
+		// This is an empty context line whose leading space was stripped by an editor.
+		if line == "\n" {
 			text += line
 		} else if line[0] != mark {
 			text += line[1:]

@@ -1,23 +1,26 @@
-// Package mutants reads the known bugs with which the project tests its tests (mutation testing).
+// Package mutants loads the known bugs, called mutants, that the project uses to verify its own
+// tests. This technique is known as mutation testing.
 //
-// Each mutant is one file in the folder patches: a header, and a unified diff that makes the mistake.
+// Each mutant is a file in the patches directory. The file consists of a header, followed by a
+// unified diff that introduces the bug:
 //
-//	A partition executes a write of a slot that it has given away.
+//	A partition executes a write to a slot that it no longer owns.
 //
-//	Test: go test -run TestSplit_GroupRefusesTheSlotsThatItHasGivenAway ./internal/cluster/statemachine
+//	Test: go test -run TestSplit_GroupRejectsMovedSlots ./internal/cluster/statemachine
 //	Simulator: -partitions 1 -nodes 3 -faults stalls -features neighbours,splits
 //
 //	--- a/internal/cluster/statemachine/apply.go
 //	+++ b/internal/cluster/statemachine/apply.go
 //	@@ ...
 //
-// For an integration test, write -tags integration before -run.
+// The Test line names a test that must fail when the patch is applied. For an integration test, add
+// -tags integration before -run. The optional Simulator line lists the simulator flags that find
+// the bug most quickly. The command in the run directory verifies both lines without modifying the
+// source tree. To study a bug in an editor or a debugger, apply its patch with git apply, and
+// revert it afterward with git apply -R.
 //
-// The test must fail with the patch. The line Simulator is optional: it has the flags of the simulated
-// clusters that find the bug soonest. The command in the folder run checks both, without changing the source.
-// To study a bug in an editor or a debugger, use git apply, and afterwards git apply -R.
-//
-// To add or fix a mutant, make the mistake in the source, put the output of git diff -U2 below the header,
-// and undo the mistake. This package finds a hunk by its text and ignores its line numbers, so a patch becomes
-// stale only when its own lines change. go test ./sim/mutants reports that within a second.
+// To add or update a mutant, introduce the bug in the source, paste the output of git diff -U2
+// below the header, and revert your change. This package locates each hunk by its text and ignores
+// its line numbers, so a patch becomes stale only when the lines that it contains change. Running
+// go test ./sim/mutants detects stale patches within a second.
 package mutants

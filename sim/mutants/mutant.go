@@ -9,26 +9,28 @@ import (
 	"strings"
 )
 
-// Folder contains the patches. The path is relative to the module's root.
+// Dir is the directory that contains the patches, relative to the module root.
 const Folder = "sim/mutants/patches"
 
-// Mutant is a known bug.
+// Mutant is a known bug, in the form of a patch, together with the test that must detect it.
 type Mutant struct {
-	Name      string   // of its file, without .patch
-	Text      string   // of its file
-	Test      string   // the name of a test that fails with the bug
-	Package   string   // of that test, such as ./internal/node
-	Tag       string   // the build tag that the test needs, or ""
-	Simulator []string // flags of the simulator; nil if no simulated cluster is known to find the bug
+	Name      string   // the patch's file name, without the .patch extension
+	Text      string   // the contents of the patch file
+	Test      string   // the name of a test that fails when the patch is applied
+	Package   string   // the test's package, such as ./internal/node
+	Tag       string   // the build tag that the test requires, if any
+	Simulator []string // simulator flags that find the bug, or nil if none are known
 
 	root  string
 	hunks []hunk
 }
 
-// header matches a patch up to its diff.
+// header matches the part of a patch that precedes the diff. It captures the build tag, the test,
+// the package and the simulator flags.
 var header = regexp.MustCompile(`^(?:.+\n)+\nTest: go test (?:-tags (\w+) )?-run (\w+) (\./\S+)\n(?:Simulator: (.+)\n)?\n`)
 
-// Load reads all mutants of the module in the folder root, in the order of their names.
+// Load reads all mutants from the module whose root directory is root, and returns them sorted by
+// name.
 func Load(root string) (all []*Mutant, err error) {
 	files, err := os.ReadDir(filepath.Join(root, Folder))
 	if err != nil {
@@ -63,7 +65,9 @@ func (m *Mutant) parse() (err error) {
 	return err
 }
 
-// Apply returns the new text of each file that the patch changes, by its path in the module. It writes nothing.
+// Apply applies the patch in memory, without writing any files. It returns the new contents of each
+// changed file, keyed by its path relative to the module root. It returns an error unless every
+// hunk matches exactly once.
 func (m *Mutant) Apply() (map[string]string, error) {
 	files := map[string]string{}
 	for _, h := range m.hunks {
@@ -74,7 +78,7 @@ func (m *Mutant) Apply() (map[string]string, error) {
 			}
 			files[h.file] = string(text)
 		}
-		// The line break makes the hunk match only at the beginning of a line.
+		// The leading newline ensures that the hunk matches only at the start of a line.
 		if n := strings.Count(files[h.file], "\n"+h.before); n != 1 {
 			return nil, fmt.Errorf("%s has these lines %d times, and must have them once:\n%s", h.file, n, h.before)
 		}

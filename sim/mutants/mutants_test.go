@@ -26,7 +26,8 @@ func load(t *testing.T) []*Mutant {
 	return all
 }
 
-// contain reports whether one of the module's files with a glob pattern has a match of a regular expression.
+// contain reports whether any file that matches the glob pattern, relative to the module root,
+// contains a match for the regular expression.
 func contain(t *testing.T, pattern, expression string) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, pattern))
@@ -42,7 +43,8 @@ func contain(t *testing.T, pattern, expression string) bool {
 	})
 }
 
-// runsItsTest reports whether the command in a mutant's header would find its test.
+// runsItsTest reports whether the test named in a mutant's header exists, given the header's
+// package and build tag.
 func runsItsTest(t *testing.T, m *Mutant) bool {
 	t.Helper()
 	linux := build.Default
@@ -74,7 +76,9 @@ func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 	}
 }
 
-// A switch in the product's code needs a constant of package mutant, so this test keeps new ones out.
+// A few bugs are compiled into the production code behind switches, so that the laboratory can
+// enable them. All other bugs must be patches. Every switch needs a constant in package mutant, so
+// checking those constants prevents new switches from being added.
 func TestSwitches_AreOnlyThoseOfTheLaboratory(t *testing.T) {
 	all := load(t)
 	for _, bug := range mutant.All() {
@@ -112,7 +116,8 @@ diff --git a/a.go b/a.go
 +seven
 `
 
-// apply applies a patch to a module with the files a.go and b.go.
+// apply applies a patch to a temporary module that contains the files a.go and b.go. The argument a
+// is the content of a.go.
 func apply(t *testing.T, patch, a string) (map[string]string, error) {
 	t.Helper()
 	dir := t.TempDir()

@@ -15,14 +15,16 @@ import (
 )
 
 func main() {
-	debug.SetGCPercent(400) // a run is short, and needs little memory
+	// A run is short and uses little memory, so collect garbage less often.
+	debug.SetGCPercent(400)
 	c := world.Config{CPU: cpuTime}
 	c.Bind(flag.CommandLine)
 	flag.Uint64Var(&c.Seed, "seed", 0, "the seed")
 	flag.Parse()
 	if c.Scale {
 		debug.SetGCPercent(100)
-		debug.SetMemoryLimit(14 << 30) // the environment is fixed, so GOMEMLIMIT has no effect
+		// The process runs with a fixed environment, so the limit cannot be set through GOMEMLIMIT.
+		debug.SetMemoryLimit(14 << 30)
 	}
 	r := world.Run(c)
 	if c.Verbose || r.Failed() {
@@ -34,9 +36,9 @@ func main() {
 	}
 }
 
-// cpuTime returns the processor time that the process has used.
+// cpuTime returns the CPU time that the process has used.
 func cpuTime() time.Duration {
 	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it cannot fail with these arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // cannot fail with these arguments
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

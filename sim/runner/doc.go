@@ -1,4 +1,5 @@
-// Package runner builds the program of package world and runs it, in one process for each seed.
+// Package runner builds the simulator binary, which runs a cluster from package world, and executes
+// it in a separate process for each seed.
 //
 //	p := runner.Program{Tags: "invariants"}
 //	defer p.Remove()
@@ -7,6 +8,6 @@
 //		if run.Failed() { fmt.Print(run.Report) }
 //	}
 //
-// A process that panics or hangs counts as a failed run. Build needs the module's source, and what
-// package seeded needs.
+// A process that panics or hangs counts as a failed run. Building the binary requires the module's
+// source code, as well as the prerequisites of package seeded.
 package runner

@@ -19,23 +19,29 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// timeout is the real time after which a run counts as hanging. Most take less than a second.
+// timeout is the wall-clock time after which a run is considered hung. Most runs take less than a
+// second.
 const timeout = 3 * time.Minute
 
-// scaleTimeout replaces it for a run with the flag -scale, which takes minutes.
+// scaleTimeout replaces timeout for runs with the -scale flag, which take minutes.
 const scaleTimeout = time.Hour
 
-// Program is the built simulator.
+// Program is a simulator binary. Call Build before running it, and Remove when it is no longer
+// needed.
 type Program struct {
-	Path string // "": Build chooses a temporary directory
-	Tags string // its build tags, with commas
-	// Replace has changed copies of source files for the build: see seeded.BuildReplacing.
+	// Path is the location of the binary. If it is empty, Build creates the binary in a temporary
+	// directory.
+	Path string
+	// Tags is a comma-separated list of build tags.
+	Tags string
+	// Replace maps source files to modified copies that are compiled in their place. See
+	// seeded.BuildReplacing.
 	Replace map[string]string
 
-	temporary string // the directory that Build has created; "": none
+	temporary string // the temporary directory created by Build, if any
 }
 
-// Build writes the program to p.Path, unless it is up to date.
+// Build compiles the simulator to p.Path, unless the binary there is already up to date.
 func (p *Program) Build(ctx context.Context) (err error) {
 	if p.Path == "" {
 		p.temporary, err = os.MkdirTemp("", "vegadb-world-")
@@ -44,28 +50,30 @@ func (p *Program) Build(ctx context.Context) (err error) {
 		}
 		p.Path = filepath.Join(p.temporary, "world")
 	}
-	p.Path, err = filepath.Abs(p.Path) // a bare name would be looked up in PATH
+	// Use an absolute path, because a bare file name would be looked up in PATH.
+	p.Path, err = filepath.Abs(p.Path)
 	if err != nil {
 		return err
 	}
 	return seeded.BuildReplacing(ctx, p.Path, "github.com/prakashpandey/vegadb/sim/run", p.Replace, p.Tags)
 }
 
-// Remove removes the program if it is in a temporary directory. Call it also if Build has failed.
+// Remove deletes the binary if Build created it in a temporary directory. Call it even if Build
+// failed.
 func (p *Program) Remove() { os.RemoveAll(p.temporary) }
 
-// Run is the result of one seed.
+// Run is the result of running one seed.
 type Run struct {
 	Seed    uint64
 	Figures world.Figures
-	Report  string        // after a failure, it ends with the command that repeats the run
-	CPU     time.Duration // of the process
+	Report  string        // after a failure, ends with the command that reproduces the run
+	CPU     time.Duration // the CPU time used by the process
 }
 
-// Failed reports whether a promise was broken.
+// Failed reports whether the run violated a guarantee or exited without a result.
 func (r *Run) Failed() bool { return r.Figures.Failed > 0 }
 
-// Why returns the first line of the report that names a failure.
+// Why returns the first line of the report that describes a failure, or "" if there is none.
 func (r *Run) Why() string {
 	for line := range strings.Lines(r.Report) {
 		if strings.HasPrefix(line, "BROKEN ") || strings.HasPrefix(line, "panic: ") {
@@ -75,7 +83,8 @@ func (r *Run) Why() string {
 	return ""
 }
 
-// Run runs one seed with flags of world.Config.
+// Run runs one seed in a new process and waits for the result. flags are the command-line flags
+// defined by world.Config.
 func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
 	limit := timeout
 	if slices.Contains(flags, "-scale") || slices.Contains(flags, "-scale=true") {
@@ -106,15 +115,17 @@ func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
 	return r
 }
 
-// Seeds are consecutive seeds.
+// Seeds specifies a range of consecutive seeds and how to run them.
 type Seeds struct {
 	First   uint64
-	Count   int           // 0: no limit
-	Time    time.Duration // no run begins after this time; 0: no limit
-	Workers int           // runs at the same time; at least 1
+	Count   int           // the number of seeds, or 0 for no limit
+	Time    time.Duration // how long to keep starting new runs, or 0 for no limit
+	Workers int           // the number of concurrent runs; values below 1 mean 1
 }
 
-// Runs yields the runs as they end. It ends the remaining ones when the caller stops or ctx ends.
+// Runs runs the seeds in s and yields each result as it completes, which may be out of order if
+// there are several workers. It cancels the remaining runs when the caller stops iterating or ctx
+// is done.
 func (p *Program) Runs(ctx context.Context, s Seeds, flags ...string) iter.Seq[*Run] {
 	return func(yield func(*Run) bool) {
 		ctx, stop := context.WithCancel(ctx)

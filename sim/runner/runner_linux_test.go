@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// program is built once for all tests.
+// program is the simulator binary. TestMain builds it once for all tests.
 var program = &Program{Tags: "mutants"}
 
 func TestMain(m *testing.M) {
@@ -27,7 +27,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// pass runs the first seeds, and returns the sum of their figures.
+// pass runs the given number of seeds, starting at 1, and fails the test if any of them fails. It
+// returns their combined statistics.
 func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 	t.Helper()
 	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: seeds, Workers: 2}, strings.Fields(flags)...) {
@@ -41,8 +42,9 @@ func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 	return sum
 }
 
-// passUntil runs seeds until each of the events has happened, which must be within the first most. The long
-// form runs all of these.
+// passUntil runs seeds until each of the given events has occurred at least once. It fails the test
+// if a seed fails or if an event has not occurred within maxSeeds seeds. Long test runs always run
+// all maxSeeds seeds.
 func passUntil(t *testing.T, most int, flags string, events ...string) {
 	t.Helper()
 	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: most}, strings.Fields(flags)...) {
@@ -69,7 +71,8 @@ func TestSeeds_PassWithMembership(t *testing.T) {
 	passUntil(t, 5, "-nodes 5 -faults kill -features members,zones,splits,addresses", "join", "remove", "split", "new address")
 }
 
-// With one partition, most pairs of nodes share no group.
+// With only one partition, most pairs of nodes have no Raft group in common, so they should not be
+// connected.
 func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
 	const nodes = 7
 	idle := pass(t, 1, fmt.Sprintf("-scale -nodes %d -partitions 1 -features relay", nodes)).Idle

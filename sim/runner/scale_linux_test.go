@@ -4,11 +4,12 @@ package runner
 
 import "testing"
 
-// `make sim-scale` runs this test.
-// It needs about ten minutes and up to 14 GiB.
+// This test checks that the cost of an idle node grows only slowly with the size of the cluster.
+// Run it with `make sim-scale`. It takes about ten minutes and uses up to 14 GiB of memory.
 //
-// Both runs have 100 nodes in one process: ten clusters of 10, and one cluster of 100. A single cluster of 10 would
-// fit into the processor's caches, and look cheaper for a reason that real nodes do not have.
+// Both runs simulate 100 nodes in one process, first as ten clusters of 10 nodes and then as one
+// cluster of 100. A single cluster of 10 nodes would fit in the CPU caches, which would make it
+// look cheaper for a reason that does not apply to real nodes.
 func TestScale_IdleCostAmong100NodesIsAtMostTwiceThatAmong10(t *testing.T) {
 	small := pass(t, 1, "-scale -nodes 10 -clusters 10")
 	large := pass(t, 1, "-scale -nodes 100")

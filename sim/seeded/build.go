@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
-// ErrUnsupported is returned by Build if this package does not know the runtime of the installed Go.
+// ErrUnsupported is returned by Build if this package cannot patch the installed Go runtime.
 var ErrUnsupported = errors.New("seeded programs need Go 1.26, and Linux or WebAssembly")
 
 //go:embed _runtime/seeded.go
@@ -31,29 +31,31 @@ var addition string
 //go:embed _maps/seeded.go
 var mapsAddition string
 
-// Build compiles the main package pkg (an import path, or a directory that begins with ./) with the
-// seeded runtime and writes the program to the file out. The first build compiles the standard
-// library too, which can take a minute; then Go's build cache has it. The build tags are faketime,
-// noasm and tags.
+// Build compiles the main package pkg with the seeded runtime and writes the binary to the file
+// out. pkg is an import path or a directory that begins with "./". The build tags faketime and
+// noasm are always set, in addition to tags.
+//
+// The first build also compiles the standard library, which can take a minute. Later builds use
+// Go's build cache.
 func Build(ctx context.Context, out, pkg string, tags ...string) error {
 	return BuildReplacing(ctx, out, pkg, nil, tags...)
 }
 
-// BuildReplacing is like Build, but compiles other files in place of some source files. replace maps the path
-// of a source file to that of its replacement, as in go build's flag -overlay.
+// BuildReplacing is like Build, but substitutes some source files. As with go build's -overlay
+// flag, replace maps the path of each source file to the path of its replacement.
 func BuildReplacing(ctx context.Context, out, pkg string, replace map[string]string, tags ...string) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("%w, not %s", ErrUnsupported, runtime.GOOS)
 	}
-	// Debug information would only cost time: stack traces and profiles do not need it.
+	// Omit debug information to speed up the build. Stack traces and profiles work without it.
 	return build(ctx, nil, tags, replace, "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", out, pkg)
 }
 
-// BuildWasm is like Build, but writes WebAssembly for the system interface WASI (preview 1), and
-// works on every system. The program gets its seed from Restart. It needs a host for its arguments
-// and its output only.
+// BuildWasm is like Build, but produces WebAssembly for WASI (preview 1) and can be called on any
+// operating system. The program must set its seed by calling Restart. It relies on the WASI host
+// only for its arguments and its output.
 func BuildWasm(ctx context.Context, out, pkg string, tags ...string) error {
-	// -l turns inlining off, which makes the compressed code smaller.
+	// The -l flag disables inlining, which reduces the compressed size of the binary.
 	env := []string{"GOOS=wasip1", "GOARCH=wasm"}
 	return build(ctx, env, tags, nil, "-gcflags=all=-l", "-ldflags=-s -w", "-o", out, pkg)
 }
@@ -75,11 +77,13 @@ func build(ctx context.Context, env, tags []string, replace map[string]string, a
 	if err != nil {
 		return err
 	}
-	// The assembly of package s2 compresses to other bytes than its Go code.
+	// Set noasm because the assembly implementation of package s2 produces different compressed
+	// output than the pure Go implementation.
 	tags = append([]string{"faketime", "noasm"}, tags...)
 	cmd := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"),
 		"build", "-overlay", overlay, "-tags", strings.Join(tags, ","),
-		"-trimpath", "-buildmode=exe", "-race=false", "-cover=false", "-buildvcs=false") // whatever GOFLAGS has
+		// These flags override any conflicting flags in GOFLAGS.
+		"-trimpath", "-buildmode=exe", "-race=false", "-cover=false", "-buildvcs=false")
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOROOT="+root, "GOTOOLCHAIN=local"), env...)
 	if text, err := cmd.CombinedOutput(); err != nil {
@@ -88,8 +92,11 @@ func build(ctx context.Context, env, tags []string, replace map[string]string, a
 	return sources.TrackLike(cmd, "-tags", strings.Join(tags, ","), args[len(args)-1])
 }
 
-// awaitOtherBuilds returns a lock that makes other builds wait; nil if there can be none. Go's cache shares only
-// finished packages, so the tests of several packages would each compile the standard library and the server.
+// awaitOtherBuilds serializes builds across processes by acquiring a file lock, which the caller
+// must close. It returns nil if the lock cannot be acquired or ctx is done.
+//
+// Go's build cache only shares packages that have finished compiling. Without the lock, tests of
+// different packages that run concurrently would each compile the standard library and the server.
 func awaitOtherBuilds(ctx context.Context) io.Closer {
 	for {
 		lock, err := vfs.OS().Lock(filepath.Join(os.TempDir(), "vegadb-seeded.lock"))
@@ -102,14 +109,14 @@ func awaitOtherBuilds(ctx context.Context) io.Closer {
 	}
 }
 
-// toolchain is the version of Go that is used if the installed one has an unknown runtime.
+// toolchain is the Go version to use if the installed version is not supported.
 const toolchain = "go1.26.8"
 
 type goEnv struct{ GOROOT, GOVERSION, GOMODCACHE, GOTOOLCHAIN string }
 
 func (e goEnv) supported() bool { return strings.HasPrefix(e.GOVERSION, "go1.26") }
 
-// readGoEnv runs go env with additional variables.
+// readGoEnv runs "go env" with the given additional environment variables and parses the output.
 func readGoEnv(ctx context.Context, variables ...string) (env goEnv, err error) {
 	cmd := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE", "GOTOOLCHAIN")
 	cmd.Env = append(os.Environ(), variables...)
@@ -125,9 +132,12 @@ func readGoEnv(ctx context.Context, variables ...string) (env goEnv, err error) 
 	return env, nil
 }
 
-// goRoot returns the directory of a supported Go. A newer go command downloads one, if GOTOOLCHAIN
-// allows downloads. Such a version is in the module cache, where overlays are not allowed. goRoot
-// then returns a link to it in dir, or a copy on a system without links.
+// goRoot returns the GOROOT of a supported Go version. If the installed go command is newer, it
+// downloads a supported version, provided that GOTOOLCHAIN allows it.
+//
+// Downloaded toolchains are stored in the module cache, where overlays are not allowed. In that
+// case, goRoot creates a symbolic link to the toolchain in dir (or a copy, if the system does not
+// support links) and returns that path instead.
 func goRoot(ctx context.Context, dir string) (string, error) {
 	env, err := readGoEnv(ctx)
 	if err == nil && !env.supported() && strings.HasSuffix(env.GOTOOLCHAIN, "auto") {
@@ -149,8 +159,9 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 	return root, os.CopyFS(root, os.DirFS(env.GOROOT))
 }
 
-// writeOverlay writes edited copies of the files below src to dir, and a file for go build's flag
-// -overlay that names them and the replacements in more.
+// writeOverlay writes the edited copies of the standard library files under src to dir. It then
+// writes a JSON file for go build's -overlay flag, which lists those copies and the replacements in
+// more, and returns the path of that file.
 func writeOverlay(src, dir string, more map[string]string) (string, error) {
 	files, err := editRuntime(src)
 	if err != nil {
@@ -173,7 +184,8 @@ func writeOverlay(src, dir string, more map[string]string) (string, error) {
 	return file, os.WriteFile(file, text, 0o600)
 }
 
-// editRuntime returns the new text of each file below src that is added or changed. Lines keep their numbers.
+// editRuntime applies all edits and replacements to the standard library under src. It returns the
+// contents of each added or changed file, keyed by relative path. The edits preserve line numbers.
 func editRuntime(src string) (files map[string]string, failures error) {
 	files = map[string]string{"runtime/seeded.go": addition, "internal/runtime/maps/seeded.go": mapsAddition}
 	read := func(name string) string {
@@ -190,7 +202,7 @@ func editRuntime(src string) (files map[string]string, failures error) {
 			files[e.file] = text + e.statement + "\n"
 			continue
 		}
-		// The signature of a function or a method, up to the brace that opens its body.
+		// Match the signature of the function or method, up to the opening brace of its body.
 		at := regexp.MustCompile(`(?m)^func (\(.*?\) )?` + e.function + `\(.*? \{`).FindStringIndex(text)
 		if at == nil {
 			return nil, errors.Join(failures, fmt.Errorf("%s: there is no function %s", e.file, e.function))

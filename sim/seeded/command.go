@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Command returns a command that runs a program of Build with a seed. When ctx ends, the program
-// prints the stacks of all its goroutines and exits.
+// Command returns a command that runs a program compiled by Build with the given seed. When ctx is
+// done, the program prints the stacks of all its goroutines and exits.
 func Command(ctx context.Context, seed uint64, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = []string{"SEED=" + strconv.FormatUint(seed, 10)}

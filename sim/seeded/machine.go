@@ -4,33 +4,37 @@ package seeded
 
 import "unsafe"
 
-// Machine is a group of goroutines that can be stopped, like a computer that loses its power or a
-// process that gets the signal SIGSTOP. It exists only in programs that Build made.
+// Machine is a group of goroutines that can be stopped together, to simulate a computer that loses
+// power or a process that receives SIGSTOP. It is available only in programs compiled by Build.
 type Machine struct{ p unsafe.Pointer }
 
-// NewMachine returns a machine that runs.
+// NewMachine returns a new machine in the running state.
 func NewMachine() Machine { return Machine{newMachine()} }
 
-// Current returns the machine of the calling goroutine, or the zero Machine.
+// Current returns the machine that the calling goroutine belongs to, or the zero Machine if there
+// is none.
 func Current() Machine { return Machine{current()} }
 
-// Go starts f on the machine. Goroutines and functions of time.AfterFunc belong to the machine that
-// started them.
+// Go runs f in a new goroutine on the machine. Any goroutines and time.AfterFunc callbacks that f
+// starts belong to the same machine.
 func (m Machine) Go(f func()) {
 	defer enter(Current().p)
-	enter(nil) // f begins also if the caller's machine stops first
+	// Leave the caller's machine, so that f starts even if that machine is stopped first.
+	enter(nil)
 	go func() {
 		enter(m.p)
 		f()
 	}()
 }
 
-// Stop stops all goroutines of the machine where they wait next. If never resumed, they keep their
-// memory and their locks: a lock that several machines use is not to be held while waiting.
-// If the caller belongs to the machine, Stop returns after Resume.
+// Stop prevents the machine's goroutines from being scheduled again until Resume is called. If the
+// caller belongs to the machine, Stop does not return until then.
+//
+// Stopped goroutines keep their memory and their locks. A goroutine must therefore never block
+// while it holds a lock that is shared between machines.
 func (m Machine) Stop() { stop(m.p) }
 
-// Resume lets the machine's goroutines continue.
+// Resume allows the machine's goroutines to run again after Stop.
 func (m Machine) Resume() { resume(m.p) }
 
 //go:linkname newMachine runtime.seededNewMachine

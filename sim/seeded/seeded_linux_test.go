@@ -33,7 +33,7 @@ var (
 	build   = sync.OnceValue(func() error { return seeded.Build(context.Background(), program, "./testdata/program") })
 )
 
-// run returns what a task of testdata/program prints.
+// run executes one of the tasks in testdata/program with the given seed and returns its output.
 func run(t *testing.T, seed uint64, task string, args ...string) string {
 	t.Helper()
 	if err := build(); err != nil {
@@ -46,7 +46,7 @@ func run(t *testing.T, seed uint64, task string, args ...string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// The runs of a seed compete for the processors with each other.
+// The runs for each seed execute in parallel, so that they compete with each other for the CPUs.
 func TestSeeded_SeedGivesTheSameRunOnABusyMachine(t *testing.T) {
 	for _, task := range []string{"everything", "memory", "surroundings", "clock", "machines"} {
 		for seed := range suite.Size[uint64](1, 3) {
@@ -78,7 +78,8 @@ func TestSeeded_SeedsDiffer(t *testing.T) {
 	}
 }
 
-// A failed run must be repeatable with more output.
+// Debugging a failure often means rerunning it with more logging. The extra allocations trigger
+// additional garbage collections, which must not change the run.
 func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 	for seed := range suite.Size[uint64](1, 5) {
 		if quiet, noisy := run(t, seed, "everything"), run(t, seed, "noise"); quiet != noisy {
@@ -87,7 +88,8 @@ func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 	}
 }
 
-// The shape of the runtime's heap of timers depends on addresses, and so on garbage collections.
+// The layout of the runtime's timer heap depends on memory addresses, and therefore on garbage
+// collections. Timers with the same deadline must fire in the same order regardless of that layout.
 func TestSeeded_OrderOfTimersDoesNotDependOnTheirHeap(t *testing.T) {
 	if alone, mixed := run(t, 1, "timers"), run(t, 1, "timers", "mixed"); alone != mixed {
 		t.Errorf("%s; among other timers: %s", alone, mixed)
@@ -135,7 +137,8 @@ func TestSeeded_RestartMakesTheRunIndependentOfEarlierWork(t *testing.T) {
 	}
 }
 
-// An older go command downloads the version that go.mod names into the module cache.
+// If the installed go command is older than the version in go.mod, it downloads the required
+// toolchain into the module cache. Build must work with a toolchain in that location.
 func TestSeeded_GoMayBeInTheModuleCache(t *testing.T) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -153,7 +156,8 @@ func TestSeeded_GoMayBeInTheModuleCache(t *testing.T) {
 	}
 }
 
-// A newer go command names a supported version if GOTOOLCHAIN asks for one.
+// This test uses a fake go command that reports an unsupported, newer version unless GOTOOLCHAIN
+// requests Go 1.26. Build must request that version.
 func TestSeeded_NewerGoSelectsASupportedVersion(t *testing.T) {
 	installed, err := exec.LookPath("go")
 	if err != nil {

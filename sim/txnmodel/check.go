@@ -2,15 +2,16 @@ package main
 
 import "cmp"
 
-// history is what the clients have seen.
+// history records the calls and replies that clients have observed.
 type history struct {
-	replies          [nOps]values
-	after            [nOps]set // the operations that were answered before this one was called
+	replies [nOps]values
+	// after[i] is the set of operations that had returned before operation i was called.
+	after            [nOps]set
 	called, answered set
 }
 
-// call notes the call at the last possible moment, and reply the reply at the first. That is the
-// strictest order in real time.
+// call records that operation i has been called. The model records each call as late as possible
+// and each reply as early as possible, which imposes the strictest real-time order.
 func (s *state) call(i int) {
 	if !s.called.has(i) {
 		s.called |= one(i)
@@ -18,6 +19,7 @@ func (s *state) call(i int) {
 	}
 }
 
+// reply records the reply to operation i, unless the operation has already returned.
 func (m *model) reply(s *state, i int, reply values) {
 	if !s.answered.has(i) {
 		s.answered |= one(i)
@@ -28,6 +30,7 @@ func (m *model) reply(s *state, i int, reply values) {
 	}
 }
 
+// A violation identifies the correctness property that a state violates, if any.
 type fault uint8
 
 const (
@@ -50,6 +53,7 @@ func (f fault) String() string {
 	}[f]
 }
 
+// invariants checks the properties that must hold in every state.
 func (s *state) invariants() fault {
 	for n := range s.batches {
 		switch batch := &s.batches[n]; {
@@ -62,13 +66,13 @@ func (s *state) invariants() fault {
 	return s.fault
 }
 
-// check kills all coordinators, lets a new one recover, and judges the result. It works on a copy of
-// the state.
+// check stops all coordinators, runs recovery with a new coordinator, and verifies the result. It
+// operates on a copy and leaves the original state unchanged.
 func (m *model) check(original *state) fault {
 	s := &m.recovered
 	*s = *original
 	const epoch = nEpochs + 1
-	if s.parts[a].high != 0 { // otherwise there has never been a coordinator
+	if s.parts[a].high != 0 { // zero if there has never been a coordinator
 		m.win(s, epoch)
 	}
 	for n := range m.batches {
@@ -91,7 +95,7 @@ func (m *model) check(original *state) fault {
 	var e ending
 	for k := range nKeys {
 		e.data[k] = s.parts[s.owner(k)].data[k].list
-		for i := range s.parts[k].sessions.each { // a client that still waits repeats its job
+		for i := range s.parts[k].sessions.each { // a client that is still waiting retries its job
 			m.reply(s, i, s.remembered[i])
 		}
 	}
@@ -110,14 +114,19 @@ func (m *model) check(original *state) fault {
 	return none
 }
 
+// finalState is the observable result of an execution. It is the key under which the model caches
+// the results of serializability checks.
 type ending struct {
 	history
 	data values
 }
 
-// serializable searches for an order of the answered operations in which one server gives the same
-// replies and ends with the same data. It knows nothing about the protocol. A key may expire at
-// any place in this order.
+// serializable reports whether a single server could execute the completed operations in some order
+// that produces the recorded replies and the final data. It searches recursively: done is the set
+// of operations that have been ordered so far, and data is the state after executing them.
+//
+// The search is independent of the protocol. The order must respect real time, except that a key
+// may expire at any point.
 func (m *model) serializable(e *ending, done set, data values) bool {
 	if done == e.answered {
 		return data == e.data

@@ -2,45 +2,48 @@ package main
 
 import "fmt"
 
-// batch is one or two jobs that are executed on the same copies and committed together.
+// A jobBatch is a batch of one or two jobs that execute on the same copies of keys and commit
+// together.
 type batch struct {
 	copies  [nKeys]cell
 	replies [2]values
-	distant set // the copies without a value: see large.go
+	distant set // keys that were copied without their values; see large.go
 	trips
 	writes
 
-	id   id // 0: not used
+	id   id // zero if this batch is unused
 	jobs set
 	coin bool
-	all  bool // it locks whole partitions
-	sent bool // its PREPARE entries exist
+	all  bool // whether the batch locks entire partitions
+	sent bool // whether its PREPARE entries have been sent
 
 	parts      set
-	keysIn     [nParts]set // checked and locked
+	keysIn     [nParts]set // keys to validate and lock
 	sessionsIn [nParts]set
-	slotsIn    [nParts]set // the keys that the partition must still own
+	slotsIn    [nParts]set // keys that the partition must still own
 
-	by [nEpochs + 1]opinion // of each epoch's coordinator
+	by [nEpochs + 1]opinion // the state of each epoch's coordinator
 
-	// Only for the checker.
+	// The remaining fields are used only by the checker.
 	committedIn, abortedIn set
-	calledOff              bool // its coordinator may have told the clients that nothing was executed
+	calledOff              bool // its coordinator may have reported it as not executed
 }
 
 func newBatch(id id, jobs set, coin, all bool) batch {
-	return batch{id: id, jobs: jobs, coin: coin, all: all, sent: all} // a backup needs no copies
+	return batch{id: id, jobs: jobs, coin: coin, all: all, sent: all} // a backup does not copy any keys
 }
 
-// opinion is the memory of a coordinator about a batch.
+// A tally holds what one coordinator knows about a batch: the votes that it has received and the
+// outcome that it has decided.
 type opinion struct {
-	asks    bool // its FENCE entries exist
+	asks    bool // whether its FENCE entries have been sent
 	yes     set
-	outcome outcome // if it is set, its FINISH entries exist
+	outcome outcome // once decided, its FINISH entries have been sent
 }
 
-// hear counts the answer of partition p while the outcome is open. A coordinator and its successors decide by
-// the same rule.
+// recordVote counts the response from partition p, and decides the outcome if possible. It is
+// called only while the outcome is undecided. The original coordinator and its successors all use
+// this same rule.
 func (o *opinion) hear(r answer, p int, participants set) {
 	if r == prepared {
 		o.yes |= one(p)
@@ -53,7 +56,8 @@ func (o *opinion) hear(r answer, p int, participants set) {
 	}
 }
 
-// decide sets the outcome. It forgets the votes, so that states that differ only in them count as one.
+// decide sets the outcome. It also clears the votes, so that the search treats states that differ
+// only in their votes as identical.
 func (o *opinion) decide(result outcome) {
 	o.outcome = result
 	o.yes = 0
@@ -71,6 +75,7 @@ func (o outcome) String() string { return [...]string{"open", "commit", "abort"}
 
 func (i id) String() string { return fmt.Sprintf("%d.%d", i>>4, i&15) }
 
+// own returns the tally of the coordinator that created the batch.
 func (b *batch) own() *opinion { return &b.by[b.id.epoch()-1] }
 
 func (b *batch) replyOf(i int) values {
@@ -80,6 +85,7 @@ func (b *batch) replyOf(i int) values {
 	return b.replies[1]
 }
 
+// owner returns the partition that currently owns key k.
 func (s *state) owner(k int) int {
 	if k == d && s.parts[a].owns.has(d) {
 		return a
@@ -87,7 +93,8 @@ func (s *state) owner(k int) int {
 	return k
 }
 
-// win lets the leader of partition A become the coordinator. Its epoch is its Raft term.
+// win makes the leader of partition A the coordinator. The coordinator's epoch is the leader's Raft
+// term.
 func (m *model) win(s *state, epoch int) bool {
 	first := &s.parts[a]
 	if s.won.has(epoch) || epoch <= first.high.epoch() {
@@ -101,7 +108,7 @@ func (m *model) win(s *state, epoch int) bool {
 	return true
 }
 
-// begin lets the coordinator of an epoch take jobs into a new batch.
+// begin makes the coordinator of the given epoch start a new batch containing jobs.
 func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 	n := 0
 	next := id(epoch<<4 | 1)
@@ -133,7 +140,7 @@ func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 	return true
 }
 
-// execute runs the jobs of a batch on the copies that it has.
+// execute runs a batch's jobs on the keys that have been copied so far.
 func (m *model) execute(batch *batch) *tx {
 	t := &m.tx
 	*t = tx{coin: batch.coin, travel: travel{distant: batch.distant, trips: batch.trips}}
@@ -153,7 +160,8 @@ func (m *model) execute(batch *batch) *tx {
 	return t
 }
 
-// copyKey copies a key from any replica, whether it is locked or not.
+// copyKey copies key k into the batch from a replica that lags by lag changes. It ignores any lock
+// on the key.
 func (m *model) copyKey(s *state, batch *batch, k, lag int) {
 	p := s.owner(k)
 	batch.copies[k] = s.parts[p].behind(lag).data[k]
@@ -161,7 +169,7 @@ func (m *model) copyKey(s *state, batch *batch, k, lag int) {
 		batch.copies[k].version = s.parts[p].data[k].version
 	}
 	if k == d && lag > 0 {
-		p = a // the coordinator has not seen the split either
+		p = a // the coordinator has not seen the split yet either
 	}
 	batch.keysIn[p] |= one(k)
 	batch.slotsIn[p] |= one(k)
@@ -175,7 +183,8 @@ func (m *model) copyKey(s *state, batch *batch, k, lag int) {
 	m.say("batch %v copies %c=%v", batch.id, 'a'+k, batch.copies[k].list)
 }
 
-// advance gets the next copy or result that the jobs need. After the last one, the batch is sent.
+// advance fetches the next key or remote result that the jobs of batch n need. When nothing more is
+// needed, it sends the batch's PREPARE entries.
 func (m *model) advance(s *state, n, lag int) bool {
 	batch := &s.batches[n]
 	if batch.id == 0 || batch.sent {
@@ -208,7 +217,8 @@ func (m *model) advance(s *state, n, lag int) bool {
 	return true
 }
 
-// answerAsRead answers a job that has written nothing, if its copies are current and its session is new.
+// replyAsRead implements the replyNotStored shortcut. It replies directly to a job that wrote
+// nothing, provided that the job's copies are up to date and no session has recorded the job yet.
 func (m *model) answerAsRead(s *state, batch *batch) bool {
 	i := batch.jobs.first()
 	for p := range batch.parts.each {
@@ -227,7 +237,8 @@ func (m *model) answerAsRead(s *state, batch *batch) bool {
 	return true
 }
 
-// deliverPrepare applies PREPARE, and gives the vote to the coordinator unless it is lost.
+// deliverPrepare applies the PREPARE entry of batch n in partition p, and delivers the vote to the
+// coordinator unless lost is true.
 func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 	batch := &s.batches[n]
 	if !batch.sent || !batch.parts.has(p) {
@@ -249,7 +260,8 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 	return true
 }
 
-// giveUp is a time-out. Only the coordinator that has made the batch may abort it for that.
+// giveUp models a timeout. Only the coordinator that created a batch may abort it because of a
+// timeout.
 func (m *model) giveUp(s *state, n, epoch int) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]
@@ -262,7 +274,8 @@ func (m *model) giveUp(s *state, n, epoch int) bool {
 	return true
 }
 
-// deliverFinish applies FINISH from a coordinator that knows the outcome.
+// deliverFinish applies a FINISH entry in partition p, if the coordinator of the given epoch has
+// decided the outcome of batch n.
 func (m *model) deliverFinish(s *state, n, p, epoch int) bool {
 	batch := &s.batches[n]
 	outcome := batch.by[epoch-1].outcome
@@ -277,8 +290,8 @@ func (m *model) deliverFinish(s *state, n, p, epoch int) bool {
 	return true
 }
 
-// deliverFence is the recovery of a batch of an earlier epoch. It can begin once a partition has the
-// batch pending.
+// deliverFence applies a FENCE entry in partition p, as part of recovering batch n from an earlier
+// epoch. Recovery can start as soon as the batch is pending in any partition.
 func (m *model) deliverFence(s *state, n, p, epoch int, lost bool) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]

@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// The bounds of the model.
+// These constants bound the size of the model.
 const (
-	nKeys    = 4 // a, b, c in partitions A, B, C; d is in A until a split moves it to D
+	nKeys    = 4 // a, b and c are in partitions A, B and C; d is in A until a split moves it to D
 	nParts   = 4
 	nOps     = 7
 	nBatches = 4
-	nPast    = 3 // a replica lags by at most this many changes
-	nTrips   = 2 // of a batch to large values: one for each job
-	nEpochs  = 3 // and one more for the recovery at the end
+	nPast    = 3 // maximum number of changes by which a replica lags
+	nTrips   = 2 // maximum remote reads of large values per batch, one for each job
+	nEpochs  = 3 // excluding the epoch of the final recovery
 )
 
 const a, b, c, d = 0, 1, 2, 3
 
-// set is a set of keys, partitions or operations.
+// set is a bit set of keys, partitions or operations.
 type set uint8
 
 func one(i int) set          { return 1 << i }
@@ -31,8 +31,8 @@ func (s set) each(yield func(int) bool) {
 	}
 }
 
-// list is the value of a key: the numbers of the last four operations that appended to it, four
-// bits each. 0: absent.
+// list is the value of a key. It holds the numbers of the last four operations that appended to the
+// key, in four bits each. Zero means that the key does not exist.
 type list uint16
 
 func (l list) concat(tail list) list { return l<<((bits.Len16(uint16(tail))+3)/4*4) | tail }
@@ -44,7 +44,8 @@ func (l list) String() string {
 	return fmt.Sprintf("[%x]", uint16(l))
 }
 
-// values has a list for each key. As a reply, it has what the request has read.
+// values holds one list per key. When used as a reply, it contains the values that the request
+// read.
 type values [nKeys]list
 
 func (v values) show(keys set) string {
@@ -55,19 +56,20 @@ func (v values) show(keys set) string {
 	return strings.Join(all, " ")
 }
 
-// cell is a key in a partition.
+// A cell stores a key's value and version in a partition.
 type cell struct {
 	list    list
-	version uint16 // index of its last change; 0: absent
+	version uint16 // index of the last change, or 0 if the key does not exist
 }
 
-// writes are operations, as in the product's log. They work on whatever the key has when they are applied.
+// writes holds pending deletions and appends. Like the ops in VegaDB's log, they are operations
+// rather than final values, so they act on the value that the key has when they are applied.
 type writes struct {
 	tail          values
 	keys, deleted set
 }
 
-// after returns the value that key k has after the writes, if it had l before.
+// after returns the result of applying the writes to key k, whose previous value is l.
 func (w *writes) after(k int, l list) list {
 	if w.deleted.has(k) {
 		l = 0
@@ -75,14 +77,15 @@ func (w *writes) after(k int, l list) list {
 	return l.concat(w.tail[k])
 }
 
-// tx is the data as a script sees it.
+// tx is the execution context of a script. It provides the script's view of the data and collects
+// its writes.
 type tx struct {
 	data    values
-	present set // the keys that data has
-	missing int // 1 + the first key that the script needs and data does not have
+	present set // keys that are available in data
+	missing int // 1 + the first key that was needed but unavailable, or 0
 	used    set
 	self    list
-	coin    bool // stands for TIME and random numbers
+	coin    bool // models TIME and random numbers
 	reply   values
 	writes
 	travel
@@ -118,7 +121,8 @@ func (t *tx) del(k int) {
 	t.tail[k] = 0
 }
 
-// run executes operation i on the data. Earlier writes stay, as in a batch.
+// run executes operation i and returns its reply. Writes from earlier calls remain visible, as they
+// do between the jobs of a batch.
 func (t *tx) run(i int, o *op) values {
 	t.self = list(i + 1)
 	t.reply = values{}

@@ -5,26 +5,27 @@ import (
 	"slices"
 )
 
-// state is the whole cluster with its clients and all messages that were ever sent.
+// state describes the entire cluster, including its clients and every message sent so far.
 type state struct {
 	parts      [nParts]partition
 	batches    [nBatches]batch
-	remembered [nOps]values // the replies in the partitions' sessions
+	remembered [nOps]values // replies stored in the partitions' sessions
 	reader     reader
-	won        set // epochs that have a coordinator
+	won        set // epochs for which a coordinator has started
 	history
 	fault fault
 }
 
-// event changes a state. If it cannot happen, it changes nothing and returns false.
+// An event is a state transition. If the event is not possible in the given state, it leaves the
+// state unchanged and returns false.
 type event func(*state) bool
 
-// model is a scenario with all events that can happen in it.
+// A model combines a scenario with all the events that can occur in it.
 type model struct {
 	scenario
 	shortcut shortcut
 	events   []event
-	weights  []int // of the events, in random walks
+	weights  []int // weight of each event in random walks
 	expiries set
 	verdicts map[ending]bool
 	trace    *[]string
@@ -33,6 +34,7 @@ type model struct {
 	recovered state
 }
 
+// tracef appends a line to the trace, if tracing is enabled.
 func (m *model) say(format string, args ...any) {
 	if m.trace != nil {
 		*m.trace = append(*m.trace, fmt.Sprintf(format, slices.Clone(args)...))
@@ -75,13 +77,14 @@ func (m *model) add(e event) {
 	m.weights = append(m.weights, 1)
 }
 
-// addStep adds an event that lets a batch advance. Random walks prefer these, or few batches
-// would ever commit.
+// addStep adds an event that moves a batch toward its commit. Random walks give these events a
+// higher weight, because otherwise few batches would ever commit.
 func (m *model) addStep(e event) {
 	m.add(e)
 	m.weights[len(m.weights)-1] = 30
 }
 
+// addRequest adds the events that can start or execute operation i.
 func (m *model) addRequest(i int) {
 	o := &m.ops[i]
 	begin := func(jobs set, coin bool) {
@@ -119,6 +122,7 @@ func (m *model) addRequest(i int) {
 	}
 }
 
+// addBatch adds the events that can execute, commit, abort or recover batch n.
 func (m *model) addBatch(n int) {
 	for lag := range m.lag + 1 {
 		m.addStep(func(s *state) bool { return m.advance(s, n, lag) })
@@ -139,6 +143,7 @@ func (m *model) addBatch(n int) {
 	}
 }
 
+// start returns the initial state of the scenario.
 func (m *model) start() (s state) {
 	for k, l := range m.initial {
 		part := &s.parts[k%3]

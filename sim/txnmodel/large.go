@@ -1,26 +1,29 @@
 package main
 
-// A large value stays at its leader, and the commands travel. The batch copies only the key's version. The
-// leader keeps nothing, so each request has that version and the batch's earlier writes to the key.
+// This file models large values, which are too expensive to copy to the coordinator. Instead, the
+// batch copies only the key's version, and sends its commands to the partition's leader for
+// execution. The leader does not keep any state between requests, so each request carries that
+// version and the batch's earlier writes to the key.
 //
-// A write in this model has no reply, so only reads need a round trip.
+// Writes in this model do not return a reply, so only reads require a round trip.
 
-// trips has the results of the reads that have travelled, in their order.
+// remoteResults holds the results of the reads that leaders have executed for a batch, in order.
 type trips struct {
 	results [nTrips]list
 	count   uint8
 }
 
-// travel is the part of a tx for large values.
+// remoteState is the part of a tx that tracks reads of large values.
 type travel struct {
-	distant set // the keys of which data lacks the value
+	distant set // keys whose values are not in tx.data
 	trips
-	asked   uint8  // reads of distant keys so far
-	waits   bool   // the script lacks the result of a read of the key tx.missing
-	history writes // before that read
+	asked   uint8  // number of remote reads so far
+	waits   bool   // whether the script is waiting for a remote read of tx.missing
+	history writes // the writes that precede that read
 }
 
-// ask gives a distant key the result of its next read, or stops the script.
+// readRemote sets the value of the remote key k to the result of the next remote read. If that
+// result is not available yet, it marks the script as waiting for it.
 func (t *tx) ask(k int) {
 	switch {
 	case t.asked < t.count:
@@ -33,12 +36,13 @@ func (t *tx) ask(k int) {
 	t.asked++
 }
 
-// executeAtLeader lets a replica execute a read of a distant key. The replica may lag, because it may have
-// lost its leadership without knowing it.
+// executeAtLeader executes a read of the remote key k at the replica that the coordinator believes
+// to be the leader. That replica may lag, because it may have lost its leadership without knowing
+// it.
 func (m *model) executeAtLeader(s *state, batch *batch, k, lag int, history writes) bool {
 	found := s.parts[s.owner(k)].behind(lag).data[k]
 	if found.version != batch.copies[k].version && m.shortcut != executeAnyVersion {
-		return false // the jobs begin again
+		return false // the jobs must be restarted
 	}
 	result := found.list
 	if m.shortcut != executeWithoutHistory {

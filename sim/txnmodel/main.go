@@ -37,7 +37,8 @@ func main() {
 	}
 }
 
-// search runs random walks if walks is not 0, and otherwise exhausts a scenario.
+// search runs the given number of random walks. If walks is zero, it instead searches the named
+// scenario exhaustively, visiting at most limit states.
 func search(name string, short shortcut, walks, limit int) (m *model, sum result) {
 	if walks == 0 {
 		m = newModel(scenarioNamed(name), short)
@@ -58,7 +59,8 @@ func search(name string, short shortcut, walks, limit int) (m *model, sum result
 	return m, sum
 }
 
-// refute writes a counter-example for one shortcut or, with "", for all. It reports whether each has one.
+// refute writes a counterexample for the shortcut named only, or for every shortcut if only is
+// empty. It reports whether it found a counterexample for each of them.
 func refute(out io.Writer, only string, walks, limit int) (refuted bool) {
 	refuted = true
 	for _, w := range shortcuts {
@@ -71,7 +73,7 @@ func refute(out io.Writer, only string, walks, limit int) (refuted bool) {
 	return refuted
 }
 
-// describe returns a result in words.
+// describe formats a search result for display.
 func describe(m *model, res result) string {
 	if res.fault != none {
 		steps := strings.Join(m.tell(res.path), "\n    ")

@@ -2,23 +2,24 @@ package main
 
 import "fmt"
 
+// kind classifies operations by the way in which the cluster executes them.
 type kind uint8
 
 const (
-	job    kind = iota // goes to the partition of its keys, or to a coordinator
+	job    kind = iota // runs in the partition that owns its keys, or on a coordinator
 	write              // a write in one partition
 	read               // a read in one partition
 	mget               // a read across partitions, without a coordinator
-	expiry             // a key expires
+	expiry             // the expiry of a key
 	backup             // a snapshot of all partitions
 )
 
-// op is a request of a client.
+// An op is a client request.
 type op struct {
 	name          string
 	kind          kind
-	partitionOfOp int // its first declared key
-	keys          set // that its reply may show
+	partitionOfOp int // the first key that it declares
+	keys          set // the keys that may appear in its reply
 	script        func(*tx)
 }
 
@@ -75,7 +76,7 @@ func move(from, to int) op {
 	}}
 }
 
-// choose is a script with undeclared keys: the data decides which partitions it uses.
+// choose returns a script with undeclared keys, so the partitions that it uses depend on the data.
 func choose(test, ifAbsent, otherwise int) op {
 	name := fmt.Sprintf("{if %c is absent PUSH %c else PUSH %c}", 'a'+test, 'a'+ifAbsent, 'a'+otherwise)
 	return op{name, job, test, one(test), func(t *tx) {
@@ -87,7 +88,8 @@ func choose(test, ifAbsent, otherwise int) op {
 	}}
 }
 
-// either is a script whose keys depend on the time or on a random number.
+// either returns a script that runs first or second, to model a script whose keys depend on the
+// time or on a random number.
 func either(partitionOfOp int, first, second op) op {
 	return op{"{" + first.name + " or " + second.name + "}", job, partitionOfOp, 0, func(t *tx) {
 		if t.coin {
@@ -98,7 +100,8 @@ func either(partitionOfOp int, first, second op) op {
 	}}
 }
 
-// takeLock appends to two keys if the first one is absent, and otherwise writes nothing.
+// takeLock returns a script that appends to both keys if lock does not exist, and otherwise writes
+// nothing.
 func takeLock(lock, other int) op {
 	name := fmt.Sprintf("{if %c is absent PUSH %c %c}", 'a'+lock, 'a'+lock, 'a'+other)
 	return op{name, job, lock, one(lock), func(t *tx) {

@@ -2,34 +2,36 @@ package main
 
 import "slices"
 
-// id names a batch: the epoch of its coordinator in the upper four bits, a counter in the lower.
+// An id identifies a batch. The upper four bits hold the epoch of its coordinator, and the lower
+// four bits hold a counter.
 type id uint8
 
 func (i id) epoch() int { return int(i >> 4) }
 
-// replica is the data of a partition at one index of its log.
+// replica holds a partition's data as of one log index.
 type replica struct {
 	data  [nKeys]cell
-	index uint16 // counts changes of the data
+	index uint16 // incremented on each change to the data
 }
 
 // partition is the replicated state of a Raft group.
 type partition struct {
 	replica
-	past    [nPast]replica // the data of replicas that lag, the newest first
-	removed uint16         // the highest version of any key that was removed
+	past    [nPast]replica // data on lagging replicas, newest first
+	removed uint16         // highest version of any deleted key
 
-	owns     set        // keys
+	owns     set        // keys that the partition owns
 	sessions set        // operations that it has executed
-	high     id         // the highest id or epoch that it has seen
-	pending  uint8      // 1 + the number of the prepared batch; 0: none
-	shared   [nParts]id // for each partition, the last committed batch that both took part in
-	last     id         // the last committed batch
+	high     id         // highest batch ID or epoch that it has seen
+	pending  uint8      // 1 + the number of the prepared batch, or 0 if there is none
+	shared   [nParts]id // last committed batch shared with each other partition
+	last     id         // last committed batch
 
-	locksLost bool // only with locksInMemory
+	locksLost bool // set only by the locksInMemory shortcut
 }
 
-// behind returns the data of a replica that lags by a number of changes; 0: of the leader.
+// behind returns the data on a replica that lags by the given number of changes. A lag of zero
+// returns the leader's data.
 func (p *partition) behind(lag int) replica {
 	if lag == 0 {
 		return p.replica
@@ -37,7 +39,7 @@ func (p *partition) behind(lag int) replica {
 	return p.past[lag-1]
 }
 
-// apply executes the writes to some keys.
+// apply applies to p the writes in w that affect the given keys.
 func (m *model) apply(p *partition, w *writes, keys set) {
 	keys &= w.keys
 	if keys == 0 {
@@ -56,7 +58,7 @@ func (m *model) apply(p *partition, w *writes, keys set) {
 	}
 }
 
-// locks are what the pending batch of a partition protects.
+// locks holds the keys and sessions that a partition's pending batch has locked.
 type locks struct{ used, written, sessions set }
 
 func (m *model) locks(s *state, p int) (l locks) {
@@ -83,22 +85,22 @@ func (m *model) locks(s *state, p int) (l locks) {
 	return l
 }
 
-// answer is the result of an entry.
+// A response is the result of applying a PREPARE, FINISH or FENCE entry.
 type answer uint8
 
 const (
-	stale     answer = iota // the sender's epoch is over
-	no                      // the batch is not prepared here, and never will be
-	prepared                // it is pending here
-	committed               // it was applied here
-	accepted                // of finish
+	stale     answer = iota // the sender's epoch has been superseded
+	no                      // the batch is not prepared in this partition, and never will be
+	prepared                // the batch is pending in this partition
+	committed               // the batch was committed in this partition
+	accepted                // a FINISH entry was applied
 )
 
 func (r answer) String() string {
 	return [...]string{"refused, old epoch", "no", "prepared", "committed", "done"}[r]
 }
 
-// prepare applies the entry PREPARE of batch n in partition p.
+// prepare applies the PREPARE entry of batch n in partition p, and returns the partition's vote.
 func (m *model) prepare(s *state, n, p int) answer {
 	part := &s.parts[p]
 	batch := &s.batches[n]
@@ -127,7 +129,7 @@ func (m *model) prepare(s *state, n, p int) answer {
 	return prepared
 }
 
-// finish applies the entry FINISH of batch n in partition p.
+// finish applies the FINISH entry of batch n in partition p.
 func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
 	part := &s.parts[p]
 	batch := &s.batches[n]
@@ -163,6 +165,8 @@ func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
 	return accepted
 }
 
+// takeSnapshot adds partition p's data to the reply of a backup, and completes the backup once all
+// partitions have committed it.
 func (m *model) takeSnapshot(s *state, batch *batch, p int) {
 	i := batch.jobs.first()
 	for k := range s.parts[p].owns.each {
@@ -173,7 +177,7 @@ func (m *model) takeSnapshot(s *state, batch *batch, p int) {
 	}
 }
 
-// fence applies the entry FENCE in partition p, and reports what p knows about batch n.
+// fence applies a FENCE entry in partition p, and returns the state of batch n in that partition.
 func (m *model) fence(s *state, n, p, epoch int) answer {
 	part := &s.parts[p]
 	batch := &s.batches[n]
@@ -204,7 +208,7 @@ func (m *model) split(s *state) bool {
 	}
 	s.parts[d] = partition{
 		replica: parent.replica, removed: parent.removed,
-		past: parent.past, // replicas of A that have not applied the split still answer for d
+		past: parent.past, // replicas of A that have not applied the split still serve d
 		owns: one(d), sessions: parent.sessions, high: parent.high, last: parent.last,
 	}
 	parent.owns &^= one(d)

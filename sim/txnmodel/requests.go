@@ -1,8 +1,10 @@
 package main
 
-// Requests that need no coordinator.
+// This file models the requests that run without a coordinator.
 
-// local executes an operation in its own partition alone.
+// local executes operation i entirely within its own partition. It returns false if the operation
+// needs a key from another partition or must wait for a lock. If lost is true, the client does not
+// receive the reply.
 func (m *model) local(s *state, i int, coin, lost bool) bool {
 	o := &m.ops[i]
 	p := s.owner(o.partitionOfOp)
@@ -49,20 +51,20 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 	return true
 }
 
-// reader is a read across partitions. It collects its keys from any replicas, and then asks the
-// leaders whether they are unchanged.
+// reader is the state of a cross-partition read, which has two steps. It first collects each key
+// from any replica, and then validates with each key's leader that the key has not changed.
 type reader struct {
 	found                [nKeys]cell
 	since                [nKeys]uint16
 	collected, validated set
 }
 
-// collect is the first step for one key.
+// collect performs the first step of a cross-partition read for key k.
 func (m *model) collect(s *state, i, k, lag int) bool {
 	r := &s.reader
 	p := s.owner(k)
 	part := &s.parts[p]
-	single := m.shortcut == collectOnce // then it is a linearizable read of each key
+	single := m.shortcut == collectOnce // this shortcut reads each key linearizably instead
 	isLinearizable := lag == 0 && !m.locks(s, p).written.has(k)
 	if r.collected.has(k) || (single && !isLinearizable) {
 		return false
@@ -82,7 +84,7 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 	return true
 }
 
-// validate is the second step for one key.
+// validate performs the second step of a cross-partition read for key k.
 func (m *model) validate(s *state, i, k int) bool {
 	r := &s.reader
 	p := s.owner(k)
@@ -97,7 +99,7 @@ func (m *model) validate(s *state, i, k int) bool {
 	locked := m.locks(s, p).written.has(k) && m.shortcut != validatePastLock
 	same := changed <= r.since[k] && now.version == r.found[k].version
 	if r.collected != m.ops[i].keys || r.validated.has(k) || locked || !same {
-		return false // it waits or begins again
+		return false // the read must wait or restart
 	}
 	m.say("%d: %s finds %c unchanged", i+1, m.ops[i].name, 'a'+k)
 	m.validated(s, i, k)
@@ -116,7 +118,8 @@ func (m *model) validated(s *state, i, k int) {
 	}
 }
 
-// elect is an election in a partition. It changes nothing, because the locks are replicated.
+// elect models a leader election in partition p. Because locks are replicated, an election has no
+// effect except with the locksInMemory shortcut.
 func (m *model) elect(s *state, p int) bool {
 	if m.shortcut != locksInMemory || s.parts[p].pending == 0 {
 		return false

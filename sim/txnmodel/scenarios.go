@@ -2,18 +2,19 @@ package main
 
 import "math/rand/v2"
 
-// scenario is a set of requests, and the bounds of the search. The requests can be called in any order.
+// A scenario defines a set of requests, which clients may issue in any order, and the bounds of the
+// search.
 type scenario struct {
 	name    string
 	ops     []op
 	initial values
-	epochs  int  // coordinators that run side by side; the one that recovers at the end comes on top
-	batches int  // of all coordinators together, repetitions included
-	lag     int  // changes by which a replica may lag; 0: one
-	pairs   bool // a batch may have two jobs
+	epochs  int  // number of concurrent coordinators, excluding the one for the final recovery
+	batches int  // total number of batches across all coordinators, including retries
+	lag     int  // maximum replica lag in changes; defaults to 1
+	pairs   bool // whether a batch may contain two jobs
 	splits  bool
-	large   set  // the keys whose values stay at their leaders
-	coin    bool // a script may take another way each time
+	large   set  // keys whose values are too large to copy from their leaders
+	coin    bool // whether a script may take a different branch on each execution
 }
 
 var scenarios = []scenario{
@@ -36,12 +37,13 @@ var scenarios = []scenario{
 	{name: "without-a", ops: []op{push(b, c), get(b), push(c)}, epochs: 3, batches: 1},
 	{name: "no-write", ops: []op{takeLock(a, b), move(a, d)}, initial: inA, epochs: 2, batches: 2},
 
-	// The coordinator or the reader has no replica, and gets old copies from other nodes.
+	// In these scenarios, the coordinator or reader does not have a local replica, and receives
+	// stale copies from other nodes.
 	{name: "old-copies", ops: []op{getThenPush(a, b), push(a), move(a, d), push(a)}, lag: 3, epochs: 1, batches: 2},
 	{name: "old-reads", ops: []op{getAcross(a, b), push(a), move(a, d), push(b), push(a)}, lag: 3, epochs: 1},
 	{name: "old-split", ops: []op{move(d, b), getAcross(d, b)}, initial: inD, epochs: 1, batches: 2, splits: true},
 
-	// Commands travel to large values.
+	// In these scenarios, commands on large values are executed at the leader.
 	{
 		name: "large", ops: []op{push(a, b), getThenPush(a, b), push(a)},
 		initial: inA, large: one(a), epochs: 1, batches: 1, pairs: true,
@@ -56,7 +58,7 @@ var scenarios = []scenario{
 	},
 }
 
-// The data at the start: one key exists.
+// These are initial data sets in which a single key exists.
 var inA, inB, inD = values{a: 0xf}, values{b: 0xf}, values{d: 0xf}
 
 func randomScenario(r *rand.Rand) scenario {

@@ -6,18 +6,21 @@ import (
 	"slices"
 )
 
-// result is the result of a search. With a fault, path has the events that lead to it.
+// result is the outcome of a search. If the search found a violation, path lists the events that
+// lead to it.
 type result struct {
 	states, histories int
-	commits           int // batches; only of walk
+	commits           int // number of committed batches; set only by walk
 	complete          bool
 	fault             fault
 	path              []int
 }
 
-// exhaust visits every state, breadth first, so the path to a fault is a shortest one. It remembers
-// states by a hash of 64 bits, and gives up after limit states. To save memory, it keeps the way to a
-// state and not the state.
+// exhaust visits every reachable state in breadth-first order, so the path to any violation that it
+// finds is as short as possible. It gives up after limit states.
+//
+// To save memory, it does not store the states themselves. It detects duplicates by a 64-bit hash,
+// and reconstructs each state by replaying the events that lead to it.
 func (m *model) exhaust(limit int) result {
 	type way struct{ from, event int32 }
 	ways := []way{{}}
@@ -61,8 +64,8 @@ func (m *model) exhaust(limit int) result {
 	return result{states: len(ways), histories: len(m.verdicts), complete: true}
 }
 
-// walk follows one random order of events. Each walk has its own weights, so that some events are
-// late or never happen.
+// walk executes one random sequence of events. Each walk draws its own event weights, so that some
+// events are delayed or never occur.
 func (m *model) walk(r *rand.Rand) (res result) {
 	var urn []int
 	for e, weight := range m.weights {
@@ -93,7 +96,7 @@ func (m *model) walk(r *rand.Rand) (res result) {
 	return res
 }
 
-// tell describes the events of a path.
+// replay executes the events in path with tracing enabled, and returns the trace.
 func (m *model) tell(path []int) (lines []string) {
 	m.trace = &lines
 	defer func() { m.trace = nil }()

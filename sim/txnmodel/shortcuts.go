@@ -1,6 +1,7 @@
 package main
 
-// shortcut is a tempting change of the protocol. Each is wrong.
+// A shortcut is a tempting but incorrect simplification of the protocol. The zero value selects the
+// correct protocol.
 type shortcut uint8
 
 const (
@@ -32,7 +33,8 @@ const (
 	executeWithoutHistory
 )
 
-// shortcuts names each shortcut, and the scenario that refutes it.
+// shortcuts lists the name and description of each shortcut, and the scenario that provides a
+// counterexample.
 var shortcuts = []struct {
 	shortcut
 	name, scenario, text string

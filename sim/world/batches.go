@@ -11,20 +11,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// batches is what the replicaChecker knows of the batches of transactions across partitions.
+// txnChecker tracks the two-phase commit of cross-partition transaction batches on behalf of the
+// replicaChecker. It checks that each batch commits atomically and does not stay pending.
 type batches struct {
 	w    *World
-	all  []*batch // in the order of their first PREPARE
+	all  []*batch // ordered by first PREPARE
 	byID map[txn.ID]*batch
-	// early has the partitions that prepared a batch while they had one replica. A crash can undo that, so
-	// they count as votes, but the checker does not wait for them to finish.
+	// early lists, for each batch, the partitions that prepared it while they had only one replica.
+	// A crash can undo such a PREPARE, so these partitions count as having voted, but the checker
+	// does not wait for them to finish the batch.
 	early    map[txn.ID][]int
 	triggers []triggeredFault
-	// coordinator is the last node that has led partition 0 when it applied an entry; nil: none.
+	// coordinator is the machine that most recently applied an entry as the leader of partition 0,
+	// or nil if there is none.
 	coordinator *machine
 }
 
-// batch is a batch that a partition has prepared. The lists have numbers of partitions.
+// txnBatch is the state of a transaction batch that at least one partition has prepared. The slices
+// contain partition numbers.
 type batch struct {
 	id                           txn.ID
 	since                        time.Time
@@ -40,17 +44,19 @@ func (b *batch) finishedIn(partition int) bool {
 	return slices.Contains(b.committed, partition) || slices.Contains(b.aborted, partition)
 }
 
-// messageOf returns the PREPARE, FINISH or FENCE in an entry, or nil.
+// messageOf returns the PREPARE, FINISH or FENCE message in a log entry, or nil if the entry does
+// not contain one.
 func messageOf(entry []byte) txn.Message {
 	encoded, ok := command.TransactionOf(entry)
 	if !ok {
 		return nil
 	}
-	m, _ := txn.Decode(encoded) // the replica reports an invalid entry
+	m, _ := txn.Decode(encoded) // the replica itself reports invalid entries
 	return m
 }
 
-// applied is called when a replica has applied a message. before are the locks that it had before.
+// applied is called after a replica has applied m. The before argument holds the replica's locks
+// from before it applied the message.
 func (v *batches) applied(g *statemachine.Group, m txn.Message, before *statemachine.Locks) {
 	partition := int(g.ID()) - 1
 	after := g.Locks()
@@ -70,7 +76,8 @@ func (v *batches) applied(g *statemachine.Group, m txn.Message, before *statemac
 	}
 }
 
-// appliedEarly is called when the only replica of a group has applied a message.
+// appliedEarly is called instead of applied if the group has only one replica, which applies
+// entries before they are durable.
 func (v *batches) appliedEarly(g *statemachine.Group, m txn.Message) {
 	prepare, ok := m.(*txn.Prepare)
 	if locks := g.Locks(); ok && locks != nil && locks.ID == prepare.ID {
@@ -78,13 +85,14 @@ func (v *batches) appliedEarly(g *statemachine.Group, m txn.Message) {
 	}
 }
 
-// votes returns the partitions that have prepared a batch.
+// votes returns the partitions that have prepared b.
 func (v *batches) votes(b *batch) []int {
 	partitions := slices.Concat(b.prepared, v.early[b.id])
 	slices.Sort(partitions)
 	return slices.Compact(partitions)
 }
 
+// prepared records that a partition has prepared a batch.
 func (v *batches) prepared(m *txn.Prepare, partition int) {
 	b := v.byID[m.ID]
 	if b == nil {
@@ -103,6 +111,8 @@ func (v *batches) prepared(m *txn.Prepare, partition int) {
 	}
 }
 
+// finished records that a partition has committed or aborted a batch. It fails the run if the batch
+// was committed anywhere although a participant aborted it or never prepared it.
 func (v *batches) finished(m *txn.Finish, partition int) {
 	b := v.byID[m.ID]
 	if b.finishedIn(partition) {
@@ -133,10 +143,11 @@ func (v *batches) finished(m *txn.Finish, partition int) {
 	}
 }
 
-// pendingLimit is how long a batch may stay pending without faults.
+// pendingLimit is the maximum time for which a batch may stay pending in the absence of faults.
 const pendingLimit = 5 * time.Second
 
-// awaitFinished waits until all batches that are pending now have ended.
+// awaitFinished waits until all currently pending batches have been committed or aborted. It fails
+// the run if that takes longer than pendingLimit.
 func (v *batches) awaitFinished() {
 	began := time.Now()
 	for _, b := range v.all {

@@ -10,13 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// catchUpCase is a variation of the drill in which a follower misses writes, and then returns.
+// A catchUpCase is one variant of the catch-up drill, in which a follower misses writes while it is
+// down and then restarts.
 type catchUpCase struct {
 	name   string
-	missed int // bytes
-	// before runs before the follower returns, and during runs when it has received a part of the log.
+	missed int // bytes written while it is down; at least retainedLog/4
+	// before runs before the follower restarts, and during runs after it has received part of the
+	// log. Either may be nil.
 	before, during func(d drill, behind *machine) error
-	// The follower must install at least one snapshot if snapshot is set, and otherwise none.
+	// If snapshot is true, the follower must install at least one snapshot. Otherwise it must not
+	// install any.
 	snapshot bool
 }
 
@@ -48,11 +51,12 @@ var catchUpCases = []catchUpCase{
 	{name: "with a corrupt record", snapshot: true, before: drill.corruptLog},
 }
 
-// missedByte fills the values that the follower misses.
+// missedByte is the fill byte of the values that the follower misses.
 const missedByte = 'm'
 
-// catchUp stops a follower, and writes enough for several rounds of snapshots. When the follower returns, it must catch
-// up from the leader's disk, or from a snapshot if that is impossible. The usual checks then compare the replicas.
+// catchUp stops a follower and writes enough data to trigger several rounds of snapshots. When the
+// follower restarts, it must catch up from the log on the leader's disk, or from a snapshot if the
+// log is not available. The regular checks then verify that the replicas are equal.
 func (d drill) catchUp() error {
 	c := pick(d.faultRand, catchUpCases)
 	voters := d.placed.Partitions[0].Voters
@@ -88,10 +92,12 @@ func (d drill) catchUp() error {
 		}
 	}
 	if d.diskBytes() != unlimited {
-		return nil // a small disk lowers the limit of the retained log
+		return nil // a small disk reduces the amount of log that is retained
 	}
 	if c.missed > 0 && d.cfg.uses(featureLarge) {
-		return nil // the log is truncated by segments, which then are larger than the missed writes
+		// The log is truncated in whole segments, and with large values a segment is bigger than
+		// all the missed writes.
+		return nil
 	}
 	if installed := behind.running.node.Facts().Cluster.Snapshots.Installed; (installed > 0) != c.snapshot {
 		return fmt.Errorf("%s: node %d has installed %d snapshots", c.name, behind.number, installed)
@@ -100,7 +106,8 @@ func (d drill) catchUp() error {
 	return nil
 }
 
-// writeBytes overwrites the drill's key with values that consist of one byte.
+// writeBytes repeatedly overwrites the drill's key with values made of the fill byte, until it has
+// written total bytes.
 func (d drill) writeBytes(total int, fill byte) error {
 	const size = 4 << 10
 	for range total / size {
@@ -112,8 +119,9 @@ func (d drill) writeBytes(total int, fill byte) error {
 	return nil
 }
 
-// corruptLog changes the first missed value in the log of the running leader. It repairs the file when the follower has
-// caught up, because the leader could not restart otherwise.
+// corruptLog corrupts the first missed value in the leader's log while the leader is running. It
+// repairs the file once the follower has caught up, because otherwise the leader would not be able
+// to restart.
 func (d drill) corruptLog(behind *machine) error {
 	disk := d.leader.disk.mem
 	value := bytes.Repeat([]byte{missedByte}, 1000)

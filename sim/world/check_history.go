@@ -8,10 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// boundedSlack is the inaccuracy of a bounded read's age, because clocks run at different rates.
+// boundedSlack is the tolerance on the maximum age of a bounded read. It allows for clocks that run
+// at different rates.
 const boundedSlack = 100 * time.Millisecond
 
-// checkHistory checks the history.
+// checkHistory checks the recorded client operations against their consistency guarantees, and
+// fills in the run's final statistics.
 func (w *World) checkHistory() {
 	r := w.result
 	h := w.rec.History()

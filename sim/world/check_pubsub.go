@@ -8,18 +8,25 @@ import (
 	"time"
 )
 
-// The rules of publish and subscribe. A subscription is owed each message that was sent after its confirmation, and
-// whose publisher got a successful reply. It may or may not receive the others.
+// This file checks the guarantees of publish/subscribe. A message is "owed" to a subscription if it
+// was sent after the subscription was confirmed and its publisher received a successful reply.
+// Other messages may or may not be delivered. The rules are:
 //
-//  1. No message arrives twice.
-//  2. No message arrives from a script or transaction, or from an attempt of one, that was not committed.
-//  3. Messages arrive in the order of their connection, and in the order of the writes to their key.
-//  4. Nothing arrives past a gap: after a message that is owed and missing, no message that follows it by rule 3.
-//  5. A message that is owed arrives, or the connection is closed, within silenceLimit.
-//  6. Without faults, no subscriber is closed unless its own node stops or leaves (messages.listen).
-//  7. In a healthy cluster, a publisher gets the exact number of subscribers.
+//  1. No message is delivered twice.
+//  2. No message is delivered from a script or transaction that did not commit, or from a failed
+//     attempt to run one.
+//  3. Messages are delivered in the order in which their connection sent them, and in the order of
+//     the writes to their key.
+//  4. There are no gaps. If an owed message is missing, no message that follows it under rule 3 is
+//     delivered.
+//  5. Within silenceLimit, an owed message is either delivered or the connection is closed.
+//  6. In the absence of faults, a subscriber is disconnected only if its own node stops or leaves
+//     the cluster (see messages.listen).
+//  7. In a healthy cluster, a publisher is told the exact number of subscribers.
 
-// silenceLimit is five seconds in which the subscriber's server is running, and a tolerance for clocks and timers.
+// silenceLimit is the longest that a subscriber may wait for an owed message, counting only the
+// time during which its server is running. It consists of five seconds plus a tolerance for clocks
+// and timers.
 const silenceLimit = 6 * time.Second
 
 func (m *message) String() string {
@@ -33,8 +40,8 @@ func (m *message) String() string {
 	return text + ")"
 }
 
-// precedes reports whether m must arrive before other. A request whose outcome is unknown may still be running, so
-// it has no order within its connection.
+// precedes reports whether m must be delivered before other. A request with an unknown outcome may
+// still be executing, so it is not ordered relative to later requests on its connection.
 func (m *message) precedes(other *message) bool {
 	byKey := m.position != 0 && m.position < other.position && m.list == other.list
 	byConnection := m.ackedAt != 0 && m.number < other.number && m.connection == other.connection
@@ -49,6 +56,7 @@ func (s *subscription) indexOf(m *message) int {
 	return slices.IndexFunc(s.got, func(d delivery) bool { return d.message == m })
 }
 
+// judge checks all published messages and subscriptions against the rules at the top of this file.
 func (l *messages) judge() {
 	for _, s := range l.subscriptions {
 		for _, m := range l.sent {
@@ -59,7 +67,7 @@ func (l *messages) judge() {
 		}
 	}
 	for _, m := range l.sent {
-		least, most := 0, 0 // they differ if a SUBSCRIBE was in flight
+		least, most := 0, 0 // these differ if a SUBSCRIBE was in flight
 		for _, s := range l.subscriptions {
 			if s.isOwed(m) {
 				least++
@@ -75,7 +83,8 @@ func (l *messages) judge() {
 	}
 }
 
-// judge returns the rule that s has violated for m, or "".
+// judge describes the rule that the delivery of m to s violates. It returns "" if there is no
+// violation.
 func (s *subscription) judge(m *message) string {
 	i := s.indexOf(m)
 	earlier := s.got
@@ -101,7 +110,9 @@ func (s *subscription) judge(m *message) string {
 		return fmt.Sprintf("2, only committed: %v arrived, but its write is not in %s", m, m.list)
 	case s.got[i].announced != 0 && s.got[i].announced != m.position:
 		return fmt.Sprintf("2, only committed: %v arrived from an attempt that made write %d", m, s.got[i].announced)
-	case overtaking >= 0 && m.sentAt > s.confirmedAt: // a commit from before a power cut may still be recovered
+	case overtaking >= 0 && m.sentAt > s.confirmedAt:
+		// Messages sent before the subscription are exempt, because a commit from before a power
+		// failure may be recovered late.
 		return fmt.Sprintf("3, order: %v arrived after %v", m, earlier[overtaking])
 	}
 	return ""

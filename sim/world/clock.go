@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// clock is the clock of a machine.
+// clock simulates a machine's wall clock and monotonic clock.
 type clock struct {
 	w      *World
-	rate   float64       // of its time to the true time
-	jumped time.Duration // error of the wall clock
+	rate   float64       // speed of the wall clock relative to true time
+	jumped time.Duration // offset of the wall clock due to jumps
 
-	monotonicRate float64       // replaces rate for the monotonic clock
+	monotonicRate float64       // speed of the monotonic clock relative to true time
 	suspendedAt   time.Time     // zero unless the machine is suspended
-	missed        time.Duration // the duration of all earlier suspends
+	missed        time.Duration // total duration of all earlier suspends
 }
 
-// newClock returns the clock of a machine. If the run has wrong clocks, the wall clock is up to 4 % fast or slow, and
-// the monotonic clock up to 10 %. Leases allow for 25 % between two nodes.
+// newClock returns a clock for the machine with the given number. If the run includes clock faults,
+// the wall clock runs up to 4% fast or slow, and the monotonic clock up to 10%. This stays within
+// the 25% difference between two nodes that leases tolerate.
 func newClock(w *World, number int) *clock {
 	c := &clock{w: w, rate: 1, monotonicRate: 1}
 	if w.has(kindClocks) {
@@ -30,13 +31,13 @@ func newClock(w *World, number int) *clock {
 	return c
 }
 
-// elapsed reads the monotonic clock, which stops during a suspend.
+// elapsed reads the monotonic clock, which does not advance while the machine is suspended.
 func (c *clock) elapsed() time.Duration {
 	awake := cmp.Or(c.suspendedAt, time.Now()).Sub(c.w.began) - c.missed
 	return time.Duration(float64(awake) * c.monotonicRate)
 }
 
-// wake ends a suspend, if there is one.
+// wake restarts the monotonic clock if the machine is suspended.
 func (c *clock) wake() {
 	if !c.suspendedAt.IsZero() {
 		c.missed += time.Since(c.suspendedAt)
@@ -44,7 +45,8 @@ func (c *clock) wake() {
 	}
 }
 
-// wallElapsed reads the wall clock without its jumps.
+// wallElapsed returns the time that has elapsed on the wall clock, including drift but excluding
+// jumps.
 func (c *clock) wallElapsed() time.Duration {
 	return time.Duration(float64(time.Since(c.w.began)) * c.rate)
 }
@@ -53,8 +55,9 @@ func (c *clock) now() time.Time {
 	return c.w.skew.note(c.w.began.Add(c.wallElapsed() + c.jumped).Round(0))
 }
 
-// correctClocks sets the wall clocks right, as an operator must: a write across partitions is refused
-// while the clocks of their leaders differ by more than 10 s.
+// correctClocks sets all wall clocks to the true time. A real operator would have to do the same,
+// because a cross-partition write is rejected while the clocks of the partitions' leaders differ by
+// more than 10 s.
 func (w *World) correctClocks() {
 	for _, m := range w.machines {
 		m.clock.jumped = time.Since(w.began) - m.clock.wallElapsed()

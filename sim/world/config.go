@@ -11,41 +11,52 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// Config configures a run. Every field except Seed has a default if it is zero; most defaults
-// depend on the seed.
+// Config configures a run. Every field except Seed has a default that is used if the field is zero.
+// Most defaults are derived from the seed.
 type Config struct {
 	Seed       uint64
-	Nodes      int // at the beginning: 1, 3 or 5
+	Nodes      int // initial number of nodes: 1, 3 or 5
 	Partitions int // 1 to 4
 	Clients    int // 3 to 8
-	Keys       int // registers, and as many counters; 1 to 8
-	// SafetyMs is the duration of the faults, LivenessMs the time limit to recover after they have
-	// ended. Simulated time; defaults 6,000 and 15,000.
+	Keys       int // number of registers, and also of counters: 1 to 8
+	// SafetyMs is the duration of the phase in which faults are injected, and LivenessMs is the
+	// time that the cluster has to recover afterwards. Both are in simulated milliseconds. The
+	// defaults are 6,000 and 15,000.
 	SafetyMs, LivenessMs int
-	// Faults are the kinds of faults, separated by commas; "none": none; "": the seed chooses.
+	// Faults is a comma-separated list of fault kinds, or "none". If it is empty, the seed selects
+	// the kinds.
 	Faults  string
-	EveryMs int // average time between two faults; 100 to 900
-	Rate    int // operations on single keys per second, of all clients together; 60, and in one run of 16 300
-	// Features are the optional parts of the run, separated by commas; "none": none; "": the seed chooses.
+	EveryMs int // average interval between faults: 100 to 900
+	// Rate is the total number of single-key operations per second, across all clients. The default
+	// is 60, or 300 in one run out of 16.
+	Rate int
+	// Features is a comma-separated list of optional parts of the run, or "none". If it is empty,
+	// the seed selects the features.
 	Features string
-	Mutant   string // one of the laboratory's known bugs (package mutant); needs the build tag mutants
-	Verbose  bool
-	// Scale replaces the drawn faults by joins, the loss of a zone and drains, and measures the idle
-	// cluster. The defaults are then 100 nodes, ten partitions for each, and transactions across them.
+	// Mutant names a deliberate bug to enable (see package mutant). It requires the "mutants" build
+	// tag.
+	Mutant  string
+	Verbose bool
+	// Scale selects a large-cluster run, which measures the cost of the idle cluster and then
+	// exercises joins, a zone outage and drains instead of random faults. Its defaults are 100
+	// nodes, ten partitions per node, and a cross-partition transaction workload.
 	Scale bool
-	// Clusters is the number of equal clusters that are idle in this process while Scale measures. Above 1, the
-	// run ends after the measurement. Ten clusters of 10 nodes need the processor's caches as much as one of 100.
+	// Clusters is the number of identical idle clusters to run in this process during the Scale
+	// measurement. If it is greater than 1, the run ends after the measurement. This makes cluster
+	// sizes comparable: ten clusters of 10 nodes put as much pressure on the CPU caches as one
+	// cluster of 100.
 	Clusters int
 
-	// CPU returns the processor time of the process, for [Idle]. Scale needs it.
+	// CPU returns the CPU time that the process has used. It is required if Scale is set, to
+	// compute [Idle].
 	CPU func() time.Duration `json:"-"`
 
-	// These have no flags.
-	Observe  bool      // record Result.Events
-	Scenario *Scenario // replaces the drawn operations and faults, and implies Observe
+	// The remaining fields cannot be set by flags.
+	Observe  bool      // whether to record Result.Events
+	Scenario *Scenario // replaces the random operations and faults; implies Observe
 }
 
-// Bind defines a flag in fs for each field of c except the seed.
+// Bind defines flags in fs that set the fields of c, except for the seed.
 func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "machines; 0: by the seed")
 	fs.IntVar(&c.Partitions, "partitions", c.Partitions, "partitions; 0: by the seed")
@@ -66,7 +77,7 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the logs of the nodes")
 }
 
-// Check returns an error if c names something that does not exist.
+// Check returns an error if c refers to an unknown mutant, fault kind or feature.
 func (c *Config) Check() error {
 	if _, known := mutant.Named(c.Mutant); !known && c.Mutant != "" {
 		return fmt.Errorf("there is no switch for a bug %q, only for %v", c.Mutant, mutant.All())
@@ -86,8 +97,9 @@ func checkNames(what, list string, known []string) error {
 	return nil
 }
 
-// withDefaults draws what is not set. It always draws everything, so setting one field does not
-// change the others.
+// withDefaults returns a copy of c in which the unset fields have been filled in from the seed. It
+// draws a random value for every field, even if the field is already set, so that overriding one
+// field does not change the others.
 func (c Config) withDefaults() Config {
 	if c.Scale {
 		c.Nodes = cmp.Or(c.Nodes, 100)
@@ -118,13 +130,14 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// pause returns the average time between two operations of a client. Operations take most of the
-// processor time of a run.
+// pause returns the average interval between two operations of one client. The rate is limited
+// because client operations account for most of a run's CPU time.
 func (c *Config) pause() time.Duration {
 	return time.Second * time.Duration(c.Clients) / time.Duration(c.Rate)
 }
 
-// Each purpose has its own random numbers, so that more draws for one do not change the others.
+// These constants identify independent random streams. Each purpose has its own stream, so that
+// drawing more numbers for one purpose does not affect the others.
 const (
 	streamConfig = iota + 1
 	streamFaults

@@ -9,13 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// configHistory is the history of a group's configurations.
+// configHistory tracks the sequence of configurations of one Raft group, so that each membership
+// change can be checked against the earlier ones.
 type configHistory struct {
 	last  *raftgroup.Configuration
-	nodes map[uint64]ring.NodeID // of every replica that the group has had
+	nodes map[uint64]ring.NodeID // maps every replica ID that the group has ever used to its node
 }
 
-// reconfigures checks a configuration when the first replica applies it.
+// checkReconfiguration is called whenever a replica applies a configuration. It validates each
+// configuration the first time it is applied.
 func (w *World) reconfigures(group uint32, next *raftgroup.Configuration) {
 	l := w.configHistories[group]
 	if l == nil {
@@ -33,7 +35,8 @@ func (w *World) reconfigures(group uint32, next *raftgroup.Configuration) {
 	}
 }
 
-// violation returns the rule that the next configuration breaks, or "".
+// violation describes the rule that a change to the next configuration would violate. It returns ""
+// if the change is valid.
 func (l *configHistory) violation(next *raftgroup.Configuration) string {
 	if len(next.Voters) == 0 || !majoritiesOverlap(l.last, next) {
 		return "two majorities need not have a replica in common"
@@ -49,6 +52,9 @@ func (l *configHistory) violation(next *raftgroup.Configuration) string {
 	return ""
 }
 
+// majoritiesOverlap reports whether every majority of last intersects every majority of next. This
+// holds if the group enters or leaves a joint configuration correctly, or if it adds or removes at
+// most one voter.
 func majoritiesOverlap(last, next *raftgroup.Configuration) bool {
 	differences := func(ids []uint64) int { return len(except(ids, last.Voters)) + len(except(last.Voters, ids)) }
 	switch {
@@ -60,7 +66,7 @@ func majoritiesOverlap(last, next *raftgroup.Configuration) bool {
 	return differences(next.Voters) <= 1
 }
 
-// except returns the ids that are not among others.
+// except returns the elements of ids that are not in others.
 func except(ids, others []uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return slices.Contains(others, id) })
 }

@@ -21,7 +21,8 @@ const (
 	sectorBytes = 512
 )
 
-// damage cuts the power of a machine and damages files on its disk, if the cluster can survive its loss.
+// corruptFiles powers off m and corrupts the files that choose selects on its disk. It does nothing
+// unless the cluster can survive the loss of m.
 func (w *World) damage(m *machine, choose func(*disk) []string) {
 	if !m.joined || !w.mayLose(m) {
 		return
@@ -34,7 +35,7 @@ func (w *World) damage(m *machine, choose func(*disk) []string) {
 	}
 }
 
-// contentOf returns the content of a file.
+// contentOf returns the contents of a file.
 func contentOf(fs vfs.FS, name string) ([]byte, error) {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -44,7 +45,7 @@ func contentOf(fs vfs.FS, name string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, 0, unlimited))
 }
 
-// overwrite replaces the content of a file, and syncs it.
+// overwrite replaces the contents of a file and syncs it.
 func overwrite(fs vfs.FS, name string, content []byte) error {
 	f, err := fs.OpenReadWrite(name)
 	if err != nil {
@@ -54,12 +55,12 @@ func overwrite(fs vfs.FS, name string, content []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// anyFile chooses one file.
+// anyFile selects one random file.
 func (d *disk) anyFile() []string {
 	return []string{pick(d.rng, slices.Concat(d.filesIn(dataDir), d.filesIn(logDir), d.filesIn(snapshotDir)))}
 }
 
-// snapshotsOfOne chooses all snapshots of one partition.
+// snapshotsOfOne selects all snapshots of one random partition.
 func (d *disk) snapshotsOfOne() []string {
 	name := snapshot.FileName(uint32(1+d.rng.IntN(d.w.cfg.Partitions)), 0)
 	prefix := name[:strings.LastIndex(name, "-")+1]
@@ -68,9 +69,9 @@ func (d *disk) snapshotsOfOne() []string {
 	})
 }
 
-// filesIn returns the files of a directory that are not empty.
+// filesIn returns the paths of the non-empty files in dir.
 func (d *disk) filesIn(dir string) (files []string) {
-	names, _ := d.mem.List(dir) // a missing directory has none
+	names, _ := d.mem.List(dir) // treat a missing directory as empty
 	for _, name := range names {
 		if info, err := d.mem.Stat(path.Join(dir, name)); err == nil && info.Size > 0 {
 			files = append(files, path.Join(dir, name))
@@ -79,8 +80,11 @@ func (d *disk) filesIn(dir string) (files []string) {
 	return files
 }
 
-// damage flips a bit of a file, or copies a sector to a wrong place. It spares the last batch of
-// the log: see "Not in the model".
+// corruptFile flips a bit in the named file, or copies one of its sectors to the wrong offset.
+//
+// It undoes the change if it hit the last batch of records in the log, because a node cannot
+// distinguish such corruption from an interrupted write. See "Not in the model" in the package
+// documentation.
 func (d *disk) damage(name string) error {
 	content, err := contentOf(d.mem, name)
 	if err != nil {
@@ -112,7 +116,8 @@ func (d *disk) corrupt(b []byte) (spoiled []byte, how string) {
 	return b, fmt.Sprintf("bit flipped at offset %d", at)
 }
 
-// batches returns the number of batches in the log; -1: the log has damage that a node notices.
+// logBatches returns the number of record batches in the log, or -1 if the log has corruption that
+// a node would detect.
 func (d *disk) batches() int {
 	report, err := wal.Check(d.mem, logDir)
 	if err != nil || report.Damage != nil {

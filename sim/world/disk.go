@@ -14,30 +14,31 @@ import (
 
 const dataDir = "data"
 
-// unlimited is more than a simulated disk ever holds.
+// unlimited is a size in bytes that no simulated disk ever reaches.
 const unlimited = 1 << 40
 
-// disk is the disk of a machine with its page cache.
+// disk simulates a machine's disk and page cache. It wraps an in-memory file system, and injects
+// delays, errors and power failures into its operations.
 type disk struct {
 	w     *World
 	rng   *rand.Rand
 	mem   *vfs.Mem
-	locks []io.Closer // of the running process
-	boots int         // number of power cuts so far
+	locks []io.Closer // file locks held by the running process
+	boots int         // number of power failures so far
 
-	slow   time.Duration // maximum extra time of a sync
-	stall  time.Time     // no sync ends before
-	frozen bool          // the stall delays all changes, not only syncs
-	fails  vfs.Kind      // the failAt-th operation of this kind from now fails with EIO
-	failAt int           // 0: none
-	failed bool          // an operation has failed; the process may end
-	cutAt  int           // the power is cut at the cutAt-th change from now; 0: never
-	cut    func()        // does it
+	slow   time.Duration // maximum additional latency of a sync
+	stall  time.Time     // syncs block until this time
+	frozen bool          // whether a stall blocks all modifications, not just syncs
+	fails  vfs.Kind      // the kind of operation that will fail with EIO
+	failAt int           // countdown to the operation that fails; 0 if disabled
+	failed bool          // whether an operation has failed, which allows the process to exit
+	cutAt  int           // countdown to the modification that triggers cut; 0 if disabled
+	cut    func()        // cuts the machine's power
 
-	snapshotted map[int]bool // the groups of which the running process has begun a snapshot
+	snapshotted map[int]bool // groups for which the running process has started a snapshot
 
-	shortage bool // the process has no descriptors left
-	damaged  bool // a file was damaged; the node may refuse to start
+	shortage bool // whether the process is out of file descriptors
+	damaged  bool // whether a file was corrupted, so that startup may fail
 }
 
 func newDisk(w *World, number int) *disk {
@@ -46,14 +47,15 @@ func newDisk(w *World, number int) *disk {
 	return d
 }
 
-// The sizes of disks with featureRetention. The first has no space for the whole change log of a run. It
-// can also become too small for the data, so it belongs to the fault kindFull.
+// These are the disk sizes used with featureRetention. tightDisk is too small for the complete
+// change log of a run. Because it can also become too small for the data itself, it is used only in
+// runs that include kindFull faults.
 const (
 	tightDisk = 768 << 10
 	largeDisk = 16 << 20
 )
 
-// diskBytes returns the size of each disk.
+// diskBytes returns the current capacity of each disk.
 func (w *World) diskBytes() int64 {
 	switch {
 	case !w.cfg.uses(featureRetention):
@@ -64,7 +66,7 @@ func (w *World) diskBytes() int64 {
 	return largeDisk
 }
 
-// use returns the disk for a new process.
+// use returns the file system for a newly started process.
 func (d *disk) use() vfs.FS {
 	d.failed = false
 	d.shortage = false
@@ -72,7 +74,8 @@ func (d *disk) use() vfs.FS {
 	return process{vfs.Inject(d.mem, d.before), d}
 }
 
-// process is the disk as one process sees it. Its locks end with the process.
+// process is one process's view of a disk. It tracks file locks, so that they can be released when
+// the process exits.
 type process struct {
 	vfs.FS
 	d *disk
@@ -95,15 +98,16 @@ func (d *disk) unlock() {
 	d.locks = nil
 }
 
-// leave is called when the process has ended. What it has written stays in the page cache.
+// processExited is called when the process has exited. Data that the process wrote without syncing
+// normally survives in the page cache.
 func (d *disk) leave() {
 	d.unlock()
-	if d.failed { // the kernel drops pages that it could not write
+	if d.failed { // the kernel discards pages that it failed to write
 		d.cutPower()
 	}
 }
 
-// cutPower loses what was not synced.
+// cutPower simulates a power failure, in which unsynced data may be lost.
 func (d *disk) cutPower() {
 	d.unlock()
 	if d.w.mayForget(d) {
@@ -113,10 +117,11 @@ func (d *disk) cutPower() {
 	d.cutAt = 0
 }
 
-// before runs before each operation.
+// before is called before each file system operation, and injects the faults that are currently
+// active.
 func (d *disk) before(op vfs.Op) error {
 	switch op.Kind {
-	case vfs.OpCreate, vfs.OpOpen, vfs.OpList, vfs.OpSyncDir: // these need a descriptor
+	case vfs.OpCreate, vfs.OpOpen, vfs.OpList, vfs.OpSyncDir: // these operations need a file descriptor
 		if d.shortage {
 			return syscall.EMFILE
 		}
@@ -150,7 +155,7 @@ func (d *disk) before(op vfs.Op) error {
 	return nil
 }
 
-// sync takes the time of a sync.
+// sync sleeps for the simulated duration of an fsync.
 func (d *disk) sync() {
 	time.Sleep(100*time.Microsecond + upTo(d.rng, 900*time.Microsecond+d.slow))
 	d.awaitEndOfStall()
@@ -158,18 +163,20 @@ func (d *disk) sync() {
 
 func (d *disk) awaitEndOfStall() {
 	for left := time.Until(d.stall); left > 0; left = time.Until(d.stall) {
-		time.Sleep(min(left, 10*time.Millisecond)) // a stall can be ended early
+		time.Sleep(min(left, 10*time.Millisecond)) // poll, because a stall can be ended early
 	}
 }
 
-// hang blocks all syncs until end is called. A frozen disk blocks all other changes, too.
+// hang blocks all syncs until end is called. If frozen is true, it blocks all other modifications
+// as well.
 func (d *disk) hang(frozen bool) (end func()) {
 	d.stall = time.Now().Add(time.Hour)
 	d.frozen = frozen
 	return d.heal
 }
 
-// fill fills the disk, or frees the space again.
+// fill removes all free space from the disk if full is true, and restores its normal capacity
+// otherwise.
 func (d *disk) fill(full bool) {
 	limit := d.w.diskBytes()
 	if full {
@@ -178,7 +185,7 @@ func (d *disk) fill(full bool) {
 	d.mem.SetLimit(limit)
 }
 
-// heal ends all faults.
+// heal removes all faults from the disk.
 func (d *disk) heal() {
 	d.slow = 0
 	d.frozen = false

@@ -12,16 +12,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// drill is a fault under which the cluster promises to keep working. Other faults could prevent that, so a
-// drill runs alone, before the safety phase.
+// A drill injects one specific fault that the cluster is guaranteed to tolerate, and checks that
+// the cluster keeps working. Additional faults could void that guarantee, so drills run one at a
+// time, before the safety phase. Each drill is implemented as a method of this type.
 type drill struct {
 	*World
 	ctx    context.Context
 	db     *client.Client
-	leader *machine // of the first partition
-	key    string   // in that partition
+	leader *machine // the leader of the first partition
+	key    string   // a key in that partition
 }
 
+// drills lists all drills in the order in which they run, with the feature that enables each one.
 var drills = []struct {
 	feature string
 	run     func(drill) error
@@ -37,7 +39,7 @@ var drills = []struct {
 	{featureEmptyVolumes, drill.emptyVolumes},
 	{featureLongOutage, drill.longOutage},
 	{featureCatchUp, drill.catchUp},
-	// These come last, because the leaders can take half a minute to move back.
+	// These drills run last, because leadership can take half a minute to move back afterwards.
 	{featureSearchRestart, drill.searchRestart},
 	{featureBridge, drill.bridge},
 	{featureOutgrown, drill.outgrown},
@@ -46,14 +48,15 @@ var drills = []struct {
 	{featureRevocation, drill.revocation},
 }
 
-// runDrills runs the drills of this run. The cluster must be healthy after each.
+// runDrills runs the drills that are enabled for this run. The cluster must become healthy again
+// after each one.
 func (w *World) runDrills() bool {
 	for _, d := range drills {
 		if !w.cfg.uses(d.feature) {
 			continue
 		}
 		w.phase("drill " + d.feature)
-		time.Sleep(8 * time.Second) // leaders go to their preferred nodes, with an attempt every three seconds
+		time.Sleep(8 * time.Second) // let leadership move to the preferred nodes; attempts are 3 s apart
 		if !w.awaitConvergence() {
 			return false
 		}
@@ -71,13 +74,14 @@ func (w *World) runDrills() bool {
 	return true
 }
 
-// put writes the drill's key.
+// put writes value to the drill's key.
 func (d drill) put(value []byte) error {
 	_, err := d.db.Put(d.ctx, d.key, value)
 	return err
 }
 
-// wrongClock sets a leader's clock hours ahead for seconds. Afterwards, keys must expire by the true time.
+// wrongClock sets the leader's clock hours ahead for a few seconds. After the clock is corrected,
+// keys must expire according to the true time.
 func (d drill) wrongClock() error {
 	d.leader.clock.jumped = time.Duration(2+d.faultRand.IntN(100)) * time.Hour
 	if err := d.put(nil); err != nil {
@@ -94,8 +98,8 @@ func (d drill) wrongClock() error {
 	return nil
 }
 
-// largeValue writes a value that needs longer than an election timeout to reach the followers.
-// That must cost no election.
+// largeValue writes a value that takes longer than an election timeout to reach the followers. This
+// must not trigger an election.
 func (d drill) largeValue() error {
 	d.setLinksOf(d.leader, simnet.Path{Latency: time.Millisecond, Bandwidth: 1 << 20})
 	defer d.setLinksOf(d.leader, normal)
@@ -107,15 +111,15 @@ func (d drill) largeValue() error {
 	return d.checkNoElection("a large value on a slow link")
 }
 
-// wipedDisk starts a member with an empty disk and without --join. It must take no writes.
-// Then the operator starts it correctly.
+// wipedDisk restarts a member with an empty disk and without --join. The node must not form a new
+// cluster and accept writes. Afterwards, the operator restarts it with the correct flags.
 func (d drill) wipedDisk() error {
 	d.leader.decommission()
 	newcomer := d.replace(d.leader)
 	newcomer.withoutJoin = true
 	newcomer.start()
 	if !d.ready() {
-		return nil // already reported
+		return nil // the failure has already been reported
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, time.Second)
 	defer cancel()
@@ -129,8 +133,9 @@ func (d drill) wipedDisk() error {
 	return nil
 }
 
-// missedSplit splits a partition while one of its nodes is down. Another one is lost during or
-// after the split, and the leader restarts. The two that are left must be enough for both partitions.
+// missedSplit splits a partition while one of its followers is down. During or after the split, the
+// other follower is lost permanently and the leader restarts. The two remaining nodes must be able
+// to serve both partitions.
 func (d drill) missedSplit() error {
 	var followers []*machine
 	for _, r := range d.placed.Partitions[0].Replicas {
@@ -144,10 +149,10 @@ func (d drill) missedSplit() error {
 	if err := d.put(nil); err != nil {
 		return err
 	}
-	// The meta group may be electing.
+	// The split may be rejected if the meta group is electing a leader.
 	d.operator.splitFirst()
 	time.Sleep(d.short() / 15)
-	if err := d.put(nil); err != nil { // with it, the log records that the split is committed
+	if err := d.put(nil); err != nil { // this write records in the log that the split is committed
 		return err
 	}
 	lost.decommission()
@@ -158,28 +163,31 @@ func (d drill) missedSplit() error {
 	return nil
 }
 
-// blackHole is a network that drops full packets without a message. Heartbeats arrive, and most entries do not.
+// blackHole is a network path that silently drops large packets. Heartbeats get through, but most
+// log entries do not.
 var blackHole = simnet.Path{Latency: normal.Latency, MTU: 1400}
 
-// blackHole drops the large packets of a leader. Another node must take over, and the first
-// must not become leader again immediately.
+// blackHole drops the large packets that the leader sends. Another node must take over, and the old
+// leader must not be reelected immediately.
 func (d drill) blackHole() error {
 	d.setLinksOf(d.leader, blackHole)
 	defer d.setLinksOf(d.leader, normal)
-	ctx, cancel := context.WithTimeout(d.ctx, 7*time.Second) // 3 s until the leader gives up, and some elections
+	// 3 s for the leader to step down, plus a few elections
+	ctx, cancel := context.WithTimeout(d.ctx, 7*time.Second)
 	defer cancel()
 	_, err := d.db.Put(ctx, d.key, make([]byte, 2000))
 	return err
 }
 
-// setLinksOf sets the network from a machine to all others.
+// setLinksOf sets the network paths from m to all other machines.
 func (w *World) setLinksOf(m *machine, p simnet.Path) {
 	for _, o := range w.others(m) {
 		w.net.SetPath(m.address, o.address, p)
 	}
 }
 
-// checkNoElection returns an error if partition 0 has a new term since the cluster has converged.
+// checkNoElection returns an error if the term of partition 0 has changed since the cluster last
+// converged.
 func (w *World) checkNoElection(cause string) error {
 	st, err := w.operator.status()
 	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {

@@ -14,14 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// fault is something that can happen to a machine.
+// A fault is a failure that can be injected into a machine.
 type fault struct {
 	kind   string // one of kinds
-	name   string // for the figures
+	name   string // used in the log and the statistics
 	inject func(w *World, m *machine)
 }
 
-// faults are all faults that the seed can choose. One that lasts ends by itself.
+// faults lists the faults that can be injected at random. Any fault with a duration ends
+// automatically.
 var faults = []fault{
 	{kindPower, "power cut", (*World).cutPower},
 	{kindPower, "power cut while writing", func(w *World, m *machine) {
@@ -42,7 +43,7 @@ var faults = []fault{
 		w.link(m, w.other(m), cutPath)
 	}},
 	{kindLinks, "machine cut off", func(w *World, m *machine) {
-		way := w.faultRand.IntN(3) // 0: both directions
+		way := w.faultRand.IntN(3) // 0 cuts both directions; 1 and 2 cut only one
 		for _, o := range w.machines {
 			if o != m {
 				w.cut(m, o, way != 1, way != 2)
@@ -99,16 +100,16 @@ var faults = []fault{
 	}},
 }
 
-// has reports whether the run has faults of a kind.
+// has reports whether the run includes faults of the given kind.
 func (w *World) has(kind string) bool { return listed(w.cfg.Faults, kind) }
 
-// short and long draw durations of up to 0.3 s and 3 s.
+// short returns a random duration of up to 0.3 s, and long returns one of up to 3 s.
 func (w *World) short() time.Duration {
 	return upTo(w.faultRand, 300*time.Millisecond)
 }
 func (w *World) long() time.Duration { return 10 * w.short() }
 
-// later calls do after d, unless the faults have ended by then.
+// later calls do after a delay of d, unless the fault phase has ended by then.
 func (w *World) later(d time.Duration, do func()) {
 	w.outside.Go(func() {
 		time.Sleep(d)
@@ -118,10 +119,10 @@ func (w *World) later(d time.Duration, do func()) {
 	})
 }
 
-// countFault counts a fault.
+// countFault records a fault in the run's statistics.
 func (w *World) countFault(what string) { w.result.Figures.Faults.add(what, 1) }
 
-// injectFaults lets one fault after another happen until ctx ends.
+// injectFaults injects random faults at random intervals until ctx is done.
 func (w *World) injectFaults(ctx context.Context) {
 	possible := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !w.has(f.kind) })
 	if len(possible) == 0 {
@@ -135,7 +136,7 @@ func (w *World) injectFaults(ctx context.Context) {
 	}
 }
 
-// heal ends all faults. Clocks keep their rates and errors.
+// heal ends all faults and starts the liveness phase. Clocks keep their drift and their offsets.
 func (w *World) heal() {
 	w.phase("liveness")
 	w.replicaChecker.duration = nil
@@ -150,7 +151,8 @@ func (w *World) heal() {
 	}
 }
 
-// sleepAbout sleeps for a random time with an average in ms. It returns false if ctx ends first.
+// sleepAbout sleeps for a random duration that averages ms milliseconds. It returns false if ctx is
+// done.
 func sleepAbout(ctx context.Context, rng *rand.Rand, ms int64) bool {
 	timeutil.Sleep(ctx, 1+upTo(rng, milliseconds(2*ms)))
 	return ctx.Err() == nil
@@ -163,7 +165,7 @@ func (w *World) cutPower(m *machine) {
 	m.cutPower()
 }
 
-// exhaustDescriptors lets a running node open no file and no socket for some time.
+// exhaustDescriptors temporarily prevents a running node from opening any files or sockets.
 func (w *World) exhaustDescriptors(m *machine) {
 	if !m.ready() {
 		return
@@ -179,7 +181,7 @@ func (w *World) exhaustDescriptors(m *machine) {
 	w.faultEnders = append(w.faultEnders, end)
 }
 
-// other returns another machine, if there is one.
+// other returns a random machine other than m, or m if it is the only machine.
 func (w *World) other(m *machine) *machine {
 	others := w.others(m)
 	if len(others) == 0 {
@@ -188,18 +190,19 @@ func (w *World) other(m *machine) *machine {
 	return pick(w.faultRand, others)
 }
 
-// anyClient returns the address of a client.
+// anyClient returns the address of a random client.
 func (w *World) anyClient() string {
 	return fmt.Sprintf("10.0.1.%d", 1+w.faultRand.IntN(w.cfg.Clients))
 }
 
-// link changes the network from one machine to another for some time.
+// link changes the network path from one machine to another for a random duration.
 func (w *World) link(from, to *machine, p simnet.Path) { w.route(from.address, to.address, p) }
 
-// route is link for addresses.
+// route is like link, but identifies the endpoints by address.
 func (w *World) route(from, to string, p simnet.Path) { w.later(w.long(), w.changePath(from, to, p)) }
 
-// changePath changes the network from one address to another, until the faults end or end is called.
+// changePath changes the network path from one address to another, until end is called or the fault
+// phase ends.
 func (w *World) changePath(from, to string, p simnet.Path) (end func()) {
 	w.net.SetPath(from, to, p)
 	end = func() { w.net.SetPath(from, to, normal) }
@@ -207,7 +210,8 @@ func (w *World) changePath(from, to string, p simnet.Path) (end func()) {
 	return end
 }
 
-// cut cuts the network between two machines for some time.
+// cut drops all traffic from a to b if there is true, and from b to a if back is true, for a random
+// duration.
 func (w *World) cut(a, b *machine, there, back bool) {
 	if there {
 		w.link(a, b, cutPath)
@@ -217,13 +221,13 @@ func (w *World) cut(a, b *machine, there, back bool) {
 	}
 }
 
-// normal is a network in a data centre.
+// normal is a healthy network path within a data center.
 var normal = simnet.Path{Latency: 100 * time.Microsecond, Jitter: 200 * time.Microsecond}
 
-// cutPath is a network in which nothing arrives.
+// cutPath is a network path that drops all packets.
 var cutPath = simnet.Path{Cut: true}
 
-// announce logs and counts a fault of a machine.
+// announce logs and counts a fault that is injected into m.
 func (w *World) announce(fault string, m *machine) {
 	w.log.Info("FAULT "+fault, "machine", m.number)
 	w.countFault(fault)

@@ -8,17 +8,18 @@ import (
 	"strings"
 )
 
-// feature is an optional part of a run: a workload, a setting of the nodes, or something that an operator does.
+// A feature is an optional part of a run, such as a workload, a node setting or an operator action.
 type feature struct {
 	name    string
-	oneIn   int    // one run in this many draws it
-	without string // earlier features that exclude it, with commas
+	oneIn   int    // the feature is selected with probability 1/oneIn
+	without string // comma-separated list of earlier features that exclude this one
 }
 
-// features are all features, in the order in which they are drawn.
+// features lists all features in the order in which they are considered for selection.
 var features = slices.Concat(clusterFeatures, workloadFeatures)
 
-// random returns the random numbers for a purpose. More draws for one purpose do not change the others.
+// random returns the random stream for the named purpose. Streams are independent, so drawing more
+// numbers from one does not affect the others.
 func (c *Config) random(purpose string) *rand.Rand {
 	return c.stream(hashOf([]byte(purpose)))
 }
@@ -31,14 +32,14 @@ func hashOf(b []byte) uint64 {
 	return h.Sum64()
 }
 
-// drawFeatures returns the features of the seed.
+// drawFeatures selects features based on the seed, and returns them as a comma-separated list.
 func (c *Config) drawFeatures() string {
 	var drawn []string
 	for _, f := range features {
 		excluded := slices.ContainsFunc(drawn, func(name string) bool { return listed(f.without, name) })
 		isPolicy := f.name == featureEverySec || f.name == featureNever
 		if isPolicy && slices.Contains(drawn, featureLasting) {
-			f.oneIn = 3 // each policy meets a hung disk in another way
+			f.oneIn = 3 // each fsync policy reacts differently to a hung disk
 		}
 		if !excluded && c.random("draw "+f.name).IntN(f.oneIn) == 0 {
 			drawn = append(drawn, f.name)
@@ -47,10 +48,10 @@ func (c *Config) drawFeatures() string {
 	return cmp.Or(strings.Join(drawn, ","), "none")
 }
 
-// uses reports whether the run has a feature.
+// uses reports whether the named feature is enabled for the run.
 func (c *Config) uses(name string) bool { return listed(c.Features, name) }
 
-// listed reports whether a list with commas contains a name.
+// listed reports whether a comma-separated list contains name.
 func listed(list, name string) bool { return slices.Contains(strings.Split(list, ","), name) }
 
 func featureNames() (names []string) {

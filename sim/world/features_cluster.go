@@ -1,30 +1,31 @@
 package world
 
-// Features of the cluster.
+// These features affect the cluster's configuration and administration.
 const (
-	featureSingle    = "single"    // the cluster begins with one node
-	featureMembers   = "members"   // nodes join, are drained, removed, lost and replaced
-	featureSettings  = "settings"  // the number of replicas changes, moves are paused and resumed
-	featureZones     = "zones"     // nodes are in three zones, and have different capacities
-	featureAddresses = "addresses" // nodes come back at other addresses
-	featureTransfers = "transfers" // leader transfers
-	featureSplits    = "splits"    // partitions are split
-	featureRelay     = "relay"     // nodes behave as in a large cluster: a relay, and fewer heartbeats
-	featureTogether  = "together"  // the setting leaders keeps its default; other runs spread the leaders
+	featureSingle    = "single"    // the cluster starts with one node
+	featureMembers   = "members"   // nodes join and are drained, removed, lost and replaced
+	featureSettings  = "settings"  // the replica count changes, and moves are paused and resumed
+	featureZones     = "zones"     // nodes are in three zones and have different capacities
+	featureAddresses = "addresses" // nodes restart at new addresses
+	featureTransfers = "transfers" // the operator transfers leadership
+	featureSplits    = "splits"    // the operator splits partitions
+	featureRelay     = "relay"     // nodes use a relay and fewer heartbeats, as in a large cluster
+	featureTogether  = "together"  // "leaders" keeps its default instead of being set to "spread"
 
-	featureHealthy = "healthy" // whenever the status says so, a node may be destroyed
+	featureHealthy = "healthy" // a node may be destroyed whenever the status is healthy
 
 	featureAutoSplits = "auto-splits" // the cluster splits partitions for balance, size and load
 
-	// nodes have different limits for values, and a client writes values between them
+	// With featureLimits, the nodes have different maximum value sizes, and a client writes values
+	// whose size is between those limits.
 	featureLimits = "limits"
 
-	featureNeighbours  = "neighbours"   // clients that reach only one node each look for stale reads
+	featureNeighbours  = "neighbours"   // clients pinned to single nodes look for stale reads
 	featureEverySec    = "everysec"     // fsync everysec
 	featureNever       = "never"        // fsync never
-	featureLongEntries = "long-entries" // replicas need up to a second for some entries
+	featureLongEntries = "long-entries" // replicas take up to a second to apply some entries
 
-	// Drills: see drills.go.
+	// These features enable drills; see drills.go.
 	featureWiped       = "wiped"
 	featureWrongClock  = "wrong-clock"
 	featureLarge       = "large"
@@ -33,27 +34,27 @@ const (
 	featureMissedSplit = "missed-split"
 	featureQuietSplit  = "quiet-split"
 
-	// More drills: see health.go.
+	// These features enable the drills in health.go.
 	featureForming      = "forming"
 	featureEmptyVolumes = "empty-volumes"
 	featureLongOutage   = "long-outage"
 	featureBridge       = "bridge"
 
-	featureLasting = "lasting" // one node has a lasting fault: see lasting.go
+	featureLasting = "lasting" // one node has a persistent fault; see lasting.go
 
-	// One node has too little memory: see full_memory.go.
+	// In these drills, one node is short of memory; see full_memory.go.
 	featureFullMemory  = "full-memory"
 	featureOutgrown    = "outgrown"
 	featureShortMemory = "short-memory"
 
-	featureRevocation = "revocation" // a user loses rights during such a fault: see revocation.go
+	featureRevocation = "revocation" // permissions are revoked during a persistent fault; see revocation.go
 
-	featureCatchUp = "catch-up" // a follower returns after it has missed many writes: see catchup.go
+	featureCatchUp = "catch-up" // a follower restarts after missing many writes; see catchup.go
 
-	featureSearchRestart = "search-restart" // searches during a rolling restart: see search_restart.go
+	featureSearchRestart = "search-restart" // clients search during a rolling restart; see search_restart.go
 )
 
-// clusterFeatures are settings of the nodes, and things that an operator does.
+// clusterFeatures lists the features that select node settings, operator actions and drills.
 var clusterFeatures = []feature{
 	{featureSingle, 10, ""},
 	{featureMembers, 3, ""},

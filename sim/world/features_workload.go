@@ -1,39 +1,39 @@
 package world
 
-// Features that add a workload: see workload.go.
+// These features add workloads; see workload.go.
 const (
 	featureTransactions = "transactions"
 	featureScripts      = "scripts"
 	featureSerial       = "serial"
-	featureAcross       = "across" // the keys of serial are in all partitions; without it, they share a tag
-	featureTraps        = "traps"  // faults wait for a step of a batch or a split: see triggered_faults.go
+	featureAcross       = "across" // spreads the keys of serial over all partitions, not one hash tag
+	featureTraps        = "traps"  // protocol steps trigger faults; see triggered_faults.go
 	featureDatabases    = "databases"
 	featureLanes        = "lanes"
 	featureQueues       = "queues"
 	featureSorted       = "sorted"
 	featureStreams      = "streams"
 	featurePubSub       = "pubsub"
-	featureRolling      = "rolling" // pubsub, with graceful restarts instead of faults
+	featureRolling      = "rolling" // like pubsub, but with graceful restarts instead of faults
 	featurePipelines    = "pipelines"
-	featureLogins       = "logins" // and a users file
+	featureLogins       = "logins" // also gives each node a users file
 	featureExpiry       = "expiry"
 	featureBatches      = "batches"
 	featureScans        = "scans"
 	featureSearch       = "search"
 	featureWatches      = "watches"
 	featureFeed         = "feed"
-	featureUndo         = "undo"        // only with serial
-	featureArchive      = "archive"     // only with serial
-	featureBackups      = "backups"     // and a restore into a second cluster
-	featureStandby      = "standby"     // a second cluster follows, and is promoted at the end
-	featureRewind       = "rewind"      // at the end, all disks are set back to copies: see rewind.go
-	featureCache        = "cache"       // and a small memory limit with eviction
-	featureRetention    = "retention"   // and small disks with a short history
-	featureCompression  = "compression" // long strings, and a random subset of the nodes compresses
+	featureUndo         = "undo"        // requires serial
+	featureArchive      = "archive"     // requires serial
+	featureBackups      = "backups"     // includes a restore into a second cluster
+	featureStandby      = "standby"     // a second cluster follows the first, and is promoted at the end
+	featureRewind       = "rewind"      // all disks are rolled back at the end; see rewind.go
+	featureCache        = "cache"       // also sets a small memory limit and enables eviction
+	featureRetention    = "retention"   // also uses small disks and a short history
+	featureCompression  = "compression" // writes long strings, which a random subset of the nodes compresses
 )
 
-// workloadFeatures are things that the clients do besides reading and writing single keys. A run
-// has 1.5 of them on average.
+// workloadFeatures lists what clients can do in addition to reading and writing single keys. On
+// average, a run has 1.5 of these workloads.
 var workloadFeatures = []feature{
 	{featureTransactions, 6, ""},
 	{featureScripts, 7, ""},
@@ -63,6 +63,7 @@ var workloadFeatures = []feature{
 	{featureSearch, 5, "large,limits,cache,retention"},
 	{featureSearchRestart, 12, "single,large,limits,cache,retention,lasting,bridge,black-hole,revocation,full-memory,outgrown"},
 	{featureRewind, 5, "everysec,never,retention"},
-	// These features fill the memory or the disk with repetitive values of a certain size.
+	// Compression is excluded by the features that rely on repetitive values of a known size to
+	// fill memory or disk.
 	{featureCompression, 3, "cache,retention,full-memory,outgrown,catch-up,auto-splits"},
 }

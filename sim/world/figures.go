@@ -8,48 +8,50 @@ import (
 	"strings"
 )
 
-// Figures are the statistics of one or more runs.
+// Figures holds the statistics of one or more runs.
 type Figures struct {
 	Seeds       int    `json:"seeds"`
 	Failed      int    `json:"failed"`
 	Hash        uint64 `json:"hash"` // the sum of [Result.Hash]
 	SimulatedMs int64  `json:"simulated_ms"`
-	NodeStarts  int    `json:"lives"`    // starts of nodes
-	Features    Counts `json:"features"` // runs with each
+	NodeStarts  int    `json:"lives"`    // number of times that a node was started
+	Features    Counts `json:"features"` // number of runs with each feature
 	Faults      Counts `json:"faults"`
-	Events      Counts `json:"events"` // elections, joins, backups and the like
+	Events      Counts `json:"events"` // elections, joins, backups and so on
 	Operations  Counts `json:"operations"`
-	Outcomes    Counts `json:"outcomes"` // of operations: ok, failed, unknown
+	Outcomes    Counts `json:"outcomes"` // operation outcomes: ok, failed or unknown
 
-	// These are of the last run with [Config.Scale].
+	// Idle and Phases describe the most recent run with [Config.Scale].
 	Idle   Idle         `json:"idle,omitzero"`
 	Phases []TimedPhase `json:"phases,omitempty"`
 }
 
-// TimedPhase is a change of a large cluster, from its cause until its end.
+// TimedPhase records how long a large cluster took to complete a change, such as adding nodes.
 type TimedPhase struct {
 	Name        string `json:"name"`
 	Ms          int64  `json:"ms"`
-	MetaChanges uint64 `json:"meta_changes"` // entries that have changed the state of the meta group
+	MetaChanges uint64 `json:"meta_changes"` // number of entries that changed the meta group's state
 }
 
-// Idle is the cost of a cluster without clients, for each node and simulated second.
+// Idle describes the cost of running a cluster that has no clients, per node and per simulated
+// second.
 type Idle struct {
-	Messages     float64 `json:"messages"` // writes to sockets, including keepalives
+	Messages     float64 `json:"messages"` // socket writes, including keepalives
 	MostMessages float64 `json:"most_messages"`
 	Bytes        float64 `json:"bytes"`
-	Peers        float64 `json:"peers"` // nodes to which a node sends anything
-	// CPUMs is real processor time, including that of the simulator. It differs between equal runs.
+	Peers        float64 `json:"peers"` // number of other nodes that a node sends data to
+	// CPUMs is real CPU time, including the simulator's overhead. Unlike the other fields, it
+	// varies between runs with the same seed.
 	CPUMs float64 `json:"cpu_ms"`
 }
 
-// String returns the figures as text for people.
+// String returns a human-readable summary.
 func (i Idle) String() string {
 	return fmt.Sprintf("per node and second: %.0f messages (the busiest node: %.0f) with %.0f bytes to %.1f peers, "+
 		"%.2f ms of a processor", i.Messages, i.MostMessages, i.Bytes, i.Peers, i.CPUMs)
 }
 
-// Counts has the number of occurrences of each event, by name.
+// Counts maps the name of an event to the number of times it occurred.
 type Counts map[string]int
 
 func (c *Counts) add(what string, n int) {
@@ -65,7 +67,7 @@ func (c *Counts) addAll(other Counts) {
 	}
 }
 
-// Add adds the figures of other runs.
+// Add adds the statistics in o to f.
 func (f *Figures) Add(o *Figures) {
 	f.Seeds += o.Seeds
 	f.Failed += o.Failed
@@ -83,7 +85,7 @@ func (f *Figures) Add(o *Figures) {
 	f.Outcomes.addAll(o.Outcomes)
 }
 
-// String returns the figures as text for people.
+// String returns a human-readable summary.
 func (f *Figures) String() string {
 	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d starts of nodes, hash %016x\n",
 		"seeds",
@@ -100,7 +102,7 @@ func (f *Figures) String() string {
 	return text
 }
 
-// line lists the counts, highest first. Without counts, it returns "".
+// line formats the counts on one line, in descending order. It returns "" if c is empty.
 func (c Counts) line(title string) string {
 	if len(c) == 0 {
 		return ""

@@ -14,21 +14,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// In these drills, one replica of the first partition has a memory limit, and the other nodes have only
-// their memory budgets.
+// In these drills, one replica of the first partition has a memory limit of smallLimit. The other
+// nodes are constrained only by their memory budgets.
 const (
 	smallLimit  = 1 << 20
 	fillerBytes = 8000
-	fillers     = 2 * smallLimit / fillerBytes // too many for that node
+	fillers     = 2 * smallLimit / fillerBytes // twice as many values as that node can hold
 )
 
-// machineMemory is the size of each machine, from which its node takes the memory budget.
+// machineMemory is the amount of memory in each machine, from which the node derives its memory
+// budget.
 const machineMemory = 1 << 30
 
-// simulatedProcess implements footprint.Process. All nodes share the simulator's real heap, whose
-// size is not repeatable, so the budget sees the heap that a drill dictates.
+// simulatedProcess implements footprint.Process with fake measurements. The real heap cannot be
+// used, because it is shared by all nodes and its size is not deterministic. Instead, the memory
+// budget sees whatever heap size a drill sets.
 type simulatedProcess struct {
-	heap   int64 // bytes that are in use
+	heap   int64 // bytes in use
 	cycles uint64
 }
 
@@ -39,9 +41,9 @@ func (p *simulatedProcess) Measure() footprint.Sample {
 func (p *simulatedProcess) Collect(bool)    { p.cycles++ }
 func (p *simulatedProcess) LimitHeap(int64) {}
 
-// shortMemory lets something other than data use up the memory budget of a node. The node must lower
-// its limit and hold back writes that add data, while reads and deletions continue. It must recover
-// when the memory is free again.
+// shortMemory simulates a node whose memory budget is exhausted by something other than stored
+// data. The node must lower its memory limit and block writes that add data, while reads and
+// deletions continue to work. It must recover once the memory has been freed.
 func (d drill) shortMemory() error {
 	if err := d.put(nil); err != nil {
 		return err
@@ -79,14 +81,14 @@ func (d drill) shortMemory() error {
 	return d.put(nil)
 }
 
-// fullMemory injects a lasting fault into a node that is at its memory limit. After the data
-// is deleted, the majority must take writes again.
+// fullMemory injects a persistent fault into a node that is at its memory limit. After the data is
+// deleted, the majority must accept writes again.
 func (d drill) fullMemory() error {
 	small := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
 	small.restartWithLimit(smallLimit)
 	defer small.restartWithLimit(0)
 	if !d.awaitConvergence() {
-		return nil // already reported
+		return nil // the failure has already been reported
 	}
 	time.Sleep(time.Second)
 	if err := d.addFillers(10 * time.Millisecond); !errors.Is(err, client.ErrMemoryLimit) {
@@ -111,8 +113,9 @@ func (d drill) fullMemory() error {
 	return nil
 }
 
-// outgrown lets the data outgrow a node while it is down. It must pause near its limit and say so, and
-// catch up by itself after the data is deleted.
+// outgrown writes more data than a node can hold while that node is down. After it restarts, the
+// node must stop catching up near its memory limit and report that it is out of memory. Once the
+// data is deleted, it must catch up automatically.
 func (d drill) outgrown() error {
 	small := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
 	small.kill()
@@ -144,14 +147,15 @@ func (d drill) outgrown() error {
 	return nil
 }
 
-// restartWithLimit kills the node, and starts it with a memory limit in bytes; 0: none.
+// restartWithLimit kills the node and restarts it with the given memory limit. Zero means no limit.
 func (m *machine) restartWithLimit(bytes int64) {
 	m.kill()
 	m.memoryLimit = bytes
 	m.start()
 }
 
-// fillerKeys returns keys in the slot of the drill's key.
+// fillerKeys returns the keys that are used to fill up memory. They are all in the same slot as the
+// drill's key.
 func (d drill) fillerKeys() (keys []string) {
 	for i := range fillers {
 		keys = append(keys, fmt.Sprintf("{%s}%d", d.key, i))
@@ -159,7 +163,8 @@ func (d drill) fillerKeys() (keys []string) {
 	return keys
 }
 
-// addFillers writes the fillers, with a pause after each, up to the first error.
+// addFillers writes a value to each filler key, pausing after each write. It stops at the first
+// error.
 func (d drill) addFillers(pause time.Duration) error {
 	for _, key := range d.fillerKeys() {
 		if _, err := d.db.Put(d.ctx, key, make([]byte, fillerBytes)); err != nil {

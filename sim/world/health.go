@@ -14,11 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file tests the health reports. When the cluster reports that it is healthy, or that a node is ready,
-// the simulator destroys a node. The ordinary checks then show whether a write was lost, and whether
-// the other nodes serve again.
+// This file tests whether health reports can be trusted. As soon as the cluster reports that it is
+// healthy, or that a node is ready, the simulator destroys a node. The regular checks then reveal
+// whether any write was lost and whether the remaining nodes resume serving.
 
-// destroyIfHealthy destroys a machine if the status promises that the cluster survives that.
+// destroyIfHealthy destroys m if the status claims that the cluster can survive the loss of a node.
 func (o *operator) destroyIfHealthy(m *machine) {
 	st, err := o.status()
 	if err != nil || m.gone || o.w.faultsEnded || o.w.losesUnsyncedWrites() {
@@ -30,7 +30,8 @@ func (o *operator) destroyIfHealthy(m *machine) {
 	}
 }
 
-// wipe replaces a machine with an empty one at the same address, and starts it.
+// wipe replaces m with a new machine that has the same address and an empty disk, and starts the
+// new machine.
 func (w *World) wipe(m *machine) *machine {
 	m.decommission()
 	successor := w.replace(m)
@@ -38,8 +39,9 @@ func (w *World) wipe(m *machine) *machine {
 	return successor
 }
 
-// drillForming keeps nodes away from the founder of a new cluster for some seconds. It destroys a
-// node immediately after the first acknowledged write.
+// drillForming delays the formation of a new cluster by preventing some nodes from reaching the
+// founding node for a few seconds. It destroys a node immediately after the first write is
+// acknowledged, and checks that the write survives.
 func (w *World) drillForming() error {
 	const key = "first write"
 	founder := w.machines[0]
@@ -52,13 +54,13 @@ func (w *World) drillForming() error {
 		w.cut(m, founder, w.faultRand.IntN(3) > 0, false)
 	}
 	if !w.eventually(ctx, "the first write", func() error { return w.operator.put(key, nil) }) {
-		return nil // already reported
+		return nil // the failure has already been reported
 	}
 	w.wipe(pick(w.faultRand, append(w.present(), founder, founder)))
 	return w.checkKept(key)
 }
 
-// checkKept returns an error if the cluster has lost a key, or does not serve it in time.
+// checkKept returns an error if the cluster has lost key or cannot serve it in time.
 func (w *World) checkKept(key string) (err error) {
 	ctx, cancel := w.liveness()
 	defer cancel()
@@ -75,14 +77,14 @@ func (w *World) checkKept(key string) (err error) {
 	return err
 }
 
-// emptyVolumes replaces the disk of one node after the other, and waits only until the node
-// is ready, as Kubernetes does with local disks.
+// emptyVolumes replaces the disks of three nodes, one after another. After each replacement it
+// waits only until the node reports that it is ready, as Kubernetes does with local volumes.
 func (d drill) emptyVolumes() error {
 	if err := d.put(nil); err != nil {
 		return err
 	}
-	// The simulated data is so small that it would be copied before a mistake could show. A pause
-	// stands in for the long copy of real data.
+	// The simulated data set is so small that it would be copied before a bug could show. Pause
+	// replica moves to imitate the time that copying real data would take.
 	if err := d.operator.order(wire.AdminPause); err != nil {
 		return err
 	}
@@ -99,13 +101,13 @@ func (d drill) emptyVolumes() error {
 	return d.checkKept(d.key)
 }
 
-// passesReadiness reports whether /readyz would answer 200.
+// passesReadiness reports whether the node's /readyz endpoint would return status 200.
 func (m *machine) passesReadiness() bool {
 	return m.ready() && !m.running.paused && m.running.node.State().Ready
 }
 
-// longOutage keeps a node off for longer than replace-after. Another node is destroyed just
-// before it returns, so the cluster needs the votes of the first one.
+// longOutage keeps a node down for longer than the replace-after setting. Another node is destroyed
+// just before the first one restarts, so the cluster depends on the returning node's votes.
 func (d drill) longOutage() error {
 	if err := d.operator.set("replace-after", "1s"); err != nil {
 		return err
@@ -119,8 +121,9 @@ func (d drill) longOutage() error {
 	return err
 }
 
-// bridge cuts the link between the coordinator and another replica of its partition. Within
-// 15 s, the leaders must be on other nodes and stay there, and the status must name the link.
+// bridge cuts the link between the coordinator and another replica of its partition, while both can
+// still reach the other nodes. Within 15 s, all leaders must have moved to other nodes. They must
+// stay there, and the status must report the broken link.
 func (d drill) bridge() error {
 	voters := slices.Clone(d.placed.Partitions[0].Voters)
 	followers := slices.DeleteFunc(voters, func(id string) bool { return id == d.leader.id })

@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// Kinds of faults.
+// These are the kinds of faults, as accepted by the -faults flag.
 const (
-	kindPower       = "power"       // power cuts of one machine or all
-	kindKill        = "kill"        // kill -9, and stops in order
-	kindLinks       = "links"       // cut, slow and lossy links, resets
-	kindDisk        = "disk"        // EIO
+	kindPower       = "power"       // power failures on one machine or on all of them
+	kindKill        = "kill"        // kill -9 and graceful restarts
+	kindLinks       = "links"       // cut, slow and lossy links, and connection resets
+	kindDisk        = "disk"        // I/O errors (EIO)
 	kindFull        = "full"        // full disks
-	kindStalls      = "stalls"      // slow disks, and disks that stop for a while
-	kindPauses      = "pauses"      // machines that stand still
+	kindStalls      = "stalls"      // slow disks and disks that hang temporarily
+	kindPauses      = "pauses"      // paused processes and suspended machines
 	kindClocks      = "clocks"      // clocks that drift and jump
 	kindDamage      = "damage"      // flipped bits and misplaced sectors
 	kindDescriptors = "descriptors" // too many open files
@@ -23,7 +23,8 @@ var kinds = []string{
 	kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindDamage, kindDescriptors,
 }
 
-// drawKinds draws the kinds of faults. Each is in every second run, and one run in twenty has none.
+// drawKinds selects the kinds of faults for a run. Each kind is included with probability 1/2, and
+// one run in twenty has no faults at all.
 func (c *Config) drawKinds(rng *rand.Rand) string {
 	var drawn []string
 	for _, kind := range kinds {
@@ -37,7 +38,8 @@ func (c *Config) drawKinds(rng *rand.Rand) string {
 	return strings.Join(drawn, ",")
 }
 
-// tolerates reports whether the cluster promises to survive a kind of faults with the run's features.
+// tolerates reports whether the cluster is guaranteed to survive the given kind of fault with the
+// run's features.
 func (c *Config) tolerates(kind string) bool {
 	return kind != kindDamage || !c.weakFsync()
 }

@@ -14,13 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// lastingFault is a fault of one machine that lasts until end is called.
+// A lastingFault is a persistent fault on one machine. Unlike the random faults in faults.go, it
+// stays in effect until end is called.
 type lastingFault struct {
 	name   string
 	inject func(w *World, m *machine) (end func())
 }
 
-// lastingFaults are the faults during which the majority must serve, and a ready node must answer.
+// lastingFaults lists the persistent faults. During each of them, the majority must keep serving,
+// and any node that reports itself ready must respond to commands.
 var lastingFaults = []lastingFault{
 	{"hung disk", func(_ *World, m *machine) func() { return m.disk.hang(true) }},
 	{"hung fsync", func(_ *World, m *machine) func() { return m.disk.hang(false) }},
@@ -43,10 +45,11 @@ var lastingFaults = []lastingFault{
 	}},
 }
 
-// firewall is a network on which only the other side can open connections.
+// firewall is a network path on which new connections can only be opened from the other side.
 var firewall = simnet.Path{Latency: normal.Latency, NoDial: true}
 
-// changeLinks returns a fault of the network between a machine and all others. Clients still reach the machine.
+// changeLinks returns a function that injects a network fault between a machine and all other
+// machines. Clients can still reach the machine.
 func changeLinks(outgoing, incoming simnet.Path) func(*World, *machine) func() {
 	return func(w *World, m *machine) func() {
 		set := func(outgoing, incoming simnet.Path) {
@@ -64,14 +67,17 @@ func changeLinks(outgoing, incoming simnet.Path) func(*World, *machine) func() {
 }
 
 const (
-	// lastingTime is the duration of a lasting fault, and failoverTime its start, in which requests may fail.
+	// lastingTime is the duration of a persistent fault. Requests may fail during the first
+	// failoverTime of it.
 	lastingTime  = 14 * time.Second
 	failoverTime = 6 * time.Second
-	// answerTime is proxy-timeout, and the time for which a read may first wait for a local replica.
+	// replyTimeout is the time within which a node must reply. It is the sum of proxy-timeout and
+	// the time for which a read may first wait for a local replica.
 	answerTime = 7500 * time.Millisecond
 )
 
-// lasting injects a lasting fault into a leader or another node, and checks each node during the fault.
+// lasting injects a persistent fault into either the leader or another node, and checks the
+// availability of every node during the fault.
 func (d drill) lasting() error {
 	for slices.ContainsFunc(d.present(), func(m *machine) bool { return !m.passesReadiness() }) {
 		if !sleepAbout(d.ctx, d.faultRand, 50) {
@@ -98,14 +104,15 @@ func (d drill) lasting() error {
 	return nil
 }
 
-// clientOf returns a Redis client that uses only one machine.
+// clientOf returns a Redis client that connects only to m.
 func (d drill) clientOf(m *machine, name string) *user {
 	u := &user{worker: &worker{w: d.World, network: d.operator.network}, rng: d.cfg.random(name)}
 	u.speakRedis(clientPort).redis.only = m
 	return u
 }
 
-// checkService sends commands to one machine until ctx ends. It returns the first broken rule.
+// checkService sends commands to m until ctx is done, and returns an error for the first
+// availability rule that m violates. isSick is true if m is the faulty machine.
 func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error {
 	u := d.clientOf(m, fmt.Sprint("client of node ", m.number))
 	defer u.redis.close()
@@ -129,12 +136,13 @@ func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error 
 	return nil
 }
 
-// anyCommand draws a read, a write, a script, or a write that may cross partitions.
+// anyCommand returns a random command: a read, a write, a script, or a write that may span
+// partitions.
 func (d drill) anyCommand(u *user) []string {
 	key := func() string { return keyIn(new(pick(u.rng, d.placed.Partitions))) }
 	return pick(u.rng, [][]string{
 		{"get", key()},
-		{"set", key(), strings.Repeat("x", 4<<10)}, // it soon uses up the log's space on a full disk
+		{"set", key(), strings.Repeat("x", 4<<10)}, // large enough to quickly exhaust the log on a full disk
 		{"eval", "return redis.call('set', KEYS[1], '')", "1", key()},
 		{"mset", key(), "", key(), ""},
 	})

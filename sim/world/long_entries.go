@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// Computing takes no simulated time. So a replica sleeps instead of applying a long command, and
-// holds its partition's lock meanwhile.
+// This file simulates commands that take a long time to apply. Computation does not consume
+// simulated time, so the replica sleeps instead, while holding its partition's lock.
 
-// slowEntries lets some entries take up to two election timeouts, each on one replica, until the faults end.
+// slowEntries makes occasional entries take up to two election timeouts to apply, until the fault
+// phase ends. Each delay affects only one replica.
 func (w *World) slowEntries() {
 	if !w.cfg.uses(featureLongEntries) {
 		return
@@ -26,8 +27,8 @@ func (w *World) slowEntries() {
 	}
 }
 
-// longCommand writes an entry that takes seconds on every replica. That must cost no election,
-// and other partitions must not wait for it.
+// longCommand writes an entry that takes several seconds to apply on every replica. This must not
+// trigger an election or delay other partitions.
 func (d drill) longCommand() error {
 	const takes, promised = 3 * time.Second, 250 * time.Millisecond
 	value := []byte("a long command")

@@ -20,40 +20,41 @@ import (
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
-// Ports of each machine.
+// Every machine listens on these ports.
 const (
 	clientPort  = "8342"
-	clusterPort = "8345" // of Redis Cluster
+	clusterPort = "8345" // serves the Redis Cluster protocol
 	peerPort    = "8344"
 )
 
-// machine is a computer that runs a node, one process after the other.
+// machine is a simulated computer that runs one node. Its disk and clock persist across restarts of
+// the node's process.
 type machine struct {
 	w       *World
 	number  int
 	address string
 	disk    *disk
 	clock   *clock
-	running *processRun // nil: no process is running
+	running *processRun // nil if no process is running
 
-	id          string // of the node; "": it has never started
-	memoryLimit int64  // of the node, in bytes, during a drill
-	withoutJoin bool   // the node starts without --join
-	joined      bool   // the node has been ready
-	joinedAt    uint64 // an epoch of the cluster from that time
-	leaving     bool   // the operator has tried to drain or remove it
-	gone        bool   // it never starts again
+	id          string // node ID; empty if the node has never started
+	memoryLimit int64  // memory limit in bytes, set by drills
+	withoutJoin bool   // whether the node starts without --join
+	joined      bool   // whether the node has ever been ready
+	joinedAt    uint64 // the cluster epoch when the node first became ready
+	leaving     bool   // whether the operator has tried to drain or remove the node
+	gone        bool   // whether the machine is off permanently
 }
 
-// processRun is one run of a node's process, from its start to its end.
+// processRun is the state of a single process of a node, from startup until it exits.
 type processRun struct {
 	goroutines seeded.Machine
 	network    *simnet.Process
-	node       *vegadb.Node // nil: not launched yet
+	node       *vegadb.Node // nil until the node has been launched
 	memory     simulatedProcess
-	ready      bool // the node has its data
+	ready      bool // whether the node has loaded its data
 	paused     bool
-	standalone bool // the node has no peer address
+	standalone bool // whether the node runs without a peer address
 }
 
 func newMachine(w *World, number int) *machine {
@@ -65,7 +66,7 @@ func newMachine(w *World, number int) *machine {
 
 func (m *machine) at(port string) string { return net.JoinHostPort(m.address, port) }
 
-// start starts the node, if it is not running.
+// start starts the node, unless it is already running or the machine is gone.
 func (m *machine) start() {
 	if m.running != nil || m.gone {
 		return
@@ -79,7 +80,7 @@ func (m *machine) start() {
 	l.goroutines.Go(func() {
 		cfg := m.w.stage.configure(m, m.config(l))
 		cfg.Budget = footprint.NewBudget(machineMemory, &l.memory)
-		cfg.Budget.Start(cfg.HeapBytes) // it ends with the machine's other goroutines
+		cfg.Budget.Start(cfg.HeapBytes) // stops along with the machine's other goroutines
 		n, err := vegadb.Launch(cfg)
 		if err != nil {
 			m.fatal(l, fmt.Errorf("start: %w", err))
@@ -99,17 +100,19 @@ func (m *machine) start() {
 	})
 }
 
-// startsStandalone draws the mode of the next process. The only machine of a run is mostly standalone, and sometimes
-// has a peer address, so that recovery converts its directory in both directions.
+// startsStandalone decides whether the next process runs in standalone mode. In a run with a single
+// machine, the node is usually standalone but sometimes has a peer address, so that recovery has to
+// convert the data directory in both directions.
 func (m *machine) startsStandalone() bool {
 	return len(m.w.machines) == 1 && (m.w.stage != nil || m.disk.rng.IntN(4) > 0)
 }
 
-// ready reports whether the node runs and has its data.
+// ready reports whether the node is running and has loaded its data.
 func (m *machine) ready() bool { return m.running != nil && m.running.ready }
 
-// fatal ends a process that must not continue, and starts it again as a service manager would. A
-// node that refuses its damaged disk stays off.
+// fatal handles a fatal error in process l. It kills the process and restarts it, as a service
+// manager would, except that a node that cannot start from its corrupt disk stays down. If no
+// injected fault explains the error, the run fails.
 func (m *machine) fatal(l *processRun, err error) {
 	if m.running != l {
 		return
@@ -122,7 +125,7 @@ func (m *machine) fatal(l *processRun, err error) {
 	diskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, wal.ErrNoSpace)
 	switch {
 	case m.disk.failed, !l.ready && diskFull, vfs.OutOfDescriptors(err) && !l.ready:
-	case errors.Is(err, node.ErrPendingTransaction): // a later start has a peer address
+	case errors.Is(err, node.ErrPendingTransaction): // resolved by a later start with a peer address
 	case m.disk.damaged && !l.ready:
 		m.w.countEvent("damaged disk refused")
 		m.gone = true
@@ -134,7 +137,7 @@ func (m *machine) fatal(l *processRun, err error) {
 	m.kill()
 }
 
-// startSoon starts the node again after a moment, also when the faults have ended.
+// startSoon restarts the node after a short delay, even if the fault phase has ended by then.
 func (m *machine) startSoon() {
 	pause := m.w.short()
 	m.w.outside.Go(func() {
@@ -143,7 +146,7 @@ func (m *machine) startSoon() {
 	})
 }
 
-// restart stops a ready node in order, as SIGTERM does, and starts it again.
+// restart gracefully shuts down a ready node, as SIGTERM would, and then starts it again.
 func (m *machine) restart() {
 	l := m.running
 	if !m.ready() {
@@ -161,14 +164,14 @@ func (m *machine) restart() {
 	})
 }
 
-// decommission switches the machine off permanently.
+// decommission powers off the machine permanently.
 func (m *machine) decommission() {
 	m.gone = true
 	m.cutPower()
 }
 
-// kill ends the process immediately. What it has written stays in the page cache. Called by a goroutine
-// of the machine, it does not return.
+// kill terminates the process immediately. Data that the process has written remains in the page
+// cache. If kill is called from one of the machine's own goroutines, it never returns.
 func (m *machine) kill() {
 	l := m.running
 	if l == nil {
@@ -180,8 +183,8 @@ func (m *machine) kill() {
 	l.goroutines.Stop()
 }
 
-// cutPower ends the process, and loses what was not synced. Called by a goroutine of the machine,
-// it does not return.
+// cutPower terminates the process and discards unsynced data. If it is called from one of the
+// machine's own goroutines, it never returns.
 func (m *machine) cutPower() {
 	l := m.running
 	m.running = nil
@@ -192,7 +195,7 @@ func (m *machine) cutPower() {
 	}
 }
 
-// pause stops the process for some time.
+// pause stops the process for the duration d.
 func (m *machine) pause(d time.Duration) {
 	if m.running != nil {
 		m.stopGoroutines()
@@ -200,7 +203,7 @@ func (m *machine) pause(d time.Duration) {
 	}
 }
 
-// suspend is a pause during which the monotonic clock stops, while the wall clock keeps running.
+// suspend is like pause, but also stops the monotonic clock. The wall clock keeps running.
 func (m *machine) suspend(d time.Duration) {
 	if m.running != nil && m.clock.suspendedAt.IsZero() {
 		m.clock.suspendedAt = time.Now()
@@ -214,7 +217,7 @@ func (m *machine) stopGoroutines() {
 	m.running.goroutines.Stop()
 }
 
-// resume ends a pause.
+// resume continues a paused or suspended process.
 func (m *machine) resume() {
 	m.clock.wake()
 	if m.running != nil {
@@ -223,5 +226,5 @@ func (m *machine) resume() {
 	}
 }
 
-// oldRand returns random numbers for package vfs.
+// oldRand returns a math/rand (v1) generator, which is the type that package vfs requires.
 func oldRand(seed int64) *rand.Rand { return rand.New(rand.NewSource(seed)) }

@@ -9,22 +9,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// mostJoins limits the number of machines that an operator adds.
+// maxJoins is the maximum number of machines that the operator adds during a run.
 const mostJoins = 3
 
-// addMachine returns a new machine, which is not started yet.
+// addMachine adds a machine to the world without starting it.
 func (w *World) addMachine() *machine {
 	m := newMachine(w, len(w.machines)+1)
 	w.machines = append(w.machines, m)
 	return m
 }
 
-// present returns the machines that still exist.
+// present returns the machines that have not been permanently lost or decommissioned.
 func (w *World) present() []*machine {
 	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.gone })
 }
 
-// machineOf returns the machine of a node; nil: none.
+// machineOf returns the machine that runs the node with the given ID, or nil if there is none.
 func (w *World) machineOf(id string) *machine {
 	if i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.id == id }); i >= 0 {
 		return w.machines[i]
@@ -32,8 +32,10 @@ func (w *World) machineOf(id string) *machine {
 	return nil
 }
 
-// mayLose reports whether every group keeps a majority without the data of m, and reserves that
-// right for m. A run loses one machine at most, unless the status decides that: see destroyIfHealthy.
+// mayLose reports whether m's data may be destroyed, which is the case if every group would still
+// have a majority without it. A run may lose at most one machine, so the first machine that is
+// approved becomes the only candidate. Runs with featureHealthy rely on the cluster status instead;
+// see destroyIfHealthy.
 func (w *World) mayLose(m *machine) bool {
 	if w.victim == nil && w.cfg.Nodes >= 3 && !w.cfg.uses(featureHealthy) && !w.losesUnsyncedWrites() {
 		w.victim = m
@@ -46,13 +48,14 @@ func (o *operator) join(*machine) {
 		o.w.countEvent("join")
 		o.w.addMachine().start()
 		if first := o.w.machines[0]; first.running != nil && first.running.standalone {
-			first.kill() // it starts again with a peer address
+			first.kill() // restart it with a peer address
 			first.startSoon()
 		}
 	}
 }
 
-// drain drains or removes a node, or cancels that. Three nodes always stay.
+// drain drains or removes m, or cancels an earlier request to do so. It always leaves at least
+// three nodes.
 func (o *operator) drain(m *machine) {
 	staying := slices.DeleteFunc(o.w.present(), func(other *machine) bool {
 		return other == m || other.leaving || !other.joined
@@ -69,7 +72,7 @@ func (o *operator) drain(m *machine) {
 	}
 }
 
-// lose destroys a machine. Every second time, a new one gets its address.
+// lose destroys m. Half of the time, a new machine takes over its address.
 func (o *operator) lose(m *machine) {
 	if !o.w.mayLose(m) {
 		return
@@ -81,7 +84,7 @@ func (o *operator) lose(m *machine) {
 	}
 }
 
-// replace returns a machine with an empty disk at the address of one that is gone.
+// replace returns a new machine that has an empty disk and the same address as gone.
 func (w *World) replace(gone *machine) *machine {
 	w.countEvent("replacement")
 	m := w.addMachine()
@@ -89,8 +92,8 @@ func (w *World) replace(gone *machine) *machine {
 	return m
 }
 
-// readdress restarts a node at another address. The first two keep their addresses, because clients
-// need one that they know.
+// readdress restarts a node at a new address. The first two machines never move, because clients
+// need at least one address that they know.
 func (o *operator) readdress(m *machine) {
 	if m.number <= 2 || m.number > o.w.cfg.Nodes {
 		return
@@ -103,8 +106,8 @@ func (o *operator) readdress(m *machine) {
 	o.w.later(o.w.long(), m.start)
 }
 
-// cleanUp does what a cluster needs its operator for: it resumes moves, removes lost nodes by force,
-// and switches removed nodes off.
+// cleanUp performs the manual steps that a cluster needs in order to converge: it resumes paused
+// moves, forcibly removes lost nodes, and powers off nodes that have been removed.
 func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	if st.Paused {
 		_ = o.order(wire.AdminResume)
@@ -123,7 +126,7 @@ func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	}
 }
 
-// others returns all existing machines except m.
+// others returns all present machines except m.
 func (w *World) others(m *machine) []*machine {
 	return slices.DeleteFunc(w.present(), func(o *machine) bool { return o == m })
 }

@@ -16,24 +16,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// neighbours are clients that can reach only one machine each, as on its side of a network
-// partition. Other clients leave a deposed leader too soon to get a stale read from it. All
-// neighbours use one counter, which must never go back.
+// neighbors is a set of clients that look for stale reads. Each client can reach only one machine,
+// as if it were on that machine's side of a network partition. Ordinary clients cannot find such
+// bugs, because they abandon a deposed leader before it can serve them a stale value.
+//
+// All neighbors increment and read the same counter, which must never decrease.
 type neighbours struct {
 	w       *World
 	rng     *rand.Rand
 	key     string
-	highest int64    // that a reply has shown
-	leader  *machine // that has replied last
+	highest int64    // highest value seen in any reply
+	leader  *machine // the machine that replied most recently
 }
 
-// neighbourTimeout is short, so that new requests keep arriving at a node that does not answer.
+// neighborTimeout is the request timeout. It is short so that an unresponsive node keeps receiving
+// new requests.
 const neighbourTimeout = 100 * time.Millisecond
 
-// startNeighbours starts a neighbour for each replica of the first partition. They work until ctx ends.
+// startNeighbors starts one client for each replica of the first partition, and periodically
+// deposes the leader, until ctx is done.
 func (w *World) startNeighbours(ctx context.Context) {
 	p := &w.placed.Partitions[0]
-	// A split moves it.
+	// Choose a key at the end of the slot range, so that a split moves it to the new partition.
 	n := &neighbours{w: w, rng: w.cfg.random("neighbours"), key: keyBetween("counter", p.Slots[1]-100, p.Slots[1])}
 	for _, r := range p.Replicas {
 		w.operator.busy.Go(func() { n.run(ctx, w.machineOf(r.Node)) })
@@ -47,8 +51,9 @@ func (w *World) startNeighbours(ctx context.Context) {
 	})
 }
 
-// depose lets another node become leader before the old one hears of it: by a network partition, or
-// by a leader transfer with late messages. Half of the isolated leaders are also suspended during the election.
+// depose arranges for another node to become leader before the old leader finds out. It either
+// isolates the old leader, or transfers leadership while delaying messages to the old leader. Half
+// of the time, an isolated leader is also suspended during the election.
 func (n *neighbours) depose(old *machine) {
 	w := n.w
 	transfers := n.rng.IntN(2) == 0
@@ -81,17 +86,17 @@ func (n *neighbours) run(ctx context.Context, m *machine) {
 		},
 	})
 	if err != nil {
-		return // a fault was faster
+		return // a fault occurred before the client could connect
 	}
 	defer db.Close()
 	for sleepAbout(ctx, n.rng, 30) {
-		for range 1 + n.rng.IntN(3) { // their frames arrive together, and so may share a read barrier
+		for range 1 + n.rng.IntN(3) { // these requests arrive together, so they may share a read barrier
 			go n.use(ctx, db, m)
 		}
 	}
 }
 
-// use increments or reads the counter.
+// use increments or reads the counter, and checks that the result is not stale.
 func (n *neighbours) use(ctx context.Context, db *client.Client, m *machine) {
 	ctx, cancel := context.WithTimeout(ctx, neighbourTimeout)
 	defer cancel()

@@ -18,25 +18,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// mostEvents limits the events of a run. Later ones are left out.
+// maxEvents is the maximum number of events recorded in a run. Further events are discarded.
 const mostEvents = 1 << 20
 
-// observer records the events of a run. It never waits, starts no goroutine and draws no random
-// number, so the run is the same without it.
+// observer records the events of a run. It never blocks, starts goroutines or draws random numbers,
+// so enabling it does not change the run.
 type observer struct {
-	statemachine.Observer // the world's own
+	statemachine.Observer // the world's original observer, to which calls are forwarded
 
 	w           *World
 	events      []Event
-	nodes       []*observed             // index: that of World.machines
-	places      map[ring.NodeID]int     // of the nodes
-	frames      map[frameID][]sentFrame // those that have not arrived
-	members     map[uint32]uint64       // index of the newest configuration, by group
+	nodes       []*observed             // parallel to World.machines
+	places      map[ring.NodeID]int     // maps each node to its Event.Place
+	frames      map[frameID][]sentFrame // frames that have been sent but have not arrived
+	members     map[uint32]uint64       // log index of each group's newest configuration
 	clientConns map[clientConnID]*clientConn
-	applier     *command.Applier // only to find the keys of entries
+	applier     *command.Applier // used only to find the keys in an entry
 }
 
-// observe starts to record events, if the run needs them.
+// observe starts recording events, if the configuration asks for them.
 func (w *World) observe() {
 	if !w.cfg.Observe && w.cfg.Scenario == nil {
 		return
@@ -65,7 +65,8 @@ func (o *observer) add(place int, what any) {
 	}
 }
 
-// processes records the processes that have started, become ready or ended since the last call.
+// processes records an event for each process that has started, become ready or exited since the
+// previous call.
 func (o *observer) processes() {
 	for i, m := range o.w.machines {
 		if i == len(o.nodes) {
@@ -89,7 +90,7 @@ func (o *observer) processes() {
 	}
 }
 
-// caller returns the node of the calling goroutine, or nil.
+// caller returns the node that the calling goroutine belongs to, or nil if there is none.
 func (o *observer) caller() *observed {
 	o.processes()
 	if m := o.w.running(); m != nil {
@@ -98,7 +99,8 @@ func (o *observer) caller() *observed {
 	return nil
 }
 
-// logged records the phases and the drawn faults from the world's log. o may be nil.
+// logged records an event if r reports a new phase, a random fault or a halted replica. o may be
+// nil.
 func (o *observer) logged(r *slog.Record) {
 	if o == nil {
 		return
@@ -116,12 +118,13 @@ func (o *observer) logged(r *slog.Record) {
 	}
 }
 
-// all returns the events after the run. o may be nil.
+// all returns the recorded events, including the clients' calls and returns. It is called after the
+// run. o may be nil.
 func (o *observer) all() []Event {
 	if o == nil {
 		return nil
 	}
-	if o.w.cfg.Scenario != nil { // its clients have recorded their operations
+	if o.w.cfg.Scenario != nil { // scenario clients record their own operations
 		return o.events
 	}
 	for _, op := range o.w.rec.History() {

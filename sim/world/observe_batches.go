@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// exchangeObserver is the observer as an exchange.Observer.
+// exchangeObserver adapts observer to the exchange.Observer interface. It records the two-phase
+// commit messages that coordinators exchange with other nodes.
 type exchangeObserver struct {
 	*observer
-	sent map[exchangeID]*Exchange // the last attempt of each
+	sent map[exchangeID]*Exchange // the most recent attempt to send each message
 }
 
 type exchangeID struct {
@@ -34,7 +35,7 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	case f.IsAnswer && request != nil:
 		answer, err := txn.DecodeAnswer(f.Body)
 		if err != nil {
-			return // a refusal
+			return // the request was rejected
 		}
 		*e = Exchange{e.Message, request.Partition, request.Request, &answer}
 	case !f.IsAnswer && f.Kind <= exchange.Fence:
@@ -43,9 +44,9 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 			_, encoded = coordinator.CutPrepareHead(encoded)
 		}
 		if len(encoded) == 0 {
-			return // the announcement of a large batch
+			return // this frame only announces a large transaction batch
 		}
-		e.Request, _ = txn.Decode(encoded) // the receiver reports an invalid message
+		e.Request, _ = txn.Decode(encoded) // the receiver itself reports invalid messages
 	default:
 		return
 	}
@@ -65,7 +66,7 @@ func (o exchangeObserver) Receives(from ring.NodeID, f exchange.Frame) {
 	}
 }
 
-// participated records that a replica has applied a message of a coordinator.
+// participated records that a replica has applied a message from a coordinator.
 func (o *observer) participated(n *observed, g *statemachine.Group, t *store.Table, m txn.Message) {
 	e := Participated{Partition: int(g.ID()) - 1, Message: m, Locked: g.Locks() != nil}
 	if o.w.stage != nil {

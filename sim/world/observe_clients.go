@@ -15,16 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// clientConn is a connection between a client and a node. The observer decodes its bytes.
+// clientConn tracks a connection between a client and a node. The observer decodes the connection's
+// traffic into Request and Response events.
 type clientConn struct {
 	client, node int
-	up, down     flow // to the node, and back
+	up, down     flow // client to node, and node to client
 	open         map[uint32]openRequest
 }
 
 type clientConnID struct{ client, node netip.AddrPort }
 
-// openRequest is a request without a response.
+// openRequest is a request that is still waiting for its response.
 type openRequest struct {
 	*Request
 	flags uint8
@@ -32,19 +33,20 @@ type openRequest struct {
 
 // flow is one direction of a clientConn.
 type flow struct {
-	rest             []byte // sent, and not yet a whole frame
-	foreign          bool   // it is not the native protocol
-	decoded, arrived int    // bytes
+	rest             []byte // bytes sent that do not yet form a complete frame
+	foreign          bool   // whether the traffic is not the native protocol
+	decoded, arrived int    // in bytes
 	underWay         []underWay
 }
 
-// underWay is a message that arrives with a byte of its flow.
+// underWay is a message in flight. It has arrived once the first end bytes of its flow have
+// arrived.
 type underWay struct {
 	*Message
 	end int
 }
 
-// segment is the tap of the network.
+// segment is the network tap. It is called when a segment is sent and again when it arrives.
 func (o *observer) segment(s simnet.Segment) {
 	o.processes()
 	if t := o.clientConnOf(s.From, s.To); t != nil {
@@ -54,7 +56,8 @@ func (o *observer) segment(s simnet.Segment) {
 	}
 }
 
-// clientConnOf returns the connection between two addresses, or nil if they are not of a client (10.0.1.n) and a node.
+// clientConnOf returns the connection between two addresses. It returns nil unless the first
+// address belongs to a client (10.0.1.n) and the second to a node.
 func (o *observer) clientConnOf(client, node netip.AddrPort) *clientConn {
 	ip := client.Addr().As4()
 	id := clientConnID{client, node}
@@ -69,7 +72,8 @@ func (o *observer) clientConnOf(client, node netip.AddrPort) *clientConn {
 	return o.clientConns[id]
 }
 
-// advance passes a segment to its flow. decode returns the message of a frame, or nil.
+// advance updates f with a segment that was sent or has arrived. It calls decode for each complete
+// frame; decode returns the frame's message, or nil if the frame should be ignored.
 func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) *Message) {
 	if s.Arrived {
 		f.arrived += len(s.Data)

@@ -8,107 +8,114 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// FirstClient is the place of the first client in events. Nodes have the places 1, 2, …
+// FirstClient is the [Event] place of the first client. Nodes are numbered from 1.
 const FirstClient = 101
 
-// Event is something that has happened in a run with [Config.Observe].
+// An Event records something that happened during a run with [Config.Observe] set.
 type Event struct {
-	At    time.Duration // since the start of the run
-	Place int           // a node or a client; 0: the whole cluster
+	At    time.Duration // time since the start of the run
+	Place int           // the node or client, or 0 for the whole cluster
 	What  any           // one of the types below
 }
 
-// Events of the cluster and its machines.
+// These events concern the cluster and its machines.
 type (
-	// Phase is the beginning of a phase of the run, or of the "scenario".
+	// Phase marks the start of a phase of the run. The phase in which a scenario plays is named
+	// "scenario".
 	Phase string
-	// Fault is the beginning or the end of a fault. Only those of a scenario have a peer and an end.
+	// Fault marks the start or end of a fault. Peer and Ends are set only for faults in a scenario.
 	Fault struct {
 		Name string
 		Peer int
 		Ends bool
 	}
-	// Process is the start or the end of a node's process.
+	// Process reports that a node's process has started or exited.
 	Process struct{ Up bool }
-	// Ready is a node that has loaded its data.
+	// Ready reports that a node has loaded its data.
 	Ready struct{}
-	// Fatal is the error with which a node of a scenario ends itself.
+	// Fatal reports that a node in a scenario has exited with a fatal error.
 	Fatal struct {
 		Text     string
 		Starting bool
 	}
-	// Halted is a replica that contradicts its leader, and has halted.
+	// Halted reports that a replica has halted because its log conflicts with its leader's.
 	Halted struct{}
-	// Snapshot is the index of a snapshot that a node of a scenario has written of its partition.
+	// Snapshot reports that a node in a scenario has written a snapshot of its partition. The value
+	// is the snapshot's log index.
 	Snapshot uint64
 )
 
-// Events of the partitions' Raft groups.
+// These events concern the partitions' Raft groups.
 type (
-	// Replica is the new state of a node's replica. All numbers except Group are 0 if the node has dropped it.
+	// Replica reports the new state of a node's replica. If the node has removed the replica, all
+	// numbers except Group are zero.
 	Replica struct {
 		Group                         uint32
 		Leads, HasLeader              bool
 		Term                          uint64
-		Last, Synced, Commit, Applied uint64 // indexes of the log
+		Last, Synced, Commit, Applied uint64 // log indexes
 	}
-	// Appended are the entries that a node appends to its log together.
+	// Appended lists entries that a node has appended to its log together.
 	Appended []Entry
-	// Applied is an entry that a node has applied, with the new value of its first key, if that holds a string.
+	// Applied reports that a node has applied an entry. Key is the entry's first key, and Value is
+	// that key's new value if it is a string.
 	Applied struct {
 		Entry
 		Key, Value string
 	}
-	// Participated is a message of a coordinator that a replica has applied.
+	// Participated reports that a replica has applied a message from a coordinator.
 	Participated struct {
 		Partition int
 		Message   txn.Message
-		Locked    bool     // a batch is pending afterwards
-		Values    []string // of the scenario's accounts, as far as the partition has them
+		Locked    bool     // whether a transaction batch is now pending
+		Values    []string // values of the scenario's accounts, where this partition stores them
 	}
-	// Members are the nodes of a group, when the first replica applies a new configuration.
-	// Outgoing are the old voters of a joint one.
+	// Members reports the nodes in a group when a new configuration is first applied. Outgoing
+	// lists the old voters of a joint configuration.
 	Members struct {
 		Group                      uint32
 		Voters, Learners, Outgoing []int
 	}
 )
 
-// Entry is an entry of a group's log.
+// Entry identifies an entry in a group's log.
 type Entry struct {
 	Group uint32
 	Index uint64
 	Write Write
 }
 
-// Write is the idempotency key of a client's write; zero: none.
+// Write is the idempotency key of a client's write. The zero value means that there is no key.
 type Write struct {
 	Session  [16]byte
 	Sequence uint64
 }
 
-// Message is the way of a message. Its event has the sender and the time of sending.
+// Message describes the delivery of a message. The enclosing [Event] holds the sender and the time
+// at which the message was sent.
 type Message struct {
 	To      int
-	Arrived time.Duration // 0: never
+	Arrived time.Duration // zero if the message never arrived
 }
 
-// Messages. Their events hold pointers.
+// These events represent messages. Event.What holds a pointer to one of these types.
 type (
-	// Frame holds messages between two nodes, for replica.DecodeMessages. It arrives when the node
-	// reads it: heartbeats wait for the next tick.
+	// Frame carries Raft messages from one node to another. Use replica.DecodeMessages to decode
+	// Data. A frame counts as arrived when the receiving node reads it, which for heartbeats
+	// happens on the next tick.
 	Frame struct {
 		Message
 		Data []byte
 	}
-	// Exchange is a coordinator's message to another node, or the answer to it.
+	// Exchange is a message from a coordinator to another node, or the response to such a message.
 	Exchange struct {
 		Message
 		Partition int
 		Request   txn.Message
-		Answer    *txn.Answer // nil: it is the request
+		Answer    *txn.Answer // nil if this is the request
 	}
-	// Request is a client's attempt to get, put, delete or increment a key, or to use the accounts.
+	// Request is one attempt by a client to get, put, delete or increment a key, or to access a
+	// scenario's accounts.
 	Request struct {
 		Message
 		Op         wire.Op
@@ -120,15 +127,16 @@ type (
 		Message
 		Request *Request
 		Status  wire.Status
-		Value   string // of a get or an increment
+		Value   string // the result of a get or an increment
 	}
 )
 
-// Events of clients.
+// These events concern clients.
 type (
-	// Call is the beginning of an operation, and Return its end after all attempts.
+	// Call marks the start of an operation, and Return marks its completion, after any retries.
 	Call   history.Op
 	Return history.Op
-	// Timeout is the node that has not answered a client of a scenario within [ClientTimeout].
+	// Timeout reports that a scenario's client did not receive a response within [ClientTimeout].
+	// The value is the node that failed to respond.
 	Timeout int
 )

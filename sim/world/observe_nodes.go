@@ -15,22 +15,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// observed is the observer's knowledge of one process.
+// observed holds the state that the observer tracks for one process of a node.
 type observed struct {
 	place    int
 	run      *processRun
 	ready    bool
-	replicas []Replica  // index: group
+	replicas []Replica  // indexed by group
 	unsynced []unsynced // oldest first
 	applying Applied
-	message  txn.Message  // in applying; nil: none
-	table    *store.Table // of applying; nil: no entry is being applied
+	message  txn.Message  // the coordinator message in applying, if any
+	table    *store.Table // the table for applying; nil between entries
 }
 
-// unsynced is an entry that is not known to be on disk.
+// unsynced is a log entry that is not yet known to be durable.
 type unsynced struct {
 	Entry
-	end uint64 // position in the log; 0: not appended yet
+	end uint64 // log position after the entry; 0 until it is appended
 }
 
 type frameID struct {
@@ -43,7 +43,7 @@ type sentFrame struct {
 	at time.Duration
 }
 
-// burst is the time within which equal frames count as sent together.
+// burst is the interval within which identical frames are considered to have been sent together.
 const burst = 10 * time.Millisecond
 
 // Sends implements raftgroup.Observer.
@@ -58,8 +58,9 @@ func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	o.add(n.place, f)
 }
 
-// Receives implements raftgroup.Observer. Frames have no numbers. Of equal ones, the first of the
-// newest burst counts as arrived: older ones are probably lost.
+// Receives implements raftgroup.Observer. Frames do not carry sequence numbers, so they are matched
+// by content. If several identical frames are outstanding, the first frame of the most recent burst
+// is marked as arrived, because the older ones were probably lost.
 func (o *observer) Receives(f raftgroup.Frame) {
 	n := o.caller()
 	if n == nil {
@@ -101,7 +102,8 @@ func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftgroup
 	}
 }
 
-// append returns the partitions' entries among records, and updates the list of those that are not on disk.
+// append returns the partition log entries in records, and updates the list of entries that are not
+// yet durable.
 func (n *observed) append(records []wal.Record, log raftgroup.Log) (entries Appended) {
 	for i := range n.unsynced {
 		if n.unsynced[i].end == 0 {
@@ -199,8 +201,9 @@ func writeOf(entry []byte) Write {
 	return Write{s.ID, s.Seq}
 }
 
-// peek returns the value of a key. It takes no lock, because it must not wait, and no other
-// goroutine runs meanwhile.
+// peek returns the start of a key's string value, or "" if there is none. It does not lock the
+// table, because the observer must never block. This is safe because no other goroutine can run at
+// the same time.
 func peek(t *store.Table, key []byte) string {
 	var e store.Entry
 	if h := t.Hash(key); len(key) == 0 || !t.Stripe(h).Find(h, key, &e) || e.Kind != store.KindString {
@@ -210,5 +213,5 @@ func peek(t *store.Table, key []byte) string {
 	return excerpt(e.Value)
 }
 
-// excerpt returns as much of a value as events keep.
+// excerpt truncates value to the length that is stored in events.
 func excerpt(value []byte) string { return string(value[:min(len(value), 128)]) }

@@ -16,19 +16,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// operator is the person who runs the cluster, with the requests of vega-client cluster.
+// operator simulates the person who administers the cluster. It sends the same requests as the
+// "vega-client cluster" commands.
 type operator struct {
 	w       *World
 	rng     *rand.Rand
 	network *simnet.Process
-	busy    sync.WaitGroup // actions that have not ended
-	moves   int            // changes of addresses
+	busy    sync.WaitGroup // tracks the actions that are still running
+	moves   int            // number of address changes so far
 }
 
-// actions are all that an operator does while faults happen. Each gets a random machine.
+// actions lists what the operator does during the safety phase. Each action is called repeatedly
+// with a random machine.
 var actions = []struct {
-	feature string // "": in every run
-	everyMs int64  // on average
+	feature string // empty if the action runs in every run
+	everyMs int64  // average interval between calls
 	do      func(o *operator, m *machine)
 }{
 	{"", 500, (*operator).verify},
@@ -45,7 +47,7 @@ var actions = []struct {
 	{featureLimits, 1000, (*operator).writeAboveLimit},
 }
 
-// operate starts actions at random times until ctx ends.
+// operate starts goroutines that perform the enabled actions at random intervals until ctx is done.
 func (o *operator) operate(ctx context.Context) {
 	if o.w.cfg.uses(featureNeighbours) {
 		o.w.startNeighbours(ctx)
@@ -61,10 +63,10 @@ func (o *operator) operate(ctx context.Context) {
 	}
 }
 
-// askTimeout limits the time of one request.
+// operatorTimeout is the timeout for a single operator request.
 const askTimeout = 3 * time.Second
 
-// connect returns a new client that knows only one machine at first.
+// connect returns a new client that initially knows only m's address.
 func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, error) {
 	return client.Open(ctx, client.Options{
 		Addresses:   []string{m.at(clientPort)},
@@ -74,7 +76,7 @@ func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, err
 	})
 }
 
-// with calls do with a new client of a random running member.
+// with calls do with a new client that is connected to a random ready member.
 func (o *operator) with(timeout time.Duration, do func(context.Context, *client.Client) error) error {
 	running := slices.DeleteFunc(o.w.present(), func(m *machine) bool { return !m.ready() || m.leaving })
 	if len(running) == 0 {
@@ -90,7 +92,8 @@ func (o *operator) with(timeout time.Duration, do func(context.Context, *client.
 	return do(ctx, db)
 }
 
-// ask sends a request. After an error, it may still take effect.
+// request sends an administrative request. The request may take effect even if an error is
+// returned.
 func (o *operator) ask(r wire.AdminRequest) error {
 	request := r.Append(nil)
 	err := o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
@@ -104,10 +107,10 @@ func (o *operator) ask(r wire.AdminRequest) error {
 	return err
 }
 
-// order sends a request without arguments.
+// order sends an administrative request that has no arguments.
 func (o *operator) order(op wire.AdminOp) error { return o.ask(wire.AdminRequest{Op: op}) }
 
-// put writes a key through a random running member.
+// put writes a key through a random ready member.
 func (o *operator) put(key string, value []byte) error {
 	return o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
 		_, err := db.Put(ctx, key, value)
@@ -123,7 +126,8 @@ func (o *operator) status() (*wire.ClusterStatus, error) {
 	})
 }
 
-// changeSetting never asks for fewer than three replicas, so that the cluster survives the loss of a node.
+// changeSetting changes the number of replicas, pauses or resumes moves, or starts a rebalance. It
+// never requests fewer than three replicas, so that the cluster can survive the loss of a node.
 func (o *operator) changeSetting(*machine) {
 	_ = o.ask(pick(o.rng, []wire.AdminRequest{
 		{Op: wire.AdminSettings, Key: "replicas", Value: strconv.Itoa(3 + o.rng.IntN(3))},
@@ -131,12 +135,13 @@ func (o *operator) changeSetting(*machine) {
 	}))
 }
 
-// transfer makes m the leader of a partition.
+// transfer tries to make m the leader of a random partition.
 func (o *operator) transfer(m *machine) {
 	_ = o.ask(wire.AdminRequest{Op: wire.AdminTransfer, Node: m.id, Partition: new(o.rng.IntN(o.w.cfg.Partitions))})
 }
 
-// split splits one of the first partitions, or of the first three new ones.
+// split tries to split a random partition, chosen from the initial partitions and the first three
+// that splits create.
 func (o *operator) split(*machine) {
 	partition := o.rng.IntN(o.w.cfg.Partitions + 1 + o.rng.IntN(3))
 	if o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: &partition, Force: true}) == nil {
@@ -144,14 +149,15 @@ func (o *operator) split(*machine) {
 	}
 }
 
-// writeAboveLimit writes a value that only some nodes accept as leaders. All must accept it as followers.
+// writeAboveLimit writes a value that exceeds the size limit of some nodes. Those nodes reject the
+// value when they are the leader, but must accept it as followers.
 func (o *operator) writeAboveLimit(m *machine) {
 	if o.put("large-"+strconv.Itoa(m.number), make([]byte, higherLimit)) == nil {
 		o.w.countEvent("value above a node's limit")
 	}
 }
 
-// splitFirst asks for a split of partition 0, which may be refused.
+// splitFirst requests a split of partition 0. The request may be rejected.
 func (o *operator) splitFirst() {
 	_ = o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
 }

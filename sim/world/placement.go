@@ -12,12 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// placementTimeout limits the time until a cluster without faults reaches its target. A silent
-// learner is given up after 15 s, and a lost node must first be detected and removed. Ten
-// partitions add a second.
+// placementTimeout is the time that a cluster without faults has to reach its target placement. It
+// is long because an unresponsive learner is abandoned only after 15 s, and a lost node must first
+// be detected and removed. awaitConvergence adds one second for every ten partitions.
 const placementTimeout = 90 * time.Second
 
-// awaitConvergence waits until the status shows a healthy cluster at its target, and stores that status in w.placed.
+// awaitConvergence waits until the status shows that the cluster is healthy and has reached its
+// target placement, and stores that status in w.placed. It returns false if the run has failed.
 func (w *World) awaitConvergence() bool {
 	timeout := placementTimeout + time.Duration(w.cfg.Partitions/10)*time.Second
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
@@ -41,8 +42,9 @@ func (w *World) awaitConvergence() bool {
 	return false
 }
 
-// acceptDamagedUsers removes a right report from a status: the file USERS was damaged, so the node cannot tell
-// whether its users file was edited. Only a person can decide that.
+// ignoreCorruptUsers removes an expected warning from st. If the simulator has corrupted a node's
+// USERS file, the node correctly reports that it cannot tell whether its users file was edited.
+// Only a human can resolve that, so the warning would otherwise never clear.
 func (w *World) acceptDamagedUsers(st *wire.ClusterStatus) {
 	for _, m := range w.present() {
 		for i, n := range st.Nodes {
@@ -53,12 +55,14 @@ func (w *World) acceptDamagedUsers(st *wire.ClusterStatus) {
 	}
 }
 
-// misplaced describes a difference between the cluster and its target; "": there is none.
+// misplaced describes one difference between the cluster and its target placement. It returns "" if
+// there is none.
 func (w *World) misplaced(st *wire.ClusterStatus) string {
 	if h := status.Judge(st); h.Verdict != status.Healthy || st.Paused {
 		return h.Line()
 	}
-	// Leaders may be anywhere: the operator has moved some by hand.
+	// Check only the replicas. Leaders may be on any node, because the operator has moved some of
+	// them manually.
 	if err := status.ReplicasPlaced(st); err != nil {
 		return err.Error()
 	}
@@ -70,7 +74,8 @@ func (w *World) misplaced(st *wire.ClusterStatus) string {
 	return wrong
 }
 
-// wrongMembers compares the members with the machines.
+// wrongMembers describes a mismatch between the cluster's membership and the machines that exist,
+// or returns "".
 func (w *World) wrongMembers(v *status.View) string {
 	present := w.present()
 	if len(present) != len(v.Status.Nodes) {
@@ -91,9 +96,11 @@ func (w *World) wrongMembers(v *status.View) string {
 	return ""
 }
 
+// wrongMetaVoters describes a mismatch between the actual and the expected number of voters in the
+// meta group, or returns "".
 func wrongMetaVoters(v *status.View) string {
 	want := min(v.Members(), 5)
-	// five voters survive a zone if none has more than two
+	// A group of five voters survives the loss of a zone only if no zone has more than two of them.
 	inZone := map[string]int{}
 	places := 0
 	for _, n := range v.Status.Nodes {
@@ -114,7 +121,8 @@ func wrongMetaVoters(v *status.View) string {
 	return ""
 }
 
-// wrongZones checks that a partition has its replicas in as many zones as possible.
+// wrongZones returns a description of the problem if p's replicas are not spread over as many zones
+// as possible, and "" otherwise.
 func wrongZones(v *status.View, p *wire.PartitionStatus) string {
 	all := map[string]bool{}
 	used := map[string]bool{}

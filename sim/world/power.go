@@ -16,21 +16,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// With a weak fsync policy, docs/cluster.md makes two promises about power cuts, and a run checks each in one phase.
+// This file tests power failures under the weak fsync policies (everysec and never).
+// docs/cluster.md gives two guarantees for these policies, and each is checked in a different
+// phase.
 //
-// Nothing is lost if only one node loses its unsynced writes. So in the safety phase, any machines lose power, but
-// only one disk forgets. The others happen to have written everything, which their nodes cannot know. All rules hold.
+// First, no write is lost as long as only one node loses its unsynced data. In the safety phase,
+// any machine may therefore lose power, but only one disk actually discards unsynced data. The
+// other disks behave as if everything had happened to reach the disk in time, which their nodes
+// cannot know. All the usual rules apply.
 //
-// If more nodes lose them, only the newest writes are missing, and the cluster returns with equal replicas. The
-// checkers of the workloads allow no loss, so these cuts come after them, in the phase blackouts.
+// Second, if several nodes lose unsynced data, only the newest writes are lost, and the cluster
+// recovers with identical replicas. The workload checkers do not tolerate any lost writes, so these
+// power failures are injected after the checkers have run, in the "blackouts" phase.
 
-// losesUnsyncedWrites reports whether the run's faults take acknowledged writes from a node. Such a run destroys no
-// machine in its safety phase, because the others might rightly wait for it.
+// losesUnsyncedWrites reports whether the run's faults can make a node lose writes that it has
+// acknowledged. Such a run does not destroy any machines in the safety phase, because the other
+// nodes might legitimately wait for the destroyed machine to return.
 func (w *World) losesUnsyncedWrites() bool {
 	return w.cfg.weakFsync() && (w.has(kindPower) || w.has(kindDisk))
 }
 
-// mayForget reports whether a power cut may take the unsynced data of a disk, and reserves that right for it.
+// mayForget reports whether d may discard its unsynced data in a power failure. Under a weak fsync
+// policy, only one disk may do so before the blackouts phase, and the first disk that is approved
+// becomes the only candidate.
 func (w *World) mayForget(d *disk) bool {
 	if !w.losesUnsyncedWrites() || w.rewound {
 		return true
@@ -42,10 +50,12 @@ func (w *World) mayForget(d *disk) bool {
 	return w.forgetful == d
 }
 
-// everySecWindow is the age up to which fsync everysec may lose a write: a second, and the time of the sync.
+// everySecWindow is the maximum age of a write that may be lost with fsync everysec: one second
+// plus the duration of the sync.
 const everySecWindow = 1010 * time.Millisecond
 
-// blackouts cuts the power of one, some and all machines while clients write.
+// blackouts cuts the power to one machine, then to several, and then to all of them, while clients
+// are writing.
 func (w *World) blackouts() {
 	if !w.cfg.weakFsync() || !w.has(kindPower) || w.rewound || w.workloads.standby != nil {
 		return
@@ -60,18 +70,18 @@ func (w *World) blackouts() {
 	}
 }
 
-// blackout cuts the power of up to count machines, and checks what has survived.
+// blackout cuts the power to at most count machines, and checks which writes survived.
 func (u *user) blackout(name string, count int) {
 	w := u.w
 	machines := w.present()
 	u.rng.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
 	victims := machines[:min(count, len(machines))]
 	replicas := len(w.placed.Partitions[0].Replicas)
-	// After a disk error, a kill loses the unsynced writes, too: see disk.leave.
+	// After a disk error, even a kill loses unsynced writes; see disk.processExited.
 	othersKeepAll := !slices.ContainsFunc(machines[1:], func(m *machine) bool { return m.disk.failed })
 	oneStaysOff := count > 1 && replicas >= 3 && u.rng.IntN(4) == 0
 
-	w.correctClocks() // transactions are refused while the clocks differ
+	w.correctClocks() // transactions are rejected while the clocks disagree
 	writes := u.startSequences(name)
 	time.Sleep(w.short())
 	safeUntil := w.syncAllLogs()
@@ -83,13 +93,13 @@ func (u *user) blackout(name string, count int) {
 		node := pick(u.rng, w.placed.Partitions[0].Voters)
 		_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminReplace, Partition: new(0), Node: node, Force: true})
 	}
-	machines[len(machines)-1].kill() // its log falls behind
+	machines[len(machines)-1].kill() // make this node's log fall behind
 	time.Sleep(w.short())
 	for _, m := range victims {
 		w.announce("blackout", m)
 		m.cutPower()
 	}
-	pick(u.rng, machines).kill() // it may have the only copy of a write, and return last
+	pick(u.rng, machines).kill() // it may hold the only copy of a write and restart last
 	if bound := time.Now().Add(-everySecWindow); w.cfg.uses(featureEverySec) && bound.After(safeUntil) {
 		safeUntil = bound
 	}
@@ -98,7 +108,7 @@ func (u *user) blackout(name string, count int) {
 		safeUntil = time.Now()
 	}
 
-	if oneStaysOff { // awaitConvergence removes it by force
+	if oneStaysOff { // awaitConvergence will forcibly remove the old node
 		w.wipe(victims[0])
 	}
 	for _, i := range u.rng.Perm(len(machines)) {
@@ -111,7 +121,8 @@ func (u *user) blackout(name string, count int) {
 	}
 }
 
-// syncAllLogs does what WAITAOF does. Writes that were acknowledged before the returned time are durable.
+// syncAllLogs makes every node sync its log, like WAITAOF. Writes that were acknowledged before the
+// returned time are durable.
 func (w *World) syncAllLogs() time.Time {
 	began := time.Now()
 	ctx, cancel := w.liveness()
@@ -126,12 +137,13 @@ func (w *World) syncAllLogs() time.Time {
 	return began
 }
 
-// sequences writes the numbers 1, 2, 3, … to a key in each partition. Transactions write to all partitions meanwhile.
+// sequences is the workload that runs during a blackout. It writes the numbers 1, 2, 3, ... to one
+// key in each partition, and concurrently runs transactions that write to all partitions.
 type sequences struct {
 	*user
 	keys         []string
-	acknowledged map[string][]time.Time // for each number
-	mset         []any                  // the arguments of the transactions
+	acknowledged map[string][]time.Time // for each key, when each number was acknowledged
+	mset         []any                  // the arguments of the MSET transaction
 	stop         func()
 }
 
@@ -158,13 +170,16 @@ func (u *user) startSequences(name string) *sequences {
 	}
 	writers.Go(func() {
 		for sleepAbout(ctx, u.rng, 40) {
-			_, _ = u.client.Do(ctx, "MSET", s.mset...) // it may be torn, so only its locks are checked
+			// A blackout may leave this transaction partially applied, so check only verifies that
+			// its locks are released.
+			_, _ = u.client.Do(ctx, "MSET", s.mset...)
 		}
 	})
 	return s
 }
 
-// check fails the run if a write from before safeUntil is lost, or a key stays locked.
+// check fails the run if a write that was acknowledged before safeUntil has been lost, or if a key
+// remains locked.
 func (s *sequences) check(safeUntil time.Time) {
 	ctx, cancel := s.w.liveness()
 	defer cancel()
@@ -174,7 +189,7 @@ func (s *sequences) check(safeUntil time.Time) {
 			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				return err
 			}
-			kept, _ := strconv.Atoi(string(value)) // 0 without the key
+			kept, _ := strconv.Atoi(string(value)) // 0 if the key does not exist
 			if times := s.acknowledged[key]; kept < len(times) {
 				s.w.countEvent("newest writes lost in a blackout")
 				if !times[kept].After(safeUntil) {

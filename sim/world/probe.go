@@ -11,12 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// keyIn returns a key of a partition that no workload uses. It stays there after a split.
+// keyIn returns a key in partition p that no workload uses. The key is in the lower half of the
+// slot range, so it stays in p after a split.
 func keyIn(p *wire.PartitionStatus) string {
 	return keyBetween("alive", p.Slots[0], (p.Slots[0]+p.Slots[1])/2)
 }
 
-// keyBetween returns a key in a range of slots.
+// keyBetween returns a key with the given prefix whose slot is between first and last, inclusive.
 func keyBetween(prefix string, first, last int) string {
 	for i := 0; ; i++ {
 		key := fmt.Sprintf("%s-%d", prefix, i)
@@ -26,7 +27,8 @@ func keyBetween(prefix string, first, last int) string {
 	}
 }
 
-// writeEverywhere writes a value to each partition. It tries again until ctx ends.
+// writeEverywhere writes value to a key in each partition, retrying failed writes until ctx is
+// done.
 func (w *World) writeEverywhere(ctx context.Context, db *client.Client, value []byte) error {
 	for _, p := range w.placed.Partitions {
 		for {

@@ -18,24 +18,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// replicaChecker sees every entry that any replica applies. It reports immediately when two replicas differ.
+// replicaChecker observes every entry that any replica applies. It fails the run as soon as two
+// replicas of a group apply different entries at the same index, or compute different results for
+// the same entry.
 type replicaChecker struct {
 	w       *World
 	entries map[logPlace]*seenEntry
-	open    map[*statemachine.Group]*hashingSink // the entry that a replica is applying
+	open    map[*statemachine.Group]*hashingSink // the entry that each replica is currently applying
 	batches batches
-	splitAt time.Time // when a replica has last applied a split
-	// besideBatch has the writes that were applied between the PREPARE and the FINISH of a batch. A batch's writes
-	// get the index of its FINISH as their version, although its client may have had the reply before.
+	splitAt time.Time // when a replica last applied a split
+	// besideBatch holds the writes that were applied between the PREPARE and the FINISH of a
+	// transaction batch. Their versions may appear to be out of order, because the batch's writes
+	// use the index of its FINISH as their version, even though the batch's client may have
+	// received its reply earlier.
 	besideBatch []string
-	// duration returns how long a replica needs for an entry; nil: no time. See long_entries.go.
+	// duration returns how long a replica takes to apply an entry. If it is nil, entries are
+	// applied instantly. See long_entries.go.
 	duration func(entry []byte) time.Duration
 }
 
+// seenEntry summarizes the entry that the first replica applied at an index, for comparison with
+// the other replicas.
 type seenEntry struct {
-	term, entry uint64 // hash of the entry
-	results     uint64 // hash of the results; 0: not known yet
-	early       bool   // a single node applies an entry before it is durable, so a crash can undo it
+	term, entry uint64 // the entry's term and hash
+	results     uint64 // hash of the results; 0 until known
+	// early is true if the entry was applied by the only replica of a group. Such a replica applies
+	// entries before they are durable, so a crash can undo them.
+	early bool
 }
 
 func newReplicaChecker(w *World) *replicaChecker {
@@ -47,7 +56,8 @@ func newReplicaChecker(w *World) *replicaChecker {
 	}
 }
 
-// ignores reports whether the calling goroutine applies another log than the one that the replicaChecker knows.
+// ignores reports whether the calling goroutine is applying a log that the checker does not track,
+// either because the disks were rolled back or because it belongs to the standby cluster.
 func (v *replicaChecker) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
 
 // Applies implements statemachine.Observer.
@@ -84,7 +94,8 @@ func (v *replicaChecker) Applies(
 		o.applied = func() { v.batches.appliedEarly(g, m) }
 		return o
 	}
-	// Only the leader has an answer to a coordinator's message. All replicas must agree on the pending batch.
+	// Only the leader produces a response to a coordinator's message, so the results cannot be
+	// compared. Instead, check that all replicas agree on which batch is pending.
 	before := g.Locks()
 	o.applied = func() {
 		if l := g.Locks(); l != nil {
@@ -95,16 +106,20 @@ func (v *replicaChecker) Applies(
 	return sink
 }
 
-// checkUnknownOutcome reports a retry whose reply is lost. After a split, a retry with one
-// operation can be a part of a batch whose first attempt had more. The session cannot tell which of
-// its results belongs to that part, so an unknown outcome is correct.
+// checkUnknownOutcome is called when the session no longer has the reply to a retried request. It
+// fails the run unless there has been a split.
+//
+// After a split, a retry with a single operation may be part of a client batch whose first attempt
+// contained more operations. The session cannot tell which of its stored results belongs to that
+// operation, so an unknown outcome is correct.
 func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64) {
 	if v.splitAt.IsZero() {
 		v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index)
 	}
 }
 
-// note compares an entry with what other replicas have applied at its index.
+// recordEntry records an entry that g is applying, and compares it with the entry that other
+// replicas applied at the same index.
 func (v *replicaChecker) note(g *statemachine.Group, index, term, hash uint64) *seenEntry {
 	place := logPlace{g.ID(), index}
 	e := v.entries[place]
@@ -139,14 +154,14 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 	}
 }
 
-// hashingSink is a sink that hashes the results of an entry.
+// hashingSink is a command.Sink that hashes the results of an entry and forwards them to inner.
 type hashingSink struct {
 	entry   *seenEntry
 	inner   command.Sink
 	hash    hash.Hash64
-	halfway func() // called at the second result
+	halfway func() // called when the second result is produced
 	dropped func() // called if a session no longer has the result; may be nil
-	applied func() // called after the entry; may be nil
+	applied func() // called after the entry has been applied; may be nil
 }
 
 // Result implements command.Sink.
@@ -165,10 +180,10 @@ func (o *hashingSink) Result(i int, r *command.Result) {
 
 // add adds numbers to the hash.
 func (o *hashingSink) add(numbers ...uint64) {
-	_ = binary.Write(o.hash, binary.LittleEndian, numbers) // a hash accepts every write
+	_ = binary.Write(o.hash, binary.LittleEndian, numbers) // writes to a hash cannot fail
 }
 
-// valueOf returns a string as it is, and another type in the format of DUMP.
+// valueOf returns the value of a string entry, or the DUMP encoding of an entry of any other type.
 func valueOf(e *store.Entry) []byte {
 	if e.Kind == store.KindString && e.Load() {
 		return e.Value

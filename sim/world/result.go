@@ -8,22 +8,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Result is the result of a run.
+// Result describes the outcome of a run.
 type Result struct {
 	Config  Config
-	Broken  []string // broken promises; empty: none
+	Broken  []string // violated guarantees; empty if there are none
 	History history.Report
-	Hash    uint64 // of everything that the nodes have logged and the clients have seen
+	Hash    uint64 // hash of all node logs and everything that the clients observed
 	Figures Figures
 	Events  []Event // see Config.Observe
 
-	lines []string // the last of the nodes' logs
+	lines []string // the most recent log lines
 }
 
-// Failed reports whether a promise was broken. A history that could not be checked completely counts too.
+// Failed reports whether any guarantee was violated. A run also fails if its history could not be
+// checked completely.
 func (r *Result) Failed() bool { return len(r.Broken) > 0 || r.History.Verdict != history.Legal }
 
-// String returns one line for a successful run, and everything that helps for a failed one.
+// String returns a one-line summary of a successful run, or a detailed report of a failed run that
+// includes the end of the logs.
 func (r *Result) String() string {
 	c := &r.Config
 	f := &r.Figures
@@ -44,10 +46,10 @@ func (r *Result) String() string {
 	return fmt.Sprintf("%s\nfaults: %s; features: %s\n", strings.Join(report, "\n"), c.Faults, c.Features)
 }
 
-// shownLines is the number of lines of logs in a report.
+// shownLines is the minimum number of recent log lines retained for the failure report.
 const shownLines = 200
 
-// log adds a line of the logs.
+// log records a log line.
 func (r *Result) log(line string) {
 	r.note(line)
 	r.lines = append(r.lines, line)
@@ -56,5 +58,5 @@ func (r *Result) log(line string) {
 	}
 }
 
-// note adds an event to the hash.
+// addToHash mixes an event into the run's hash.
 func (r *Result) note(event string) { r.Hash = hashOf(fmt.Append(nil, r.Hash, event)) }

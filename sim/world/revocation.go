@@ -14,10 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// revocationTime is the time after an acknowledged change of the users from which a withdrawn right must not work.
+// revocationTime is the time after an acknowledged ACL change by which a revoked permission must
+// have stopped working.
 const revocationTime = 5 * time.Second
 
-// revocations are the ways in which the user thief loses its rights.
+// revocations lists the ways in which the user "thief" can lose access. If keepsConnections is set,
+// the change does not affect connections that are already authenticated.
 var revocations = []struct {
 	command          string
 	keepsConnections bool
@@ -29,13 +31,15 @@ var revocations = []struct {
 	{"acl setuser thief off", true},
 }
 
-// usersStored reports whether a reply acknowledges a change of the users.
+// usersStored reports whether reply confirms that an ACL change was stored, even if not all servers
+// have confirmed it yet.
 func usersStored(reply history.Reply) bool {
 	return reply.Outcome == history.OK || strings.Contains(reply.Error, wire.UnconfirmedUsersText)
 }
 
-// revocation withdraws a user's rights during one or two lasting faults of a node. Five seconds later, the user
-// tries to use them at that node, until well after the faults have ended.
+// revocation revokes a user's permissions while a node has one or two persistent faults. Starting
+// five seconds later, and until well after the faults have ended, the user tries to run commands on
+// that node. None of them may succeed.
 func (d drill) revocation() error {
 	sick := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
 	admin := d.clientOf(d.other(sick), "administrator").redis
@@ -85,7 +89,8 @@ func (d drill) revocation() error {
 	return d.insist(admin, "acl deluser thief")
 }
 
-// injectLasting draws a lasting fault. Often the disk hangs, too, so that the log cannot bring the users.
+// injectLasting injects a random persistent fault into m. One time in three, it also hangs the
+// disk, so that the node cannot learn of ACL changes through its log.
 func (d drill) injectLasting(m *machine) (end func()) {
 	if d.faultRand.IntN(3) == 0 {
 		m.disk.hang(false)
@@ -99,7 +104,7 @@ func (d drill) injectLasting(m *machine) (end func()) {
 	}
 }
 
-// insist repeats a command until it is acknowledged.
+// insist retries a command until it is acknowledged.
 func (d drill) insist(c *redisConn, command string) error {
 	for {
 		reply := c.do(d.ctx, strings.Fields(command)...)
@@ -112,12 +117,13 @@ func (d drill) insist(c *redisConn, command string) error {
 	}
 }
 
-// trySteal sends a command that needs other nodes as the user thief, and reports whether it has succeeded.
+// trySteal logs in as the user "thief", sends a command that involves other nodes, and reports
+// whether the command succeeded.
 func (d drill) trySteal(u *user) bool {
 	ctx, cancel := timeLimit(answerTime)
 	defer cancel()
 	if u.redis.conn == nil && u.redis.do(ctx, "auth", "thief", "old").Got != "OK" {
-		u.redis.close() // it would be a connection of default
+		u.redis.close() // otherwise the connection would act as the default user
 		return false
 	}
 	key := pick(u.rng, []string{"stolen{a}", "stolen{b}"})

@@ -14,11 +14,14 @@ import (
 
 const rewoundKey = "rewound"
 
-// rewind sets all machines back to copies of their disks, as an operator does with snapshots of volumes. The logs
-// then give their indexes to other writes. A feed from before the copies must continue with exactly the new writes,
-// and one that has seen a lost write must end with an error.
+// rewind rolls back all machines to earlier copies of their disks, as an operator might do with
+// volume snapshots. The logs then reuse the same indexes for different writes. A feed that is
+// positioned before the copies were taken must continue with exactly the new writes, and a feed
+// that has seen a lost write must fail with an error.
 func (w *World) rewind() {
-	if !w.cfg.uses(featureRewind) || w.has(kindDamage) || len(w.result.Broken) > 0 { // a start may find old damage
+	// Skip runs with corruption faults, because a restart might discover corruption from earlier in
+	// the run.
+	if !w.cfg.uses(featureRewind) || w.has(kindDamage) || len(w.result.Broken) > 0 {
 		return
 	}
 	w.phase("rewind")
@@ -66,7 +69,7 @@ func (w *World) rewind() {
 	w.countEvent("rewinds")
 }
 
-// count increments rewoundKey some times, and returns its value.
+// count increments rewoundKey the given number of times, and returns the final value.
 func (u *user) count(ctx context.Context, times int) (value int64) {
 	for range times {
 		u.w.eventually(ctx, "a write", func() (err error) {
@@ -77,7 +80,8 @@ func (u *user) count(ctx context.Context, times int) (value int64) {
 	return value
 }
 
-// readCounts reads the values of rewoundKey from 1 to last in a feed, and returns the position after them.
+// readCounts reads a feed from position and checks that rewoundKey takes the values 1 through last,
+// in order. It returns the position after the last value.
 func (u *user) readCounts(ctx context.Context, position string, last int64) (string, error) {
 	feed, err := u.client.Feed(ctx, client.After(position))
 	if err != nil {

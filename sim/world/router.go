@@ -19,8 +19,8 @@ const (
 	routerAddress = routerHost + ":" + routerPort
 )
 
-// runRouter runs a vega-router on a machine of its own until ctx ends. If the run has kills, they
-// hit the router too.
+// runRouter runs a vega-router on its own machine until ctx is done. If the run includes kill
+// faults, the router is periodically killed and restarted too.
 func (w *World) runRouter(ctx context.Context, host string) {
 	rng := w.cfg.random("router")
 	for ctx.Err() == nil {

@@ -16,13 +16,16 @@ import (
 )
 
 const (
-	// idleAfter is the time in which unused connections close. idleFor is the time of the measurement.
+	// idleAfter is how long to wait for unused connections to close, and idleFor is the duration of
+	// the measurement that follows.
 	idleAfter = 20 * time.Second
 	idleFor   = 10 * time.Second
-	// zoneFailover is the time in which every partition must have a leader again, and every node must
-	// know it, after the loss of a zone. An election can need several attempts of 1.2 s.
+	// zoneFailover is the time after the loss of a zone within which every partition must have a
+	// new leader and every node must know about it. An election may take several attempts of 1.2 s
+	// each.
 	zoneFailover = 6 * time.Second
-	// zoneDetection is the time in which every node must count the nodes of that zone as down.
+	// zoneDetection is the time within which every node must consider the nodes in the lost zone to
+	// be down.
 	zoneDetection = 10 * time.Second
 )
 
@@ -33,7 +36,7 @@ func (w *World) scale() {
 	}
 	for range w.cfg.Clusters - 1 {
 		other := w.secondWorld(w.cfg.Nodes, w.cfg.Partitions)
-		statemachine.SimObserver = nil // it cannot tell the groups of different clusters apart
+		statemachine.SimObserver = nil // the observer cannot distinguish groups in different clusters
 		if !other.startAll() {
 			return
 		}
@@ -55,7 +58,8 @@ func (w *World) scale() {
 	}
 }
 
-// timed runs a phase and adds it to the figures. It returns false if the run has failed.
+// timed runs a phase and records its duration in the statistics. It returns false if the run has
+// failed.
 func (w *World) timed(name string, run func() bool) bool {
 	w.phase(name)
 	began := time.Now()
@@ -66,7 +70,7 @@ func (w *World) timed(name string, run func() bool) bool {
 	return ok
 }
 
-// newestEpoch returns the highest epoch that a running node knows.
+// newestEpoch returns the highest cluster epoch that any ready node has seen.
 func (w *World) newestEpoch() (epoch uint64) {
 	for _, m := range w.machines {
 		if m.ready() {
@@ -76,16 +80,17 @@ func (w *World) newestEpoch() (epoch uint64) {
 	return epoch
 }
 
-// startAll starts the machines that are off, and waits until the cluster has converged.
+// startAll starts all machines that are not running, and waits until the cluster has converged.
 func (w *World) startAll() bool {
 	for _, m := range w.present() {
 		m.start()
 	}
-	moves := strconv.Itoa(min(3*w.cfg.Nodes, 1000)) // three partitions for each node may move at the same time
+	moves := strconv.Itoa(min(3*w.cfg.Nodes, 1000)) // allow three concurrent moves per node
 	return w.ready() && w.setEventually("max-moves", moves) && w.awaitConvergence()
 }
 
-// measureIdle counts what the nodes send without clients. A message is one write to a socket.
+// measureIdle measures the network traffic and CPU time of the cluster while it has no clients.
+// Each write to a socket counts as one message.
 func (w *World) measureIdle() {
 	time.Sleep(idleAfter)
 	idle := &w.result.Figures.Idle
@@ -101,7 +106,9 @@ func (w *World) measureIdle() {
 			pairs[[2]netip.Addr{from, s.To.Addr()}] = true
 		}
 	})
-	runtime.GC() // otherwise chance decides whether the measurement has a collection of all nodes' memory
+	// Collect garbage now. Otherwise a collection of all nodes' memory might fall within the
+	// measurement by chance.
+	runtime.GC()
 	before := w.cfg.CPU()
 	time.Sleep(idleFor)
 	idle.CPUMs = share * (w.cfg.CPU() - before).Seconds() * 1000 / float64(w.cfg.Clusters)
@@ -112,7 +119,8 @@ func (w *World) measureIdle() {
 	}
 }
 
-// joinTenth starts several new nodes at the same time, and waits until they have their replicas.
+// joinTenth adds 10% more nodes at the same time, and waits until they have received their
+// replicas.
 func (w *World) joinTenth() bool {
 	for range max(w.cfg.Nodes/10, 1) {
 		w.countEvent("join")
@@ -121,8 +129,8 @@ func (w *World) joinTenth() bool {
 	return w.startAll()
 }
 
-// loseZone cuts the power in the zone of the meta group's leader. The other zones must keep serving. Then
-// the zone comes back.
+// loseZone cuts the power to the zone that contains the meta group's leader, checks that the other
+// zones keep serving, and then restarts the zone.
 func (w *World) loseZone() bool {
 	zone := w.machineOf(w.placed.Meta.Leader).zone()
 	var lost, left []*machine
@@ -143,7 +151,8 @@ func (w *World) loseZone() bool {
 		w.timed("the zone comes back", w.startAll)
 }
 
-// within waits until something is true for all machines. The run fails if that takes too long.
+// within waits until ok returns true for each machine in all. It fails the run if that does not
+// happen within limit of began. The string what completes the error message "node N did not ...".
 func (w *World) within(began time.Time, limit time.Duration, what string, all []*machine, ok func(*machine) bool) bool {
 	for _, m := range all {
 		for !ok(m) {
@@ -157,7 +166,8 @@ func (w *World) within(began time.Time, limit time.Duration, what string, all []
 	return true
 }
 
-// knowsLeaders reports whether a node expects no leader on a machine that is off.
+// knowsLeaders reports whether, in m's view of the cluster, every partition has a leader on a
+// running machine.
 func knowsLeaders(m *machine) bool {
 	c := m.running.node.Facts().Cluster
 	for _, member := range c.Members {
@@ -168,7 +178,7 @@ func knowsLeaders(m *machine) bool {
 	return c.Partitions.WithoutLeader == 0
 }
 
-// countsDown returns how many members are down, as far as a node knows.
+// countsDown returns the number of members that m considers to be down.
 func (m *machine) countsDown() (down int) {
 	for _, member := range m.running.node.Facts().Cluster.Members {
 		if member.State == wire.NodeDown {
@@ -178,7 +188,7 @@ func (m *machine) countsDown() (down int) {
 	return down
 }
 
-// removeFifth removes the newest nodes at the same time, and waits until they have left.
+// removeFifth removes the newest 20% of the nodes at the same time, and waits until they have left.
 func (w *World) removeFifth() bool {
 	ctx, cancel := w.liveness()
 	defer cancel()

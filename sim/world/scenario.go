@@ -11,29 +11,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Scenario lists the operations and faults of a run with their times. They replace the random ones.
-// The seed still decides how long messages and disk operations take. Times are in ms, and begin
-// when the cluster is complete. It has one partition with a replica on each node, and node 1 leads.
-// The winner of an election stays the leader: there are no transfers to the preferred replica.
+// A Scenario is a script of timed operations and faults that replaces the random ones. The seed
+// still determines the latency of messages and disk operations. All times are in milliseconds,
+// measured from the moment at which the cluster has fully formed.
 //
-// A run with a scenario continues after a broken promise, so that its events also show the
-// consequences. The checks see only what happens until its end: nothing is healed or read afterwards.
+// Unless Accounts is set, the cluster has one partition, with a replica on each node and node 1 as
+// the initial leader. The winner of an election remains the leader, because leadership is not
+// transferred back to the preferred replica.
+//
+// A run with a scenario continues after a guarantee has been violated, so that its events also show
+// the consequences. The checks cover only what happens before EndMs: faults are not healed and keys
+// are not read back afterwards.
 type Scenario struct {
 	Clients [][]Step         `json:"clients"`
 	Faults  []ScheduledFault `json:"faults,omitempty"`
 	EndMs   int64            `json:"endMs"`
-	// NoRetry: a client does not retry a write without an answer. It reports an unknown outcome.
+	// If NoRetry is set, a client does not retry a write that receives no reply, and reports an
+	// unknown outcome instead.
 	NoRetry bool `json:"noRetry,omitempty"`
-	// Accounts are none, or two keys with their first values. With them, the cluster has three
-	// partitions. Partition n has account n, and node n+1 leads it.
+	// Accounts is either empty or holds two keys with their initial values. With accounts, the
+	// cluster has three partitions. Account n (counting from 1) is stored in partition n, which is
+	// led by node n+1.
 	Accounts []Account `json:"accounts,omitempty"`
 
-	// Package lab has fields of its own for these in its links.
-	Spares int    `json:"-"` // machines that may join later
+	// These fields are not encoded, because package lab stores them separately in its links.
+	Spares int    `json:"-"` // number of additional machines that may join later
 	Fsync  string `json:"-"` // always (the default), everysec or never
 }
 
-// Account is a key with a number.
+// An Account is a key that holds a number.
 type Account struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
@@ -42,48 +48,54 @@ type Account struct {
 // Partitions returns the number of partitions that the scenario needs.
 func (sc *Scenario) Partitions() int { return 1 + len(sc.Accounts) }
 
-// Step is one operation of a client. It begins at its time, or later if the operation before it has not ended.
+// A Step is one client operation. It starts at AtMs, or when the client's previous operation
+// completes if that is later.
 type Step struct {
 	AtMs  int64         `json:"at"`
 	Do    string        `json:"do"` // one of Operations
 	Key   string        `json:"key"`
 	Value string        `json:"value,omitempty"`
-	Level history.Level `json:"level,omitempty"` // get
-	AgeMs int64         `json:"age,omitempty"`   // get with level bounded: maximum age of the value; 0: 1 s
+	Level history.Level `json:"level,omitempty"` // consistency level of a get
+	AgeMs int64         `json:"age,omitempty"`   // maximum age for a bounded get; defaults to 1 s
 
-	// first node to ask: a number, "leader" or "follower"; "": the client chooses
+	// Node is the node that the first attempt is sent to: a number, "leader" or "follower". If it
+	// is empty, the client chooses.
 	Node string `json:"node,omitempty"`
 
-	TTLMs  int64 `json:"ttl,omitempty"`   // lock: its duration; 0: 1 s
-	Times  int   `json:"times,omitempty"` // number of repetitions; 0: once
-	EachMs int64 `json:"each,omitempty"`  // minimum time between the starts of two repetitions
+	TTLMs  int64 `json:"ttl,omitempty"`   // lifetime of a lock; defaults to 1 s
+	Times  int   `json:"times,omitempty"` // how many times to run the step; defaults to 1
+	EachMs int64 `json:"each,omitempty"`  // minimum interval between the starts of those runs
 }
 
-// ScheduledFault is a fault of a scenario. It begins at a given time and ends after a given duration.
+// A ScheduledFault is a fault in a scenario. It starts at AtMs and lasts for ForMs.
 type ScheduledFault struct {
 	AtMs int64 `json:"at"`
 
-	// The fault begins when a node uses a new list of voters for the first time after AtMs.
+	// If Swap is set, the fault starts when a node first uses a new list of voters after AtMs.
 	Swap bool `json:"swap,omitempty"`
-	// The fault "link" begins when a coordinator is about to send its first FINISH after AtMs. It has no end.
+	// If Finish is set, the fault starts when a coordinator is about to send its first FINISH after
+	// AtMs. This is allowed only for a "link" fault that never ends.
 	Finish bool `json:"finish,omitempty"`
 
-	ForMs int64  `json:"for,omitempty"`  // 0: until the end of the scenario
+	ForMs int64  `json:"for,omitempty"`  // zero means until the end of the scenario
 	What  string `json:"what"`           // one of FaultKinds
 	Node  string `json:"node,omitempty"` // a number, "leader", "follower" or "all"
-	Peer  string `json:"peer,omitempty"` // link: the other node; split: the node on the same side
+	Peer  string `json:"peer,omitempty"` // the other end of a "link", or a node on the same side of a "split"
 
-	// flip: a text in the node's log; the fault flips the lowest bit of its last byte
+	// Text is used by the "flip" fault, which searches for it in the node's log and flips the
+	// lowest bit of its last byte.
 	Text string `json:"text,omitempty"`
 }
 
-// NoFlip is part of a line of Result.Broken if the fault "flip" did not find its text. The reason follows.
+// NoFlip appears in a line of Result.Broken if a "flip" fault did not find its text. It is followed
+// by the reason.
 const NoFlip = "no bit flips: "
 
-// ClientTimeout is how long a client of a scenario waits for an answer before its connection is reset.
+// ClientTimeout is how long a scenario's client waits for a reply before its connection is reset.
 const ClientTimeout = 400 * time.Millisecond
 
-// placeOf returns the number of the node that a name means, or 0. The roles are those at the beginning.
+// placeOf returns the number of the node that name refers to, or 0 if there is none. The names
+// "leader" and "follower" refer to the roles at the start of the scenario.
 func placeOf(name string) int {
 	switch name {
 	case "leader":
@@ -95,7 +107,8 @@ func placeOf(name string) int {
 	return i
 }
 
-// Script returns the operations of a client. A Step with repetitions becomes several.
+// Script returns the steps of the given client, with each repeated Step expanded into individual
+// steps.
 func (sc *Scenario) Script(client int) (all []Step) {
 	for _, st := range sc.Clients[client] {
 		for range max(st.Times, 1) {
@@ -106,25 +119,27 @@ func (sc *Scenario) Script(client int) (all []Step) {
 	return all
 }
 
-// FaultKinds returns the kinds of faults that a scenario can have.
+// FaultKinds returns the valid values of ScheduledFault.What.
 func FaultKinds() []string {
 	return []string{
 		"replies", "requests", // between a node and all clients, in one direction
 		"link", "isolate", "split", // between nodes, in both directions
-		"power", "kill", "pause", "stall", "flip", // of a node
-		"join", "remove", // commands of an operator; they have no end
+		"power", "kill", "pause", "stall", "flip", // on a single node
+		"join", "remove", // operator commands, which have no duration
 	}
 }
 
-// Operations returns the operations that a Step can have. "swap" is a put with the condition that
-// the entry still has the version that the client saw last. "lock" is a put with the condition that
-// the key does not exist. "transfer" moves Value from the first account to the second, and "balances"
-// reads both.
+// Operations returns the valid values of Step.Do. Besides get, put, incr and delete, they are:
+//
+//   - "swap", a put that succeeds only if the key still has the version that the client last saw.
+//   - "lock", a put that succeeds only if the key does not exist.
+//   - "transfer", which moves Value from the first account to the second.
+//   - "balances", which reads both accounts.
 func Operations() []string {
 	return []string{"get", "put", "incr", "delete", "swap", "lock", "transfer", "balances"}
 }
 
-// Reads reports whether the step changes nothing.
+// Reads reports whether the step is read-only.
 func (st *Step) Reads() bool { return st.Do == "get" || st.Do == "balances" }
 
 // usesAccounts reports whether the step uses both accounts.
@@ -145,7 +160,7 @@ func (sc *Scenario) checkAccounts(nodes int) error {
 	return nil
 }
 
-// Check returns an error if the scenario is not valid for this number of nodes.
+// Check returns an error if the scenario is not valid for a cluster with the given number of nodes.
 func (sc *Scenario) Check(nodes int) error {
 	if !slices.Contains([]string{"", "always", "everysec", "never"}, sc.Fsync) {
 		return fmt.Errorf("%q is no policy for fsync: always, everysec or never", sc.Fsync)
@@ -164,7 +179,7 @@ func (sc *Scenario) Check(nodes int) error {
 	return sc.checkAccounts(nodes)
 }
 
-// isNode reports whether a name means one of this many machines.
+// isNode reports whether name refers to a node, given the number of machines.
 func isNode(name string, machines int) bool { return placeOf(name) >= 1 && placeOf(name) <= machines }
 
 func (st *Step) check(machines int, accounts []Account) error {

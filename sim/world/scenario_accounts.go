@@ -35,8 +35,8 @@ func (s *stage) leads(node, partition int) bool {
 	return partition+1 < len(replicas) && replicas[partition+1].Leads
 }
 
-// openAccounts writes the first values of the accounts. It uses a transaction, so that the
-// coordinator has fenced the partitions before the story begins.
+// openAccounts writes the initial values of the accounts. It uses a transaction, so that the
+// coordinator has already fenced the partitions when the scenario starts.
 func (s *stage) openAccounts(ctx context.Context) error {
 	var args []any
 	for _, account := range s.Accounts {
@@ -49,7 +49,8 @@ func (s *stage) openAccounts(ctx context.Context) error {
 	return err
 }
 
-// finishes is called when a coordinator is about to send FINISH.
+// beforeFinish is called when a coordinator is about to send FINISH. It starts the faults that are
+// waiting for that moment.
 func (s *stage) finishes() {
 	due := slices.DeleteFunc(slices.Clone(s.armed), func(f ScheduledFault) bool { return !f.Finish })
 	s.armed = slices.DeleteFunc(s.armed, func(f ScheduledFault) bool { return f.Finish })
@@ -62,7 +63,7 @@ const transferScript = `
 redis.call('DECRBY', KEYS[1], ARGV[1])
 redis.call('INCRBY', KEYS[2], ARGV[1])`
 
-// useAccounts executes the operations "transfer" and "balances".
+// useAccounts executes a "transfer" or "balances" step.
 func (p *person) useAccounts(ctx context.Context) history.Reply {
 	first := p.s.Accounts[0].Key
 	second := p.s.Accounts[1].Key

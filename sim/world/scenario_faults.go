@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// begin starts a fault now, and schedules its end.
+// begin injects f immediately and schedules its end.
 func (s *stage) begin(f ScheduledFault) {
 	o := s.w.observer
 	for _, m := range s.machines(f.Node) {
@@ -32,7 +32,7 @@ func (s *stage) begin(f ScheduledFault) {
 	}
 }
 
-// injectFault starts a fault at one machine, and returns the function that ends it.
+// injectFault injects f into one machine, and returns a function that ends the fault.
 func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 	lasts := milliseconds(cmp.Or(f.ForMs, s.EndMs))
 	switch f.What {
@@ -45,13 +45,13 @@ func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 	case "split":
 		return s.separate(append([]*machine{m}, s.machines(f.Peer)...), s.w.machines)
 	case "power":
-		m.disk.mem = m.disk.mem.CutPower(nil) // nothing survives by luck
+		m.disk.mem = m.disk.mem.CutPower(nil) // lose all unsynced data, instead of a random subset
 		m.cutPower()
 		return func() {
-			s.w.net.Start(m.address) // the machine is on before its node starts
+			s.w.net.Start(m.address) // the machine's network comes up before its node starts
 			time.Sleep(time.Duration(m.number) * startsApart)
 			m.start()
-			for _, p := range s.people { // or else their next request would find the dead connection
+			for _, p := range s.people { // otherwise their next request would use the dead connection
 				s.w.net.Reset(p.address, m.address)
 			}
 		}
@@ -71,13 +71,13 @@ func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 	case "join":
 		m.start()
 	case "remove":
-		// A refusal changes nothing.
+		// Ignore the error, because a rejected request has no effect.
 		go func() { _ = s.w.operator.ask(wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}) }()
 	}
 	return func() {}
 }
 
-// cutClients cuts the paths between all clients and a machine, in one direction.
+// cutClients cuts the network paths between all clients and m, in one direction.
 func (s *stage) cutClients(m *machine, toMachine bool) (end func()) {
 	var paths [][2]string
 	for _, p := range s.people {
@@ -91,8 +91,9 @@ func (s *stage) cutClients(m *machine, toMachine bool) (end func()) {
 	return func() { s.cut(paths, -1) }
 }
 
-// separate cuts the paths between some machines and others. At the end it resets their connections:
-// lost messages stay lost, and new ones do not wait for TCP's next retransmission.
+// separate cuts the network paths between the machines in side and those in others. The returned
+// function restores the paths and resets the affected connections, so that lost messages stay lost
+// and new messages do not have to wait for TCP's next retransmission.
 func (s *stage) separate(side, others []*machine) (end func()) {
 	var paths [][2]string
 	for _, a := range side {
@@ -111,7 +112,8 @@ func (s *stage) separate(side, others []*machine) (end func()) {
 	}
 }
 
-// cut changes the number of faults that cut some paths.
+// cut adds change to the number of faults that affect each path. A path stays cut as long as that
+// number is positive, which allows faults to overlap.
 func (s *stage) cut(paths [][2]string, change int) {
 	for _, p := range paths {
 		s.cuts[p] += change
@@ -119,7 +121,7 @@ func (s *stage) cut(paths [][2]string, change int) {
 	}
 }
 
-// flipText flips the lowest bit of the last byte of a text in the log.
+// flipText finds text in the log and flips the lowest bit of its last byte.
 func (d *disk) flipText(text string) error {
 	for _, name := range d.filesIn(logDir) {
 		content, err := contentOf(d.mem, name)

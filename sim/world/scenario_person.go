@@ -15,18 +15,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// person is a client that executes the steps of a scenario.
+// A scenarioClient executes the steps that a scenario specifies for one client.
 type person struct {
 	s        *stage
 	index    int
 	address  string
 	client   *client.Client
-	versions map[string]uint64 // the last that it has seen, by key
+	versions map[string]uint64 // the last version seen for each key
 
-	step    Step               // the current one
-	attempt *Request           // its last attempt; nil: none
-	reply   *Response          // the last one that a node has sent
-	giveUp  context.CancelFunc // ends the step
+	step    Step               // the current step
+	attempt *Request           // the latest attempt of the current step, or nil
+	reply   *Response          // the latest response that a node has sent
+	giveUp  context.CancelFunc // cancels the current step
 }
 
 func newPerson(ctx context.Context, s *stage, index int) (p *person, err error) {
@@ -40,10 +40,12 @@ func newPerson(ctx context.Context, s *stage, index int) (p *person, err error) 
 	return p, err
 }
 
-// Begin implements client.Observer. The client asks its observer for FirstAddress.
+// Begin implements client.Observer. It does nothing: a scenarioClient is an observer only because
+// the client calls FirstAddress on its observer.
 func (p *person) Begin(context.Context, string, string) func(client.Outcome) { return nil }
 
-// FirstAddress returns the node for the first attempt of the current step; "": the client chooses.
+// FirstAddress returns the address to use for the first attempt of the current step, or "" to let
+// the client choose.
 func (p *person) FirstAddress() string {
 	if m := p.s.machines(p.step.Node); m != nil && p.attempt == nil {
 		return m[0].at(clientPort)
@@ -51,7 +53,7 @@ func (p *person) FirstAddress() string {
 	return ""
 }
 
-// act executes all steps. A person who does not get a lock skips the rest.
+// run executes the client's steps. If it fails to acquire a lock, it skips the remaining steps.
 func (p *person) act() {
 	for _, st := range p.s.Script(p.index) {
 		time.Sleep(p.s.until(st.AtMs))
@@ -112,7 +114,7 @@ func (p *person) execute(op history.Op) history.Reply {
 		return p.useAccounts(ctx)
 	case p.step.Do == "lock":
 		return p.lock(ctx)
-	case p.s.isLock(op.Key): // package history knows no expiry
+	case p.s.isLock(op.Key): // not recorded, because package history does not model expiry
 		return store.Do(ctx, op)
 	}
 	call := p.s.w.rec.Begin(op)
@@ -136,8 +138,9 @@ func (p *person) lock(ctx context.Context) history.Reply {
 	return history.Reply{Outcome: history.OK, Found: err == nil, Version: version}
 }
 
-// asks is called when the client sends an attempt. If no reply arrives within [ClientTimeout], the
-// connection is reset, as a proxy with a time-out does. The client decides what happens next.
+// requestSent is called whenever the client sends an attempt. If no reply arrives within
+// [ClientTimeout], it resets the connection, as a proxy with a timeout would. The client library
+// then decides whether to retry.
 func (p *person) asks(r *Request) {
 	p.attempt = r
 	time.AfterFunc(ClientTimeout, func() {

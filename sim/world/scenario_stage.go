@@ -15,30 +15,31 @@ import (
 )
 
 const (
-	// opening is the time of a run at which its scenario begins. It is fixed, so that the nodes'
-	// periodic work, such as a sync every second, has the same times in a scenario with every seed.
+	// setupTime is the time in a run at which the scenario starts. It is fixed so that the nodes'
+	// periodic work, such as the sync every second, happens at the same points in a scenario for
+	// every seed.
 	opening = 2000 * time.Millisecond
-	// startsApart keeps the nodes' ticks apart. Nodes that tick together split their votes more
-	// often than real ones.
+	// startsApart is the delay between starting one node and the next, which staggers their ticks.
+	// Nodes that tick in lockstep would split their votes more often than real nodes do.
 	startsApart = 11 * time.Millisecond
-	// closing is the time after a scenario in which messages on their way arrive.
+	// settleTime is how long to wait after a scenario ends, so that messages in flight can arrive.
 	closing = 60 * time.Millisecond
 )
 
-// stage is the state of a run with a scenario.
+// scenarioRun holds the state of a run that follows a scenario.
 type stage struct {
 	*Scenario
 	w      *World
 	people []*person
-	voters []int             // of the partition
-	armed  []ScheduledFault  // they begin when the voters change, or at a FINISH
-	swap   chan struct{}     // capacity 1: the voters have changed
-	cuts   map[[2]string]int // number of faults that cut the path between two addresses
+	voters []int             // the partition's current voters
+	armed  []ScheduledFault  // faults waiting for a voter change or a FINISH
+	swap   chan struct{}     // signals a voter change; has capacity 1
+	cuts   map[[2]string]int // number of faults that cut the path between each pair of addresses
 }
 
 func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// play executes a run with a scenario.
+// play runs the configured scenario.
 func (w *World) play() {
 	s := &stage{Scenario: w.cfg.Scenario, w: w, cuts: map[[2]string]int{}, swap: make(chan struct{}, 1)}
 	w.stage = s
@@ -68,7 +69,7 @@ func (s *stage) prepare() error {
 	time.Sleep(s.until(-200))
 	ctx, cancel := timeLimit(s.until(0))
 	defer cancel()
-	for _, m := range w.machines { // the birth of the cluster is on disk with every policy
+	for _, m := range w.machines { // make the cluster's creation durable under every fsync policy
 		if !m.ready() {
 			return fmt.Errorf("node %d is not ready", m.number)
 		}
@@ -96,22 +97,24 @@ func (s *stage) prepare() error {
 	return nil
 }
 
-// until returns how long a time of the scenario is away.
+// until returns the time remaining until the given scenario time.
 func (s *stage) until(ms int64) time.Duration {
 	return time.Until(s.w.began.Add(s.opening() + milliseconds(ms)))
 }
 
+// setupTime returns the time in the run at which this scenario starts.
 func (s *stage) opening() time.Duration {
 	if len(s.Accounts) > 0 {
-		return 3 * opening // leaders must move first
+		return 3 * opening // leadership must be moved first
 	}
 	if s.w.cfg.Nodes > 3 {
-		return opening + time.Second // the last nodes become voters in a later step
+		return opening + time.Second // the additional nodes become voters in a later step
 	}
 	return opening
 }
 
-// direct starts the faults, and returns at the end of the scenario. Nothing depends on a fault before its time.
+// runFaults injects the scenario's faults on schedule, and returns when the scenario ends. A fault
+// has no effect on the run before its start time.
 func (s *stage) direct() {
 	faults := slices.SortedStableFunc(slices.Values(s.Faults),
 		func(a, b ScheduledFault) int { return cmp.Compare(a.AtMs, b.AtMs) })
@@ -129,8 +132,8 @@ func (s *stage) direct() {
 	s.await(s.EndMs)
 }
 
-// await waits until a time of the scenario. Meanwhile it starts the faults that wait for new
-// voters: soon enough to lose the first messages about them.
+// await waits until the given scenario time. If the voters change while it waits, it starts the
+// armed faults immediately, which is early enough to drop the first messages about the change.
 func (s *stage) await(ms int64) {
 	for s.until(ms) > 0 {
 		select {
@@ -144,7 +147,7 @@ func (s *stage) await(ms int64) {
 	}
 }
 
-// reconfigured is called when the first replica has applied a configuration.
+// reconfigured is called when a configuration is applied for the first time.
 func (s *stage) reconfigured(voters []int) {
 	if len(s.armed) > 0 && len(s.swap) == 0 && !slices.Equal(voters, s.voters) {
 		s.swap <- struct{}{}
@@ -152,7 +155,7 @@ func (s *stage) reconfigured(voters []int) {
 	s.voters = voters
 }
 
-// configure changes the settings of a node for the scenario. s may be nil.
+// configure adapts a node's settings to the scenario. s may be nil.
 func (s *stage) configure(m *machine, c vegadb.Config) vegadb.Config {
 	if s == nil {
 		return c
@@ -161,11 +164,11 @@ func (s *stage) configure(m *machine, c vegadb.Config) vegadb.Config {
 	c.Fsync = cmp.Or(s.Fsync, "always")
 	c.LogSegmentBytes = 256 << 10
 	c.SnapshotLogBytes = 32 << 10
-	// This replaces the small sizes of other runs, so that a follower that was away gets entries
-	// instead of a snapshot.
+	// This overrides the small sizes that other runs use, so that a returning follower receives log
+	// entries rather than a snapshot.
 	c.Machine.Adjust = func(o *node.Options) {
 		o.Cluster.KeepLeaders = true
-		o.Cluster.NoProbes = true // a diagram would show them as reads
+		o.Cluster.NoProbes = true // probes would appear as reads in the diagram
 	}
 	c.Machine.FS = vfs.Inject(c.Machine.FS, func(op vfs.Op) error {
 		if op.Kind == vfs.OpRename {
@@ -179,8 +182,8 @@ func (s *stage) configure(m *machine, c vegadb.Config) vegadb.Config {
 	return c
 }
 
-// fatal ends a process that must not continue, and leaves the machine off. That is right only if
-// its log is damaged.
+// fatal handles a fatal error by killing the process and leaving the machine down. The run fails
+// unless the scenario corrupted that machine's log.
 func (s *stage) fatal(m *machine, err error) {
 	if !slices.ContainsFunc(s.Faults, func(f ScheduledFault) bool {
 		return f.What == "flip" && slices.Contains(s.machines(f.Node), m)
@@ -191,7 +194,7 @@ func (s *stage) fatal(m *machine, err error) {
 	m.kill()
 }
 
-// machines returns the machines that a name of the scenario means.
+// machines returns the machines that a node name in the scenario refers to.
 func (s *stage) machines(name string) []*machine {
 	switch at := placeOf(name); {
 	case name == "all":

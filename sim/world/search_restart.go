@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// searchRestart restarts each node as soon as the last one is ready, then splits a partition and drains a node.
-// Building an index takes longer than the timeout of a search, and still every node with its data must answer every
+// searchRestart performs a rolling restart, in which each node is restarted as soon as the previous
+// one is ready, and then splits a partition and drains a node. Building an index is made to take
+// longer than the search timeout. Even so, every node that has loaded its data must serve every
 // search.
 func (d drill) searchRestart() error {
 	admin := d.clientOf(d.leader, "owner of the index")
@@ -27,7 +28,7 @@ func (d drill) searchRestart() error {
 			return err
 		}
 	}
-	time.Sleep(2 * time.Second) // all nodes build the index
+	time.Sleep(2 * time.Second) // wait for all nodes to build the index
 	search.SimBuildTime = 7 * time.Second
 	defer func() { search.SimBuildTime = 0 }()
 
@@ -49,16 +50,17 @@ func (d drill) searchRestart() error {
 		}
 	}
 	d.operator.splitFirst()
-	time.Sleep(search.SimBuildTime) // a scan of the new partition would fail a search by then
+	time.Sleep(search.SimBuildTime) // long enough for a scan of the new partition to fail a search
 	return d.drainForOneBuild()
 }
 
-// drainForOneBuild makes several nodes scan a new replica at the same time, if the cluster has a node to spare.
+// drainForOneBuild drains the leader for the duration of one index build, which makes several nodes
+// scan new replicas at the same time. It does nothing if the cluster has no spare node.
 func (d drill) drainForOneBuild() error {
 	if len(d.present()) <= len(d.placed.Partitions[0].Voters) {
 		return nil
 	}
-	time.Sleep(search.SimBuildTime) // the replicas that have moved after the split are scanned
+	time.Sleep(search.SimBuildTime) // wait for scans of the replicas that moved after the split
 	if err := d.operator.ask(wire.AdminRequest{Op: wire.AdminDrain, Node: d.leader.id}); err != nil {
 		return err
 	}
@@ -66,7 +68,8 @@ func (d drill) drainForOneBuild() error {
 	return d.operator.ask(wire.AdminRequest{Op: wire.AdminUndrain, Node: d.leader.id})
 }
 
-// checkSearches sends searches to one machine until ctx ends. Only the stop of that machine may fail one.
+// checkSearches sends searches to m until ctx is done. A search may fail only if m itself is shut
+// down.
 func (d drill) checkSearches(ctx context.Context, m *machine) {
 	u := d.clientOf(m, fmt.Sprint("searcher of node ", m.number))
 	for sleepAbout(ctx, u.rng, 300) {

@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// setBackOneNode restarts the cluster with an old copy of one node's disk, which was taken while the node ran. The
-// status must name that node. In all other runs, awaitConvergence fails if an honest node is refused.
+// rollBackOneNode restarts the cluster after replacing one node's disk with an old copy that was
+// taken while the node was running. The status must identify that node. All other runs test for
+// false positives, because awaitConvergence fails if an intact node is rejected.
 func (w *World) setBackOneNode() {
 	all := w.present()
 	isLastPhase := w.rewound && w.workloads.standby == nil
@@ -39,7 +40,8 @@ func (w *World) setBackOneNode() {
 	})
 }
 
-// restartAll cuts the power of all machines, and starts them again after change has replaced some disks.
+// restartAll cuts the power to all machines, calls change to replace some of their disks, and then
+// starts them again.
 func (w *World) restartAll(change func()) {
 	for _, m := range w.present() {
 		m.cutPower()

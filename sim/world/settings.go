@@ -10,16 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 )
 
-// Sizes of values in bytes.
+// These sizes are in bytes.
 const (
 	usualLimit  = 8 << 10
-	higherLimit = 24 << 10  // of every second node, with featureLimits
-	largeValue  = 2 << 20   // with featureLarge
-	retainedLog = 512 << 10 // the log that is kept for lagging replicas
+	higherLimit = 24 << 10  // value limit of every other node with featureLimits
+	largeValue  = 2 << 20   // value limit with featureLarge
+	retainedLog = 512 << 10 // amount of log retained for lagging replicas
 )
 
-// config returns the settings of the node. The sizes are small, so that short runs write snapshots,
-// truncate the log, and send snapshots to followers.
+// config returns the node's configuration. It uses small sizes, so that even a short run writes
+// snapshots, truncates the log and sends snapshots to followers.
 func (m *machine) config(l *processRun) vegadb.Config {
 	run := &m.w.cfg
 	c := vegadb.DefaultConfig()
@@ -57,7 +57,7 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		c.Zone = m.zone()
 		c.Capacity = 1 + m.number%2
 	}
-	if run.Scale { // a node has many groups, and the entries of the meta group are large
+	if run.Scale { // each node hosts many groups, and meta group entries are large
 		c.Zone = m.zone()
 		c.LogSegmentBytes = 1 << 20
 		c.LogQueueBytes = 1 << 20
@@ -86,9 +86,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 
 func (m *machine) zone() string { return fmt.Sprint("zone-", m.number%3) }
 
-// adjust sets the options that a server has no setting for.
+// adjust sets the internal options that are not exposed as server settings.
 func (m *machine) adjust(o *node.Options) {
-	if !m.w.restoring { // a restore sends large values in chunks that fit a real server's records
+	if !m.w.restoring { // a restore sends large values in chunks sized for the default record limit
 		o.MaxRecordBytes = m.valueLimit() + 6<<10
 	}
 	o.HistoryFileBytes = 8 << 10

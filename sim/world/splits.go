@@ -15,8 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// A simulated partition is small, so its split would end within milliseconds. Triggered faults wait for its steps,
-// and the first snapshot of a new partition can take as long as that of a large one.
+// This file tests partition splits. Simulated partitions are so small that a split would finish
+// within milliseconds, and random faults would rarely hit it. To compensate, faults can be
+// triggered by the steps of a split, and the first snapshot of a new partition is delayed as if the
+// partition were large.
 
 const (
 	stepCopy       triggerStep = "during the copy for a split"
@@ -26,15 +28,16 @@ const (
 
 var splitSteps = []triggerStep{stepCopy, stepSwitch, stepFirstWrite}
 
-// slowestFirstSnapshot is the longest delay of a new partition's first snapshot.
+// slowestFirstSnapshot is the maximum delay of a new partition's first snapshot.
 const slowestFirstSnapshot = 2 * time.Second
 
-// splits reports whether partitions split in this run, apart from the drill of a missed split.
+// splits reports whether partitions are split in this run, not counting the missedSplit drill.
 func (c *Config) splits() bool {
 	return c.uses(featureSplits) || c.uses(featureAutoSplits) || c.uses(featureQuietSplit)
 }
 
-// reachSplitSteps is called when a replica applies an entry.
+// reachSplitSteps is called whenever a replica applies an entry. It triggers the faults that are
+// waiting for a step of a split.
 func (v *replicaChecker) reachSplitSteps(g *statemachine.Group, entry []byte) {
 	if _, splits := command.SplitOf(entry); splits {
 		v.splitAt = time.Now()
@@ -47,8 +50,8 @@ func (v *replicaChecker) reachSplitSteps(g *statemachine.Group, entry []byte) {
 	}
 }
 
-// delayFirstSnapshot is called before a file is created. It delays two of three first snapshots of
-// partitions that were split off.
+// delayFirstSnapshot is called before a file is created. If the file is the first snapshot of a
+// partition that a split created, it delays the operation two times out of three.
 func (d *disk) delayFirstSnapshot(path string) {
 	var group int
 	if _, err := fmt.Sscanf(filepath.Base(path), "p%d-", &group); err != nil || group <= d.w.cfg.Partitions {
@@ -61,18 +64,19 @@ func (d *disk) delayFirstSnapshot(path string) {
 	}
 }
 
-// delayDrop lets every other partition keep its moved keys as long as a large one does.
+// delayDrop is called before a partition deletes the keys that a split has moved away. Half of the
+// time, it delays the deletion as if the partition were large.
 func (w *World) delayDrop(ctx context.Context) {
 	if w.cfg.splits() && w.faultRand.IntN(2) == 0 {
 		timeutil.Sleep(ctx, upTo(w.faultRand, slowestFirstSnapshot))
 	}
 }
 
-// longestSplitPause is how long a request may take while its key moves to a new partition.
+// longestSplitPause is the maximum latency of a request while its key is moving to a new partition.
 const longestSplitPause = 100 * time.Millisecond
 
-// quietSplit splits a partition while clients use a moving key, at each node.
-// No request may fail or take long.
+// quietSplit splits a partition while a client on each node accesses a key that the split moves. No
+// request may fail or take longer than longestSplitPause.
 func (d drill) quietSplit() error {
 	slots := d.placed.Partitions[0].Slots
 	key := keyBetween("moving", (slots[0]+3*slots[1])/4, slots[1])
@@ -84,13 +88,14 @@ func (d drill) quietSplit() error {
 		callers.Go(func() { errs[i] = d.callWithoutPause(d.ctx, m, key, until) })
 	}
 	time.Sleep(100 * time.Millisecond)
-	// It is refused if the cluster has just started another split.
+	// The request is rejected if the cluster has just started another split.
 	d.operator.splitFirst()
 	callers.Wait()
 	return errors.Join(errs...)
 }
 
-// callWithoutPause writes and reads a key in turn, and returns an error if a request fails or takes long.
+// callWithoutPause alternately writes and reads key through m. It returns an error if any request
+// fails or is too slow.
 func (w *World) callWithoutPause(ctx context.Context, m *machine, key string, until time.Time) error {
 	db, err := w.operator.connect(ctx, m)
 	if err != nil {

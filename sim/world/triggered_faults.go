@@ -11,10 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
-// A batch takes about a millisecond, so faults at random times rarely hit one. A triggered fault (feature
-// "traps") is a fault that waits for a step of a batch, or of a split (splits.go).
+// This file implements triggered faults, which the "traps" feature enables. A transaction batch
+// commits in about a millisecond, so faults at random times rarely hit one. A triggered fault
+// instead waits for a specific step of a batch, or of a split (splits.go).
 
-// triggerStep is a moment in the life of a batch or a split. Most begin when a replica has applied an entry.
+// A triggerStep is a point in the progress of a transaction batch or a split. Most steps are
+// reached when a replica applies an entry.
 type triggerStep string
 
 const (
@@ -32,8 +34,8 @@ type triggeredFault struct {
 	fault
 }
 
-// triggeredFaults are the faults that can be triggered, besides those of faults.go. The first ones stretch the step, so
-// that clients can see it.
+// triggeredFaults lists the faults that can be triggered in addition to the ones in faults.go. The
+// first few prolong the step, so that clients have time to observe it.
 var triggeredFaults = []fault{
 	{kindLinks, "messages late", func(w *World, m *machine) {
 		end := w.changePath(m.address, w.other(m).address, simnet.Path{Latency: w.short()})
@@ -41,7 +43,7 @@ var triggeredFaults = []fault{
 	}},
 	{kindStalls, "short disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.short()) }},
 	{kindPauses, "long pause", func(w *World, m *machine) { m.pause(time.Second + w.short()) }},
-	{kindClocks, "small clock jump", func(w *World, m *machine) { // batches still tolerate it
+	{kindClocks, "small clock jump", func(w *World, m *machine) { // transactions tolerate this much
 		m.clock.jumped = upTo(w.faultRand, 8*time.Second) - 4*time.Second
 	}},
 	{kindKill, "long kill", func(w *World, m *machine) {
@@ -50,7 +52,7 @@ var triggeredFaults = []fault{
 	}},
 }
 
-// armTriggeredFaults arms one triggered fault after another until ctx ends.
+// armTriggeredFaults periodically arms a random fault for a random step, until ctx is done.
 func (w *World) armTriggeredFaults(ctx context.Context) {
 	notNow := func(f fault) bool { return !w.has(f.kind) || f.kind == kindDamage }
 	usual := slices.DeleteFunc(slices.Clone(faults), notNow)
@@ -73,7 +75,8 @@ func (w *World) armTriggeredFaults(ctx context.Context) {
 	v.triggers = nil
 }
 
-// reached injects the fault that waits for a step. It hits the coordinator, or the node that has applied the message.
+// reached injects the fault that is armed for step, if there is one. The fault hits either the
+// coordinator or the node that applied the message.
 func (v *batches) reached(step triggerStep) {
 	w := v.w
 	i := slices.IndexFunc(v.triggers, func(t triggeredFault) bool { return t.step == step })
@@ -86,7 +89,8 @@ func (v *batches) reached(step triggerStep) {
 	if victim == nil || w.faultRand.IntN(2) == 0 {
 		victim = v.coordinator
 	}
-	// With a delay, the next message may be on its way, or in a log and not yet committed.
+	// Sometimes add a short delay, so that the fault occurs while the next message is in flight, or
+	// has been logged but not yet committed.
 	delay := time.Duration(w.faultRand.IntN(2) * w.faultRand.IntN(int(time.Millisecond)))
 	w.later(delay, func() {
 		if victim != nil && !victim.gone {
@@ -97,7 +101,7 @@ func (v *batches) reached(step triggerStep) {
 	})
 }
 
-// running returns the machine of the calling goroutine, or nil.
+// running returns the machine that the calling goroutine belongs to, or nil if there is none.
 func (w *World) running() *machine {
 	for _, m := range w.machines {
 		if m.running != nil && m.running.goroutines == seeded.Current() {

@@ -13,10 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// verify starts a round of the consistency check. checkComparison sees the results.
+// verify starts a round of the consistency check. checkComparison picks up the results from the
+// nodes' logs.
 func (o *operator) verify(*machine) { _ = o.order(wire.AdminVerify) }
 
-// replaceReplica replaces a replica on m. That is a loss of m's data, which only one machine may have.
+// replaceReplica replaces the replica of a random partition on m. This discards m's data, so it is
+// subject to the limit of one lost machine.
 func (o *operator) replaceReplica(m *machine) {
 	if o.w.mayLose(m) {
 		partition := o.rng.IntN(o.w.cfg.Partitions)
@@ -24,7 +26,8 @@ func (o *operator) replaceReplica(m *machine) {
 	}
 }
 
-// checkComparison gets each line of the nodes' logs, with its message.
+// checkComparison is called for each line that a node logs. It fails the run if the line reports
+// that replicas differ.
 func (w *World) checkComparison(message, line string) {
 	switch message {
 	case verifier.LogDiffer:
@@ -34,19 +37,20 @@ func (w *World) checkComparison(message, line string) {
 	}
 }
 
-// verifyAll repeats the consistency check until one round has reached all replicas.
+// verifyAll retries the consistency check until a single round has covered all replicas.
 func (w *World) verifyAll() {
 	if len(w.placed.Partitions[0].Replicas) < 2 {
 		return
 	}
-	// The check takes one partition at a time.
+	// The check processes one partition at a time.
 	limit := time.Duration(w.cfg.LivenessMs+200*len(w.placed.Partitions)) * time.Millisecond
 	ctx, cancel := timeLimit(limit)
 	defer cancel()
 	w.eventually(ctx, "the consistency check", func() error { return w.operator.with(limit, verifyRound) })
 }
 
-// verifyRound runs one round, and returns an error if a replica was not checked.
+// verifyRound runs one round of the consistency check, and returns an error if any replica was not
+// checked.
 func verifyRound(ctx context.Context, db *client.Client) error {
 	var started wire.AdminVerifyReply
 	if err := askAt(ctx, db, wire.AdminVerify, &started); err != nil {
@@ -69,7 +73,8 @@ func verifyRound(ctx context.Context, db *client.Client) error {
 	}
 }
 
-// askAt sends an administrative request without arguments, and decodes the reply.
+// adminQuery sends an administrative request that has no arguments, and decodes the response into
+// reply.
 func askAt(ctx context.Context, db *client.Client, op wire.AdminOp, reply any) error {
 	text, err := db.Admin(ctx, (&wire.AdminRequest{Op: op}).Append(nil))
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// worker is a program on a machine of its own that uses package client.
+// A worker is a simulated application that runs on its own machine and uses package client.
 type worker struct {
 	w       *World
 	number  int
@@ -24,7 +24,7 @@ type worker struct {
 
 func (c *worker) address() string { return fmt.Sprintf("10.0.1.%d", c.number) }
 
-// open connects to the cluster.
+// open connects to the cluster, retrying until ctx is done.
 func (c *worker) open(ctx context.Context) error {
 	c.network = c.w.net.Start(c.address())
 	for {
@@ -41,7 +41,8 @@ func (c *worker) open(ctx context.Context) error {
 	}
 }
 
-// serves waits until each partition takes writes.
+// serves waits until every partition accepts writes. It fails the run and returns false if that
+// takes too long.
 func (w *World) serves() bool {
 	ctx, cancel := w.liveness()
 	defer cancel()
@@ -61,7 +62,7 @@ func (w *World) serves() bool {
 	return true
 }
 
-// work runs the clients until ctx ends.
+// work runs the basic workload of registers and counters until ctx is done.
 func (w *World) work(ctx context.Context) {
 	history.Workload{
 		Seed:      w.cfg.Seed,
@@ -76,7 +77,7 @@ func (w *World) work(ctx context.Context) {
 	}.Run(ctx, w.rec, func(i int) history.Store { return w.clients[i].store })
 }
 
-// readAll reads every key.
+// readAll reads every key one last time, so that the history reveals any lost writes.
 func (w *World) readAll() {
 	ctx, cancel := w.liveness()
 	defer cancel()

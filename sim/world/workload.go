@@ -10,31 +10,34 @@ import (
 	"time"
 )
 
-// workload is something that clients do while faults happen, together with its checker. Checkers
-// know only requests and replies, and share no code with the product. So they also find commands
-// that do the same wrong thing on all replicas.
+// A workload combines something that clients do while faults are injected with a checker for the
+// results. Checkers see only requests and replies and share no code with the server, so they can
+// also detect a command that is wrong in the same way on every replica.
 //
-// To add one, write a file workload_NAME.go, and add it to startWorkloads and features_workload.go.
-// Prove with a patch in sim/mutants that its checker can fail.
+// To add a workload, create a file named workload_NAME.go, and register the workload in
+// startWorkloads and features_workload.go. Then add a patch to sim/mutants to prove that its
+// checker can fail.
 type workload interface {
-	// run works until ctx ends, or starts users who do (user.start). Requests in progress may take longer.
+	// run generates load until ctx is done, either directly or by starting users with user.start.
+	// Requests that are in flight may complete later.
 	run(ctx context.Context)
-	// check is called after run, when the cluster has recovered.
+	// check verifies the results. It is called after run, once the cluster has recovered.
 	check(ctx context.Context)
 }
 
-// workloads are those of a run.
+// workloads holds the workloads that are active in a run. Those that other parts of the simulator
+// need to access have their own fields.
 type workloads struct {
 	all      []workload
 	running  sync.WaitGroup
-	serial   *serial          // nil: the run does not have it
-	logins   *logins          // nil: the run has no users, or its clients have not begun
-	standby  *standbyWorkload // nil: the run has none
-	archives *archives        // nil: the run has no archive
-	backups  *backups         // nil: the run takes none
+	serial   *serial          // nil if not enabled
+	logins   *logins          // nil if not enabled or not yet started
+	standby  *standbyWorkload // nil if not enabled
+	archives *archives        // nil if not enabled
+	backups  *backups         // nil if not enabled
 }
 
-// startWorkloads starts the workloads of the run's features.
+// startWorkloads starts the workloads that the run's features enable.
 func (w *World) startWorkloads(ctx context.Context) {
 	start := func(l workload) {
 		w.workloads.all = append(w.workloads.all, l)
@@ -112,7 +115,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 	}
 }
 
-// checkWorkloads waits for the last requests of the workloads, and runs their checkers.
+// checkWorkloads waits for the workloads' outstanding requests, and then runs their checkers.
 func (w *World) checkWorkloads() {
 	w.workloads.running.Wait()
 	for _, l := range w.workloads.all {
@@ -122,7 +125,8 @@ func (w *World) checkWorkloads() {
 	}
 }
 
-// eventually calls try until it succeeds. If ctx ends first, the run fails.
+// eventually calls try until it succeeds. If ctx is done first, it fails the run with a message
+// that starts with what, and returns false.
 func (w *World) eventually(ctx context.Context, what string, try func() error) bool {
 	for {
 		err := try()

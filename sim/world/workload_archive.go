@@ -18,27 +18,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// archives is a workload that restores the archive again and again, while the store loses objects and refuses a
-// node. A restore must have the writes of the workload serial up to the moment that it names. It must succeed if
-// verify finds no problem, or if the status calls the archive usable, and then reach as far as the status says.
+// archives is a workload that repeatedly restores from the archive, while the object store loses
+// objects and denies access to a node.
+//
+// Each restore must contain all writes of the serial workload up to the time that the restore
+// reports. A restore must succeed if verification finds no problems or if the cluster status says
+// that the archive is usable. In the latter case, it must also be at least as recent as the status
+// claims.
 type archives struct {
 	*user
 	store   *vfs.Mem
-	refused *machine  // nil: none
-	lostAt  time.Time // when the store last lost something
+	refused *machine  // the machine that the store denies access to, or nil
+	lostAt  time.Time // when the store last lost an object
 	claims  []claim
 }
 
 const (
 	archiveDir = "/archive"
-	// noticeLoss is the time in which the nodes must notice a lost object.
+	// noticeLoss is the time within which the nodes must detect a lost object.
 	noticeLoss = 10 * time.Second
 )
 
-// openStore returns Config.ObjectStore of a machine.
+// openStore returns the value of Config.ObjectStore for m.
 func (l *archives) openStore(m *machine) func(context.Context, string) (backup.Folder, error) {
 	disk := vfs.Inject(l.store, func(vfs.Op) error {
-		time.Sleep(l.upTo(3 * time.Millisecond)) // so that faults happen during an upload
+		time.Sleep(l.upTo(3 * time.Millisecond)) // give faults a chance to occur during an upload
 		if l.refused == m {
 			return syscall.EACCES
 		}
@@ -71,11 +75,11 @@ func (l *archives) run(ctx context.Context) {
 	l.refused = nil
 }
 
-// lose deletes a random object or folder.
+// lose deletes a random object or directory from the store.
 func (l *archives) lose() {
 	name := archiveDir
 	for l.rng.IntN(8) > 0 {
-		names, _ := l.store.List(name) // an object has none
+		names, _ := l.store.List(name) // listing an object returns no names
 		if len(names) == 0 {
 			break
 		}
@@ -92,10 +96,11 @@ func (l *archives) remove(name string) {
 	for _, inside := range names {
 		l.remove(path.Join(name, inside))
 	}
-	_ = l.store.Remove(name) // a node may have renamed it
+	_ = l.store.Remove(name) // a node may have renamed it already
 }
 
-// usableUntil returns the time up to which the status says that the archive has all writes.
+// usableUntil returns the time up to which the archive contains all writes, according to the
+// cluster status. It returns an error if the status does not consider the archive usable.
 func (l *archives) usableUntil() (time.Duration, error) {
 	asked := l.w.rec.Now()
 	s, err := l.w.operator.status()
@@ -108,7 +113,8 @@ func (l *archives) usableUntil() (time.Duration, error) {
 	return asked - time.Duration(s.Archive.LagMs)*time.Millisecond, nil
 }
 
-// restore makes the newest state. verified is true if verify has found no problem.
+// restore restores the latest state from the archive. verified is true if verification found no
+// problems.
 func (l *archives) restore() (c claim, verified bool, err error) {
 	ctx := context.Background()
 	r, err := archive.Open(ctx, l.folder(), "")
@@ -131,15 +137,17 @@ func (l *archives) restore() (c claim, verified bool, err error) {
 	return c, problems == nil, err
 }
 
-// sample restores the archive, and keeps the state with what verify and the status have said about it.
+// sample restores the archive, and records the resulting state together with the time up to which
+// it is claimed to be complete. The claims are verified later, by check.
 func (l *archives) sample() {
 	lossNoticed := time.Since(l.lostAt) > noticeLoss
 	until, unusable := l.usableUntil()
 	trusted := lossNoticed && unusable == nil
 	c, verified, err := l.restore()
 	if err != nil && trusted {
-		// A node that does not answer delays the status by seconds, and a full disk may cause a gap meanwhile.
-		// So the status is false only if the restore fails both before and after it.
+		// An unresponsive node can delay the status by several seconds, and a full disk may cause a
+		// gap in the archive during that time. Consider the status wrong only if the restore fails
+		// both before and after it was obtained.
 		until, unusable = l.usableUntil()
 		trusted = unusable == nil
 		c, verified, err = l.restore()
@@ -158,9 +166,9 @@ func (l *archives) sample() {
 	}
 }
 
-// awaitUploads waits until the status says that the archive has all writes so far.
+// awaitUploads waits until the status reports that the archive contains all writes made so far.
 func (l *archives) awaitUploads() bool {
-	since := l.w.rec.Now() + time.Second // a slow clock makes the lag seem smaller
+	since := l.w.rec.Now() + time.Second // a slow clock makes the reported lag too small
 	ctx, cancel := timeLimit(3 * noticeLoss)
 	defer cancel()
 	return l.w.eventually(ctx, "the archive", func() error {
@@ -189,8 +197,8 @@ func (l *archives) check(ctx context.Context) {
 	}
 }
 
-// checkRewind checks that the archive has forked, and that the operator can choose the cluster's new timeline, in
-// which rewoundKey has a value.
+// checkRewind checks that the archive has forked after a rewind, and that the operator can select
+// the cluster's new timeline. In that timeline, rewoundKey must have the value want.
 func (l *archives) checkRewind(want int64) {
 	w := l.w
 	ctx, cancel := timeLimit(2 * noticeLoss)

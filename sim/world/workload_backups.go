@@ -16,20 +16,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 )
 
-// backups is a workload that takes backups while the ledger changes, as vega-client backup
-// does. The power of its disk may be cut.
+// backups is a workload that takes backups, in the same way as "vega-client backup", while the
+// ledger workload is writing. The disk that receives the backups is subject to power failures.
 //
-// A backup is either complete, or marked as incomplete. Each partition of a complete one is the
-// state at one index of the log, and includes all writes that were acknowledged before the backup began.
-// The workload serial checks that all partitions show the same moment.
+// A backup must either be complete or be marked as incomplete. In a complete backup, each partition
+// must reflect the state at a single log index, and must include all writes that were acknowledged
+// before the backup started. The serial workload checks that all partitions reflect the same point
+// in time.
 type backups struct {
 	*user
 	ledger *ledger
 	disk   *vfs.Mem
 
-	dir    string // of the backup to resume; "": none
-	since  mark   // when it began
-	newest string // complete backup; "": none
+	dir    string // the backup to resume, if any
+	since  mark   // the ledger's state when that backup started
+	newest string // the newest complete backup, if any
 }
 
 func (l *backups) run(ctx context.Context) {
@@ -50,8 +51,8 @@ func (l *backups) check(ctx context.Context) {
 
 var errPowerCut = errors.New("the power was cut")
 
-// take starts or resumes a backup, and checks the result. The power is cut at the cutAt-th change
-// of the disk, or else at the end.
+// take starts or resumes a backup and checks the result. The backup disk loses power at its
+// cutAt-th modification, or after the backup ends if cutAt is zero.
 func (l *backups) take(ctx context.Context, cutAt int) error {
 	resume := l.dir != ""
 	if !resume {
@@ -61,7 +62,7 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 	disk := vfs.Inject(l.disk, func(op vfs.Op) error {
 		if op.Kind.Changes() {
 			changes++
-			time.Sleep(l.upTo(10 * time.Millisecond)) // so that faults happen meanwhile
+			time.Sleep(l.upTo(10 * time.Millisecond)) // give faults a chance to occur during the backup
 		}
 		if cutAt > 0 && changes >= cutAt {
 			return errPowerCut
@@ -115,7 +116,8 @@ func (l *backups) checkComplete(b *backup.Backup) {
 	}
 }
 
-// read returns the entries of a backup, and the log index of the file that each is in.
+// read returns the entries in a backup and, for each key, the log index of the file that contains
+// it.
 func (l *backups) read(b *backup.Backup) (entries map[string]client.Entry, indexes map[string]uint64) {
 	entries = map[string]client.Entry{}
 	indexes = map[string]uint64{}

@@ -10,30 +10,35 @@ import (
 	"time"
 )
 
-// cache is a workload that writes more than the nodes have memory for. Its keys are hashes with an expiry
-// in ten years, and the policy is volatile-lru, so the keys of the other workloads must all survive.
-// Three keys in four are copies, which share their memory with the original until a restart.
+// cache is a workload that tests eviction by writing more data than fits in the nodes' memory. Its
+// keys are hashes that expire in ten years. The eviction policy is volatile-lru, so the keys of the
+// other workloads must never be evicted.
+//
+// Three out of four keys are created with COPY. Such a key shares its memory with the original
+// until the node restarts.
 type cache struct {
 	*user
-	written int // keys so far
+	written int // number of keys written so far
 }
 
 const (
-	cacheLimit = 2 << 20 // memory-limit
-	cacheField = 1000    // bytes
+	cacheLimit = 2 << 20 // the memory-limit setting
+	cacheField = 1000    // bytes per hash field
 	cacheValue = 6 * cacheField
 	cacheTags  = 16
-	newestKeys = 32 // must survive
+	newestKeys = 32 // number of most recent keys that must not be evicted
 )
 
-// cacheScript creates a hash, if the original of a copy is gone or ARGV[2] is 0.
+// cacheScript copies KEYS[2] to KEYS[1]. If ARGV[2] is 0 or the original no longer exists, it
+// creates a new hash instead.
 const cacheScript = `if ARGV[2] ~= '0' and redis.call('COPY', KEYS[2], KEYS[1], 'REPLACE') == 1 then return 1 end
 for i = 1, 6 do redis.call('HSET', KEYS[1], i, ARGV[1]) end
 return redis.call('EXPIRE', KEYS[1], 315360000)`
 
 func (l *cache) key(i int) string { return fmt.Sprintf("cache{%d}%d", i%cacheTags, i) }
 
-// write writes the next key. Its original is the last key with the same tag.
+// write writes the next key. If the key is a copy, its original is the previous key with the same
+// hash tag.
 func (l *cache) write(ctx context.Context) error {
 	i := l.written
 	key := l.key(i)
@@ -57,11 +62,11 @@ func (l *cache) run(ctx context.Context) {
 	})
 }
 
-// check fills the cache beyond its limit, and looks at the keys that are left.
+// check fills the cache beyond its limit, and verifies which keys remain.
 func (l *cache) check(ctx context.Context) {
 	capacity := cacheLimit * max(len(l.w.present()), 3) / 3 // each key has three replicas
 	fullest, ok := l.fill(ctx, max(l.written+2*newestKeys, capacity/cacheValue*5/4))
-	if ok && fullest < cacheLimit/10*9 { // a split may have freed the memory of its moved keys just now
+	if ok && fullest < cacheLimit/10*9 { // a split may have just freed the memory of its moved keys
 		time.Sleep(10 * time.Second)
 		var cancel context.CancelFunc
 		ctx, cancel = l.w.liveness()
@@ -74,7 +79,9 @@ func (l *cache) check(ctx context.Context) {
 	left, ok := l.count(ctx, 0, l.written)
 	newest, _ := l.count(ctx, l.written-newestKeys, l.written)
 	mayLose := 0
-	if len(l.w.present()) > 3 { // a leader can compare only the partitions that it shares with the full node
+	// A leader can compare key ages only among the partitions that it shares with the full node, so
+	// a few new keys may be evicted.
+	if len(l.w.present()) > 3 {
 		mayLose = newestKeys / 16
 	}
 	switch {
@@ -89,7 +96,8 @@ func (l *cache) check(ctx context.Context) {
 	}
 }
 
-// fill writes the keys up to last, and returns the bytes in use on the fullest node.
+// fill writes keys until last keys have been written in total, and returns the memory usage of the
+// fullest node in bytes.
 func (l *cache) fill(ctx context.Context, last int) (fullest int64, ok bool) {
 	for l.written < last {
 		if !l.w.eventually(ctx, "writing to a full cache", func() error { return l.write(ctx) }) {
@@ -104,7 +112,7 @@ func (l *cache) fill(ctx context.Context, last int) (fullest int64, ok bool) {
 	return fullest, true
 }
 
-// count returns how many of the keys from … to-1 exist.
+// count returns the number of existing keys among those numbered from through to-1.
 func (l *cache) count(ctx context.Context, from, to int) (n int, ok bool) {
 	for first := from; first < min(from+cacheTags, to); first++ {
 		args := []string{"exists"}

@@ -12,13 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// databases is a workload of commands for all keys of a database. An MSET writes the same value to a
-// few keys in all partitions, and FLUSHDB and SWAPDB remove them together. Other commands must see
-// all of them or none. The users work in a database that no other workload uses.
+// databases is a workload for commands that affect all keys in a database. An MSET writes the same
+// value to a few keys that are spread over all partitions, and FLUSHDB and SWAPDB remove those keys
+// together. Every other command must see either all of the keys or none of them. The workload uses
+// databases that no other workload touches.
 type databases struct {
 	w   *World
 	rec *history.Recorder
-	// unknown counts writes with an unknown outcome. After a few, the users only read.
+	// unknown counts the writes whose outcome is unknown. Once it reaches databaseUnknown, the
+	// users only read.
 	unknown int
 }
 
@@ -45,7 +47,7 @@ func (l *databases) write(ctx context.Context, u *user) {
 		l.send(ctx, u, history.Do, "flushdb", "flushdb")
 	case n == 1:
 		l.send(ctx, u, history.Do, "swapdb", "swapdb", ownDatabase, spareDatabase)
-	case n == 2: // a key that appears between KEYS and the commit would stay
+	case n == 2: // detects a key that is created between KEYS and the commit
 		l.send(ctx, u, history.Do, "clear", "eval", clearScript, "0")
 	case n == 3:
 		l.send(ctx, u, history.Do, "extra", "set", "extra", "x")
@@ -59,7 +61,7 @@ func (l *databases) write(ctx context.Context, u *user) {
 	}
 }
 
-// clearScript deletes all keys, and returns their number.
+// clearScript deletes all keys and returns how many there were.
 const clearScript = `
 local keys = redis.call('KEYS', '*')
 for _, key in ipairs(keys) do redis.call('DEL', key) end
@@ -69,14 +71,17 @@ func (l *databases) read(ctx context.Context, u *user) history.Reply {
 	switch u.rng.IntN(3) {
 	case 0:
 		return l.send(ctx, u, history.Get, "count", "eval", "return redis.call('DBSIZE')", "0")
-	case 1: // outside of a script, KEYS has no common moment for all partitions; so it asks for one key
+	case 1:
+		// Outside a script, KEYS is not atomic across partitions, so use a pattern that matches
+		// only one key.
 		key := pick(u.rng, strings.Fields(databaseKeys))
 		return l.send(ctx, u, history.Get, "keys "+key, "keys", key+"*")
 	}
 	return l.send(ctx, u, history.Get, "mget", append([]string{"mget"}, strings.Fields(databaseKeys)...)...)
 }
 
-// send executes a command in the workload's database, and records it as a request of databasesModel.
+// send executes a command in the workload's database, and records it in the history as a request
+// for databasesModel.
 func (l *databases) send(
 	ctx context.Context, u *user, kind history.Kind, request string, args ...string,
 ) history.Reply {
@@ -97,8 +102,8 @@ func (l *databases) check(ctx context.Context) {
 	l.w.checkObject(featureDatabases, l.rec.History(), databasesModel)
 }
 
-// databasesModel is the model of both databases. For each, the state has the common value of its
-// keys, and that of the key "extra".
+// databasesModel is the sequential model of the two databases. For each database, the state
+// contains the value shared by the MSET keys and the value of the key "extra".
 func databasesModel(state, request string) (reply, next string) {
 	values := strings.Fields(cmp.Or(state, "nil nil nil nil"))
 	args := strings.Fields(request)

@@ -10,9 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// expiry is a workload of entries that expire. Such an entry is visible until the clock of a node
-// has reached its time. It is invisible when all clocks have, and permanently when a write has found
-// it expired by the log's time.
+// expiry is a workload that checks when entries expire. An entry must be visible until the clock of
+// at least one node has reached its expiry time, and must be invisible once all clocks have reached
+// it. In addition, once a write has found the entry to be expired according to log time, the entry
+// must never reappear.
 type expiry struct {
 	*user
 	entries []*expiring
@@ -21,12 +22,13 @@ type expiry struct {
 type expiring struct {
 	key  string
 	at   time.Time
-	gone bool // a write has not found it
+	gone bool // whether a write has found it expired
 }
 
-// skew holds the largest errors that any wall clock has shown so far.
+// skew holds the largest errors observed so far on any wall clock, in each direction.
 type skew struct{ ahead, behind time.Duration }
 
+// observe records a reading of a wall clock, and returns it unchanged.
 func (s *skew) note(wall time.Time) time.Time {
 	ahead := time.Until(wall).Truncate(time.Millisecond)
 	s.ahead = max(s.ahead, ahead)
@@ -53,7 +55,8 @@ func (l *expiry) put(ctx context.Context) {
 	}
 }
 
-// look checks whether a read or a write finds an entry.
+// look reads or conditionally writes e, and checks that its presence or absence is consistent with
+// its expiry time.
 func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) {
 	const rounding = 3 * time.Millisecond
 	began := time.Now()

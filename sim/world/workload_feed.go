@@ -13,8 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// feed is a workload that sets keys in all partitions to one value, so that it sees a torn transaction: in the
-// replayed change log, and in a client.Feed that begins in the middle of the run.
+// feed is a workload that detects torn transactions in the change log. It uses MSET to set keys in
+// all partitions to the same value, and checks that the keys always change together, both in the
+// replayed change log and in a client.Feed that starts in the middle of the run.
 type feed struct {
 	*user
 	keys   []string
@@ -50,7 +51,7 @@ func (l *feed) run(ctx context.Context) {
 	})
 }
 
-// compareKeys returns an error unless the keys have the same value in the replayed change log.
+// compareKeys returns an error unless all keys have the same value in the replayed change log.
 func (l *feed) compareKeys() error {
 	var values []string
 	for _, key := range l.keys {
@@ -62,8 +63,8 @@ func (l *feed) compareKeys() error {
 	return nil
 }
 
-// readCommands checks a client.Feed until there is an error. Sometimes it continues from its position, as a
-// restarted program does.
+// readCommands reads and checks a client.Feed until an error occurs. It occasionally reopens the
+// feed at its current position, as a restarted application would.
 func (l *feed) readCommands(ctx context.Context) error {
 	seen := map[string]bool{}
 	f, err := l.client.Feed(ctx)
@@ -90,8 +91,9 @@ func (l *feed) readCommands(ctx context.Context) error {
 	return err
 }
 
-// countWrites counts the writes to the workload's keys, by value. A transaction can have several values, because a
-// batch may include an earlier MSET whose client has given up.
+// countWrites counts the writes to the workload's keys, grouped by value. One transaction can
+// contain several values, because a batch of jobs may include an earlier MSET whose client has
+// timed out.
 func (l *feed) countWrites(commands []client.Command) map[string]int {
 	writes := map[string]int{}
 	for _, c := range commands {
@@ -102,7 +104,8 @@ func (l *feed) countWrites(commands []client.Command) map[string]int {
 	return writes
 }
 
-// isPassing reports whether the client could not get the topology.
+// isTransient reports whether err means that the client could not fetch the topology, so that
+// retrying may help.
 func isPassing(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout))
 }

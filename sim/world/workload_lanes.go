@@ -12,12 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// lanes is a workload in which two connections send scripts without waiting for replies, so that
-// several batches of a lane are in flight. Plain writes make some of these batches fail. The history
-// must be linearizable, with the scripts of each connection in their order.
+// lanes is a workload in which two connections pipeline scripts, so that a lane has several batches
+// of jobs in flight at once. A third user sends plain writes that conflict with some of those
+// batches and make them fail. The history must be linearizable, and the scripts of each connection
+// must take effect in order.
 type lanes struct{ *objects }
 
-// laneScripts use one of three keys. Some leave a key with a new version, and some only delete or read.
+// laneScripts are the scripts that the workload runs, each on one of three keys. Some give the key
+// a new version, while others only delete or read it.
 var laneScripts = map[string]string{
 	"swap":  `return redis.call('SET', KEYS[1], ARGV[1], 'GET')`,
 	"claim": `local v = redis.call('GET', KEYS[1]) if not v then redis.call('SET', KEYS[1], ARGV[1]) end return v`,
@@ -26,8 +28,8 @@ var laneScripts = map[string]string{
 }
 
 const (
-	laneBurst = 5                    // scripts that a connection sends at each beat
-	laneGap   = 1 * time.Millisecond // between them, at most
+	laneBurst = 5                    // number of scripts that a connection sends per beat
+	laneGap   = 1 * time.Millisecond // maximum delay between two of those scripts
 )
 
 func (l lanes) run(ctx context.Context) {
@@ -37,7 +39,8 @@ func (l lanes) run(ctx context.Context) {
 	l.start(ctx, l.w.newUser(l.name, 2), disturbLanes)
 }
 
-// laneKey returns the first key more often than the others, so that neighbouring requests meet.
+// laneKey returns a random key. It favors the first key, so that consecutive requests often
+// conflict.
 func (v visit) laneKey() string { return fmt.Sprint(v.key, max(v.rng.IntN(6)-3, 0)) }
 
 func disturbLanes(v visit) {
@@ -48,7 +51,7 @@ func disturbLanes(v visit) {
 	}
 }
 
-// sendScripts sends several scripts, and then reads their replies.
+// sendScripts pipelines several scripts and then reads their replies.
 func (v visit) sendScripts(connection int) {
 	if v.redis.connect(v.ctx) != nil {
 		return
@@ -74,12 +77,13 @@ func (v visit) sendScripts(connection int) {
 		}
 	}
 	if moved {
-		v.redis.close() // and try another node
+		v.redis.close() // try another node next time
 	}
 }
 
-// laneModel is the model of three keys. The state has their values, and for each connection the
-// argument of its last script. These arguments ascend.
+// laneModel is the sequential model of the three keys. The state contains their values, followed by
+// the argument of each connection's most recent script. A connection's arguments always increase,
+// which lets the model detect reordering.
 func laneModel(state, request string) (reply, next string) {
 	fields := strings.Fields(cmp.Or(state, "nil nil nil 0 0"))
 	args := strings.Fields(request)

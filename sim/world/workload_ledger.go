@@ -16,12 +16,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// ledger is a workload of batches. It writes data that is easy to check, for itself and for scans,
-// watches and backups:
+// ledger is a workload that writes with client.Batch. Its data is easy to verify, so the scan,
+// watch and backup workloads check their results against it as well. There are two kinds of data:
 //
-//   - Pairs of counters in one partition. A batch increments both, so they are always equal.
-//   - Items, whose value is their key. A batch creates several in any partitions. Each is created
-//     once, and deleted at most once.
+//   - Pairs of counters in the same partition. Each write batch increments both counters of a pair,
+//     so they must always be equal.
+//   - Items, whose value equals their key. Each write batch creates several items in arbitrary
+//     partitions. An item is created once and deleted at most once.
 type ledger struct {
 	*user
 	pairs [3]pair
@@ -30,22 +31,23 @@ type ledger struct {
 
 type pair struct {
 	keys  [2]string
-	sent  int64           // batches that may take effect
-	acked []client.Result // of the first key
+	sent  int64           // number of increments that may have taken effect
+	acked []client.Result // acknowledged results for the first key
 }
 
-// item holds times of the history's clock; 0: not yet.
+// item records when an item was created and deleted, according to the history's clock. A zero time
+// means that the event has not happened yet.
 type item struct {
-	created           time.Duration // when it was acknowledged
-	deleting, deleted time.Duration // when it was sent, and acknowledged
+	created           time.Duration // when the creation was acknowledged
+	deleting, deleted time.Duration // when the deletion was sent, and when it was acknowledged
 }
 
-// mustExist reports whether a read that has started at a time must find the item.
+// mustExist reports whether a read that started at time since must find the item.
 func (it item) mustExist(since time.Duration) bool {
 	return it.created != 0 && it.created < since && it.deleting == 0
 }
 
-// mustBeGone reports whether a read that has started at a time must not find the item.
+// mustBeGone reports whether a read that started at time since must not find the item.
 func (it item) mustBeGone(since time.Duration) bool { return it.deleted != 0 && it.deleted < since }
 
 const pairPrefix, itemPrefix = "pair-", "item-"
@@ -95,7 +97,7 @@ func (l *ledger) increment(ctx context.Context, _ *user) {
 	}
 }
 
-// least returns the newest acknowledged value.
+// least returns the most recently acknowledged value, which is a lower bound for later reads.
 func (p *pair) least() int64 {
 	if len(p.acked) == 0 {
 		return 0
@@ -130,7 +132,7 @@ func (l *ledger) readPair(ctx context.Context, p *pair) (int64, error) {
 
 func counted(value []byte) int64 { return int64(integer(string(value))) }
 
-// changeItems creates some items and may delete one.
+// changeItems creates several items and possibly deletes one.
 func (l *ledger) changeItems(ctx context.Context) {
 	const created = 4
 	var b client.Batch
@@ -146,7 +148,7 @@ func (l *ledger) changeItems(ctx context.Context) {
 		b.Delete(itemKey(i))
 		acked = append(acked, &l.items[i].deleted)
 	}
-	results, _ := l.client.Batch(ctx, &b) // after an error, they hold what is known
+	results, _ := l.client.Batch(ctx, &b) // even after an error, some results may be known
 	for i := range results {
 		if results[i].Status.OK() {
 			*acked[i] = l.w.rec.Now()
@@ -154,10 +156,10 @@ func (l *ledger) changeItems(ctx context.Context) {
 	}
 }
 
-// mark is the state of the ledger when a scan or a backup begins.
+// A mark records the state of the ledger at the start of a scan or backup.
 type mark struct {
 	time  time.Duration
-	least []int64 // of each pair
+	least []int64 // the lower bound for each pair
 }
 
 func (l *ledger) mark() mark {
@@ -168,8 +170,9 @@ func (l *ledger) mark() mark {
 	return m
 }
 
-// checkCopy checks entries that were read between a mark and now. They must include all that have
-// existed for the whole time, and none that did not exist in that time.
+// checkCopy checks a set of entries that was read between since and now. The set must include every
+// entry that existed throughout that interval, and must not include any entry that never existed
+// during it.
 func (l *ledger) checkCopy(reader string, since mark, got map[string]client.Entry) {
 	for i := range l.pairs {
 		for _, key := range l.pairs[i].keys {
@@ -193,10 +196,11 @@ func (l *ledger) check(ctx context.Context) {
 	l.w.eventually(ctx, "a scan", func() error { return (&scans{l.user, l}).scan(ctx, 1000, 0) })
 }
 
-// checkHidden is called between two writes of a log entry. Goroutines of a simulation are never
-// interrupted there, but real ones are. So the replicaChecker tries what a reader could do now.
+// checkHidden is called between two writes of the same log entry, and checks that the first write
+// is not visible yet. Real goroutines can be preempted at that point but simulated goroutines
+// cannot, so the replicaChecker itself attempts what a concurrent reader would do.
 func (v *replicaChecker) checkHidden(t *store.Table, index uint64, entry []byte) {
-	_ = types.Table().EachKey(entry, func(key []byte) { // the replica reports an invalid entry
+	_ = types.Table().EachKey(entry, func(key []byte) { // the replica itself reports invalid entries
 		h := t.Hash(key)
 		if s := t.Stripe(h); s.TryLock() {
 			defer s.Unlock()

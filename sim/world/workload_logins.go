@@ -13,20 +13,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// logins is the workload that changes users while nodes restart. Change number n gives the user app the
-// password n, or deletes the user. The users file of each node keeps the password 0. The user default needs
-// none, so that the other workloads can run beside this one.
+// logins is a workload that changes a user while nodes restart, and checks that a starting node
+// never accepts an outdated password.
+//
+// Change number n either sets the password of the user "app" to n or deletes that user. Each node's
+// users file always contains the password 0. The default user does not need a password, so the
+// other workloads can run alongside this one.
 type logins struct {
 	admin   *user
-	begun   int   // the number of the last change that was sent
-	applied []int // the acknowledged changes, in order; the file's comes first
-	// unknown is set once a change had no reply. It may take effect at any later time.
+	begun   int   // number of the last change that was sent
+	applied []int // acknowledged changes in order, starting with the users file's 0
+	// unknown is set once a change has gone without a reply. That change may still take effect at
+	// any later time.
 	unknown bool
 }
 
 const usersFile = "users.acl"
 
-// settingsFiles returns a disk with the users file. It has no faults.
+// settingsFiles returns a file system that contains the users file. No faults are injected into it.
 func (w *World) settingsFiles() vfs.FS {
 	files := vfs.NewMem()
 	if err := vfs.ReplaceFile(files, usersFile, "user app on >0 +ping\n"); err != nil {
@@ -58,7 +62,8 @@ func (l *logins) change(ctx context.Context) error {
 	return errorOf(reply)
 }
 
-// tryAtStart tries all passwords at a node that is starting, until it accepts logins. l may be nil.
+// tryAtStart repeatedly tries all passwords on a node that is starting, until the node processes
+// logins. l may be nil.
 func (l *logins) tryAtStart(m *machine) {
 	if l == nil || len(l.applied) == 0 {
 		return
@@ -72,8 +77,8 @@ func (l *logins) tryAtStart(m *machine) {
 	})
 }
 
-// try logs in with the passwords of changes that were acknowledged before the node has started. It reports
-// whether the node has judged all of them.
+// try attempts to log in with the password of each change that was acknowledged before the node
+// started. It reports whether the node definitely accepted or rejected every password.
 func (l *logins) try(m *machine, applied []int) (judged bool) {
 	ctx, cancel := timeLimit(requestTime)
 	defer cancel()
@@ -104,14 +109,15 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 	return true
 }
 
-// check makes sure that users can change again.
+// check verifies that users can be changed again after the faults have ended.
 func (l *logins) check(ctx context.Context) {
 	change := func() error {
 		ctx, cancel := timeLimit(requestTime)
 		defer cancel()
 		return l.change(ctx)
 	}
-	// A node cannot tell a killed router from an isolated one, and reports it as unconfirmed for a minute.
+	// A node cannot distinguish a killed router from an isolated one, so for a minute it reports
+	// that the router has not confirmed the change.
 	if err := change(); err == nil {
 		return
 	} else if l.admin.w.has(kindKill) && strings.Contains(err.Error(), "until they do: router") {

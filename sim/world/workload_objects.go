@@ -10,29 +10,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// objects is a workload in which three users share an object, such as a queue. Two have the Go
-// client, and one sends Redis commands to a client port. Their history must be linearizable by the
-// object's model.
+// objects is a generic workload in which three users operate on a shared object, such as a queue.
+// Two of them use the Go client, and the third sends Redis commands to a client port. Their history
+// must be linearizable with respect to a sequential model of the object.
 type objects struct {
 	w     *World
 	name  string
 	model history.Object
 	step  func(visit)               // executes a random request
-	whole func(visit) history.Reply // reads everything
+	whole func(visit) history.Reply // reads the entire object
 	all   []*object
 }
 
-// object is one key, or several with a common tag.
+// An object is a single key, or several keys with the same hash tag, together with its history.
 type object struct {
 	key     string
 	rec     *history.Recorder
-	unknown int      // writes with an unknown outcome
-	taken   []string // of a stream: IDs that were delivered and are not acknowledged yet
-	grouped bool     // of a stream: its consumer group exists
+	unknown int      // number of writes with an unknown outcome
+	taken   []string // for streams, IDs that were delivered but not yet acknowledged
+	grouped bool     // for streams, whether the consumer group exists
 }
 
-// The users continue with a new object after this many requests or unknown outcomes. This keeps the
-// checker's search far below its limit.
+// The users switch to a new object after objectRequests requests or objectUnknown unknown outcomes.
+// This keeps the linearizability search well below its limit of objectSteps steps.
 const (
 	objectRequests = 150
 	objectUnknown  = 2
@@ -45,10 +45,10 @@ func newObjects(
 	return &objects{w: w, name: name, model: model, step: step, whole: whole}
 }
 
-// current returns the object for the next request.
+// current returns the object that the next request should use.
 func (l *objects) current() *object {
 	if n := len(l.all); n == 0 || l.all[n-1].rec.Len() >= objectRequests || l.all[n-1].unknown >= objectUnknown {
-		key := fmt.Sprintf("{%s-%d-%d}", l.name, l.w.cfg.Seed%100, n) // in another slot for other seeds
+		key := fmt.Sprintf("{%s-%d-%d}", l.name, l.w.cfg.Seed%100, n) // the slot varies with the seed
 		l.all = append(l.all, &object{key: key, rec: history.NewRecorder(l.w.rec.Now)})
 	}
 	return l.all[len(l.all)-1]
@@ -60,7 +60,7 @@ func (l *objects) run(ctx context.Context) {
 	l.start(ctx, l.w.newRedisUser(l.name, 2), l.step)
 }
 
-// start lets a user visit the current object at each beat.
+// start makes u run step on the current object at each beat.
 func (l *objects) start(ctx context.Context, u *user, step func(visit)) {
 	u.start(ctx, func(ctx context.Context, u *user) { step(visit{u, l.current(), ctx}) })
 }
@@ -78,14 +78,15 @@ func (l *objects) check(ctx context.Context) {
 	}
 }
 
-// visit is one step of a user at an object.
+// A visit is the context for one step that a user performs on an object.
 type visit struct {
 	*user
 	*object
 	ctx context.Context
 }
 
-// record executes do, and adds it to the history as a request to the model.
+// record calls do, and adds the call and its reply to the object's history. The request string
+// describes the call to the model.
 func (v visit) record(kind history.Kind, request string, do func() history.Reply) history.Reply {
 	call := v.rec.Begin(history.Op{Client: v.number, Kind: kind, Key: v.key, Value: request})
 	reply := do()
@@ -99,7 +100,8 @@ func (v visit) record(kind history.Kind, request string, do func() history.Reply
 	return reply
 }
 
-// read and write execute and record a Redis command. @ stands for the object's key: "lpop @".
+// read and write execute a Redis command and record it in the history. In the command, @ is
+// replaced by the object's key, as in "lpop @".
 func (v visit) read(format string, args ...any) history.Reply {
 	return v.command(history.Get, fmt.Sprintf(format, args...))
 }
@@ -114,13 +116,15 @@ func (v visit) command(kind history.Kind, text string) history.Reply {
 	return v.record(kind, text, func() history.Reply { return v.send(v.ctx, v.key, !kind.Writes(), args...) })
 }
 
-// largeMark stands for largeFiller in requests, replies and models, which so stay short.
+// largeMark is a placeholder for largeFiller in recorded requests, replies and model states, which
+// keeps them short.
 const largeMark = "…"
 
-// largeFiller is the end of a large value. A reply with it counts as large for a session.
+// largeFiller is appended to a value to make it large. A session treats any reply that contains it
+// as a large reply.
 var largeFiller = strings.Repeat("_", 5000)
 
-// checkObject fails the run if a model cannot explain a history of a workload.
+// checkObject fails the run if the history h is not linearizable with respect to model.
 func (w *World) checkObject(workload string, h history.History, model history.Object) {
 	switch verdict, problem := history.CheckObject(h, model, history.Options{Steps: objectSteps}); verdict {
 	case history.Illegal:

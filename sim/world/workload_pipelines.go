@@ -14,38 +14,43 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// pipelines is a workload in which connections to client ports push numbers to lists of their own, with
-// commands or with scripts, and do not wait for the replies. At the end, each list must have the numbers
-// once and in their order, without a hole behind an unknown outcome. Another connection only reads.
+// pipelines is a workload that checks the ordering of pipelined requests. Several connections to
+// client ports each push numbers onto their own lists, using commands or scripts, without waiting
+// for replies. At the end, each list must contain its numbers exactly once and in order. If a push
+// with an unknown outcome did not take effect, the push after it must not have taken effect either.
+// One more connection only reads.
 //
-// Some pushes are followed by a SET of a new key in the same partition, and by an LLEN. The versions of these
-// keys must ascend, unless a SET has passed the FINISH of a batch (see replicaChecker.besideBatch). Each LLEN must
-// have seen the earlier pushes and no later one.
+// Some pushes are followed by a SET of a new key in the same partition, and by an LLEN. The
+// versions of those keys must increase, unless a SET overtook the FINISH of a transaction batch
+// (see replicaChecker.besideBatch). Each LLEN must see all earlier pushes and no later ones.
 //
-// Half of the connections mix commands with transactions and scripts whose first keys are in any partition.
+// Half of the pushing connections mix plain commands with transactions and scripts whose first key
+// may be in any partition.
 type pipelines struct {
 	w     *World
 	lists []*pushedList
 }
 
-// pushedList is a list that one connection fills in one round.
+// A pushedList is a list that one connection fills in one round.
 type pushedList struct {
 	key    string
-	pushes []*push // the element of each is its index
-	length int     // the highest that a reply has shown
+	pushes []*push // each push adds its own index as the element
+	length int     // highest length seen in any reply
 }
 
 type push struct {
-	group int // the pushes of a group are sent with one write
+	group int // the pushes in a group are sent in a single socket write
 	reply history.Reply
-	// marker is the key of the SET behind it; "": it is followed by no SET and no LLEN.
+	// marker is the key of the SET that follows the push. It is empty if the push is not followed
+	// by a SET and an LLEN.
 	marker string
-	marked bool // the SET was acknowledged
-	// ahead is the number of commands before it that belong to it. With MULTI, the push is EXEC.
+	marked bool // whether the SET was acknowledged
+	// ahead is the number of commands that are sent as part of this push but before the command
+	// that returns its result. In a transaction, that final command is EXEC.
 	ahead int
 }
 
-// The ways in which a connection pushes.
+// These are the styles in which a connection can push.
 const (
 	plainPushes = iota
 	scriptedPushes
@@ -54,15 +59,17 @@ const (
 
 const (
 	pushGroups = 10
-	pushGap    = 250 * time.Millisecond // between two groups, at most
-	// pushTime is longer than two timeouts of a client port, so that the client sees what follows them.
+	pushGap    = 250 * time.Millisecond // maximum delay between two groups
+	// pushTime is how long to wait for replies. It exceeds twice the timeout of a client port, so
+	// that the client sees what happens after those timeouts.
 	pushTime   = 12 * time.Second
 	pushScript = "return redis.call('RPUSH', KEYS[1], ARGV[1])"
-	// indirectScript has another first key, and need not declare its list.
+	// indirectScript pushes to a list that is not its first key, and that it may not have declared
+	// at all.
 	indirectScript = "redis.call('INCR', KEYS[1]) return redis.call('RPUSH', ARGV[1], ARGV[2])"
 )
 
-// mixedPush returns the commands that push an element in a random way.
+// mixedPush returns commands that push an element in a randomly chosen way.
 func mixedPush(u *user, key, element string) [][]string {
 	other := fmt.Sprint("beside-pushes-", u.rng.IntN(8))
 	push := []string{"rpush", key, element}
@@ -85,9 +92,10 @@ func (l *pipelines) run(ctx context.Context) {
 	l.w.newUser(featurePipelines, 5).start(ctx, putConcurrently)
 }
 
-// putConcurrently sends two native writes to one key. They may share a log entry, but not a version.
+// putConcurrently sends two concurrent native writes to the same key. They may share a log entry,
+// but must receive different versions.
 func putConcurrently(ctx context.Context, u *user) {
-	var versions [2]uint64 // 0 after an error
+	var versions [2]uint64 // zero after an error
 	var all sync.WaitGroup
 	for i := range versions {
 		all.Go(func() { versions[i], _ = u.client.Put(ctx, "contended", nil) })
@@ -98,8 +106,8 @@ func putConcurrently(ctx context.Context, u *user) {
 	}
 }
 
-// measure sends several reads of the length of one list. No reply may be older than an earlier one, or
-// than an acknowledged push.
+// measure pipelines several reads of a list's length. No reply may be older than an earlier reply
+// or than an acknowledged push.
 func (l *pipelines) measure(ctx context.Context, u *user) {
 	c := u.redis
 	if len(l.lists) == 0 || c.connect(ctx) != nil {
@@ -128,7 +136,7 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 	list.length = max(list.length, least)
 }
 
-// fill sends the pushes of a new list, and then reads their replies.
+// fill sends all the pushes for a new list, and then reads their replies.
 func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 	c := u.redis
 	if c.connect(ctx) != nil {
@@ -136,7 +144,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 	}
 	list := &pushedList{key: fmt.Sprintf("pushed-%d-%s", l.w.cfg.Seed%100, u.value())}
 	ways := [][]string{{"rpush"}}
-	if style == scriptedPushes { // only the proxy knows the second one
+	if style == scriptedPushes { // only the proxy knows the script that EVALSHA refers to
 		digest := c.do(ctx, "script", "load", pushScript+" -- "+list.key)
 		if digest.Outcome != history.OK {
 			return
@@ -144,7 +152,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 		ways = [][]string{{"eval", pushScript, "1"}, {"evalsha", digest.Got, "1"}}
 	}
 	l.lists = append(l.lists, list)
-	isolates := len(l.lists) == 3 && l.w.has(kindLinks) && u.rng.IntN(3) == 0 // early in the run
+	isolates := len(l.lists) == 3 && l.w.has(kindLinks) && u.rng.IntN(3) == 0 // only early in the run
 	deadline := time.Now().Add(pushGroups*pushGap + pushTime)
 	for group := range pushGroups {
 		if isolates && group == 2 && !l.w.faultsEnded {
@@ -162,7 +170,8 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 	l.receiveReplies(c, list, deadline)
 }
 
-// addPush adds a push to the list, and returns its commands. ways has the beginnings of commands that push.
+// addPush adds a push to the list and returns the commands to send for it. ways lists the possible
+// command prefixes for a push.
 func (list *pushedList) addPush(u *user, style, group int, ways [][]string) [][]string {
 	element := fmt.Sprint(len(list.pushes))
 	commands := [][]string{append(pick(u.rng, ways), list.key, element)}
@@ -174,14 +183,14 @@ func (list *pushedList) addPush(u *user, style, group int, ways [][]string) [][]
 	}
 	p := &push{group: group, ahead: len(commands) - 1}
 	if style != scriptedPushes && u.rng.IntN(2) == 0 {
-		p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // of any length
+		p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // vary the key's length
 		commands = append(commands, []string{"set", p.marker, "1"}, list.lengthCommand(u))
 	}
 	list.pushes = append(list.pushes, p)
 	return commands
 }
 
-// lengthCommand returns one of the commands that read the length of the list.
+// lengthCommand returns a random command that reads the length of the list.
 func (list *pushedList) lengthCommand(u *user) []string {
 	if u.rng.IntN(4) == 0 {
 		return []string{"eval_ro", "return redis.call('LLEN', KEYS[1])", "1", list.key}
@@ -189,16 +198,17 @@ func (list *pushedList) lengthCommand(u *user) []string {
 	return []string{"llen", list.key}
 }
 
-// receiveReplies reads the replies to all pushes of a list, and checks the lengths in them.
+// receiveReplies reads the replies to all pushes of a list, and checks the lengths that they
+// report.
 func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time.Time) {
-	pushed := 0 // the length that the latest acknowledged push has returned
+	pushed := 0 // the length returned by the latest acknowledged push
 	for i, p := range list.pushes {
 		for range p.ahead {
 			c.receive(deadline)
 		}
 		p.reply = c.receive(deadline)
 		p.reply.Got = strings.Trim(p.reply.Got, "[OK ]") // EXEC returns [7] or [OK 7]
-		// NOSCRIPT is a definite answer, so redisReply puts it into Got.
+		// NOSCRIPT is a definite outcome, so redisReply returns it in Got.
 		if strings.HasPrefix(p.reply.Got, "!NOSCRIPT") {
 			l.w.fail("%s: the proxy has not sent the source of a script", list.key)
 		}
@@ -218,8 +228,8 @@ func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time
 	}
 }
 
-// isolate lets the next requests of a client port get lost, and cuts it off until the faults end. Other
-// faults are shorter than its timeout.
+// isolate makes m's proxy lose the next requests that it forwards, and isolates m until the fault
+// phase ends. This is needed because all other faults are shorter than the proxy's timeout.
 func (l *pipelines) isolate(m *machine) {
 	w := l.w
 	w.countFault("proxy cut off")
@@ -263,16 +273,17 @@ func (l *pipelines) check(ctx context.Context) {
 	}
 }
 
-// problem returns why the list must not have these elements, or "".
+// problem explains why the given elements are inconsistent with the list's pushes and their
+// replies. It returns "" if they are consistent.
 func (list *pushedList) problem(elements []string) string {
-	places := map[int]int{} // from 1 on
+	places := map[int]int{} // position of each element, starting at 1
 	for i, element := range elements {
 		if places[integer(element)] != 0 {
 			return element + " was pushed twice"
 		}
 		places[integer(element)] = i + 1
 	}
-	acknowledged := 0 // the place of the latest acknowledged push
+	acknowledged := 0 // position of the latest acknowledged push
 	for n, p := range list.pushes {
 		place := places[n]
 		switch {
@@ -285,7 +296,8 @@ func (list *pushedList) problem(elements []string) string {
 		case p.reply.Outcome == history.OK:
 			acknowledged = place
 		}
-		// A later group may have reached the proxy after the failure, as a new pipeline.
+		// Compare only within a group. A later group may have reached the proxy after the failure,
+		// in which case it counts as a new pipeline.
 		if n == 0 || place == 0 || list.pushes[n-1].group != p.group {
 			continue
 		}

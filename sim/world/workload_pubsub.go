@@ -18,47 +18,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// messages is the workload of publish and subscribe. Every node and a router have two subscribers, and publishers
-// move between them. Scripts and transactions also append the number of their message to a list, so at the end the
-// lists show which of them were committed, and in which order. check_pubsub.go has the rules.
+// messages is the publish/subscribe workload. Every node and one router each have two subscribers,
+// and the publishers move between the servers. Scripts and transactions that publish a message also
+// append its number to a list, so at the end the lists show which of them committed and in what
+// order. The rules are in check_pubsub.go.
 type messages struct {
-	w             *World
-	router        *machine        // only an address for redisConn
-	network       *simnet.Process // of the subscribers; no fault hits their links, so they notice a close immediately
+	w      *World
+	router *machine // a fake machine that gives redisConn the router's address
+	// network is the subscribers' network endpoint. Its links never suffer faults, so the
+	// subscribers notice a closed connection immediately.
+	network       *simnet.Process
 	publishers    []*user
-	sent          []*message // by number
+	sent          []*message // indexed by message number
 	subscriptions []*subscription
-	faultsBefore  int // the number of faults before the workload
+	faultsBefore  int // number of faults injected before the workload started
 	stop          context.CancelFunc
 }
 
-// message is one attempt to publish. Its payload is its number. A script adds the length of its list.
+// A message is one attempt to publish. Its payload is its number, to which a script appends the
+// length of its list.
 type message struct {
 	number     int
-	connection string // of the publisher
+	connection string // the publisher's connection
 	form       string // how it was published
 	sharded    bool
-	list       string // the key to which its script or transaction appends, if any
-	position   int    // in that list at the end, from 1, or zero if it is not there
-	count      int    // the reply
-	exactCount bool   // the cluster was healthy, so count must be exact
+	list       string // the key that its script or transaction appends to, if any
+	position   int    // final position in that list, starting at 1; zero if absent
+	count      int    // the number of subscribers in the reply
+	exactCount bool   // whether count must be exact, because the cluster was healthy
 	sentAt     time.Duration
-	ackedAt    time.Duration // zero if the publisher got an error or no reply
+	ackedAt    time.Duration // zero if the publisher received an error or no reply
 }
 
-// subscription is one connection of a subscriber.
+// A subscription records what one subscriber connection has received.
 type subscription struct {
 	name                 string
 	server               *machine
 	sharded, open        bool
 	beganAt, confirmedAt time.Duration
-	ticks                []time.Duration // one for each runningTick in which it was open and its server was running
+	ticks                []time.Duration // one per runningTick while it was open and its server was running
 	got                  []delivery
 }
 
 type delivery struct {
 	*message
-	announced int // the position in the payload, or zero
+	announced int // the list position in the payload, or zero
 	at        time.Duration
 }
 
@@ -66,7 +70,8 @@ const (
 	pubsubRouterHost = "10.0.2.2"
 	runningTick      = 100 * time.Millisecond
 	announcedLists   = 3
-	// announceScript appends to its last key. Another key makes it span partitions, and a third argument makes it fail.
+	// announceScript appends to its last key and publishes a message. Passing a second key makes it
+	// span partitions, and passing a third argument makes it fail.
 	announceScript = `if KEYS[2] then redis.call('INCR', KEYS[1]) end
 		local position = redis.call('RPUSH', KEYS[#KEYS], ARGV[2])
 		local count = redis.call(ARGV[1], 'news', ARGV[2] .. ':' .. position)
@@ -125,13 +130,14 @@ func (l *messages) faults() (n int) {
 	return n
 }
 
-// graceful reports whether nothing has happened so far that would justify closing a subscriber.
+// graceful reports whether the run has so far been free of anything that would justify
+// disconnecting a subscriber.
 func (l *messages) graceful() bool {
 	c := &l.w.cfg
 	return c.Faults == "none" && l.faults() == l.faultsBefore && !c.uses(featureAddresses) && !c.uses(featureLongEntries)
 }
 
-// publish sends up to three messages without waiting for replies in between.
+// publish pipelines up to three messages and then reads the replies.
 func (l *messages) publish(ctx context.Context, u *user) {
 	c := u.redis
 	if c == nil {
@@ -149,7 +155,7 @@ func (l *messages) publish(ctx context.Context, u *user) {
 		return
 	}
 	var pipeline []byte
-	var awaited []*message // for each reply; nil if it is not the last one of a message
+	var awaited []*message // one per reply; nil except for a message's last reply
 	for range 1 + u.rng.IntN(3) {
 		m := l.newMessage(fmt.Sprintf("connection %d.%d to %s", slices.Index(l.publishers, u), c.dials, c.to.at(c.port)))
 		for _, command := range m.chooseCommands(u) {
@@ -183,7 +189,7 @@ func (l *messages) acknowledge(m *message, count int) {
 	m.exactCount = l.graceful() && !l.w.cfg.uses(featureRolling) && !l.w.cfg.uses(featureMembers)
 }
 
-// chooseCommands draws how m is published.
+// chooseCommands picks a random way to publish m, and returns the commands to send.
 func (m *message) chooseCommands(u *user) [][]string {
 	verb := pick(u.rng, []string{"publish", "publish", "spublish"})
 	number := strconv.Itoa(m.number)
@@ -213,8 +219,9 @@ func (m *message) chooseCommands(u *user) [][]string {
 	return form.commands
 }
 
-// startSubscribers gives the router and every machine, including those that join later, two subscribers. The second
-// one starts later, at a moment when messages are being published.
+// startSubscribers starts two subscribers on the router and on every machine, including machines
+// that join later. The second subscriber starts after a delay, while messages are already being
+// published.
 func (l *messages) startSubscribers(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; time.Sleep(beat) {
 		for servers := append([]*machine{l.router}, l.w.machines...); i < 2*len(servers); i++ {
@@ -226,7 +233,8 @@ func (l *messages) startSubscribers(ctx context.Context) {
 	}
 }
 
-// listen subscribes before request ends, and records the messages until the connection or ctx ends.
+// listen subscribes on server, using the request context as the timeout. It then records messages
+// until the connection is closed or ctx is done.
 func (l *messages) listen(ctx, request context.Context, u *user, server *machine) {
 	c := &redisConn{u: u, only: server, port: pick(u.rng, []string{clientPort, clusterPort})}
 	if server == l.router {
@@ -274,7 +282,8 @@ func (l *messages) record(s *subscription, push string) {
 	l.w.countEvent("pubsub: delivered")
 }
 
-// check waits until every server has a subscriber, and every publisher succeeds again. Then it applies the rules.
+// check waits until every server has a subscriber and every publisher can publish again, and then
+// checks the rules.
 func (l *messages) check(ctx context.Context) {
 	w := l.w
 	for _, server := range append(w.present(), l.router) {
@@ -305,14 +314,15 @@ func (l *messages) check(ctx context.Context) {
 			break
 		}
 	}
-	time.Sleep(beat) // duplicates may still arrive
+	time.Sleep(beat) // wait for possible duplicates
 	l.stop()
 	if l.readPositions() {
 		l.judge()
 	}
 }
 
-// readPositions sets message.position, and reports whether it could read the lists.
+// readPositions reads the lists and sets each message's position. It reports whether the reads
+// succeeded.
 func (l *messages) readPositions() bool {
 	ctx, cancel := l.w.liveness()
 	defer cancel()

@@ -15,9 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// The queue: users push elements and pop them, also with commands that wait. No element is lost,
-// and none is popped twice. Some elements are large. The replicaChecker checks that a retried pop still
-// gets them.
+// This file implements the queue workload, in which users push and pop list elements, sometimes
+// with blocking commands. No element may be lost or popped twice. Some elements are large, and the
+// replicaChecker verifies that a retried pop still returns them.
 
 func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }
 
@@ -32,7 +32,7 @@ func queueStep(v visit) {
 	case "script":
 		v.write("%s", pick(v.rng, []string{
 			"eval return(redis.call('lpop',KEYS[1])) 1 @",
-			"eval return(redis.call('lpop',ARGV[1])) 0 @", // the nodes find the partition
+			"eval return(redis.call('lpop',ARGV[1])) 0 @", // an undeclared key, which the nodes must locate
 		}))
 	case "blpop":
 		v.record(history.Do, "blpop "+v.key, func() history.Reply { return v.blockingPop(v.key, 3*beat) })
@@ -45,8 +45,8 @@ func queueStep(v visit) {
 	}
 }
 
-// blockingPop waits for the first element of a list. The reply is that of BLPOP; a wait that ends
-// without an element has failed.
+// blockingPop pops the first element of a list, waiting if the list is empty. The reply has the
+// format of BLPOP. If the wait times out, the outcome is a failure.
 func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	if u.redis == nil {
 		ctx, cancel := timeLimit(wait)
@@ -63,7 +63,7 @@ func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	return reply
 }
 
-// queueModel is the model of a list. The state has its elements in order.
+// queueModel is the sequential model of a list. The state contains the elements in order.
 func queueModel(state, request string) (reply, next string) {
 	list := strings.Fields(state)
 	args := strings.Fields(request)
@@ -96,11 +96,11 @@ func queueModel(state, request string) (reply, next string) {
 	return reply, strings.Join(list, " ")
 }
 
-// blockedPops is a workload that finds lost wake-ups. Two users wait at empty lists during all faults.
-// At the end they must get an element.
+// blockedPops is a workload that detects lost wakeups. Two users block on empty lists throughout
+// the fault phase, and each must receive an element that is pushed at the end.
 type blockedPops struct {
 	w      *World
-	asleep [2]*user // nil: it has got an element
+	asleep [2]*user // nil once the user has received an element
 }
 
 func (l *blockedPops) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
@@ -128,7 +128,7 @@ func (l *blockedPops) check(ctx context.Context) {
 				return nil
 			}
 			n, err := list.Len(ctx)
-			if n == 0 && err == nil { // again if a pop with an unknown outcome has taken it
+			if n == 0 && err == nil { // push again if a pop with an unknown outcome took the element
 				_, err = list.PushRight(ctx, "element")
 			}
 			return errors.Join(errors.New("it still waits"), err)

@@ -16,26 +16,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// redisConn is a simple client of the Redis protocol. It knows nothing of clusters and never
-// repeats a command. After a broken connection it connects to any node.
+// redisConn is a minimal Redis client. It is not cluster-aware and never retries a command. If its
+// connection breaks, the next command connects to a random node.
 type redisConn struct {
 	u     *user
 	port  string
-	only  *machine // nil: any
-	conn  net.Conn // nil: not connected
+	only  *machine // if not nil, always connect to this machine
+	conn  net.Conn // nil if not connected
 	in    *resp.ReplyReader
 	to    *machine
 	run   *processRun
-	dials int // connections so far
+	dials int // number of connections opened so far
 }
 
-// speakRedis lets the user send its commands in the Redis protocol.
+// speakRedis makes u send its commands to the given port using the Redis protocol. It returns u.
 func (u *user) speakRedis(port string) *user {
 	u.redis = &redisConn{u: u, port: port}
 	return u
 }
 
-// newRedisUser returns a user who sends Redis commands to client ports.
+// newRedisUser returns a user that sends Redis commands to the nodes' client ports.
 func (w *World) newRedisUser(workload string, i int) *user {
 	return w.newUser(workload, i).speakRedis(clientPort)
 }
@@ -60,8 +60,8 @@ func (c *redisConn) connect(ctx context.Context) error {
 	return err
 }
 
-// orphaned reports whether the process at the other end is gone. After a power cut, only keepalive
-// probes would show that, minutes later.
+// orphaned reports whether the process at the other end of the connection has exited. After a power
+// failure, a real client would find out only minutes later, through keepalive probes.
 func (c *redisConn) orphaned() bool { return c.conn != nil && c.to.running != c.run }
 
 func (c *redisConn) close() {
@@ -71,7 +71,7 @@ func (c *redisConn) close() {
 	}
 }
 
-// do sends a command, and waits for its reply until the deadline of ctx.
+// do sends a command and waits for its reply until ctx's deadline.
 func (c *redisConn) do(ctx context.Context, args ...string) history.Reply {
 	if err := c.connect(ctx); err != nil {
 		return replyOf("", err)
@@ -86,18 +86,18 @@ func (c *redisConn) write(deadline time.Time, args ...string) {
 	c.writeRaw(deadline, resp.AppendCommand(nil, args))
 }
 
-// writeRaw sends encoded commands with one write.
+// writeRaw sends encoded commands in a single write.
 func (c *redisConn) writeRaw(deadline time.Time, commands []byte) {
 	_ = c.conn.SetWriteDeadline(deadline)
-	_, _ = c.conn.Write(commands) // after an error there is no reply
+	_, _ = c.conn.Write(commands) // an error shows up as a missing reply
 }
 
-// receive waits for a reply or a message.
+// receive waits for a reply or a published message.
 func (c *redisConn) receive(deadline time.Time) history.Reply {
 	if c.conn == nil {
 		return history.Reply{Outcome: history.Unknown, Error: "the connection is broken"}
 	}
-	_ = c.conn.SetReadDeadline(deadline) // fails only if reading does
+	_ = c.conn.SetReadDeadline(deadline) // if this fails, so does the read
 	text, err := readPlain(c.in)
 	if err != nil {
 		c.close()
@@ -106,7 +106,8 @@ func (c *redisConn) receive(deadline time.Time) history.Reply {
 	return redisReply(text)
 }
 
-// redisReply finds the outcome of a command, by the table of errors in docs/consistency.md.
+// redisReply determines the outcome of a command from its reply, following the table of errors in
+// docs/consistency.md.
 func redisReply(text string) history.Reply {
 	if message, refused := strings.CutPrefix(text, "!"); refused && checker.NotExecuted(message) {
 		return history.Reply{Outcome: history.Failed, Error: text}
@@ -120,7 +121,8 @@ func redisReply(text string) history.Reply {
 	return replyOf(text, nil)
 }
 
-// readPlain reads a reply and returns it as text: 3, nil, OK, [a [b c]], !ERR syntax error.
+// readPlain reads a reply and formats it as text, such as "3", "nil", "OK", "[a [b c]]" or "!ERR
+// syntax error".
 func readPlain(in *resp.ReplyReader) (string, error) {
 	v, err := in.ReadValue()
 	return plainText(v), err
@@ -144,5 +146,5 @@ func plainText(v resp.Value) string {
 	return array(all...)
 }
 
-// array returns an array as readPlain does.
+// array formats an array in the same way as readPlain.
 func array(elements ...string) string { return "[" + strings.Join(elements, " ") + "]" }

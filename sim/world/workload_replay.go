@@ -20,17 +20,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// replay is a workload that replays the change log of the cluster, with the writes of all other workloads, on tables
-// of its own. These must end with the cluster's data.
+// replay is a workload that reads the cluster's change log, which includes the writes of all other
+// workloads, and applies it to its own tables. At the end, those tables must contain the same data
+// as the cluster.
 type replay struct {
 	*user
 	source  changelog.History
 	merger  *changelog.Merger
 	applier *redo.Applier
 	tables  map[int]*store.Table
-	lost    bool // no node has the next records
+	lost    bool // whether the next records are missing from all nodes
 	stop    context.CancelFunc
-	// afterEach is called after each transaction. An error fails the run.
+	// afterEach is called after each transaction. If it returns an error, the run fails.
 	afterEach func() error
 }
 
@@ -52,8 +53,9 @@ func (l *replay) run(context.Context) {
 	go func() { l.lost = l.w.readerEnded(reading, changelog.Follow(reading, l.source, l.merger, l.apply, nil)) }()
 }
 
-// mayLoseChangeLog reports whether the last copy of a record can be lost with its disk or node, or be deleted by a
-// wrong clock.
+// mayLoseChangeLog reports whether the run can legitimately lose change log records. This happens
+// if the last copy of a record is lost with its disk or node, or is deleted early because of an
+// incorrect clock.
 func (w *World) mayLoseChangeLog() bool {
 	harmfulFaults := []string{kindDisk, kindFull, kindDamage, kindDescriptors}
 	harmfulFeatures := []string{
@@ -64,7 +66,8 @@ func (w *World) mayLoseChangeLog() bool {
 		w.skew != skew{}
 }
 
-// readerEnded checks the reason why a reader of the change log has ended, and reports whether that is a gap.
+// readerEnded checks the error that stopped a change log reader, and fails the run if the error is
+// unexpected. It reports whether the reader stopped at a legitimate gap.
 func (w *World) readerEnded(ctx context.Context, err error) (gap bool) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
@@ -88,13 +91,13 @@ func (l *replay) apply(t *changelog.Transaction) error {
 			l.split(l.tables[part.Partition], part.Split)
 		}
 	}
-	if t.Partial && !l.w.mayLoseChangeLog() { // a reader needs no lost part that has changed nothing
+	if t.Partial && !l.w.mayLoseChangeLog() { // a lost part is harmless if it changed nothing
 		return fmt.Errorf("at %v, it has half of a transaction", l.merger.Position())
 	}
 	return l.afterEach()
 }
 
-// find returns a copy of a key in the tables.
+// find returns a copy of key's value in the tables, or "" if the key does not exist.
 func (l *replay) find(key string) (value string) {
 	for _, table := range l.tables {
 		withEntry(table, []byte(key), func(_ *store.Stripe, _ uint64, e *store.Entry) { value = string(valueOf(e)) })
@@ -102,7 +105,7 @@ func (l *replay) find(key string) (value string) {
 	return value
 }
 
-// withEntry calls f if a table has a key.
+// withEntry calls f with key's entry in t, if the key exists.
 func withEntry(t *store.Table, key []byte, f func(s *store.Stripe, h uint64, e *store.Entry)) {
 	s, h := t.LockKey(key)
 	defer s.Unlock()
@@ -157,7 +160,8 @@ func (l *replay) check(ctx context.Context) {
 	})
 }
 
-// compare returns an error unless the tables have the entries of a scan. Keys that may have expired do not count.
+// compare returns an error unless the tables contain the same entries as the scan result want. It
+// ignores keys that may have expired.
 func (l *replay) compare(want map[string]client.Entry) (err error) {
 	unseen := maps.Clone(want)
 	for _, number := range slices.Sorted(maps.Keys(l.tables)) { // splits may arrive in any order
@@ -181,7 +185,7 @@ func (l *replay) compare(want map[string]client.Entry) (err error) {
 func (l *replay) matches(e *store.Entry, scanned client.Entry, found bool) bool {
 	expiresAt := time.UnixMilli(e.ExpireAt)
 	switch {
-	case e.Definitions() != nil: // no scan shows them
+	case e.Definitions() != nil: // scans do not return definitions
 		return true
 	case !found:
 		return e.ExpireAt != 0 && time.Until(expiresAt) <= l.w.skew.ahead+time.Second

@@ -24,13 +24,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// restoreElsewhere restores the newest backup into a second cluster with another number of
-// partitions, while faults happen there. That cluster must then hold the same entries, except for
-// expired ones. The first cluster has stopped.
+// restoreElsewhere restores the newest backup into a second cluster with a different number of
+// partitions, while faults are injected into that cluster. Afterwards, the second cluster must
+// contain the same entries as the backup, except for those that have expired. It is called after
+// the first cluster has stopped.
 func (w *World) restoreElsewhere() {
 	l := w.workloads.backups
 	if l == nil || len(w.result.Broken) > 0 || w.cfg.uses(featureLarge) || w.cfg.uses(featureLimits) {
-		// their values exceed the usual limit
+		// These two features write values that exceed the second cluster's size limit.
 		return
 	}
 	from, err := backup.Open(backup.Local(l.disk, l.newest))
@@ -39,7 +40,7 @@ func (w *World) restoreElsewhere() {
 		return
 	}
 	w.phase("restore")
-	// events are recorded for the first cluster only
+	// Record events only for the first cluster.
 	raftgroup.SimObserver = nil
 	exchange.SimObserver = nil
 	second := w.secondWorld(pick(l.rng, []int{1, 3}), from.Partitions%3+1)
@@ -57,7 +58,8 @@ func (w *World) restoreElsewhere() {
 	}
 }
 
-// secondWorld returns a cluster that will receive the data of w, with the same kinds of faults.
+// secondWorld returns a new cluster that will receive w's data. It uses the same kinds of faults as
+// w.
 func (w *World) secondWorld(nodes, partitions int) *World {
 	cfg := w.cfg
 	cfg.Seed = ^cfg.Seed
@@ -72,10 +74,12 @@ func (w *World) secondWorld(nodes, partitions int) *World {
 	return second
 }
 
-// largeElements is the length of the lists of largeEntries. Each needs three chunks of VEGA STAGE.
+// largeElements is the length of each list that largeEntries returns. Restoring such a list takes
+// three VEGA STAGE chunks.
 const largeElements = 600
 
-// largeEntries returns lists that are restored with the backup. The first cluster is too small for them.
+// largeEntries returns large lists to restore along with the backup. They are generated here
+// because they would not fit in the first cluster.
 func largeEntries(rng *rand.Rand) (all []backup.Entry) {
 	for range 2 {
 		v := rdb.Value{Type: rdb.List}
@@ -90,8 +94,9 @@ func largeEntries(rng *rand.Rand) (all []backup.Entry) {
 	return all
 }
 
-// restore loads a backup and more entries as vega-client restore does, while a partition splits. The
-// first attempt is interrupted. After a failure it starts again, as an operator would.
+// restore loads a backup and the additional entries in large, in the same way as "vega-client
+// restore", while a partition is being split. The first attempt is interrupted. After each failure,
+// it starts over, as an operator would.
 func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Rand) bool {
 	ctx, cancel := timeLimit(time.Minute)
 	db := w.clients[0].client
@@ -130,7 +135,8 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 	return w.eventually(ctx, "a restore", func() error { return load(ctx) })
 }
 
-// seesWholeOrNothing reads a list of largeEntries until ctx ends.
+// seesWholeOrNothing reads one of the lists from largeEntries repeatedly until ctx is done, and
+// fails the run if it sees a partially restored list.
 func (w *World) seesWholeOrNothing(ctx context.Context, key string) {
 	const script = "return redis.call('LLEN', KEYS[1]) .. ' ' .. math.min(redis.call('TTL', KEYS[1]), 1)"
 	for timeutil.Sleep(ctx, 5*time.Millisecond) {
@@ -142,7 +148,8 @@ func (w *World) seesWholeOrNothing(ctx context.Context, key string) {
 	}
 }
 
-// slowRecords reads some entries, and then those of a backup, so slowly that faults happen meanwhile.
+// slowRecords yields the entries in first, followed by the entries of a backup. It is deliberately
+// slow, so that faults occur during the restore.
 type slowRecords struct {
 	first []backup.Entry
 	next  func() (backup.Entry, error, bool)
@@ -162,8 +169,9 @@ func (s *slowRecords) Read(r *loader.Record) (err error) {
 	return err
 }
 
-// holds compares the data of the cluster with the entries of a restore or of another cluster. Its versions must be
-// above theirs, and above those of the files of a backup.
+// checkContents verifies that the cluster contains exactly the entries in want, which come from a
+// backup or from another cluster. Each key's version must be higher than its version in want, and
+// higher than the log index of every backup file in files.
 func (w *World) holds(want map[string]client.Entry, files []backup.File) {
 	ctx, cancel := w.liveness()
 	defer cancel()
@@ -177,7 +185,7 @@ func (w *World) holds(want map[string]client.Entry, files []backup.File) {
 	for key, e := range want {
 		g, found := got[key]
 		delete(got, key)
-		if database.IsDefinitions([]byte(key), e.Value) { // no scan shows them
+		if database.IsDefinitions([]byte(key), e.Value) { // scans do not return definitions
 			continue
 		}
 		if !found && !e.ExpiresAt.IsZero() && time.Until(e.ExpiresAt) <= w.skew.ahead+time.Second {

@@ -13,12 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// restorePoints is a workload that checks earlier states of the workload serial: restore points, which it makes
-// at the end of the run.
+// restorePoints is a workload that tests undo. At the end of the run, it restores the data to
+// several earlier points in time, and checks each restored state against the history of the serial
+// workload.
 type restorePoints struct {
 	*user
 	applyLag     checker.ApplyLag
-	began, ended time.Duration // of the work
+	began, ended time.Duration // when the workload started and stopped
 }
 
 const pointsPerRun = 3
@@ -30,7 +31,8 @@ func (l *restorePoints) run(ctx context.Context) {
 	l.ended = l.w.rec.Now()
 }
 
-// clockError returns how much a time in the change log may differ from the true one.
+// clockError returns the maximum difference between a timestamp in the change log and the true
+// time.
 func (w *World) clockError() time.Duration {
 	if w.skew == (skew{}) {
 		return 2 * time.Millisecond
@@ -47,7 +49,7 @@ func (l *restorePoints) check(ctx context.Context) {
 	})
 	for i := 0; opened && i < pointsPerRun; i++ {
 		target := w.began.Add(l.began + l.upTo(l.ended-l.began))
-		if i%2 == 1 && len(past.Bases) > 0 { // the hard case
+		if i%2 == 1 && len(past.Bases) > 0 { // the exact time of a base is the hardest case
 			target = time.UnixMilli(pick(l.rng, past.Bases).Time)
 		}
 		l.checkPoint(past, target)

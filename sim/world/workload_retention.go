@@ -18,21 +18,23 @@ import (
 )
 
 const (
-	shortRetention = 20 * time.Second // the setting history
+	shortRetention = 20 * time.Second // the value of the "history" setting
 	counterKey     = "retention"
 	secretKey      = "secret"
 	secretValue    = "q7Zp-please-erase-K3xw9"
 )
 
-// retention is a workload for small disks. It overwrites a key with rising numbers, and restores the oldest
-// moment that the status claims. At the end it deletes a value, and searches all disks for it.
+// retention is a workload that tests how much history is retained on small disks. It overwrites a
+// key with increasing numbers, and then restores the oldest point in time that the status
+// advertises. Finally, it deletes a value and searches all disks to verify that the value has been
+// erased.
 type retention struct {
 	*user
-	writes []timedWrite // by their number
+	writes []timedWrite // indexed by the number written
 }
 
 type timedWrite struct {
-	sent, acknowledged time.Time // the second is zero without a reply
+	sent, acknowledged time.Time // acknowledged is zero if there was no reply
 }
 
 func (l *retention) run(ctx context.Context) {
@@ -48,16 +50,17 @@ func (l *retention) run(ctx context.Context) {
 }
 
 func (l *retention) check(context.Context) {
-	if l.w.skew != (skew{}) { // the times in the change log are not true
+	if l.w.skew != (skew{}) { // the change log's timestamps would be unreliable
 		return
 	}
-	ctx, cancel := timeLimit(time.Minute) // a snapshot that has failed is tried again after half of that
+	ctx, cancel := timeLimit(time.Minute) // a failed snapshot is retried after 30 seconds
 	defer cancel()
 	l.w.eventually(ctx, "the restore that the status promises", func() error { return l.restoreOldest(ctx) })
 	l.checkErasure()
 }
 
-// restoreOldest returns an error if it is worth another try: the change log may move on meanwhile.
+// restoreOldest restores the oldest advertised point in time and checks the result. It returns an
+// error if the attempt should be retried, since the change log may be truncated during the restore.
 func (l *retention) restoreOldest(ctx context.Context) error {
 	w := l.w
 	st, err := w.operator.status()
@@ -69,7 +72,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	}
 	now := time.Now()
 	since := time.UnixMilli(st.ChangeLog.SinceMs)
-	required := now.Add(time.Second - shortRetention) // undo must reach back so far, if the disks have space
+	required := now.Add(time.Second - shortRetention) // undo must reach this far back if disk space allows
 	if !w.mayLoseChangeLog() && since.After(required) && since.After(l.writes[0].sent) {
 		w.fail("undo reaches back only %v, although the disks have space", now.Sub(since))
 	}
@@ -95,8 +98,8 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	if fields := state[counterKey]; fields != nil {
 		restored = integer(fields[0])
 	}
-	// A write without a reply may take effect after later ones. A transaction of another workload
-	// can keep a partition's last writes out.
+	// A write that received no reply may take effect after later writes. In addition, another
+	// workload's transaction can exclude a partition's most recent writes from the restore.
 	const slack = requestTime
 	mayBeLate := restored >= 0 && l.writes[restored].acknowledged.IsZero()
 	for number, write := range l.writes {
@@ -110,6 +113,8 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	return nil
 }
 
+// checkErasure deletes a value, waits for the retention period to pass, and checks that
+// BGREWRITEAOF removes the value from every file on every node.
 func (l *retention) checkErasure() {
 	w := l.w
 	ctx, cancel := timeLimit(shortRetention + time.Minute)
@@ -141,15 +146,16 @@ func (l *retention) checkErasure() {
 	}
 }
 
-// fileWith returns a file at or below a path that contains a text, or "".
+// fileWith searches the file or directory tree at name, and returns the path of a file that
+// contains text. It returns "" if there is none.
 func fileWith(fs vfs.FS, name, text string) string {
-	names, _ := fs.List(name) // a file has none
+	names, _ := fs.List(name) // listing a file returns no names
 	for _, child := range names {
 		if found := fileWith(fs, path.Join(name, child), text); found != "" {
 			return found
 		}
 	}
-	if content, _ := contentOf(fs, name); bytes.Contains(content, []byte(text)) { // a folder has no content
+	if content, _ := contentOf(fs, name); bytes.Contains(content, []byte(text)) { // empty for a directory
 		return name
 	}
 	return ""

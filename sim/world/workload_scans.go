@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// scans is a workload that reads all entries in small pages, while the ledger changes.
+// scans is a workload that scans all entries in small pages while the ledger workload is writing,
+// and checks each result against the ledger.
 type scans struct {
 	*user
 	ledger *ledger
@@ -25,7 +26,8 @@ func (l *scans) check(ctx context.Context) {
 	l.w.eventually(ctx, "a scan", func() error { return l.scan(ctx, 10, 0) })
 }
 
-// scan checks one scan. It pauses after each entry, so that faults happen between the pages.
+// scan performs and checks one scan. It pauses after each entry, so that faults can occur between
+// pages.
 func (l *scans) scan(ctx context.Context, pageSize int, pause time.Duration) error {
 	since := l.ledger.mark()
 	got, err := scanAll(ctx, l.client, pageSize, pause)
@@ -36,7 +38,8 @@ func (l *scans) scan(ctx context.Context, pageSize int, pause time.Duration) err
 	return err
 }
 
-// scanAll returns all entries by key. A scan may return an entry twice.
+// scanAll returns all entries, indexed by key. The map removes duplicates, since a scan may return
+// an entry more than once.
 func scanAll(
 	ctx context.Context, db *client.Client, pageSize int, pause time.Duration,
 ) (map[string]client.Entry, error) {

@@ -13,21 +13,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// searches is a workload that compares the results of FT.SEARCH at any node with a model of the documents. Each
-// document is a hash with a number n, and each search asks for those from some number up.
+// searches is a workload that runs FT.SEARCH on random nodes and compares the results with a model
+// of the documents. Each document is a hash with a numeric field n, and each search selects the
+// documents in which n is at least some value. There are two kinds of documents:
 //
-//   - A pair of documents is usually in two partitions. A script increments both, so they are always equal.
-//   - Notes match every search. Each is created once, and may expire or be deleted.
+//   - Pairs, whose two documents are usually in different partitions. A script increments both, so
+//     they must always be equal.
+//   - Notes, which match every search. Each note is created once, and may later expire or be
+//     deleted.
 type searches struct {
 	w       *World
 	pairs   [3]documentPair
 	notes   []*note
-	created bool // the index exists
+	created bool // whether the index exists
 }
 
 type documentPair struct {
 	keys        [2]string
-	acked, sent int // the value is between these two
+	acked, sent int // lower and upper bounds on the value
 }
 
 type note struct {
@@ -59,10 +62,10 @@ func (l *searches) run(ctx context.Context) {
 	l.w.newRedisUser(featureSearch, 2).start(ctx, l.changeIndexes)
 	for i := 3; i < 6; i++ {
 		l.w.newRedisUser(featureSearch, i).start(ctx, func(ctx context.Context, u *user) {
-			time.Sleep(u.upTo(10 * time.Millisecond)) // so that it meets each step of a two-phase commit
+			time.Sleep(u.upTo(10 * time.Millisecond)) // so that searches hit every step of a commit
 			_ = l.search(ctx, u)                      // may fail during faults
 			if u.rng.IntN(4) == 0 {
-				u.redis.close() // the next search goes to any node
+				u.redis.close() // send the next search to a random node
 			}
 		})
 	}
@@ -96,8 +99,9 @@ func (l *searches) changeNotes(ctx context.Context, u *user) {
 	}
 }
 
-// changeIndexes creates the index of the searches. Afterwards, it creates and drops other indexes, which share the
-// key with the definitions. The node repeats a request whose reply is lost, and must not execute it twice.
+// changeIndexes first creates the index that the searches use. After that, it creates and drops
+// other indexes, whose definitions are stored in the same key. If a reply is lost, the node retries
+// the request internally, and must not execute it twice.
 func (l *searches) changeIndexes(ctx context.Context, u *user) {
 	if !l.created {
 		_ = l.createIndex(ctx, u) // may fail during faults
@@ -126,7 +130,8 @@ func (l *searches) createIndex(ctx context.Context, u *user) error {
 	return nil
 }
 
-// search checks one search. An error means that it had no result.
+// search performs and checks one search. It returns an error if the search did not produce a
+// result.
 func (l *searches) search(ctx context.Context, u *user) error {
 	if !l.created {
 		return errors.New("the index does not exist yet")
@@ -154,7 +159,8 @@ func (l *searches) search(ctx context.Context, u *user) error {
 	return nil
 }
 
-// parseHits returns the number of each document in a reply such as [2 doc-1 [n 7] doc-2 [n 9]].
+// parseHits parses a reply such as [2 doc-1 [n 7] doc-2 [n 9]], and returns the value of n for each
+// document.
 func parseHits(reply string, from int) (found map[string]int, err error) {
 	words := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(reply))
 	count := integer(words[0])
@@ -206,7 +212,7 @@ func (l *searches) checkNotes(found map[string]int, since time.Duration, started
 	return nil
 }
 
-// check sends searches to random nodes, each until it has a result.
+// check sends searches to random nodes, retrying each search until it returns a result.
 func (l *searches) check(ctx context.Context) {
 	u := l.w.newRedisUser(featureSearch, 6)
 	defer u.redis.close()

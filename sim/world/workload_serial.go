@@ -13,9 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// serial is the workload of vega-client check --transactions: requests with several keys must be
-// strictly serializable. Two users have the Go client. The others send Redis commands to client ports,
-// to a router, and to Redis Cluster ports, where they do not follow MOVED.
+// serial runs the same workload as "vega-client check --transactions", which verifies that
+// multi-key requests are strictly serializable. Two users use the Go client. The other three send
+// Redis commands to client ports, to a router, and to Redis Cluster ports (without following MOVED
+// redirects).
 type serial struct {
 	w       *World
 	txns    *checker.Transactions
@@ -24,8 +25,8 @@ type serial struct {
 }
 
 const (
-	// serialBurst is the number of requests that a user sends at each beat, one after the other. Many
-	// anomalies need a request that begins right after the reply to another.
+	// serialBurst is the number of requests that a user sends back to back at each beat. Many
+	// anomalies appear only if a request starts immediately after another has returned.
 	serialBurst = 3
 )
 

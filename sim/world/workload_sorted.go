@@ -13,12 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// The sorted set: users change scores, remove members, and read ranks and ranges.
+// This file implements the sorted set workload, in which users change scores, remove members, and
+// read ranks and ranges.
 
 func readSorted(v visit) history.Reply { return v.read("zrange @ 0 -1 withscores") }
 
 func sortedStep(v visit) {
-	member := fmt.Sprintf("m%0*d", 1+100*int(v.w.cfg.Seed%2), v.rng.IntN(8)) // long members have another encoding
+	// Half of the seeds use long members, which are stored in a different encoding.
+	member := fmt.Sprintf("m%0*d", 1+100*int(v.w.cfg.Seed%2), v.rng.IntN(8))
 	score := v.rng.IntN(20)
 	switch v.rng.IntN(10) {
 	case 0, 1, 2:
@@ -40,7 +42,8 @@ func sortedStep(v visit) {
 	}
 }
 
-// sortedModel is the model of a sorted set. The state has its members and scores as ZRANGE returns them.
+// sortedModel is the sequential model of a sorted set. The state contains the members and scores in
+// the order in which ZRANGE returns them.
 func sortedModel(state, request string) (reply, next string) {
 	words := strings.Fields(state)
 	scores := map[string]int{}
@@ -75,7 +78,7 @@ func sortedModel(state, request string) (reply, next string) {
 		scores[member] += score
 		reply = strconv.Itoa(scores[member])
 	case "zadd":
-		onlyGreater := args[2] == "gt" // with CH, so that the reply also counts a change
+		onlyGreater := args[2] == "gt" // always sent with CH, so the reply also counts updates
 		if exists && onlyGreater && score <= old {
 			return reply, state
 		}
@@ -87,7 +90,7 @@ func sortedModel(state, request string) (reply, next string) {
 	return reply, rankedText(scores)
 }
 
-// rankedText returns the members with their scores, in the order of their ranks.
+// rankedText formats the members and their scores in rank order.
 func rankedText(scores map[string]int) string {
 	ranked := slices.SortedFunc(maps.Keys(scores), func(a, b string) int {
 		return cmp.Or(scores[a]-scores[b], cmp.Compare(a, b))

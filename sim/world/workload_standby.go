@@ -17,24 +17,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
-// standbyWorkload is a workload that keeps a standby with the product's follower. The standby is a second cluster, with
-// faults of its own. Whenever its status calls it usable, it must have all writes up to the time that it names.
+// standbyWorkload maintains a standby using VegaDB's real standby.Follower. The standby is a second
+// cluster with its own faults. Whenever its status reports that it is usable, it must contain all
+// writes up to the time given in the status.
 type standbyWorkload struct {
 	*user
 	second *World
 	target *client.Client
 	stop   context.CancelFunc
 	claims []claim
-	copies int // that the operator has ordered
+	copies int // number of full copies that the operator has started
 }
 
-// claim is a state of the standby, and the times between which it must lie.
+// A claim is a state that was read from a standby or an archive. It must contain all writes up to
+// the time complete, and no writes after the time at.
 type claim struct {
 	state        checker.State
 	complete, at time.Duration
 }
 
-// startStandby starts the second cluster and the follower, if the run has them. A standby needs right clocks.
+// startStandby starts the second cluster and the follower, if the run uses a standby. Runs with
+// clock faults are skipped, because a standby requires accurate clocks.
 func (w *World) startStandby() {
 	if !w.cfg.uses(featureStandby) || w.has(kindClocks) {
 		return
@@ -49,14 +52,15 @@ func (w *World) startStandby() {
 	if l.second.startCluster() {
 		l.target = l.second.clients[0].client
 		go l.follow(ctx)
-		time.Sleep(100 * time.Millisecond) // every node must answer when a cluster becomes a standby
+		time.Sleep(100 * time.Millisecond) // every node must respond when a cluster becomes a standby
 	}
 }
 
-// follow runs the follower as a service, with an operator who orders a new copy when one is needed.
+// follow runs the follower until ctx is done. It also acts as an operator who starts a new full
+// copy whenever the follower needs one.
 func (l *standbyWorkload) follow(ctx context.Context) {
 	w := l.w
-	for { // Replace also deletes the keys of World.serves
+	for { // Replace also deletes the keys that World.serves wrote
 		err := (&standby.Follower{Source: l.client, Target: l.target, Replace: true}).Run(ctx)
 		switch {
 		case err == nil, ctx.Err() != nil:
@@ -81,7 +85,7 @@ func (l *standbyWorkload) run(ctx context.Context) {
 	}
 }
 
-// usable returns the status of the standby, or nil unless it calls the standby usable.
+// usable returns the standby's status if it reports that the standby is usable, and nil otherwise.
 func (l *standbyWorkload) usable(ctx context.Context) *wire.StandbyStatus {
 	var reply wire.AdminStandbyReply
 	if askAt(ctx, l.target, wire.AdminStandby, &reply) != nil || reply.Standby == nil || reply.Standby.Problem != "" {
@@ -90,7 +94,7 @@ func (l *standbyWorkload) usable(ctx context.Context) *wire.StandbyStatus {
 	return reply.Standby
 }
 
-// sample copies the keys of the workload serial from the standby.
+// sample reads the serial workload's keys from the standby, and records them as a claim.
 func (l *standbyWorkload) sample(ctx context.Context) {
 	copies := l.copies
 	status := l.usable(ctx)
@@ -99,7 +103,8 @@ func (l *standbyWorkload) sample(ctx context.Context) {
 	}
 	state := checker.State{}
 	_, err := backup.Scan(ctx, l.target, backup.Options{}, func(e backup.Entry) error {
-		// The scan may wait for seconds before it fixes its moment, and the workload begins new keys meanwhile.
+		// Get the current list of keys for each entry. The scan may wait several seconds before it
+		// picks its point in time, and the workload may start using new keys while it waits.
 		if !slices.Contains(l.w.workloads.serial.txns.Keys(), string(e.Key)) {
 			return nil
 		}
@@ -120,8 +125,8 @@ func (l *standbyWorkload) check(context.Context) {
 	}
 }
 
-// promote waits until the status says that the standby has all writes. After the promotion, it must have the data of
-// the first cluster. l may be nil.
+// promote waits until the status reports that the standby has all writes, and then promotes it.
+// Afterwards, the standby must contain the same data as the first cluster. l may be nil.
 func (l *standbyWorkload) promote() {
 	if l == nil || len(l.w.result.Broken) > 0 {
 		return
@@ -147,5 +152,6 @@ func (l *standbyWorkload) promote() {
 	}
 }
 
-// runsHere reports whether the calling goroutine belongs to a node of the standby. l may be nil.
+// runsHere reports whether the calling goroutine belongs to one of the standby's nodes. l may be
+// nil.
 func (l *standbyWorkload) runsHere() bool { return l != nil && l.second.running() != nil }

@@ -13,9 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// The stream: users add entries, and are the consumers of a group. Each entry is delivered once, in
-// order. It then stays pending until it is acknowledged; another consumer may take it over. After
-// that, it never comes again.
+// This file implements the stream workload, in which users add entries and consume them as members
+// of a consumer group. Each entry must be delivered once and in order. It then stays pending, and
+// may be claimed by another consumer, until it is acknowledged. An acknowledged entry must never be
+// delivered again.
 
 func readStream(v visit) history.Reply {
 	if reply := v.read("xlen @"); reply.Outcome != history.OK || !v.grouped {
@@ -45,7 +46,7 @@ func streamStep(v visit) {
 	}
 }
 
-// consume takes the new entries. At the client port it waits for them.
+// consume reads the new entries. A user of the Redis protocol blocks briefly if there are none.
 func (v visit) consume() {
 	block := ""
 	if v.redis != nil {
@@ -58,25 +59,25 @@ func (v visit) consume() {
 	}
 }
 
-// streamState is the state of a stream with one consumer group. The model keeps it as JSON.
+// streamState is the state of a stream with one consumer group. The model stores it as JSON.
 type streamState struct {
-	Added   int           // entries; the first has the ID 1-0
+	Added   int           // number of entries; the first has the ID 1-0
 	Waiting []streamEntry `json:",omitempty"` // not delivered yet
-	Pending []streamEntry `json:",omitempty"` // delivered and not acknowledged, by ID
+	Pending []streamEntry `json:",omitempty"` // delivered but not acknowledged, in ID order
 	Group   bool
 }
 
 type streamEntry struct{ ID, Value, Consumer string }
 
-// String returns the entry as a reply shows it.
+// String formats the entry as it appears in a reply.
 func (e streamEntry) String() string { return fmt.Sprintf("[%s [f %s]]", e.ID, e.Value) }
 
-// streamModel is the model of the stream.
+// streamModel is the sequential model of the stream.
 func streamModel(state, request string) (reply, next string) {
 	var s streamState
-	_ = json.Unmarshal([]byte(state), &s) // the first state is empty
+	_ = json.Unmarshal([]byte(state), &s) // fails only for the initial state, which is empty
 	reply = s.execute(strings.Fields(request))
-	text, _ := json.Marshal(s) // it has only strings, numbers and booleans
+	text, _ := json.Marshal(s) // strings, numbers and booleans always marshal
 	return reply, string(text)
 }
 
@@ -115,7 +116,7 @@ func (s *streamState) execute(args []string) (reply string) {
 	return s.summary()
 }
 
-// deliver gives all new entries to a consumer.
+// deliver delivers all new entries to a consumer, and returns the reply to XREADGROUP.
 func (s *streamState) deliver(consumer, key string) string {
 	if len(s.Waiting) == 0 {
 		return "nil"
@@ -129,7 +130,7 @@ func (s *streamState) deliver(consumer, key string) string {
 	return reply
 }
 
-// summary is the reply of XPENDING.
+// summary returns the reply to XPENDING.
 func (s *streamState) summary() string {
 	n := len(s.Pending)
 	if n == 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// The texts: users replace, extend and read long strings, which some of the nodes compress.
+// This file implements the compression workload, in which users replace, append to and read long
+// strings. Only some of the nodes compress those strings.
 
 func readText(v visit) history.Reply { return v.read("get @") }
 
@@ -27,7 +28,7 @@ func textStep(v visit) {
 	}
 }
 
-// textModel is the model of a string.
+// textModel is the sequential model of a string.
 func textModel(state, request string) (reply, next string) {
 	args := strings.Fields(request)
 	switch args[0] {

@@ -13,11 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Transactions and scripts use three accounts: keys that end with 0, 1 and 2. Plain writes interfere with them.
+// This file implements the transaction and script workloads. Both operate on three accounts, which
+// are keys that end in 0, 1 and 2, while plain writes to the same keys create conflicts.
 
 func readAccounts(v visit) history.Reply { return v.read("mget @0 @1 @2") }
 
-// accounts returns the three keys in a random order.
+// accounts returns the three keys in random order.
 func (v visit) accounts() (a, b, c string) {
 	order := v.rng.Perm(3)
 	return fmt.Sprint(v.key, order[0]), fmt.Sprint(v.key, order[1]), fmt.Sprint(v.key, order[2])
@@ -44,7 +45,8 @@ func transactionStep(v visit) {
 	}
 }
 
-// updateByTransact reads a and b, and writes b and c. So both a lost update and a write skew would show.
+// updateByTransact reads a and b, and writes b and c. This access pattern exposes both lost updates
+// and write skew.
 func (v visit) updateByTransact(a, b, c, value string) history.Reply {
 	var seen [2]string
 	err := v.client.Transact(v.ctx, func(tx *client.Txn) error {
@@ -62,7 +64,7 @@ func (v visit) updateByTransact(a, b, c, value string) history.Reply {
 	return replyOf(array(seen[:]...), err)
 }
 
-// updateByMulti does the same with WATCH, MULTI and EXEC.
+// updateByMulti is like updateByTransact, but uses WATCH, MULTI and EXEC.
 func (v visit) updateByMulti(a, b, c, value string) history.Reply {
 	var seen history.Reply
 	for _, args := range [][]string{{"watch", a, b}, {"mget", a, b}, {"multi"}, {"set", b, value}, {"set", c, value}} {
@@ -85,9 +87,9 @@ func (v visit) updateByMulti(a, b, c, value string) history.Reply {
 	}
 }
 
-// closeAccount writes b, increments a, and then replaces a by a word. If a is closed already, the
-// increment fails and b must stay as it was. A second execution of the same transaction always
-// fails, so it cannot pass for the first.
+// closeAccount runs a transaction that writes b, increments a, and then sets a to "closed". If a is
+// already closed, the increment fails and the write to b must be rolled back. A second execution of
+// the same transaction always fails, so it cannot be mistaken for the first.
 func (v visit) closeAccount(a, b, value string) history.Reply {
 	err := v.client.Transact(v.ctx, func(tx *client.Txn) error {
 		tx.Put(b, []byte(value))
@@ -101,8 +103,9 @@ func (v visit) closeAccount(a, b, value string) history.Reply {
 	return replyOf("OK", err)
 }
 
-// moveScript moves an amount from one account to another, unless the first has too little. On a single
-// node, the command ECHO lets the engine undo the writes so far, and run the script again as a job.
+// moveScript moves an amount from one account to another, unless the first account's balance is too
+// low. For some amounts it also calls ECHO, which on a single node makes the engine roll back the
+// script's writes and rerun the script as a job.
 const moveScript = `
 local left = tonumber(redis.call('GET', KEYS[1]) or '0') - ARGV[1]
 if left < 0 then return 'too little' end
@@ -129,7 +132,7 @@ func scriptStep(v visit) {
 	}
 }
 
-// accountsModel is the model of the three accounts. The state has their values.
+// accountsModel is the sequential model of the three accounts. The state contains their values.
 func accountsModel(state, request string) (reply, next string) {
 	values := strings.Fields(cmp.Or(state, "nil nil nil"))
 	args := strings.Fields(request)
@@ -160,7 +163,7 @@ func accountsModel(state, request string) (reply, next string) {
 	return reply, strings.Join(values, " ")
 }
 
-// integer returns 0 for a text that is no number, such as nil.
+// integer parses text as an integer. It returns 0 if text is not a number, such as "nil".
 func integer(text string) int {
 	n, _ := strconv.Atoi(text)
 	return n

@@ -16,12 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// user is a goroutine of a workload. It shares the machine and the Go client of a worker, as the
-// goroutines of a program do.
+// A user is one goroutine of a workload. Several users share a worker's machine and Go client, just
+// as the goroutines of a real application would.
 type user struct {
 	*worker
 	rng    *rand.Rand
-	redis  *redisConn // nil: it uses the Go client
+	redis  *redisConn // nil if the user uses the Go client
 	values int
 }
 
@@ -34,14 +34,15 @@ func (w *World) newUser(workload string, i int) *user {
 }
 
 const (
-	// beat is the time between two requests of a user. All users begin at nearly the same moments,
-	// so that few requests are enough for many conflicts.
+	// beat is the interval between a user's requests. All users send their requests at almost the
+	// same moment, so that a small number of requests produces many conflicts.
 	beat = 150 * time.Millisecond
-	// requestTime limits a request. Some faults last longer, so some outcomes stay unknown.
+	// requestTime is the timeout of a request. Some faults last longer, so some requests end with
+	// an unknown outcome.
 	requestTime = 4 * time.Second
 )
 
-// repeat calls step at each beat until ctx ends.
+// repeat calls step at each beat until ctx is done.
 func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 	for {
 		time.Sleep(beat - time.Since(u.w.began)%beat + u.upTo(2*time.Millisecond))
@@ -57,13 +58,13 @@ func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 	}
 }
 
-// start is repeat in a new goroutine. The checks of the workloads wait for its end.
+// start runs repeat in a new goroutine. World.checkWorkloads waits for that goroutine to finish.
 func (u *user) start(ctx context.Context, step func(context.Context, *user)) {
 	u.w.workloads.running.Go(func() { u.repeat(ctx, func(ctx context.Context) { step(ctx, u) }) })
 }
 
-// disconnect resets the connections of the user's machine. Faults at random times rarely fall
-// between a request and its reply.
+// disconnect resets all connections from the user's machine. It is timed to coincide with a
+// request, because faults at random times rarely fall between a request and its reply.
 func (u *user) disconnect() {
 	u.w.countFault("reset during a request")
 	for _, m := range u.w.present() {
@@ -71,13 +72,13 @@ func (u *user) disconnect() {
 	}
 }
 
-// value returns a number that no user of the workload has written before.
+// value returns a number that no user of this workload has written before.
 func (u *user) value() string {
 	u.values++
 	return strconv.Itoa(u.values)
 }
 
-// send executes a Redis command at the partition of key.
+// send executes a Redis command in the partition that owns key.
 func (u *user) send(ctx context.Context, key string, readOnly bool, args ...string) history.Reply {
 	if u.redis != nil {
 		return u.redis.do(ctx, args...)
@@ -97,7 +98,8 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 	return redisReply(text)
 }
 
-// readEventually repeats a read until it has a reply. If ctx ends first, the run fails and ok is false.
+// readEventually retries a read until it succeeds. If ctx is done first, the run fails and ok is
+// false.
 func (u *user) readEventually(ctx context.Context, key string, args ...string) (got string, ok bool) {
 	ok = u.w.eventually(ctx, "reading "+key, func() error {
 		reply := u.send(ctx, key, true, args...)
@@ -107,7 +109,8 @@ func (u *user) readEventually(ctx context.Context, key string, args ...string) (
 	return got, ok
 }
 
-// replyOf converts a result of the Go client. It promises that a write has no effect after any error but one.
+// replyOf converts a result from the Go client to a history.Reply. The client guarantees that a
+// failed write had no effect, unless the error reports an unknown outcome.
 func replyOf(got string, err error) history.Reply {
 	if err != nil {
 		return checker.Failed(err)
@@ -115,7 +118,7 @@ func replyOf(got string, err error) history.Reply {
 	return history.Reply{Outcome: history.OK, Got: got}
 }
 
-// errorOf returns nil if a reply has come.
+// errorOf returns nil if r's outcome is OK, and r's error otherwise.
 func errorOf(r history.Reply) error {
 	if r.Outcome == history.OK {
 		return nil
@@ -125,5 +128,5 @@ func errorOf(r history.Reply) error {
 
 func (u *user) upTo(d time.Duration) time.Duration { return upTo(u.rng, d) }
 
-// upTo draws a time from 0 to just below d.
+// upTo returns a random duration in the interval [0, d).
 func upTo(rng *rand.Rand, d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }

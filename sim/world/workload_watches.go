@@ -10,22 +10,23 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// watches is a workload that follows the ledger's counters, by key and by prefix. Each watcher must
-// see every increment once and in order.
+// watches is a workload that watches the ledger's counters, both by key and by prefix. Each watcher
+// must see every increment exactly once and in order.
 type watches struct {
 	ledger *ledger
 	all    []*watcher
 	stop   context.CancelFunc
 }
 
+// A watcher follows one key or prefix, and tracks the values that its changes imply.
 type watcher struct {
 	*user
 	key      string
-	pairs    []pair // that it follows; of a single one, only the first key
+	pairs    []pair // the watched pairs; for a single pair, only its first key
 	watch    func(context.Context, string, ...client.Option) (*client.Watcher, error)
-	first    map[string]client.Entry // read when the watch was in place
-	values   map[string]int64        // by the changes since then
-	versions map[string]uint64       // of the last change
+	first    map[string]client.Entry // entries read just after the watch was established
+	values   map[string]int64        // current values, according to the changes seen
+	versions map[string]uint64       // version of each key's last change
 }
 
 func (l *watches) run(context.Context) {
@@ -51,7 +52,8 @@ func (l *watches) run(context.Context) {
 	}
 }
 
-// begin watches first and reads then, as docs/watch.md recommends.
+// begin starts the watch and then reads the initial values, in the order that docs/watch.md
+// recommends.
 func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
 	f.first = map[string]client.Entry{}
 	f.values = map[string]int64{}
@@ -73,8 +75,8 @@ func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
 	return watch, nil
 }
 
-// follow checks changes until there is an error. Sometimes it continues with a new watch, as a
-// restarted program does.
+// follow checks changes until an error occurs. It occasionally resumes from its position with a new
+// watch, as a restarted application would.
 func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
 	for {
 		for c, err := range watch.Changes(ctx) {
@@ -109,8 +111,8 @@ func (f *watcher) see(c client.Change) {
 	f.values[c.Key] = counted(c.Value)
 }
 
-// ended checks the reason why a watch has ended. Only a wrong clock lets a cluster
-// forget changes within a run.
+// ended checks the error that stopped a watch, and fails the run if the error is unexpected. Runs
+// are so short that the cluster discards old changes only if a clock is wrong.
 func (f *watcher) ended(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):

@@ -20,11 +20,13 @@ import (
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
-// World is a simulated cluster with its clients.
+// World holds the state of one simulation: the machines of a cluster, its network, its clients and
+// operator, and the checkers that observe them. It needs no locks, because the seeded runtime runs
+// one goroutine at a time and never preempts it.
 type World struct {
 	cfg            Config
 	began          time.Time
-	faultRand      *rand.Rand // draws the faults
+	faultRand      *rand.Rand // the source of randomness for faults
 	net            *simnet.Network
 	machines       []*machine
 	clients        []*worker
@@ -38,21 +40,21 @@ type World struct {
 	skew      skew
 
 	operator        *operator
-	outside         seeded.Machine            // runs work that outlives the node that started it, such as its restart
-	faultEnders     []func()                  // each ends a fault
+	outside         seeded.Machine            // runs work that must outlive a node, such as its restart
+	faultEnders     []func()                  // called by heal to end the active faults
 	victim          *machine                  // see mayLose
 	forgetful       *disk                     // see mayForget
-	placed          *wire.ClusterStatus       // when the cluster last converged
+	placed          *wire.ClusterStatus       // the status when the cluster last converged
 	configHistories map[uint32]*configHistory // by group
 
-	observer *observer // nil: no events are recorded
-	stage    *stage    // nil: the run has no scenario
+	observer *observer // nil if events are not recorded
+	stage    *stage    // nil if the run has no scenario
 
-	restoring bool // this is the second cluster of a run, which receives the data of the first
-	rewound   bool // the disks were set back, so the logs have other entries than the replicaChecker has seen
+	restoring bool // whether this is a second cluster that receives the data of the first
+	rewound   bool // whether the disks were rolled back, which invalidates the replicaChecker's state
 }
 
-// Run executes a run.
+// Run simulates a cluster as specified by cfg and returns the result.
 func Run(cfg Config) *Result {
 	seeded.Restart(cfg.Seed)
 	cfg = cfg.withDefaults()
@@ -75,7 +77,7 @@ func Run(cfg Config) *Result {
 	return w.result
 }
 
-// newWorld returns a cluster whose machines are still off.
+// newWorld returns a world whose machines have not been started yet.
 func newWorld(cfg Config) *World {
 	w := &World{
 		cfg:       cfg,
@@ -98,13 +100,14 @@ func newWorld(cfg Config) *World {
 	for i := range cfg.Clients {
 		w.clients = append(w.clients, &worker{w: w, number: i + 1})
 	}
-	if cfg.uses(featureArchive) && cfg.uses(featureSerial) { // the nodes need the store at their start
+	if cfg.uses(featureArchive) && cfg.uses(featureSerial) { // the nodes need the object store at startup
 		w.workloads.archives = &archives{user: w.newUser(featureArchive, 0), store: vfs.NewMem()}
 	}
 	return w
 }
 
-// uniqueClock returns a clock for the history on which no two events have the same time.
+// uniqueClock returns a strictly increasing clock, so that no two events in the history have the
+// same timestamp.
 func (w *World) uniqueClock() func() time.Duration {
 	last := time.Duration(0)
 	return func() time.Duration {
@@ -113,7 +116,8 @@ func (w *World) uniqueClock() func() time.Duration {
 	}
 }
 
-// startCluster starts the machines and the clients, and waits until the cluster serves.
+// startCluster starts the machines, runs the drills, connects the clients, and waits until the
+// cluster is serving requests.
 func (w *World) startCluster() bool {
 	w.phase("birth")
 	for _, m := range w.machines {
@@ -133,7 +137,7 @@ func (w *World) startCluster() bool {
 	return w.awaitConvergence() && w.runDrills() && w.serves()
 }
 
-// live executes all phases.
+// runPhases executes all phases of a regular run, as described in the package documentation.
 func (w *World) live() {
 	if !w.startCluster() {
 		return
@@ -168,7 +172,7 @@ func (w *World) live() {
 	w.workloads.standby.promote()
 }
 
-// end checks the workloads and the replicas of a converged cluster.
+// end runs the final checks on the workloads and the replicas, after the cluster has converged.
 func (w *World) end() {
 	w.phase("end")
 	w.checkWorkloads()
@@ -185,7 +189,8 @@ func (w *World) ready() bool {
 	return w.within(time.Now(), limit, "become ready", w.present(), (*machine).ready)
 }
 
-// stop stops everything, so that the judgement of the history takes no time of the nodes.
+// stop shuts down all clients and nodes, so that they do not keep running while the history is
+// checked.
 func (w *World) stop() {
 	w.result.Figures.SimulatedMs += time.Since(w.began).Milliseconds()
 	if l := w.workloads.standby; l != nil {
@@ -206,18 +211,20 @@ func (w *World) stop() {
 
 func (w *World) phase(name string) { w.log.Info("PHASE " + name) }
 
-// liveness returns a context for what must succeed when there are no faults.
+// liveness returns a context whose timeout applies to operations that must succeed in the absence
+// of faults.
 func (w *World) liveness() (context.Context, context.CancelFunc) {
 	return timeLimit(time.Duration(w.cfg.LivenessMs) * time.Millisecond)
 }
 
-// countEvent counts an event for the figures.
+// countEvent records an event in the run's statistics.
 func (w *World) countEvent(what string) { w.result.Figures.Events.add(what, 1) }
 
-// mostBroken limits the length of a report. Later failures mostly follow from the first.
+// maxFailures limits the number of failures in a report. Later failures are usually consequences of
+// the first one.
 const mostBroken = 5
 
-// fail records a broken promise.
+// fail records a violated guarantee, which makes the run fail. It does not stop the caller.
 func (w *World) fail(format string, args ...any) {
 	if len(w.result.Broken) >= mostBroken {
 		return
@@ -227,7 +234,7 @@ func (w *World) fail(format string, args ...any) {
 	w.result.Broken = append(w.result.Broken, text)
 }
 
-// addresses returns the client addresses of all machines.
+// addresses returns the address of the given port on each present machine.
 func (w *World) addresses(port string) (all []string) {
 	for _, m := range w.present() {
 		all = append(all, m.at(port))
@@ -235,7 +242,7 @@ func (w *World) addresses(port string) (all []string) {
 	return all
 }
 
-// seeds returns the value of --join.
+// seeds returns the value of the nodes' --join flag.
 func (w *World) seeds() string {
 	all := w.addresses(peerPort)
 	if w.cfg.Scale {
@@ -244,7 +251,8 @@ func (w *World) seeds() string {
 	return strings.Join(all, ",")
 }
 
-// logs writes the nodes' logs with the simulated time.
+// logHandler is the slog.Handler for the nodes and the simulator. It stamps each record with the
+// simulated time, and passes it to the result and to the checkers that watch the logs.
 type logs struct {
 	w     *World
 	attrs string
@@ -261,7 +269,7 @@ func (l *logs) Handle(_ context.Context, r slog.Record) error {
 	for a := range r.Attrs {
 		line += " " + a.String()
 	}
-	if r.Level >= slog.LevelInfo { // the same events with and without Verbose
+	if r.Level >= slog.LevelInfo { // keep the run's hash independent of Verbose
 		l.w.result.log(line)
 	}
 	if l.w.cfg.Verbose {
@@ -281,7 +289,8 @@ func (l *logs) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (l *logs) WithGroup(string) slog.Handler { return l }
 
-// attribute returns the value of a record's attribute, or the zero Value.
+// attribute returns the value of the attribute of r with the given key, or the zero Value if there
+// is none.
 func attribute(r *slog.Record, key string) slog.Value {
 	for a := range r.Attrs {
 		if a.Key == key {
@@ -291,7 +300,7 @@ func attribute(r *slog.Record, key string) slog.Value {
 	return slog.Value{}
 }
 
-// timeLimit returns a context that ends after d, and not with a phase of the run.
+// timeLimit returns a context that times out after d, regardless of the phase of the run.
 func timeLimit(d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), d)
 }

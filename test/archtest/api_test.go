@@ -11,11 +11,13 @@ import (
 	"testing"
 )
 
-// unreachableTypes have exported methods with internal types, but no public declaration of the client mentions
-// them. Only package rawclient leads to them.
+// unreachableTypes lists the client's types whose exported methods use internal types. They are
+// allowed because no public declaration mentions them: they can be reached only through package
+// rawclient.
 var unreachableTypes = []string{"rawClient", "historyReader"}
 
-// Programs outside the module cannot import internal packages, so they could not use such a declaration.
+// Code outside the module cannot import internal packages, so it could not use a public declaration
+// that mentions an internal type.
 func TestClient_PublicAPIHasNoInternalTypes(t *testing.T) {
 	files, err := readModule(root)
 	if err != nil {
@@ -48,7 +50,8 @@ func TestClient_PublicAPIHasNoInternalTypes(t *testing.T) {
 	}
 }
 
-// visitPublicTypes visits the type of each exported function, method, type and variable.
+// visitPublicTypes calls visit with the name and type of each exported function, method, type and
+// variable in file.
 func visitPublicTypes(file *ast.File, visit func(name string, typ ast.Node)) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -70,7 +73,8 @@ func visitPublicTypes(file *ast.File, visit func(name string, typ ast.Node)) {
 	})
 }
 
-// firstUse returns the first of the names that a type mentions outside of its unexported fields, or "".
+// firstUse returns the first of names that typ mentions, ignoring unexported struct fields. It
+// returns "" if typ mentions none of them.
 func firstUse(typ ast.Node, names []string) (used string) {
 	var visit func(n ast.Node) bool
 	visit = func(n ast.Node) bool {
@@ -82,7 +86,8 @@ func firstUse(typ ast.Node, names []string) (used string) {
 				}
 			}
 			return false
-		case *ast.Field: // the name of a parameter may equal that of a package
+		case *ast.Field:
+			// Inspect only the type, because a parameter may have the same name as a package.
 			ast.Inspect(n.Type, visit)
 			return false
 		case *ast.Ident:

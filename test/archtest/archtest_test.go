@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The module's root, seen from this package.
+// root is the module's root directory, relative to this package.
 const root = "../.."
 
 // moduleFiles parses the module once for all tests.
@@ -26,8 +26,8 @@ func TestImports_PointOneWay(t *testing.T) {
 	}
 }
 
-// The rule holds under every build tag, because moduleFiles reads all files. No entry of mayImport can
-// allow an exception.
+// Production code must not import test infrastructure. The rule holds under every build tag,
+// because moduleFiles reads all files, and mayImport cannot grant an exception to it.
 func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
 	const meansOfTesting = "sim/... lab/... testkit/... test/... learn/killtest learn/15-tradeoffs"
 	files, err := moduleFiles()
@@ -46,7 +46,8 @@ func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
 	}
 }
 
-// The search engine can be read and tested alone. Of the protocols, it only knows RESP.
+// The search engine must be readable and testable in isolation. The only protocol it may depend on
+// is RESP.
 func TestImports_SearchIsALeaf(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {
@@ -63,7 +64,8 @@ func TestImports_SearchIsALeaf(t *testing.T) {
 	}
 }
 
-// Any state machine can use package raftgroup, so it must not depend on VegaDB's, not even through other packages.
+// Package raftgroup works with any state machine, so it must not depend on VegaDB's state machine,
+// even indirectly.
 func TestImports_RaftgroupKnowsNoCommandsTablesOrProtocols(t *testing.T) {
 	const forbidden = "command/... types/... storage/store protocol/wire protocol/resp cluster/txn " +
 		"cluster/statemachine changelog/... node/..."
@@ -107,7 +109,8 @@ func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
 		}
 	}
 	for pkg, files := range product {
-		// A package of one file carries its contract there. That there is one, staticcheck sees.
+		// A single-file package may keep its package comment in that file. Staticcheck verifies
+		// that the comment exists.
 		if !documented[pkg] && files > 1 {
 			t.Errorf("package %s has no doc.go: it is the package's contract", pkg)
 		}
@@ -121,7 +124,8 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 	cases := []struct {
 		name string
 		file sourceFile
-		want string // part of the violation; empty: none
+		// want is a substring of the expected violation, or empty if the file is valid.
+		want string
 	}{
 		{"down is fine", file("internal/node", module+"/internal/storage/store"), ""},
 		{"the standard library is fine", file("internal/node", "net"), ""},

@@ -12,13 +12,14 @@ import (
 )
 
 var (
-	// specExpression matches the usual ways to name a *command.Spec.
+	// specExpression matches the expressions that commonly refer to a *command.Spec.
 	specExpression = regexp.MustCompile(`([sS]pec|Spec\(\)|\.Parent|\bsub|\.Sub\(.*\)|CheckedAs\(\))$`)
 	specType       = regexp.MustCompile(`^\*(command\.)?Spec$`)
 	comparingCall  = regexp.MustCompile(`\.(HasPrefix|HasSuffix|CutPrefix|CutSuffix|Contains|EqualFold|Index|Replace)$`)
 )
 
-// nameFinder follows the names and groups of commands through the variables of one declaration.
+// nameFinder tracks which variables in one declaration hold a command spec, and which hold a
+// command's name or group.
 type nameFinder struct{ specs, names map[string]bool }
 
 func (f nameFinder) isSpec(e ast.Expr) bool {
@@ -44,7 +45,8 @@ func isText(e ast.Expr) bool {
 	return ok && literal.Kind == token.STRING && literal.Value != `""`
 }
 
-// visit notes the variables that a node declares, and reports whether it compares a name.
+// visit records the variables that n declares or assigns, and reports whether n compares a
+// command's name or group.
 func (f nameFinder) visit(n ast.Node) (compares bool) {
 	switch n := n.(type) {
 	case *ast.Field:
@@ -71,6 +73,8 @@ func (f nameFinder) visit(n ast.Node) (compares bool) {
 	return false
 }
 
+// nameComparisons returns the positions in file where a command's name or group is compared with a
+// string.
 func nameComparisons(file *ast.File) (found []token.Pos) {
 	for _, declaration := range file.Decls {
 		f := nameFinder{map[string]bool{}, map[string]bool{}}

@@ -1,20 +1,25 @@
-// Package archtest contains no product code. Its tests enforce the structure of the module.
+// Package archtest contains tests that enforce the module's architecture and conventions. It is not
+// part of the server.
 //
 //	go test ./test/archtest
 //
-// Imports point in one direction:
+// The main rule is that imports point in one direction:
 //
 //	cmd → vegadb → server → engine → node → cluster → command → storage → protocol → base
 //
-// The data types (types/...) import command, and never each other. client, the public Go client,
-// shares only the protocol, the slots (ring) and package base with the server.
+// In addition, the data types (types/...) import package command but never each other. The public
+// Go client, package client, shares only the protocol, the slot mapping (ring) and the base
+// packages with the server.
 //
-// The rules are tables in folders.go. A new package gets the rule of its folder. The tests read
-// only the source text (go/parser), so they need no network and no build.
+// The import rules are defined by the tables in folders.go. A new package automatically inherits
+// the rule for its directory. The tests only parse source files with go/parser, so they do not need
+// to build anything or access the network.
 //
-// Other tests check the documentation. Links must have a target, and tests named on a page must exist.
-// docs/reliability.md must list every fault with a command that runs its tests.
-// style_test.go limits the length of lines and the effects of one statement.
-// commands_test.go rejects code that compares the name or group of a command with a string.
-// A test is named Test<Subject>_<Promise>.
+// Other tests check the documentation and the coding style:
+//
+//   - Every link must have a target, and every test that a page mentions must exist.
+//   - docs/reliability.md must list every fault, along with a command that runs its tests.
+//   - style_test.go limits the length of a line and the number of side effects in one statement.
+//   - commands_test.go rejects code that compares a command's name or group with a string.
+//   - Test names must have the form Test<Subject>_<Guarantee>.
 package archtest

@@ -86,7 +86,8 @@ func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
 var dateAndStatus = regexp.MustCompile(
 	`\A# .+\n\nDate: \d{4}-\d\d-\d\d · Status: (accepted|accepted, amended by \[.+|superseded by \[.+)\n`)
 
-// hasAnchor reports whether a file or directory exists and, for a page and a name, has a heading of that name.
+// hasAnchor reports whether path exists. If path is a Markdown page and anchor is not empty, the
+// page must also contain a heading with that anchor.
 func hasAnchor(path, anchor string) bool {
 	info, err := os.Stat(path)
 	if err != nil || anchor == "" || info.IsDir() || !strings.HasSuffix(path, ".md") {
@@ -104,7 +105,7 @@ func hasAnchor(path, anchor string) bool {
 	return false
 }
 
-// slug is a heading as it appears in links.
+// slug converts a heading to the anchor that links use to refer to it.
 func slug(heading string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(strings.TrimSpace(heading)) {

@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// frameUse matches the native frame of a request, its type, and the flags of its header.
+// frameUse matches references to a request's native protocol frame, its type, or its header flags.
 var frameUse = regexp.MustCompile(`\.(Set)?Frame\b|\bwire\.(Request\b|Flag[A-Z]|Command[A-Z])`)
 
-// bodyEncoding matches the encoders of native reply bodies. bodyFiles are the files of the engine that may use them.
+// bodyEncoding matches the functions and types that encode native reply bodies. bodyFiles matches
+// the engine files that may use them.
 var (
 	bodyEncoding = regexp.MustCompile(`\bwire\.((Append|Begin|Finish)\w+|EntryMeta|HistoryPiece|Change)\b`)
 	bodyFiles    = regexp.MustCompile(`(_native|/feed/\w+)\.go$`)

@@ -11,18 +11,19 @@ import (
 	"testing"
 )
 
-// faults is how many the list in docs/reliability.md has.
+// faults is the number of faults in the table in docs/reliability.md.
 const faults = 34
 
 var (
-	testFunc  = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Z0-9]\w*)\(`)
-	testName  = regexp.MustCompile("`((?:Test|Fuzz)[A-Z0-9]\\w*)`")
-	faultRow  = regexp.MustCompile(`^\| \*\*(\d+)\*\* `)
-	runTests  = regexp.MustCompile("(\\w+) `([^`]+)`") // of the column "command"
+	testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Z0-9]\w*)\(`)
+	testName = regexp.MustCompile("`((?:Test|Fuzz)[A-Z0-9]\\w*)`")
+	faultRow = regexp.MustCompile(`^\| \*\*(\d+)\*\* `)
+	// runTests matches a package and a -run pattern in the "command" column.
+	runTests  = regexp.MustCompile("(\\w+) `([^`]+)`")
 	elsewhere = map[string]string{"test": "test/faults", "client": "client"}
 )
 
-// testsOfModule returns the packages of each test function.
+// moduleTests maps the name of each test and fuzz function to the packages that declare it.
 func testsOfModule(t *testing.T) map[string][]string {
 	t.Helper()
 	files, err := moduleFiles()
@@ -113,8 +114,9 @@ func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 	}
 }
 
-// faultProblems returns the problems in the tables of docs/reliability.md: rows of fault, guarantee, tests and command,
-// of which those that begin a fault have its number.
+// faultProblems returns the problems in the fault tables of docs/reliability.md. Each row has four
+// columns: the fault, the guarantee, the tests, and the command that runs them. A fault may span
+// several rows, and its first row carries its number.
 func faultProblems(page string, packages map[string][]string) (wrong []string) {
 	next := 1
 	within := false
@@ -155,7 +157,8 @@ func faultProblems(page string, packages map[string][]string) (wrong []string) {
 	return wrong
 }
 
-// runs reports whether `go test -run pattern` in the package that is called so runs a test.
+// runs reports whether `go test -run pattern` selects test when run in the package with the short
+// name where.
 func runs(where, pattern, test string, packages map[string][]string) bool {
 	is := func(dir string) bool { return strings.Contains(dir, "/") && path.Base(dir) == where }
 	if d, ok := elsewhere[where]; ok {

@@ -1,19 +1,21 @@
 package archtest
 
-// module is the import path of the repository's root.
+// module is the import path of the repository root.
 const module = "github.com/prakashpandey/vegadb"
 
-// The tables below contain lists of patterns, separated by spaces. A pattern is a package
-// ("node"), or a folder with all packages in and below it ("node/..."). Paths are relative to the
-// module and leave out a leading "internal/". Package vegadb itself is ".".
+// The tables in this file contain space-separated lists of patterns. A pattern matches either a
+// single package ("node") or all packages in a directory tree ("node/..."). Paths are relative to
+// the module root and omit any leading "internal/". The root package, vegadb, is written as ".".
 
-// common is what all packages may import, except those in base and protocol themselves.
+// common lists the packages that any package may import. It does not apply to the packages in base
+// and protocol themselves.
 const common = "base/... protocol/..."
 
-// mayImport maps a pattern to the packages of this module that it may import beside common. The
-// longest pattern that matches a package applies, so a new package gets the rule of its folder.
+// mayImport maps a pattern to the packages in this module that the matching packages may import, in
+// addition to common. The longest matching pattern applies, so a new package inherits the rule for
+// its directory.
 var mayImport = map[string]string{
-	// Programs and public packages.
+	// Binaries and public packages.
 	"cmd/...":       "cli/clientcmd cli/routercmd cli/servercmd",
 	"cli/...":       "",
 	"cli/servercmd": ". auth cli/commandline cluster/... node/... server/... tools/... types",
@@ -25,11 +27,11 @@ var mayImport = map[string]string{
 	"client/...": "client cluster/ring changelog retry",
 	"retry":      "",
 
-	// The assembly of a node.
+	// The package that wires together the components of a node.
 	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
 		"tools/archive tools/memscan tools/metadata tools/undo types",
 
-	// Front ends. They reach the data through a request.Backend.
+	// Front ends, which access the data through a request.Backend.
 	"server": "auth request server/metrics server/native server/bus server/netloop server/pubsub server/redis " +
 		"server/session",
 
@@ -49,7 +51,7 @@ var mayImport = map[string]string{
 	"server/redis/clients": "command request server/metrics server/pubsub server/session storage/store",
 	"server/redis/hotkeys": "cluster/ring request server/metrics",
 
-	// The middle: from a request to the log. Data types do not import each other.
+	// The layers that turn a request into a log entry. Data types must not import each other.
 	"auth/...":   "command",
 	"request":    "auth cluster/ring command script storage/store",
 	"engine":     belowEngine + "engine/... storage/snapshot",
@@ -68,7 +70,7 @@ var mayImport = map[string]string{
 	"command":     "command/syntax storage/store",
 	"command/...": "command/... storage/store",
 
-	// The search engine is a leaf: it knows nothing of Raft, partitions, sessions or the store.
+	// The search engine is a leaf. It does not depend on Raft, partitions, sessions or the store.
 	"search/...": "search/...",
 
 	// Replication and storage.
@@ -126,7 +128,7 @@ var mayImport = map[string]string{
 	"base/...":       "base/database base/footprint base/invariants base/mutant base/timeutil base/vfs",
 	"base/testnet":   "base/network",
 
-	// Tools work as clients, or on the files of a backup.
+	// Tools, which either act as clients or operate on backup files.
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
 	"tools/metadata":     "client search/definitions",
@@ -136,7 +138,7 @@ var mayImport = map[string]string{
 
 	"tools/survey": "tools/... client command command/syntax storage/store types",
 
-	// The course. Its own tests check the order of the steps.
+	// The course. Its own tests check the dependencies between its steps.
 	"learn/...": "learn/... cluster/raftgroup cluster/ring cluster/transport storage/wal",
 
 	"learn/15-tradeoffs": "learn/... . app cluster/status node testkit/simnet",
@@ -144,7 +146,7 @@ var mayImport = map[string]string{
 
 	"learn/19-transactions/grader": "learn/... tools/history tools/listappend",
 
-	// Tests and helpers for the build.
+	// Test support and build helpers.
 	"testkit/enginetest/harness": testedProduct + "testkit/... engine/... request server/...",
 
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
@@ -157,16 +159,17 @@ var mayImport = map[string]string{
 	"packaging/...":        "",
 }
 
-// testedProduct is what the means of testing may import of the product.
+// testedProduct lists the production packages that test support code may import.
 const testedProduct = ". app client cluster/... command/... changelog/... node/... storage/... tools/... types/... "
 
-// belowEngine is what the engine and all its strategies may import. No strategy may import package engine.
+// belowEngine lists the packages that the engine and all of its execution strategies may import. A
+// strategy must not import package engine itself.
 const belowEngine = "engine/dataset engine/keyqueue auth cluster/coordinator cluster/crosspartition " +
 	"cluster/exchange cluster/ring command cluster/statemachine node/copies/changes changelog/... node/standby node " +
 	"node/partition request script storage/store storage/wal node/transactions cluster/meta node/catalog " +
 	"node/memory node/peers node/traffic "
 
-// belowSessions is what a session and the front ends of both protocols may import.
+// belowSessions lists the packages that package session and both protocol front ends may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
 	"server/bus server/otlp server/proxy server/pubsub storage/store "
 
@@ -176,8 +179,9 @@ const (
 	randomness = "math/rand math/rand/v2 crypto/rand "
 )
 
-// mustNotImport lists the packages that promise to have no clock, randomness, files or sockets.
-// They receive these through constructors and arguments. Test files are not checked.
+// mustNotImport maps patterns to the standard library packages that the matching packages must not
+// import. These packages must not access clocks, randomness, files or sockets directly, and receive
+// them through constructors and arguments instead. Test files are exempt.
 var mustNotImport = map[string]string{
 	"command types/... script/... cluster/raftgroup cluster/statemachine": sockets + diskFiles + randomness,
 	"protocol/resp protocol/wire":                                         sockets + diskFiles + randomness,
@@ -189,12 +193,12 @@ var mustNotImport = map[string]string{
 	"storage/snapshot storage/wal": sockets + "math/rand",
 }
 
-// noDirectFiles lists the packages that must access every file through vfs, so that tests can
-// simulate crashes and full disks. They may import os for error values, but must not call
-// functions that open or change files.
+// noDirectFiles lists the packages that must access all files through package vfs, so that tests
+// can simulate crashes and full disks. They may import os for its error values, but must not call
+// any function that opens or modifies files.
 const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/... node node/copies/... node/partition " +
 	"node/recorder node/snapshots auth storage/... tools/archive tools/backup types/..."
 
-// fileCalls are the functions of package os that noDirectFiles may not call.
+// fileCalls lists the functions in package os that the packages in noDirectFiles must not call.
 const fileCalls = "Create CreateTemp Mkdir MkdirAll MkdirTemp Open OpenFile ReadDir ReadFile Remove RemoveAll Rename " +
 	"Stat Truncate WriteFile Link Symlink"

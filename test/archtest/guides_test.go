@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// wordLimits are the most words that the pages of a pattern may have together, as wc -w counts them.
+// wordLimits maps a glob pattern to the maximum total number of words in the matching pages,
+// counted as by wc -w.
 var wordLimits = map[string]int{
 	"README.md":           1000,
 	"docs/operations.md":  200, // only an index
@@ -29,7 +30,8 @@ func TestGuides_StayWithinTheirWordLimits(t *testing.T) {
 
 var (
 	codeBlock = regexp.MustCompile("(?s)```.*?```")
-	// hexWord leaves out the ids of timelines, which follow an @.
+	// hexWord matches words that look like commit hashes. It excludes timeline IDs, which follow an
+	// @.
 	hexWord = regexp.MustCompile(`[^@\w]([0-9a-f]{7,12}|[0-9a-f]{40})\b`)
 )
 
@@ -45,7 +47,8 @@ func TestGuides_NameReleasesInsteadOfCommits(t *testing.T) {
 	}
 }
 
-// readPages returns the texts of the files that match the patterns, by their paths in the module.
+// readPages returns the contents of the files that match the patterns, keyed by path relative to
+// the module root.
 func readPages(t *testing.T, patterns ...string) map[string]string {
 	t.Helper()
 	module := os.DirFS(root)

@@ -21,11 +21,13 @@ import (
 
 var updateMessages = flag.Bool("update-messages", false, "write testdata/messages.txt anew, for a new version of the peer protocol")
 
-// messagesFile lists what nodes can send each other, below the version of the peer protocol that it belongs to.
+// messagesFile is a golden file that lists the messages nodes can send each other. Its first line
+// gives the peer protocol version that the list belongs to.
 const messagesFile = "testdata/messages.txt"
 
-// messages says where the source declares what nodes send each other, and what the groups' logs hold: constants, types and the
-// functions that list them, by a pattern of their names.
+// messages locates the declarations that define the messages between nodes and the contents of the
+// Raft logs. Each element gives a directory and a pattern that matches the names of the relevant
+// constants, types and functions.
 var messages = []struct{ dir, names string }{
 	{"internal/cluster/transport", `^(purpose|reply|hello$|answer$|helloSize|answerSize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
 	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Pressure|leadersAddrAt|leaderBytes)$`},
@@ -72,7 +74,8 @@ func TestMessagesBetweenNodes_ChangeOnlyWithTheVersionOfThePeerProtocol(t *testi
 	}
 }
 
-// declaredMessages renders the declarations that messages names, without comments.
+// declaredMessages returns the declarations selected by messages, sorted, one per line and without
+// comments.
 func declaredMessages(t *testing.T) string {
 	t.Helper()
 	var lines []string
@@ -104,7 +107,7 @@ func declaredMessages(t *testing.T) string {
 	return strings.Join(lines, "")
 }
 
-// declarations renders those of a file whose names match.
+// declarations formats the declarations in file whose names match the pattern.
 func declarations(t *testing.T, file *ast.File, names *regexp.Regexp) (lines []string) {
 	t.Helper()
 	for _, d := range file.Decls {
@@ -125,7 +128,7 @@ func declarations(t *testing.T, file *ast.File, names *regexp.Regexp) (lines []s
 						continue
 					}
 					line := fmt.Sprintf("%s %s", d.Tok, source(t, spec))
-					if len(spec.Values) == 0 { // iota goes on
+					if len(spec.Values) == 0 { // the value comes from iota
 						line += fmt.Sprintf(" (%d)", i)
 					}
 					lines = append(lines, line)
@@ -133,10 +136,11 @@ func declarations(t *testing.T, file *ast.File, names *regexp.Regexp) (lines []s
 			}
 		}
 	}
-	return slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, " time.") }) // a time-out is no message
+	// Timeouts may match the patterns, but are not messages.
+	return slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, " time.") })
 }
 
-// source renders a declaration in one line.
+// source formats a declaration on a single line.
 func source(t *testing.T, node ast.Node) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -146,7 +150,7 @@ func source(t *testing.T, node ast.Node) string {
 	return strings.Join(strings.Fields(b.String()), " ")
 }
 
-// difference lists the lines that only one of two texts has.
+// difference lists the lines that were removed from old or added in now, marked with - and +.
 func difference(old, now string) string {
 	var out strings.Builder
 	for _, side := range []struct{ mark, text, other string }{{"-", old, now}, {"+", now, old}} {

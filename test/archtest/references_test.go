@@ -10,7 +10,8 @@ import (
 // reference matches "see Name" in a comment, where Name is an exported identifier.
 var reference = regexp.MustCompile(`\bsee ([A-Z][a-z]+[A-Z]\w*)\b`)
 
-// TestComments_ReferToIdentifiersThatExist holds "see Name" to a declaration of that name somewhere in the module.
+// TestComments_ReferToIdentifiersThatExist checks that every "see Name" in a comment refers to an
+// identifier that is declared somewhere in the module.
 func TestComments_ReferToIdentifiersThatExist(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {

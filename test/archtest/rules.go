@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// violations returns one line for each import or call that breaks a rule.
+// violations returns a message for each import or call in files that violates a rule.
 func violations(files []sourceFile) []string {
 	var out []string
 	for _, f := range files {
@@ -26,11 +26,13 @@ func violations(files []sourceFile) []string {
 	return out
 }
 
-// checkImport returns the reason why a file may not import a package, or "".
+// checkImport returns the reason why f must not import the given package, or "" if the import is
+// allowed.
 func checkImport(f sourceFile, imported string) string {
 	target, ours := relative(imported)
 	if f.Test {
-		// A test may use a higher package, such as a server for the client.
+		// A test may import a package from a higher layer. For example, the client's tests need a
+		// server.
 		if ours && strings.HasPrefix(target, "cmd/") && strings.Count(target, "/") == 1 {
 			return "tests run commands as processes, they do not import them"
 		}
@@ -54,7 +56,8 @@ func checkImport(f sourceFile, imported string) string {
 	return ""
 }
 
-// allowedImports returns the patterns of the packages that pkg may import.
+// allowedImports returns the patterns for the packages that pkg may import. ok is false if no rule
+// matches pkg.
 func allowedImports(pkg string) (allowed string, ok bool) {
 	best := ""
 	for pattern := range mayImport {
@@ -68,7 +71,8 @@ func allowedImports(pkg string) (allowed string, ok bool) {
 	return mayImport[best] + " " + common, best != ""
 }
 
-// specificity orders the patterns that match one package: "node" comes before "node/...".
+// specificity ranks the patterns that match a package. Longer paths rank higher, and "node" ranks
+// higher than "node/...".
 func specificity(pattern string) int {
 	if folder, ok := strings.CutSuffix(pattern, "/..."); ok {
 		return 2*len(folder) - 1
@@ -76,7 +80,7 @@ func specificity(pattern string) int {
 	return 2 * len(pattern)
 }
 
-// matches reports whether one of the patterns, which are separated by spaces, covers a package.
+// matches reports whether pkg matches any of the space-separated patterns.
 func matches(patterns, pkg string) bool {
 	pkg = strings.TrimPrefix(pkg, "internal/")
 	for pattern := range strings.FieldsSeq(patterns) {
@@ -88,7 +92,8 @@ func matches(patterns, pkg string) bool {
 	return false
 }
 
-// relative converts an import path of this module to a path relative to its root.
+// relative converts an import path to a path relative to the module root. The boolean result is
+// false if the package is not in this module.
 func relative(imported string) (string, bool) {
 	if imported == module {
 		return ".", true

@@ -14,17 +14,18 @@ import (
 
 // sourceFile is a parsed Go file.
 type sourceFile struct {
-	Path    string   // relative to the module's root
-	Package string   // directory relative to the root, "." for the root
-	Test    bool     // _test.go
+	Path    string   // relative to the module root
+	Package string   // directory relative to the module root, or "." for the root itself
+	Test    bool     // whether the name ends in _test.go
 	Imports []string // import paths as written
-	OSCalls []string // functions of package os that it uses
+	OSCalls []string // names from package os that the file refers to
 
 	Syntax    *ast.File
 	Positions *token.FileSet
 }
 
-// readModule parses every Go file of the module. It skips nested modules, testdata and hidden directories.
+// readModule parses every Go file in the module at root. It skips nested modules, testdata and
+// hidden directories.
 func readModule(root string) (files []sourceFile, err error) {
 	err = fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
@@ -42,7 +43,7 @@ func readModule(root string) (files []sourceFile, err error) {
 	return files, err
 }
 
-// skippedFolder matches the folders that the go command ignores.
+// skippedDir matches the names of directories that the go command ignores.
 var skippedFolder = regexp.MustCompile(`^[._]|^testdata$`)
 
 func isModule(dir string) bool {

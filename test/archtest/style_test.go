@@ -17,11 +17,11 @@ const (
 	maxColumns = 120
 	tabColumns = 4
 
-	// strictFolders have no line above maxColumns.
+	// strictFolders lists the directories in which no line may exceed maxColumns.
 	strictFolders = "auth command/... engine/... learn/... request server/... types/..."
 
-	// maxLongLines limits the longer lines in all other folders together. They are for rows of tables,
-	// drawings and texts.
+	// maxLongLines limits the total number of longer lines in all other directories. The allowance
+	// is meant for table rows, diagrams and long strings.
 	maxLongLines = 150
 )
 
@@ -61,7 +61,7 @@ func checkStyle(t *testing.T, path, text string) (r styleReport) {
 	return r
 }
 
-// assignsField reports whether a statement changes anything but a plain variable.
+// assignsField reports whether s assigns to anything other than a plain variable.
 func assignsField(s ast.Stmt) bool {
 	isField := func(e ast.Expr) bool {
 		_, isVariable := e.(*ast.Ident)

@@ -11,11 +11,13 @@ import (
 	"testing"
 )
 
-// mayLinkAServer lists the packages whose default tests may contain a whole server. Each of them
-// adds several seconds to go test ./..., and runs again after nearly every edit.
+// mayLinkAServer lists the packages whose untagged tests may link a complete server. The list is
+// kept short because each such package adds several seconds to go test ./..., and nearly every edit
+// invalidates its cached result.
 const mayLinkAServer = ". vegadbtest test/sixways cli/clientcmd cli/servercmd learn/..."
 
-// defaultImports returns what each package imports without build tags, and what its tests import.
+// defaultImports returns the imports of each package's code and of its tests, considering only the
+// files that are built without tags.
 func defaultImports(t *testing.T) (ofCode, ofTests map[string][]string) {
 	files, err := moduleFiles()
 	if err != nil {
@@ -67,6 +69,8 @@ var (
 	requiresTests = regexp.MustCompile(`\$\((TEST|REQUIRE_TESTS)\)|require-tests\.sh`)
 )
 
+// A -run pattern that matches no test passes silently, for example after a rename. Every command in
+// the Makefile and in CI that uses -run must therefore go through require-tests.sh.
 func TestTargets_FailIfTheySelectNoTest(t *testing.T) {
 	tests := slices.Collect(maps.Keys(testsOfModule(t)))
 	files, err := filepath.Glob(filepath.Join(root, ".github/workflows/*"))
@@ -83,7 +87,8 @@ func TestTargets_FailIfTheySelectNoTest(t *testing.T) {
 				if !requiresTests.MatchString(command) {
 					t.Errorf("%s: run this command with scripts/require-tests.sh: %s", file, command)
 				}
-				// The script cannot tell whether each alternative of a pattern has matched.
+				// The script detects a pattern that matches no test, but not a single alternative
+				// that matches none, so check each alternative here.
 				for pattern := range strings.SplitSeq(flag[1], "|") {
 					isVariable := strings.Contains(pattern, "$(")
 					if !isVariable && !slices.ContainsFunc(tests, regexp.MustCompile(pattern).MatchString) {

@@ -9,17 +9,19 @@ import (
 	"testing"
 )
 
-// Names of code in backticks: Type.member or package.Name, a name in camel case, and a Go file.
+// These patterns find references to code in backticks: Type.member, package.Name, Go file names and
+// camel-case names. otherFile excludes the names of other kinds of files.
 var (
 	qualifiedName = regexp.MustCompile("`([A-Za-z]\\w*\\.[A-Za-z]\\w*)`")
 	camelCaseName = regexp.MustCompile("`([A-Za-z]*[a-z][A-Z]\\w*)`")
 	otherFile     = regexp.MustCompile(`\.(md|txt|json|rdb|js|sh|mod|html|wasm)$`)
 )
 
-// mutantCommand matches the command with which a reader tries a known bug. `make check-all` tries each.
+// mutantCommand matches the command that a reader runs to try out a mutant (a deliberately
+// introduced bug). `make check-all` runs every mutant.
 var mutantCommand = regexp.MustCompile(`go run \./sim/mutants/run -v ([\w-]+)`)
 
-// foreignNames are in the pages, but belong to the Raft paper, to Lua or to a library.
+// foreignNames lists names that appear in the pages but come from the Raft paper, Lua or a library.
 const foreignNames = "currentTerm votedFor commitIndex lastApplied nextIndex matchIndex " +
 	"CheckQuorum redis.call f.Sync"
 
@@ -87,7 +89,9 @@ func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
 	}
 }
 
-// namesOfModule returns all Go files, declared and selected names, and each member with its type or package.
+// moduleNames returns the set of names that a page may mention: the names of Go files and of
+// declared identifiers, the latter both alone and qualified by their type or package, and the names
+// used from the Raft library.
 func namesOfModule(t *testing.T) map[string]bool {
 	files, err := moduleFiles()
 	if err != nil {
@@ -131,7 +135,7 @@ func addNames(names map[string]bool, file *ast.File) {
 	})
 }
 
-// ownerOf returns the type of a method, or the package of a function.
+// ownerOf returns the receiver type name if f is a method, and the package name otherwise.
 func ownerOf(file *ast.File, f *ast.FuncDecl) (name string) {
 	if f.Recv == nil {
 		return file.Name.Name

@@ -8,10 +8,11 @@ import (
 	"testing"
 )
 
-// unitProgram matches the program of a command in a systemd unit.
+// unitProgram matches the executable in an Exec line of a systemd unit.
 var unitProgram = regexp.MustCompile(`(?m)^Exec\w+=(\S+)`)
 
-// The packages depend on no others, and a minimal Debian lacks even /bin/kill.
+// VegaDB's OS packages declare no dependencies, and a minimal Debian system does not even have
+// /bin/kill.
 func TestUnits_RunOnlyOurProgramsAndTheShell(t *testing.T) {
 	units, err := filepath.Glob(filepath.Join(root, "packaging/*.service"))
 	if err != nil || len(units) == 0 {

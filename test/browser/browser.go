@@ -10,10 +10,10 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// patience is how long a page may take for anything, on a busy machine.
+// stepTimeout limits each action and wait. It is generous because the machine may be busy.
 const patience = time.Minute
 
-// Page is a tab of a browser.
+// Page is a browser tab. Its methods fail the test if an action does not succeed.
 type Page struct {
 	t   *testing.T
 	ctx context.Context
@@ -21,14 +21,15 @@ type Page struct {
 	refusalsExpected atomic.Bool
 }
 
-// Open starts a browser, with a window of a laptop's size, and opens an address. Errors that the
-// page logs fail the test.
+// Open starts a browser with a laptop-sized window and navigates to url. Any error that the page
+// logs fails the test.
 func Open(t *testing.T, url string) *Page {
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(context.Background())
 	t.Cleanup(cancel)
 	p := &Page{t: t, ctx: ctx}
-	if err := chromedp.Do(ctx); err != nil { // starts the browser, which ends with this context
+	// The first call starts the browser, which exits when ctx is canceled.
+	if err := chromedp.Do(ctx); err != nil {
 		t.Fatalf("no browser: %v (make test-browser installs one)", err)
 	}
 	p.Resize(1366, 768)
@@ -58,8 +59,8 @@ func (p *Page) do(a chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// ExpectRefusals lets the test pass although the server answers later requests with 403 Forbidden,
-// which the browser logs as an error.
+// ExpectForbidden allows later requests to fail with 403 Forbidden. The browser logs such responses
+// as errors, which would otherwise fail the test.
 func (p *Page) ExpectRefusals() { p.refusalsExpected.Store(true) }
 
 // Resize sets the size of the window, in CSS pixels.
@@ -68,15 +69,16 @@ func (p *Page) Resize(width, height int64) {
 	p.do(chromedp.EmulateViewport(width, height))
 }
 
-// Go opens another address.
+// Go navigates to url.
 func (p *Page) Go(url string) { p.t.Helper(); p.do(chromedp.Navigate(url)) }
 
-// Click clicks the first element that a CSS selector finds.
+// Click clicks the first element that matches a CSS selector.
 func (p *Page) Click(selector string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, patience)
 	defer cancel()
-	// The page may redraw the element between the search and the click. The click then has not happened.
+	// If the page redraws the element between the lookup and the click, the click fails without any
+	// effect, so it is safe to retry.
 	var err error
 	for range 5 {
 		err = chromedp.Do(ctx, chromedp.Click(chromedp.CSS(selector)))
@@ -87,7 +89,7 @@ func (p *Page) Click(selector string) {
 	p.t.Fatalf("clicking %s: %v", selector, err)
 }
 
-// Press sends keys to the element that has the focus.
+// Press sends keystrokes to the focused element.
 func (p *Page) Press(keys string) { p.t.Helper(); p.do(chromedp.KeyEvent(keys)) }
 
 // Wait waits until a JavaScript expression is true.

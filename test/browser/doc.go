@@ -1,7 +1,9 @@
-// Package browser tests VegaDB's pages in a real browser. It is a module of its own, so that nobody
-// needs a browser, or the packages that drive one, for `go test ./...` of the product:
+// Package browser tests VegaDB's web pages in a real browser. It is a separate module, so that `go
+// test ./...` in the main module requires neither a browser nor the packages that drive one. Run it
+// with:
 //
 //	make test-browser
 //
-// A test opens pages with [Open]. Whatever the page writes to the browser's console as an error fails the test.
+// A test opens a page with [Open]. Any error that the page logs to the browser console fails the
+// test.
 package browser

@@ -19,10 +19,12 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// source is the module that the laboratory is built from, seen from this package.
+// source is the root of the main module, from which the laboratory is built, relative to this
+// package.
 const source = "../.."
 
-var laboratory, siteDir string // its address, and its files
+// laboratory is the URL of the site under test, and siteDir is the directory that holds its files.
+var laboratory, siteDir string
 
 var simulator labtest.Runner
 
@@ -53,16 +55,17 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// ended is what the page notes when a story has been played to its end.
+// ended is the result that the page stores in window.lab.ended once a run has been played to its
+// end.
 type ended struct {
 	Number int    `json:"number"`
 	Dial   string `json:"dial"`
 	Found  string `json:"found"`
 	Legal  bool   `json:"legal"`
-	Hash   string `json:"hash"` // of everything that happened
+	Hash   string `json:"hash"` // hash of all events in the run
 }
 
-// toTheEnd goes to the story's last sentence by keyboard, and returns what came of it.
+// toTheEnd uses the keyboard to skip to the end of a run, and returns the run's result.
 func toTheEnd(p *Page, number int, dial string) ended {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf("window.lab.shows === '%d/%s'", number, dial))
@@ -72,8 +75,9 @@ func toTheEnd(p *Page, number int, dial string) ended {
 	return Value[ended](p, "window.lab.ended")
 }
 
-// Each cell of each table, by clicks as a reader makes them. What the texts assume is tested beside them; here it is that the browser's run
-// is the same.
+// The test clicks through every cell of every experiment's table, as a reader would. Package
+// experiments tests the claims that the texts make. This test checks that the browser produces the
+// same runs.
 func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 	p := Open(t, laboratory)
 	for _, e := range experiments.All() {
@@ -91,7 +95,9 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 					if want := e.Findings[r][c]; !want.Fits(got.Found) || got.Legal != want.Legal {
 						t.Errorf("%d,%d: %+v, want %+v", r, c, got, want)
 					}
-					if r+c == 0 { // a recording; the simulator brings the minor messages
+					// The first run is a recording. Showing the minor messages makes the page run
+					// the simulator.
+					if r+c == 0 {
 						p.Wait("document.querySelector('.said').textContent.endsWith('Right!')")
 						Value[any](p, "window.lab.simulated = null, document.getElementById('all').click()")
 						p.Wait("window.lab.simulated !== null")
@@ -107,7 +113,8 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 	}
 }
 
-// The simulator has not arrived, for example because lab/serve still builds it.
+// The first run of an experiment must work before the simulator has been downloaded, for example
+// while lab/serve is still building it.
 func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -122,7 +129,8 @@ func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	p.Click("[data-dial='[2,0]']")
 	p.Wait("!!document.querySelector('#verdict progress') && !!document.querySelector('header progress')")
 
-	// The run that the reader has left behind must not replace the next page.
+	// The reader leaves while the run is pending. When the run completes, it must not replace the
+	// new page.
 	p.Click("nav a[href='#/free']")
 	p.Wait("!!document.querySelector('#free')")
 	Value[any](p, `new MutationObserver(() => window.loaded ||= document.querySelector('header progress')?.value)
@@ -134,7 +142,7 @@ func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	}
 }
 
-// This is an exercise of experiment 1.
+// The test follows an exercise from experiment 1.
 func TestLab_FaultCanBeClicked(t *testing.T) {
 	p := Open(t, laboratory+"#/free")
 	p.Click("[data-fault] button")
@@ -149,7 +157,8 @@ func TestLab_FaultCanBeClicked(t *testing.T) {
 	}
 }
 
-// Experiments 8 and 10 have faults that the menu does not add.
+// Experiments 8 and 10 use faults that the menu does not offer. Opening their runs in free play
+// must preserve those faults.
 func TestLab_FormKeepsTheRunOfAnExperiment(t *testing.T) {
 	p := Open(t, laboratory)
 	for _, number := range []int{8, 10} {
@@ -185,7 +194,8 @@ func TestLab_PhoneShowsLabelsAndBeginsAtTheTitle(t *testing.T) {
 	p.Wait("document.title.startsWith('How old') && scrollY === 0")
 }
 
-// The verdict is inserted above the picture, which the reader is still watching.
+// The verdict is inserted above the diagram while the reader is still watching it, and must not
+// push the diagram out of view.
 func TestLab_PhoneKeepsThePictureInViewAtTheVerdict(t *testing.T) {
 	const inView = "Math.abs(document.getElementById('stage').getBoundingClientRect().top) < 2"
 	p := Open(t, laboratory+"#/3")
@@ -196,7 +206,7 @@ func TestLab_PhoneKeepsThePictureInViewAtTheVerdict(t *testing.T) {
 	p.Wait(inView)
 }
 
-// layoutProblems lists the texts that overlap or are cut off.
+// layoutProblems is a JavaScript expression that lists the labels that overlap or are clipped.
 const layoutProblems = `(() => {
 	const problems = [], svg = document.getElementById('diagram'), frame = svg.getBoundingClientRect();
 	const shapes = [...svg.querySelectorAll('text, .mark rect, .mark circle')].filter(e => e.tagName !== 'text' || e.textContent)
@@ -217,7 +227,7 @@ const layoutProblems = `(() => {
 
 func TestLab_LabelsFitOnALaptop(t *testing.T) {
 	p := Open(t, laboratory)
-	p.Resize(1280, 4000) // so tall that the whole diagram is drawn
+	p.Resize(1280, 4000) // tall enough to draw the whole diagram
 	for _, e := range experiments.All() {
 		p.Go(fmt.Sprintf("%s#/%d", laboratory, e.Number))
 		p.Wait(fmt.Sprintf("document.querySelector('#notes h1')?.textContent === %q", e.Title))
@@ -260,7 +270,8 @@ func TestLab_LinksShowTheCodeOfTheCheckout(t *testing.T) {
 	p.Wait("document.querySelector('#source .here')?.textContent.includes(' Propose(')")
 }
 
-// A reader changes an experiment, and sends somebody else the link.
+// A reader changes an experiment and shares the link. The link must reproduce the same run in
+// another browser.
 func TestLab_LinkReplaysTheSameRun(t *testing.T) {
 	p := Open(t, laboratory+"#/free")
 	p.Wait("!!document.querySelector('#free textarea')")
@@ -279,7 +290,7 @@ func TestLab_LinkReplaysTheSameRun(t *testing.T) {
 	}
 }
 
-// A reader clicks a key, and sees its whole story alone.
+// Clicking a key filters the diagram down to the events of that key.
 func TestLab_KeyCanBeFollowed(t *testing.T) {
 	p := Open(t, laboratory+"#/10")
 	p.Wait("!!document.querySelector('[data-guess]')")
@@ -293,7 +304,8 @@ func TestLab_KeyCanBeFollowed(t *testing.T) {
 	p.Wait("window.lab.follows === '' && " + marks + ".includes('list?')")
 }
 
-// The failure message of a simulated cluster has a link that opens the run here.
+// When a simulation fails, its failure message includes a link that opens the run in the
+// laboratory.
 func TestLab_LinkOfAFailingSeedOpensIt(t *testing.T) {
 	for _, flags := range []string{"-seed 3 -safety-ms 1000", "-seed 4 -safety-ms 1000 -features none -faults power -every-ms 200 -mutant early-ack"} {
 		_, order, _ := strings.Cut(world.Link(flags), "#")
@@ -303,7 +315,8 @@ func TestLab_LinkOfAFailingSeedOpensIt(t *testing.T) {
 	}
 }
 
-// sameWithoutBrowser compares the hash of a run in the browser with that of a process. Only Linux has both.
+// sameWithoutBrowser checks that a run in the browser has the same hash as the same run in a
+// separate process. The check is skipped except on Linux, the only system where both are available.
 func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
 	t.Helper()
 	if runtime.GOOS != "linux" {
@@ -314,7 +327,7 @@ func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
 	}
 }
 
-// Visitors with a slow connection see the question immediately, and the simulator soon after.
+// Visitors on a slow connection should see the question immediately, and the simulator soon after.
 func TestLab_SiteIsSmall(t *testing.T) {
 	size := func(pattern string) (sum, largest int64) {
 		files, _ := filepath.Glob(filepath.Join(siteDir, pattern))
@@ -326,7 +339,8 @@ func TestLab_SiteIsSmall(t *testing.T) {
 		}
 		return sum, largest
 	}
-	// It has the whole server: see decision 0039. If this fails, look for a large new dependency.
+	// The WebAssembly binary contains the whole server (see decision 0039). If this check fails,
+	// look for a large new dependency.
 	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 10_500_000 {
 		t.Errorf("the WebAssembly has %d bytes, compressed", wasm)
 	}
@@ -338,7 +352,7 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	js, _ := size("*.js")
 	list, _ := size("experiments.json")
 	_, experiment := size("experiment-*.json")
-	viewer, _ := size("source.*") // a page of its own
+	viewer, _ := size("source.*") // loaded as a separate page
 	if page := html + css + js - viewer + list + experiment; page > 105_000 {
 		t.Errorf("the page has %d bytes with its largest experiment", page)
 	}

@@ -14,13 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// project is a compose file of packaging, which the real docker-compose runs through podman's API.
+// project is a compose file from the packaging directory, run by the real docker-compose through
+// podman's API.
 type project struct {
 	t       *testing.T
 	command []string
 }
 
-// openProject prepares a compose file. Its services publish no ports, because those may be in use.
+// openProject prepares to run a compose file. It stops the given services from publishing ports,
+// because the ports may be in use on the host.
 func openProject(t *testing.T, file string, services ...string) project {
 	dir := t.TempDir()
 	socket := filepath.Join(dir, "s")
@@ -57,8 +59,9 @@ func (p project) compose(args ...string) string {
 	return mustExecute(p.t, slices.Concat(p.command, args)...)
 }
 
-// up runs the command in the file's header. Meanwhile it runs the health checks, because podman
-// leaves that to systemd, which the machine may lack.
+// up runs the docker-compose command given in the file's header comment. While waiting, it triggers
+// the health checks itself, because podman relies on systemd for that and the machine may not have
+// systemd.
 func (p project) up() {
 	p.t.Helper()
 	var output strings.Builder
@@ -103,7 +106,7 @@ func TestCompose_ThreeNodesSurviveTheLossOfOne(t *testing.T) {
 	suite.EventuallySucceeds(t, func() error { return survivor.Set(t.Context(), "after", "v", 0).Err() })
 	wantValue(t, survivor, "before", "v")
 
-	// A node that starts without a majority cannot serve data, and its health check must say so.
+	// A node that starts without a majority cannot serve data, so its health check must fail.
 	p.compose("down")
 	p.compose("up", "--detach", "vega1")
 	alone := p.service("vega1")

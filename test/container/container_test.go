@@ -14,7 +14,7 @@ import (
 func TestUser_IsNeverRoot(t *testing.T) {
 	for _, test := range []struct {
 		name, options string
-		owner         int // of the volume
+		owner         int // UID that owns the volume
 		command       string
 		want          int
 	}{
@@ -47,8 +47,9 @@ func TestUser_IsNeverRoot(t *testing.T) {
 	})
 }
 
-// The first container has the user and the arguments of release 0.1.0. Package test/tools checks
-// that the files of that release stay readable.
+// The first container runs with the user and arguments of release 0.1.0, and the second with
+// today's defaults. Package test/tools checks that the files written by that release remain
+// readable.
 func TestVolume_OfTheFirstReleaseKeepsItsDataAndItsOwner(t *testing.T) {
 	volume := " --volume " + directory(t, 65532) + ":/data"
 	old := run(t, "--user 65532:65532"+volume,
@@ -87,7 +88,7 @@ func TestArguments_ReachTheServer(t *testing.T) {
 	})
 }
 
-// check is a command with its exit code, and a part of its output.
+// check is a shell command with its expected exit code and a substring of its expected output.
 type check struct {
 	command string
 	code    int

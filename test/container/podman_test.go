@@ -37,7 +37,8 @@ type result struct {
 
 func execute(t *testing.T, command ...string) result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute) // cleanups use it too
+	// t.Context cannot be used here, because cleanup functions also call execute.
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
@@ -49,7 +50,7 @@ func execute(t *testing.T, command ...string) result {
 	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
-// mustExecute returns the output of a command that must succeed.
+// mustExecute runs a command and returns its output. It fails the test if the command fails.
 func mustExecute(t *testing.T, command ...string) string {
 	t.Helper()
 	r := execute(t, command...)
@@ -70,7 +71,7 @@ type container struct {
 	id string
 }
 
-// run starts the container image. options are flags of podman run, separated by spaces.
+// run starts a container from the VegaDB image. options holds space-separated flags for podman run.
 func run(t *testing.T, options string, command ...string) container {
 	t.Helper()
 	c := container{
@@ -95,12 +96,13 @@ func (c container) log() string {
 	return r.stdout + r.stderr
 }
 
-// shell runs a command in the container, as an engine runs a health check of the kind CMD-SHELL.
+// shell runs a command in the container the same way a container engine runs a CMD-SHELL health
+// check.
 func (c container) shell(command string) result {
 	return execute(c.t, *podmanPath, "exec", c.id, "/bin/sh", "-c", command)
 }
 
-// awaitHealthy waits until the HEALTHCHECK of the Dockerfile passes.
+// awaitHealthy waits until the Dockerfile's HEALTHCHECK passes.
 func (c container) awaitHealthy() {
 	c.t.Helper()
 	suite.Eventually(c.t, "the container is healthy", func() bool {
@@ -119,7 +121,8 @@ func (c container) client(password string) *redis.Client {
 	return client
 }
 
-// wantUser checks that process 1 has this user id, no capabilities, and is the server itself.
+// wantUser checks that the container's process 1 is the server or router itself, and that it runs
+// with the given UID and no capabilities.
 func (c container) wantUser(uid int) {
 	c.t.Helper()
 	text, err := os.ReadFile("/proc/" + c.inspect("{{.State.Pid}}") + "/status")
@@ -133,7 +136,8 @@ func (c container) wantUser(uid int) {
 	}
 }
 
-// stop checks that SIGTERM reaches the server and ends it normally.
+// stop stops the container and checks that SIGTERM reaches the server and causes a graceful
+// shutdown.
 func (c container) stop() {
 	c.t.Helper()
 	podman(c.t, "stop", "--time", "30", c.id)
@@ -142,7 +146,8 @@ func (c container) stop() {
 	}
 }
 
-// wantRefusal checks that the container fails, and that its log has all these words.
+// wantFailure checks that the container exits with code 1 and that its log contains all of the
+// given phrases.
 func (c container) wantRefusal(words ...string) {
 	c.t.Helper()
 	if code := podman(c.t, "wait", c.id); code != "1" {
@@ -171,7 +176,7 @@ func wantValue(t *testing.T, client *redis.Client, key, want string) {
 	}
 }
 
-// directory returns a new directory with this owner, for a bind mount.
+// directory returns a new directory owned by uid, for use as a bind mount.
 func directory(t *testing.T, uid int) string {
 	dir := t.TempDir()
 	must(t, os.Chmod(dir, 0o755))
@@ -179,8 +184,8 @@ func directory(t *testing.T, uid int) string {
 	return dir
 }
 
-// usedVolume returns a directory in which a real Redis with these flags has stored the key "old", and
-// was then stopped. Only the user uid can read its files.
+// usedVolume returns a directory that a real Redis server has used. The server runs with the given
+// flags, stores the key "old", and is then stopped. Only the user uid can read the resulting files.
 func usedVolume(t *testing.T, uid int, flags ...string) string {
 	dir := directory(t, uid)
 	socket := filepath.Join(os.TempDir(), rand.Text()) // a path in t.TempDir can be too long
@@ -197,7 +202,9 @@ func usedVolume(t *testing.T, uid int, flags ...string) string {
 	})
 	must(t, server.Process.Signal(os.Interrupt))
 	must(t, server.Wait())
-	lastWrite := time.Now().Add(-time.Minute) // the application was stopped before Redis
+	// Backdate the append-only files, as if the application had stopped writing a minute before
+	// Redis stopped.
+	lastWrite := time.Now().Add(-time.Minute)
 	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || path == dir {
 			return err

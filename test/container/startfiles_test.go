@@ -10,22 +10,24 @@ import (
 	"testing"
 )
 
-// startFile is the way in which a public project starts Redis or Valkey.
+// startFile describes how a public project starts Redis or Valkey, for example in its compose file
+// or Helm chart.
 type startFile struct {
 	project string
-	options string   // of podman run
-	command []string // the arguments after the name of the container image
-	script  string   // the file /start, if the project brings one
-	health  string   // the health check; "": none
+	options string   // flags for podman run
+	command []string // arguments after the image name
+	script  string   // contents of /start, if the project supplies a script
+	health  string   // health check command, if any
 
-	password string // that applications need
-	user     int    // with which the server must run; 0: 999
-	inMemory bool   // the arguments turn persistence off
+	password string // password that applications must send
+	user     int    // UID that the server must run as; zero means 999
+	inMemory bool   // whether the arguments disable persistence
 
 	noVolume   bool
-	rootWrites bool     // Redis runs as root there, because its entry point is bypassed
-	redisFlags []string // that decide which files Redis leaves in the volume
-	// refusal is in the error for a used volume; "": the volume works.
+	rootWrites bool     // Redis runs as root because its entry point is bypassed
+	redisFlags []string // flags that determine which files Redis leaves in the volume
+	// wantErr is a substring of the error expected on a volume that Redis has used. It is empty if
+	// the server should start normally.
 	refusal string
 }
 
@@ -69,7 +71,7 @@ var startFiles = []startFile{
 		password: password,
 	},
 	{
-		// The chart turns snapshots off, so a used volume has only an append-only file.
+		// The Helm chart disables snapshots, so a used volume contains only an append-only file.
 		project: "bitnami",
 		options: withEnv + locked + "--user 1001:1001 --tmpfs /tmp --entrypoint /bin/bash",
 		command: []string{"-c", "/start"},
@@ -99,12 +101,13 @@ var startFiles = []startFile{
 	},
 	{
 		project:    "chatwoot",
-		options:    "--env PASSWORD=", // its example leaves the password empty
+		options:    "--env PASSWORD=", // its example configuration leaves the password empty
 		command:    []string{"sh", "-c", `redis-server --requirepass "$PASSWORD"`},
 		rootWrites: true,
 	},
 	{
-		// The check has no password. It passes, because redis-cli exits with 0 after an error reply.
+		// The health check does not authenticate. It still passes, because redis-cli exits with 0
+		// after an error reply.
 		project:  "langfuse",
 		command:  []string{"--requirepass", password, "--maxmemory-policy", "noeviction"},
 		health:   "redis-cli ping",
@@ -115,7 +118,8 @@ var startFiles = []startFile{
 	{project: "immich", health: "redis-cli ping || exit 1", noVolume: true},
 }
 
-// start starts the container. volume is the directory for /data; "": a new volume.
+// start starts the container with the directory volume mounted at /data. If volume is empty, the
+// container uses a new volume.
 func (f startFile) start(t *testing.T, volume string) container {
 	options := f.options
 	if volume != "" {
@@ -129,7 +133,8 @@ func (f startFile) start(t *testing.T, volume string) container {
 	return run(t, options, f.command...)
 }
 
-// check does what the project needs of a running server, before and after a restart.
+// check verifies that a running server meets the project's requirements, both before and after a
+// restart.
 func (f startFile) check(t *testing.T, c container) {
 	c.awaitHealthy()
 	c.wantUser(cmp.Or(f.user, 999))

@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// infoDifferences are the words in the reply of COMMAND INFO that may differ, for commands whose
-// names begin with a prefix.
+// infoDifferences lists the allowed differences in COMMAND INFO replies. For commands whose names
+// begin with one of the prefixes, the given words are ignored.
 var infoDifferences = []struct{ prefixes, words, why string }{
 	{"slowlog| cluster| asking readonly readwrite swapdb migrate memory|purge", "noscript", "scripts cannot call them"},
 	{"auth hello monitor replconf client|tracking client|caching client|reply acl|load acl|save acl|setuser acl|deluser",
@@ -39,7 +39,8 @@ func mayDiffer(name, word string) bool {
 	return false
 }
 
-// values returns the first n values in a reply, also those in arrays, and the rest of the reply.
+// values returns the first n values in a reply, with nested arrays flattened, and the rest of the
+// reply.
 func values(reply []byte, n int64) (words []string, rest []byte) {
 	for ; n > 0; n-- {
 		var r resp.Reply
@@ -55,8 +56,8 @@ func values(reply []byte, n int64) (words []string, rest []byte) {
 	return words, reply
 }
 
-// info returns what COMMAND INFO says of a command, without its subcommands and the notes for
-// people; nil if the server does not have it.
+// info returns the flattened COMMAND INFO reply for a command, without its subcommands and
+// human-readable notes. It returns nil if the server does not support the command.
 func info(c *resptest.Client, name string) []string {
 	const fields = 9 // name, arity, flags, three key positions, categories, tips, key specifications
 	_, reply, _ := resp.CutReply([]byte(c.Do("COMMAND", "INFO", name)))
@@ -107,7 +108,8 @@ func TestCommandGetKeysAndFlags_IsThatOfRedis(t *testing.T) {
 			name := strings.ToLower(step.args[0])
 			request := append([]string{"COMMAND", "GETKEYSANDFLAGS"}, step.args...)
 			want := redis.Do(request)
-			// In an invalid request, the servers may take different arguments for keys.
+			// Skip invalid requests, because the servers may disagree on which of their arguments
+			// are keys.
 			if reported[name] || want[0] == '-' || redis.Do(step.args)[0] == '-' {
 				continue
 			}

@@ -9,17 +9,17 @@ import (
 	"strings"
 )
 
-// lost is the kind of a reply that never came.
+// lost is the reply kind used when no reply arrived.
 const lost = '!'
 
 // A reply is a parsed RESP value.
 type reply struct {
-	kind  byte // as in the protocol; '_' for every null that is no array
+	kind  byte // RESP type byte; '_' for every null except a null array
 	text  string
-	items []reply // of a map: keys and values in turn
+	items []reply // for a map, alternating keys and values
 }
 
-// parse reads one value and returns the rest.
+// parse parses one value from raw, and returns it with the remaining input.
 func parse(raw string) (reply, string) {
 	line, rest, _ := strings.Cut(raw, "\r\n")
 	if line == "" || strings.HasPrefix(raw, "lost: ") {
@@ -54,7 +54,7 @@ func parse(raw string) (reply, string) {
 	return r, rest
 }
 
-// String is the reply in a short form, such as *[:1 "a"].
+// String formats the reply compactly, for example as *[:1 "a"].
 func (r reply) String() string {
 	switch r.kind {
 	case '*', '~', '>', '%':
@@ -69,17 +69,17 @@ func (r reply) String() string {
 	return string(r.kind) + r.text
 }
 
-// same compares replies as step.how tells:
+// same reports whether two replies are equivalent. The comparison mode is given by s.how:
 //
-//	""          literally, but see sameText
-//	fixed       the same; the arguments are never spoiled, because the command could block for ever
-//	unordered   arrays of equal elements in any order, at any depth
-//	pairs       the same, but elements belong together in pairs
-//	shape       the type and the number of elements
-//	time        numbers may differ by what the test's duration explains
-//	idle        the same for idle times within a reply; and it ignores the statistics of Redis's own data structures
-//	claimed     literally, but without the idle times of entries that XREADGROUP has claimed
-//	claims      the same, in any order
+//	""          compare literally, except as described for sameText
+//	fixed       like "", but the generator never mutates the arguments, because the command could block forever
+//	unordered   ignore the order of array elements, at any depth
+//	pairs       like unordered, but keep adjacent elements together as pairs
+//	shape       compare only the type and the number of elements
+//	time        allow numbers to differ by as much as the test's running time can explain
+//	idle        like time, but only for idle times; also ignore statistics on Redis's internal data structures
+//	claimed     compare literally, ignoring the idle times of entries that XREADGROUP has claimed
+//	claims      like claimed, but in any order
 func same(s step, a, b reply) bool { return equal(s.how, a, b) }
 
 func equal(how string, a, b reply) bool {
@@ -113,7 +113,8 @@ func equal(how string, a, b reply) bool {
 	return a.kind == b.kind && sameText(a.text, b.text) && slices.EqualFunc(a.items, b.items, func(x, y reply) bool { return equal(how, x, y) })
 }
 
-// withoutIdle removes the third element of each claimed entry: ID, fields, idle time, deliveries.
+// withoutIdle removes the idle time from each claimed entry. Such an entry has four elements: the
+// ID, the fields, the idle time and the delivery count.
 func withoutIdle(r reply) reply {
 	r.items = slices.Clone(r.items)
 	if len(r.items) == 4 && r.items[2].kind == ':' {
@@ -125,7 +126,9 @@ func withoutIdle(r reply) reply {
 	return r
 }
 
-// sameText compares texts. The last figure of a calculated distance depends on the functions for sines and cosines.
+// sameText reports whether two strings are equal, allowing long floating-point numbers to differ in
+// the last digit. The last digit of a computed distance depends on the implementation of sine and
+// cosine.
 func sameText(a, b string) bool {
 	x, err1 := strconv.ParseFloat(a, 64)
 	y, err2 := strconv.ParseFloat(b, 64)
@@ -133,8 +136,8 @@ func sameText(a, b string) bool {
 		(err1 == nil && err2 == nil && len(a) > 15 && strings.Contains(a, ".") && math.Abs(x-y) <= 1e-15*math.Abs(x))
 }
 
-// isTime reports whether element i is an idle time or the time of a delivery: the value of a field with such a name, or
-// the number before the last one of a pending entry.
+// isTime reports whether items[i] is an idle time or a delivery time. That is the case if it is the
+// value of a field with such a name, or the second-to-last number of a pending entry.
 func isTime(items []reply, i int) bool {
 	if i > 0 && slices.Contains([]string{"idle", "inactive", "seen-time", "active-time"}, items[i-1].text) {
 		return true
@@ -145,10 +148,13 @@ func isTime(items []reply, i int) bool {
 func near(a, b string) bool {
 	x, err1 := strconv.ParseInt(a, 10, 64)
 	y, err2 := strconv.ParseInt(b, 10, 64)
-	const tolerance = 5000 // ms; TTL and EXPIRETIME count seconds, and differ by less
+	// The tolerance is in milliseconds. TTL and EXPIRETIME count seconds, so they differ by less.
+	const tolerance = 5000
 	return a == b || (err1 == nil && err2 == nil && x >= 0 && y >= 0 && max(x, y)-min(x, y) < tolerance)
 }
 
+// canonical formats a reply with the elements of every array sorted, so that replies can be
+// compared regardless of order.
 func canonical(how string, r reply) string {
 	if r.items == nil {
 		return r.String()

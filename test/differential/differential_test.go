@@ -28,7 +28,7 @@ var (
 	server    = flag.String("server", "", "address of the server to compare with Redis; empty: a node of its own")
 )
 
-// atMost is the number of reported differences after which the test ends.
+// maxDifferences is the number of reported differences after which the test gives up.
 const atMost = 100
 
 func TestCommands_GiveTheRepliesAndDataOfRedis(t *testing.T) {
@@ -58,8 +58,9 @@ func compareCommands(t *testing.T, c *comparison) {
 	t.Logf("%d commands", commands)
 }
 
-// Each pipeline has several sequences, so that it fills several bundles. In a cluster, it goes to each node in
-// turn: to leaders and to followers.
+// Each pipeline concatenates several sequences, so that it spans several bundles (the groups of
+// pipelined commands that the server executes together). In a cluster, the pipelines are sent to
+// each node in turn, to cover both leaders and followers.
 func TestPipelines_GiveTheRepliesOfRedisAtAnySize(t *testing.T) {
 	seed := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
 	for _, size := range []struct{ nodes, partitions int }{{1, 1}, {1, 12}, {3, 1}, {3, 12}} {
@@ -91,18 +92,19 @@ func TestPipelines_GiveTheRepliesOfRedisAtAnySize(t *testing.T) {
 	}
 }
 
-// A comparison has connections to both servers, and knows the differences found so far.
+// A comparison holds connections to both servers and tracks the differences found so far.
 type comparison struct {
 	t           *testing.T
-	addresses   [2]string           // of Redis and of VegaDB
-	redis, vega [4]*resptest.Client // by RESP version
+	addresses   [2]string           // Redis, then VegaDB
+	redis, vega [4]*resptest.Client // indexed by RESP version
 	allowed     []allowance
 	seen        map[string]bool
-	missing     map[string][]string // commands, by server
-	listeners   []*resptest.Client  // if set, keyspace events are compared instead of replies: see events_test.go
+	missing     map[string][]string // unsupported commands, by server name
+	// If listeners is set, keyspace events are compared instead of replies (see events_test.go).
+	listeners []*resptest.Client
 }
 
-// An allowance is a line of testdata/differences.txt.
+// An allowance is a known difference, parsed from one line of testdata/differences.txt.
 type allowance struct{ command, redis, vega *regexp.Regexp }
 
 func newComparison(t *testing.T, options ...func(*vegadb.Config)) *comparison {
@@ -112,7 +114,7 @@ func newComparison(t *testing.T, options ...func(*vegadb.Config)) *comparison {
 	return compareWith(t, inprocess.OneServer(t, *nodes, options...))
 }
 
-// compareWith starts a Redis server to compare the server at an address with.
+// compareWith starts a Redis server and returns a comparison between it and the server at address.
 func compareWith(t *testing.T, address string) *comparison {
 	c := &comparison{t: t, seen: map[string]bool{}, missing: map[string][]string{}, addresses: [2]string{realredis.Start(t), address}}
 	c.connect(2)
@@ -144,7 +146,7 @@ func (c *comparison) connect(version int) {
 
 func whole(pattern string) *regexp.Regexp { return regexp.MustCompile("(?is)^(?:" + pattern + ")$") }
 
-// skipUnknown removes the commands that one of the servers does not have.
+// skipUnknown removes from g the commands that either server does not support.
 func (c *comparison) skipUnknown(g *grammar) {
 	g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return !c.known(f.name) })
 	for name, list := range c.missing {
@@ -152,7 +154,7 @@ func (c *comparison) skipUnknown(g *grammar) {
 	}
 }
 
-// known reports whether both servers have a command.
+// known reports whether both servers support a command.
 func (c *comparison) known(command string) bool {
 	known := true
 	for name, conn := range map[string]*resptest.Client{"VegaDB": c.vega[2], "Redis": c.redis[2]} {
@@ -167,16 +169,17 @@ func (c *comparison) known(command string) bool {
 	return known
 }
 
-// A difference is the first one of a sequence.
+// A difference describes the first point in a sequence at which the servers disagree.
 type difference struct {
-	at          int // the step; -1: all replies were equal, and the data differs
+	at          int // index of the step, or -1 if only the final data differs
 	command     step
 	redis, vega reply
 }
 
 var quoted = regexp.MustCompile(`'[^']*'|: .*`)
 
-// kind identifies a difference while its sequence is shrunk, and among the reported ones.
+// kind returns a signature for the difference. It is used to recognize the same difference while
+// shrinking a sequence, and to avoid reporting it twice.
 func (d *difference) kind() string {
 	class := func(r reply) string {
 		if r.kind == '-' {
@@ -187,8 +190,9 @@ func (d *difference) kind() string {
 	return fmt.Sprint(len(d.command.wrapper), strings.ToUpper(d.command.args[0]), d.at < 0, class(d.redis), class(d.vega))
 }
 
-// examine runs a sequence. When it finds a difference, it reports the shortest sequence with the same one, and
-// goes on without the step: one difference does not hide the next ones.
+// examine runs a sequence on both servers. When it finds a new difference, it shrinks the sequence
+// and reports it. It then removes the offending step and runs the sequence again, so that one
+// difference does not hide later ones.
 func (c *comparison) examine(seed uint64, steps []step) {
 	version := 2 + int(seed%2)
 	for len(steps) > 0 {
@@ -227,7 +231,8 @@ func (c *comparison) report(seed uint64, version int, steps []step, d *differenc
 	c.t.Errorf("seed %d, RESP%d\n%s  Redis  %.600s\n  VegaDB %.600s", seed, version, &text, d.redis, d.vega)
 }
 
-// run executes a sequence on empty servers and compares the replies and then the data.
+// run clears both servers, executes a sequence, and compares the replies and then the data. It
+// returns the first difference, or nil.
 func (c *comparison) run(version int, steps []step) *difference {
 	redis := c.redis[version]
 	vega := c.vega[version]
@@ -253,7 +258,8 @@ func (c *comparison) run(version int, steps []step) *difference {
 	return d
 }
 
-// compare returns the first difference of the replies.
+// compare sends steps to both servers and returns the first difference between their replies, or
+// nil.
 func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same func(s step, redis, vega reply) bool) *difference {
 	commands := make([][]string, len(steps))
 	for i, s := range steps {
@@ -261,7 +267,7 @@ func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same fu
 	}
 	wants := redis.Pipeline(commands)
 	gots := vega.Pipeline(commands)
-	var queued []step // of a transaction
+	var queued []step // commands queued in the current transaction
 	for i, s := range steps {
 		want, _ := parse(wants[i])
 		got, _ := parse(gots[i])
@@ -279,7 +285,7 @@ func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same fu
 		} else if !same(s, want, got) {
 			return &difference{i, s, want, got}
 		}
-		if ends || got.text == "OK" { // DISCARD, too
+		if ends || got.text == "OK" { // OK covers DISCARD
 			queued = nil
 		}
 	}
@@ -292,7 +298,7 @@ func (c *comparison) allows(s step, redis, vega reply) bool {
 	})
 }
 
-// dump returns the commands that read all data.
+// dump returns the commands needed to read back all the data in Redis.
 func (c *comparison) dump(redis *resptest.Client) []step {
 	all, _ := parse(redis.Do("KEYS", "*"))
 	steps := []step{{args: []string{"KEYS", "*"}, how: "unordered"}}
@@ -315,7 +321,8 @@ func (c *comparison) dump(redis *resptest.Client) []step {
 	return steps
 }
 
-// shrink removes steps and then arguments as long as fails holds.
+// shrink minimizes a failing sequence. It removes steps, and then individual arguments, as long as
+// fails still returns true.
 func shrink(steps []step, fails func([]step) bool) []step {
 	for size := len(steps) / 2; size > 0; size /= 2 {
 		for i := 0; i+size <= len(steps); {

@@ -16,16 +16,19 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// asJob executes a command in a script that cannot run in place, because it uses RANDOMKEY.
+// asJob is a script that executes the command in ARGV. Its call to RANDOMKEY prevents it from
+// running in place, so the server runs it as a job.
 const asJob = "redis.call('RANDOMKEY') return redis.pcall(unpack(ARGV))"
 
-// fillLarge gives one key of each type a value that is stored as a tree or as a long blob.
+// fillLarge is a script that stores a value of each type that is large enough to be represented as
+// a tree or a long blob.
 const fillLarge = `for i = 1, 130 do
 	redis.call('HSET', 'h1', i, i) redis.call('RPUSH', 'l1', i) redis.call('SADD', 'e1', i) redis.call('ZADD', 'z1', i, i)
 end redis.call('SETRANGE', 's1', 40000, 'x')`
 
-// The generated sequences contain plain commands, transactions, and scripts that a standalone node runs in place.
-// Some of them also get large values, or run as jobs. In the cluster, the first seed chooses the client's node.
+// The generated sequences contain plain commands, transactions, and scripts that a standalone node
+// runs in place. To cover the other execution paths, some sequences start with large values and
+// some run as jobs. The first seed determines which node of the cluster the client connects to.
 func TestEvents_AreThoseOfRedisOnEveryPath(t *testing.T) {
 	first := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
 	g := readGrammar(t)
@@ -54,23 +57,25 @@ func TestEvents_AreThoseOfRedisOnEveryPath(t *testing.T) {
 		if seed%7 < 2 {
 			steps = slices.Insert(steps, 0, step{args: []string{"EVAL", fillLarge, "0"}, how: "fixed"})
 		}
-		c := comparisons[seed/2%2] // the lowest bit chooses the protocol version
+		c := comparisons[seed/2%2] // the lowest bit selects the RESP version
 		c.seen = comparisons[0].seen
 		c.examine(seed, steps)
 	}
 }
 
-// compareEvents executes a sequence, and returns the first step whose keyspace events differ. A write to a marker
-// key follows each step, and separates its events from those of the next one.
+// compareEvents executes a sequence and returns the first step whose keyspace events differ. After
+// each step it writes a marker key, whose event separates the events of one step from the next.
 func (c *comparison) compareEvents(redis, vega *resptest.Client, steps []step) *difference {
 	var marked []step
 	for i, s := range steps {
 		marked = append(marked, s, step{args: []string{"SET", "marker:" + strconv.Itoa(i), ""}})
 	}
 	comparable := len(steps)
-	if d := c.compare(redis, vega, marked, same); d != nil { // the data may differ from that step on
+	// Once the replies differ, the data may differ too, so later events cannot be compared.
+	if d := c.compare(redis, vega, marked, same); d != nil {
 		comparable = d.at / 2
-		for i := range comparable { // a transaction may have been affected as a whole
+		// The difference may have affected a whole transaction.
+		for i := range comparable {
 			if steps[i].args[0] == "MULTI" {
 				comparable = min(comparable, i)
 			}
@@ -86,7 +91,8 @@ func (c *comparison) compareEvents(redis, vega *resptest.Client, steps []step) *
 	return nil
 }
 
-// receiveEvents returns the events of each step as a reply such as +events[rpush 0:l1, del 0:l2].
+// receiveEvents returns the events of each step, formatted as a reply such as +events[rpush 0:l1,
+// del 0:l2].
 func receiveEvents(client, listener *resptest.Client, steps int) []reply {
 	client.Pipeline([][]string{{"DISCARD"}, {"SET", "marker:end", ""}})
 	replies := make([]reply, steps)

@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// oldServer is a real server with a directory for its files.
+// oldServer is a real Redis or Valkey server, the kind that users migrate from, together with its
+// data directory.
 type oldServer struct {
 	*resptest.Client
 	address, dir string
@@ -31,7 +32,8 @@ func startOld(t *testing.T, program, dir string, options ...string) oldServer {
 	port := freePort(t)
 	realredis.StartProgram(t, program, append([]string{"--port", port, "--dir", dir}, options...)...)
 	s := oldServer{address: "127.0.0.1:" + port, dir: dir}
-	for { // a server that loads may not answer for a long time
+	// A server may not respond for a long time while it is loading.
+	for {
 		if s.Client = resptest.Dial(t, s.address); strings.HasPrefix(s.Do("DBSIZE"), ":") {
 			return s
 		}
@@ -46,7 +48,7 @@ func eachServer(t *testing.T, test func(t *testing.T, program string)) {
 	}
 }
 
-// vegaClient runs the built vega-client and returns what it has printed.
+// vegaClient runs the vega-client binary and returns its output.
 func vegaClient(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := exec.Command(clustertest.Client(t), args...).CombinedOutput()
@@ -56,7 +58,8 @@ func vegaClient(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// dumpFor writes the data of a VegaDB into a new directory, as the snapshot of a program.
+// dumpFor dumps the VegaDB server at address into a new directory, in the snapshot format that
+// program reads.
 func dumpFor(t *testing.T, program, address string) (dir string) {
 	dir = t.TempDir()
 	format := "rdb"
@@ -67,7 +70,8 @@ func dumpFor(t *testing.T, program, address string) (dir string) {
 	return dir
 }
 
-// compareAll compares every key of two servers, and returns their number.
+// compareAll compares every key on two servers and returns the number of keys. what labels the
+// failure messages.
 func compareAll(t *testing.T, what, from, to string) int64 {
 	t.Helper()
 	server := func(address string) redis.Server { return redis.Server{Address: address, Timeout: time.Minute} }
@@ -84,12 +88,13 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 	return result.Keys
 }
 
-// setsInAFile is the number of data sets that share the files of one server.
+// setsInAFile is the number of data sets that are stored together on one server, and so end up in
+// the same files.
 const setsInAFile = 500
 
-// TestFiles_RandomDataMovesByFiles lets real servers write snapshots of generated data sets, loads them
-// into VegaDB, and
-// starts a real server on VegaDB's dump.
+// TestFiles_RandomDataSurvivesARoundTrip has a real server write a snapshot of generated data sets,
+// loads the snapshot into VegaDB, and then starts another real server on VegaDB's dump. The data
+// must be the same at each stage.
 func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		g := readGrammar(t)
@@ -106,8 +111,8 @@ func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 	})
 }
 
-// encodings returns options with which small values get the encodings of large ones, or are written
-// without compression.
+// encodings returns server options that vary the file contents. Depending on the bits of n, small
+// values use the encodings of large ones, and compression is disabled.
 func encodings(n uint64) []string {
 	options := "--appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0"
 	if n&1 != 0 {
@@ -119,21 +124,25 @@ func encodings(n uint64) []string {
 	return strings.Fields(options)
 }
 
-// keepSet moves the keys of a data set to database 9, where later sequences of commands do not change them.
+// keepSet is a script that moves the keys of a data set to database 9, where later command
+// sequences cannot change them.
 const keepSet = `for _, key in ipairs(redis.call('keys', '*')) do
   redis.call('rename', key, ARGV[1] .. key)
   redis.call('move', ARGV[1] .. key, 9)
 end`
 
-// serversAgree is false for odd arguments with which Redis 7, Redis 8 and Valkey differ from each other,
-// or from their own replicas.
+// serversAgree reports whether a step is safe to use. It returns false for unusual arguments that
+// make Redis 7, Redis 8 and Valkey diverge from each other or from their own replicas.
 func serversAgree(s step) bool {
 	switch name := s.args[0]; {
-	case slices.Contains(s.args, "ENTRIESREAD"): // newer servers lower a number that is above the length
+	case slices.Contains(s.args, "ENTRIESREAD"):
+		// Newer servers reduce a value that exceeds the stream's length.
 		return false
-	case name == "BITFIELD": // creates a key without logging it, if all its operations fail
+	case name == "BITFIELD":
+		// If all of its operations fail, BITFIELD creates the key but does not log the command.
 		return !slices.ContainsFunc(s.args, func(arg string) bool { return strings.EqualFold(arg, "FAIL") })
-	case name == "ZRANGESTORE": // with a negative offset, Valkey 9 stores members and Redis does not
+	case name == "ZRANGESTORE":
+		// With a negative offset, Valkey 9 stores members and Redis does not.
 		return !strings.Contains(s.String(), "LIMIT -")
 	case name == "HGETDEL", name == "HPERSIST":
 		return slices.Index(s.args, "FIELDS") == 2
@@ -141,13 +150,14 @@ func serversAgree(s step) bool {
 	return true
 }
 
-// generateSets creates data sets. The first half ends in the base of the append-only directory, the second
-// half in its commands.
+// generateSets creates setsInAFile data sets on the old server. It rewrites the append-only file
+// halfway through, so that the first half ends up in the base file and the second half in the
+// command log.
 func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 	for seed := first; seed < first+setsInAFile; seed++ {
 		var commands [][]string
 		for _, s := range g.sequence(seed, *only) {
-			// these would delete earlier sets
+			// Skip FLUSHALL and FUNCTION, which would delete earlier data.
 			if serversAgree(s) && s.args[0] != "FLUSHALL" && s.args[0] != "FUNCTION" {
 				commands = append(commands, s.words())
 			}
@@ -166,14 +176,16 @@ func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 	}
 }
 
-// moveByFiles returns the number of keys that have moved.
+// moveByFiles migrates the old server's data to VegaDB and back through snapshot files, and returns
+// the number of keys moved. It first checks that append-only files are rejected.
 func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 	vega := vegadbtest.Start(t).Addr()
 	appendOnly, err := filepath.Glob(filepath.Join(old.dir, "appendonlydir", "*"))
 	if len(appendOnly) == 0 {
 		t.Fatal("no append-only files:", err)
 	}
-	for _, file := range appendOnly { // through a pipe, so that only the content tells
+	// Pass each file on standard input, so that it can be recognized only by its content.
+	for _, file := range appendOnly {
 		out, err := exec.Command("sh", "-c", `"$0" load --addr "$1" - <"$2"`, clustertest.Client(t), vega,
 			file).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "BGSAVE") || resptest.Dial(t, vega).Do("DBSIZE") != ":0\r\n" {
@@ -191,7 +203,7 @@ func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 	return keys
 }
 
-// Redis 8 has the module vectorset built in.
+// The test uses the vectorset module, which is built into Redis 8.
 func TestFiles_MayHaveValuesOfModules(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir())
@@ -208,7 +220,7 @@ func TestFiles_MayHaveValuesOfModules(t *testing.T) {
 	})
 }
 
-// Nodes of a cluster write the size of each slot.
+// Snapshots written by Redis Cluster nodes also record the size of each slot.
 func TestFiles_OfClusterNodesAreRead(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir(), "--cluster-enabled", "yes", "--cluster-port", freePort(t))

@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The old server names the database of its commands only when it changes. A Follower that continues after another one must know it.
+// The old server sends SELECT in its replication stream only when the database changes. A Follower
+// that resumes where another one stopped must therefore restore the current database.
 func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 	for _, program := range servers() {
 		t.Run(strings.ReplaceAll(strings.Trim(filepath.Dir(filepath.Dir(program)), "/"), "/", "-"), func(t *testing.T) {
@@ -47,7 +48,9 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 				for f.Status().Phase != follow.Following {
 					time.Sleep(time.Millisecond)
 				}
-				time.Sleep(300 * time.Millisecond) // so that it is not a command of the gap
+				// Wait so that the SET comes after the Follower's gap, the range of commands that
+				// the previous Follower may already have executed.
+				time.Sleep(300 * time.Millisecond)
 				old.Do("SET", "k", value)
 				for end := time.Now().Add(10 * time.Second); !strings.Contains(string(vega.Do("GET", "k")), value); time.Sleep(time.Millisecond) {
 					if time.Now().After(end) {

@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// slotMove moves a slot with one key. It returns an error if the server cannot do it this way.
+// slotMove moves a slot that contains one key between Redis Cluster nodes. It returns an error if
+// the server does not support this method of migration.
 type slotMove func(ctx context.Context, from, to *goredis.Client, slot int64, key string) error
 
 func moveKeyByKey(ctx context.Context, from, to *goredis.Client, slot int64, key string) error {
@@ -77,7 +78,7 @@ func followMovingSlots(t *testing.T, program string) {
 	defer cancel()
 	running.Go(func() { t.Log("following has ended:", m.Run(ctx, shards)) })
 	write := func() {
-		for key := range strings.FieldsSeq("a b c d e f") { // the first node has b and f
+		for key := range strings.FieldsSeq("a b c d e f") { // the first node owns b and f
 			must(old.RPush(ctx, key, fmt.Sprint(time.Now())).Err())
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -87,7 +88,7 @@ func followMovingSlots(t *testing.T, program string) {
 			write()
 		}
 		if err := move(ctx, nodes[0], nodes[1], nodes[0].ClusterKeySlot(ctx, key).Val(), key); err != nil {
-			t.Logf("%s is not moved: %v", key, err) // an older server
+			t.Logf("%s is not moved: %v", key, err) // not supported by older servers
 			continue
 		}
 		for nodes[1].Exists(ctx, key).Val() == 0 {

@@ -21,7 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// servers are the programs of MIGRATE_SERVERS, separated by colons; without it, the test is left out.
+// servers returns the server binaries listed in MIGRATE_SERVERS, separated by colons. If the
+// variable is not set, the migration tests have nothing to run.
 func servers() []string {
 	return strings.FieldsFunc(os.Getenv("MIGRATE_SERVERS"), func(r rune) bool { return r == ':' })
 }
@@ -30,7 +31,8 @@ func TestFollower_HasWhatTheOldServerHas(t *testing.T) {
 	eachServer(t, followGenerated)
 }
 
-// followGenerated follows a server while it executes generated commands and connections break.
+// followGenerated follows a real server while it executes generated commands. It periodically
+// compares the data and closes connections at random.
 func followGenerated(t *testing.T, program string) {
 	port := freePort(t)
 	realredis.StartProgram(t, program, "--port", port, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "yes")

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// A step is a command of a sequence.
+// A step is one command in a sequence.
 type step struct {
-	wrapper []string // words before the command, which make another command execute it
+	wrapper []string // optional prefix, such as an EVAL that executes the command
 	args    []string
-	how     string // how the replies are compared
+	how     string // comparison mode; see the function same
 }
 
 func (s step) words() []string { return slices.Concat(s.wrapper, s.args) }
@@ -28,7 +28,8 @@ func (s step) String() string {
 	return strings.Join(words, " ")
 }
 
-// sequence makes the commands of a seed: most of them from one section, so that they meet the same data.
+// sequence generates the command sequence for a seed. Most commands come from one section of the
+// grammar, so that they operate on the same keys.
 func (g *grammar) sequence(seed uint64, section string) []step {
 	r := rand.New(rand.NewPCG(seed, 0))
 	if any := g.forms[r.IntN(len(g.forms))].section; section == "" {
@@ -62,8 +63,9 @@ func (g *grammar) sequence(seed uint64, section string) []step {
 	return steps
 }
 
-// command makes a command. Now and then it spoils the arguments: errors are part of the protocol. SPOP without a number
-// would remove a random member.
+// command generates a command from a form. It occasionally mutates the arguments, because error
+// replies must match Redis too. SPOP is never mutated, since it would remove a random member if it
+// lost its count.
 func (g *grammar) command(r *rand.Rand, f form) step {
 	args := g.expand(r, strings.Split(f.name, "|"), f.parts)
 	if n := len(args); n > 1 && f.how != "fixed" && f.name != "SPOP" && r.IntN(25) == 0 {

@@ -10,24 +10,26 @@ import (
 	"testing"
 )
 
-// oddly is how many draws of a rule there are for one of its odd alternatives.
+// oddOneIn sets how often a rule expands to one of its unusual alternatives: once in this many
+// expansions, on average.
 const oddly = 15
 
-// A node is a part of a command: a literal, a rule, or a group with alternatives.
+// A node is one element of a command form: a literal, a rule, or a group of alternatives.
 type node struct {
 	literal, rule string
 	group         [][]node
-	least, most   int // repetitions of a group
+	least, most   int // how many times a group may occur
 }
 
-// A form is a line of the table that makes commands.
+// A form is a line of the grammar from which commands are generated.
 type form struct {
-	name    string // "XINFO|STREAM"
+	name    string // for example, "XINFO|STREAM"
 	section string
 	parts   []node
-	how     string // how replies are compared
+	how     string // comparison mode; see the function same
 }
 
+// A grammar is the parsed form of testdata/commands.txt. The package comment describes the syntax.
 type grammar struct {
 	rules, odd map[string][][]node
 	forms      []form
@@ -66,7 +68,8 @@ func readGrammar(t *testing.T) *grammar {
 	return g
 }
 
-// split separates words at spaces. Quoted words keep their quotes.
+// split splits a line into space-separated words. A quoted word may contain spaces, and keeps its
+// quotes.
 func split(line string) []string {
 	var words []string
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
@@ -87,7 +90,8 @@ type parser struct {
 	t     *testing.T
 }
 
-// alternatives reads up to the closing word, or to the end.
+// alternatives parses alternatives separated by |, up to the closing word. If closing is empty, it
+// parses to the end of the line.
 func (p *parser) alternatives(closing string) [][]node {
 	list := [][]node{nil}
 	add := func(n node) { list[len(list)-1] = append(list[len(list)-1], n) }
@@ -131,7 +135,7 @@ func word2node(word string) node {
 	return node{rule: word}
 }
 
-// expand appends the words of one random expansion.
+// expand appends one random expansion of parts to words.
 func (g *grammar) expand(r *rand.Rand, words []string, parts []node) []string {
 	for _, n := range parts {
 		switch {

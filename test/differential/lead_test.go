@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestLead_RealReplicasFollowVegaDB lets an old server follow VegaDB (REPLICAOF) while VegaDB executes generated commands, and compares both.
+// TestLead_RealReplicasFollowVegaDB makes a real Redis or Valkey server a replica of VegaDB with
+// REPLICAOF. It then runs generated commands on VegaDB and compares the data on both servers.
 func TestLead_RealReplicasFollowVegaDB(t *testing.T) {
 	eachServer(t, leadGenerated)
 }
@@ -53,10 +54,12 @@ func leadGenerated(t *testing.T, program string) {
 	t.Logf("seed %d", seed)
 	vega := resptest.Dial(t, node.Addr())
 	old := resptest.Dial(t, replica.Address)
-	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") { // it cannot have hashes whose fields expire
+	// This server does not support hash field expiration.
+	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") {
 		g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return f.name[0] == 'H' && strings.Contains(f.name, "EX") })
 	}
-	// After these commands everything is sent again, which would hide wrong changes.
+	// These commands trigger a full resynchronization, which would hide incorrectly replicated
+	// changes.
 	g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return strings.HasPrefix(f.name, "FLUSH") || f.name == "SWAPDB" })
 	run := func(n int) {
 		for range n {

@@ -30,8 +30,9 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 
-// TestMove_EveryKeyMovesInAndOut moves keys of all types by files: from an old server to VegaDB (--import), and from there to a new server of the old
-// kind. Then it compares all keys of the first server and of the last one.
+// TestMove_EveryKeyMovesInAndOut moves keys of every type through snapshot files: from a Redis or
+// Valkey server to VegaDB with --import, and from VegaDB to a fresh server of the original kind. It
+// then compares all keys on the first and last servers.
 func TestMove_EveryKeyMovesInAndOut(t *testing.T) {
 	eachServer(t, moveAll)
 }
@@ -47,7 +48,7 @@ func moveAll(t *testing.T, program string) {
 		from = "127.0.0.1:" + freePort(t)
 		_, port, _ := strings.Cut(from, ":")
 		realredis.StartProgram(t, program, "--port", port)
-		const step = 5000 // short enough for the longest wait for a reply
+		const step = 5000 // small enough that each script finishes before the reply timeout
 		for old, n := resptest.Dial(t, from), 0; n < *moveKeys; n += step {
 			if reply := old.Do("EVAL", fillScript, "0", strconv.Itoa(n), strconv.Itoa(min(n+step, *moveKeys)-1)); reply != "$-1\r\n" {
 				t.Fatal(reply)
@@ -61,7 +62,8 @@ func moveAll(t *testing.T, program string) {
 
 	data := filepath.Join(t.TempDir(), "data")
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Import = false, data, file })
-	if *moveFrom == "" { // the disk need not hold everything three times
+	// Delete the file, so that the disk does not have to hold three copies of the data.
+	if *moveFrom == "" {
 		free(t, file)
 	}
 	size := old.Do("DBSIZE")
@@ -87,14 +89,14 @@ func moveAll(t *testing.T, program string) {
 	}
 }
 
-// free deletes a file or directory that is not needed any more.
+// free deletes a file or directory that is no longer needed.
 func free(t *testing.T, path string) {
 	if err := os.RemoveAll(path); err != nil {
 		t.Error(err)
 	}
 }
 
-// save lets a server write a snapshot and returns its path.
+// save makes a server write a snapshot, and returns the snapshot's path.
 func save(t *testing.T, server *resptest.Client) string {
 	if reply := server.Do("BGSAVE"); !strings.HasPrefix(reply, "+") {
 		t.Fatal(reply)

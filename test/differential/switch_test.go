@@ -27,21 +27,23 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// oldWorld is an old server or cluster, as its clients reach it.
+// oldWorld describes how to connect to the Redis or Valkey deployment being migrated, which is a
+// single server or a cluster.
 type oldWorld struct {
 	URL     string `json:"url"`
-	CA      string `json:"ca,omitempty"` // PEM files
+	CA      string `json:"ca,omitempty"` // CA, Cert and Key are paths of PEM files
 	Cert    string `json:"cert,omitempty"`
 	Key     string `json:"key,omitempty"`
 	Cluster bool   `json:"cluster"`
 
-	follow []string // arguments of vega-client follow
+	follow []string // arguments for vega-client follow
 }
 
-// rights are those that docs/migrate.md names for the user of follow.
+// followPermissions are the ACL permissions that docs/migrate.md lists for the user that
+// vega-client follow logs in as.
 const rights = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +scan +randomkey +pttl +client +config"
 
-// oldWorlds start the old servers that a migration must cope with.
+// oldWorlds holds a start function for each kind of deployment that a migration must support.
 var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 	"plain": func(t *testing.T, program string) oldWorld {
 		port := freePort(t)
@@ -107,13 +109,13 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 	},
 }
 
-// followed sets that vega-client uses the same URL as the applications.
+// followed configures vega-client to use the same URL as the applications.
 func followed(w oldWorld) oldWorld {
 	w.follow = []string{w.URL}
 	return w
 }
 
-// client connects with go-redis, as an application does.
+// client connects with go-redis, as an application would.
 func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
 	o, err := goredis.ParseURL(w.URL)
 	if err != nil {
@@ -139,8 +141,10 @@ func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
 	return goredis.NewClient(o)
 }
 
-// TestSwitch_UnderLoadLosesNoWrite moves from an old server to VegaDB with vega-client follow and --switch, while programs with go-redis and ioredis
-// increment counters all the time. Afterwards the counters must have the sum of all acknowledged increments, and no program may have waited for a second.
+// TestSwitch_UnderLoadLosesNoWrite migrates to VegaDB with vega-client follow and --switch, while
+// go-redis and ioredis clients continuously increment counters. Afterwards, the counters must add
+// up to the number of acknowledged increments, and both clients must have switched in less than a
+// second.
 func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
 	for _, program := range servers() {
 		for name, start := range oldWorlds {
@@ -149,11 +153,13 @@ func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
 	}
 }
 
-// written is what a program reports at the end.
+// written is a writer's final report.
 type written struct {
 	Written int64 `json:"written"`
-	Gap     int64 `json:"gap"` // time between the last acknowledged write before the first at the new server, and that one, ms
-	Moved   bool  `json:"moved"`
+	// Gap is the time, in milliseconds, between the first write acknowledged by the new server and
+	// the write acknowledged before it.
+	Gap   int64 `json:"gap"`
+	Moved bool  `json:"moved"`
 }
 
 func switchUnderLoad(t *testing.T, old oldWorld) {
@@ -194,13 +200,13 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 			t.Fatalf("nothing was copied: %s", following.String())
 		}
 	}
-	time.Sleep(2 * time.Second) // of writes that are followed
+	time.Sleep(2 * time.Second) // let the follower replicate some writes
 	change, err := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--switch", "--addr", node.Addr()}, old.follow...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("follow --switch failed with %v: %s\nthe follower printed:\n%s", err, change, following.String())
 	}
 	t.Logf("%s", strings.SplitN(string(change), "\n", 2)[0])
-	time.Sleep(time.Second) // of writes to VegaDB
+	time.Sleep(time.Second) // let the clients write to VegaDB
 	stop.Store(true)
 	until.Close()
 	all := []written{<-counted, {}}
@@ -235,7 +241,8 @@ func marshal(t *testing.T, v any) string {
 	return string(b)
 }
 
-// increment increments counters with go-redis until stop: at the old server, and when that refuses writes, at the new one.
+// increment increments counters with go-redis until stop is set. It writes to the old server until
+// that server rejects writes, and then switches to next.
 func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Bool) (w written) {
 	defer old.Close()
 	var mu sync.Mutex // guards w, last and arrived

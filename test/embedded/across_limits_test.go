@@ -25,12 +25,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// sharded is a cluster whose coordinator has no replica of most partitions.
+// sharded is a cluster with one replica per partition, so the coordinator of cross-partition
+// requests holds only a few of the partitions itself.
 type sharded struct {
 	*vegadb.DevCluster
-	coordinator int           // index of its node
-	proxy       *redis.Client // of that node
-	// tags has a hash tag for each node, of a partition that it leads.
+	coordinator int           // index of the coordinator's node
+	proxy       *redis.Client // client connected to that node
+	// tags[i] is a hash tag that maps to a partition led by node i.
 	tags []string
 }
 
@@ -75,7 +76,8 @@ func dialWithLongTimeout(t *testing.T, addr string) *redis.Client {
 	return openRedis(t, &redis.Options{Addr: addr, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute})
 }
 
-// tag returns the tag of the node that comes so many places after the coordinator.
+// tag returns the hash tag for the node at the given offset from the coordinator. Offset 0 is the
+// coordinator itself.
 func (c *sharded) tag(after int) string { return c.tags[(c.coordinator+after)%len(c.tags)] }
 
 func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing.T) {
@@ -113,7 +115,8 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			keys = append(keys, own...)
 		}
 
-		// Each line of ARGV is a command. A script's first key is the coordinator's.
+		// The script runs each element of ARGV as a command. Its first key belongs to the
+		// coordinator.
 		const run = `local replies = {}
 		for _, line in ipairs(ARGV) do
 			local args = {}
@@ -166,7 +169,8 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 	})
 }
 
-// A tree with few members becomes a packed value in its new partition, and that has another order.
+// When a tree-encoded set with few members moves to another partition, it is converted to the
+// packed encoding, which orders the members differently.
 func TestAcrossPartitions_SPopAfterRenameRemovesTheMembersThatItReturns(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -201,7 +205,7 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 		if err := c.proxy.MSet(ctx, here, 1, there, 1, lost, 1).Err(); err != nil {
 			t.Fatal(err)
 		}
-		c.proxy.MGet(ctx, here, there, lost) // waits until the batch is finished
+		c.proxy.MGet(ctx, here, there, lost) // waits until the MSET has finished on all partitions
 		other := dialWithLongTimeout(t, c.Addrs()[(c.coordinator+1)%3])
 		if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
 			t.Fatal(err)
@@ -211,7 +215,8 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 		for _, port := range []*redis.Client{c.proxy, other} {
 			for _, args := range [][]any{{"MSET", here + "2", 2, lost, 2}, {"MGET", here + "2", lost}} {
 				refused.Go(func() {
-					// On a machine that stalls, the deadline can still pass before the refusal arrives.
+					// On a stalling machine, the deadline can expire before the rejection arrives,
+					// so retry.
 					var err error
 					for range 10 {
 						err = port.Do(ctx, args...).Err()
@@ -243,7 +248,7 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		c := startSharded(t, 2) // a record has 3 MiB
+		c := startSharded(t, 2) // a log record is limited to 3 MiB
 		element := strings.Repeat("x", 700_000)
 		for _, tags := range [][2]string{{c.tag(0), c.tag(1)}, {c.tag(1), c.tag(0)}} {
 			large := tags[0] + "large"
@@ -273,8 +278,8 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 	})
 }
 
-// withSlowScriptLog makes each redis.log take a millisecond. So a script can be slow in a bubble, whose clock
-// stands still during a loop that only computes.
+// withSlowScriptLog makes each call to redis.log take a millisecond. This lets a script run slowly
+// in a bubble, where the clock does not advance during pure computation.
 func withSlowScriptLog(c *vegadb.Config) { c.Logger = slog.New(slowScriptLog{}) }
 
 type slowScriptLog struct{}
@@ -308,7 +313,7 @@ func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			if time.Since(began) > 300*time.Millisecond && c.proxy.ScriptKill(ctx).Err() == nil {
-				break // so the script was running during the last MSET
+				break // the script was still running during the last MSET
 			}
 			if len(ended) > 0 {
 				t.Fatalf("the other requests have waited for the end of the script: %v", <-ended)

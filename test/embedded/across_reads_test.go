@@ -20,7 +20,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// inEachPlacement runs a test with all leaders on one node, with spread leaders, and with nodes that lack replicas.
+// inEachPlacement runs test in three configurations: with all leaders on one node, with leaders
+// spread across the nodes, and with two replicas per partition, so that no node holds every
+// partition.
 func inEachPlacement(t *testing.T, test func(t *testing.T, z *zones)) {
 	t.Parallel()
 	for _, placement := range []struct {
@@ -45,7 +47,7 @@ func (m *machines) admin(request string) {
 	}
 }
 
-// placeLeaders changes the setting leaders, and waits until the leaders have moved.
+// placeLeaders changes the leaders setting and waits until the leaders have moved.
 func (m *machines) placeLeaders(value string) {
 	m.admin(`{"op":"settings","key":"leaders","value":"` + value + `"}`)
 	for i := range m.nodes {
@@ -65,7 +67,8 @@ func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.
 			stop := z.repeat(write)
 			for _, read := range reads {
 				for _, server := range z.servers {
-					// A router adds one round trip. Each attempt needs at most one to fetch the keys, and three to confirm them.
+					// The limit allows for two attempts. Each attempt needs at most one round trip
+					// to fetch the keys and three to confirm them, and a router adds one more.
 					if got := z.measure(server, []string{read}); got > 9 {
 						t.Errorf("%s at %s took %d round trips beside %s, want at most two attempts", read, server, got, write)
 					}
@@ -94,8 +97,9 @@ func TestReadAcross_NeedsNoReservationIfOneNodeLeadsAllBusyPartitions(t *testing
 	})
 }
 
-// One client writes, so the keys pass through a known sequence of states. Each read must return one of the states
-// that can have been current during it. The links keep changing, so the replicas of a node lag by different amounts.
+// A single client writes, so the keys pass through a known sequence of states. Each cross-partition
+// read must return a state that could have been current while the read was running. The link
+// latencies keep changing, so that the replicas on a node lag by different amounts.
 func TestReadAcross_ShowsOneMoment(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, z *zones) {
 		rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
@@ -105,8 +109,8 @@ func TestReadAcross_ShowsOneMoment(t *testing.T) {
 		state := func() string { return fmt.Sprintf("*%d\r\n%s", len(keys), strings.Join(values, "")) }
 
 		var mu sync.Mutex
-		states := []string{state()} // guarded by mu; the last one may belong to a write in progress
-		acknowledged := 0           // guarded by mu; an index into states
+		states := []string{state()} // guarded by mu; the last state may belong to an in-flight write
+		acknowledged := 0           // guarded by mu; index into states
 		end := time.Now().Add(suite.Size(10*time.Second, time.Minute))
 		var others sync.WaitGroup
 		for _, server := range []string{addrOf(0), addrOf(1), addrOf(2), routerAddr} {
@@ -138,7 +142,7 @@ func TestReadAcross_ShowsOneMoment(t *testing.T) {
 
 		writers := []*resptest.Client{resptest.Dial(t, addrOf(0)), resptest.Dial(t, addrOf(1)), resptest.Dial(t, addrOf(2))}
 		for time.Now().Before(end) {
-			// In each phase, one link is slow, and one key gets most writes or all of them.
+			// In each phase, one link is slow and one key receives most or all of the writes.
 			near, far, busy := rng.IntN(3), 1+rng.IntN(2), rng.IntN(len(keys))
 			for i := range 3 {
 				z.setLink(hostOf(i), hostOf((i+1)%3), workingLink)

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// runCounter is a log destination that counts the lines with the text "script ran".
+// runCounter is a log destination that counts the lines containing "script ran".
 type runCounter struct{ atomic.Int64 }
 
 func (c *runCounter) Write(line []byte) (int, error) {
@@ -25,14 +25,15 @@ func (c *runCounter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A leader refuses a batch from a clock that is more than 250 ms behind, and the script then runs
-// again. The time that a large batch spends on the network must not count as clock skew.
+// A leader rejects a cross-partition batch whose timestamp is more than 250 ms behind its own
+// clock, and the script then has to run again. The time that a large batch spends in transit must
+// not be mistaken for clock skew.
 func TestAcrossPartitions_ALargeScriptRunsOnceOverASlowLink(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		var runs runCounter
 		m.adjust = func(_ int, c *vegadb.Config) {
 			c.Partitions = 3
-			c.Replicas = 1 // so the slow link cannot cause an election
+			c.Replicas = 1 // so that the slow link cannot trigger an election
 			c.MaxValueBytes = 4 << 20
 			c.LogSegmentBytes = 32 << 20
 			c.Logger = slog.New(slog.NewTextHandler(&runs, nil))
@@ -41,7 +42,7 @@ func TestAcrossPartitions_ALargeScriptRunsOnceOverASlowLink(t *testing.T) {
 		conn := resptest.Dial(t, addrOf(0))
 		conn.Want("+OK", "MSET", "a", "", "b", "", "c", "") // one key in each partition
 
-		const valueBytes = 2 << 20 // half a second on this link
+		const valueBytes = 2 << 20 // takes half a second to send on this link
 		m.network.SetDefault(simnet.Path{Latency: time.Millisecond, Bandwidth: 4 << 20})
 		const script = `local value = string.rep('x', ARGV[1])
 			for _, key in ipairs(KEYS) do redis.call('SET', key, value) end

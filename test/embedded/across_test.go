@@ -23,19 +23,20 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// spread is a port of a cluster with 12 partitions, for a test whose keys are in several of them.
+// spread is the fixture for tests whose keys span several partitions. It connects to one port of a
+// cluster with 12 partitions.
 type spread struct {
 	*testing.T
 	cluster *vegadb.DevCluster
 	addr    string
-	// c is at the port. other is at the first node.
+	// c is connected to the port under test, and other to the first node.
 	c, other *resptest.Client
 	keys     *strings.Replacer
 }
 
 const spreadPartitions = 12
 
-// keyInPartition returns a key that begins with a prefix.
+// keyInPartition returns a key that starts with prefix and belongs to the given partition.
 func keyInPartition(prefix string, partition int) string {
 	slots := ring.Even(spreadPartitions)
 	for i := 0; ; i++ {
@@ -45,9 +46,11 @@ func keyInPartition(prefix string, partition int) string {
 	}
 }
 
-// with replaces $a to $d with keys of four partitions, and $A with a key of another slot beside $a.
+// with expands the key placeholders in line. $a through $d are keys in four different partitions,
+// and $A is in the same partition as $a but in a different slot.
 func (s *spread) with(line string) string { return s.keys.Replace(line) }
 
+// expect takes alternating commands and expected replies, and checks each pair on c.
 func (s *spread) expect(c *resptest.Client, steps ...string) {
 	s.Helper()
 	for step := range slices.Chunk(steps, 2) {
@@ -55,7 +58,8 @@ func (s *spread) expect(c *resptest.Client, steps ...string) {
 	}
 }
 
-// awaitWaiters waits until blocking commands wait for n of the test's keys, at the leaders.
+// awaitWaiters waits until the leaders report a total of n keys that blocking commands are waiting
+// for.
 func (s *spread) awaitWaiters(n int) {
 	s.Helper()
 	var nodes []*resptest.Client
@@ -73,8 +77,8 @@ func (s *spread) awaitWaiters(n int) {
 	})
 }
 
-// keepLeadersSpread spreads the leaders over the nodes, and waits until they have moved. A Redis Cluster port
-// rejects plain commands while they move.
+// keepLeadersSpread spreads the leaders across the nodes and waits until they have moved, because a
+// Redis Cluster port rejects plain commands during a leadership transfer.
 func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 	admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 	if reply, err := admin.Admin(t.Context(), []byte(`{"op":"settings","key":"leaders","value":"spread"}`)); err != nil {
@@ -132,7 +136,7 @@ func TestPartitions_DoNotShowAtTheClientPort(t *testing.T) {
 }
 
 func newSpread(t *testing.T, cluster *vegadb.DevCluster, addr string) *spread {
-	prefix := fmt.Sprint(time.Now().UnixNano(), ":") // each step has keys of its own
+	prefix := fmt.Sprint(time.Now().UnixNano(), ":") // gives each subtest its own keys
 	return &spread{
 		T: t, cluster: cluster, addr: addr,
 		c: dialRESP3(t, addr), other: dialRESP3(t, cluster.Nodes()[0].Addr()),
@@ -162,7 +166,7 @@ func testCommandsAcross(s *spread) {
 func testTransactionsAcross(s *spread) {
 	s.expect(s.c,
 		"MULTI", "OK", "INCR $a", "QUEUED", "EXEC", "1",
-		"MULTI", "OK", "DEL $b", "QUEUED", "EXEC", "0", // other nodes lead some of these
+		"MULTI", "OK", "DEL $b", "QUEUED", "EXEC", "0", // some of these partitions are led by other nodes
 		"MULTI", "OK", "DEL $c", "QUEUED", "EXEC", "0",
 		"MULTI", "OK", "DEL $d", "QUEUED", "EXEC", "0",
 		"MULTI", "OK", "INCR $a", "QUEUED", "RPUSH $b x", "QUEUED", "EXEC", "2 1",
@@ -188,9 +192,10 @@ func testWatchAcross(s *spread) {
 	}
 }
 
-// Some scripts of a pipeline turn out to need the coordinator. The later ones must not overtake them.
+// Some scripts in the pipeline turn out to need the coordinator, because they access another
+// partition. Later scripts must not overtake them.
 func testScriptOrderAcross(s *spread) {
-	// The prefix of the keys makes the scripts new to every node.
+	// Embedding the key prefix in a comment ensures that no node has cached the scripts.
 	const push = `EVAL "%s return redis.call('RPUSH', KEYS[1], ARGV[1]) -- %s" 1 $a %d $b`
 	var lines []string
 	for i := range 40 {
@@ -248,7 +253,7 @@ func testNoElementLostAcross(s *spread) {
 		worker := dialRESP3(s.T, s.addr)
 		work.Go(func() {
 			for len(popped[i]) < each {
-				// Timeouts meet the arrival of elements.
+				// The short timeout makes timeouts race with arriving elements.
 				if reply := worker.Words(s.with("BLPOP $a $b $c 0.005")); reply != "nil" {
 					popped[i] = append(popped[i], reply)
 				}
@@ -318,7 +323,7 @@ func testGoClientAcross(s *spread) {
 	session := client.WithConsistency(client.SessionReads)
 	check(db.Do(ctx, "MSET", a, 1, b, 2))("OK")
 	check(db.Do(ctx, "MGET", a, b, session))("[1 2]")
-	for i := range 3 { // the client knows the script from its second call on
+	for i := range 3 { // the client has cached the script after the first call
 		check(db.Do(ctx, "EVAL", "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])", 1, a, b))(fmt.Sprint(3 + i))
 		check(db.Do(ctx, "GET", b, session))(fmt.Sprint(3 + i))
 	}
@@ -357,7 +362,7 @@ func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 1 })
 		other := dialRESP3(t, cluster.Nodes()[0].Addr())
-		// a is in the upper half of the slots, and b in the lower.
+		// {a} hashes to the upper half of the slots, and {b} to the lower half.
 		atFirst := dialRESP3(t, cluster.Addrs()[0])
 		atSecond := dialRESP3(t, cluster.Addrs()[1])
 		atFirst.Send("BLPOP {b}1 {a}1 0")

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A log record of these servers has 3 MiB.
+// Log records on these servers are limited to 3 MiB, and the commits in this test are larger.
 func TestBacklog_ACommitMayExceedALogRecordIfAllReplicasHaveTheMemory(t *testing.T) {
 	t.Parallel()
 	const fill = `redis.call('INCR', KEYS[1])
@@ -45,8 +45,9 @@ func TestBacklog_ACommitMayExceedALogRecordIfAllReplicasHaveTheMemory(t *testing
 
 func TestBacklog_AScriptOnMuchDataOutlastsTheProxyTimeout(t *testing.T) {
 	t.Parallel()
-	// The padding makes the proxy compile the script on a worker. Computing takes no time in a bubble, so the script
-	// reads KEYS[2] slowly, and then runs enough instructions to notice that it has become a bulk job.
+	// The padding makes the proxy compile the script on a worker. A bubble's clock does not advance
+	// during computation, so the script passes time with a slow read of KEYS[2]. It then runs
+	// enough instructions to notice that it has become a bulk job.
 	source := "for i = 0, 7 do redis.call('GET', '{a}' .. i) end redis.call('LLEN', KEYS[2]) for i = 1, 1e5 do end" +
 		strings.Repeat(" ", 3000) + countingScript
 	bubble.Test(t, func(t *testing.T) {
@@ -76,7 +77,8 @@ func TestBacklog_AScriptOnMuchDataOutlastsTheProxyTimeout(t *testing.T) {
 
 func TestBacklog_CommandsWaitForAScriptThatHasReservedTheirKey(t *testing.T) {
 	t.Parallel()
-	// The script reads the slow key that KEYS[1] names. A change of that name makes it reserve its keys.
+	// The script reads the slow key whose name is stored in KEYS[1]. Changing that name during the
+	// first run makes the script reserve its keys and run again.
 	const source = `for i = 0, 29 do redis.call('GET', '{a}' .. i) end
 		redis.call('RPUSH', KEYS[2], 'job')
 		redis.call('LLEN', redis.call('GET', KEYS[1]))

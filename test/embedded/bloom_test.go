@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// exchange is a command and the reply that it must get.
+// exchange is a command and its expected reply.
 type exchange struct {
 	command string
 	want    any
@@ -35,7 +35,7 @@ func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 			{`EVAL "return redis.call('BF.ADD', KEYS[1], 'scripted')" 1 k`, 1},
 		}
 		var reads []exchange
-		for i := range 4 { // some of these keys are in other partitions than k
+		for i := range 4 { // some of these keys are in a different partition from k
 			writes = append(writes,
 				exchange{fmt.Sprint("COPY k copy", i), 1},
 				exchange{fmt.Sprintf("RENAME copy%d moved%d", i, i), "+OK"})

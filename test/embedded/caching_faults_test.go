@@ -21,7 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// cache is a client that reads a key again only after its invalidation.
+// cache is a client with a client-side cache. It rereads a key only after the server has
+// invalidated it.
 type cache struct {
 	*resptest.Client
 	values map[string]string
@@ -29,7 +30,7 @@ type cache struct {
 }
 
 func (c *cache) get(key string) string {
-	c.Words("PING") // collects the messages that have arrived
+	c.Words("PING") // collects pending invalidation messages
 	for _, push := range c.Pushes {
 		for _, invalid := range strings.Fields(push)[1:] {
 			if invalid == "nil" {
@@ -51,7 +52,7 @@ func (c *cache) get(key string) string {
 	return value
 }
 
-// withoutKey drops the invalidations of a key that have arrived before its value.
+// withoutKey discards the invalidations of key that arrived before its value.
 func withoutKey(pushes []string, key string) (kept []string) {
 	for _, push := range pushes {
 		if push != "invalidate "+key {
@@ -61,7 +62,7 @@ func withoutKey(pushes []string, key string) (kept []string) {
 	return kept
 }
 
-// breakable is a network that can close all accepted connections of some ports.
+// breakable is a network that can close all the connections accepted on a given address.
 type breakable struct {
 	network.Network
 	mu       sync.Mutex
@@ -150,7 +151,8 @@ func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
 				})
 			}
 			for n, c := range caches {
-				// A round without any read at the server shows that the values are really cached.
+				// A pass that is served entirely from the cache proves that the values are really
+				// cached.
 				suite.EventuallySucceeds(t, func() error {
 					c.hits = 0
 					for i := range keys {

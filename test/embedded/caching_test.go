@@ -16,9 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// cachingCase is a test with a client that tracks keys, and one that writes through another port.
-// Keys with the same {tag} are in one partition, so their invalidations arrive in order. A last
-// invalidation therefore proves that no other is on its way.
+// cachingCase is a client-side caching test. It connects a tracking client to addr, while writer
+// changes keys through another port.
+//
+// Keys with the same {tag} are in the same partition, so their invalidations arrive in order. A
+// test can therefore prove that a key was not invalidated by writing one last key and waiting for
+// that key's invalidation.
 type cachingCase func(t *testing.T, addr string, writer *resptest.Client)
 
 var cachingCases = map[string]cachingCase{
@@ -26,7 +29,7 @@ var cachingCases = map[string]cachingCase{
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		c.WantWords("nil nil nil", "MGET {a}kept {a}changed {a}last")
 		writer.WantWords("OK", "MSET {a}unread 1 {a}changed 1")
-		writer.WantWords("OK", "SET {a}changed 2") // it was not read again
+		writer.WantWords("OK", "SET {a}changed 2") // not invalidated again, because it was not reread
 		writer.WantWords("OK", "SET {a}last 1")
 		c.WantMessages("invalidate {a}changed", "invalidate {a}last")
 	},
@@ -176,7 +179,8 @@ func TestClientTracking_WorksInAllModesAtEveryPort(t *testing.T) {
 						test(t, port.addr, writer)
 					})
 				}
-				// This is the last case, because each partition may send a message of its own.
+				// This case runs last, because each partition may send its own invalidation for the
+				// flush.
 				c := dialRESP3(t, port.addr, "CLIENT TRACKING ON")
 				writer.WantWords("OK", "FLUSHALL")
 				c.Until("invalidate nil")
@@ -197,7 +201,8 @@ func TestSwapDB_InvalidatesAllKeys(t *testing.T) {
 	}
 }
 
-// ownWrites change the key @k, which holds a list before. The other keys are in other partitions.
+// ownWrites are commands that modify the key @k, which initially holds a list. The other keys are
+// in other partitions.
 var ownWrites = []string{
 	"RPUSH @k x", "MSET @1 1 @k 1 @2 1", "DEL @1 @k @2", "RENAME @k @renamed",
 	"SORT @source ALPHA STORE @k", "SORT @source BY @weight* STORE @k", "COPY @source @k REPLACE",
@@ -206,6 +211,9 @@ var ownWrites = []string{
 	`EVAL "redis.call('DEL', '@k')" 0`, `EVAL "redis.call('MSET', KEYS[1], 1, '@k', 1)" 1 @1`,
 }
 
+// When a tracking client modifies a key that it has read, it must receive exactly one invalidation,
+// after the reply to the write and before the reply to its next command. With NOLOOP, it must
+// receive none.
 func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -220,7 +228,8 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 					named := strings.NewReplacer("@", fmt.Sprint("own", round)).Replace
 					writer.Words(named("RPUSH @k a"))
 					writer.Words(named("RPUSH @source b"))
-					time.Sleep(50 * time.Millisecond) // of the simulated clock: these changes have reached all nodes
+					// Let the writes reach all nodes. The clock is simulated.
+					time.Sleep(50 * time.Millisecond)
 					c := dialRESP3(t, addr, named("CLIENT TRACKING ON "+mode))
 					if mode == "OPTIN" {
 						c.Words("CLIENT CACHING YES")
@@ -233,7 +242,8 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 						t.Errorf("%s, mode %q: %q", write, mode, got)
 					}
 					c.Words(named("EXISTS @k"))
-					time.Sleep(50 * time.Millisecond) // the change itself has arrived, too
+					// Let the change itself arrive, in case it causes a second invalidation.
+					time.Sleep(50 * time.Millisecond)
 					c.Words("PING")
 					got = append(got, c.Pushes...)
 					if n := strings.Count(strings.Join(got, "\n"), "invalidate"); n != want {

@@ -13,10 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// poolSize is so large that no call waits for a connection: see package bubble.
+// poolSize is large enough that no call ever waits for a connection (see package bubble).
 const poolSize = 256
 
-// openRedis returns a client of go-redis on the test's network, and closes it when the test ends.
+// openRedis returns a go-redis client that uses the test's network and is closed when the test
+// ends.
 func openRedis(t testing.TB, o *redis.Options) *redis.Client {
 	o.Dialer = bubble.Dialer(t)
 	o.PoolSize = cmp.Or(o.PoolSize, poolSize)
@@ -26,11 +27,12 @@ func openRedis(t testing.TB, o *redis.Options) *redis.Client {
 	return c
 }
 
-// openRedisCluster is openRedis for a client that follows MOVED.
+// openRedisCluster is like openRedis, but returns a cluster client, which follows MOVED redirects.
 func openRedisCluster(t testing.TB, o *redis.ClusterOptions) *redis.ClusterClient {
 	o.Dialer = bubble.Dialer(t)
 	o.PoolSize = poolSize
-	// Otherwise Close can wait for a mutex of go-redis, which stops the simulated clock.
+	// With maintenance notifications enabled, Close can block on a mutex in go-redis, which stops
+	// the simulated clock.
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	c := redis.NewClusterClient(o)
 	t.Cleanup(func() { c.Close() })

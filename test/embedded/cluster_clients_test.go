@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// moveLeaders gives each partition the leader that choose returns. Nodes are indexes of the topology.
+// moveLeaders transfers each partition's leadership to the node that choose returns for its current
+// leader. Nodes are identified by their index in the cluster status.
 func moveLeaders(t *testing.T, cluster *vegadb.DevCluster, choose func(leader int) int) {
 	t.Helper()
 	db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
@@ -47,7 +48,7 @@ func clusterStatus(t *testing.T, db *client.Client) (st wire.ClusterStatus) {
 	return st
 }
 
-// callsAt counts a node's calls of GET and SET.
+// callsAt returns the number of GET and SET calls that a node has served and rejected.
 func callsAt(n *vegadb.Node) (served, refused uint64) {
 	for _, c := range n.Facts().Commands {
 		if c.Name == "get" || c.Name == "set" {
@@ -58,7 +59,8 @@ func callsAt(n *vegadb.Node) (served, refused uint64) {
 	return served, refused
 }
 
-// testFindsTheLeaders checks a cluster client before and after all leaders have moved.
+// testFindsTheLeaders checks that a cluster client routes its commands correctly, both before and
+// after every partition changes leaders.
 func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key, value string) error, get func(key string) (string, error)) {
 	round := func(name string) (redirected uint64) {
 		for i := range 60 {
@@ -84,7 +86,7 @@ func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key,
 	if round("when leaders have moved") == 0 {
 		t.Error("no command met the wrong node when leaders had moved")
 	}
-	round("some time later") // clients ask for the new topology when they see fit
+	round("some time later") // clients refresh the topology on their own schedule
 }
 
 func TestClusterClients_FindTheLeaders(t *testing.T) {
@@ -100,7 +102,8 @@ func TestClusterClients_FindTheLeaders(t *testing.T) {
 	}
 }
 
-// What clients make of CLUSTER's replies is what the topology says.
+// go-redis must be able to parse the replies to CLUSTER subcommands, and the results must match the
+// topology.
 func TestClusterClients_ReadClusterReplies(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -132,7 +135,7 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 	})
 }
 
-// A cluster client's scan walks the nodes that it takes for masters.
+// A cluster client implements SCAN by visiting each node that it believes to be a master.
 func TestClusterClients_ScanEveryKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -149,7 +152,7 @@ func TestClusterClients_ScanEveryKey(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for range 20 { // each walk begins at a random node
+			for range 20 { // each scan starts at a random node
 				found := map[string]bool{}
 				it := c.Scan(ctx, 0, "*", 50).Iterator()
 				for key := range it.Vals(ctx) {
@@ -163,7 +166,8 @@ func TestClusterClients_ScanEveryKey(t *testing.T) {
 	})
 }
 
-// Clients that read from replicas say READONLY. A node that leads nothing is a replica.
+// Clients that read from replicas send READONLY. A node that does not lead any partition is
+// presented as a replica.
 func TestClusterClients_MayReadFromReplicas(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

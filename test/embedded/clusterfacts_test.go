@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// What clients have asked of a cluster is what its nodes' figures say, in every place that
-// shows them.
+// The test reads at every consistency level, and then checks that the nodes' statistics reflect
+// this activity, both in Facts and in INFO.
 func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -26,7 +26,8 @@ func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 		if _, err := db.Put(t.Context(), "k", []byte("v")); err != nil {
 			t.Fatal(err)
 		}
-		// A local read on a replica that is behind finds nothing, as it may.
+		// Wait for the write to reach every replica, because a local read on a lagging replica may
+		// legitimately miss it.
 		for _, node := range c.Nodes() {
 			for deadline := time.Now().Add(30 * time.Second); node.Facts().Node.Keys < 1; time.Sleep(10 * time.Millisecond) {
 				if time.Now().After(deadline) {
@@ -59,8 +60,9 @@ func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 	})
 }
 
-// missingInInfo describes the first field of INFO that is not that of a healthy cluster. During a
-// leader transfer, a partition has no leader for a moment.
+// missingInInfo describes the first INFO field that does not match a healthy cluster, or returns
+// "". The caller must retry, because a partition is briefly leaderless during a leadership
+// transfer.
 func missingInInfo(info string) string {
 	for _, want := range []string{
 		"cluster_nodes:3", "cluster_nodes_down:0", "peers_connected:2", "partitions_without_leader:0",
@@ -73,7 +75,8 @@ func missingInInfo(info string) string {
 	return ""
 }
 
-// figures says what of the nodes' figures does not fit yet: they are a moment old.
+// statsMismatch describes the first statistic that does not have its expected value, or returns "".
+// The caller must retry, because the statistics lag slightly.
 func figures(c *vegadb.DevCluster, each uint64) string {
 	reads := map[string]uint64{}
 	hits := uint64(0)
@@ -94,7 +97,7 @@ func figures(c *vegadb.DevCluster, each uint64) string {
 		leaders += f.Cluster.Raft.Leaders
 	}
 	for level, n := range reads {
-		if n < each { // more: one that had to be asked again
+		if n < each { // retried reads can make n larger
 			return fmt.Sprintf("%d reads at level %s, want %d", n, level, each)
 		}
 	}
@@ -104,7 +107,7 @@ func figures(c *vegadb.DevCluster, each uint64) string {
 	return ""
 }
 
-// redisInfo asks a node for INFO, as Redis's tools do.
+// redisInfo sends INFO to a node, as Redis tools do.
 func redisInfo(t *testing.T, addr string) string {
 	t.Helper()
 	c := resptest.Dial(t, addr)

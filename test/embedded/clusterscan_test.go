@@ -15,13 +15,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// clusterScan returns the keys of a whole CLUSTERSCAN. It calls between after each page.
+// clusterScan runs CLUSTERSCAN to completion and returns the keys found. It calls between after
+// each page.
 func clusterScan(t *testing.T, c redis.UniversalClient, between func(page int), options ...any) map[string]bool {
 	t.Helper()
 	found := map[string]bool{}
 	for page, cursor := 0, any("0"); page == 0 || cursor != "0"; page++ {
 		var reply []any
-		suite.EventuallySucceeds(t, func() (err error) { // a new partition has no leader for a moment
+		suite.EventuallySucceeds(t, func() (err error) { // a new partition is briefly leaderless
 			reply, err = c.Do(t.Context(), append([]any{"CLUSTERSCAN", cursor}, options...)...).Slice()
 			return err
 		})
@@ -40,7 +41,9 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 		const keys = 300
 		cluster := startThreeNodes(t, 3)
 		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()})
-		loader := longTimeoutClient(t, cluster.Nodes()[0].Addr()) // a Redis Cluster port can refuse writes while leaders move
+		// Load through the client port, because a Redis Cluster port can reject writes while
+		// leaders move.
+		loader := longTimeoutClient(t, cluster.Nodes()[0].Addr())
 		if _, err := loader.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 			for i := range keys - 2 {
 				p.Set(t.Context(), fmt.Sprint("key-", i), i, 0)
@@ -67,7 +70,8 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 			t.Error(err)
 		}
 
-		// The nodes are asked one after the other, so a leader transfer can make a partition count twice.
+		// The nodes are queried one at a time, so a leadership transfer can cause a partition to be
+		// counted twice. Retry in that case.
 		var counted, slots int64
 		for began := time.Now(); (counted != keys || slots != 16384) && time.Since(began) < 30*time.Second; {
 			counted = 0

@@ -29,7 +29,7 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 			}
 			router.WantWords("maxmemory-policy "+policy, get)
 		}
-		// On a slow machine, a node may count as down for a moment.
+		// Retry, because a node may briefly be considered down on a slow machine.
 		soon(t, "OK", func() string { return proxy.Words("CONFIG SET maxmemory-policy allkeys-lru") })
 		expectEverywhere("allkeys-lru")
 		soon(t, "OK", func() string { return router.Words("CONFIG SET maxmemory-policy volatile-lru") })
@@ -81,7 +81,8 @@ func TestConfigSet_AtTwoNodesAtOnceLeavesOneValue(t *testing.T) {
 	})
 }
 
-// A node that kept the old setting would write it with CONFIG REWRITE, and accept it after a restart.
+// If a node kept the old password, CONFIG REWRITE would write it to the configuration file, and the
+// node would accept it again after a restart.
 func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -146,7 +147,7 @@ func TestMulti_QueuedWriteGetsOOMAtAClientPortWithoutAReplica(t *testing.T) {
 		const partitions = 2
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions, c.Replicas = partitions, 1 })
 		c := dialRESP3(t, cluster.Nodes()[1].Addr())
-		keys := []string{"a", "b"} // one of each partition
+		keys := []string{"a", "b"} // one key in each partition
 		for _, key := range keys {
 			soon(t, "OK", func() string { return c.Words("SET " + key + " v") })
 		}

@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// BenchmarkFacts is the cost of a sample: one per second while a page is open, and one every 5 s otherwise.
+// BenchmarkFacts measures the cost of sampling a node's statistics. The console takes a sample
+// every second while a page is open, and every 5 seconds otherwise.
 func BenchmarkFacts(b *testing.B) {
 	node := vegadbtest.Start(b)
 	b.ReportAllocs()
@@ -26,7 +27,7 @@ func BenchmarkFacts(b *testing.B) {
 	}
 }
 
-// BenchmarkLive is the cost of the request that an open page sends every second.
+// BenchmarkLive measures the cost of the request that an open page sends every second.
 func BenchmarkLive(b *testing.B) {
 	node := vegadbtest.Start(b, func(c *vegadb.Config) { c.Partitions = 64 })
 	c := console.New(console.Options{Commands: types.Table(), Source: node, ErrorTexts: func() []metrics.ErrorText { return nil },
@@ -38,7 +39,8 @@ func BenchmarkLive(b *testing.B) {
 	b.ReportAllocs()
 	for i := uint32(0); b.Loop(); i++ {
 		r := httptest.NewRequest("GET", "/console/live?"+id+"=9999999999999", nil)
-		r.RemoteAddr = fmt.Sprintf("10.%d.%d.%d:1", byte(i>>16), byte(i>>8), byte(i)) // each address has a limit
+		// Vary the client address, because the console limits the request rate of each address.
+		r.RemoteAddr = fmt.Sprintf("10.%d.%d.%d:1", byte(i>>16), byte(i>>8), byte(i))
 		c.ServeUser(httptest.NewRecorder(), r, user)
 	}
 }

@@ -30,7 +30,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// until asks for a path until its reply, as JSON, satisfies done.
+// until polls path until the decoded JSON response satisfies done, and returns that response.
 func until[T any](b *browser, path string, done func(reply T) bool) T {
 	b.t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -87,7 +87,8 @@ func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
 		connections := int64(0)
 		for _, r := range live.Reports {
 			for _, c := range r.Commands {
-				if c.Name != "hello" && !strings.HasPrefix(c.Name, "client") { // the library's greeting
+				// Ignore the commands that go-redis sends when it connects.
+				if c.Name != "hello" && !strings.HasPrefix(c.Name, "client") {
 					calls[c.Name] += fmt.Sprintf("%d/%d", c.Calls, c.Failed)
 				}
 			}
@@ -121,7 +122,7 @@ func TestConsole_OnlyAdministratorsSeeWhoHasSentACommand(t *testing.T) {
 	}
 }
 
-// slowKeys returns the keys of the slow commands with a name, the newest first.
+// slowKeys returns the keys of the slow log entries for the given command, newest first.
 func (b *browser) slowKeys(command string) (keys []string) {
 	for _, r := range until(b, "/console/slow", func(wire.SlowRequests) bool { return true }).Requests {
 		names := ""

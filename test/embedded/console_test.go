@@ -28,7 +28,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// browser sends requests to the console of a node as a user.
+// browser sends HTTP requests to a node's web console on behalf of one user.
 type browser struct {
 	t    *testing.T
 	node *vegadb.Node
@@ -36,8 +36,9 @@ type browser struct {
 	http *http.Client
 }
 
-// startConsole runs a node with a console, and the users ann (admin), wes (write), rea (read) and shop (read,
-// keys shop:*, SLOWLOG GET).
+// startConsole starts a node with a console, and returns a browser for the user ann. The node has
+// four users: ann is an administrator, wes may write, rea may read, and shop may read the keys
+// shop:* and run SLOWLOG GET.
 func startConsole(t *testing.T, access string, options ...func(*vegadb.Config)) *browser {
 	t.Helper()
 	var users strings.Builder
@@ -76,14 +77,14 @@ func (b *browser) client() *http.Client {
 	return b.http
 }
 
-// as returns the browser of another user.
+// as returns a copy of b that acts as another user.
 func (b *browser) as(user string) *browser {
 	other := *b
 	other.user = user
 	return &other
 }
 
-// send returns the status and the body of the answer.
+// send sends a request and returns the response's status code and body.
 func (b *browser) send(method, path, body string, headers ...string) (int, string) {
 	b.t.Helper()
 	r, err := http.NewRequestWithContext(b.t.Context(), method, "http://"+b.node.AdminAddr()+path, strings.NewReader(body))

@@ -20,14 +20,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// smallChanges has a row for each group of commands of each type. In its commands, $k is the key, and $n
-// is a number that is new each time.
+// smallChanges has one row for each command group of each data type. Commands are separated by
+// semicolons. In them, $k stands for the key and $n for a number that differs on each call.
 var smallChanges = map[string]struct {
-	// create is called once with $n as the size in kB, and grow once for each kB, which is $pad.
+	// create runs once, with $n set to the value's size in kB. grow then runs once per kB, with
+	// $pad set to 1 kB of padding.
 	create, grow string
-	// use changes and reads small parts.
+	// use modifies and reads small parts of the value.
 	use string
-	// several has commands with a second key, $other, which is in another partition.
+	// several lists commands that also use a second key, $other, in another partition.
 	several string
 }{
 	"string": {grow: "APPEND $k $pad", use: "SETRANGE $k 9 $n;APPEND $k x;GETRANGE $k 5 20;STRLEN $k"},
@@ -67,15 +68,18 @@ var smallChanges = map[string]struct {
 	},
 }
 
-// anyTypeUse is added to each row.
+// anyTypeUse lists commands that work on every type. They are appended to each row's use.
 const anyTypeUse = ";EXPIRE $k 999;TTL $k;PERSIST $k;TYPE $k;EXISTS $k;OBJECT ENCODING $k;MEMORY USAGE $k"
 
-// copyRoute is a way to send commands on a key. It returns the replies.
+// copyRoute is one way of executing commands on a key, for example in a transaction or a script. It
+// returns the replies.
 type copyRoute func(key string, commands [][]string) string
 
-// The test is not parallel, because it counts the bytes of the whole process.
+// A small change must not copy the whole value, however the command is executed. The test cannot
+// run in parallel with others, because it measures the memory and I/O of the entire process.
 func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(100)) // page faults of a growing heap would count as copies
+	// The page faults of a growing heap would be counted as copies.
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	for _, typ := range types.Table().Types() {
 		for _, group := range typ.Groups {
 			if _, ok := smallChanges[group.Name]; !ok {
@@ -92,7 +96,8 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 			"plain":       plainRoute(c),
 			"transaction": transactionRoute(c, "LPOP {b}none"),
 			"script":      scriptRoute(c, ""),
-			// An error undoes the attempt in place, and then the script runs on copies.
+			// The error rolls back the in-place attempt, after which the script runs again on
+			// copies.
 			"undone script": scriptRoute(c, "redis.pcall('INCRBY', KEYS[1], 'x')"),
 			"beside a long read": func(key string, commands [][]string) (reply string) {
 				slow := newSlowKey("{a}")
@@ -150,9 +155,11 @@ func scriptRoute(c *resptest.Client, last string) copyRoute {
 	}
 }
 
-// testSmallChanges compares the cost of each row on each route, for values of 1 kB and of 1 MB.
+// testSmallChanges runs each row on each route, and checks that the cost for a 1 MB value is about
+// the same as for a 1 kB value.
 func testSmallChanges(t *testing.T, c *resptest.Client, tag, otherTag string, routes map[string]copyRoute) {
-	// A large value without a replica at the coordinator costs a round trip of about 35 kB for each command.
+	// The allowance is generous because, if the coordinator has no replica of a large value, each
+	// command costs a round trip of about 35 kB.
 	const large, allowed = 1000, 750_000
 	number := 0
 	send := func(route copyRoute, key, lines string, numbers ...int) {
@@ -183,10 +190,12 @@ func testSmallChanges(t *testing.T, c *resptest.Client, tag, otherTag string, ro
 				number++
 				before := bytesSpent(t)
 				send(route, key(kB), lines, number)
-				time.Sleep(10 * time.Millisecond) // of the simulated clock: followers and logs catch up
+				// Let the followers and logs catch up. The clock is simulated.
+				time.Sleep(10 * time.Millisecond)
 				return bytesSpent(t) - before
 			}
-			// A copy shows in every round. Other work of the process shows only in some.
+			// Take the minimum over several runs. A copy would show up in every run, whereas
+			// unrelated work in the process shows up only in some.
 			ofSmall := min(cost(1), cost(1))
 			ofLarge := cost(large)
 			for round := 0; round < 10 && ofLarge > ofSmall+allowed; round++ {
@@ -213,8 +222,9 @@ func numbersUpTo(n int) (numbers []int) {
 	return numbers
 }
 
-// bytesSpent returns the sum of three counts of this process: the bytes allocated on the Go heap (including
-// the simulated network's messages), the new memory of tables, and the bytes written to files.
+// bytesSpent returns the sum of three cumulative counters for this process: the bytes allocated on
+// the Go heap (including the simulated network's messages), the memory newly paged in for tables,
+// and the bytes written to files.
 func bytesSpent(t *testing.T) int64 {
 	var heap runtime.MemStats
 	runtime.ReadMemStats(&heap)
@@ -223,7 +233,7 @@ func bytesSpent(t *testing.T) int64 {
 		t.Fatal(err)
 	}
 	var read, written int64
-	counters, _ := os.ReadFile("/proc/self/io") // not every kernel has it
+	counters, _ := os.ReadFile("/proc/self/io") // missing on some kernels
 	fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d", &read, &written)
 	return int64(heap.TotalAlloc) + int64(usage.Minflt)*int64(os.Getpagesize()) + written
 }

@@ -33,7 +33,7 @@ func TestCount_HasEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
 				to := members[i/partitions%len(members)].ID
 				request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, i%partitions)
 				if _, err := db.Admin(t.Context(), request); err != nil {
-					t.Logf("transfer %d: %v", i, err) // the cluster moves leaders, too
+					t.Logf("transfer %d: %v", i, err) // the cluster also moves leaders on its own
 				}
 			}
 		}()

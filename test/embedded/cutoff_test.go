@@ -19,14 +19,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// leaderOfB returns the node that leads the first partition, which has the key b.
+// leaderOfB returns the index of the node that leads the first partition, which contains the key b.
 func (m *machines) leaderOfB() int {
 	v := status.New(m.status(0))
 	name := v.Name(v.Status.Partitions[0].Leader)
 	return int(name[len("db")] - '1')
 }
 
-// setLinksOf changes the network between a host and all other nodes, and ends their connections.
+// setLinksOf changes the network paths between host and all other nodes, and resets their
+// connections.
 func (m *machines) setLinksOf(host string, outgoing, incoming simnet.Path) {
 	for i := range m.nodes {
 		if other := hostOf(i); other != host {
@@ -37,7 +38,7 @@ func (m *machines) setLinksOf(host string, outgoing, incoming simnet.Path) {
 	}
 }
 
-// hangingDisk returns a file system on which no sync of the log ends while hangs is set.
+// hangingDisk returns a file system on which syncing the log blocks while hangs is set.
 func hangingDisk(hangs *atomic.Bool) vfs.FS {
 	return vfs.Inject(vfs.OS(), func(op vfs.Op) error {
 		for op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") && hangs.Load() {
@@ -47,7 +48,8 @@ func hangingDisk(hangs *atomic.Bool) vfs.FS {
 	})
 }
 
-// withoutProbes makes a node behave as if it always reached the leader of some other group.
+// withoutProbes disables a node's probes, so that it behaves as if it could always reach the leader
+// of some other group and never considers itself isolated.
 func withoutProbes(t *testing.T) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
 		c.Machine = &node.Machine{Network: testnet.Of(t), Adjust: func(o *node.Options) { o.Cluster.NoProbes = true }}
@@ -72,8 +74,9 @@ func wantReadyFor(t *testing.T, d time.Duration, states ...func() stats.State) {
 	}
 }
 
-// wantClientsToMoveOn checks that a server closes each kind of connection after cut. It may omit replies only if
-// the client can safely resend its pipeline.
+// wantClientsToFailOver opens many kinds of connections to a server and then calls cut to isolate
+// it. The server must close every connection, so that its clients move to another server. It may
+// leave a pipeline without replies only if the client can safely resend that pipeline.
 func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	t.Helper()
 	silent := map[string]*resptest.Client{
@@ -81,8 +84,10 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	}
 	type pipeline struct {
 		*resptest.Client
-		replies   int
-		hasEffect bool // certainly; otherwise that depends on whether a leader has received the write
+		replies int
+		// hasEffect is true if the pipeline is certain to have taken effect. Otherwise, the outcome
+		// depends on whether a leader received the write.
+		hasEffect bool
 	}
 	answered := map[string]pipeline{"EXEC": {resptest.Dial(t, address, "WATCH b", "MULTI", "SET b 2"), 1, false}}
 	send := func(hasEffect bool, commands ...string) {
@@ -101,7 +106,8 @@ func wantClientsToMoveOn(t *testing.T, address string, cut func()) {
 	time.Sleep(time.Second)
 	cut()
 	start := time.Now()
-	time.Sleep(200 * time.Millisecond) // of simulated time, in which an isolated leader still has its lease
+	// Wait briefly, so that an isolated leader still holds its lease. The clock is simulated.
+	time.Sleep(200 * time.Millisecond)
 	answered["EXEC"].Send("EXEC")
 	worker.Send("BRPOP jobs 1")
 	for _, command := range []string{"GET a", "GET b", "MGET a b", "DBSIZE", "SCAN 0", "PUBSUB NUMSUB news"} {
@@ -149,7 +155,7 @@ func TestCutOff_NodeIsUnreadyAndMakesItsClientsMoveOn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
-				m.placeLeaders("spread") // DBSIZE then needs another node
+				m.placeLeaders("spread") // so that DBSIZE needs another node
 				sick := m.leaderOfB()
 				idle := resptest.Dial(t, addrOf(sick), "SET b 1", "VEGA CONSISTENCY local")
 				wantClientsToMoveOn(t, addrOf(sick), func() { m.setLinksOf(hostOf(sick), c.outgoing, c.incoming) })
@@ -183,7 +189,9 @@ func TestCutOff_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
 					clients[command] = resptest.Dial(t, addrOf(sick), "GET b")
 				}
 				for i := range m.nodes {
-					if i != sick { // the connections stay open, so the node cannot know what has arrived
+					// The connections stay open, so the node cannot tell which of its messages
+					// arrived.
+					if i != sick {
 						m.setLink(hostOf(sick), hostOf(i), simnet.Path{Cut: true})
 					}
 				}
@@ -214,7 +222,7 @@ func TestCutOff_RouterMakesItsClientsMoveOn(t *testing.T) {
 		m.kill(0)
 		m.kill(1)
 		time.Sleep(15 * time.Second)
-		wantUnready(t, router.State(), "") // the reason depends on which leaders it remembers
+		wantUnready(t, router.State(), "") // the reason depends on which leaders it has cached
 	})
 }
 
@@ -225,7 +233,9 @@ func TestReady_SilentMachineMakesNoOtherServerUnready(t *testing.T) {
 		for round := range 6 {
 			sick := round % 3
 			others := []string{hostOf((sick + 1) % 3), hostOf((sick + 2) % 3)}
-			if round < 3 { // later, the router still gets the sick node's view of the cluster
+			// In the later rounds, the router stays connected and still receives the isolated
+			// node's view of the cluster.
+			if round < 3 {
 				others = append(others, routerHost)
 			}
 			for _, host := range others {
@@ -278,7 +288,7 @@ func TestHungDisk_LeaderAnswersInTimeAndBecomesUnready(t *testing.T) {
 				defer hangs[sick].Store(false)
 				c := resptest.Dial(t, addrOf(sick))
 				for i := range 10 {
-					c.Want(i+1, "INCR b") // the one that meets the hang is repeated at the new leader
+					c.Want(i+1, "INCR b") // the write that hits the hang is retried on the new leader
 					time.Sleep(time.Second)
 				}
 				c.SendAll("GET b", "INCR b", "PUBLISH news 1")

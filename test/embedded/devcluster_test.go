@@ -81,7 +81,7 @@ func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
 	})
 }
 
-// A planned stop hands leadership over first: no request fails.
+// A node transfers its leadership before a graceful shutdown, so no request should fail.
 func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

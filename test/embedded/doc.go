@@ -1,5 +1,10 @@
-// Package embedded tests whole nodes and clusters that run inside the test's process. The tests start
-// them through package vegadb and act as clients: go-redis, rueidis and the Go client.
+// Package embedded contains integration tests for complete nodes and clusters that run inside the
+// test process. The tests start the nodes through package vegadb and talk to them as clients, using
+// go-redis, rueidis and VegaDB's Go client.
 //
-// Package test, one folder up, tests built servers under faults.
+// Many tests run in a bubble (see package bubble), which provides a simulated clock and network. In
+// a bubble, time advances only while all goroutines are blocked, so timeouts expire without real
+// waiting.
+//
+// Package test/faults tests the compiled server binaries under injected faults.
 package embedded

@@ -21,12 +21,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// longTimeoutClient returns a client without timeouts and retries.
+// longTimeoutClient returns a client with a one-minute read timeout and no retries.
 func longTimeoutClient(t *testing.T, addr string) *redis.Client {
 	return openRedis(t, &redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
 }
 
-// forNodeAndCluster runs a test at a single node with 12 partitions, and at the client port of a cluster.
+// forNodeAndCluster runs test against a single node with 12 partitions, and against the client port
+// of a cluster.
 func forNodeAndCluster(t *testing.T, test func(t *testing.T, addr string)) {
 	t.Run("node", func(t *testing.T) {
 		t.Parallel()
@@ -38,8 +39,8 @@ func forNodeAndCluster(t *testing.T, test func(t *testing.T, addr string)) {
 	})
 }
 
-// keepWriting sends a write again and again from four connections, until the test ends. It returns the
-// number of writes so far.
+// keepWriting sends a write repeatedly from four connections until the test ends. It returns a
+// counter of the successful writes.
 func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
 	c := longTimeoutClient(t, addr)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -67,7 +68,7 @@ func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
 	return done
 }
 
-// spin lets a script run for ARGV[1] seconds.
+// spin is a Lua fragment that busy-waits for ARGV[1] seconds.
 const spin = "local began = os.clock() while os.clock() - began < tonumber(ARGV[1]) do end "
 
 func TestEval_EndsBesideAStreamOfWritesToItsKeys(t *testing.T) {
@@ -75,7 +76,7 @@ func TestEval_EndsBesideAStreamOfWritesToItsKeys(t *testing.T) {
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
 		c := longTimeoutClient(t, addr)
 		keepWriting(t, addr, "INCR", "count")
-		// The script's write is right only if no INCR came between its GET and its SET.
+		// The script's write is correct only if no INCR runs between its GET and its SET.
 		copies := "local n = redis.call('GET', KEYS[1]) " + spin +
 			"redis.call('SET', KEYS[1], n) return redis.call('INCR', 'runs')"
 		for want := int64(1); want <= 3; want++ {
@@ -97,7 +98,8 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 		c := longTimeoutClient(t, addr)
 		writes := keepWriting(t, addr, "INCR", "count")
 		source := "redis.call('GET', 'count') " + spin + "redis.call('INCR', 'count') return redis.call('INCR', KEYS[1])"
-		// Each client goes on until all have had two turns, so none may get far ahead.
+		// Each client continues until every client has run its script twice. If scheduling is fair,
+		// no client gets far ahead.
 		var turns [clients]atomic.Int64
 		least := func() int64 { return min(turns[0].Load(), turns[1].Load(), turns[2].Load()) }
 		var all sync.WaitGroup
@@ -123,7 +125,8 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 func TestEval_EndsIfItUsesOtherKeysInEachAttempt(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
-		// Each attempt reads the next key that the writers will change, so reserving keys cannot help.
+		// Each attempt reads the key that the writers will change next, so reserving the keys of
+		// earlier attempts cannot help.
 		const writer = "return redis.call('INCR', 'item:' .. redis.call('INCR', 'next'))"
 		c := longTimeoutClient(t, addr)
 		keepWriting(t, addr, "EVAL", writer, 1, "other")
@@ -162,10 +165,11 @@ func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
 	c := longTimeoutClient(t, addr)
 	slow := script.Concurrency() + 3
 	for i := range slow {
-		conn := resptest.Dial(t, addr) // closing it ends the script
+		conn := resptest.Dial(t, addr) // closing it aborts the script
 		conn.Send("EVAL", "while true do end", 1, fmt.Sprint("slow:", i))
 	}
-	// Without a spare workspace, a request would wait until a slow script is ended, after five seconds.
+	// Without a spare workspace, a request would have to wait five seconds until a slow script is
+	// aborted.
 	for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
 		sent := time.Now()
 		err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"other"}).Err()
@@ -181,7 +185,8 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 		c := longTimeoutClient(t, addr)
 		ended := make(chan error, 1)
 		go func() { ended <- c.Eval(t.Context(), "while true do end", []string{"{lane}slow"}).Err() }()
-		// On a single node these keys share the script's lane by their tag, in a cluster by their partition.
+		// These keys share the slow script's lane: on a single node because of their hash tag, and
+		// in a cluster because of their partition.
 		for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
 			if err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"{lane}a"}).Err(); err != nil {
 				t.Fatalf("a short script: %v", err)
@@ -200,7 +205,8 @@ func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 				t.Fatalf("a read of its key behind another script: %v", err)
 			}
 		}
-		// If the others had waited for the script, it would have been ended for that.
+		// If the other requests had waited for the script, the server would have aborted it for
+		// blocking them.
 		suite.EventuallySucceeds(t, func() error {
 			select {
 			case err := <-ended:
@@ -274,7 +280,8 @@ func TestBLPop_ServesTheClientsOfAllNodesInOrderOfArrival(t *testing.T) {
 			for i := range got {
 				got[i] = make(chan []string, 1)
 				c := longTimeoutClient(t, nodes[i*round%len(nodes)].Addr())
-				// A key of its own shows when this client has its place at the leader.
+				// Each client also waits for a unique key, which shows when it has joined the
+				// leader's wait queue.
 				go func() { got[i] <- c.BLPop(t.Context(), time.Minute, key, fmt.Sprint(key, "-", i)).Val() }()
 				suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, nodes, i+2) })
 			}
@@ -290,10 +297,12 @@ func TestBLPop_ServesTheClientsOfAllNodesInOrderOfArrival(t *testing.T) {
 	})
 }
 
-// someNodeAwaits returns nil if blocking commands wait for so many keys at one of the nodes.
+// someNodeAwaits returns nil if, on one of the nodes, blocking commands are waiting for exactly the
+// given number of keys.
 func someNodeAwaits(t *testing.T, nodes []*vegadb.Node, keys int) error {
 	for _, n := range nodes {
-		c := openRedis(t, &redis.Options{Addr: n.RedisClusterAddr()}) // INFO is about one node there
+		// On the Redis Cluster port, INFO covers only the node itself.
+		c := openRedis(t, &redis.Options{Addr: n.RedisClusterAddr()})
 		info := c.Info(t.Context(), "clients").Val()
 		c.Close()
 		if strings.Contains(info, fmt.Sprintf("total_blocking_keys:%d\r\n", keys)) {

@@ -27,7 +27,7 @@ func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 		for name, addr := range ports {
 			bubble.Step(t, name+": receivers", func(t *testing.T) {
 				c := dialRESP3(t, addr)
-				// A count leaves out a node that answers late.
+				// Retry, because a count omits any node that replies late.
 				for line, want := range map[string]string{
 					"PUBLISH news x":     "4",
 					"PUBSUB NUMSUB news": "news 2",
@@ -84,7 +84,8 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
-		// As in Redis, letters may be repeated, also more often than the cluster could store them.
+		// As in Redis, a letter may be repeated, even so often that the value would be too large
+		// for the cluster to store.
 		if got := c.Do("CONFIG", "SET", "notify-keyspace-events", "E"+strings.Repeat("l", 500_000)); got != "+OK\r\n" {
 			t.Fatalf("CONFIG SET with repeated letters = %.200s, want OK", got)
 		}
@@ -151,13 +152,14 @@ func TestClientKill_RemovesTheClientFromTheListAtOnce(t *testing.T) {
 	}
 }
 
-// The messages are those that Redis 8.8 has sent.
+// testFieldEvents checks the keyspace events for hash fields. The expected messages were recorded
+// from Redis 8.8.
 func testFieldEvents(t *testing.T, addr, prefix string) {
 	c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events STIVh")
 	listener := dialRESP3(t, addr)
 	listener.Send("PSUBSCRIBE __subkey*")
 	listener.WantMessages("psubscribe __subkey* 1")
-	for i := range 8 { // on both nodes
+	for i := range 8 { // enough keys to cover both nodes
 		key := fmt.Sprint(prefix, "h", i)
 		c.WantWords("2", "HSET "+key+" a 1 bb 2")
 		for _, message := range []string{

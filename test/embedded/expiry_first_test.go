@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// The expired data is in another partition and database than the writes, and is hidden among many live keys.
+// To make the expired keys hard to find, they are in a different partition and database from the
+// new writes, and are outnumbered by live keys.
 func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testing.T) {
 	t.Parallel()
 	const (
@@ -43,7 +44,8 @@ func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testin
 				fill = append(fill, []string{"SET", fmt.Sprint("live", i), "v", "EX", "3600"})
 			}
 			conn.Pipeline(fill)
-			// Just after a round of the sweeper, so that the writes come before its next one.
+			// Let the keys expire just after a sweeper pass, so that the writes arrive before the
+			// next pass.
 			expiresAt := time.Now().Add(ttl).Truncate(time.Second).Add(10 * time.Millisecond)
 			at := fmt.Sprint(expiresAt.UnixMilli())
 			for i := range expiring {
@@ -64,7 +66,7 @@ func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testin
 					t.Fatalf("write %d got %q, although expired keys fill the memory", i, got)
 				}
 			}
-			time.Sleep(time.Second) // for an eviction that comes late
+			time.Sleep(time.Second) // allow time for a late eviction
 			if got, want := conn.Do("DBSIZE"), fmt.Sprintf(":%d\r\n", live+writes); got != want {
 				t.Errorf("DBSIZE is %q, want %q: live keys were evicted", got, want)
 			}

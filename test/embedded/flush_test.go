@@ -18,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// onEachTopology runs a test on a standalone node and on three nodes, each with one and with four partitions. addrs
-// has every node, and then a router.
+// onEachTopology runs test on a standalone node and on a three-node cluster, each with one and with
+// four partitions. addrs holds the address of every node, followed by the address of a router.
 func onEachTopology(t *testing.T, test func(t *testing.T, addrs []string)) {
 	for _, size := range [][2]int{{1, 1}, {1, 4}, {3, 1}, {3, 4}} {
 		t.Run(fmt.Sprintf("%d nodes, %d partitions", size[0], size[1]), func(t *testing.T) {
@@ -38,12 +38,14 @@ func onEachTopology(t *testing.T, test func(t *testing.T, addrs []string)) {
 	}
 }
 
-// listen subscribes to the keyspace events of some classes. The result returns the events of each key so far.
+// listen subscribes to the given classes of keyspace events. The returned function collects the
+// events received so far, as a space-separated list for each key.
 func listen(t *testing.T, addr, classes string) (events func() map[string]string) {
 	c := resptest.Dial(t, addr, "CONFIG SET notify-keyspace-events K"+classes, "PSUBSCRIBE __keyspace@*")
-	time.Sleep(time.Second) // until a router polls the leaders
+	time.Sleep(time.Second) // wait for a router to start polling the leaders
 	return func() map[string]string {
-		time.Sleep(3 * time.Second) // several rounds of the sweeper, which could emit duplicates
+		// Wait for several sweeper passes, which could emit duplicate events.
+		time.Sleep(3 * time.Second)
 		c.Send("PING")
 		all := map[string]string{}
 		for m := resptest.Strings(c.Receive()); m[0] == "pmessage"; m = resptest.Strings(c.Receive()) {
@@ -56,14 +58,16 @@ func listen(t *testing.T, addr, classes string) (events func() map[string]string
 
 func TestKeyspaceEvents_AKeyExpiresExactlyOnceWhoeverFindsIt(t *testing.T) {
 	const script = "EVAL %q 1 KEY"
-	writes := map[string]string{ // the events that follow "expired"
+	// Each command maps to the events expected after "expired".
+	writes := map[string]string{
 		"GET KEY": "", "DEL KEY": "", "EXPIRE KEY 100": "", "SET KEY v XX": "", "LPUSHX KEY v": "", "SET KEY v PXAT 1": "",
 		"SET KEY v": " set", "SET KEY v NX": " set", "INCR KEY": " incrby", "SETBIT KEY 1 1": " setbit",
 		"RPUSH KEY v": " rpush", "SUNIONSTORE KEY {k}absent": "", "MSETNX KEY v {k}source v": "", "COPY {k}source KEY": " copy_to",
-		"SORT {k}list BY {k}w* STORE KEY":                                               " sortstore",
-		"MULTI; DEL KEY; SADD KEY v; EXEC":                                              " sadd",
-		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1)"):                             " set",
-		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1) redis.call('RANDOMKEY')"):     " set", // undone, then a job
+		"SORT {k}list BY {k}w* STORE KEY":                   " sortstore",
+		"MULTI; DEL KEY; SADD KEY v; EXEC":                  " sadd",
+		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1)"): " set",
+		// The first attempt of this script is rolled back, and it then runs as a job.
+		fmt.Sprintf(script, "redis.call('SET',KEYS[1], 1) redis.call('RANDOMKEY')"):     " set",
 		fmt.Sprintf(script, "redis.call('RANDOMKEY') return redis.call('DEL',KEYS[1])"): "",
 	}
 	onEachTopology(t, func(t *testing.T, addrs []string) {
@@ -116,7 +120,7 @@ func TestFlushDB_FreesItsMemoryForTheNextWrites(t *testing.T) {
 		fits := 0
 		for ; c.Do("SET", fits, value) == "+OK\r\n"; fits++ {
 		}
-		time.Sleep(time.Second) // until all nodes have reported that they are full
+		time.Sleep(time.Second) // wait for all nodes to report that they are full
 		c.Want("+OK", "FLUSHDB ASYNC")
 		c.Want("+OK", "SELECT 2")
 		for i := range fits * 3 / 4 {
@@ -144,7 +148,8 @@ func TestKeyspaceEvents_AKeyExpiresExactlyOnceDuringASplit(t *testing.T) {
 		if _, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0}`)); err != nil {
 			t.Fatal(err)
 		}
-		for range 200 { // writes advance the log's time, so that keys expire throughout the split
+		// Writes advance log time, so keys keep expiring throughout the split.
+		for range 200 {
 			c.Want("+OK", "MSET a v b v c v d v")
 			time.Sleep(5 * time.Millisecond)
 		}

@@ -27,7 +27,7 @@ func readsAtFollowers(nodes ...*vegadb.Node) (n uint64) {
 	return n
 }
 
-// followerOfOnly returns the index of a node that does not lead the only partition.
+// findFollower returns the index of a node that does not lead the cluster's only partition.
 func followerOfOnly(t *testing.T, cluster *vegadb.DevCluster) int {
 	for i, addr := range cluster.RedisClusterAddrs() {
 		if reply := resptest.Dial(t, addr).Do("GET k"); strings.HasPrefix(reply, "-MOVED") {
@@ -45,7 +45,7 @@ func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
 		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 		nodes := cluster.Nodes()
 		written := 0
-		// Each key is read at all nodes, so at least once at a follower.
+		// Each key is read on every node, so at least one of the reads goes to a follower.
 		readEverywhere := func() error {
 			const keys = 8
 			before := readsAtFollowers(nodes...)

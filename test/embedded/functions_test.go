@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// answer is a library whose function returns a number.
+// answerLibrary returns the source of a library with one function, named answer, that returns n.
 func answer(n int) string {
 	return fmt.Sprintf("#!lua name=test\nredis.register_function{function_name='answer', flags={'no-writes'}, callback=function() return %d end}", n)
 }
@@ -66,13 +66,13 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if changes := epoch() - before; changes >= repeats { // moves of leaders are changes, too
+		if changes := epoch() - before; changes >= repeats { // leader transfers also advance the epoch
 			t.Errorf("loading the same library %d times has changed the cluster %d times", repeats, changes)
 		}
 		if err := ports[1].FunctionLoad(ctx, "#!lua name=writes\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)").Err(); err != nil {
 			t.Fatal(err)
 		}
-		for i := range 20 { // in all partitions
+		for i := range 20 { // covers all partitions
 			for n, port := range []int{1, 3, 5} {
 				if got, err := ports[port].FCall(ctx, "count", []string{fmt.Sprint("k", i)}).Int(); got != n+1 || err != nil {
 					t.Fatalf("FCALL count = %d, %v; want %d", got, err, n+1)
@@ -100,6 +100,9 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 	})
 }
 
+// Redis Cluster clients send a FUNCTION command to every node. VegaDB's libraries are cluster-wide,
+// so the Redis Cluster port must accept a change that has already been made. The client port
+// rejects it, as a single Redis server would.
 func TestFunctions_ClusterClientMayRepeatAChangeAtEachNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -20,14 +20,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// growing is a cluster with the default number of partitions.
+// growing is a cluster that chooses its number of partitions automatically, which is the default.
 type growing struct {
 	*testing.T
 	*vegadb.DevCluster
 	db *client.Client
 }
 
-// startGrowing starts a cluster whose nodes measure their requests in periods of this length.
+// startGrowing starts a cluster whose nodes observe requests for the given period when deciding
+// whether to split a partition.
 func startGrowing(t *testing.T, nodes int, period time.Duration) *growing {
 	cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) {
 		c.Partitions = 0
@@ -102,22 +103,25 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 	})
 }
 
-// The keys a and b are in different halves of the slots.
+// The keys a and b are in different halves of the slot range, so a split would separate them.
 func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		g := startGrowing(t, 2, time.Hour) // no request is forgotten, and the observation never ends
+		// With such a long period, every request stays counted and the observation never finishes.
+		g := startGrowing(t, 2, time.Hour)
 		dialRESP3(t, g.Nodes()[0].Addr(), "SET a 1")
 		g.addNode()
 		c := dialRESP3(t, g.Nodes()[2].Addr())
-		// Each kind is sent so often that it decides the verdict.
+		// Each kind of request is sent often enough to outweigh the earlier ones and determine the
+		// verdict.
 		for _, kind := range []struct {
 			lines   []string
 			times   int
 			crosses bool
 		}{
 			{[]string{"MGET a b"}, 2, true},
-			{[]string{"SET a 1", "SET b 1", "INCR a", "INCR b"}, 1, false}, // the proxy sends them in one request
+			// The proxy forwards these commands in a single request.
+			{[]string{"SET a 1", "SET b 1", "INCR a", "INCR b"}, 1, false},
 			{[]string{"MULTI", "SET a 1", "SET b 1", "EXEC"}, 3, true},
 			{[]string{`EVAL "return redis.call('INCR', KEYS[1])" 1 a`}, 6, false},
 			{[]string{`EVAL "return redis.call('INCR', KEYS[1]) + redis.call('INCR', 'b')" 1 a`}, 6, true},
@@ -138,7 +142,7 @@ func TestGrowth_RequestsThatWouldCrossKeepTheirPartition(t *testing.T) {
 	})
 }
 
-// test/programs does the same with the libraries that people use.
+// Package test/programs runs the same scenario with popular client libraries.
 func TestGrowth_OneConnectionOutlastsNewNodesASplitAndADrain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

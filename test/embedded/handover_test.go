@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// observeCalls returns a command table that calls observe before a replica or a job executes one of the commands.
+// observeCalls returns a command table that calls observe before a replica or a job executes any of
+// the named commands.
 func observeCalls(observe func(name string, args [][]byte), names ...string) *command.Table {
 	table := types.NewTable()
 	for _, name := range names {
@@ -32,7 +33,7 @@ func observeCalls(observe func(name string, args [][]byte), names ...string) *co
 	return table
 }
 
-// wantSuccess sends a pipeline, and fails the test if a reply is an error.
+// wantSuccess sends a pipeline and fails the test if any reply is an error.
 func wantSuccess(t *testing.T, c *resptest.Client, lines ...string) {
 	t.Helper()
 	c.SendAll(lines...)
@@ -45,7 +46,8 @@ func wantSuccess(t *testing.T, c *resptest.Client, lines ...string) {
 
 func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
 	t.Parallel()
-	// # is the number of the job, and % that of one of five queues. The last argument of each write names the job.
+	// In these templates, # stands for the job number and % for one of five queues. The last
+	// argument of each write identifies the job.
 	shapes := []string{
 		"HSET job:# f a#;LPUSH queue a#",
 		"HSET job:# f b#;XADD stream% * f b#",
@@ -77,6 +79,9 @@ func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
 	}
 }
 
+// In Redis, a blocked client is served before the writer's next command runs. It therefore receives
+// an element even if the same pipeline deletes the key immediately after pushing it, unless both
+// commands are in one transaction.
 func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 	t.Parallel()
 	const pop, read, missed = "BRPOP k 1", "XREAD BLOCK 1000 STREAMS k 0", "nil"
@@ -114,7 +119,7 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 			block := func(wait string) {
 				writer.Do("DEL k")
 				reader.Send(wait)
-				time.Sleep(100 * time.Millisecond) // until the wait has reached the leader
+				time.Sleep(100 * time.Millisecond) // let the blocking command reach the leader
 			}
 			for _, c := range cases {
 				if port == "Redis Cluster port" && (strings.Contains(c.writes, other) || c.writes[:4] == "MSET") {
@@ -183,7 +188,8 @@ func TestBLPop_OfVeryManyKeysIsSeveralShortWrites(t *testing.T) {
 			for _, key := range filled {
 				c.WantWords(key+" x", "BLPOP", keys.absent, "0.01")
 			}
-			for _, key := range filled { // the leader also joins the queues in parts
+			// The leader also joins the wait queues in several steps.
+			for _, key := range filled {
 				c.Send("BLPOP", keys.absent, 5)
 				time.Sleep(time.Second)
 				dialRESP3(t, addr).Want(1, "RPUSH", key, "y")

@@ -31,8 +31,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// machines are three nodes with the same --join list. Each has an IP address of its own on a simulated
-// network, so that a test can cut single links.
+// machines is a cluster of three nodes that share the same --join list. Each node has its own IP
+// address on a simulated network, so that a test can cut individual links.
 type machines struct {
 	t       *testing.T
 	network *simnet.Network
@@ -42,6 +42,8 @@ type machines struct {
 	adjust  func(i int, c *vegadb.Config) // may be nil
 }
 
+// onMachines runs test in a bubble with three simulated machines. The test must start the nodes
+// itself, usually by calling form.
 func onMachines(t *testing.T, test func(t *testing.T, m *machines)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -51,7 +53,7 @@ func onMachines(t *testing.T, test func(t *testing.T, m *machines)) {
 		testnet.Assign(t, clients)
 		t.Cleanup(func() {
 			clients.Kill()
-			time.Sleep(time.Minute) // let sleeping goroutines end
+			time.Sleep(time.Minute) // let sleeping goroutines exit
 			m.network.Close()
 		})
 		for i := range m.dirs {
@@ -67,7 +69,7 @@ var workingLink = simnet.Path{Latency: time.Millisecond}
 func hostOf(i int) string { return fmt.Sprint("10.0.0.", i+1) }
 func addrOf(i int) string { return hostOf(i) + ":8342" }
 
-// launch starts node i. It returns when the node has found or founded its cluster.
+// launch starts node i. It returns once the node has joined or created a cluster.
 func (m *machines) launch(i int) error {
 	c := vegadb.DefaultConfig()
 	c.Name = fmt.Sprint("db", i+1)
@@ -91,7 +93,7 @@ func (m *machines) launch(i int) error {
 	return err
 }
 
-// launchAll starts all nodes at the same time.
+// launchAll starts all nodes concurrently.
 func (m *machines) launchAll() {
 	errs := make(chan error)
 	for i := range m.nodes {
@@ -102,14 +104,15 @@ func (m *machines) launchAll() {
 	}
 }
 
-// form starts all nodes, and waits until the cluster has settled.
+// form starts all nodes and waits until the cluster has settled.
 func (m *machines) form() {
 	m.launchAll()
 	m.awaitReady(0, 1, 2)
 	suite.EventuallySucceeds(m.t, func() error { return status.Converged(m.status(0)) })
 }
 
-// kill disconnects a node before it stops it, so that it cannot hand anything over.
+// kill simulates a crash. It disconnects node i before stopping it, so that the node cannot
+// transfer its leadership.
 func (m *machines) kill(i int) {
 	if m.nodes[i] != nil {
 		m.running[i].Kill()
@@ -120,7 +123,7 @@ func (m *machines) kill(i int) {
 	}
 }
 
-// wipe kills a node and starts it again with an empty directory.
+// wipe kills node i and restarts it with an empty data directory.
 func (m *machines) wipe(i int) {
 	m.kill(i)
 	m.dirs[i] = m.t.TempDir()
@@ -150,7 +153,7 @@ func (m *machines) status(i int) *wire.ClusterStatus { return m.nodes[i].Cluster
 
 func (m *machines) health(i int) string { return new(status.Judge(m.status(i))).Line() }
 
-// leaders returns the names of the partitions' leaders, with their terms, as node i knows them.
+// leaders returns the name and term of each partition's leader, as seen by node i.
 func (m *machines) leaders(i int) (names []string) {
 	v := status.New(m.status(i))
 	for _, p := range v.Status.Partitions {
@@ -189,7 +192,8 @@ const (
 
 func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
-		// The third node answers the founder's search, and then fails before it joins.
+		// The third node responds while the founding node looks for its peers, but then fails
+		// before joining, because its partition count is different.
 		m.adjust = func(i int, c *vegadb.Config) {
 			if i == 2 {
 				c.Partitions = 5
@@ -260,7 +264,7 @@ func TestImport_WorksWhenAllNodesStartWithTheSameCommand(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) { c.Import = file }
 		m.form()
-		m.wipe(0) // it finds the cluster, and so does not import again
+		m.wipe(0) // it finds the existing cluster and does not import again
 		m.awaitReady(0)
 		m.want(addrOf(0), "JSON.GET|a", "$10\r\n\"imported\"")
 		m.want(addrOf(1), "FCALL|one|0", ":1")
@@ -358,8 +362,12 @@ func TestReady_EmptyNodeReplacesNothingWithoutAMajority(t *testing.T) {
 	})
 }
 
+// The link between two nodes breaks, while both can still reach the third node, the bridge. All
+// leaders must move to the bridge, and must stay there while the link flaps.
 func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T) {
-	for bridge := range 3 { // so each role is at an end of the link once, also that of the meta group's leader
+	// Vary the bridge, so that every role, including the meta group's leader, is at one end of the
+	// broken link in some subtest.
+	for bridge := range 3 {
 		t.Run(fmt.Sprint("the bridge is node ", bridge), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
@@ -379,7 +387,7 @@ func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T)
 					}
 				}
 
-				for range 2 { // the link comes and goes
+				for range 2 { // make the link flap
 					m.setLink(hostOf(a), hostOf(b), workingLink)
 					time.Sleep(12 * time.Second)
 					m.setLink(hostOf(a), hostOf(b), simnet.Path{Cut: true})
@@ -398,7 +406,7 @@ func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T)
 func TestBrokenLink_NodeIsNotReadyWhileALeaderIsBeyondIt(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) {
-			c.Replicas = 1 // so no leader can move
+			c.Replicas = 1 // so that no leader can move
 			c.Partitions = 3
 		}
 		m.form()
@@ -415,7 +423,7 @@ func TestBrokenLink_NodeIsNotReadyWhileALeaderIsBeyondIt(t *testing.T) {
 func TestReady_DeadLeaderMakesNoOtherNodeOrRouterUnready(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) {
-			c.Replicas = 1 // so its partition stays without a majority
+			c.Replicas = 1 // so that the dead node's partition stays unavailable
 			c.Partitions = 3
 		}
 		m.form()
@@ -462,7 +470,7 @@ func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
 				conn := resptest.Dial(t, addrOf((silent+1)%3))
-				conn.Do("PUBSUB", "NUMPAT") // connects the nodes
+				conn.Do("PUBSUB", "NUMPAT") // opens the connections between the nodes
 				for other := range 3 {
 					m.setLink(hostOf(silent), hostOf(other), simnet.Path{Cut: other != silent})
 				}
@@ -510,7 +518,8 @@ func TestBroadcast_NamesARouterThatIsCutFromTheNode(t *testing.T) {
 		m.startRouter()
 		time.Sleep(time.Second)
 		m.setLink(routerHost, hostOf(2), simnet.Path{Cut: true})
-		for _, after := range []time.Duration{time.Second, 40 * time.Second} { // the node forgets the router in between
+		// The node discards its record of the router between the two attempts.
+		for _, after := range []time.Duration{time.Second, 40 * time.Second} {
 			time.Sleep(after)
 			got := resptest.Dial(t, addrOf(2)).Do("CLIENT", "KILL", "ID", "1")
 			if !strings.HasPrefix(got, "-ERR only 3 of 4 servers") || !strings.Contains(got, "router "+routerAddr) {

@@ -19,11 +19,13 @@ import (
 )
 
 const (
-	// idlePause is simulated time, after which an unused key has an idle time of at least 2.
+	// idlePause is the simulated time after which an unused key has an idle time of at least 2
+	// seconds.
 	idlePause = 3 * time.Second
 
 	callScript = "return redis.pcall(unpack(ARGV))"
-	// listingScript runs on copies, and in a cluster across partitions.
+	// listingScript calls DBSIZE, which forces it to run on copies of the data and, in a cluster,
+	// across partitions.
 	listingScript = "redis.call('DBSIZE') " + callScript
 	recoverScript = `local n = 0
 		for _, key in ipairs(redis.call('KEYS', 'batch:*')) do
@@ -35,7 +37,7 @@ const (
 		return n`
 )
 
-// waysToSend has a function for each path of a command through the engine.
+// waysToSend holds one function for each path that a command can take through the engine.
 var waysToSend = map[string]func(c *resptest.Client, args []string){
 	"alone":       func(c *resptest.Client, args []string) { c.Do(args) },
 	"in a script": func(c *resptest.Client, args []string) { c.Do("EVAL", callScript, 0, args) },
@@ -48,7 +50,8 @@ var waysToSend = map[string]func(c *resptest.Client, args []string){
 	},
 }
 
-// wantIdle checks that a key was unused for idlePause, or has just been used.
+// wantIdle checks a key's idle time. If idle is true, the key must have been unused for idlePause.
+// Otherwise, it must have just been accessed.
 func wantIdle(t *testing.T, c *resptest.Client, key string, idle bool, after ...any) {
 	t.Helper()
 	if got := c.Int("OBJECT IDLETIME", key); (idle && got < 2) || (!idle && got != 0) {
@@ -56,7 +59,7 @@ func wantIdle(t *testing.T, c *resptest.Client, key string, idle bool, after ...
 	}
 }
 
-// exampleRequests returns a short request for every command on data.
+// exampleRequests returns a short example request for every data command.
 func exampleRequests(t *testing.T) (all [][]string) {
 	text, err := os.ReadFile("../../internal/types/testdata/work.txt")
 	if err != nil {
@@ -73,7 +76,8 @@ func exampleRequests(t *testing.T) (all [][]string) {
 	return all
 }
 
-// Each key holds a string, so most commands fail. As in Redis, that is a use too.
+// Every key holds a string, so most commands fail. As in Redis, a failed command still counts as an
+// access.
 func TestIdleTime_IsResetByAllCommandsButThoseThatInspectAKey(t *testing.T) {
 	t.Parallel()
 	inspecting := strings.Fields("EXISTS TYPE TTL PTTL EXPIRETIME PEXPIRETIME OBJECT MEMORY")
@@ -97,7 +101,8 @@ func TestIdleTime_IsResetByAllCommandsButThoseThatInspectAKey(t *testing.T) {
 						args[at] = key
 					}
 				}
-				if args[0] == "COPY" { // it refuses equal keys before it looks at them
+				// COPY rejects an identical source and destination before accessing them.
+				if args[0] == "COPY" {
 					args[2] = "copy"
 				}
 				requests[key] = args

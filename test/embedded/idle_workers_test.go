@@ -17,13 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// queueServer is a single node or a cluster, with the addresses of its nodes and of a router.
+// queueServer is a single node or a cluster. addrs lists the nodes' addresses, followed by the
+// address of a router.
 type queueServer struct {
 	nodes []*vegadb.Node
 	addrs []string
 }
 
-// onQueueServers runs a test on a single node, and on a cluster whose leaders are spread.
+// onQueueServers runs test on a single node, and on a cluster whose leaders are spread across its
+// nodes.
 func onQueueServers(t *testing.T, test func(*testing.T, *queueServer)) {
 	t.Parallel()
 	run := func(t *testing.T, nodes ...*vegadb.Node) {
@@ -42,7 +44,7 @@ func onQueueServers(t *testing.T, test func(*testing.T, *queueServer)) {
 	})
 }
 
-// entriesOf returns the number of log entries that the nodes write during a function.
+// entriesOf returns the number of log entries that the nodes write while work runs.
 func (s *queueServer) entriesOf(work func()) uint64 {
 	count := func() (n uint64) {
 		for _, node := range s.nodes {
@@ -55,7 +57,9 @@ func (s *queueServer) entriesOf(work func()) uint64 {
 		return n
 	}
 	before := count()
-	const quiet = 200 * time.Millisecond // simulated: earlier work has ended
+	// First wait until earlier work has finished, that is, until the count is stable for this much
+	// simulated time.
+	const quiet = 200 * time.Millisecond
 	for time.Sleep(quiet); count() != before; time.Sleep(quiet) {
 		before = count()
 	}
@@ -68,12 +72,13 @@ func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
 		"@s", keyInPartition("s", 3), "@t", keyInPartition("t", 4))
 	onQueueServers(t, func(t *testing.T, s *queueServer) {
 		admin := dialRESP3(t, s.addrs[0])
-		large := strings.Repeat("x", 300<<10) // a coordinator leaves this stream at its leader
+		// The stream is so large that a coordinator does not fetch it from its leader.
+		large := strings.Repeat("x", 300<<10)
 		for _, key := range []string{keys.Replace("@s"), keys.Replace("@t")} {
 			admin.Want("1-1", "XADD", key, "1-1", "f", large)
 			admin.Want("+OK", "XGROUP CREATE", key, "g", "$")
 			admin.Want(nil, "XREADGROUP GROUP g c BLOCK 1 STREAMS", key, ">")
-			admin.Want(0, "XGROUP CREATECONSUMER", key, "g", "c") // it exists already
+			admin.Want(0, "XGROUP CREATECONSUMER", key, "g", "c") // the consumer already exists
 		}
 		for _, addr := range s.addrs {
 			c := dialRESP3(t, addr, "VEGA CONSISTENCY local")
@@ -107,7 +112,8 @@ func TestBlockingPop_ThatFindsNothingIsNotLogged(t *testing.T) {
 	})
 }
 
-// An idle worker's next command begins with its long poll, which must notice what an attempt would.
+// When an idle worker sends its next command, the server skips the first attempt and starts with
+// the long poll. The poll must detect every change that the attempt would have detected.
 func TestBlockingPop_OfAnIdleWorkerSeesWhatHasChanged(t *testing.T) {
 	onQueueServers(t, func(t *testing.T, s *queueServer) {
 		other := dialRESP3(t, s.addrs[0])
@@ -116,7 +122,8 @@ func TestBlockingPop_OfAnIdleWorkerSeesWhatHasChanged(t *testing.T) {
 				worker := dialRESP3(t, addr)
 				worker.Send("BLPOP a b 1")
 				time.Sleep(time.Second / 2)
-				other.Want(0, "EXISTS a b") // its read rounds let the leaders prove that the keys are empty
+				// The read rounds for this command let the leaders confirm that the keys are empty.
+				other.Want(0, "EXISTS a b")
 				worker.WantNext(nil)
 				other.Do(change)
 				worker.Want(want, "BLPOP a b 1")
@@ -132,7 +139,7 @@ func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 		wait := func(i int, command string) *resptest.Client {
 			c := dialRESP3(t, s.addrs[i%len(s.addrs)])
 			c.Send(command)
-			time.Sleep(100 * time.Millisecond) // simulated: it has its place
+			time.Sleep(100 * time.Millisecond) // let the client join the wait queue
 			return c
 		}
 		var inG, inH, readers []*resptest.Client

@@ -38,9 +38,10 @@ func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) 
 		atFirst := redisClient(t, first)
 		suite.EventuallySucceeds(t, func() error { return blocked(atFirst, 1) })
 		atSecond := redisClient(t, vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr())))
-		suite.EventuallySucceeds(t, func() error { return c.FlushAll(t.Context()).Err() }) // the client looks again, and now asks the leader
+		// FLUSHALL makes the blocked client check its key again, this time through the leader.
+		suite.EventuallySucceeds(t, func() error { return c.FlushAll(t.Context()).Err() })
 		suite.EventuallySucceeds(t, func() error {
-			for _, at := range []*redis.Client{atFirst, atSecond} { // there may have been an election
+			for _, at := range []*redis.Client{atFirst, atSecond} { // an election may have moved the leader
 				if strings.Contains(at.Info(t.Context(), "clients").Val(), "total_blocking_keys:1") {
 					return blocked(atFirst, 1)
 				}

@@ -24,10 +24,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// secretFile is that of all nodes of these tests.
+// secretFile holds the cluster secret shared by all nodes in these tests.
 const secretFile = "testdata/cluster.secret"
 
-// onDisk is a node with a data directory and a peer port.
+// onDisk returns an option that gives a node a data directory and a peer port, and sets the address
+// it joins.
 func onDisk(dir, join string) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
 		c.InMemory = false
@@ -39,7 +40,8 @@ func onDisk(dir, join string) func(*vegadb.Config) {
 	}
 }
 
-// refused starts a node that must not start, within a few seconds, and returns why.
+// startError starts a node that is expected to fail within a few seconds, and returns the error
+// message.
 func refused(t *testing.T, options ...func(*vegadb.Config)) string {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()
@@ -78,7 +80,8 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		other := t.TempDir()
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "")))
 		mustSay(t, "a node of another cluster", refused(t, onDisk(other, first.PeerAddr())), "belongs to cluster", "remove --join")
-		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1"))) // seeds that do not answer are not needed
+		// An existing node starts even if its seeds are unreachable.
+		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1")))
 
 		mustSay(t, "another number of partitions", refused(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
 			fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "leave --partitions out")
@@ -86,7 +89,8 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		mustSay(t, "an admin port for a seed", refused(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is no node's peer port", "HTTP answers there", "8344")
 		mustSay(t, "a node that keeps nothing", refused(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
 
-		// A copy of a member's data directory is the same node twice.
+		// A node started on a copy of a member's data directory has the same identity as that
+		// member.
 		member := t.TempDir()
 		second := vegadbtest.Start(t, onDisk(member, first.PeerAddr()))
 		suite.Eventually(t, "the second node is ready", func() bool { return second.State().Ready })
@@ -102,7 +106,8 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		cfg.MaxValueBytes = 1 << 20
 		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 		copied, err := vegadb.Start(cfg)
-		if err == nil { // it serves nobody: the members do not talk to it
+		// The copy may start, but it cannot serve clients, because the members do not talk to it.
+		if err == nil {
 			if copied.Facts().State.Ready && copied.Facts().Node.Keys > 0 {
 				t.Error("a copy serves data")
 			}
@@ -114,7 +119,8 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 	})
 }
 
-// copyLive copies the directory of a node that runs: files come and go meanwhile.
+// copyLive copies the data directory of a running node. It ignores files that disappear during the
+// copy.
 func copyLive(t *testing.T, to, from string) {
 	t.Helper()
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
@@ -145,7 +151,8 @@ func copyLive(t *testing.T, to, from string) {
 	}
 }
 
-// Fault 11: a node whose log is gone may not vote under its old identity.
+// A node that has lost its log must not vote under its old identity (fault 11 in
+// docs/reliability.md).
 func TestJoin_NodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -192,8 +199,8 @@ func TestPeers_ProveWhoTheyAreByCertificate(t *testing.T) {
 	})
 }
 
-// The meta state has nobody's address any more, and nobody can be told: --join says where
-// to begin.
+// All nodes restart on new addresses, so every address in the meta state is stale and no node can
+// announce its new one. The nodes must find each other through --join.
 func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -202,7 +209,7 @@ func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 		start := func() {
 			seed := ""
 			for i, dir := range dirs {
-				nodes[i] = vegadbtest.Start(t, onDisk(dir, seed)) // at ports that nobody has heard of
+				nodes[i] = vegadbtest.Start(t, onDisk(dir, seed)) // on new, previously unknown ports
 				seed = nodes[0].PeerAddr()
 			}
 		}
@@ -218,7 +225,8 @@ func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 	})
 }
 
-// Two of three nodes start again, and one of them has moved. Only its own word can tell the other one where it is.
+// Two of three nodes restart, one of them on a new address. The other can learn that address only
+// from the moved node itself.
 func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -237,7 +245,8 @@ func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing
 		stops.Wait()
 
 		vegadbtest.Start(t, onDisk(dirs[2], ""))
-		time.Sleep(time.Second) // until the network has dropped the frames that it sends at its start
+		// Wait until the network has dropped the frames that the node sends at startup.
+		time.Sleep(time.Second)
 		stayed := vegadbtest.Start(t, onDisk(dirs[0], ""), func(c *vegadb.Config) { c.PeerAddr = seed })
 		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 		defer cancel()
@@ -248,7 +257,8 @@ func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing
 	})
 }
 
-// awaitHealthy waits until all nodes are members at their current addresses, and have their replicas.
+// awaitHealthy waits until all nodes are members at their current addresses and hold their
+// replicas.
 func awaitHealthy(t *testing.T, nodes []*vegadb.Node) {
 	t.Helper()
 	suite.Eventually(t, "the cluster is healthy", func() bool {
@@ -257,7 +267,7 @@ func awaitHealthy(t *testing.T, nodes []*vegadb.Node) {
 	})
 }
 
-// everyMemberAt reports whether the members are known to be up where the nodes are.
+// everyMemberAt reports whether the cluster lists an active member at each node's peer address.
 func everyMemberAt(c *stats.Cluster, nodes []*vegadb.Node) bool {
 	at := map[string]bool{}
 	for i := range c.Members {

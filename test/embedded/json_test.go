@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// largeJSON has a long array, a long object and a long string.
+// largeJSON returns a quoted document that contains a long array, a large object and a long string.
 func largeJSON() string {
 	var members []string
 	for i := range 500 {
@@ -29,8 +29,8 @@ func largeJSON() string {
 		strings.Repeat("0,", 2999), strings.Join(members, ","), strings.Repeat("s", 3000))
 }
 
-// jsonScript changes each kind of record. A long loop makes the server undo that, and run the
-// script again on copies.
+// jsonScript returns an EVAL command that modifies each kind of record in the document. If loops is
+// large, the server rolls back these changes and runs the script again on copies.
 func jsonScript(loops int) string {
 	return fmt.Sprintf(`EVAL "redis.call('JSON.NUMINCRBY', KEYS[1], '$..m7', 1) `+
 		`redis.call('JSON.MERGE', KEYS[1], '$.o', '{\"m8\":null}') `+
@@ -48,13 +48,14 @@ func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 			{jsonScript(500_000), 3002},
 		}
 		var reads []exchange
-		for i := range 4 { // some of these keys are in other partitions than k
+		for i := range 4 { // some of these keys are in a different partition from k
 			moved := fmt.Sprint("moved", i)
 			writes = append(writes,
 				exchange{fmt.Sprint("COPY k copy", i), 1},
 				exchange{fmt.Sprintf("RENAME copy%d %s", i, moved), "+OK"},
 				exchange{fmt.Sprintf("JSON.MSET k $.n 1 %s $.l[0] 5", moved), "+OK"},
-				// The last path does not see the new member, also when a log is replayed.
+				// The last path must not see the member that the same command adds, even during log
+				// replay.
 				exchange{fmt.Sprintf("JSON.MSET %s $.new {} k $.n 1 %[1]s $.new.a 1", moved), "+OK"},
 				exchange{fmt.Sprintf("JSON.SET emptied%d $ [1]", i), "+OK"},
 				exchange{fmt.Sprintf("JSON.DEL emptied%d $[0]", i), 1},

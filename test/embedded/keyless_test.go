@@ -21,13 +21,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// retrier sends commands without declared keys under sequence numbers that the test chooses, as a
-// client does whose replies get lost.
+// retrier sends commands without declared keys, using sequence numbers chosen by the test. Reusing
+// a sequence number imitates a client that retries after losing a reply.
 type retrier struct {
 	t       *testing.T
 	db      *client.Client
 	session wire.SessionID
-	flags   uint8 // of the operation
+	flags   uint8 // the request's OpFlags
 }
 
 func newRetrier(t *testing.T, addr string) *retrier {
@@ -38,7 +38,7 @@ func newRetrier(t *testing.T, addr string) *retrier {
 	return r
 }
 
-// send returns the RESP reply, or the status of a refusal.
+// send returns the RESP reply, or the status name if the request is rejected.
 func (r *retrier) send(sequence int, args ...string) string {
 	body := wire.BeginCommand(nil, 2)
 	for _, arg := range args {
@@ -58,7 +58,8 @@ func (r *retrier) send(sequence int, args ...string) string {
 	return strings.TrimSpace(string(reply.Body))
 }
 
-// keylessIncrements returns requests that increment keys with this prefix, and declare none.
+// keylessIncrements returns requests that increment keys with the given prefix without declaring
+// them.
 func keylessIncrements(prefix string) (requests [][]string) {
 	const incr = "return redis.call('INCR', ARGV[1])"
 	const random = "return redis.call('INCR', ARGV[1] .. math.random(1e9))"
@@ -140,7 +141,8 @@ func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
 	})
 }
 
-// Each attempt of these scripts finds another first key, and so another partition.
+// Each attempt of these scripts accesses a different first key, and may therefore run in a
+// different partition.
 func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -164,7 +166,8 @@ func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 				}
 			}
 		}
-		// The time is harmless after the first key, so this retry is executed: its first attempt has not arrived.
+		// Reading the time after accessing the first key is harmless. This retry must therefore be
+		// executed, because its first attempt never arrived.
 		sequence++
 		if got := send(wire.CommandRetry, "redis.call('GET', 'k') redis.call('TIME') return redis.call('INCR', 'k')"); got != ":1" {
 			t.Errorf("TIME after the first key: %q", got)

@@ -22,8 +22,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// serverEnv makes this test binary a server: directory and policy, separated by
-// a space. The processes that tests kill are this program itself.
+// serverEnv is the environment variable that makes this test binary run as a server, so that a test
+// can kill it. Its value is a data directory and an fsync policy, separated by a space.
 const serverEnv = "VEGADB_TEST_SERVER"
 
 func TestMain(m *testing.M) {
@@ -54,7 +54,7 @@ func serveUntilKilled(spec string) {
 	select {}
 }
 
-// serverProcess is a server that can be killed.
+// serverProcess is a server running in a child process.
 type serverProcess struct {
 	cmd  *exec.Cmd
 	addr string
@@ -81,19 +81,20 @@ func startServer(t *testing.T, dir, policy string) *serverProcess {
 	return &serverProcess{cmd, addr}
 }
 
-// kill is SIGKILL: the process gets no chance to finish anything.
+// kill sends SIGKILL, so the process has no chance to finish any work.
 func (s *serverProcess) kill() { s.cmd.Process.Kill() }
 
-// promise is what one worker has been told, and what it has asked for since.
+// promise tracks what one worker has sent and what the server has acknowledged. After a restart,
+// the worker's data must be between these two bounds.
 type promise struct {
-	acked, sent       atomic.Int64 // newest value of its register and its pair
-	increments, tried atomic.Int64 // of its counter
+	acked, sent       atomic.Int64 // latest values for the register and the pair of keys
+	increments, tried atomic.Int64 // acknowledged and attempted increments of the counter
 }
 
-// TestKill_LosesNothingAcknowledged kills a server under load, again
-// and again, and checks every promise after each start. It holds for every
-// policy: each acknowledgement is given after the log's bytes were handed to the
-// operating system, which survives the process.
+// TestKill_LosesNothingAcknowledged repeatedly kills a server under load, and checks after each
+// restart that every acknowledged write is present. This holds under every fsync policy, because a
+// write is acknowledged only after its log record has been passed to the operating system, which
+// outlives the process.
 func TestKill_LosesNothingAcknowledged(t *testing.T) {
 	t.Parallel()
 	for policy, kills := range map[string]int{"always": suite.Size(4, 20), "everysec": suite.Size(2, 8), "never": suite.Size(2, 4)} {
@@ -122,7 +123,8 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// load lets workers write until the server is killed in their midst, some time after the first acknowledgement.
+// load runs writing workers, and kills the server once the duration during has passed since the
+// first acknowledgment.
 func load(t *testing.T, server *serverProcess, promises []promise, during time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -141,7 +143,7 @@ func load(t *testing.T, server *serverProcess, promises []promise, during time.D
 	server.cmd.Wait()
 }
 
-// writeOnce raises worker i's register, counter and pair by one, in one pipeline.
+// writeOnce advances worker i's register, counter and pair of keys by one, in a single pipeline.
 func writeOnce(ctx context.Context, c *redis.Client, i int, p *promise) error {
 	next := p.acked.Load() + 1
 	if sent := p.sent.Load(); sent >= next {

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// These tests use real sockets, so that the event loop reads into the pool's buffers.
+// These tests use real sockets, so that the event loop reads into pooled buffers.
 
 func allocatedBytes() int {
 	var m runtime.MemStats
@@ -26,7 +26,8 @@ func allocatedBytes() int {
 	return int(m.TotalAlloc)
 }
 
-// It measures the allocations of the process, so it is not parallel.
+// This test cannot run in parallel with others, because it measures the allocations of the whole
+// process.
 func TestLargeValues_MakeLittleGarbage(t *testing.T) {
 	const size = 200_000
 	set := []byte(resptest.Command("SET key", make([]byte, size)))
@@ -35,7 +36,8 @@ func TestLargeValues_MakeLittleGarbage(t *testing.T) {
 		for _, addr := range addrs {
 			clients = append(clients, resptest.Dial(t, addr))
 		}
-		// The pool needs some requests to fill, and background work allocates too. So the best round counts.
+		// Take the best of several rounds, because the pool needs a few requests to warm up and
+		// background work also allocates.
 		const rounds, writes = 8, 12
 		least := size * 100
 		for range rounds {
@@ -54,7 +56,8 @@ func TestLargeValues_MakeLittleGarbage(t *testing.T) {
 	}
 	check("in memory", size/4, vegadbtest.Start(t).Addr())
 	check("with a log", size/4, vegadbtest.Start(t, durable(t.TempDir(), "never")).Addr())
-	// The Raft log of each of the three replicas keeps a copy. On a slow machine, heartbeats add some more.
+	// Each of the three replicas keeps a copy in its Raft log. On a slow machine, heartbeats
+	// allocate a little more.
 	check("three nodes", 5*size, startThreeNodes(t, 1).Addrs()...)
 }
 
@@ -73,7 +76,8 @@ func TestLargeValues_AnAnnouncedSizeAllocatesNothing(t *testing.T) {
 	}
 }
 
-// With the tag invariants, returned buffers are overwritten, which makes this test much stricter.
+// With the invariants build tag, buffers are overwritten when they are returned to the pool, which
+// makes this test much stricter.
 func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
 	t.Parallel()
 	const rounds = 4
@@ -106,8 +110,8 @@ func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
 	clients.Wait()
 }
 
-// largePipeline returns commands that write values of 2 to 512 KiB in several ways and read them
-// back, and the replies that they must get.
+// largePipeline returns a pipeline that writes values of 2 to 512 KiB in several ways and reads
+// them back, along with the expected replies.
 func largePipeline(random *rand.Rand, key string) (pipeline string, replies []string) {
 	add := func(reply string, command ...string) {
 		pipeline += resptest.Command(command)

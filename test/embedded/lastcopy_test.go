@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// contents returns every file below a directory.
+// contents returns the contents of every file under dir, keyed by path.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -100,7 +100,7 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 			t.Error("a directory with data is overwritten")
 		}
 
-		for range 2 { // also after a restart
+		for range 2 { // the second iteration checks a restart
 			n := vegadbtest.Start(t, onDisk(to, ""))
 			if n.Facts().Node.ClusterID == former {
 				t.Error("it is still the old cluster")
@@ -132,9 +132,9 @@ func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
 		stale := c.Nodes()[2].Settings().DataDir
 		current := c.Nodes()[0].Settings().DataDir
 		c.stop(2)
-		time.Sleep(5 * time.Second) // of simulated time, for the elections
+		time.Sleep(5 * time.Second) // allow simulated time for the elections
 		admin := resptest.Dial(t, c.Nodes()[0].Addr(), "AUTH ops old", "FUNCTION LOAD "+oneLibrary)
-		admin.Do("CONFIG SET notify-keyspace-events Kg") // the reply names the stopped node
+		admin.Do("CONFIG SET notify-keyspace-events Kg") // the reply reports the stopped node
 		admin.Do("ACL SETUSER ops resetpass >new")
 		c.stop(1, 0)
 

@@ -17,7 +17,7 @@ import (
 
 func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
-		strict := -1 // the node that is configured for linearizable reads
+		strict := -1 // index of the node configured for linearizable reads
 		m.adjust = func(i int, c *vegadb.Config) {
 			c.Partitions = 1
 			c.Eviction = "allkeys-lru" // so that followers forward their reads
@@ -35,7 +35,7 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 		m.awaitReady(strict)
 		m.startRouter()
 		resptest.Dial(t, routerAddr, "SET k v", createIndex)
-		time.Sleep(time.Second) // of simulated time, in which all nodes learn of the index
+		time.Sleep(time.Second) // let all nodes learn of the index
 
 		hits := func() (n uint64) {
 			for _, node := range m.nodes {
@@ -66,7 +66,8 @@ func TestLease_ServesAllReadsUnlessAnyoneDemandsLinearizable(t *testing.T) {
 		leader, follower, strictFollower, router := addrOf(first), addrOf((first+1)%3), addrOf(strict), routerAddr
 		check(leader, "PING", true, reads...)
 		check(router, "PING", true, reads...)
-		check(follower, "PING", true, reads[:len(reads)-1]...) // it searches its own replica
+		// Skip FT.SEARCH, because a follower searches its own replica.
+		check(follower, "PING", true, reads[:len(reads)-1]...)
 		check(strictFollower, "PING", false, reads...)
 		for _, addr := range []string{leader, follower, router} {
 			check(addr, "VEGA CONSISTENCY linearizable", false, reads...)

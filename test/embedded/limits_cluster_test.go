@@ -35,7 +35,7 @@ func TestExec_LimitAbortsTheTransactionOnEveryReplica(t *testing.T) {
 					c.WantNext("+OK", "+QUEUED", "+QUEUED", "+QUEUED", "-EXECABORT...")
 				}
 			}
-			// The commands of a pipeline remain independent.
+			// In a pipeline, by contrast, a rejected command does not affect the others.
 			c.SendAll("SET {b}other 1", "LPOP {b}list 3", "DEL {b}other")
 			c.WantNext("+OK", "-ERR the values exceed output-limit...", 1)
 		}

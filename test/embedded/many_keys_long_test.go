@@ -19,7 +19,8 @@ import (
 
 const keysPerRequest = 100_000
 
-// processTime is the CPU time of this process. Other programs on the machine hardly change it.
+// processTime returns the CPU time used by this process. Unlike wall-clock time, it is barely
+// affected by other processes on the machine.
 func processTime() time.Duration {
 	var now unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &now); err != nil {
@@ -28,7 +29,8 @@ func processTime() time.Duration {
 	return time.Duration(now.Nano())
 }
 
-// manyKeyForms returns the ways to send a request. Each is a sequence of encoded commands.
+// manyKeyForms returns the different ways to send a command's large request. Each form is a
+// sequence of encoded commands.
 func manyKeyForms(spec *command.Spec, keys manyKeys) [][]string {
 	const mostWatched = 1<<16 - 1
 	if spec.Name == "watch" {
@@ -39,9 +41,12 @@ func manyKeyForms(spec *command.Spec, keys manyKeys) [][]string {
 	switch spec.Name {
 	case "watch":
 		return [][]string{{request, line("MULTI"), line("GET " + keys.tag + "own"), line("EXEC")}}
-	case "eval": // in a cluster, the script of a user who may write goes into the log like a write
+	case "eval":
+		// Run the script as a read-only user, because a cluster logs it like a write if the user is
+		// allowed to write.
 		return [][]string{{line("AUTH reader any"), request, line("AUTH default any")}}
-	case "exists": // the path of a read does not depend on its command
+	case "exists":
+		// All reads take the same path, so one command is enough to cover these forms.
 		return [][]string{
 			{request},
 			{line("CLIENT TRACKING ON"), request, line("CLIENT TRACKING OFF")},
@@ -52,27 +57,29 @@ func manyKeyForms(spec *command.Spec, keys manyKeys) [][]string {
 	return [][]string{{request}}
 }
 
-// dialPatient returns a client with a long timeout, because these requests take long on a busy machine.
+// dialSlow returns a client with a long timeout, because these requests can be slow on a busy
+// machine.
 func dialPatient(t *testing.T, addr string) *resptest.Client {
 	c := dialRESP3(t, addr)
 	c.Timeout = time.Hour
 	return c
 }
 
-// longestWait sends lines, and writes other keys until all are answered. It returns the CPU time that has passed
-// during the longest write, and in all.
+// longestWait sends lines on slow, and keeps sending writes on other until all the replies have
+// arrived. It returns the CPU time that elapsed during the slowest write, and the total CPU time.
 func longestWait(t *testing.T, slow, other *resptest.Client, lines, writes []string) (longest, total time.Duration) {
 	runtime.GC()
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // its work would count as waiting
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // GC work would count as waiting
 	answered := make(chan struct{})
 	start := processTime()
 	go func() {
 		defer close(answered)
 		for _, line := range lines {
-			// In a cluster, a write of this size may be refused, or time out on a busy machine.
+			// In a cluster, a write of this size may be rejected, or may time out on a busy
+			// machine.
 			slow.SendRaw(line)
 			reply := slow.Receive()
-			for reply[0] == '>' { // an invalidation
+			for reply[0] == '>' { // skip invalidation messages
 				reply = slow.Receive()
 			}
 			tooLarge := strings.Contains(reply, "size of a log record") || strings.Contains(reply, "may or may not")
@@ -93,8 +100,9 @@ func longestWait(t *testing.T, slow, other *resptest.Client, lines, writes []str
 	}
 }
 
-// This test is not parallel, because it uses the CPU time of the whole process. It has no router and no
-// follower: their clients share one connection to the leader, on which a large request delays the others.
+// This test cannot run in parallel with others, because it measures the CPU time of the whole
+// process. It does not cover routers and followers, because their clients share one connection to
+// the leader, where a large request does delay the others.
 func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 	a := "{" + keyInPartition("a", 1) + "}"
 	b := "{" + keyInPartition("b", 7) + "}"
@@ -122,7 +130,7 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 				slow.Want("+OK", "MSET", withValues(some, "", strings.Repeat("v", 50)))
 			}
 			for _, spec := range commandsWithManyKeys(t) {
-				// The first attempt of XREADGROUP is a write.
+				// XREADGROUP counts as a write, because its first attempt is one.
 				onlyWaits := spec.Wait != nil && spec.Name != "xreadgroup"
 				isWrite := spec.Kind == command.KindWrite && !onlyWaits
 				for i, form := range manyKeyForms(spec, keys) {
@@ -134,16 +142,18 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 	}
 }
 
-// checkDelay measures one form of a request. A read must not delay the writes of another client. A write delays its
-// partition, so its time only has to be proportional to its keys.
+// checkDelay measures one form of a request. A read must not delay another client's writes. A write
+// inevitably delays its partition, so its running time only has to be proportional to its number of
+// keys.
 func checkDelay(t *testing.T, slow, other *resptest.Client, form, writes []string, isWrite bool) {
 	const (
 		mostWait     = 80 * time.Millisecond
 		mostForWrite = keysPerRequest * 100 * time.Microsecond
-		samples      = 3 // noise only adds time, so the best one counts
+		samples      = 3 // noise only adds time, so use the best sample
 	)
 	if isWrite {
-		// Other writes would cause conflicts, and each further attempt would add its time.
+		// Send PING instead of writes, which would cause conflicts and add the time of further
+		// attempts.
 		if _, total := longestWait(t, slow, other, form, []string{"PING"}); total > mostForWrite {
 			t.Errorf("the request takes %v, want at most %v", total, mostForWrite)
 		}

@@ -20,15 +20,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// manyKeys has the keys from which a test builds large requests.
+// manyKeys holds the keys from which a test builds large requests.
 type manyKeys struct {
-	tag     string   // the hash tag of the single keys of a request, such as a destination
-	absent  []string // do not exist
-	strings []string // hold strings, if the test has set them
-	noBlock bool     // XREAD does not wait
+	tag     string   // hash tag for a request's individual keys, such as a destination
+	absent  []string // keys that do not exist
+	strings []string // keys that hold strings, once the test has set them
+	noBlock bool     // whether to send XREAD without BLOCK
 }
 
-// newManyKeys returns n keys of each kind, which take turns with the hash tags.
+// newManyKeys returns n keys of each kind, cycling through the hash tags.
 func newManyKeys(n int, tags ...string) manyKeys {
 	k := manyKeys{tag: tags[0]}
 	for i := range n {
@@ -39,8 +39,9 @@ func newManyKeys(n int, tags ...string) manyKeys {
 	return k
 }
 
-// arguments returns the arguments of a command for resptest.Command, or nil. It must know each command that can
-// block or take any number of keys, except for those in withoutManyKeys.
+// arguments returns the arguments of a large request for the named command, in the form that
+// resptest.Command takes, or nil if there is no such request. It must cover every command that can
+// block or take any number of keys, except those in withoutManyKeys.
 func (k manyKeys) arguments(name string) []any {
 	const timeout = "0.01"
 	n := len(k.absent)
@@ -92,21 +93,22 @@ func (k manyKeys) arguments(name string) []any {
 		return []any{"GROUP", "g", "c", "BLOCK", 10, "STREAMS", repeated(k.tag + "stream"), repeated(">")}
 	case "eval", "eval_ro":
 		return []any{"for _, k in ipairs(KEYS) do redis.call('EXISTS', k) end", n, k.strings}
-	case "vega|exec", "vega|commit": // watches each key at version 0, and runs one GET
+	case "vega|exec", "vega|commit": // watch each key at version 0 and run one GET
 		return []any{n, withValues(k.absent, "", "0"), 2, "GET", k.tag + "own"}
 	}
 	return nil
 }
 
-// withoutManyKeys has the commands that need no large request of their own.
+// withoutManyKeys lists the commands that do not need their own large request.
 var withoutManyKeys = []string{
 	"evalsha", "evalsha_ro", "fcall", "fcall_ro", "vega|as", // run like EVAL
-	"sort", "sort_ro", "georadius", "georadiusbymember", // name at most two keys
-	"migrate",                    // runs like a script, and needs another server
+	"sort", "sort_ro", "georadius", "georadiusbymember", // take at most two keys
+	"migrate",                    // runs like a script and needs a second server
 	"ssubscribe", "sunsubscribe", // add or remove their channels one at a time
 }
 
-// withValues puts values after each key. A suffix renames the keys, so that a write leaves the originals absent.
+// withValues returns the keys with values inserted after each one. It appends suffix to each key,
+// so that a write can leave the original keys absent.
 func withValues(keys []string, suffix string, values ...string) (args []string) {
 	for _, key := range keys {
 		args = append(args, key+suffix)
@@ -115,7 +117,7 @@ func withValues(keys []string, suffix string, values ...string) (args []string) 
 	return args
 }
 
-// request encodes a command with the keys.
+// request encodes the large request for a command.
 func (k manyKeys) request(spec *command.Spec) string {
 	name := strings.Split(spec.FullName(), "|")
 	return resptest.Command(append([]any{name}, k.arguments(spec.FullName())...)...)
@@ -126,7 +128,8 @@ func (k manyKeys) createGroup(c *resptest.Client) {
 	c.Want("+OK", "XGROUP CREATE", k.tag+"stream", "g", 0, "MKSTREAM")
 }
 
-// commandsWithManyKeys returns the commands that have a large request. It fails the test if one is missing.
+// commandsWithManyKeys returns the commands for which a large request is defined. It fails the test
+// if a command needs such a request and has none.
 func commandsWithManyKeys(t *testing.T) (specs []*command.Spec) {
 	table := types.Table()
 	for id := range table.MaxID() + 1 {
@@ -142,18 +145,19 @@ func commandsWithManyKeys(t *testing.T) (specs []*command.Spec) {
 	return specs
 }
 
-// observeWaits returns a command table that calls observe whenever a blocking command looks at some of its keys.
-// These keys are locked together, and are among args.
+// observeWaits returns a command table that calls observe whenever a blocking command checks a
+// group of its keys. The keys of the group are locked together and appear in args.
 func observeWaits(observe func(args [][]byte)) *command.Table {
 	table := types.NewTable()
 	for _, spec := range table.All() {
 		if spec.Wait == nil {
 			continue
 		}
-		observed := *spec.Wait // commands may share the original
+		observed := *spec.Wait // copied, because commands may share the original
 		ready := observed.Ready
 		observed.Ready = func(c *command.Call, again bool) command.Found {
-			if isAttempt := c.Limits.Reply != 0; !isAttempt { // an attempt may have more keys, like any read
+			// Ignore attempts, which may lock more keys, like any read.
+			if isAttempt := c.Limits.Reply != 0; !isAttempt {
 				observe(c.Args)
 			}
 			return ready(c, again)
@@ -193,7 +197,8 @@ func TestManyKeys_OfABlockingCommandAreLockedInGroups(t *testing.T) {
 	}
 }
 
-// If a read keeps its stripes, this test hangs, like TestSlowRequest_DelaysNoWriteToOtherKeys.
+// If a read fails to release its lock stripes, this test hangs, as
+// TestSlowRequest_DelaysNoWriteToOtherKeys does.
 func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 	t.Parallel()
 	a := "{" + keyInPartition("a", 1) + "}"
@@ -220,7 +225,8 @@ func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 	}
 }
 
-// A read of so many keys lets writers pass. It must still see all of each write, or nothing of it.
+// A read of this many keys lets writers run while it is in progress. It must still see each write
+// either completely or not at all.
 func TestManyKeys_AreReadAtOneMoment(t *testing.T) {
 	t.Parallel()
 	const n = command.CheckpointSteps + 1
@@ -245,7 +251,7 @@ func TestManyKeys_AreReadAtOneMoment(t *testing.T) {
 	}
 }
 
-// writeTogether changes all keys with each command, until the test ends.
+// writeTogether keeps sending commands that each change all of keys, until the test ends.
 func writeTogether(t *testing.T, c *resptest.Client, keys []string) {
 	write := func(command ...any) {
 		if reply := c.Do(command...); !resptest.Match(reply, resptest.Any) {
@@ -257,7 +263,8 @@ func writeTogether(t *testing.T, c *resptest.Client, keys []string) {
 		write("MSET", withValues(keys, "", fmt.Sprint("first", round)))
 		write("DEL", keys)
 		write("MSET", withValues(keys, "", fmt.Sprint("second", round)))
-		// A swap makes the read start again, which would hide the other cases. So only every other phase has swaps.
+		// SWAPDB restarts the read, which would mask the other cases, so send it only in every
+		// other phase.
 		if phase := round / roundsPerPhase; phase%2 == 1 {
 			write("SWAPDB 0 1")
 		}

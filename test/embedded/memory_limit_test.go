@@ -15,9 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// atTheLimit has requests, and the last reply of each from Redis 8.8 above its maxmemory. An error is
-// shown as its code. Each request finds the list l = [a b c] and the string s. Commands are separated
-// by ";", and the text after "EVAL" is the script, whose keys are l, s and n.
+// atTheLimit lists requests together with the last reply that Redis 8.8 returns for each when it is
+// above maxmemory. An error is reduced to its code.
+//
+// Each request starts with the list l = [a b c] and the string s. Commands are separated by ";".
+// The text after "EVAL" is a script whose keys are l, s and n.
 var atTheLimit = []struct{ request, want string }{
 	{"SET n 1", "-OOM"},
 	{"SET s 1", "-OOM"},
@@ -59,14 +61,15 @@ const (
 
 var errorText = regexp.MustCompile(`(?m)^(-[A-Z]+) .*$`)
 
-// shortReply returns a RESP reply in one line, and of an error only the code.
+// shortReply formats a RESP reply on one line, and reduces an error to its code.
 func shortReply(reply string) string {
 	return strings.Join(strings.Fields(errorText.ReplaceAllString(reply, "$1")), " ")
 }
 
 var keyNames = regexp.MustCompile(`\b[lsn]\b`)
 
-// sendAll sends a request of atTheLimit, with all keys in one slot, and returns the last reply.
+// sendAll sends a request from atTheLimit, with all its keys in one slot, and returns the last
+// reply.
 func sendAll(c *resptest.Client, request string) (reply string) {
 	for _, command := range strings.Split(keyNames.ReplaceAllString(request, "{t}$0"), "; ") {
 		args := strings.Fields(command)
@@ -98,7 +101,7 @@ func fillMemory(t *testing.T, c *resptest.Client) {
 	}
 }
 
-// limitMemory gives a node a limit that its data exceeds by about a tenth.
+// limitMemory sets a memory limit that the node's data exceeds by about 10%.
 func limitMemory(t *testing.T, addr string) {
 	resptest.Dial(t, addr, fmt.Sprint("CONFIG SET maxmemory ", fillerBytes*9/10))
 }

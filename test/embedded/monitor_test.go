@@ -14,10 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// monitorNoise is what monitored removes from a line: the time, the address and the quotes.
+// monitorNoise matches the parts that monitored strips from a line: the timestamp, the address and
+// the quotes.
 var monitorNoise = regexp.MustCompile(`^\+\d+\.\d{6} | 127\.0\.0\.1:\d+|"|\r\n`)
 
-// monitored sends a pipeline in database 2, and returns the lines that MONITOR shows for it.
+// monitored sends a pipeline in database 2 and returns the lines that MONITOR prints for it.
 func monitored(t *testing.T, addr string, pipeline ...string) (lines []string) {
 	monitor := resptest.Dial(t, addr)
 	c := dialRESP3(t, addr, "SELECT 2")

@@ -21,8 +21,8 @@ func redisClient(t *testing.T, n *vegadb.Node) *redis.Client {
 	return openRedis(t, &redis.Options{Addr: n.Addr()})
 }
 
-// TestNode_PartitionsShownAreThoseOfTheDirectory: 0 in the configuration leaves the
-// number to the directory, and CONFIG GET says what it is.
+// If the configuration specifies 0 partitions, the node uses the number stored in its data
+// directory, and CONFIG GET must report that number.
 func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -44,9 +44,9 @@ func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
 	})
 }
 
-// TestLargestValue_CanBeWritten with log segments and a queue that are set
-// smaller than it, under every policy, and is there after a restart. The ratios are
-// those of the defaults.
+// A value of the maximum size must be writable under every fsync policy and survive a restart, even
+// though its record is larger than the configured log segment and log queue. The ratios between
+// these settings are the same as in the defaults.
 func TestLargestValue_CanBeWritten(t *testing.T) {
 	t.Parallel()
 	const largest = 2 << 20

@@ -24,7 +24,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// logToFile sends the log of the first node to a file, and returns a function that counts a text in it.
+// logToFile sends the first node's log to a file, and returns a function that counts the
+// occurrences of a string in that file.
 func (m *machines) logToFile(adjust func(i int, c *vegadb.Config)) (count func(text string) int) {
 	file, err := os.Create(filepath.Join(m.t.TempDir(), "log"))
 	if err != nil {
@@ -52,7 +53,8 @@ func (m *machines) overfill() {
 	}
 }
 
-// wantProblem checks the problems after a few seconds. An empty text stands for none.
+// wantProblem waits a few seconds, and then checks that the cluster status reports a problem
+// containing text. If text is empty, there must be no problem.
 func (m *machines) wantProblem(text string) {
 	m.t.Helper()
 	time.Sleep(6 * time.Second)
@@ -127,7 +129,7 @@ func TestRefusedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 			t.Errorf("the log of db1 names the full node %d times, want once", lines)
 		}
 
-		m.kill(2) // as for an upgrade
+		m.kill(2) // as during an upgrade
 		if err := m.launch(2); err != nil {
 			t.Fatal(err)
 		}

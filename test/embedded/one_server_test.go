@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A single node with many partitions, and each client port of a cluster with one partition, behave like one Redis server.
+// A single node with many partitions must behave like one Redis server, and so must the client port
+// of every node in a cluster with one partition.
 func TestClientPort_IsLikeOneRedisServer(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -55,7 +56,8 @@ func testAnyCommandInATransaction(t *testing.T, ports []*redis.Client) {
 	ctx := t.Context()
 	for i, c := range ports {
 		c.MSet(ctx, "old", 1, "gone", 1)
-		known := c.ScriptLoad(ctx, fmt.Sprint("redis.call('SELECT', 5) return {{{{{{{{{redis.call('DBSIZE')}}}}}}}}} -- ", i)).Val() // only at this port
+		// The script is unique to this iteration, so it has been loaded only through this port.
+		known := c.ScriptLoad(ctx, fmt.Sprint("redis.call('SELECT', 5) return {{{{{{{{{redis.call('DBSIZE')}}}}}}}}} -- ", i)).Val()
 		steps := [][2]string{
 			{"DBSIZE", "2"}, {"DEL gone", "1"}, {"KEYS *", "[old]"}, {"CLIENT SETNAME me", "OK"}, {"RPUSH new 1", "1"}, {"EVALSHA " + known + " 0", "[[[[[[[[[0]]]]]]]]]"},
 			{"SCAN 0 COUNT 1000 TYPE list", "[0 [new]]"}, {"DBSIZE", "2"}, {"FLUSHDB", "OK"}, {"CLIENT GETNAME", "me"}, {"SET old 2", "OK"}, {"DBSIZE", "1"},
@@ -98,7 +100,9 @@ func testScanInAScript(t *testing.T, c *redis.Client) {
 	}
 }
 
-// A writer creates keys and stores their number with each. A script lists the keys, and later looks at the number.
+// testNoPhantoms checks that KEYS in a script is isolated from concurrent inserts. A writer creates
+// keys and updates their count in the same command. The script lists the keys and later reads the
+// count, and the two must agree.
 func testNoPhantoms(t *testing.T, ports []*redis.Client) {
 	ctx := t.Context()
 	var done atomic.Bool
@@ -121,7 +125,8 @@ func testNoPhantoms(t *testing.T, ports []*redis.Client) {
 	writer.Wait()
 }
 
-// soon repeats a question to all nodes, because a slow node is left out of the answer.
+// soon calls ask until it returns want. Commands that query all nodes need this, because a slow
+// node is omitted from their result.
 func soon(t *testing.T, want string, ask func() string) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {
@@ -142,7 +147,7 @@ func testSubscribersOfAllNodes(t *testing.T, ports []*redis.Client) {
 	})
 }
 
-// A script that never ends would stop a simulated clock, so these nodes use the real one.
+// An infinite loop in a script would stop the simulated clock, so this test uses the real one.
 func TestScriptKill_WorksAtAnyPort(t *testing.T) {
 	t.Parallel()
 	var ports []*redis.Client

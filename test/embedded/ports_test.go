@@ -30,14 +30,15 @@ import (
 
 const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
 
-// leaderOf returns the index of the node that leads a key.
+// leaderOf returns the index of the node that leads the partition of key.
 func leaderOf(t *testing.T, cluster *vegadb.DevCluster, key string) int {
 	return slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
 		return !strings.HasPrefix(dialRESP3(t, addr).Words("EXISTS "+key), "MOVED")
 	})
 }
 
-// The keys b and f are in the same partition of up to four, but in different slots.
+// The keys b and f are in different slots, but in the same partition as long as there are at most
+// four partitions.
 func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -101,7 +102,9 @@ func TestRedisClusterPort_RedirectsCommandsButNoTransaction(t *testing.T) {
 		}, 2) {
 			c.WantWords(step[1], step[0])
 		}
-		c.Until("invalidate nil") // this node would not learn of the next change in time
+		// The node flushes the client's cache, because it would not learn of the next change in
+		// time.
+		c.Until("invalidate nil")
 		atLeader.WantWords("3", "INCR a")
 		c.WantWords("OK", "MULTI")
 		c.WantWords("QUEUED", "INCR a")
@@ -110,7 +113,8 @@ func TestRedisClusterPort_RedirectsCommandsButNoTransaction(t *testing.T) {
 		atLeader.WantWords(crossSlot, `EVAL "redis.call('INCR', KEYS[1]) return redis.call('INCR', 'b')" 1 a`)
 		atLeader.WantWords("3", "GET a")
 
-		// A watched key counts although it is in another partition than those of the transaction.
+		// A watched key is checked even if it is in a different partition from the transaction's
+		// keys.
 		c = dialRESP3(t, cluster.RedisClusterAddrs()[leader])
 		for _, test := range []struct{ meanwhile, want string }{{"PING", "1"}, {"INCR a", "nil"}} {
 			c.WantWords("OK", "WATCH a")
@@ -122,7 +126,7 @@ func TestRedisClusterPort_RedirectsCommandsButNoTransaction(t *testing.T) {
 	})
 }
 
-// lockedText collects the lines of a log.
+// lockedText collects log output. It is safe for concurrent use.
 type lockedText struct {
 	mu   sync.Mutex
 	text strings.Builder // guarded by mu
@@ -155,7 +159,7 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 			{"127.0.0.2:7003", config.RedisClusterAuto, "127.0.0.2:7006"},
 			{"127.0.0.2:7010", config.RedisClusterNone, ""},
 			{"127.0.0.2:7020", "127.0.0.1:7100", "127.0.0.1:7100"},
-			{"127.0.0.2:7000", config.RedisClusterAuto, ""}, // the first node has that port
+			{"127.0.0.2:7000", config.RedisClusterAuto, ""}, // the first node already uses port 7003
 		} {
 			if got := vegadbtest.Start(t, at(test.addr, test.setting)).RedisClusterAddr(); got != test.want {
 				t.Errorf("with %s and %q, RedisClusterAddr() = %q, want %q", test.addr, test.setting, got, test.want)
@@ -230,7 +234,7 @@ func TestRedisClusterPort_NeverNamesANodeThatLacksIt(t *testing.T) {
 		for _, port := range ports {
 			c := dialRESP3(t, port)
 			for i := range keys {
-				c.Want("+OK", "SET", i, i) // never MOVED
+				c.Want("+OK", "SET", i, i) // never redirected with MOVED
 			}
 			if nodes := c.Words("CLUSTER NODES"); strings.Count(nodes, "@") != 2 || strings.Contains(nodes, closed.Addr()) {
 				t.Errorf("CLUSTER NODES = %q, want only %q", nodes, ports)
@@ -243,9 +247,11 @@ func TestRedisClusterPort_NeverNamesANodeThatLacksIt(t *testing.T) {
 	})
 }
 
-// Many programs search the text of INFO for "name:", and take the first match.
+// Many tools search the INFO output for "name:" and use the first match. A VegaDB field whose name
+// ends with the name of a Redis field could be mistaken for that field.
 func TestInfo_NoFieldRepeatsOrHidesAFieldOfRedis(t *testing.T) {
-	text, err := os.ReadFile("testdata/redis_info_fields.txt") // of Redis 8.8 as a master, a replica and in a cluster
+	// The file lists the fields of Redis 8.8 as a master, as a replica and in a cluster.
+	text, err := os.ReadFile("testdata/redis_info_fields.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +280,7 @@ func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
 		m.form()
 		m.startRouter()
 		admin := resptest.Dial(t, addrOf(1), "SET k old")
-		time.Sleep(time.Second) // until the router polls the nodes
+		time.Sleep(time.Second) // wait for the router to start polling the nodes
 		for _, addr := range []string{addrOf(0), routerAddr} {
 			db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Dial: bubble.Dialer(t)})
 			if err != nil {
@@ -292,7 +298,7 @@ func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
 				}
 				done := make(chan error)
 				go func() { done <- write() }()
-				time.Sleep(2 * time.Second) // on the simulated clock
+				time.Sleep(2 * time.Second) // simulated time
 				admin.Want("old", "GET k")
 				admin.Want("+OK", "CLIENT UNPAUSE")
 				if err := <-done; err != nil {
@@ -315,7 +321,7 @@ func TestHello_RejectsOnlyRoutersOfOldReleases(t *testing.T) {
 		}
 		defer conn.Close()
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: featuresOf020, ClientName: name}
-		_, _ = conn.Write(hello.Append(nil)) // the read reports a failure
+		_, _ = conn.Write(hello.Append(nil)) // a failure shows up in the read below
 		reply := make([]byte, wire.HelloPreamble+1)
 		if _, err := io.ReadFull(conn, reply); err != nil || wire.Status(reply[wire.HelloPreamble]) != want {
 			t.Errorf("the hello of %s returned %v, %v, want the status %v", name, reply, err, want)
@@ -335,6 +341,9 @@ func TestSentinel_NamesTheClientPortAtBothPorts(t *testing.T) {
 	})
 }
 
+// A single node grows into a three-node cluster, splits its partition and moves its leaders.
+// Connections opened before must keep their selected database, scripts, watches, subscriptions,
+// tracked keys and blocked commands.
 func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -356,7 +365,7 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		listener.WantMessages("subscribe news 1")
 		soon(t, "true", func() string { return fmt.Sprint(strings.Contains(writer.Words("INFO clients"), "blocked_clients:2")) })
 
-		// One connection is busy all the time.
+		// Keep one connection busy throughout.
 		busy := open()
 		stop := make(chan struct{})
 		var work sync.WaitGroup
@@ -410,7 +419,8 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 	})
 }
 
-// The node stays the leader, so the new entry is the first event since the client has begun to wait.
+// The node remains the leader, so the new entry is the first event that the client sees after it
+// starts waiting.
 func TestXRead_ThatHasWaitedAtASingleNodeGetsTheNextEntryInTheCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -436,7 +446,8 @@ func TestEval_ThatWaitsInItsLaneWhenTheFirstPeerJoinsIsExecuted(t *testing.T) {
 		const script = `EVAL "redis.call('LLEN', ARGV[1]) redis.call('INCR', 'a') return redis.call('INCR', 'b')" 0 `
 		c.SendAll(script+key.name, script+"other")
 		<-key.reached
-		time.AfterFunc(time.Second, func() { close(key.release) }) // simulated: the peer has asked to join
+		// Release the script after a simulated second, by which time the peer has asked to join.
+		time.AfterFunc(time.Second, func() { close(key.release) })
 		if _, err := cluster.Add(); err != nil {
 			t.Fatal(err)
 		}

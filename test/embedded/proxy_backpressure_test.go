@@ -21,8 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The replies to the pipelines of this file are as large as buffer-limit, and twice output-limit. A proxy
-// that kept them all would have to drop some, or close the connection.
+// The replies to each pipeline in this file add up to buffer-limit, which is twice output-limit. A
+// proxy that tried to buffer them all would have to drop some or close the connection.
 const (
 	largeValueBytes = 128 << 10
 	largeKeys       = 6
@@ -35,12 +35,13 @@ func useSmallBuffers(c *config.Server) {
 	c.MaxValueBytes = 1 << 20
 }
 
-// startWithLargeValues starts three nodes and a router, and returns the addresses of a node and of the router. Each
-// key large0, large1 and so on has a value that consists of its digit.
+// startWithLargeValues starts three nodes and a router, and returns the addresses of one node and
+// of the router. The value of each key large0, large1, and so on, consists of the key's digit
+// repeated.
 func startWithLargeValues(t *testing.T) (node, router string) {
 	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
 		c.Partitions = 4
-		// so that followers forward reads
+		// An LRU policy makes the followers forward their reads.
 		c.Eviction = "allkeys-lru"
 		c.MemoryLimit = 1 << 30
 		useSmallBuffers(&c.Server)
@@ -60,8 +61,8 @@ func startWithLargeValues(t *testing.T) (node, router string) {
 
 func largeValue(i int) string { return strings.Repeat(strconv.Itoa(i%largeKeys), largeValueBytes) }
 
-// sendAfterSmallReads opens the connection's window with small replies, and then sends a form for each round. # in
-// the form stands for the number of a key.
+// sendAfterSmallReads first sends small reads, so that the proxy widens the connection's window of
+// in-flight requests. It then sends form once per round, with # replaced by the number of a key.
 func sendAfterSmallReads(conn *resptest.Client, form string) {
 	conn.Pipeline(slices.Repeat([][]string{{"GET", "small"}}, pipelineRounds*2))
 	var lines []string
@@ -129,8 +130,8 @@ func TestProxy_LetsNoWriteOvertakeAReadThatWaitsForTheClient(t *testing.T) {
 	})
 }
 
-// The pipelines of these clients together have more requests than max-requests. The router must also stop
-// cleanly, although their requests never get their turn.
+// Together, the stalled clients' pipelines contain more requests than max-requests. The router must
+// still serve other clients, and must shut down cleanly although those requests are never executed.
 func TestProxy_ServesOthersWhileClientsNeverRead(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -25,7 +25,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// expectPipeline sends all commands with one write. steps has each command and the beginning of its reply.
+// expectPipeline sends all commands in a single write and checks the replies. steps alternates
+// between a command and the first words of its expected reply.
 func expectPipeline(c *resptest.Client, steps ...string) {
 	c.T.Helper()
 	var lines []string
@@ -40,7 +41,9 @@ func expectPipeline(c *resptest.Client, steps ...string) {
 	}
 }
 
-// commitsOf returns the batches of all coordinators so far, and the log entries of all partitions.
+// commitsOf returns the total number of cross-partition batches that the coordinators have run, and
+// the total number of log entries in all partitions. To count the entries, it writes a marker key
+// to each partition.
 func commitsOf(cluster *vegadb.DevCluster, c *resptest.Client, partitions int) (batches, entries int) {
 	for _, node := range cluster.Nodes() {
 		totals := node.Facts().Cluster.Transactions.Totals
@@ -57,7 +60,7 @@ func commitsOf(cluster *vegadb.DevCluster, c *resptest.Client, partitions int) (
 
 func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 	t.Parallel()
-	// # stands for the number of the repetition, and @ for a new prefix.
+	// # stands for the iteration number, and @ for a unique key prefix.
 	const incr = `EVAL "return redis.call('INCR', KEYS[1])" 1 `
 	kinds := map[string][]string{
 		"MSET":          {"MSET @a# 1 @b# 1", "OK"},
@@ -80,8 +83,9 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 				counter.WantWords("l", `FUNCTION LOAD "#!lua name=l\nredis.register_function('second', `+
 					`function(keys) return redis.call('INCR', keys[2]) end)"`)
 				for port, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
-					// A port connects to another node when a request first needs it. A stream that finds
-					// no connection is sent again in short pieces, each with a commit of its own.
+					// Warm up the connections. A server connects to another node only when a
+					// request first needs it. If the connection is not open yet, a stream is resent
+					// in short pieces that each need their own commit.
 					commitsOf(cluster, dialRESP3(t, addr), partitions)
 					for _, name := range slices.Sorted(maps.Keys(kinds)) {
 						var steps []string
@@ -95,9 +99,12 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 						expectPipeline(dialRESP3(t, addr), steps...)
 						batches, entries := commitsOf(cluster, counter, partitions)
 						batches -= batchesBefore
-						// Each partition has got a mark, and up to two entries for each batch.
+						// Subtract each partition's marker key, and up to two entries per partition
+						// for each batch.
 						entries -= entriesBefore + partitions*(1+2*batches)
-						if partitions > 1 { // and perhaps the FENCE of a new coordinator, or the entry of a new leader
+						// Each partition may also have logged a new coordinator's FENCE or a new
+						// leader's entry.
+						if partitions > 1 {
 							entries -= partitions
 						}
 						entries = max(entries, 0) // a batch need not write to every partition
@@ -144,7 +151,7 @@ func TestPipeline_RequestThatFailsLeavesItsNeighboursAlone(t *testing.T) {
 	})
 }
 
-// receiver is a rawclient.Receiver.
+// receiver implements rawclient.Receiver by sending each result on the channel.
 type receiver chan error
 
 func (r receiver) Receive(err error, _ bool) { r <- err }
@@ -183,7 +190,7 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 	})
 }
 
-// A standby stores no replies, like a cluster with a full disk.
+// A standby cannot store replies. The same is true of a cluster whose disk is full.
 func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -208,7 +215,8 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 	})
 }
 
-// readInStream returns GET a as a proxy sends it behind a script.
+// readInStream returns the request for GET a in the form that a proxy sends when the read follows a
+// script.
 func readInStream(flags uint8) wire.Request {
 	read := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandJob | flags, Flags: wire.FlagSession, Sequence: 1}
 	binary.BigEndian.PutUint64(read.Session[:], uint64(time.Now().UnixMilli()))
@@ -216,7 +224,7 @@ func readInStream(flags uint8) wire.Request {
 	return read
 }
 
-// A proxy repeats the read if its reply was lost in a failover.
+// A proxy retries a read if the reply was lost in a failover.
 func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

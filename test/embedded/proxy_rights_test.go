@@ -19,8 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// Other nodes execute the requests of the client port, and they trust the node that forwards. So that node must check
-// users, rights and TLS at both of its ports.
+// Requests to the client port may be executed by other nodes, which trust the node that forwards
+// them. The forwarding node must therefore enforce authentication, permissions and TLS on both of
+// its ports.
 func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -103,7 +104,8 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 		}
 	}
 
-	for _, q := range []struct{ user, command, want string }{ // scripts, whose keys only the other node sees
+	// For scripts, only the executing node sees which keys are accessed.
+	for _, q := range []struct{ user, command, want string }{
 		{"shop", `EVAL "return redis.call('SET', KEYS[1], 'x')" 1 shop:1`, "+OK"},
 		{"shop", `EVAL "return redis.call('GET', '{shop:1}')" 1 shop:1`, "-ERR ACL failure in script"},
 		{"shop", `EVAL "return redis.call('SET', 'other', 'x')" 0`, "-ERR ACL failure in script"},
@@ -125,7 +127,7 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 	root := dial(node.Addr(), "root")
 	shop := dial(node.Addr(), "shop")
 	viewer := dial(node.Addr(), "viewer")
-	for i := range 20 { // in partitions of all nodes
+	for i := range 20 { // covers partitions on all nodes
 		root.Want("+OK", fmt.Sprint("SET other", i, " x"))
 		shop.Want("+OK", fmt.Sprint("SET shop:", i, " x"))
 		viewer.Want("x", fmt.Sprint("GET other", i))

@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The kinds of requests that a pipeline can alternate. # stands for a number that varies the partition.
+// These are the kinds of requests that the test pipelines alternate between. # stands for a number,
+// which varies the partition.
 var (
 	readKinds = []string{
 		"GET s#", "HGETALL h#", "GET medium", "MGET s# s#0 s1", "XREAD STREAMS x# 0", "SORT_RO l# BY s*",
@@ -50,17 +51,17 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 			if _, err := admin.Admin(t.Context(), together); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(time.Minute) // simulated; the leaders move meanwhile
+			time.Sleep(time.Minute) // allow simulated time for the leaders to move
 			var ports []*resptest.Client
 			for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
 				c := dialRESP3(t, addr, "SET medium "+strings.Repeat("m", 5000))
-				wantSuccess(t, c, slices.Repeat([]string{"SET s1 1"}, 1000)...) // opens the window
+				wantSuccess(t, c, slices.Repeat([]string{"SET s1 1"}, 1000)...) // widens the window
 				ports = append(ports, c)
 			}
 			for i, first := range allKinds {
 				for j, second := range allKinds[:i+1] {
 					if !suite.Size((partitions == 1) == ((i+j)%3 == 0), true) {
-						continue // in the quick form, the two clusters share the pairs
+						continue // in the quick run, each pair is tested on only one of the two clusters
 					}
 					var lines []string
 					for n := range pairs {
@@ -91,7 +92,8 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 	}
 }
 
-// The model is a standalone node that gets one command at a time.
+// Random pipelines must return the same replies as a model, which is a standalone node that
+// receives one command at a time.
 func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.T) {
 	t.Parallel()
 	kinds := append(slices.Clone(allKinds), "SELECT 1", "GET large", "GETSET large #", "SETRANGE large 300000 x",
@@ -125,10 +127,10 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 				to := members[random.IntN(len(members))].ID
 				partition := random.IntN(min(partitions, 2))
 				transfer := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, to, partition)
-				_, _ = admin.Admin(t.Context(), transfer) // it may lead already
+				_, _ = admin.Admin(t.Context(), transfer) // the node may already be the leader
 				for i := range lines {
 					got := c.Receive()
-					for strings.HasPrefix(got, ">") { // an invalidation
+					for strings.HasPrefix(got, ">") { // skip invalidation messages
 						got = c.Receive()
 					}
 					if want := model.Do(lines[i]); got != want {
@@ -141,7 +143,7 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 	}
 }
 
-// A standby rejects all log entries, like a cluster with a full disk.
+// A standby rejects all log entries, as a cluster with a full disk does.
 func TestPipeline_ReadsAndPublishesWhileWritesAreRejected(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -23,7 +23,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Each node leads for a while, so the pipelines at its client port change between local and remote.
+// Each node is the leader for a while, so the pipelines sent to its client port alternate between
+// local execution and forwarding.
 func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -36,7 +37,8 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 		var all sync.WaitGroup
 		defer all.Wait()
 		defer stop.Store(true)
-		// run sends pipelines on a connection of its own. The replies must ascend; those of writes by one.
+		// run keeps sending pipelines on a new connection. The replies must never decrease, and for
+		// writes each must be exactly one more than the last.
 		run := func(addr string, writes bool, command func(i int) []any) {
 			c := longTimeoutClient(t, addr)
 			if err := c.ScriptLoad(t.Context(), script).Err(); err != nil {
@@ -49,7 +51,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 					for i := range depth {
 						replies = append(replies, pipe.Do(t.Context(), command(i)...))
 					}
-					_, _ = pipe.Exec(t.Context()) // each reply has its error
+					_, _ = pipe.Exec(t.Context()) // errors are checked for each reply
 					for _, reply := range replies {
 						got, err := reply.Int()
 						if (err != nil && err != redis.Nil) || got < last || (writes && got != last+1) {
@@ -95,7 +97,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			work()
 			request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, members[i%len(members)].ID, i%2)
 			if _, err := admin.Admin(t.Context(), request); err != nil {
-				t.Logf("transfer %d: %v", i, err) // the cluster moves leaders, too
+				t.Logf("transfer %d: %v", i, err) // the cluster also moves leaders on its own
 			}
 		}
 		suite.EventuallySucceeds(t, func() error {
@@ -107,8 +109,9 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 	})
 }
 
-// A writer sends SET first n; GET third; SET second n with rising n. A reader of second and then of first must
-// not find first behind. Keys with one tag stay in one partition.
+// A writer pipelines a write to first, a read, and a write to second, with increasing values. A
+// reader that reads second and then first must never see a smaller value in first. The keys share a
+// hash tag, so they stay in one partition.
 func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -130,7 +133,7 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 					pipe := writer.Pipeline()
 					for range 10 {
 						count++
-						pipe.GetSet(ctx, first, count) // it joins no bundle
+						pipe.GetSet(ctx, first, count) // GETSET is never added to a bundle
 						pipe.Exists(ctx, first)
 						pipe.Set(ctx, second, count, 0)
 					}
@@ -162,7 +165,7 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 		for _, member := range cluster.Nodes()[0].Facts().Cluster.Members {
 			work()
 			if _, err := admin.Admin(ctx, fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":0}`, member.ID)); err != nil {
-				t.Logf("transfer: %v", err) // it may lead already
+				t.Logf("transfer: %v", err) // the node may already be the leader
 			}
 		}
 		suite.EventuallySucceeds(t, func() error {
@@ -174,7 +177,8 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 	})
 }
 
-// Together, the two values exceed a frame. Each GET must still get its value, and come before its DEL.
+// Together, the two values exceed the maximum frame size. Each GET must still return its value, and
+// must run before the DEL that follows it.
 func TestPipeline_ReadsLargeValuesBetweenWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -198,7 +202,8 @@ func TestPipeline_ReadsLargeValuesBetweenWrites(t *testing.T) {
 	})
 }
 
-// At a leader, a blocked client waits in the queue of the engine. It must find its way to the next leader.
+// On the leader, a blocked client waits directly in the engine's queue. After a transfer, its wait
+// must move to the new leader.
 func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -220,7 +225,7 @@ func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
 				})
 			}
 			if _, err := admin.Admin(ctx, fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":0}`, member.ID)); err != nil {
-				t.Logf("transfer: %v", err) // it may lead already
+				t.Logf("transfer: %v", err) // the node may already be the leader
 			}
 			if err := pusher.RPush(ctx, "jobs", 1, 2, 3).Err(); err != nil {
 				t.Error(err)
@@ -230,7 +235,8 @@ func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
 	})
 }
 
-// For a moment after a split, a proxy puts scripts of the two halves into one stream.
+// For a short time after a split, a proxy still sends the scripts for both new partitions in a
+// single stream.
 func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -261,13 +267,13 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 		})
 		for began := time.Now(); time.Since(began) < 2*time.Second; {
 			work()
-			time.Sleep(100 * time.Millisecond) // simulated
+			time.Sleep(100 * time.Millisecond) // simulated time
 		}
 		awaitPartitions(t, admin, 3)
 	})
 }
 
-// A proxy repeats a script outside of its stream, when the reply was lost.
+// If the reply to a script is lost, a proxy retries the script outside its stream.
 func TestEvalRO_RepeatedAtTheCoordinatorFailsNoOtherRequest(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// startThreeNodes starts a cluster with this number of partitions.
+// startThreeNodes starts a three-node cluster with the given number of partitions.
 func startThreeNodes(t *testing.T, partitions int, options ...func(*vegadb.Config)) *vegadb.DevCluster {
 	t.Helper()
 	options = append(options, func(c *vegadb.Config) { c.Partitions = partitions })
@@ -43,7 +43,7 @@ func TestClientPort_EveryNodeAnswersForTheWholeCluster(t *testing.T) {
 			c.Want([]any{"1", "2", "3", nil}, "MGET key1 key2 key3 none")
 		}
 
-		// A request that comes while its partition has no leader waits for the next one.
+		// A request that arrives while its partition is leaderless waits for the next leader.
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +56,7 @@ func TestClientPort_EveryNodeAnswersForTheWholeCluster(t *testing.T) {
 	})
 }
 
-// checkScanByType checks SCAN with TYPE at a node in an empty cluster.
+// checkScanByType checks SCAN with the TYPE option on a node of an empty cluster.
 func checkScanByType(t *testing.T, node *vegadb.Node) {
 	t.Helper()
 	plain := openRedis(t, &redis.Options{Addr: node.Addr()})

@@ -26,7 +26,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A message reaches the subscribers of all nodes, whichever node and port it was published at.
+// A message must reach the subscribers on every node, regardless of the node and port through which
+// it is published.
 func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -85,8 +86,8 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 	})
 }
 
-// publishForms are the ways to publish. They take the command, the channel and the message. The keys a and b are
-// in different partitions.
+// publishForms are format strings for the different ways to publish. Their arguments are the
+// command, the channel and the message. The keys a and b are in different partitions.
 var publishForms = []string{
 	"%s %s %s",
 	`EVAL "return redis.call(unpack(ARGV))" 0 %s %s %s`,
@@ -96,7 +97,7 @@ var publishForms = []string{
 	"MULTI; INCR a; INCR b; %s %s %s; EXEC",
 }
 
-// publishBy publishes in one of publishForms, and returns the number of subscribers or the error.
+// publishBy publishes using one of publishForms, and returns the number of subscribers reached.
 func publishBy(c *resptest.Client, form int, args ...any) (count int, err error) {
 	lines := strings.Split(fmt.Sprintf(publishForms[form%len(publishForms)], args...), "; ")
 	replies := c.DoAll(lines...)
@@ -162,7 +163,9 @@ func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
 		t := p.t
 		db := inprocess.Open(t, client.Options{Addresses: p.Addrs()})
 		subscribers := map[int]*resptest.Client{}
-		// during runs an event while every server but one has a publisher and a subscriber.
+		// during runs event while every server except stopped has a publisher and a subscriber.
+		// Each subscriber must receive every acknowledged message, in the order in which it was
+		// published.
 		during := func(name string, stopped int, event func()) {
 			var done atomic.Bool
 			var publishers sync.WaitGroup
@@ -183,7 +186,7 @@ func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
 						if _, err := publishBy(c, n, "PUBLISH", "news", fmt.Sprint(i, ":", n)); err == nil {
 							acknowledged[i] = append(acknowledged[i], n)
 						}
-						time.Sleep(100 * time.Millisecond) // of simulated time
+						time.Sleep(100 * time.Millisecond) // simulated time
 					}
 				})
 			}
@@ -191,7 +194,9 @@ func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
 			done.Store(true)
 			publishers.Wait()
 			t.Log("checking the messages during", name)
-			for i := range subscribers { // the last message of each server follows its others
+			// Publish an end marker through each server. It is delivered after that server's other
+			// messages.
+			for i := range subscribers {
 				resptest.Dial(t, p.addrs[i]).Want(resptest.AnyInt, "PUBLISH news", fmt.Sprint("end:", i))
 			}
 			for at, c := range subscribers {
@@ -273,7 +278,7 @@ func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.
 	})
 }
 
-// It runs outside a bubble, because event loops need real sockets.
+// This test runs outside a bubble, because event loops need real sockets.
 func TestPublish_FollowsTheOrderOfWritesOnSeveralEventLoops(t *testing.T) {
 	addr := vegadbtest.Start(t, inprocess.StandaloneIfAlone(1), func(c *vegadb.Config) { c.IOThreads = 4 }).Addr()
 	subscriber := resptest.Dial(t, addr, "SUBSCRIBE news")

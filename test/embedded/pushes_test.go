@@ -18,19 +18,20 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// dialRESP3 connects, and sends commands that must answer OK.
+// dialRESP3 opens a RESP3 connection and sends the setup commands, each of which must return OK.
 func dialRESP3(t *testing.T, addr string, setup ...string) *resptest.Client {
 	t.Helper()
 	c := resptest.Dial(t, addr)
 	c.Timeout = 10 * time.Second
-	c.Do("HELLO 3") // a server that requires a login refuses it
+	c.Do("HELLO 3") // rejected if the server requires authentication
 	for _, line := range setup {
 		c.WantWords("OK", line)
 	}
 	return c
 }
 
-// startUnreplicated starts two nodes that each lead two partitions, and have no replica of the others.
+// startUnreplicated starts two nodes. Each leads two partitions and has no replica of the other
+// two.
 func startUnreplicated(t *testing.T) *vegadb.DevCluster {
 	t.Helper()
 	cluster := vegadbtest.StartCluster(t, 1, func(cfg *vegadb.Config) { cfg.Replicas = 1 })

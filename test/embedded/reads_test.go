@@ -39,7 +39,7 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 		proxy := cluster.Nodes()[1].Addr()
 		root := openRedis(t, &redis.Options{Addr: proxy, Username: "root", Password: "secret"})
 		defer root.Close()
-		// endOfLog writes a key, and returns its version: the index of that entry.
+		// endOfLog writes a key and returns its version, which is the index of the last log entry.
 		endOfLog := func() int {
 			if err := root.HSet(ctx, "item", "name", "tea").Err(); err != nil {
 				t.Fatal(err)
@@ -77,7 +77,7 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 			} {
 				before := endOfLog()
 				done := 0
-				for range 100 * rounds { // a change of the leader may refuse some
+				for range 100 * rounds { // a leader change may cause some reads to be rejected
 					if err = read(); err == nil {
 						done++
 					}
@@ -100,7 +100,7 @@ func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
 		cluster := startThreeNodes(t, partitions, withoutProbes(t),
 			func(c *vegadb.Config) { c.ReadConsistency = "linearizable" })
 		count := func() (reads, rounds uint64) {
-			time.Sleep(2 * time.Second) // the figures are a moment old
+			time.Sleep(2 * time.Second) // let the statistics catch up
 			for _, node := range cluster.Nodes() {
 				facts := node.Facts().Cluster
 				reads += facts.Reads.ByLevel["linearizable"]
@@ -139,7 +139,8 @@ func TestReads_OfAPipelineDoNotHoldTheirLargeRepliesTogether(t *testing.T) {
 		for _, node := range cluster.Nodes() {
 			c := resptest.Dial(t, node.Addr())
 			c.Want("+OK", "SET large", value)
-			// After many small replies, the proxy does not expect large ones.
+			// After many small replies, the proxy does not expect large ones and keeps many
+			// requests in flight.
 			c.Pipelined(func(p *resptest.Pipeline) {
 				for range gets {
 					p.Want("+OK", "SET small", 1)

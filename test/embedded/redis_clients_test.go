@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// forEachPolicy runs a test against nodes that keep their data in each way.
+// forEachPolicy runs test against an in-memory node, and against a durable node with each fsync
+// policy.
 func forEachPolicy(t *testing.T, test func(t *testing.T, node *vegadb.Node)) {
 	for _, policy := range []string{"in-memory", "always", "everysec", "never"} {
 		t.Run(policy, func(t *testing.T) {
@@ -45,7 +46,7 @@ func TestGoRedis_WorksUnmodified(t *testing.T) {
 	})
 }
 
-// A node that may get peers is a cluster from the start.
+// A node that can accept peers supports cluster clients from the start.
 func TestGoRedis_ClusterClientWorksUnmodified(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t, func(c *vegadb.Config) {
@@ -140,7 +141,8 @@ func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if round == 1 { // the next start loads snapshots and a log behind them
+				// Take a snapshot, so that the next startup loads snapshots as well as the log.
+				if round == 1 {
 					if err := node.Snapshot(t.Context()); err != nil {
 						t.Fatal(err)
 					}

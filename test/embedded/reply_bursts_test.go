@@ -21,14 +21,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The replies to one burst are three times as large as buffer-limit.
+// The replies to one burst add up to three times buffer-limit.
 const (
 	burstJobBytes = 600 << 10
 	burstWorkers  = 40
 )
 
-// onEveryRoute runs a test at a standalone node, at each node of a cluster, and at a router. All have
-// small buffers.
+// onEveryRoute runs test against a standalone node, two nodes of a cluster, and a router, all
+// configured with small buffers.
 func onEveryRoute(t *testing.T, test func(t *testing.T, addr string)) {
 	settings := func(c *vegadb.Config) {
 		useSmallBuffers(&c.Server)
@@ -51,7 +51,8 @@ func onEveryRoute(t *testing.T, test func(t *testing.T, addr string)) {
 
 func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
 	t.Parallel()
-	// Each kind stores a job at a key, and has the commands that remove it.
+	// Each kind consists of a command that stores a job under a key, and the commands that remove
+	// the job.
 	kinds := []struct{ store, remove string }{
 		{"RPUSH #", "LPOP #"},
 		{"RPUSH #", "BRPOP # 0"},
@@ -81,13 +82,14 @@ func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
 				for _, line := range lines {
 					conn.Send(strings.Fields(line))
 				}
-				time.Sleep(time.Second) // all replies are due before the first one is read
+				time.Sleep(time.Second) // let all replies queue up before reading any
 				replies[i] = conn.ReceiveN(len(lines))[len(lines)-1]
 			})
 		}
 		workers.Wait()
 		for i, reply := range replies {
-			// A script or transaction that gets no memory may fail, but then it has no effect.
+			// A script or transaction may fail if there is no memory for its reply, but then it
+			// must have no effect.
 			mayFail := len(requests[i]) > 1 || strings.HasPrefix(requests[i][0], "EVAL")
 			received := strings.Contains(reply, job)
 			removed := admin.Int("DEL", fmt.Sprint("job", i)) == 0
@@ -106,7 +108,8 @@ func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 		conn.Want("+OK", "SET large", large)
 		conn.Want(1, "RPUSH small job")
 		defer suite.Eventually(t, "the end of the stalled clients and their replies", func() bool {
-			_, held, reported := strings.Cut(conn.Do("INFO memory"), "output_held:") // not by a router
+			// A router does not report this field.
+			_, held, reported := strings.Cut(conn.Do("INFO memory"), "output_held:")
 			return !strings.Contains(conn.Do("CLIENT LIST"), "name=stalled") && (!reported || held[0] == '0')
 		})
 		for range burstWorkers / 2 {

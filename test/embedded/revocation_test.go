@@ -22,15 +22,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// revocationTime is the promise of docs/acl.md.
+// revocationTime is the time within which docs/acl.md guarantees that a revocation takes effect.
 const revocationTime = 5 * time.Second
 
-// revocations is a cluster with a user for each kind of revocation, and the user other. Its last node gets sick.
+// revocations is a cluster with one user for each kind of revocation (deleted, limited and
+// rotated), and the unaffected user other. The tests inject faults into its last node, called the
+// sick node.
 type revocations struct {
 	*machines
 	admin     *resptest.Client
 	diskHangs atomic.Bool
-	users     peers.Users // of the sick node
+	users     peers.Users // the sick node's users
 }
 
 const sickNode = 2
@@ -62,12 +64,12 @@ func (r *revocations) logIn(addr, name string, setup ...string) *resptest.Client
 	return resptest.Dial(r.t, addr, append([]string{"AUTH " + name + " old"}, setup...)...)
 }
 
-// revoke makes all revocations in one change.
+// revoke applies all three revocations in a single change.
 func (r *revocations) revoke() wire.AdminUsersReply {
 	r.t.Helper()
 	users := "user default on nopass ~* &* +@all\nuser other on >old ~* &* +@all\n" +
 		"user limited on >old +@all\nuser rotated on >new ~* &* +@all\n"
-	for i := range 30 { // so that the users need a full packet
+	for i := range 30 { // so that the update needs a full-size packet
 		users += fmt.Sprintf("user unused%d on >unused\n", i)
 	}
 	db := inprocess.Open(r.t, client.Options{Addresses: []string{addrOf(0)}, Timeout: time.Minute})
@@ -80,7 +82,8 @@ func (r *revocations) revoke() wire.AdminUsersReply {
 	return reply
 }
 
-// setPathsTo changes the network from the other nodes to a host, and keeps the connections.
+// setPathsTo changes the network paths from the other nodes to host, without closing any
+// connections.
 func (r *revocations) setPathsTo(host string, p simnet.Path) {
 	for i := range r.nodes {
 		if hostOf(i) != host {
@@ -89,8 +92,10 @@ func (r *revocations) setPathsTo(host string, p simnet.Path) {
 	}
 }
 
-// wantNoAccess revokes rights during a fault of the server at addr, and tries to use them there just before the
-// fault ends. unconfirmed starts the report of the change.
+// wantNoAccess revokes permissions while fault affects the server at addr. Just before the fault is
+// healed, it tries to use the revoked permissions on that server, and checks that nothing is read
+// or written. unconfirmed is the expected prefix of the list of servers that did not confirm the
+// change.
 func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
 	t := r.t
 	r.admin.Want("+OK", "CONFIG SET notify-keyspace-events EA")
@@ -161,7 +166,7 @@ func TestRevocation_ReachesASickServer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withRevocations(t, func(_ *testing.T, r *revocations) {
 				r.startRouter()
-				time.Sleep(time.Second) // until it polls all nodes
+				time.Sleep(time.Second) // wait for the router to start polling all nodes
 				r.wantNoAccess(tc.addr, tc.unconfirmed, func() {
 					if tc.diskHangs {
 						r.hangDisk()
@@ -173,7 +178,7 @@ func TestRevocation_ReachesASickServer(t *testing.T) {
 	}
 }
 
-// hangDisk hangs the disk of the sick node, and waits until that node leads no group.
+// hangDisk makes the sick node's disk hang, and waits until that node no longer leads any group.
 func (r *revocations) hangDisk() {
 	r.diskHangs.Store(true)
 	r.admin.DoAll("SET a 0", "SET b 0", "SCRIPT FLUSH")
@@ -230,7 +235,7 @@ func TestRevocation_ReportsAStoppedNode(t *testing.T) {
 func TestRevocation_ReportsADisconnectedRouterUntilItReturns(t *testing.T) {
 	withRevocations(t, func(_ *testing.T, r *revocations) {
 		r.startRouter()
-		time.Sleep(time.Second) // until it polls all nodes
+		time.Sleep(time.Second) // wait for the router to start polling all nodes
 		r.setPathsTo(routerHost, simnet.Path{Cut: true})
 		for range 2 {
 			r.admin.Want(resptest.Contains("router "+routerAddr), "ACL DELUSER deleted")
@@ -271,7 +276,7 @@ func TestRevocation_RoutineChangesDisturbNobody(t *testing.T) {
 			}
 			time.Sleep(250 * time.Millisecond)
 		}
-		cache.Want("+PONG", "PING") // no invalidation comes first
+		cache.Want("+PONG", "PING") // no invalidation precedes the reply
 		for i, n := range r.nodes {
 			if closed := n.Facts().Server.Closed["killed"]; closed != 0 {
 				t.Errorf("node %d has closed %d connections, want none", i, closed)

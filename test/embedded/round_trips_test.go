@@ -22,17 +22,20 @@ var updateRoundTrips = flag.Bool("update", false, "write the measured round trip
 
 const (
 	latencyPage = "../../docs/latency.md"
-	// roundTrip is the time between two servers and back. Clients have no delay.
+	// roundTrip is the simulated round-trip time between two servers. There is no latency between a
+	// client and a server.
 	roundTrip = 16 * time.Millisecond
 )
 
-// operation is a row of the table in latencyPage, which holds the expected numbers.
+// operation corresponds to one row of the table in latencyPage, which holds the expected round-trip
+// counts.
 type operation struct {
 	name string
-	// steps are sent one after the other. The commands of a step are separated by semicolons, and form a pipeline.
-	// $a and $b are keys of one partition, and $x and $y are in two other partitions.
+	// steps are sent one at a time. The commands within a step are separated by semicolons and sent
+	// as a pipeline. $a and $b are keys in the same partition, and $x and $y are in two other
+	// partitions.
 	steps []string
-	// beside is a step that other clients repeat during the measurement, or empty.
+	// beside is an optional step that other clients send continuously during the measurement.
 	beside string
 }
 
@@ -85,10 +88,11 @@ var operations = []operation{
 	{name: "`INFO`", steps: []string{"INFO"}},
 }
 
-// zones is a cluster of 12 partitions whose nodes and router are a roundTrip away from each other.
+// zones is a cluster with 12 partitions, whose nodes and router are one roundTrip apart, as if they
+// were in different availability zones.
 type zones struct {
 	*machines
-	// servers are the addresses of the leader of partition 0, of another node, and of the router.
+	// servers holds the addresses of partition 0's leader, another node, and the router.
 	servers [3]string
 	keys    *strings.Replacer
 }
@@ -112,14 +116,15 @@ func newZones(m *machines) *zones {
 	tag := func(partition int) string { return "{" + keyInPartition("t", partition) + "}" }
 	z := &zones{machines: m, servers: [3]string{addrOf(leader), addrOf((leader + 1) % 3), routerAddr}}
 	z.keys = strings.NewReplacer("$a", tag(0)+"a", "$b", tag(0)+"b", "$x", tag(1)+"x", "$y", tag(2)+"y")
-	for range 20 { // a page of SCAN ends early only if there are keys
+	// Create some keys, because a SCAN page stops early only if it finds keys.
+	for range 20 {
 		z.send(resptest.Dial(m.t, z.servers[0]), fmt.Sprintf("MSET $a 1 $b 1 $x 1 $y 1 $a%d 1", time.Now().UnixNano()))
 	}
 	resptest.Dial(m.t, z.servers[0], createIndex)
 	return z
 }
 
-// send executes a step of an operation.
+// send executes one step of an operation.
 func (z *zones) send(c *resptest.Client, step string) {
 	commands := strings.Split(z.keys.Replace(step), "; ")
 	c.SendAll(commands...)
@@ -130,8 +135,8 @@ func (z *zones) send(c *resptest.Client, step string) {
 	}
 }
 
-// repeat executes a step several times per round trip, until the returned function is called. That function
-// returns the longest time that the step took.
+// repeat executes step several times per round trip until stop is called. stop returns the longest
+// time that the step took.
 func (z *zones) repeat(step string) (stop func() time.Duration) {
 	var clients sync.WaitGroup
 	var longest [4]time.Duration
@@ -161,14 +166,15 @@ func (z *zones) repeat(step string) (stop func() time.Duration) {
 
 func tripsIn(d time.Duration) int { return int(math.Round(float64(d) / float64(roundTrip))) }
 
-// measure returns the round trips of an operation at a server. The fastest of several runs counts, because the
-// first one may open connections, and others may wait behind background work.
+// measure returns the number of round trips that an operation takes on a server. It uses the
+// fastest of several runs, because the first run may have to open connections, and others may be
+// delayed by background work.
 func (z *zones) measure(server string, steps []string) int {
 	c := resptest.Dial(z.t, server)
 	defer c.Close()
 	fastest := time.Hour
 	for range 5 {
-		time.Sleep(4 * roundTrip) // the previous run has then released its locks
+		time.Sleep(4 * roundTrip) // let the previous run release its locks
 		began := time.Now()
 		for _, step := range steps {
 			z.send(c, step)
@@ -178,7 +184,8 @@ func (z *zones) measure(server string, steps []string) int {
 	return tripsIn(fastest)
 }
 
-// After an intended change, run this test with -update, and review the diff of the page.
+// This test checks the round-trip table in docs/latency.md against measurements. After an
+// intentional change, run it with -update and review the diff of the page.
 func TestRoundTrips_AreAsDocumented(t *testing.T) {
 	page, err := os.ReadFile(latencyPage)
 	if err != nil {

@@ -1,7 +1,7 @@
 //go:build long
 
-// These tests are long because rueidis is: its generated commands take long to compile. go-redis and
-// plain connections test the same features of the server in the quick form.
+// These tests have the long build tag because rueidis's generated commands are slow to compile. In
+// the quick run, go-redis and plain connections cover the same server features.
 
 package embedded
 
@@ -57,7 +57,7 @@ func exerciseRueidis(t *testing.T, addr string, singleNode bool) {
 	wg.Wait()
 	if singleNode {
 		if err := c.Do(ctx, c.B().Mset().KeyValue().KeyValue("one-slot", "1").KeyValue("another", "2").Build()).Error(); err != nil {
-			t.Error(err) // rueidis allows this only if it does not take the node for a cluster
+			t.Error(err) // rueidis allows a cross-slot MSET only if it sees a standalone server
 		}
 	}
 	for _, r := range c.DoMulti(ctx, c.B().Get().Key("key-1").Build(), c.B().Exists().Key("key-1").Build(), c.B().Dbsize().Build()) {
@@ -67,7 +67,7 @@ func exerciseRueidis(t *testing.T, addr string, singleNode bool) {
 	}
 }
 
-// testCache checks that the values in the cache of rueidis follow those of the server.
+// testCache checks that rueidis's client-side cache follows changes on the server.
 func testCache(t *testing.T, addr string) {
 	cached, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}})
 	if err != nil {

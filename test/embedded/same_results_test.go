@@ -16,8 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// onNodeAndCluster runs a test at a standalone node and at a cluster. The clock of a bubble stands still
-// during a batch of commands, so they cannot take their variety from the time.
+// onNodeAndCluster runs test against a standalone node and against a cluster. A bubble's clock does
+// not advance during a pipeline of commands, so any variation between their results cannot come
+// from the time.
 func onNodeAndCluster(t *testing.T, test func(*testing.T, *resptest.Client)) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -33,7 +34,8 @@ func countDistinct(values []string) int {
 	return len(slices.Compact(slices.Sorted(slices.Values(values))))
 }
 
-// fillSet adds n members with a prefix to a set, and creates a key for each of them if withKeys is set.
+// fillSet adds n members with the given prefix to a set. If withKeys is true, it also creates a key
+// for each member.
 func fillSet(c *resptest.Client, set, prefix string, n int, withKeys bool) {
 	sadd := []any{"SADD", set}
 	mset := []any{"MSET"}
@@ -60,7 +62,8 @@ func TestScripts_EachSeeTheirOwnTime(t *testing.T) {
 }
 
 func TestScripts_SeeTheTimeAtWhichTheyStarted(t *testing.T) {
-	c := resptest.Dial(t, vegadbtest.Start(t).Addr()) // with the real clock, which advances during the loop
+	// Use the real clock, which advances during the script's loop.
+	c := resptest.Dial(t, vegadbtest.Start(t).Addr())
 	const source = `for i = 1, 3e6 do end
 	local now = redis.call('TIME')
 	return now[1] * 1000 + math.floor(now[2] / 1000)`
@@ -87,11 +90,11 @@ func TestSPop_MakesNewChoicesEachTime(t *testing.T) {
 		for _, commands := range [][][]string{pops, slices.Repeat([][]string{deal, script}, rounds)} {
 			for _, run := range []func([][]string) []string{c.Pipeline, inTransaction} {
 				replies := run(commands)
-				if n := countDistinct(replies) - 1; n != rounds { // without the reply of COPY
+				if n := countDistinct(replies) - 1; n != rounds { // not counting COPY's reply
 					t.Errorf("%q dealt %d different hands, want %d", commands[1], n, rounds)
 				}
 				for _, card := range resptest.Strings(replies[len(replies)-1]) {
-					c.Want(0, "SISMEMBER {d}deck", card) // the log entry has made the same choice
+					c.Want(0, "SISMEMBER {d}deck", card) // the logged command removed the same members
 				}
 			}
 		}
@@ -103,7 +106,7 @@ func TestRandomKey_ChoosesAmongAllKeys(t *testing.T) {
 		fillSet(c, "alone", "{same}", 200, true)
 		for _, command := range [][]string{{"RANDOMKEY"}, {"EVAL", "return redis.call('RANDOMKEY')", "0"}} {
 			keys := c.Pipeline(slices.Repeat([][]string{command}, 200))
-			if n := countDistinct(keys); n < 90 { // a uniform choice gives about 127
+			if n := countDistinct(keys); n < 90 { // a uniform choice yields about 127
 				t.Errorf("200 calls of %q returned %d of 201 keys, want at least 90", command, n)
 			}
 		}

@@ -27,12 +27,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// pool is three nodes and two routers, as a load balancer would spread connections over them.
+// pool is a cluster of three nodes and two routers, such as a load balancer would distribute
+// connections across.
 type pool struct {
 	*vegadb.DevCluster
 	t       *testing.T
 	routers []*app.Router
-	addrs   []string // the nodes first
+	addrs   []string // nodes first, then routers
 }
 
 const poolNodes = 3
@@ -48,7 +49,7 @@ func withPool(t *testing.T, test func(p *pool), options ...func(*vegadb.Config))
 			p.routers = append(p.routers, router)
 			p.addrs = append(p.addrs, router.Addr())
 		}
-		time.Sleep(time.Second) // of simulated time, in which the routers poll each node
+		time.Sleep(time.Second) // let the routers poll each node
 		test(p)
 	})
 }
@@ -60,7 +61,7 @@ func (p *pool) must(err error) {
 	}
 }
 
-// dialAll returns a new connection to each node and router.
+// dialAll opens a new connection to each node and router.
 func (p *pool) dialAll(setup ...string) (all []*resptest.Client) {
 	for _, addr := range p.addrs {
 		all = append(all, dialRESP3(p.t, addr, setup...))
@@ -68,7 +69,8 @@ func (p *pool) dialAll(setup ...string) (all []*resptest.Client) {
 	return all
 }
 
-// keylessCommands returns the commands and subcommands that need a scope.
+// keylessCommands returns the commands and subcommands that have no keys, and therefore must
+// declare a scope.
 func keylessCommands() (all []*command.Spec) {
 	table := types.Table()
 	for id := range table.MaxID() + 1 {
@@ -89,12 +91,17 @@ const (
 	oneLibrary  = `"#!lua name=lib\nredis.register_function('f', function() return 1 end)"`
 )
 
-// scopeProbe shows how far a change reaches. One connection sends the commands of change, and all connections
-// compare their replies to look before and after that. The result must be the scope of each command in proves.
-// $ID stands for the id of a client at a router that waits in BLPOP.
+// scopeProbe measures the scope of a command: whether its effect is visible on one connection, on
+// one node, or in the whole cluster.
+//
+// One connection sends the commands in change. Every connection sends look before and after, and
+// the set of connections whose reply changed determines the observed scope. It must equal the
+// declared scope of each command in proves. The commands in before and after set up and clean up.
+// $ID stands for the ID of a client that is blocked in BLPOP on a router.
 type scopeProbe struct {
 	proves, before, change, look, after string
-	// only is the part of the reply that counts; "": all of it.
+	// only is a pattern that selects the relevant part of the reply. If it is empty, the whole
+	// reply is compared.
 	only string
 }
 
@@ -159,7 +166,8 @@ var scopeProbes = []scopeProbe{
 	{proves: "pubsub|shardnumsub", change: "SSUBSCRIBE news", look: "PUBSUB SHARDNUMSUB news"},
 }
 
-// provenElsewhere names the tests of the commands that change the cluster, and have no scopeProbe.
+// provenElsewhere lists the commands that change the cluster but have no scopeProbe, along with the
+// tests that cover them.
 var provenElsewhere = map[string]string{
 	"client|pause": "TestClientPause_StopsWritesAtEveryNodeAndRouter", "client|unpause": "the same",
 	"script|kill": "TestScriptKill_WorksAtAnyPort", "function|kill": "the same",
@@ -170,7 +178,7 @@ var provenElsewhere = map[string]string{
 	"config|rewrite": "TestBroadcast_NamesAServerThatItCannotReach",
 }
 
-// refusedByRouters are the commands that need a node.
+// rejectedByRouters lists the commands that only a node can execute.
 const refusedByRouters = "save bgsave bgrewriteaof lastsave acl|setuser acl|deluser acl|save acl|load " +
 	"cluster|slot-stats sentinel|failover sync shutdown"
 
@@ -190,7 +198,8 @@ func TestScope_IsDeclaredForEveryCommandWithoutKeys(t *testing.T) {
 	}
 }
 
-// runAll sends commands that are separated by semicolons. A subscription is confirmed by a push.
+// runAll sends a list of commands separated by semicolons. For a subscription, it reads the push
+// message that confirms it.
 func runAll(c *resptest.Client, lines string) {
 	for line := range strings.SplitSeq(lines, "; ") {
 		if strings.Contains(line, "SUBSCRIBE") {
@@ -202,7 +211,8 @@ func runAll(c *resptest.Client, lines string) {
 	}
 }
 
-// reach returns how far the change of a probe is visible, if it is made at one address.
+// reach runs a probe on the server with index at, and returns the scope within which the change is
+// visible.
 func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 	admin := dialRESP3(p.t, p.addrs[0])
 	actor := dialRESP3(p.t, p.addrs[at])
@@ -211,9 +221,9 @@ func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 	blocked.Send("BLPOP nothing 0")
 	observers := append(p.dialAll(), actor)
 	look := func() (replies []string) {
-		pause := time.Millisecond // of simulated time, in which the other goroutines finish their work
+		pause := time.Millisecond // simulated time for other goroutines to finish their work
 		if strings.Contains(probe.before+probe.change, "ACL") {
-			pause = 600 * time.Millisecond // routers poll the users
+			pause = 600 * time.Millisecond // routers poll for user changes
 		}
 		time.Sleep(pause)
 		for _, c := range observers {
@@ -268,7 +278,8 @@ func TestScope_IsAsFarAsAChangeReaches(t *testing.T) {
 	})
 }
 
-// exampleArguments has arguments for the commands that need some. The other commands are sent without any.
+// exampleArguments holds arguments for the commands that require them. All other commands are sent
+// without arguments.
 var exampleArguments = map[string]string{
 	"echo": "a", "auth": "default a", "select": "0", "wait": "0 1", "waitaof": "0 0 1", "keys": "*", "scan": "0",
 	"clusterscan": "0", "swapdb": "0 1", "publish": "a b", "spublish": "a b", "replconf": "capa eof",
@@ -293,8 +304,9 @@ var exampleArguments = map[string]string{
 	"sentinel|failover": "other",
 }
 
-// differingReplies are the commands whose replies may differ between servers although their scope is not the node.
-// They are random, describe the connection, or show each client the address at which it has connected.
+// differingReplies lists the commands whose replies may differ between servers even though they do
+// not have node scope. These replies are random, describe the connection, or contain the address
+// that the client connected to.
 const differingReplies = "hello client|id client|info acl|genpass wait waitaof clusterscan " +
 	"cluster|slots cluster|shards cluster|nodes cluster|info sentinel|masters"
 
@@ -304,7 +316,7 @@ func TestScope_OnlyCommandsAboutTheNodeDependOnTheServer(t *testing.T) {
 			name := spec.FullName()
 			line := strings.TrimSpace(strings.ReplaceAll(name, "|", " ") + " " + exampleArguments[name])
 			if name == "shutdown" || name == "sync" {
-				line += " invalid" // they would end the node or send a file
+				line += " invalid" // otherwise they would stop the node or send a file
 			}
 			var replies []string
 			for i, c := range p.dialAll() {
@@ -343,17 +355,19 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 		}
 		p.must(p.routers[1].Close(p.t.Context()))
 		time.Sleep(time.Second)
-		node.WantWords("0", "CLIENT KILL ID 1") // a router that has stopped in order is not missed
+		// A router that has shut down gracefully is not reported as unreachable.
+		node.WantWords("0", "CLIENT KILL ID 1")
 
 		p.must(p.Stop(p.t.Context(), 2))
 		expectNamed("node "+p.addrs[2], "CLIENT UNBLOCK 1", "SCRIPT KILL")
-		// A node that is known to be down has no clients to count, but it would miss a change.
+		// Reads can skip a node that is known to be down, because it has no clients to count.
+		// Changes must still report it, because the node would miss them.
 		soon(p.t, "0", func() string { return node.Words("PUBSUB NUMPAT") })
 		expectNamed("node "+p.addrs[2], "CLIENT KILL ID 1", "CLIENT PAUSE 0", "CONFIG SET maxmemory 0")
 	})
 }
 
-// A worker of RQ calls CLIENT LIST when it starts, and ends if that fails.
+// An RQ worker calls CLIENT LIST at startup and exits if the call fails.
 func TestBroadcast_ReadsOutlastTheFailureOfAnyNode(t *testing.T) {
 	for failed := range poolNodes {
 		t.Run(strconv.Itoa(failed), func(t *testing.T) {
@@ -422,7 +436,7 @@ func TestClientKill_SparesTheCallerAndTheConnectionsBetweenServers(t *testing.T)
 				p.t.Errorf("a client that has killed itself got %q, want its end", got)
 			}
 			c.Close()
-			time.Sleep(10 * time.Millisecond) // of simulated time, in which the server removes the connection
+			time.Sleep(10 * time.Millisecond) // let the server remove the connection
 		}
 	})
 }
@@ -440,7 +454,8 @@ func TestConnectionsBetweenNodes_AreNotLimitedOrCountedAsClients(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		first := dialRESP3(t, cluster.Addrs()[0])
 		second := dialRESP3(t, cluster.Addrs()[0])
-		first.WantWords(strconv.Itoa(before+1), "CLIENT ID") // no node had to connect again after idle-timeout
+		// Consecutive IDs show that no node had to reconnect after idle-timeout.
+		first.WantWords(strconv.Itoa(before+1), "CLIENT ID")
 		if info := second.Words("INFO clients"); !strings.Contains(info, "connected_clients:2\r") {
 			t.Errorf("got %q, want two clients", info)
 		}
@@ -490,8 +505,8 @@ func TestClientID_IsUniqueAndNeverRedirectsToAStranger(t *testing.T) {
 
 const counterScript = "return redis.call('INCR', KEYS[1]) > 0"
 
-// expectCounter runs the counterScript by its digest at each address: on keys of several partitions, and in
-// transactions, where a client cannot fall back to EVAL.
+// expectCounter runs counterScript with EVALSHA at each address. It uses keys in several
+// partitions, and also calls the script in transactions, where a client cannot fall back to EVAL.
 func (p *pool) expectCounter(want string, addrs ...string) {
 	p.t.Helper()
 	for _, addr := range addrs {
@@ -539,7 +554,7 @@ func TestScriptLoad_ReachesNodesThatAreDownOrRestartOrJoin(t *testing.T) {
 			return c.Words("SCRIPT LOAD " + strconv.Quote(counterScript))
 		})
 		p.restart(2)
-		for i := range poolNodes { // no cache has the script afterwards
+		for i := range poolNodes { // restart every node to clear all script caches
 			p.must(p.Stop(p.t.Context(), i))
 			p.restart(i)
 		}

@@ -26,7 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// searcher sends commands over RESP2, and prints their replies.
+// searcher sends commands over RESP2 and formats their replies as text.
 type searcher struct {
 	t *testing.T
 	*redis.Client
@@ -36,7 +36,8 @@ func newSearcher(t *testing.T, addr string, db int) searcher {
 	return searcher{t, openRedis(t, &redis.Options{Addr: addr, DB: db, Protocol: 2, ReadTimeout: time.Minute})}
 }
 
-// ask formats a command, whose words are its arguments, and returns the reply or the error as text.
+// ask formats a command, splits it into arguments at whitespace, and sends it. It returns the reply
+// or the error as text.
 func (s searcher) ask(format string, values ...any) string {
 	var args []any
 	for word := range strings.FieldsSeq(fmt.Sprintf(format, values...)) {
@@ -65,7 +66,8 @@ func (s searcher) expectPart(part, line string) {
 
 const (
 	createNumbers = "FT.CREATE numbers PREFIX 1 doc: SCHEMA n NUMERIC t TEXT"
-	// patiently keeps a search from failing because an election or a conflict happens to take long.
+	// longTimeoutArg is appended to a search so that it does not fail when an election or a
+	// conflict happens to take a long time.
 	patiently    = " TIMEOUT 60000"
 	countNumbers = "FT.SEARCH numbers * LIMIT 0 0" + patiently
 )
@@ -147,7 +149,7 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 	})
 }
 
-// The query keeps a processor busy, so this test needs the real clock.
+// The query is CPU-bound, so this test needs the real clock.
 func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t).Addr()
@@ -161,7 +163,8 @@ func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
 	}
 }
 
-// Scripts move units between documents in different partitions, so every consistent search finds the same sum.
+// Scripts transfer units between documents in different partitions, so every consistent search must
+// find the same total.
 func TestSearch_SeesWholeTransactionsAcrossPartitions(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3, 5} {
@@ -271,7 +274,8 @@ func TestSearch_HidesWhatHasExpiredByTheClockOfTheLeader(t *testing.T) {
 			c.expect("1", "HSET doc:%s n 1", key)
 		}
 		c.expect("1", "HSET doc:field other 1")
-		deadline := time.Now().Add(time.Minute).UnixMilli() // simulated time also passes between commands
+		// Use an absolute deadline, because simulated time also passes between commands.
+		deadline := time.Now().Add(time.Minute).UnixMilli()
 		c.expect("1", "PEXPIREAT doc:key %d", deadline)
 		c.expect("[1]", "HPEXPIREAT doc:field %d FIELDS 1 n", deadline)
 		c.expect("[1]", "HPEXPIREAT doc:last %d FIELDS 1 n", deadline)
@@ -279,7 +283,8 @@ func TestSearch_HidesWhatHasExpiredByTheClockOfTheLeader(t *testing.T) {
 		offsets[fmt.Sprint("node", i+1)].Store(int64(time.Hour))
 		c.expect("[4]", countNumbers)
 		offsets[fmt.Sprint("node", i+1)].Store(0)
-		time.Sleep(time.Until(time.UnixMilli(deadline))) // the keys have expired, but are not deleted yet
+		// After this sleep, the keys have expired but have not been deleted yet.
+		time.Sleep(time.Until(time.UnixMilli(deadline)))
 		c.expect("[1 doc:stays]", "FT.SEARCH numbers @n:[1,1] NOCONTENT")
 		c.expect("[2 doc:stays [n 1] doc:field [other 1]]", "FT.SEARCH numbers * SORTBY n")
 	})
@@ -344,7 +349,7 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 			t.Errorf("an aggregation of all documents returned %.100s, want an error about work-limit", reply)
 		}
 
-		// A second index would take the node far above its limit.
+		// A second index would push the node far above its memory limit.
 		c.expect("OK", "CONFIG SET work-limit 1000000")
 		c.expect("OK", "CONFIG SET maxmemory %d", facts.Memory.UsedBytes+64<<10)
 		c.expect("OK", "FT.CREATE second SCHEMA t TEXT t AS tag TAG")
@@ -358,7 +363,8 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 			return server.IndexBytes() == facts.Indexes[0].Bytes
 		})
 
-		// Evicting a quarter of the keys frees a quarter of the index, too. That is enough.
+		// Evicting a quarter of the keys also frees a quarter of the index, so no more should be
+		// evicted.
 		c.expect("OK", "CONFIG SET maxmemory-policy allkeys-random")
 		limit := facts.Memory.UsedBytes / 4 * 3
 		c.expect("OK", "CONFIG SET maxmemory %d", limit)

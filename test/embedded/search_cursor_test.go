@@ -21,7 +21,7 @@ const (
 	hybridItems = "FT.HYBRID items SEARCH @n:[7,7] VSIM @v $q KNN 2 K 2 LOAD 1 @body PARAMS 2 q A"
 )
 
-// createItems creates an index of 20 documents.
+// createItems creates an index with 20 documents.
 func createItems(c *resptest.Client) {
 	expectAll(c, "FT.CREATE items PREFIX 1 item: SCHEMA n NUMERIC g TAG "+
 		"v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2", "OK")
@@ -30,7 +30,7 @@ func createItems(c *resptest.Client) {
 	}
 }
 
-// rowsOf returns the values in each row of a RESP3 reply.
+// rowsOf returns the rows of a RESP3 reply, each as its values joined by slashes.
 func rowsOf(reply resp.Value) (rows []string) {
 	for _, row := range reply.Field("results").Elements {
 		var values []string
@@ -58,7 +58,8 @@ func valuesOfReplies(c *resptest.Client, lines ...string) (values []resp.Value) 
 	return values
 }
 
-// readPage returns the rows of a page, and the command that reads the next page, if there is one.
+// readPage sends a command and returns the rows of the resulting page. next is the command that
+// reads the next page, or "" if there is none.
 func readPage(c *resptest.Client, line string) (rows []string, next string) {
 	c.T.Helper()
 	reply := valuesOfReplies(c, line)[0].Elements
@@ -135,7 +136,7 @@ func TestSearchCursor_BelongsToItsUserAndExpires(t *testing.T) {
 		expectAll(dialRESP3(t, addr, "AUTH open any"), next, "Cursor not found")
 		expectAll(admin, "ACL SETUSER app +vega|as", "OK")
 		expectAll(logInAsApp(t, node), "VEGA AS RULES 2 default 127.0.0.1:1 SELECT 0 "+next, "Cursor not found")
-		time.Sleep(600 * time.Millisecond) // of simulated time
+		time.Sleep(600 * time.Millisecond) // simulated time
 		expectAll(admin, next, "Cursor not found")
 	})
 }
@@ -170,7 +171,8 @@ func TestSearchCursor_ExportsMoreThanItsLimitsAndSkipsNoRows(t *testing.T) {
 		}
 		rows, next := readPage(c, exportItems)
 		expectAll(c, next+" COUNT 9", "~-limit")
-		readPage(c, next+" READID lost") // as if the reply had not reached a router
+		// Discard this page, as if the reply had been lost on its way to a router.
+		readPage(c, next+" READID lost")
 		for next += " READID lost"; next != ""; {
 			var page []string
 			page, next = readPage(c, next)

@@ -21,7 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// atNodeAndRouter runs a test on a standalone node, and at a router of a cluster. node is the address of a node.
+// atNodeAndRouter runs test against a standalone node and against a cluster's router. addr is the
+// server under test, and node is always the address of a node.
 func atNodeAndRouter(t *testing.T, test func(t *testing.T, addr, node string)) {
 	t.Run("standalone", func(t *testing.T) {
 		t.Parallel()
@@ -35,7 +36,8 @@ func atNodeAndRouter(t *testing.T, test func(t *testing.T, addr, node string)) {
 	})
 }
 
-// expectAll sends pairs of a command and its reply. A reply that starts with ~ is a part of the expected one.
+// expectAll takes alternating commands and expected replies, and checks each pair. An expected
+// reply that starts with ~ only has to be a substring of the actual reply.
 func expectAll(c *resptest.Client, pairs ...string) {
 	c.T.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
@@ -80,6 +82,8 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 	})
 }
 
+// Index definitions are stored under a reserved key. That key must not appear in listings, counts,
+// keyspace events or watches, and SORT must not be able to read it.
 func TestDefinitions_NeverShow(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn")
@@ -91,9 +95,11 @@ func TestDefinitions_NeverShow(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(5 * time.Second) // of simulated time, in which the subscription reaches all nodes
+		time.Sleep(5 * time.Second) // let the subscription reach all nodes
 
-		const last = database.IndexKeyName + "last" // in the same partition, so it keeps its order
+		// This key is in the same partition as the definitions, so its events follow any events of
+		// theirs.
+		const last = database.IndexKeyName + "last"
 		expectAll(c,
 			createIndex, "OK", "FT.ALIASADD al idx", "OK",
 			"KEYS *", "", "SCAN 0 COUNT 100000", "0", "DBSIZE", "0",
@@ -125,7 +131,8 @@ func TestDefinitions_NeverShow(t *testing.T) {
 	})
 }
 
-// logInAsApp waits until the server knows the user app. A router polls the users.
+// logInAsApp returns a connection authenticated as the user app. It retries, because a router
+// learns of new users by polling.
 func logInAsApp(t *testing.T, addr string) *resptest.Client {
 	c := dialRESP3(t, addr)
 	suite.Eventually(t, "the user app can log in", func() bool { return c.Words("AUTH app a") == "OK" })
@@ -209,7 +216,8 @@ func TestDefinitions_LeaveAnOrdinaryKeyToEveryUserWithItsPattern(t *testing.T) {
 			"GET "+key, "old", "APPEND "+key+" er", "5", createIndex, "~RENAME",
 			"RENAME "+key+" other", "OK", createIndex, "OK",
 		)
-		// Even a copy of real definitions is only a string under that name, and blocks no further index.
+		// Under that name, even a copy of real definitions is an ordinary string, and does not
+		// prevent creating an index.
 		expectAll(admin, "COPY "+database.IndexKeyName+" copy", "1")
 		expectAll(app,
 			"FT.DROPINDEX idx", "OK", "RENAME copy "+key, "OK", "FT.INFO idx", "~no such index", "DBSIZE", "2",
@@ -269,7 +277,8 @@ func TestDefinitions_ARepeatedCreateWritesNoLogEntry(t *testing.T) {
 		const key = database.IndexKeyName + "counter"
 		first := dialRESP3(p.t, p.addrs[0], createIndex)
 		all := p.dialAll()
-		logIndex := func() (index int) { // a version is the index of the entry that has written the key
+		// A key's version is the index of the log entry that last wrote it.
+		logIndex := func() (index int) {
 			first.Words("INCR " + key)
 			fmt.Sscan(first.Words("VEGA VERSION "+key), &index)
 			return index

@@ -21,7 +21,8 @@ import (
 
 const searchMemoryLimit = 8 << 20
 
-// withSmallNode runs a test on a node with searchMemoryLimit and the index numbers.
+// withSmallNode runs test on a node that is limited to searchMemoryLimit and has an index named
+// numbers.
 func withSmallNode(t *testing.T, eviction string, test func(c searcher, server *vegadb.Node)) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -34,7 +35,8 @@ func withSmallNode(t *testing.T, eviction string, test func(c searcher, server *
 	})
 }
 
-// writeBurst writes documents in one script. All their words differ, so their index is many times as large as they.
+// writeBurst writes many documents in a single script. Every word is unique, so the index is many
+// times larger than the documents.
 func (s searcher) writeBurst(name string, documents, words int) {
 	s.t.Helper()
 	const script = `
@@ -69,7 +71,8 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 					c.t.Errorf("the index has %d bytes, want at most 125 %% of %d", bytes, searchMemoryLimit)
 				}
 
-				// Both deleting the documents and raising the limit make the index complete again.
+				// The index becomes complete again if the documents are deleted, or if the limit is
+				// raised.
 				for i := range burst.documents {
 					c.expect("1", "DEL doc:a%d", i+1)
 				}
@@ -85,7 +88,8 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 
 func TestDropIndex_DeletesTheDocumentsOfAnIndexThatIsOutOfMemory(t *testing.T) {
 	withSmallNode(t, "noeviction", func(c searcher, _ *vegadb.Node) {
-		c.expect("OK", "FT.DROPINDEX numbers") // so that the new index runs out of memory during its scan
+		// Drop the index, so that the new one runs out of memory during its initial scan.
+		c.expect("OK", "FT.DROPINDEX numbers")
 		c.expect("OK", "SET doc:string 1")
 		c.expect("1", "HSET other n 1")
 		c.writeBurst("a", 2000, 50)
@@ -113,7 +117,8 @@ func TestSearch_EvictionKeepsTheCacheFull(t *testing.T) {
 	})
 }
 
-// importUntilFull sends long pipelines of documents, whose index is many times as large as they.
+// importUntilFull sends long pipelines of documents until the server returns OOM. The documents'
+// index is many times larger than the documents themselves.
 func (s searcher) importUntilFull() {
 	s.t.Helper()
 	for first := 0; ; first += 500 {
@@ -136,7 +141,8 @@ func (s searcher) importUntilFull() {
 func TestSearch_AnswersAfterAFastImportAndARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		// Each leader always admits one bundle of 64 KiB. The index of all three must fit into a quarter of the limit.
+		// Each leader always admits one 64 KiB bundle. The index entries for all three bundles must
+		// fit in a quarter of the limit.
 		cluster := startThreeNodes(t, 3, func(c *vegadb.Config) { c.MemoryLimit = 3 * searchMemoryLimit })
 		c := newSearcher(t, cluster.Addrs()[0], 0)
 		c.expect("OK", createNumbers)
@@ -160,7 +166,7 @@ func TestSearch_AnswersAfterAFastImportAndARestart(t *testing.T) {
 
 func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
 	withSmallNode(t, "noeviction", func(c searcher, server *vegadb.Node) {
-		time.Sleep(time.Second) // the node's start is over
+		time.Sleep(time.Second) // let the node finish starting up
 		c.expect("OK", "FT.DROPINDEX numbers")
 		c.expect("OK", "FT.CREATE small SCHEMA n NUMERIC")
 		time.Sleep(3 * time.Second)
@@ -195,7 +201,7 @@ func TestSearch_AsksOtherNodesIfItsOwnIndexIsIncomplete(t *testing.T) {
 				}
 			}}
 		})
-		time.Sleep(5 * time.Second) // the nodes' starts are over
+		time.Sleep(5 * time.Second) // let the nodes finish starting up
 		c := newSearcher(t, cluster.Addrs()[0], 0)
 		c.writeBurst("a", 30, 1000)
 		c.expect("OK", createNumbers)
@@ -212,10 +218,10 @@ func TestSearch_AnIndexThatDidNotFitIsStillNewAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2, func(c *vegadb.Config) { c.MemoryLimit = searchMemoryLimit })
-		time.Sleep(5 * time.Second) // the nodes' starts are over
+		time.Sleep(5 * time.Second) // let the nodes finish starting up
 		c := newSearcher(t, cluster.Addrs()[0], 0)
 		c.expect("OK", "FT.CREATE small SCHEMA n NUMERIC")
-		c.writeBurst("a", 41, 1000) // their index needs about 110 % of the limit
+		c.writeBurst("a", 41, 1000) // indexing these needs about 110% of the limit
 		time.Sleep(time.Second)
 		c.expect("OK", "FT.ALTER small SCHEMA ADD t TEXT")
 		c.expectPart("OOM", "FT.SEARCH small a1x1")
@@ -241,7 +247,7 @@ func TestSearch_AnIndexThatDidNotFitIsStillNewAfterARestart(t *testing.T) {
 
 func TestSearch_ACacheEvictsOnlyForANewIndexThatWillFit(t *testing.T) {
 	withSmallNode(t, "allkeys-lru", func(c searcher, server *vegadb.Node) {
-		time.Sleep(time.Second) // the node's start is over
+		time.Sleep(time.Second) // let the node finish starting up
 		c.expect("OK", "FT.DROPINDEX numbers")
 		time.Sleep(3 * time.Second)
 		c.writeBurst("a", 2000, 250)
@@ -263,13 +269,13 @@ const (
 
 func TestSearch_TheOldIndexAnswersWordsUntilADocumentHasTheAddedText(t *testing.T) {
 	withSmallNode(t, "noeviction", func(c searcher, _ *vegadb.Node) {
-		time.Sleep(time.Second) // the node's start is over
+		time.Sleep(time.Second) // let the node finish starting up
 		c.expect("OK", "FT.DROPINDEX numbers")
 		c.expect("OK", createMixed)
 		time.Sleep(3 * time.Second)
 		c.expect("3", "HSET fox title red g animal v A")
 		c.writeBurst("a", 2000, 50)
-		// These tags do not fit, so the rebuild never ends.
+		// These tags do not fit in memory, so the rebuild never finishes.
 		c.expect("OK", "FT.ALTER mixed SCHEMA ADD note TEXT t TAG SEPARATOR x")
 		c.expectPart("OOM", "FT.TAGVALS mixed t")
 		c.expect("[animal]", "FT.TAGVALS mixed g")
@@ -280,7 +286,7 @@ func TestSearch_TheOldIndexAnswersWordsUntilADocumentHasTheAddedText(t *testing.
 		c.expectPart("OOM", "FT.SEARCH mixed red")
 		c.expectPart("OOM", hybridMixed)
 		c.expect("[1 fox]", "FT.SEARCH mixed @title:red NOCONTENT")
-		c.expect("OK", "FT.ALTER mixed SCHEMA ADD more TEXT") // now only a scan can find the note
+		c.expect("OK", "FT.ALTER mixed SCHEMA ADD more TEXT") // now only a scan could find the note
 		c.expectPart("OOM", "FT.SEARCH mixed red")
 	})
 }

@@ -23,7 +23,8 @@ const askForMaster = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
 
 func discoveryOf(i int) string { return hostOf(i) + ":26379" }
 
-// formWithDiscovery forms a cluster with discovery ports, and returns its master and the two other nodes.
+// formWithDiscovery forms a cluster with Sentinel discovery ports, and returns the indexes of the
+// master and of the other two nodes.
 func (m *machines) formWithDiscovery(adjust func(i int, o *node.Options)) (master, second, third int) {
 	m.adjust = func(i int, c *vegadb.Config) {
 		c.SentinelAddr = discoveryOf(i)
@@ -37,7 +38,8 @@ func (m *machines) formWithDiscovery(adjust func(i int, o *node.Options)) (maste
 	return master, (master + 1) % 3, (master + 2) % 3
 }
 
-// masterAt returns the master, on which the given nodes must agree at both ports.
+// masterAt returns the index of the master. It checks that the given nodes' client ports all report
+// the same master as the first node's discovery port.
 func (m *machines) masterAt(nodes ...int) int {
 	m.t.Helper()
 	named := resptest.Dial(m.t, discoveryOf(nodes[0])).Words(askForMaster)
@@ -54,7 +56,8 @@ func (m *machines) masterAt(nodes ...int) int {
 func TestSentinel_KeepsAMasterThatServesWithoutLeading(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		_, second, _ := m.formWithDiscovery(nil)
-		for range 2 { // at least once, the placement prefers another leader
+		// In at least one iteration, leader placement prefers a node other than the master.
+		for range 2 {
 			before := m.masterAt(0, 1, 2)
 			resptest.Dial(t, addrOf(second)).Want("+OK", "SENTINEL FAILOVER mymaster")
 			time.Sleep(time.Second)
@@ -124,7 +127,8 @@ func TestSentinel_NamesTheSuccessorAfterTheLastReply(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		old, second, third := m.formWithDiscovery(nil)
 		events := resptest.Dial(t, addrOf(second), "PSUBSCRIBE +s[wd]*")
-		time.Sleep(5 * time.Second) // a stopping node waits for connections that were just used
+		// Let the connections become idle, because a stopping node waits for recently used ones.
+		time.Sleep(5 * time.Second)
 		writer := resptest.Dial(t, addrOf(old))
 		stopped := make(chan error, 1)
 		go func() { stopped <- m.nodes[old].Close(t.Context()) }()
@@ -136,7 +140,7 @@ func TestSentinel_NamesTheSuccessorAfterTheLastReply(t *testing.T) {
 		}
 		writer.Close()
 		events.Want([]any{"pong", ""}, "PING") // no event so far
-		master := m.masterAt(second, third)    // the question waits for the successor
+		master := m.masterAt(second, third)    // the query waits until there is a successor
 		switched := fmt.Sprintf("mymaster %s 8342 %s 8342", hostOf(old), hostOf(master))
 		events.WantNext([]any{"pmessage", "+s[wd]*", "+switch-master", switched})
 		resptest.Dial(t, addrOf(master)).Want(acknowledged+1, "INCR b")
@@ -144,7 +148,7 @@ func TestSentinel_NamesTheSuccessorAfterTheLastReply(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		// The stored master is outdated when the old one returns.
+		// When the old master restarts, the master that it has stored is out of date.
 		m.kill(old)
 		resptest.Dial(t, addrOf(master)).Want("+OK", "SENTINEL FAILOVER mymaster")
 		if err := m.launch(old); err != nil {
@@ -168,7 +172,8 @@ func TestSentinel_AnonymousClientDoesNotDelayTheSuccessor(t *testing.T) {
 		for resptest.Match(anonymous.Do("PING"), "+PONG") {
 			time.Sleep(10 * time.Millisecond)
 		}
-		began := time.Now() // the node now waits a second for this client to close its side
+		// The node now waits one second for this client to close its side of the connection.
+		began := time.Now()
 		events.WantNext(resptest.Contains("mymaster"))
 		if took := time.Since(began); took > 700*time.Millisecond {
 			t.Errorf("the successor was named after %v, want no wait for the client", took)

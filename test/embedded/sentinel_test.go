@@ -18,8 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Clients that know addresses of sentinels get those of client ports, and go on when a node ends.
-// The nodes use the real clock, because go-redis's client for sentinels holds a lock during its requests.
+// A client configured with Sentinel addresses must be directed to a client port, and must continue
+// to work when that node stops. The test uses the real clock, because go-redis's Sentinel client
+// holds a lock during its requests.
 func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	t.Parallel()
 	cfg := vegadb.DefaultConfig()
@@ -34,7 +35,7 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	addrs := cluster.Addrs()
-	// The subscriptions come first, because leaders still move in a new cluster.
+	// Subscribe first, because the leaders of a new cluster are still moving.
 	var sentinels []*redis.SentinelClient
 	var subscriptions []*redis.PubSub
 	for _, addr := range addrs {
@@ -79,7 +80,7 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 		if len(words) != 5 || words[0] != "mymaster" {
 			t.Fatalf("+switch-master %q", told.Payload)
 		}
-		// A late message about the change to this master may come first.
+		// A delayed message about the earlier switch to this master may arrive first.
 		if net.JoinHostPort(words[1], words[2]) == master && net.JoinHostPort(words[3], words[4]) != master {
 			break
 		}

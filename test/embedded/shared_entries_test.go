@@ -17,11 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// pipelineDepth writes need at most mostEntries. They need more than one if a proxy's window is still small,
-// or if they arrive in pieces.
+// A pipeline of pipelineDepth writes must produce at most maxEntries log entries. It can need more
+// than one if the proxy's window is still small, or if the pipeline arrives in pieces.
 const pipelineDepth, mostEntries = 100, 10
 
-// countEntries returns the number of log entries that work causes in a cluster with one partition.
+// countEntries returns the number of log entries that work produces in a cluster with one
+// partition.
 func countEntries(t *testing.T, db *client.Client, work func()) int {
 	t.Helper()
 	index := func() int {
@@ -51,7 +52,7 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 			c := dialRESP3(t, addr)
 			c.Words("FLUSHALL")
 			c.WantWords("OK", "SET text x")
-			// N is the number of the write.
+			// N stands for the write's position in the pipeline.
 			for _, write := range [][2]string{
 				{"RPUSH list N", "N"}, {"LPOP list", "N"}, {"SET kN N", "OK"}, {"SET kN 0 GET", "N"}, {"GETDEL kN", "0"},
 				{"INCR counter", "N"}, {"LTRIM list 0 N", "OK"}, {"INCR text", "ERR value is not an integer or out of range"},
@@ -77,7 +78,8 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 	})
 }
 
-// A standby replays a record as one transaction, which could not hold the values of many such commands.
+// A standby replays each log record as one transaction, which could not hold the values moved by
+// many such commands.
 func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -99,7 +101,8 @@ func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
 	})
 }
 
-// sendFrames sends native requests with one write, and returns their replies by ID.
+// sendFrames sends native requests in a single write, and returns the replies indexed by request
+// ID.
 func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Response {
 	t.Helper()
 	c := resptest.Dial(t, addr)

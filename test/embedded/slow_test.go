@@ -27,32 +27,36 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// slowKey makes each read of a key slow: the command counts much work, and then waits for the test.
-// TestWork_BoundsTheTimeOfEveryCommand shows that commands which are really slow count their work, too.
+// slowKey is a key whose reads are artificially slow. A command that reads it reports a large
+// amount of work, and then blocks until the test releases it. This is a realistic model, because
+// TestWork_BoundsTheTimeOfEveryCommand shows that commands that really are slow also report their
+// work.
 type slowKey struct {
 	name             string
 	reached, release chan struct{}
 	runs             atomic.Int32
-	work             int // that each read counts
+	work             int // amount of work that each read reports
 }
 
 var (
-	slowKeys               sync.Map // by name
+	slowKeys               sync.Map // maps key names to *slowKey
 	slowKeyCount           atomic.Int64
 	slowCommands, allReads = newSlowCommands()
 )
 
-// withCommands gives the nodes of a test their own command table.
+// withCommands makes a test's nodes use a custom command table.
 func withCommands(t *testing.T, table *command.Table) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
 		c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) { o.Commands = table }}
 	}
 }
 
-// withSlowKeys is needed by the nodes of each test that uses a slowKey.
+// withSlowKeys enables slow keys on a node. Every test that uses a slowKey must start its nodes
+// with this option.
 func withSlowKeys(t *testing.T) func(*vegadb.Config) { return withCommands(t, slowCommands) }
 
-// newSlowCommands returns a command table whose reads look for a slowKey, and these reads.
+// newSlowCommands returns a command table whose read commands check whether their first key is a
+// slowKey. It also returns the list of those commands.
 func newSlowCommands() (table *command.Table, reads []*command.Spec) {
 	table = types.NewTable()
 	for id := range table.MaxID() + 1 {
@@ -91,7 +95,8 @@ func (k *slowKey) delay(c *command.Call) {
 	<-k.release
 }
 
-// whileRead waits until a request reads the key, calls meanwhile, and then lets the read end.
+// whileRead waits until a request is reading the key, calls meanwhile, and then lets the read
+// finish.
 func (k *slowKey) whileRead(t *testing.T, request string, meanwhile func()) {
 	t.Helper()
 	defer close(k.release)
@@ -103,7 +108,8 @@ func (k *slowKey) whileRead(t *testing.T, request string, meanwhile func()) {
 	meanwhile()
 }
 
-// during sends lines, and calls meanwhile while they read the key. It returns the last reply.
+// during sends lines, which are separated by semicolons, and calls meanwhile while they are reading
+// the key. It returns the last reply.
 func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, meanwhile func()) (reply string) {
 	t.Helper()
 	all := strings.Split(lines, ";")
@@ -117,7 +123,8 @@ func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, meanwhi
 	return reply
 }
 
-// readOf returns a request with a key. Its other arguments may be invalid, because the hook comes first.
+// readOf builds a request for the named command with key as its first key. The other arguments may
+// be invalid, because the slowKey hook runs before they are parsed.
 func readOf(t *testing.T, named *command.Spec, key string) (string, *command.Spec) {
 	for _, start := range []string{key, "1 " + key, "STREAMS " + key} {
 		args := bytes.Fields([]byte(strings.ReplaceAll(named.FullName(), "|", " ") + " " + start))
@@ -134,7 +141,8 @@ func readOf(t *testing.T, named *command.Spec, key string) (string, *command.Spe
 	return "", nil
 }
 
-// slowForms returns the ways to send a read. $r is the read. $a and $b are the tags of two partitions.
+// slowForms returns templates for the different ways to send a read. $r stands for the read, and $a
+// and $b for the hash tags of two partitions.
 func slowForms() []string {
 	const callArgs = `"for _, k in ipairs(KEYS) do redis.call('%s', k) end return redis.pcall(unpack(ARGV))"`
 	reading := fmt.Sprintf(callArgs, "GET")
@@ -152,8 +160,8 @@ func slowForms() []string {
 	}
 }
 
-// otherWrites returns a function that writes other keys: in all stripes, in the lane of the tag a, and
-// across partitions.
+// otherWrites returns a function that writes to other keys and checks that the writes are fast. The
+// writes cover all lock stripes, the lane of the tag a, and a cross-partition commit.
 func otherWrites(c *resptest.Client, a, b string) func() {
 	del := "DEL"
 	for i := range 200 {
@@ -170,7 +178,9 @@ func otherWrites(c *resptest.Client, a, b string) func() {
 	}
 }
 
-// startPort starts a node or a cluster, and returns the address of one kind of port.
+// startPort starts a node or a cluster, and returns the address of the given kind of port. In a
+// cluster, the "own" client port belongs to the node that leads key, and the "other" client port to
+// a different node.
 func startPort(t *testing.T, kind, key string, options ...func(*vegadb.Config)) string {
 	switch kind {
 	case "one partition":
@@ -180,7 +190,7 @@ func startPort(t *testing.T, kind, key string, options ...func(*vegadb.Config)) 
 	}
 	cluster := vegadbtest.StartCluster(t, 3, append(options, func(c *vegadb.Config) {
 		c.Partitions = spreadPartitions
-		c.ProxyTimeout = time.Minute // longer than a slow transaction may run
+		c.ProxyTimeout = time.Minute // longer than a slow transaction is allowed to run
 	})...)
 	keepLeadersSpread(t, cluster)
 	leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
@@ -197,13 +207,16 @@ func startPort(t *testing.T, kind, key string, options ...func(*vegadb.Config)) 
 	return inprocess.StartRouter(t, cluster.Addrs()).Addr()
 }
 
-// If a read keeps its stripe, this test hangs: a writer that waits for a mutex stops the simulated clock.
+// If a read fails to release its lock stripe, this test hangs, because a writer that is blocked on
+// a mutex stops the simulated clock.
 func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	t.Parallel()
 	a := "{" + keyInPartition("a", 1) + "}"
 	b := "{" + keyInPartition("b", 7) + "}"
 	kinds := []string{"own client port", "other client port", "router", "one partition", "many partitions"}
-	const ofClusters = 3 // these share the commands in the quick form
+	// The first three kinds use a cluster. In the quick run, each of them tests only a third of the
+	// commands.
+	const ofClusters = 3
 	for n, kind := range kinds {
 		bubble.Run(t, kind, func(t *testing.T) {
 			addr := startPort(t, kind, a, withSlowKeys(t))
@@ -220,7 +233,7 @@ func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	}
 }
 
-// More reads share a connection to the node than the node runs concurrently.
+// More reads share one connection to the node than the node runs concurrently.
 func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -235,7 +248,7 @@ func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(100 * time.Millisecond) // simulated: all have arrived
+		time.Sleep(100 * time.Millisecond) // let all the reads arrive
 		if _, err := db.DoRaw(t.Context(), bytes.Fields([]byte("GET other")), true, 2); err != nil {
 			t.Error(err)
 		}
@@ -255,7 +268,7 @@ func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
 			<-key.reached
 			dialRESP3(t, addr).Send("LLEN " + key.name)
 		}
-		time.Sleep(100 * time.Millisecond) // simulated: all have arrived
+		time.Sleep(100 * time.Millisecond) // let all the requests arrive
 		c := dialRESP3(t, addr)
 		key := newSlowKey("{a}")
 		for range 10 {
@@ -278,7 +291,7 @@ func TestLongRead_EndsAfterItsClientHasLeft(t *testing.T) {
 		c.Send("EXEC")
 		<-key.reached
 		c.Close()
-		time.Sleep(6 * time.Second) // simulated
+		time.Sleep(6 * time.Second) // simulated time
 		close(key.release)
 		time.Sleep(time.Second)
 		if runs := key.runs.Load(); runs != 1 {
@@ -294,8 +307,9 @@ func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b st
 		if strings.HasPrefix(form, "EVAL") && spec.Flags&command.FlagNoScript != 0 {
 			continue
 		}
-		// A read such as HGET stays in the log entry of a transaction, unless there are many.
-		// TestWork_BoundsTheTimeOfEveryCommand shows that only its reply can make it slow.
+		// A cheap read such as HGET stays in its transaction's log entry unless the transaction has
+		// many reads, so add some. TestWork_BoundsTheTimeOfEveryCommand shows that only the size of
+		// its reply can make such a read slow.
 		if strings.HasPrefix(form, "MULTI;INCR") && !spec.IsLongRead() {
 			read += strings.Repeat(";GET $aown", 32)
 		}
@@ -306,7 +320,8 @@ func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b st
 	}
 }
 
-// A long read shows the values of its start, and later commands of its connection wait for it.
+// testLongReadSnapshot checks that a long read returns the values as of its start, and that later
+// commands on its connection wait for it.
 func testMomentOfLongRead(t *testing.T, slow, other *resptest.Client, a string) {
 	key := newSlowKey(a)
 	with := strings.NewReplacer("$a", a, "$k", key.name).Replace
@@ -329,7 +344,8 @@ func testMomentOfLongRead(t *testing.T, slow, other *resptest.Client, a string) 
 	other.WantWords("1", with("DEL $anew"))
 }
 
-// A script that has used all keys is refused soon after any kind of write has begun to wait for it.
+// testSlowListing checks that a slow script that depends on all keys is aborted soon after any kind
+// of write starts waiting for it.
 func testSlowListing(t *testing.T, slow, other *resptest.Client, a, b string) {
 	for _, write := range []string{"SET " + a + "x 1", "MSET " + a + "x 1 " + b + "x 1"} {
 		key := newSlowKey(a)
@@ -341,7 +357,7 @@ func testSlowListing(t *testing.T, slow, other *resptest.Client, a, b string) {
 				t.Errorf("%s has waited for %v", write, took)
 			}
 		})
-		// In a cluster, the script may also run again.
+		// In a cluster, the script may instead run again and succeed.
 		if strings.Contains(reply, "ERR") && !strings.Contains(reply, "nothing was written") {
 			t.Errorf("beside %s: %s", write, reply)
 		}
@@ -356,10 +372,10 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 		slow := dialRESP3(t, addr)
 		other := dialRESP3(t, addr)
 		key := newSlowKey(c.tag(1))
-		other.WantWords("900001", "SETRANGE "+key.name+" 900000 x") // too large to travel
+		other.WantWords("900001", "SETRANGE "+key.name+" 900000 x") // too large to fetch
 		lines := "MULTI;INCR " + c.tag(0) + "own;BITCOUNT " + key.name + ";EXEC"
 		got := key.during(t, slow, lines, func() {
-			for range 20 { // meanwhile the coordinator repeats its request
+			for range 20 { // the coordinator retries its request during this time
 				otherWrites(other, c.tag(1), c.tag(0))()
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -387,7 +403,7 @@ func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
 	})
 }
 
-// SORT with patterns is a job, so that it need not lock all stripes.
+// SORT with patterns runs as a job, so that it does not have to lock all lock stripes.
 func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -400,7 +416,8 @@ func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
 	})
 }
 
-// Such a reply grows in pieces, and its buffer becomes the output.
+// A reply of this size is built in pieces, and its buffer is then used directly as the connection's
+// output.
 func TestLongRead_WithAHugeReplyIsComplete(t *testing.T) {
 	t.Parallel()
 	c := dialRESP3(t, vegadbtest.Start(t).Addr())

@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// counter is a client that counts with an entry.
+// counter increments and reads keys through one kind of client.
 type counter struct {
 	add  func(ctx context.Context, key string) (int64, error)
 	read func(ctx context.Context, key string) (string, error)
@@ -45,8 +45,8 @@ func nativeCounter(c *client.Client, opts ...client.Option) counter {
 	}
 }
 
-// pairCounter increments two entries together, which are often in different partitions, and checks that they
-// stay equal.
+// pairCounter increments two keys together, and checks that they stay equal. The keys are often in
+// different partitions.
 func pairCounter(c redis.UniversalClient) counter {
 	pair := func(key string) (string, string) { return key, "other-" + key }
 	return counter{
@@ -64,7 +64,7 @@ func pairCounter(c redis.UniversalClient) counter {
 	}
 }
 
-// transactionCounter counts with MULTI, and scriptCounter with EVAL.
+// transactionCounter increments with MULTI, and scriptCounter with EVAL.
 func transactionCounter(c redis.UniversalClient) counter {
 	counter := redisCounter(c)
 	counter.add = func(ctx context.Context, key string) (int64, error) {
@@ -75,7 +75,9 @@ func transactionCounter(c redis.UniversalClient) counter {
 				sum = p.Incr(ctx, key)
 				return nil
 			})
-			if err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") { // nothing was executed, and go-redis does not repeat transactions
+			// Retry after CLUSTERDOWN, which means that nothing was executed. go-redis does not
+			// retry transactions itself.
+			if err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
 				return sum.Val(), err
 			}
 		}
@@ -91,9 +93,10 @@ func scriptCounter(c redis.UniversalClient) counter {
 	return counter
 }
 
-// count adds to keys in turn, and reads each sum, until stop is closed. Every sum must be the one before and one more.
+// count cycles through its keys until stop is closed, incrementing each key and reading it back.
+// Every result must be exactly one more than the key's previous value.
 func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *atomic.Int64) (sums []int64) {
-	const keys = 200 // in all partitions
+	const keys = 200 // enough to cover all partitions
 	sums = make([]int64, keys)
 	for i := 0; ; i = (i + 1) % keys {
 		select {
@@ -116,7 +119,8 @@ func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *at
 	}
 }
 
-// All partitions split while clients of every kind write and read. None of them may lose a write, count one twice, or see an old value.
+// Partitions are split while clients of every kind write and read. No client may lose a write, have
+// a write applied twice, or see a stale value.
 func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -170,7 +174,7 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 	})
 }
 
-// work waits until the clients have made some rounds.
+// work waits until the clients have completed 500 more iterations.
 func work(t *testing.T, done *atomic.Int64) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {
@@ -182,7 +186,8 @@ func work(t *testing.T, done *atomic.Int64) {
 	done.Store(0)
 }
 
-// awaitPartitions waits until the cluster has that many partitions with leaders and all replicas.
+// awaitPartitions waits until the cluster has the given number of partitions, each with a leader
+// and no replicas being moved.
 func awaitPartitions(t *testing.T, c *client.Client, want int) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {

@@ -34,7 +34,8 @@ func TestSwapDB_SurvivesRestarts(t *testing.T) {
 			c.Want("+OK", "SELECT 1")
 			c.Want("zero", "GET k")
 			c.Want(2, "DBSIZE")
-			if round == 1 { // this round has replayed the log, and the next one loads the snapshot
+			// This round replayed the log. Save, so that the next round loads a snapshot.
+			if round == 1 {
 				c.Want("+OK", "SAVE")
 			}
 			if err := node.Close(context.Background()); err != nil {

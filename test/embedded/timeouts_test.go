@@ -28,10 +28,12 @@ import (
 
 // All times in this file are simulated.
 
-// requestTimeout is the default of proxy-timeout, request-timeout and the Go client's timeout.
+// requestTimeout is the default value of proxy-timeout, request-timeout and the Go client's
+// timeout.
 const requestTimeout = 5 * time.Second
 
-// awaitReply returns the next reply, however often the connection's own read times out before it.
+// awaitReply returns the next reply. It keeps waiting if the connection's own read timeout expires
+// first.
 func awaitReply(c *resptest.Client) (reply string) {
 	for range 10 {
 		if reply = c.Receive(); !strings.HasSuffix(reply, "i/o timeout") {
@@ -41,7 +43,7 @@ func awaitReply(c *resptest.Client) (reply string) {
 	return reply
 }
 
-// newPacedKey returns a key whose reads take 300 ms each, one after the other.
+// newPacedKey returns a slowKey whose reads complete one at a time, one every 300 ms.
 func newPacedKey(t *testing.T, tag string) *slowKey {
 	k := newSlowKey(tag)
 	go func() {
@@ -72,7 +74,7 @@ func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) 
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 4 }, withSlowKeys(t))
 		router := inprocess.StartRouter(t, cluster.Addrs())
-		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // at least one does not lead
+		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // includes a non-leader
 			for name, form := range forms {
 				c := dialRESP3(t, addr)
 				key := newPacedKey(t, "{a}")
@@ -130,7 +132,7 @@ func TestPipeline_StuckRequestTimesOutWhileLaterOnesAreAnswered(t *testing.T) {
 		stuck := newSlowKey("{a}")
 		defer close(stuck.release)
 
-		// The stuck transaction is sent in a stream, behind a request that is answered.
+		// The stuck transaction is sent in a stream, after a request that completes normally.
 		c.SendAll(`EVAL "return 1" 1 {a}first`, "MULTI", "INCR {a}n", "LRANGE "+stuck.name+" 0 -1", "EXEC")
 		began := time.Now()
 		for range 4 {
@@ -159,10 +161,10 @@ func TestIdleTimeout_DoesNotCountTheWaitForASlowRead(t *testing.T) {
 	})
 }
 
-// mutable is a network whose servers can lose all their output to clients.
+// mutable is a network that can mute a server by discarding everything it sends to its clients.
 type mutable struct {
 	network.Network
-	muted atomic.Pointer[string] // the address of a port; nil: none
+	muted atomic.Pointer[string] // address of the muted port, or nil
 }
 
 type mutableListener struct {
@@ -192,7 +194,8 @@ func (c mutableConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// startMutable starts a node. After a call of mute, the node executes requests but loses its replies for a while.
+// startMutable starts a node that can be muted. After a call to mute, the node continues to execute
+// requests, but its replies are lost for the given duration.
 func startMutable(t *testing.T) (addr string, mute func(time.Duration)) {
 	wires := &mutable{Network: bubble.Network(t)}
 	addr = vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Machine = &node.Machine{Network: wires} }).Addr()
@@ -212,7 +215,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 	)
 	for pop, setup := range map[string]string{
 		"BLPOP q 0":                   list,
-		"BRPOP q 0":                   "RPUSH q first", // the retry finds the list empty
+		"BRPOP q 0":                   "RPUSH q first", // a second pop would find the list empty
 		"BLPOP q 60":                  list,
 		"BLPOP empty q 0":             list,
 		"BLMOVE q taken LEFT RIGHT 0": list,
@@ -273,8 +276,9 @@ func TestBlockingPop_NeverAnswersNilWhileItsOutcomeIsUnknown(t *testing.T) {
 	}
 }
 
-// lateConn fails when it gets a write with the word "late", and keeps that write for the test. So the client
-// reconnects while the request is still on its way.
+// lateConn is a connection that fails when a write contains the word "late". It holds that write
+// back for the test to deliver later, so the client reconnects while the request is still in
+// transit.
 type lateConn struct {
 	net.Conn
 	deliver chan func()
@@ -297,7 +301,7 @@ func (c *lateConn) Write(b []byte) (int, error) {
 
 func (c *lateConn) Close() error {
 	if c.failed.Load() {
-		return nil // deliver closes it
+		return nil // the deliver function closes it
 	}
 	return c.Conn.Close()
 }
@@ -323,7 +327,7 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 			defer db.Close()
 
 			db.Publish(t.Context(), "news", []byte("late"))
-			time.Sleep(time.Second) // the client reconnects
+			time.Sleep(time.Second) // let the client reconnect
 			if _, err := db.Publish(t.Context(), "news", []byte("second")); err != nil {
 				t.Errorf("the second message has failed: %v", err)
 			}
@@ -334,10 +338,10 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 	})
 }
 
-// delaying is a network that keeps the message "late" on its way to one node, like lateConn.
+// delaying is a network that, like lateConn, holds back the message "late" on its way to one node.
 type delaying struct {
 	network.Network
-	armed   atomic.Bool // the next such PUBLISH is kept
+	armed   atomic.Bool // whether to hold back the next such PUBLISH
 	deliver chan func()
 }
 
@@ -361,7 +365,8 @@ func (c *delayingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// waysToPublish has the commands that publish the message $m. The keys are in partitions with different leaders.
+// waysToPublish lists command sequences that publish the message $m. Their keys are in partitions
+// with different leaders.
 var waysToPublish = []string{
 	"PUBLISH news $m",
 	"MULTI;PUBLISH news $m;EXEC",
@@ -372,7 +377,7 @@ var waysToPublish = []string{
 	`EVAL "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'news', ARGV[1])" 1 c $m`,
 }
 
-// publish sends commands in one pipeline, with a message in place of $m, and waits for their replies.
+// publish sends commands as one pipeline, with $m replaced by message, and waits for their replies.
 func publish(c *resptest.Client, commands, message string) {
 	c.T.Helper()
 	lines := strings.Split(strings.ReplaceAll(commands, "$m", message), ";")
@@ -420,7 +425,7 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 			if wires.armed.Load() {
 				t.Fatalf("%s: no message was delayed, so the order is not tested", first)
 			}
-			time.Sleep(time.Second) // the sender reconnects
+			time.Sleep(time.Second) // let the sender reconnect
 			publish(c, second, "second")
 			(<-wires.deliver)()
 			publish(c, second, "third")
@@ -429,7 +434,7 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 			}
 		}
 		ways := []string{waysToPublish[0], waysToPublish[2], waysToPublish[5]}
-		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // at least one does not lead
+		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // includes a non-leader
 			c := dialRESP3(t, addr)
 			for _, first := range ways {
 				for _, second := range ways {

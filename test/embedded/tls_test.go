@@ -30,8 +30,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// writeCertificate makes a self-signed certificate for the loopback and returns
-// the files' names and a pool that trusts it.
+// writeCertificate writes a self-signed certificate for the loopback address to dir. It returns the
+// paths of the certificate and key files, and a pool that trusts the certificate.
 func writeCertificate(t *testing.T, dir, name string) (cert, key string, pool *x509.CertPool) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -163,8 +163,8 @@ func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
 	}
 }
 
-// TestTLS_ClientThatNeverReadsIsCutOff asks for far more than it takes: the server
-// must neither hold it all nor stop serving others.
+// A client requests far more data than it reads. The server must disconnect it instead of buffering
+// all the replies, and must keep serving other clients.
 func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server")
@@ -195,7 +195,7 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 			defer greedy.Close()
 			fmt.Fprintf(greedy, "SET big %s\r\n", strings.Repeat("x", 60<<10))
 			go func() {
-				request := []byte(strings.Repeat("GET big\r\n", 500)) // 30 MB of replies each
+				request := []byte(strings.Repeat("GET big\r\n", 500)) // 30 MB of replies per write
 				for {
 					if _, err := greedy.Write(request); err != nil {
 						return

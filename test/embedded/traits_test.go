@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// withEachKindOfServer runs a test at a standalone node, at a node of a cluster, and at a router.
+// withEachKindOfServer runs test against a standalone node, a cluster node, and a router.
 func withEachKindOfServer(t *testing.T, test func(t *testing.T, addr string)) {
 	withPool(t, func(p *pool) {
 		for _, addr := range []string{vegadbtest.Start(p.t).Addr(), p.addrs[1], p.addrs[poolNodes]} {
@@ -24,7 +24,7 @@ func withEachKindOfServer(t *testing.T, test func(t *testing.T, addr string)) {
 	})
 }
 
-// requestOf returns a request with enough arguments.
+// requestOf returns an example request for a command, with a valid number of arguments.
 func requestOf(spec *command.Spec) []string {
 	words := strings.Split(spec.FullName(), "|")
 	if example := exampleArguments[spec.FullName()]; !strings.Contains(example, `"`) {
@@ -36,7 +36,8 @@ func requestOf(spec *command.Spec) []string {
 	return words
 }
 
-// eachCommandInfo calls check with a new connection for each command, and with its flags in COMMAND INFO.
+// eachCommandInfo calls check for each command, passing a new connection and the flags that COMMAND
+// INFO reports for the command.
 func eachCommandInfo(t *testing.T, check func(c *resptest.Client, spec *command.Spec, flags []string)) {
 	withEachKindOfServer(t, func(t *testing.T, addr string) {
 		for id := range types.Table().MaxID() + 1 {

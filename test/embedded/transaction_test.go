@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Clients read a counter, and write the next number unless somebody else was faster. Each success must count once, on three nodes too.
+// Clients use WATCH to read a counter and write the next value, unless another client changed it
+// first. On a three-node cluster, each successful transaction must be counted exactly once.
 func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -39,7 +40,7 @@ func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
 	})
 }
 
-// A script that declares no keys runs where the first key is that it uses.
+// A script that declares no keys runs in the partition of the first key that it accesses.
 func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -51,7 +52,8 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 		script := redis.NewScript("return redis.call('SET', ARGV[1], ARGV[2])")
 		for i := range 40 {
 			key := fmt.Sprint("k", i)
-			if err := c.Set(ctx, key, "before", 0).Err(); err != nil { // the proxy learns who leads the partition
+			// This write lets the proxy find the partition's leader.
+			if err := c.Set(ctx, key, "before", 0).Err(); err != nil {
 				t.Fatal(err)
 			}
 			if err := script.Run(ctx, c, nil, key, i).Err(); err != nil {
@@ -113,8 +115,9 @@ func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, 
 	}
 }
 
-// leaderChanged reports whether a transaction was refused because another node leads its partition now. That happens on a busy machine, and
-// the Redis Cluster port leaves the next attempt to the client, as Redis Cluster does.
+// leaderChanged reports whether a transaction was rejected because its partition has a new leader.
+// This can happen on a busy machine. Like Redis Cluster, the Redis Cluster port leaves it to the
+// client to retry.
 func leaderChanged(err error) bool {
 	for _, code := range []string{"MOVED ", "EXECABORT ", "TRYAGAIN ", "CLUSTERDOWN "} {
 		if strings.HasPrefix(err.Error(), code) {
@@ -124,7 +127,7 @@ func leaderChanged(err error) bool {
 	return false
 }
 
-// waitForWatch waits until the nodes have found out that all of them know transactions with watched keys.
+// waitForWatch retries WATCH until the cluster accepts it.
 func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
 	t.Helper()
 	for {

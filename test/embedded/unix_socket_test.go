@@ -17,7 +17,8 @@ import (
 
 func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "vega") // the path of a socket has at most about 100 bytes
+	// A socket path is limited to about 100 bytes, which t.TempDir can exceed.
+	dir, err := os.MkdirTemp("", "vega")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ import (
 
 const firstUsers = "user default off\nuser ops on >old ~* &* +@all\nuser gone on >old ~* &* +@all\n"
 
-// usersCluster is three nodes that share a users file, or have none.
+// usersCluster is a three-node cluster whose nodes optionally share a users file.
 type usersCluster struct {
 	*vegadb.DevCluster
 	t    *testing.T
@@ -60,7 +60,8 @@ func (c usersCluster) must(err error) {
 	}
 }
 
-// talk sends commands on a new connection. Each is followed by the beginning of its reply.
+// talk opens a new connection and runs a dialogue, which alternates between a command and a prefix
+// of its expected reply.
 func (c usersCluster) talk(addr string, dialogue ...string) *resptest.Client {
 	c.t.Helper()
 	conn := resptest.Dial(c.t, addr)
@@ -84,7 +85,7 @@ func (c usersCluster) start(i int) *vegadb.Node {
 	return n
 }
 
-// health returns the first line of cluster status.
+// health returns the first line of the cluster status, as reported by n.
 func (c usersCluster) health(n *vegadb.Node, user, password string) string {
 	c.t.Helper()
 	db := inprocess.Open(c.t, client.Options{Addresses: []string{n.Addr()}, Username: user, Password: password})

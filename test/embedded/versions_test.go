@@ -17,8 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// startMixedCluster starts three nodes, of which node1 claims to support only the oldest version. upgrade
-// restarts that node without this limit, and waits until all nodes use the newest version.
+// startMixedCluster starts three nodes, of which node1 claims to support only the oldest cluster
+// version. upgrade restarts node1 without this restriction, and waits until all nodes use the
+// newest version.
 func startMixedCluster(t *testing.T) (cluster *vegadb.DevCluster, upgrade func()) {
 	var upgraded atomic.Bool
 	cluster = vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
@@ -54,7 +55,8 @@ func restartNode(t *testing.T, cluster *vegadb.DevCluster, i int) {
 	}
 }
 
-// expectEach sends commands, each followed by a part of its reply.
+// expectEach takes alternating commands and substrings of their expected replies, and checks each
+// pair.
 func expectEach(c *resptest.Client, commandsAndReplies ...string) {
 	c.T.Helper()
 	for pair := range slices.Chunk(commandsAndReplies, 2) {
@@ -66,7 +68,8 @@ func TestUpgrade_FixAppliesOnlyToLaterEntriesOnAllReplicas(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster, upgrade := startMixedCluster(t)
-		// Only since version 4 does a bit offset beyond max-value-bytes abort a transaction.
+		// A bit offset beyond max-value-bytes aborts the transaction only from cluster version 4
+		// onward.
 		write := func(key, want string) {
 			expectEach(resptest.Dial(t, cluster.Addrs()[1]),
 				"MULTI", "+OK", "SET "+key+" 1", "+QUEUED", "SETBIT "+key+" 4000000000 1", "+QUEUED", "EXEC", want)
@@ -76,7 +79,7 @@ func TestUpgrade_FixAppliesOnlyToLaterEntriesOnAllReplicas(t *testing.T) {
 		write("new", "-EXECABORT")
 
 		for i := range cluster.Nodes() {
-			restartNode(t, cluster, i) // it replays entries of both versions
+			restartNode(t, cluster, i) // replays entries from both versions
 			expectEach(resptest.Dial(t, cluster.Addrs()[i]),
 				"VEGA CONSISTENCY LOCAL", "+OK", "EXISTS old", ":1", "EXISTS new", ":0")
 		}

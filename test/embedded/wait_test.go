@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// expectCounts sends WAIT or WAITAOF, and compares its numbers. It returns how long the reply took.
+// expectCounts sends WAIT or WAITAOF and checks the counts in its reply. It returns how long the
+// reply took.
 func expectCounts(c *resptest.Client, command, want string) time.Duration {
 	c.T.Helper()
 	start := time.Now()
@@ -27,7 +28,7 @@ func expectCounts(c *resptest.Client, command, want string) time.Duration {
 	return time.Since(start)
 }
 
-// setEventually repeats a write until it succeeds.
+// setEventually retries SET on key until it succeeds.
 func setEventually(c *resptest.Client, key string) {
 	c.T.Helper()
 	suite.Eventually(c.T, "SET "+key, func() bool { return resptest.Match(c.Do("SET", key, 1), "+OK") })
@@ -54,7 +55,8 @@ func TestWait_CountsTheReplicasThatHaveTheWrites(t *testing.T) {
 		}
 		expectCounts(resptest.Dial(t, cluster.RedisClusterAddrs()[0]), "WAIT 2 0", "2")
 
-		// The node leads a partition, so this is also a failover between a write and its WAIT.
+		// The stopped node leads a partition, so this also tests a failover between a write and its
+		// WAIT.
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +83,7 @@ func TestWait_IgnoresPartitionsWithoutWritesOfTheConnection(t *testing.T) {
 		slots := ring.Even(4)
 		stopped := cluster.Nodes()[3].Facts().Node.NodeID
 		addr := cluster.Addrs()[0]
-		keys := map[bool]string{} // by whether the stopped node has a replica
+		keys := map[bool]string{} // keyed by whether the stopped node has a replica
 		for i := range 100 {
 			key := fmt.Sprint("key-", i)
 			affected := false

@@ -21,8 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// everyPort returns a single node, and the client ports and a router of a cluster with one partition.
-// So one of the client ports is that of the leader.
+// everyPort returns the addresses of a single node, and of the client ports and a router of a
+// two-node cluster. The cluster has one partition, so one of the client ports belongs to the leader
+// and the other to a follower.
 func everyPort(t *testing.T) map[string]string {
 	cluster := vegadbtest.StartCluster(t, 2, func(cfg *vegadb.Config) { cfg.Partitions = 1 })
 	return map[string]string{
@@ -48,7 +49,8 @@ func TestBlockedClients_CountsEachClientOnce(t *testing.T) {
 				other := dialRESP3(t, addr)
 				waiting.Send("BLPOP q 0")
 				awaitBlockedClients(t, other, "1")
-				for range 20 { // each gives the waiting request time to reach the leader
+				// Each iteration gives the blocked request more time to reach the leader.
+				for range 20 {
 					other.WantWords("OK", "SET unrelated 1")
 					if n := blockedClients(other); n != "1" {
 						t.Fatalf("blocked_clients:%s", n)
@@ -62,7 +64,8 @@ func TestBlockedClients_CountsEachClientOnce(t *testing.T) {
 	})
 }
 
-// ioredis closes a BullMQ worker in this way, and would raise any reply as an error.
+// ioredis closes a BullMQ worker by half-closing its connection, and would raise an error for any
+// reply that arrived afterwards.
 func TestBZPopMin_GetsNoReplyAfterTheClientHasClosedItsSide(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -106,7 +109,8 @@ func TestWatch_NoticesAKeyThatWasCreatedAndDeleted(t *testing.T) {
 	})
 }
 
-// The leader keeps an element for a client of another node, whose attempt is still on its way.
+// The leader reserves an element for a client of another node while that client's pop is still in
+// transit. A later client on the leader must not take the element.
 func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -121,7 +125,7 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 		otherNode := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		await := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandReads | wire.CommandAwait}
 		await.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("BLPOP q 0")))
-		// with a name, it keeps its element for longer
+		// A request that carries a session ID keeps its element reserved for longer.
 		await.Flags = wire.FlagSession
 		await.Sequence = 1
 		await.Session[15] = 1
@@ -130,14 +134,14 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 		var reply wire.Response
 		answered := make(chan error)
 		go func() { answered <- rawclient.Of(otherNode).Forward(ctx, 0, &await, &reply) }()
-		time.Sleep(50 * time.Millisecond) // simulated: it has its place
+		time.Sleep(50 * time.Millisecond) // let the request join the wait queue
 		pusher.WantWords("2", "RPUSH q a b")
 		if err := <-answered; err != nil || reply.Status != wire.OK {
 			t.Fatalf("the waiting request ended with the error %v and the status %v, want OK", err, reply.Status)
 		}
 		second.WantWords("q a", "BLPOP q 0")
 		third.Send("BLPOP q 0")
-		time.Sleep(time.Millisecond) // simulated
+		time.Sleep(time.Millisecond) // simulated time
 		pusher.WantWords("1", "LLEN q")
 	})
 }

@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// awaitArchive waits until the archive has all writes so far, and returns the time of the call.
+// awaitArchive waits until the archive contains every write made before the call, and returns the
+// time of the call.
 func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 	t.Helper()
 	since := time.Now()
@@ -38,7 +39,9 @@ func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 	return since
 }
 
-// checkArchive destroys all nodes under load, after kills and splits.
+// checkArchive runs traffic against a cluster with archiving enabled, kills nodes and splits
+// partitions, and finally destroys every node while the traffic is still running. It then checks
+// that the archive alone restores a consistent state, both at its end and at 100 points in time.
 func checkArchive(t *testing.T, o clustertest.Options) {
 	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)

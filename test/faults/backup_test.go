@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// vegaClient runs vega-client against a cluster.
+// vegaClient runs vega-client against c and returns its exit code and combined output.
 func vegaClient(t *testing.T, c *clustertest.Cluster, args ...string) (code int, said string) {
 	t.Helper()
 	var addresses []string
@@ -27,6 +27,8 @@ func vegaClient(t *testing.T, c *clustertest.Cluster, args ...string) (code int,
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
+// Restoring a backup into a different cluster requires --into-other-cluster. Even with that flag, a
+// backup with a corrupt or missing file must be rejected before anything is written.
 func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.T) {
 	t.Parallel()
 	from := clustertest.Start(t, clustertest.Options{Nodes: 3})

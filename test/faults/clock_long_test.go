@@ -29,7 +29,8 @@ func TestClock_ClusterWhoseClocksJumpKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-// While one of three clocks is a year ahead, keys expire by it. As soon as it is right, a key lives until the time that was asked for.
+// One node's clock is set a year ahead, so keys may expire early. Once the clock has been
+// corrected, newly written keys must again live until their requested expiration time.
 func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
-// gone waits until a key has expired and returns how long that took.
+// awaitExpiry waits until key has expired and returns how long it waited.
 func gone(t *testing.T, cl *client.Client, key string) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -32,6 +32,9 @@ func gone(t *testing.T, cl *client.Client, key string) time.Duration {
 	return time.Since(began)
 }
 
+// Expiration is based on log time, which never runs backward. When the system clock is set back,
+// keys must still expire and must not expire early, even after a restart. When it is set forward,
+// only keys whose expiration time has been passed may expire.
 func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
@@ -62,7 +65,8 @@ func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testin
 		began := time.Now()
 		put("for a moment", client.WithTTL(ttl))
 		gone(t, cl, "for a moment")
-		if lived := time.Since(began); lived < ttl-time.Millisecond { // the server counts whole milliseconds
+		// Allow for rounding, because the server counts in whole milliseconds.
+		if lived := time.Since(began); lived < ttl-time.Millisecond {
 			t.Errorf("%s: a key that was to live for %v lived for %v", when, ttl, lived)
 		}
 		is(when, "for ever")

@@ -45,7 +45,8 @@ func TestSession_WritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
 	options.LossyClients = 300 * time.Millisecond
 	_, r := scenario{
 		options: options,
-		// Time enough to learn the outcome, whatever happens.
+		// The timeout is long enough for a client to learn the outcome of every write, whichever
+		// fault is active.
 		workload: history.Workload{Timeout: 30 * time.Second, Mix: history.Mix{Get: 2, Put: 1, CompareAndPut: 2, Increment: 5}},
 		faults: []clustertest.Fault{
 			clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),

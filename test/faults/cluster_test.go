@@ -10,10 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// three is the cluster of most tests.
+// three configures the cluster that most tests use: three nodes whose traffic passes through
+// proxies that can inject network faults.
 var three = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 
-// allLevels are the reads that a cluster offers.
+// allLevels lists every read consistency level. Linearizable appears twice so that it is chosen
+// more often.
 var allLevels = []history.Level{history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local}
 
 func TestCluster_WhoseNodesAreKilledKeepsItsPromises(t *testing.T) {

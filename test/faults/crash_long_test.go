@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
+// The server is killed just before a chosen file system operation, and must recover every
+// acknowledged write. The test tries a random sample of these crash points, or all of them with
+// -lasting.
 func TestCrash_BuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T) {
 	t.Parallel()
 	c := newCrasher(t)
@@ -29,19 +32,23 @@ func TestCrash_BuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T
 	for _, skip := range boundaries {
 		killed, _ := c.run(faultfs.Rule{Skip: skip, Action: faultfs.Kill})
 		if !killed {
-			continue // the script takes one way or the other
+			// The number of operations varies between runs, so this crash point may not be reached.
+			continue
 		}
 		struck++
 		when := fmt.Sprintf("killed before operation %d of about %d", skip+1, ops)
 		c.intact(when + c.cutOrNot())
 	}
-	c.n.Kill() // the last orders may still end it
+	// Stop the node now, because the last kill rule could otherwise still fire.
+	c.n.Kill()
 	t.Logf("%d crashes at boundaries of about %d", struck, ops)
 	if struck < len(boundaries)/2 {
 		t.Errorf("of %d boundaries only %d were reached", len(boundaries), struck)
 	}
 }
 
+// The server is killed at each step between publishing a snapshot and removing the log segments
+// that it covers. The remaining snapshots and log must always contain every acknowledged write.
 func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing.T) {
 	t.Parallel()
 	c := newCrasher(t)
@@ -71,9 +78,9 @@ func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing
 	c.intact("power cut at the end")
 }
 
-// Clients count up and know what each reply must be, so that an increment that was skipped or applied twice
-// shows immediately. The node is killed when records are durable and their replies have not left, and in the
-// middle of the replay that follows.
+// Each client increments its own counter and knows what every reply must be, so a skipped or
+// duplicated increment is detected immediately. The node is killed after an fsync, when records are
+// durable but their replies have not been sent, and again during the log replay that follows.
 func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 	t.Parallel()
 	rng := drawn(t)
@@ -114,7 +121,8 @@ func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testi
 			replays++
 			c.Event("%s was killed while it replayed", n)
 		}
-		n.Kill() // it may have been quicker
+		// The node may have finished its replay before the kill rule fired.
+		n.Kill()
 		n.Order(faultfs.Orders{})
 		if err := n.Start(within(t)); err != nil {
 			t.Fatal(err)

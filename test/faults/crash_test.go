@@ -16,22 +16,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
-// smallFiles lets the log begin new files, and remove old ones, after a few writes.
+// smallFiles configures small log segments, so that a few writes are enough to create new segments
+// and remove old ones.
 var smallFiles = clustertest.Options{Faulty: true, Args: []string{
 	"--max-value-bytes", "128KiB", "--log-segment-bytes", "1MiB",
 }}
 
-// crasher is a node that crashes while it carries out a script, each time on the same data directory.
+// A crasher repeatedly runs a fixed script of writes and snapshots against a node that is killed
+// along the way. Every run starts from the same contents of the data directory, which are saved in
+// base.
 type crasher struct {
 	t    *testing.T
 	n    *clustertest.Node
 	rng  *rand.Rand
 	base files
-	// what each key may be: what was acknowledged last, and what may have been written since
+	// allowed maps each key to the values that it may have after a crash: the last acknowledged
+	// value, and any later value whose outcome is unknown. initial is the same map for the start of
+	// a run.
 	was, may map[string][]string
 }
 
-// newCrasher fills the directory so far that the script's snapshots shorten the log.
+// newCrasher starts a node and prepares its data directory with enough log that the script's
+// snapshots cause the log to be truncated.
 func newCrasher(t *testing.T) *crasher {
 	c := &crasher{t: t, rng: drawn(t), n: lone(t, smallFiles), was: map[string][]string{}}
 	c.may = c.was
@@ -50,7 +56,7 @@ func newCrasher(t *testing.T) *crasher {
 	return c
 }
 
-// put writes a key; false if the node has ended.
+// put writes a random value to one of five keys. It returns false if the node has exited.
 func (c *crasher) put(i int) bool {
 	key := fmt.Sprint("k", i%5)
 	value := fmt.Sprint(c.rng.Uint64(), strings.Repeat("x", 64<<10))
@@ -71,7 +77,8 @@ func (c *crasher) snapshot() bool {
 	return err == nil
 }
 
-// script starts the node, writes and takes snapshots, twice, and writes again; false if it has ended on the way.
+// script starts the node, performs two rounds of writes that are each followed by a snapshot, and
+// then writes once more. It returns false if the node exited before the end.
 func (c *crasher) script() bool {
 	if err := c.n.Launch(); err != nil {
 		c.t.Fatal(err)
@@ -79,7 +86,9 @@ func (c *crasher) script() bool {
 	if c.n.WaitReady(within(c.t)) != nil {
 		return false
 	}
-	for range 2 { // the second snapshots let the log's first file go, which only the first ones make up for
+	// Two rounds are needed, because the first log segment is removed only when the older
+	// generation of snapshots covers it too.
+	for range 2 {
 		for i := range 12 {
 			if !c.put(i) {
 				return false
@@ -92,8 +101,9 @@ func (c *crasher) script() bool {
 	return c.put(0)
 }
 
-// run lets the script run under orders, from where it always begins. It reports whether the node was killed by them, and how
-// many operations it made.
+// run restores the data directory and runs the script with the given fault rules. It reports
+// whether a rule killed the node. If none did, it also returns the number of file system operations
+// that the node performed.
 func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	c.n.Kill()
 	c.base.write(c.t, c.n.DataDir)
@@ -106,7 +116,8 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	}
 	c.n.Order(faultfs.Orders{Rules: rules})
 	if c.script() {
-		if ops, err := c.n.DiskOps(); err == nil { // otherwise work in the background has reached the boundary just now
+		// An error here means that background work has just reached the crash point.
+		if ops, err := c.n.DiskOps(); err == nil {
 			return false, ops
 		}
 	}
@@ -117,7 +128,8 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	return true, 0
 }
 
-// intact starts the node and compares what it holds with what may be there.
+// checkRecovery restarts the node and checks that every key has one of its allowed values and that
+// the node accepts writes.
 func (c *crasher) intact(when string) {
 	c.t.Helper()
 	c.n.Order(faultfs.Orders{})
@@ -135,9 +147,10 @@ func (c *crasher) intact(when string) {
 	}
 }
 
-// cutOrNot cuts the power of the node that was killed, now and then, and says so.
+// maybeCutPower randomly decides whether to simulate a power loss on the killed node. It returns a
+// description to append to failure messages.
 func (c *crasher) cutOrNot() (what string) {
-	var keep *rand.Rand // nothing that was not synced
+	var keep *rand.Rand // nil discards all unsynced data
 	switch c.rng.IntN(5) {
 	case 0:
 		return ""
@@ -150,12 +163,13 @@ func (c *crasher) cutOrNot() (what string) {
 	return fmt.Sprintf(", power cut, with luck: %v", keep != nil)
 }
 
-// failsOnce lets the next fsync of the log fail.
+// failsOnce makes the next fsync of the log fail.
 var failsOnce = faultfs.Orders{Rules: []faultfs.Rule{
 	{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", Count: 1, Action: faultfs.Fail, Errno: syscall.EIO},
 }}
 
-// endsWithReason waits for the end of a node whose fsync has failed.
+// checkFsyncExit waits for a node to exit after a failed fsync, and checks that it logged the
+// reason.
 func endsWithReason(t *testing.T, n *clustertest.Node) {
 	t.Helper()
 	code, err := n.ExpectExit(within(t))
@@ -180,7 +194,8 @@ func TestCrash_BuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
 	}
 	endsWithReason(t, n)
 	n.Order(faultfs.Orders{})
-	if err := n.CutPower(nil); err != nil { // what the failed fsync left behind is gone
+	// Discard the data that the failed fsync left unsynced.
+	if err := n.CutPower(nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Start(within(t)); err != nil {

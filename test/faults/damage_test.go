@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// drawn returns the source of a test's random choices, which it prints.
+// seededRand returns the test's source of random choices and logs its seed.
 func drawn(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed := cmp.Or(*seedSet, suite.Seed(t))
@@ -30,7 +30,7 @@ func drawn(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0xda3a))
 }
 
-// files are the contents of a directory and all below it, by path within it.
+// files holds the contents of a directory tree, keyed by relative path.
 type files map[string]string
 
 func readFiles(t *testing.T, dir string) files {
@@ -41,12 +41,14 @@ func readFiles(t *testing.T, dir string) files {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		if errors.Is(err, fs.ErrNotExist) { // a server that runs has renamed it meanwhile
+		// A running server may have renamed the file since the directory was listed.
+		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		within, _ := filepath.Rel(dir, path)
 		if filepath.Dir(within) == "history" && filepath.Ext(within) == ".open" {
-			return err // each start rebuilds these from the log
+			// Skip these files, because every startup rebuilds them from the log.
+			return err
 		}
 		all[within] = string(text)
 		return err
@@ -57,7 +59,7 @@ func readFiles(t *testing.T, dir string) files {
 	return all
 }
 
-// write makes a directory hold these files and no others.
+// write replaces the contents of dir with f.
 func (f files) write(t *testing.T, dir string) {
 	t.Helper()
 	if err := os.RemoveAll(dir); err != nil {
@@ -74,7 +76,7 @@ func (f files) write(t *testing.T, dir string) {
 	}
 }
 
-// but returns the files with another one in a place.
+// with returns a copy of f in which the file at the given path contains text.
 func (f files) but(within, text string) files {
 	other := files{within: text}
 	for name, text := range f {
@@ -97,7 +99,8 @@ func (f files) named(pattern string) []string {
 	return names
 }
 
-// differences says where two directories differ; empty: nowhere.
+// differences lists the files that differ between f and other. It returns an empty string if there
+// are none.
 func (f files) differences(other files) string {
 	var wrong []string
 	for name, text := range f {
@@ -113,14 +116,14 @@ func (f files) differences(other files) string {
 	return strings.Join(wrong, ", ")
 }
 
-// flipped returns text with one bit changed.
+// flipBit returns text with one bit inverted in the byte at offset at.
 func flipped(text string, at int, bit int) string {
 	b := []byte(text)
 	b[at] ^= 1 << bit
 	return string(b)
 }
 
-// checked runs vega-server check.
+// runCheck runs "vega-server check" on dir and returns whether it succeeded, along with its output.
 func checked(t *testing.T, dir string) (ok bool, said string) {
 	t.Helper()
 	out, err := exec.Command(clustertest.Server(t), "check", dir).CombinedOutput()
@@ -130,8 +133,9 @@ func checked(t *testing.T, dir string) (ok bool, said string) {
 	return err == nil, string(out)
 }
 
-// refused starts a stopped server and waits for its refusal, which must name all of these and change nothing. It does so
-// twice: nothing wears off.
+// checkStartupFails launches a stopped server and checks that it exits with an error that mentions
+// all of names, without modifying the data directory. It does this twice, to show that a second
+// attempt fails in the same way.
 func refused(t *testing.T, n *clustertest.Node, names ...string) {
 	t.Helper()
 	before := readFiles(t, n.DataDir)
@@ -158,7 +162,8 @@ func refused(t *testing.T, n *clustertest.Node, names ...string) {
 	}
 }
 
-// shows asks a node for keys, linearizably. An empty value stands for none.
+// checkValues reads each key from n with a linearizable read and compares its value. An empty value
+// means that the key must not exist.
 func shows(t *testing.T, n *clustertest.Node, all map[string]string) {
 	t.Helper()
 	for key, value := range all {
@@ -172,14 +177,14 @@ func shows(t *testing.T, n *clustertest.Node, all map[string]string) {
 	}
 }
 
-// lone starts one node.
+// startOneNode starts a one-node cluster and returns its node.
 func lone(t *testing.T, o clustertest.Options) *clustertest.Node {
 	t.Helper()
 	o.Nodes = 1
 	return clustertest.Start(t, o).Node(1)
 }
 
-// puts writes at one node.
+// mustPutAt writes a key through n and fails the test on error.
 func puts(t *testing.T, n *clustertest.Node, key, value string) {
 	t.Helper()
 	if r, err := n.Put(within(t), key, value); err != nil || r.Status != wire.OK {
@@ -189,8 +194,9 @@ func puts(t *testing.T, n *clustertest.Node, key, value string) {
 
 const firstSegment = "log/0000000000000001.wal"
 
-// batchWith returns the range of the batch in a segment that contains text. A node also writes batches of its own, at any
-// time, so a test cannot find a batch by what has changed in the file. Package wal has the layout.
+// batchWith returns the byte range of the log batch in segment that contains text. A node may write
+// batches of its own at any time, so a test cannot locate a batch by comparing the file before and
+// after a write. See package wal for the file format.
 func batchWith(t *testing.T, segment, text string) (begin, end int) {
 	t.Helper()
 	const commitMarker, commitBytes = "\x70\x17\x44\xc0", 32
@@ -204,6 +210,9 @@ func batchWith(t *testing.T, segment, text string) (begin, end int) {
 	return at - int(recordBytes), at + commitBytes
 }
 
+// The last log batch is cut short at various offsets, as a torn write would leave it. The server
+// must discard that batch, keep the earlier ones, and accept new writes that survive another
+// restart.
 func TestDamage_BuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 	t.Parallel()
 	rng := drawn(t)
@@ -214,7 +223,9 @@ func TestDamage_BuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 	with := readFiles(t, n.DataDir)
 	log := with[firstSegment]
 	begin, end := batchWith(t, log, "torn")
-	end = len(strings.TrimRight(log[:end], "\x00")) // zeros at the end of the checksum are there without a write
+	// Ignore trailing zeros in the checksum. The segment is zero-filled, so they are present even
+	// if they were never written.
+	end = len(strings.TrimRight(log[:end], "\x00"))
 	cuts := []int{begin, begin + 1, begin + 2 + rng.IntN(end-begin-3), end - 1, end}
 	if *lasting > 0 {
 		cuts = nil
@@ -245,7 +256,8 @@ func TestDamage_BuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 	}
 }
 
-// filled is a stopped node with some log, and the ranges of two of its batches that are of one length.
+// fillLog writes 40 keys to n and kills it. It returns the node's files, the byte ranges of two log
+// batches of equal length, and the values written.
 func filled(t *testing.T, n *clustertest.Node) (all files, one, two [2]int, values map[string]string) {
 	t.Helper()
 	values = map[string]string{}
@@ -261,6 +273,8 @@ func filled(t *testing.T, n *clustertest.Node) (all files, one, two [2]int, valu
 	return all, one, two, values
 }
 
+// Corruption in the middle of the log must not be mistaken for a torn tail. Both the server and
+// "vega-server check" must fail and name the corrupt file.
 func TestDamage_BuiltServerRefusesADamagedLogAndNamesThePlace(t *testing.T) {
 	t.Parallel()
 	rng := drawn(t)

@@ -58,7 +58,8 @@ func TestDisk_ClusterWithFullAndStalledDisksKeepsItsPromises(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()
 	options := three
-	options.DiskBytes = 4 * diskBytes // room for logs that grow while no snapshot can be written
+	// Leave space for the logs, which keep growing while snapshots cannot be written.
+	options.DiskBytes = 4 * diskBytes
 	scenario{
 		options:  options,
 		workload: history.Workload{ValueSize: 2 << 10, Levels: allLevels},

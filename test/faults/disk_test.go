@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// diskBytes is enough for the log's segments and little more.
+// diskBytes is the size of a test disk. It holds the log segments and little else.
 const diskBytes = 48 << 20
 
 func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testing.T) {
@@ -28,7 +28,8 @@ func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testi
 	acknowledged := -1
 	value := make([]byte, 64<<10)
 	var err error
-	for i := 0; err == nil; i++ { // the segment that is there has space left
+	// The first writes succeed, because the current log segment still has free space.
+	for i := 0; err == nil; i++ {
 		if _, err = cl.Put(ctx, fmt.Sprint("k", i), value); err == nil {
 			acknowledged = i
 		}

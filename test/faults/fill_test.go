@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// fill writes keys under load until ctx ends or there are n, and returns what must be there.
+// fill writes n keys from concurrent writers and returns the keys and values that were
+// acknowledged. Writes fail silently once ctx is done.
 func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map[string]string {
 	t.Helper()
 	const writers = 8
@@ -45,7 +46,7 @@ func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map
 	return all
 }
 
-// snapshots has every node write snapshots, so that the log before them goes.
+// snapshotAll makes every running node write snapshots, so that it can truncate its log.
 func snapshots(t *testing.T, c *clustertest.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes() {

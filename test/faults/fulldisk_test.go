@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// TestFullDisks_OfAClusterStopWritesAndNothingElse fills the disk of a leader, then those of all nodes, restarts one of
-// them, and gives the space back.
+// The test fills the leader's disk, then fills every disk, restarts a node, and finally frees the
+// space. Reads must work throughout, and writes may fail only while all disks are full.
 func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	t.Parallel()
 	options := three
@@ -30,7 +30,9 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 		for {
 			_, err := cl.Put(ctx, key, value)
 			if errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil {
-				continue // a change of leader, on a busy machine; the write is the same each time
+				// The leader can change on a busy machine. Retrying is safe because the write is
+				// idempotent.
+				continue
 			}
 			if err == nil {
 				held[key] = value
@@ -54,7 +56,7 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 		t.Fatal(err)
 	}
 	i := 0
-	for ; i < 200; i++ { // more than a segment
+	for ; i < 200; i++ { // enough to fill more than one log segment
 		if err := put(i); err != nil {
 			t.Fatalf("write %d beside one full disk: %v", i, err)
 		}
@@ -64,7 +66,9 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	c.Event("all disks are full")
 	err := error(nil)
 	for last := i + 2*diskBytes/(32<<10); err == nil && i < last; i++ {
-		for _, n := range c.Nodes() { // each time, because the history gives its space to the log
+		// Refill the disks before every write, because a node deletes history to free space for its
+		// log.
+		for _, n := range c.Nodes() {
 			if err := n.FillDisk(); err != nil {
 				t.Fatal(err)
 			}
@@ -110,7 +114,8 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if took := mustPut(t, cl, "after", "after"); took > 25*time.Second { // a failed snapshot is tried again after 30 s
+	// Recovery must not have to wait for a failed snapshot to be retried, which happens after 30 s.
+	if took := mustPut(t, cl, "after", "after"); took > 25*time.Second {
 		t.Errorf("the first write took %v", took)
 	} else {
 		c.Event("a write was taken after %v", took)
@@ -119,8 +124,9 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	c.Event("the end")
 }
 
-// TestFullDisk_LogsThatFillTheirDisksAreShortened writes several times what the disks hold, with snapshots that are not due for
-// the log's size.
+// The test writes three times the capacity of a disk, with snapshot-log-bytes set so high that the
+// log's size never triggers a snapshot. The nodes must still take snapshots and truncate their logs
+// when space runs out.
 func TestFullDisk_LogsThatFillTheirDisksAreShortened(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()

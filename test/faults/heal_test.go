@@ -16,10 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// damagedSnapshots kills a node, flips a bit in every snapshot of about half of its partitions, and starts it again. It is
-// over when the other nodes have made up for it.
+// corruptSnapshots injects a fault: it kills a node and flips a bit in every snapshot of about half
+// of its partitions. The returned function restarts the node and waits until its replicas have been
+// rebuilt from the other nodes.
 func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-	joined := c.Nodes()[1:] // the first node has the whole log, and needs no snapshot
+	// Skip the first node, which has the complete log and can recover without a snapshot.
+	joined := c.Nodes()[1:]
 	n := joined[rng.IntN(len(joined))]
 	if r, err := n.Ask(ctx, wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil || r.Status != wire.OK {
 		return nil, fmt.Errorf("%s: snapshot: %s %s, %w", n, r.Status, r.Body, err)
@@ -65,7 +67,8 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 	return heal, err
 }
 
-// Nodes lose all snapshots of some of their partitions, one node after the other, while clients write and read.
+// One node after another loses all snapshots of some of its partitions while clients read and
+// write.
 func TestHeal_DamagedSnapshotsAreMadeUpForByTheOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{

@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// Commands without keys are in flight through a router when the leader of partition 0 is killed.
+// They must succeed after the failover.
 func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
@@ -30,7 +32,7 @@ func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
 	for range commands {
 		clients = append(clients, resptest.Dial(t, router.Addr(), "FLUSHDB"))
 	}
-	// The pause lets the commands reach the leader's socket, and stay unanswered.
+	// Pause the leader, so that the commands reach its socket but are never executed.
 	if err := leader.Pause(); err != nil {
 		t.Fatal(err)
 	}
@@ -47,6 +49,8 @@ func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
 	}
 }
 
+// A flush that is retried with the same session and sequence number must not delete keys written
+// after the first attempt, even if the retry goes to another node or follows a restart.
 func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
@@ -75,7 +79,7 @@ func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
 			first := c.Nodes()[0]
 			mustPut(t, db, "old", "value")
 			flush(first, 0)
-			const newer = 20 // enough for all partitions
+			const newer = 20 // enough to reach every partition
 			for i := range newer {
 				mustPut(t, db, fmt.Sprint("key-", i), "value")
 			}

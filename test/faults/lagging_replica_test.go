@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// holds waits until a node shows all of these as a replica.
+// awaitValues waits until local reads on n return all of the given values.
 func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
 	t.Helper()
 	ctx := within(t)
@@ -32,20 +32,21 @@ func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
 	}
 }
 
-// lagging makes a cluster of three of which the third node has slept while the others have written more than their
-// logs keep.
+// startLagging starts a three-node cluster, kills the third node, and then writes and takes
+// snapshots until the other nodes have truncated the log entries that it missed. It returns the
+// cluster, the stopped node and the values written.
 func lagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map[string]string) {
 	t.Helper()
 	options := three
 	options.Fsync = "everysec"
-	options.Args = []string{"--log-level", "debug"} // which tells of snapshots that are installed
+	options.Args = []string{"--log-level", "debug"} // logs snapshot installations
 	c = clustertest.Start(t, options)
 	n = c.Node(3)
 	n.Kill()
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	cl := c.Client(t)
-	mustPut(t, cl, "fill-0", "") // somebody leads again
+	mustPut(t, cl, "fill-0", "") // wait for a new leader
 	all = make(map[string]string)
 	for range 3 {
 		for k, v := range fill(ctx, t, cl, 800, 4000) {
@@ -60,7 +61,8 @@ func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	t.Parallel()
 	c, n, all := lagging(t)
 	rng := rand.New(rand.NewPCG(23, 1))
-	for range 4 { // somewhere between the start and the last snapshot that is installed
+	// Kill the node at random times between its startup and the installation of the last snapshot.
+	for range 4 {
 		if err := n.Launch(); err != nil {
 			t.Fatal(err)
 		}
@@ -87,7 +89,8 @@ func TestLaggingReplica_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	cl := c.Client(t)
-	for i := range 5 { // while it is sent one, there is a newer one
+	// Take newer snapshots while the node is still receiving the previous ones.
+	for i := range 5 {
 		for k, v := range fill(within(t), t, cl, 100, 4000+i) {
 			all[k] = v
 		}

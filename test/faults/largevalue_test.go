@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// Each value takes six seconds to reach a follower, longer than any time-out between nodes. Heartbeats must not wait for it.
+// Each value takes six seconds to reach a follower, which is longer than any timeout between nodes.
+// Heartbeats must not queue up behind it.
 func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
 	t.Parallel()
 	const (
@@ -39,13 +40,14 @@ func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// A busy machine may cost some. When heartbeats wait, each value costs several for each partition.
+	// A busy machine may cause a few elections. If heartbeats were delayed, each value would cause
+	// several in every partition.
 	if elections := electionsSoFar(t, c) - before; elections > 3*options.Partitions {
 		t.Errorf("%d elections while %d values were written", elections, values)
 	}
 }
 
-// electionsSoFar is the sum of the partitions' terms, which grows with each election.
+// electionsSoFar returns the sum of the partitions' Raft terms, which grows with each election.
 func electionsSoFar(t *testing.T, c *clustertest.Cluster) (sum int) {
 	t.Helper()
 	s, err := c.Status(within(t))

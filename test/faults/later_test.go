@@ -17,7 +17,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// versioned is a file whose header has another version, and the checksum that belongs to it.
+// withVersion returns a binary file with the format version at offset at replaced, and the header
+// checksum at offset sumAt updated to match.
 func versioned(text string, at, sumAt int, version uint32) string {
 	b := []byte(text)
 	binary.LittleEndian.PutUint32(b[at:], version)
@@ -25,13 +26,14 @@ func versioned(text string, at, sumAt int, version uint32) string {
 	return string(b)
 }
 
-// reworded is a text file with something else in it, and the checksum that belongs to it.
+// replaceInFile returns a text file with the first occurrence of old replaced, and the checksum
+// line updated to match.
 func reworded(text, old, fresh string) string {
 	body, _, _ := strings.Cut(strings.Replace(text, old, fresh, 1), "crc32c ")
 	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
 }
 
-// appended adds a record to the log of a stopped server, by the log's own means.
+// appendRecord uses package wal to append a well-formed record to the log of a stopped server.
 func appended(t *testing.T, n *clustertest.Node, payload string) {
 	t.Helper()
 	var last wal.Record
@@ -55,6 +57,8 @@ func appended(t *testing.T, n *clustertest.Node, payload string) {
 	}
 }
 
+// Each kind of file in turn is made to look as if a newer version had written it. The server must
+// fail to start, explain why, and leave the directory unchanged.
 func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
@@ -78,7 +82,9 @@ func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 		} else {
 			whole.write(t, n.DataDir)
 			appended(t, n, later.text)
-			if err := n.Launch(); err != nil { // it ends what it has opened of the log by a mark, once
+			// The first startup writes a mark at the end of the log that it opened. Let that happen
+			// before checking that the files stay unchanged.
+			if err := n.Launch(); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := n.ExpectExit(within(t)); err != nil {

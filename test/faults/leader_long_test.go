@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// Reads queue up on a paused leader while the other nodes elect a new one and accept a write. When
+// the old leader resumes, it must not serve the old value to any read that was issued after that
+// write.
 func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
@@ -20,8 +23,8 @@ func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
 	if err := leader.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	// Reads that were called before the write below may show what was there before; these replies do not count. They
-	// are there to be in the queue.
+	// Reads issued before the write below may legitimately return the old value, so their replies
+	// are not checked. They only serve to fill the leader's queue.
 	ctx := within(t)
 	var asked sync.WaitGroup
 	ask := func(level wire.Consistency, counts bool) {
@@ -90,7 +93,7 @@ func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
 			}
 		}
 		first := mustPut(t, cl, "k", fmt.Sprint("first ", i))
-		elapse(t, time.Second) // elections, if there are any
+		elapse(t, time.Second) // let any elections finish
 		later := mustPut(t, cl, "k", fmt.Sprint("later ", i))
 		t.Logf("%s: a write took %s, and %s a second later", cut.name, first.Round(time.Millisecond), later.Round(time.Millisecond))
 		if got, err := cl.Get(within(t), "k"); err != nil || string(got) != fmt.Sprint("later ", i) {

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// settle writes a key and returns the node that leads its partition.
+// putAndFindLeader sets key to "before" and returns the leader of its partition.
 func settle(t *testing.T, c *clustertest.Cluster, cl *client.Client, key string) *clustertest.Node {
 	t.Helper()
 	ctx := within(t)
@@ -26,7 +26,7 @@ func settle(t *testing.T, c *clustertest.Cluster, cl *client.Client, key string)
 	return leader
 }
 
-// mustPut writes, however often it takes, and returns how long that was.
+// mustPut retries a write until it succeeds, and returns the total time taken.
 func mustPut(t *testing.T, cl *client.Client, key, value string) time.Duration {
 	t.Helper()
 	ctx := within(t)
@@ -43,7 +43,7 @@ func mustPut(t *testing.T, cl *client.Client, key, value string) time.Duration {
 	return time.Since(began)
 }
 
-// isolate cuts a node off from all others until heal is called.
+// isolate blocks all traffic between n and the other nodes until heal is called.
 func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal func()) {
 	t.Helper()
 	each := func(do func(from, to int) error) {
@@ -103,7 +103,7 @@ func TestLeader_CutOffCommitsNothingAndAnswersNoLinearizableRead(t *testing.T) {
 	follows(t, leader, "k", "after")
 }
 
-// follows waits until a node shows a value as a replica.
+// awaitValue waits until a local read of key on n returns value.
 func follows(t *testing.T, n *clustertest.Node, key, value string) {
 	t.Helper()
 	ctx := within(t)
@@ -119,7 +119,7 @@ func follows(t *testing.T, n *clustertest.Node, key, value string) {
 	}
 }
 
-// terms returns the terms of all partitions.
+// terms waits for the cluster to settle and returns the Raft term and leader of every partition.
 func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string) {
 	t.Helper()
 	ctx := within(t)
@@ -137,8 +137,9 @@ func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string)
 	return of, leaders
 }
 
-// disturbsNothing fails the test if act starts elections in partitions that victim does not lead. A busy machine may
-// cause an election, too; therefore only a node that disturbs the others in each of several attempts fails.
+// checkNoDisruption fails the test if act causes elections in partitions that victim does not lead.
+// A busy machine can also cause an election, so the test fails only if that happens in all five
+// attempts.
 func disturbsNothing(t *testing.T, c *clustertest.Cluster, victim *clustertest.Node, act func()) {
 	t.Helper()
 	id, err := victim.ID()
@@ -168,7 +169,8 @@ func disturbsNothing(t *testing.T, c *clustertest.Cluster, victim *clustertest.N
 	t.Errorf("%s disturbs the others", victim)
 }
 
-// elapse lets time pass: that something does not happen can only be seen in time.
+// elapse sleeps for d or until the test finishes. Tests use it to show that something does not
+// happen, for which there is no event to wait on.
 func elapse(t *testing.T, d time.Duration) {
 	t.Helper()
 	select {

@@ -13,7 +13,7 @@ import (
 
 func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 	t.Parallel()
-	const limit = 1 << 20 // of a value, in clusters of this package
+	const limit = 1 << 20 // max-value-bytes in this package's clusters
 	c := clustertest.Start(t, clustertest.Options{})
 	n := c.Node(1)
 	cl := c.Client(t)
@@ -36,7 +36,8 @@ func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 	}
 	largest := strings.Repeat("x", limit)
 	second, err := cl.Put(within(t), "key", []byte(largest))
-	if err != nil || second != first+1 { // versions are indexes of the log
+	// Versions are log indexes, so a gap would mean that a rejected write was logged.
+	if err != nil || second != first+1 {
 		t.Errorf("the largest value: version %d after %d, %v", second, first, err)
 	}
 	if err := n.Restart(within(t)); err != nil {

@@ -20,14 +20,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// holderEnv makes this test's program a lock holder: the addresses of the cluster.
+// holderEnv is the environment variable that makes the test binary act as a lock holder. Its value
+// is a comma-separated list of the cluster's addresses.
 const holderEnv = "VEGADB_TEST_LOCK_HOLDER"
 
-// lease is how long the lock lasts without being renewed.
+// lease sets how long the lock lasts if it is not renewed.
 var lease = recipes.Options{TTL: 3 * time.Second}
 
-// holdLockIfAsked is the lock holder, a process of its own. It takes the lock, remembers the version of what the lock
-// guards, and writes that when it is told to, as somebody who believes to hold the lock still.
+// holdLockIfAsked runs the lock holder and exits if holderEnv is set. The holder acquires the lock
+// and reads the version of the guarded key. When a line arrives on standard input, it writes that
+// key conditionally on the version, as if it still held the lock.
 func holdLockIfAsked() {
 	addresses := os.Getenv(holderEnv)
 	if addresses == "" {
@@ -78,7 +80,7 @@ func verdict(err error) string {
 	return err.Error()
 }
 
-// stop stops a child, and returns when it has come to a stop.
+// suspend sends SIGSTOP to a child process and waits until it has stopped.
 func stop(t *testing.T, child *os.Process) {
 	t.Helper()
 	if err := child.Signal(syscall.SIGSTOP); err != nil {
@@ -99,7 +101,8 @@ func stop(t *testing.T, child *os.Process) {
 	}
 }
 
-// startHolder starts a process that takes the lock and reads what it guards.
+// startHolder starts a lock holder process and waits until it has acquired the lock and read the
+// guarded key. It returns the process with its standard input and output.
 func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders io.Writer, says *bufio.Reader) {
 	t.Helper()
 	var addresses []string
@@ -126,7 +129,9 @@ func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders
 	return holder, orders, says
 }
 
-// The holder is stopped past its lease, another takes the lock and writes, and the first goes on where it was.
+// The holder is suspended until its lease expires, and a second client acquires the lock and writes
+// the guarded key. When the first holder resumes, its write must be rejected and it must learn that
+// it lost the lock.
 func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
@@ -180,5 +185,5 @@ func TestLock_OfAKilledHolderIsFreeSoon(t *testing.T) {
 		t.Errorf("token %d after version %d", next.Token(), before.Version)
 	}
 	next.Release()
-	_ = holder.Wait() // it was killed
+	_ = holder.Wait() // fails because the holder was killed
 }

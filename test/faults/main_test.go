@@ -1,11 +1,15 @@
 //go:build unix && (integration || long)
 
-// Package faults holds the tests of built servers under faults: kills, pauses, cut networks, full and stalled disks. The
-// tests record the replies that clients get meanwhile, and check them.
+// Package faults tests real vega-server processes under injected faults, such as kills, pauses,
+// network failures, and full or stalled disks. The tests record the replies that clients receive
+// during the faults and check them for consistency.
 //
-// `make test-integration` runs the tests of single nodes and a few of clusters. The others have the build tag long:
-// `go test -tags long ./...` runs each for a few faults, and `make test-cluster TIME=10m` for a given time (-lasting).
-// Every random choice follows from a seed, which is printed; -seed replays it, as far as the machine's timing allows.
+// "make test-integration" runs the single-node tests and a few cluster tests. The others require
+// the build tag "long". "go test -tags long ./..." injects a few faults in each test, and "make
+// test-cluster TIME=10m" keeps injecting them for the given time (see -lasting).
+//
+// All random choices are derived from a seed, which each test logs. Pass it to -seed to replay a
+// run, as closely as the machine's timing allows.
 package faults
 
 import (
@@ -30,21 +34,22 @@ var (
 
 func TestMain(m *testing.M) {
 	holdLockIfAsked()
-	suite.Overlap(suite.Size(8, 4)) // most long tests have three servers each
+	suite.Overlap(suite.Size(8, 4)) // most long tests run three servers
 	os.Exit(clustertest.Main(m))
 }
 
-// scenario is the form of most tests in this package: clients work during faults, and their history must be legal.
+// A scenario describes the typical test in this package: clients run a workload while a nemesis
+// injects faults, and the recorded history is then checked for consistency.
 type scenario struct {
 	options  clustertest.Options
 	workload history.Workload
 	faults   []clustertest.Fault
-	beside   []clustertest.Fault // of a second nemesis, which runs concurrently
-	count    int                 // of faults of each nemesis, without -lasting
-	calm     time.Duration       // between two faults
+	beside   []clustertest.Fault // injected concurrently by a second nemesis
+	count    int                 // faults per nemesis, unless -lasting is set
+	calm     time.Duration       // pause between faults
 }
 
-// shortest is the time limit of a test without -lasting.
+// defaultDuration limits how long faults are injected when -lasting is not set.
 const shortest = 2 * time.Minute
 
 func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
@@ -75,7 +80,7 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 // waitLimit is the timeout for anything that a test waits for. It is long, because the machine may be busy.
 const waitLimit = 2 * time.Minute
 
-// within returns a context that ends after waitLimit.
+// within returns a context that times out after waitLimit.
 func within(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)

@@ -25,7 +25,8 @@ func TestMembers_WipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustPut(t, cl, "k", "meanwhile")
-	// It is refused as long as its address is believed to be that of a node that lives.
+	// The cluster rejects the wiped node for as long as it believes that a live member still uses
+	// the same address.
 	err = clustertest.Poll(within(t), func() error { return n.Start(within(t)) })
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +61,7 @@ func TestMembers_RemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
 	}
 	n.Kill()
 	disturbsNothing(t, c, n, func() {
-		n.Kill() // in the second attempt
+		n.Kill() // still running from the previous attempt, if any
 		if err := n.Launch(); err != nil {
 			t.Fatal(err)
 		}
@@ -82,5 +83,5 @@ func TestMembers_RemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
 			t.Errorf("it is a member again: %s", member.State)
 		}
 	}
-	n.Kill() // it may have ended by itself as well
+	n.Kill() // it may also have exited on its own
 }

@@ -12,24 +12,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 )
 
-// The requests of memory_test.go. They are small, and ask for much: one large element many times,
-// or large counts and offsets.
+// This file generates the requests that memory_test.go sends. Each request is small but could make
+// the server allocate a lot of memory, either by referring to one large element many times or by
+// passing a large count or offset.
 
 const (
 	elementBytes = 500_000
-	repetitions  = 600 // times elementBytes is about twice the formula
+	// repetitions * elementBytes is about twice the memory that the sizing formula allows.
+	repetitions = 600
 )
 
 var element = strings.Repeat("x", elementBytes)
 
-// keyOfGroup names the key for the commands of a group. Other groups get each of them.
+// keyOfGroup maps a command group to the key that its commands are tried on. Commands in other
+// groups are tried on keys of several types.
 var keyOfGroup = map[string]string{
 	"string": "{m}string", "bitmap": "{m}string", "hash": "{m}hash", "list": "{m}list", "set": "{m}set",
 	"sorted-set": "{m}zset", "geo": "{m}zset", "stream": "{m}stream", "hyperloglog": "{m}hll",
 	"bf": "{m}bloom", "json": "{m}json",
 }
 
-// fillKey returns the commands that give a key one large element, and a small one named "a".
+// fillKey returns the commands that reset key so that it holds one large element and a small one
+// named "a".
 func fillKey(key string) [][]string {
 	return append([][]string{{"DEL", key, "{m}result"}}, map[string][][]string{
 		"{m}string": {{"SET", key, element}},
@@ -45,15 +49,18 @@ func fillKey(key string) [][]string {
 	}[key]...)
 }
 
-// shape selects one of the requests that the syntax of a command allows.
+// A shape selects one of the requests that a command's syntax allows.
 type shape struct {
 	key    string
-	number string // for counts, offsets and lengths
-	option int    // the optional argument or the choice that is used; 0: none; -1: all optional ones
-	seen   int    // optional arguments and choices so far
+	number string // used for counts, offsets and lengths
+	// option is the number of the optional argument or alternative to use. Zero selects none, and
+	// -1 selects all optional arguments.
+	option int
+	seen   int // optional arguments and alternatives visited so far
 }
 
-// words returns the words of one argument. A list is repeated.
+// words returns the words for one argument. An argument that may occur multiple times is emitted
+// repetitions times.
 func (s *shape) words(a syntax.Arg) []string {
 	if a.Optional {
 		if s.seen++; s.option != s.seen && s.option != -1 {
@@ -93,7 +100,7 @@ func (s *shape) list(args []syntax.Arg) (words []string) {
 	return words
 }
 
-// plainWords are values that make a request valid, by the argument's name.
+// plainWords maps an argument's name to a value that keeps the request valid.
 var plainWords = map[string]string{
 	"numkeys": strconv.Itoa(repetitions), "numfields": strconv.Itoa(repetitions), "numids": strconv.Itoa(repetitions),
 	"timeout": "0.001", "milliseconds": "1", "cursor": "0", "min": "-inf", "max": "+inf", "id": "1", "encoding": "u8",
@@ -123,8 +130,9 @@ func (s *shape) word(a syntax.Arg) string {
 	return s.number
 }
 
-// amplifying returns requests for a command and a key. The short form has those with no option and
-// with all options, and with each option that adds the first number or a list.
+// amplifying returns the requests to try for a command and a key. Unless long is set, it returns
+// only the requests with no options, with all options, and with each single option that adds a
+// repeated argument or the request's first number.
 func amplifying(spec *command.Spec, key string, long bool) (requests [][]string) {
 	numbers := []string{"300000000", "-600"}
 	if long {
@@ -160,8 +168,9 @@ for name, v in pairs(_G) do
 end
 return names`
 
-// callFunction returns a script that calls a function with arguments, and keeps all results. In
-// them, s is a large string, t has s many times, and wide has a small table many times.
+// callFunction returns a script that calls the named function with the given arguments and retains
+// all results. The arguments may refer to s, a large string; t, a table that contains s many times;
+// and wide, a nested table that contains one small table many times.
 func callFunction(name, arguments string, long bool) string {
 	calls := 1
 	result := "#kept"
@@ -177,7 +186,7 @@ for i = 1, %d do kept[i] = {pcall(%s, %s)} end
 return %s`, elementBytes, repetitions, calls, name, arguments, result)
 }
 
-// scriptArguments are tried with each function.
+// scriptArguments are the argument lists that each script function is called with.
 var scriptArguments = []string{
 	"t", "wide", "unpack(t)", "s, 600", "t, s", "s, '.+', ('%0'):rep(600)", "('%q'):rep(600), unpack(t)",
 	"('s'):rep(600), unpack(t)", "'ECHO', unpack(t)", "'PUBLISH', 'a', s", "('f(function() end)'):rep(2e4)",

@@ -27,21 +27,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// These tests hold the resident memory of a server below the formula of docs/sizing.md. With
-// -lasting they try more requests, also in transactions and scripts: make test-cluster RUN=Memory_ TIME=1s.
+// These tests check that a server's resident memory stays below the formula in docs/sizing.md. With
+// -lasting they try more requests, including inside transactions and scripts. To do that, run "make
+// test-cluster RUN=Memory_ TIME=1s".
 
 var smallMemory = []string{
 	"--memory-limit", "8MiB", "--buffer-limit", "16MiB", "--output-limit", "8MiB",
 	"--max-value-bytes", "1MiB", "--log-queue-bytes", "2MiB", "--log-level", "error",
 }
 
-// measured is a server with smallMemory.
+// A measuredServer is a server that runs with the smallMemory settings and whose peak resident
+// memory is checked.
 type measured struct {
 	single    bool // the node has no peers
 	t         *testing.T
 	node      *clustertest.Node
-	addr      string // that requests are sent to
-	most      int64  // by the formula
+	addr      string // address that requests are sent to
+	most      int64  // resident bytes that the formula allows
 	highest   int64
 	lastError atomic.Pointer[error] // the last error reply
 }
@@ -57,7 +59,8 @@ func startMeasured(t *testing.T, nodes int) *measured {
 	}
 	c := clustertest.Start(t,
 		clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Fsync: "never", Args: smallMemory})
-	const codeBytes = 80 << 20 // with garbage that a busy processor collects late
+	// The allowance includes garbage that is collected late when the CPU is busy.
+	const codeBytes = 80 << 20
 	most := 2*settings.MemoryLimit + settings.HeapBytes() + codeBytes
 	m := &measured{t: t, node: c.Node(1), most: most, single: nodes == 1}
 	m.addr = m.node.Addr
@@ -68,7 +71,7 @@ func startMeasured(t *testing.T, nodes int) *measured {
 
 var peakLine = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
 
-// check fails the test if the server has had more memory than the formula allows.
+// check fails the test if the server's peak resident memory has exceeded the formula.
 func (m *measured) check(what string) {
 	m.t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.node.Pid()))
@@ -82,7 +85,8 @@ func (m *measured) check(what string) {
 		return
 	}
 	m.t.Errorf("%.100s: %d MiB were resident, and the formula allows %d", what, peak>>10, m.most>>20)
-	if err := m.node.Restart(within(m.t)); err != nil { // so that the next request is judged alone
+	// Restart to reset the peak, so that this failure is not blamed on later requests too.
+	if err := m.node.Restart(within(m.t)); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -117,14 +121,14 @@ func (m *measured) run(requests ...[]string) (succeeded int) {
 			m.t.Errorf("%.200q: no reply", requests[len(requests)-1])
 			return 0
 		case !errors.As(err, new(resp.ServerError)):
-			return max(succeeded-1, 0) // without QUIT
+			return max(succeeded-1, 0) // do not count the reply to QUIT
 		default:
 			m.lastError.Store(&err)
 		}
 	}
 }
 
-// disturbing are the commands that would end the test or change its conditions.
+// disruptiveCommands lists the commands that would stop the test or change its conditions.
 var disturbing = []string{"shutdown", "client|pause", "wait", "waitaof", "acl|setuser", "migrate"}
 
 func allCommands() (all []*command.Spec) {
@@ -174,7 +178,8 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 			}
 		}
 	}
-	for _, sub := range []string{"INFO", "DOCS"} { // these need more repetitions
+	// These subcommands need a much longer argument list to produce a large reply.
+	for _, sub := range []string{"INFO", "DOCS"} {
 		m.run(append([]string{"COMMAND", sub}, slices.Repeat([]string{"acl"}, 80_000)...))
 		m.check("COMMAND " + sub)
 	}
@@ -208,15 +213,22 @@ func TestMemory_StaysBelowTheFormulaForEveryScriptFunction(t *testing.T) {
 func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 	t.Parallel()
 	t.Run("single node", func(t *testing.T) { manyClients(t, startMeasured(t, 1)) })
-	if *lasting > 0 { // few writes are executed, so the cluster's part of the formula stays unused
+	// Few writes are executed, so the part of the formula that is specific to clusters stays
+	// unused.
+	if *lasting > 0 {
 		t.Run("cluster", func(t *testing.T) { manyClients(t, startMeasured(t, 3)) })
 	}
 }
 
+// manyClients applies one kind of memory-intensive load at a time from many connections that never
+// read their replies. The server must stay within the formula and keep serving another client's
+// small requests.
 func manyClients(t *testing.T, m *measured) {
 	clients := 60
 	if *lasting > 0 {
-		clients = 200 // buffer-limit allows 682, and those of earlier loads may still be closing
+		// buffer-limit allows 682 connections, but connections from earlier loads may still be
+		// closing.
+		clients = 200
 	}
 	m.run(append(fillKey("{m}string"), fillKey("{m}hash")...)...)
 	get := []string{"GET", "{m}string"}
@@ -242,7 +254,8 @@ func manyClients(t *testing.T, m *measured) {
 		"compilations":            many(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
 	}
 	small := [][]string{{"SET", "small", "1"}}
-	if m.single { // in a cluster, waiting behind all scripts can exceed request-timeout
+	// In a cluster, a script that queues behind all the others can exceed request-timeout.
+	if m.single {
 		small = append(small, []string{"EVAL", "return 1", "0"})
 	}
 	for _, name := range slices.Sorted(maps.Keys(loads)) {
@@ -252,7 +265,8 @@ func manyClients(t *testing.T, m *measured) {
 			sending.Go(func() { conns[i] = m.send(loads[name]...) })
 		}
 		sending.Wait()
-		for range 3 { // each takes a turn of the server
+		// Each request gives the server another iteration in which to process the load.
+		for range 3 {
 			if m.run(small...) != len(small) {
 				t.Errorf("%s: small requests of another client fail: %v", name, *m.lastError.Load())
 			}

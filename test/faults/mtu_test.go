@@ -12,11 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// With a wrong MTU, a node's heartbeats arrive but its large log entries do not. It looks healthy, yet cannot commit
-// as a leader. It must give up its partitions, and take them back less and less often.
+// With a misconfigured MTU, a node's heartbeats arrive but its large log entries do not. The node
+// looks healthy, yet it cannot commit as a leader. It must give up leadership and try to regain it
+// at increasing intervals.
 func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	t.Parallel()
-	// A preferred leader that wants its partitions gets them within this time.
+	// A preferred leader that is willing to lead regains its partitions within this time.
 	const handBackTime = 3 * time.Second
 
 	f := startWrongMTU(t)
@@ -33,8 +34,8 @@ func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 		}
 		f.cluster.Event("the node leads %d partitions again", led)
 		comebacks++
-		// Each backoff that has ended allows one comeback. The current one stands for an election that the node may
-		// win on a busy machine.
+		// Each completed backoff allows one comeback. The current backoff is counted too, to allow
+		// for an election that the node may win on a busy machine.
 		elapsed := time.Since(f.began)
 		if allowed := backoffsWithin(elapsed); comebacks > allowed {
 			t.Fatalf("the node got partitions back %d times in %v, want at most %d", comebacks, elapsed, allowed)
@@ -44,11 +45,11 @@ func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	}
 }
 
-// backoffsWithin returns how many backoffs a node can have started. After each failure as a leader, it declines to
-// lead for twice as long as before.
+// backoffsWithin returns how many backoff periods a node can have started in the elapsed time.
+// After each failure as a leader, the node declines to lead for twice as long as before.
 func backoffsWithin(elapsed time.Duration) (count int) {
 	const (
-		timeToNotice = 3 * time.Second // that it cannot commit
+		timeToNotice = 3 * time.Second // for a leader to detect that it cannot commit
 		firstBackoff = 10 * time.Second
 	)
 	for backoff := firstBackoff; elapsed > 0; backoff *= 2 {
@@ -58,7 +59,7 @@ func backoffsWithin(elapsed time.Duration) (count int) {
 	return count
 }
 
-// largestPacket is the size above which the packets of the faulty node are lost.
+// largestPacket is the size above which the faulty node's packets are dropped.
 const largestPacket = 4 << 10
 
 // wrongMTU is a cluster of three nodes, one of which cannot send large packets.
@@ -66,7 +67,7 @@ type wrongMTU struct {
 	t       *testing.T
 	cluster *clustertest.Cluster
 	client  *client.Client
-	nodeID  string // of the faulty node
+	nodeID  string // the faulty node's ID
 	began   time.Time
 }
 
@@ -86,7 +87,8 @@ func startWrongMTU(t *testing.T) *wrongMTU {
 	return &wrongMTU{t: t, cluster: c, nodeID: id, began: time.Now(), client: c.Client(t)}
 }
 
-// writeLargeValues writes to all partitions. Only a write shows a leader that it cannot commit, so some may fail.
+// writeLargeValues writes to all partitions. A leader discovers that it cannot commit only by
+// attempting a write, so some writes are expected to fail.
 func (f *wrongMTU) writeLargeValues() {
 	const keys = 96
 	value := bytes.Repeat([]byte("v"), 4*largestPacket)

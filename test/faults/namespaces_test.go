@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// This test runs each node in its own Linux network namespace, so that the kernel drops the packets
+// rather than a proxy.
 func TestNamespaces_ClusterWhosePacketsAreDroppedKeepsItsPromises(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()

@@ -16,10 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
-// slowDisk lets each fsync of the log take its time.
+// slowDisk delays every fsync of the log by 200 ms.
 var slowDisk = faultfs.Orders{Rules: []faultfs.Rule{{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", Action: faultfs.Delay, DelayMs: 200}}}
 
-// peakBytes is the most memory that a process has had at a time.
+// peakBytes returns the peak resident memory of a node's process.
 func peakBytes(t *testing.T, n *clustertest.Node) int64 {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid()))
@@ -39,10 +39,12 @@ func peakBytes(t *testing.T, n *clustertest.Node) int64 {
 	return 0
 }
 
-// overloaded floods a cluster whose disks are slow with far more than they can take.
+// checkOverload floods a cluster that has slow disks with far more writes than it can handle. The
+// leader must reject most of them with bounded memory growth, keep the writes that it acknowledged,
+// and recover when the load stops.
 func overloaded(t *testing.T, nodes int) {
 	t.Parallel()
-	const conns, writes, size = 8, 1500, 16 << 10 // together about 190 MiB, sent without waiting
+	const conns, writes, size = 8, 1500, 16 << 10 // about 190 MiB in total, pipelined
 	c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Partitions: 1, Faulty: true,
 		Args: []string{"--max-value-bytes", "32KiB", "--log-queue-bytes", "1MiB", "--max-pipeline-bytes", "4MiB"}})
 	for _, n := range c.Nodes() {

@@ -18,7 +18,7 @@ func setLeaders(t *testing.T, c *clustertest.Cluster, value string) error {
 	return c.Command(within(t), request, new(wire.AdminSettingsReply))
 }
 
-// awaitStatus waits until check accepts the status of the cluster.
+// awaitStatus polls the cluster status until check returns nil.
 func awaitStatus(t *testing.T, c *clustertest.Cluster, check func(*wire.ClusterStatus) error) {
 	t.Helper()
 	ctx := within(t)
@@ -34,7 +34,8 @@ func awaitStatus(t *testing.T, c *clustertest.Cluster, check func(*wire.ClusterS
 	}
 }
 
-// ledBy accepts a status in which so many running nodes lead all partitions.
+// ledBy returns a check that passes if every partition has a leader and the leaders are on exactly
+// the given number of nodes.
 func ledBy(nodes int) func(*wire.ClusterStatus) error {
 	return func(s *wire.ClusterStatus) error {
 		var leads []int
@@ -52,7 +53,7 @@ func ledBy(nodes int) func(*wire.ClusterStatus) error {
 	}
 }
 
-// apart is a script that counts two keys up. a and b are in different partitions.
+// crossPartitionScript increments two keys that are in different partitions.
 const apart = "EVAL \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 @:a @:b"
 
 func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
@@ -94,10 +95,11 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	}
 }
 
-// It takes a minute, because the setting waits that long.
+// This test takes a minute, because leaders=auto waits that long before it moves leaders.
 func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, clustertest.Options{Nodes: 4}) // three nodes would keep their leaders together anyway
+	// Use four nodes, because a three-node cluster keeps its leaders together in any case.
+	c := clustertest.Start(t, clustertest.Options{Nodes: 4})
 	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, false)
 	if c.PartitionOf(k.name+":a") == c.PartitionOf(k.name+":b") {
 		t.Fatal("the keys are in one partition")

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// A power cut takes what was not synced, and random sectors and names of it stay: see package faultfs.
+// A simulated power loss discards unsynced data, except for a random subset of its sectors and
+// directory entries. See package faultfs.
 
 func TestPowerCut_NodeWhosePowerIsCutUnderLoadKeepsItsPromises(t *testing.T) {
 	t.Parallel()

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// startRouter starts a router in front of a cluster.
+// startRouter starts an in-process router in front of c and waits until it is ready.
 func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 	t.Helper()
 	s := config.DefaultRouter()
@@ -54,14 +54,15 @@ func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 	return r
 }
 
-// counter is a client that counts one key up, alone, and knows what every reply must be.
+// A counter is the only client that increments its key, so it knows what every reply must be.
 type counter struct {
 	name string
 	next func(want int64) error
 	n    int64
 }
 
-// countUp counts all of them up, each on a goroutine, until stop is called; that waits for them.
+// countUp increments each counter in its own goroutine until stop is called. stop waits for the
+// goroutines to finish.
 func countUp(t *testing.T, counters []*counter) (stop func()) {
 	done := make(chan struct{})
 	var all sync.WaitGroup
@@ -87,8 +88,9 @@ func countUp(t *testing.T, counters []*counter) (stop func()) {
 	}
 }
 
-// Through two routers: a write that was repeated, by whichever
-// router, under whichever leader, counts once. So does a transaction of the Go client, also without a router.
+// Clients increment counters through two routers while nodes are killed. A retried write must count
+// exactly once, whichever router retries it and whichever node is the leader. The same holds for
+// transactions of the Go client, with or without a router.
 func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
@@ -126,7 +128,8 @@ func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing
 	}
 }
 
-// transactionCounter counts a key and a list up together, by the current value.
+// transactionCounter returns a counter that uses a read-modify-write transaction to increment a key
+// and append to a list.
 func transactionCounter(t *testing.T, addr string, i int) *counter {
 	t.Helper()
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: waitLimit})
@@ -177,8 +180,8 @@ func nativeCounter(t *testing.T, addr string, i int) *counter {
 	}}
 }
 
-// redisCounter counts with a command in which @ stands for the key, and whose reply is the new value. If multi is
-// set, the command runs in a transaction.
+// redisCounter returns a counter that runs a Redis command, in which @ is replaced by the key. The
+// command must return the new value. If multi is set, it is wrapped in MULTI and EXEC.
 func redisCounter(t *testing.T, addr string, i int, command string, multi bool) *counter {
 	t.Helper()
 	c := resptest.Dial(t, addr)

@@ -21,7 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// scriptCommands are what random scripts consist of. K is a key, any of which can have any type, V a value, and N a number.
+// scriptCommands are the templates from which random scripts are built. K is replaced by a key,
+// which may hold any type, V by a value, and N by a number.
 var scriptCommands = []string{
 	"'SET', K, V", "'SET', K, V, 'PX', 90000000 + N", "'APPEND', K, V", "'INCRBY', K, N", "'INCRBYFLOAT', K, N / 7", "'SETRANGE', K, N, V", "'GETDEL', K", "'DEL', K", "'RENAME', K, K",
 	"'PEXPIRE', K, 90000000 + N", "'PERSIST', K", "'COPY', K, K, 'REPLACE'", "'HSET', K, V, V, N, V", "'HINCRBY', K, V, N", "'HDEL', K, V", "'RPUSH', K, V, N, V", "'LPUSH', K, V", "'LPOP', K, N",
@@ -31,13 +32,14 @@ var scriptCommands = []string{
 }
 
 const (
-	scriptKeys     = 20   // of each hash tag
-	scriptsPerKill = 1000 // in the long form
+	scriptKeys     = 20   // per hash tag
+	scriptsPerKill = 1000 // when -scripts is set
 )
 
 var scriptWord = regexp.MustCompile(`\b[KVN]\b`)
 
-// randomScript returns a script of several commands on keys with one hash tag. Commands may fail; the script goes on.
+// randomScript returns a script that runs up to five commands on keys with the same hash tag. The
+// script continues if a command fails.
 func randomScript(r *rand.Rand, tag int) string {
 	var b strings.Builder
 	for range 1 + r.IntN(5) {
@@ -59,7 +61,8 @@ func randomScript(r *rand.Rand, tag int) string {
 
 var scripts = flag.Int64("scripts", 0, "how many random scripts the test of replicas executes at least")
 
-// Scripts run on the leader, and the other replicas get their effects. Whoever is killed, all replicas must have the same data at the end.
+// Scripts run only on the leader, and the other replicas apply their effects. All replicas must end
+// up with the same data, whichever nodes are killed along the way.
 func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	t.Parallel()
 	seed := cmp.Or(*seedSet, suite.Seed(t))
@@ -94,7 +97,8 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	until := time.Now().Add(*lasting)
 	kills := 0
 	for round := 0; round < 2 || executed.Load() < *scripts || time.Now().Before(until); round++ {
-		err := clustertest.Poll(within(t), func() error { // time without a fault
+		// Let the scripts run without faults for a while.
+		err := clustertest.Poll(within(t), func() error {
 			if n := executed.Load(); n < min(*scripts, int64(round)*scriptsPerKill) {
 				return fmt.Errorf("only %d scripts were executed", n)
 			}
@@ -118,7 +122,8 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	clients.Wait()
 	t.Logf("%d scripts, %d kills", executed.Load(), kills)
 	var hashes []string
-	err := clustertest.Poll(within(t), func() error { // until all have applied everything
+	// Poll until every replica has applied the whole log.
+	err := clustertest.Poll(within(t), func() error {
 		hashes = nil
 		for _, n := range c.Nodes() {
 			hashes = append(hashes, contentHash(t, n.Addr))
@@ -133,7 +138,8 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	}
 }
 
-// contentHash returns a hash of all keys with their expiry, as this node has them.
+// contentHash returns a hash of the values and expiration times of all test keys, as stored on the
+// node at addr.
 func contentHash(t *testing.T, addr string) string {
 	conn := resptest.Dial(t, addr)
 	conn.Timeout = 2 * waitLimit

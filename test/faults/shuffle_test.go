@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// What nodes send each other comes twice, or behind what was sent later: whole frames, which TCP itself never does. Leaders
-// change meanwhile, so that some of it is of an earlier term.
+// Whole frames between nodes are duplicated or reordered, which TCP itself never does. Leadership
+// changes at the same time, so some of the frames arrive from an earlier term.
 func TestShuffle_ClusterWhoseFramesAreDoubledAndReorderedKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	options := three

@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// One node of a cluster is damaged while it is down: in a newest snapshot, then in the middle of its log. It comes back
-// with what all hold or ends and says why, and the others go on.
+// One node's files are corrupted while it is down: first its newest snapshot of a partition, then
+// the middle of its log. The node must either recover the same data as the others or exit with an
+// error that names the file. The other nodes must keep serving throughout.
 func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)

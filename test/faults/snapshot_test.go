@@ -12,13 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// snapshotRounds writes rounds of entries, each followed by snapshots of all partitions, and some after the last.
+// snapshotRounds performs the given number of rounds of writes, each followed by a snapshot of
+// every partition, and then one more round that exists only in the log. It returns the final
+// values.
 func snapshotRounds(t *testing.T, c *clustertest.Cluster, rounds, size int) map[string]string {
 	t.Helper()
 	cl := c.Client(t)
 	all := map[string]string{}
 	for round := range rounds + 1 {
-		for k, v := range fill(within(t), t, cl, 200, size+round) { // the same keys, with other values
+		for k, v := range fill(within(t), t, cl, 200, size+round) { // same keys, different values
 			all[k] = v
 		}
 		if round < rounds {
@@ -28,7 +30,7 @@ func snapshotRounds(t *testing.T, c *clustertest.Cluster, rounds, size int) map[
 	return all
 }
 
-// newest returns the newest snapshot of each partition.
+// newest returns the path of each partition's newest snapshot.
 func (f files) newest() []string {
 	of := map[string]string{}
 	for _, name := range f.named("snapshots/*.snap") { // sorted by partition, then by index
@@ -41,7 +43,7 @@ func (f files) newest() []string {
 	return names
 }
 
-// damaged is text with a bit flipped in the middle.
+// corrupted returns text with one bit flipped in the middle.
 func damaged(text string) string { return flipped(text, len(text)/2, 3) }
 
 func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
@@ -99,7 +101,7 @@ func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) 
 	if code, err := n.ExpectExit(within(t)); err != nil || code != 1 {
 		t.Fatalf("exit code %d, %v", code, err)
 	}
-	// The first start has set the damaged ones aside; nothing changes any more.
+	// The first startup renamed the corrupt snapshots. Later attempts must not change any files.
 	refused(t, n, "group ", "vega-server check")
 	if kept := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(kept) == 0 {
 		t.Error("the damaged snapshots are gone: they are evidence and are to be kept")

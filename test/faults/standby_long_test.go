@@ -28,12 +28,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
-// sites are a cluster under load and its standby.
+// sites holds a source cluster under load (first) and its standby (second).
 type sites struct {
 	t             *testing.T
 	first, second *clustertest.Cluster
 	work          *traffic.Traffic
-	db            *client.Client // of second
+	db            *client.Client // connected to the standby
 }
 
 func addressesOf(c *clustertest.Cluster) string {
@@ -44,15 +44,15 @@ func addressesOf(c *clustertest.Cluster) string {
 	return strings.Join(all, ",")
 }
 
-// client returns a vega-client of the standby.
+// client returns a vega-client command that connects to the standby.
 func (s *sites) client(ctx context.Context, args ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, clustertest.Client(s.t), append([]string{"--addr", addressesOf(s.second)}, args...)...)
 }
 
 func (s *sites) url() string { return "vega://" + addressesOf(s.first) }
 
-// follow runs vega-client follow, and kills it again and again while kills is not over. It returns when the
-// follower ends by itself.
+// follow runs "vega-client follow", killing and restarting it at random intervals until the context
+// kills is canceled. It returns when the follower exits on its own.
 func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 	log, err := os.Create(filepath.Join(s.t.TempDir(), "follow.log"))
 	if err != nil {
@@ -73,7 +73,8 @@ func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 		killed := ctx.Err() != nil
 		timer.Stop()
 		kill()
-		const unreachable = 6 // its exit code if a single node is down at its start
+		// The follower exits with this code if a single-node site is down when it starts.
+		const unreachable = 6
 		if !killed && cmd.ProcessState.ExitCode() != unreachable {
 			if text, _ := os.ReadFile(log.Name()); err != nil {
 				s.t.Errorf("the follower has ended: %v\n%s", err, text)
@@ -84,13 +85,15 @@ func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 	}
 }
 
-// moment is what the standby has shown, with the time up to which it has claimed to have all writes.
+// A moment is one observation of the standby. The standby claimed to have all writes made before
+// since, and state was read before until.
 type moment struct {
 	state        checker.State
 	since, until time.Time
 }
 
-// readAll returns all keys as a client of the standby sees them. It is much faster than a backup.
+// readAll returns all keys as a client of the standby sees them. This is much faster than taking a
+// backup.
 func (s *sites) readAll(ctx context.Context) (checker.State, error) {
 	reply, err := s.db.Do(ctx, "EVAL_RO", `local all = {}
 		for _, key in ipairs(redis.call('KEYS', '*')) do
@@ -116,9 +119,11 @@ func (s *sites) readAll(ctx context.Context) (checker.State, error) {
 	return state, nil
 }
 
-// look returns an error until the first copy is complete.
+// observe reads the standby's data along with the time up to which it claims to be complete. It
+// returns an error until the initial copy has finished.
 func (s *sites) look(ctx context.Context) (m moment, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a new attempt is faster than the wait for a node
+	// Trying again is faster than waiting for a node that is down.
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	if m.state, err = s.readAll(ctx); err != nil {
 		return m, err
@@ -136,7 +141,7 @@ func (s *sites) look(ctx context.Context) (m moment, err error) {
 	return m, nil
 }
 
-// awaitFollower waits until the standby has the writes up to now.
+// awaitFollower waits until the standby has every write made before the call.
 func (s *sites) awaitFollower() {
 	s.t.Helper()
 	now := time.Now()
@@ -152,15 +157,18 @@ func (s *sites) awaitFollower() {
 	}
 }
 
-// checkStandby looks at a standby at 100 random moments or more, while nodes of both sites and the follower are
-// killed, and partitions are split. end promotes the standby, and returns up to when it claims to have all writes.
+// checkStandby observes a standby at 100 or more random moments while the follower and nodes of
+// both sites are killed and partitions are split. Every observed state must be a consistent prefix
+// of the source's history. The end function promotes the standby and returns the time up to which
+// it claims to have all writes.
 func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sites) time.Time) {
 	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
-	clustertest.Client(t) // builds it, before any time limit runs
+	clustertest.Client(t) // build the client before any timeout starts
 	s := &sites{t: t, first: clustertest.Start(t, first), second: clustertest.Start(t, second)}
 	s.db = s.second.Client(t)
-	pause := max(10*time.Millisecond, *lasting/5000) // each moment is checked against the whole history
+	// Limit the number of writes, because each moment is checked against the whole history.
+	pause := max(10*time.Millisecond, *lasting/5000)
 	s.work = traffic.Start(t, s.first.Client(t), traffic.Options{Seed: seed, RESP: s.first.Addrs(), Pause: pause})
 	s.work.Await(50)
 
@@ -187,7 +195,8 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 			t.Fatalf("only %d moments", count.Load())
 		}
 		var both sync.WaitGroup
-		if round%4 == 0 { // otherwise the standby would seldom answer
+		// Spare the standby in most rounds, or it would rarely be available to observe.
+		if round%4 == 0 {
 			both.Go(func() { killAndSplit(t, s.second, seed+1000*round+500) })
 		}
 		both.Go(func() { killAndSplit(t, s.first, seed+1000*round) })
@@ -223,7 +232,8 @@ func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
 	t.Parallel()
 	checkStandby(t, clustertest.Options{Nodes: 3, Partitions: 3}, clustertest.Options{Nodes: 3, Partitions: 2},
 		func(s *sites) time.Time {
-			err := clustertest.Poll(within(t), func() error { // a node may not be known to be back yet
+			// Retry, because the cluster may not have noticed yet that a node is back.
+			err := clustertest.Poll(within(t), func() error {
 				text, err := s.client(within(t), "follow", s.url(), "--switch").CombinedOutput()
 				t.Logf("%s", text)
 				return err
@@ -232,7 +242,7 @@ func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.work.Stop()
-			return s.work.Ended // so no acknowledged write may be missing
+			return s.work.Ended // no acknowledged write may be missing
 		})
 }
 

@@ -14,10 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// served is what clients got of a cluster for a while.
+// availability summarizes how well a cluster served its clients during a period.
 type served struct {
 	asked, answered int
-	gap             time.Duration // the longest during which a partition has answered nothing
+	gap             time.Duration // longest time without a reply from some partition
 }
 
 func (s served) String() string {
@@ -25,7 +25,7 @@ func (s served) String() string {
 		s.answered, s.asked, 100*float64(s.answered)/float64(s.asked), s.gap.Round(time.Millisecond))
 }
 
-// oneOfEach returns a key of each partition.
+// keyPerPartition returns one key for each partition.
 func oneOfEach(c *clustertest.Cluster, partitions int) []string {
 	keys := make([]string, partitions)
 	for i, found := 0, 0; found < partitions; i++ {
@@ -38,7 +38,8 @@ func oneOfEach(c *clustertest.Cluster, partitions int) []string {
 	return keys
 }
 
-// serve lets a client for each partition write and read in turn, each with a second at most, until ctx ends.
+// measureAvailability runs one client per key until ctx is done. Each client alternates between
+// writes and reads, with a timeout of one second per request.
 func serve(ctx context.Context, cl *client.Client, keys []string) served {
 	var mu sync.Mutex
 	var all served
@@ -76,8 +77,9 @@ func serve(ctx context.Context, cl *client.Client, keys []string) served {
 	return all
 }
 
-// Two of three nodes do not hear each other, while both talk with the third; at the end one is cut off from both, for
-// comparison. What is demanded here leaves room for a busy machine.
+// The test measures availability while two of three nodes cannot reach each other but both can
+// reach the third. For comparison, the last case isolates one node completely. The limits are loose
+// enough for a busy machine.
 func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
@@ -112,7 +114,8 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 			t.Errorf("no connection between %v: service stood still: %v", cut, got)
 		}
 		if len(cut) > 1 && got.gap < 200*time.Millisecond {
-			// A node without any connection stays the leader for a while, but commits nothing.
+			// An isolated node remains the leader for a while but cannot commit, so there must be a
+			// visible outage.
 			t.Errorf("no connection between %v: nobody has noticed: nothing is cut", cut)
 		}
 	}

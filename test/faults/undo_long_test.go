@@ -15,12 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 )
 
-// killAndSplit kills nodes, splits partitions and has snapshots written, all at the same time. It goes on for
-// -lasting or a few seconds, and until there has been a kill and a split. A single node does not split.
+// killAndSplit concurrently kills nodes, splits partitions and triggers snapshots. It runs for
+// -lasting, or a few seconds by default, and in any case until at least one kill and one split have
+// happened. Splits are skipped for a single node.
 func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 	t.Helper()
 	partitions := func() int {
-		s, _ := c.Status(t.Context()) // 0 while no node answers
+		s, _ := c.Status(t.Context()) // no partitions if no node responds
 		return len(s.Partitions)
 	}
 	kills := clustertest.Nemesis{Pause: time.Second, Faults: []clustertest.Fault{
@@ -68,12 +69,15 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 	t.Logf("%d kills, and %d partitions at the end", count, partitions())
 }
 
+// checkRestorePoints runs traffic during kills and splits, and then checks that undo restores a
+// consistent prefix of the history at 100 points in time.
 func checkRestorePoints(t *testing.T, o clustertest.Options) {
 	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	c := clustertest.Start(t, o)
 	db := c.Client(t)
-	pause := max(5*time.Millisecond, *lasting/5000) // each point is checked against the whole history
+	// Limit the number of writes, because each restore point is checked against the whole history.
+	pause := max(5*time.Millisecond, *lasting/5000)
 	work := traffic.Start(t, db, traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
 	work.Await(50)
 	killAndSplit(t, c, seed)

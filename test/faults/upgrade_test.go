@@ -26,7 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// The clients and the judgement are those of `vega-client check`.
+// This test uses the same clients and history checker as "vega-client check".
 func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
 	if *older == "" {
 		t.Skip("only with -older: see make test-upgrade")
@@ -44,40 +44,46 @@ func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
 	}
 }
 
-// newWrites has a request for each write that a release has added or changed. KEY stands for a new key.
-// Add a row whenever you add a command, an option or a command.Fix.
+// newWrites lists one request for each write that a release added or changed. KEY is replaced by a
+// fresh key. Add a row whenever you add a command, an option or a command.Fix.
 var newWrites = []newWrite{
 	{version: clusterversion.V4, name: "bit offset beyond the size limit", isFix: true,
 		request: strings.Fields("SETBIT KEY 4000000000 1"), read: "GET", newError: "exceeds maximum"},
 }
 
+// A newWrite is a write whose behavior depends on the cluster version.
 type newWrite struct {
 	version        clusterversion.Version
 	name           string
 	setup, request []string
-	// read is the command that shows the key. before and after are its replies if the request ran
-	// below the version, and at the version. A missing key is "".
+	// read is the command that reads the key back. before is its reply if the request ran below
+	// version, and after is its reply otherwise. A missing key reads as "".
 	read, before, after string
-	isFix               bool   // older versions execute the request too
-	newError            string // is in the reply at the version; "": the request succeeds
+	isFix               bool // older versions also execute the request
+	// newError is part of the error that the request returns from version on. It is empty if the
+	// request succeeds.
+	newError string
 }
 
-// upgrade is a cluster on its way from one release to the next, with clients that send newWrites.
+// An upgrade is a cluster that is being upgraded to the next release while clients send newWrites.
 type upgrade struct {
 	t        *testing.T
 	cluster  *clustertest.Cluster
 	newer    string
 	from     clusterversion.Version
-	router   string      // the address of a router of the new release
-	complete atomic.Bool // the upgrade of the last node has started
+	router   string      // address of a router that runs the new release
+	complete atomic.Bool // set once the last node starts upgrading
 
 	mu       sync.Mutex
 	expected map[string]expectedKey // guarded by mu
-	outcomes map[string]int         // counts them by the name of the write; guarded by mu
+	outcomes map[string]int         // count per write and outcome; guarded by mu
 }
 
 type expectedKey struct{ read, want string }
 
+// The cluster is upgraded node by node under load, with crashes and a rollback along the way.
+// Writes that need the new cluster version must not take their new effect until the last node is
+// upgraded, and all replicas must agree at the end.
 func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *testing.T) {
 	if *older == "" {
 		t.Skip("only with -older: see make test-upgrade")
@@ -117,21 +123,21 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 	u.checkReplicas()
 }
 
-// steps returns the course of the upgrade.
+// steps returns the steps of the upgrade, in order.
 func (u *upgrade) steps() []clustertest.Heal {
 	a := u.cluster.Node(1)
 	b := u.cluster.Node(2)
 	c := u.cluster.Node(3)
 	return []clustertest.Heal{
 		u.crash(a, *older),
-		u.crash(a, u.newer), // the new build replays the log of the old one
+		u.crash(a, u.newer), // the new build replays the old build's log
 		u.crash(b, *older),
 		u.restart(b, u.newer),
 		u.leadAll(a),
 		u.expectRefusals(c, a, b),
-		u.crash(c, *older), // it catches up with entries of the new build
+		u.crash(c, *older), // the old build catches up from the new build
 
-		u.crash(a, *older), // the rollback: the old build replays the log of the new one
+		u.crash(a, *older), // rollback: the old build replays the new build's log
 		u.restart(b, *older),
 		u.restart(b, u.newer),
 		u.restart(c, u.newer),
@@ -161,7 +167,7 @@ func (u *upgrade) crash(n *clustertest.Node, program string) clustertest.Heal {
 	}
 }
 
-// leadAll makes a node the leader of all partitions.
+// leadAll returns a step that makes n the leader of all partitions.
 func (u *upgrade) leadAll(n *clustertest.Node) clustertest.Heal {
 	return func(ctx context.Context) error {
 		return clustertest.Poll(ctx, func() error {
@@ -178,7 +184,8 @@ func (u *upgrade) leadAll(n *clustertest.Node) clustertest.Heal {
 	}
 }
 
-// expectRefusals waits until the upgraded nodes and the router name the old node in their refusals.
+// expectRejections returns a step that waits until the upgraded nodes and the router reject new
+// writes with an error that names the old node.
 func (u *upgrade) expectRefusals(old *clustertest.Node, upgraded ...*clustertest.Node) clustertest.Heal {
 	addresses := []string{u.router}
 	for _, n := range upgraded {
@@ -219,8 +226,8 @@ func (u *upgrade) expectReplies(
 	})
 }
 
-// expectNoWayBack starts the old build after the version was raised. It must not serve, and must
-// leave the data directory usable.
+// expectNoDowngrade returns a step that starts the old build after the cluster version has been
+// raised. The old build must not become ready, and must leave the data directory usable.
 func (u *upgrade) expectNoWayBack(n *clustertest.Node) clustertest.Heal {
 	return func(ctx context.Context) error {
 		if u.from == clusterversion.Newest {
@@ -251,7 +258,7 @@ func (u *upgrade) startRouter(program string) {
 	u.router = router.Addr
 }
 
-// addresses returns those of the nodes, and that of the router.
+// addresses returns the addresses of the nodes, followed by the router's address.
 func (u *upgrade) addresses() (all []string) {
 	for _, n := range u.cluster.Nodes() {
 		all = append(all, n.Addr)
@@ -276,7 +283,8 @@ func (w *newWrite) ranAsNew(reply string) bool {
 	return strings.Contains(reply, w.newError)
 }
 
-// send sends a write with a new key, and notes what the key must hold. It returns the error, or "OK".
+// send sends w with a fresh key and records the value that the key must have afterward. It returns
+// the error text, or "OK".
 func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply string) {
 	key := "new:" + cryptorand.Text()
 	do := func(request []string) error {
@@ -322,7 +330,8 @@ func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply str
 
 var unknownToOldBuild = regexp.MustCompile(`(?i)unknown (redis )?command|wrong number of arg|syntax error`)
 
-// checkReplicas compares the keys of newWrites with their replies on every node, and the replicas with each other.
+// checkReplicas checks on every node that each key written by newWrites matches the reply that its
+// write received. It then compares the replicas with each other.
 func (u *upgrade) checkReplicas() {
 	t := u.t
 	for _, n := range u.cluster.Nodes() {

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// killAll kills all nodes at the same moment, and starts them again.
+// killAll returns a fault that kills all nodes at the same time and then restarts them.
 func killAll() clustertest.Fault {
 	return clustertest.Fault{Name: "kill all nodes", For: 200 * time.Millisecond,
 		Inject: func(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
@@ -37,7 +37,8 @@ func killAll() clustertest.Fault {
 		}}
 }
 
-// saveAll lets all nodes write snapshots, so that a restart begins with one.
+// saveAll returns a fault that makes all nodes write snapshots, so that later restarts recover from
+// a snapshot.
 func saveAll(cl *client.Client) clustertest.Fault {
 	return clustertest.Fault{Name: "snapshot", Inject: func(ctx context.Context, _ *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -47,8 +48,9 @@ func saveAll(cl *client.Client) clustertest.Fault {
 	}}
 }
 
-// Counters are counted up while leaders are killed, restarted and changed. Their watchers see every number once and in order, also one that
-// restarts from its last position again and again.
+// Counters are incremented while leaders are killed, restarted and transferred. Each watcher must
+// see every value exactly once and in order, including a watcher that keeps reopening from its last
+// position.
 func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	options := three
@@ -123,14 +125,15 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	c.Event("the watchers have ended")
 }
 
-// counting is what a watcher knows of some counters.
+// A counterTracker records the last value that a watcher has seen for each counter.
 type counting struct {
 	t    *testing.T
 	last map[string]int
-	left int // counters that have not ended
+	left int // counters whose final value has not been seen
 }
 
-// follow checks the changes until all counters have ended, or until more returns false. It then returns true.
+// follow checks that each change is the next value of its counter. It returns true if it stopped
+// because more returned false, and false once all counters have finished or a check has failed.
 func (c *counting) follow(w *client.Watcher, more func() bool) (again bool) {
 	for change, err := range w.Changes(c.t.Context()) {
 		if err != nil {

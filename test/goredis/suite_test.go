@@ -29,15 +29,17 @@ var (
 const (
 	module = "github.com/redis/go-redis/v9"
 
-	// files are the library's tests of commands, ACL, Pub/Sub, transactions, JSON and search. The others
-	// test the library itself, or need Redis's replication or other modules.
+	// files matches the library's tests of commands, ACL, Pub/Sub, transactions, JSON and search.
+	// Its other files test the library itself, or need Redis replication or other modules.
 	files = `/(commands|(acl|bitmap|himport|hotkeys)_commands|iterator|json|pipeline|pubsub|search(_builders)?|tx)_test\.go$`
 
-	// newestRedis makes the suite skip the tests of commands that are newer than VegaDB's.
+	// newestRedis is the Redis version that is reported to the suite, so that it skips commands
+	// that are newer than the ones VegaDB supports.
 	newestRedis = "8.10"
 )
 
-// places start a server and return the address for the tests.
+// targets lists the deployments that the suite runs against. Each start function returns the
+// address to connect to.
 var places = []struct {
 	name  string
 	start func(t *testing.T) string
@@ -78,7 +80,8 @@ func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 	}
 }
 
-// judge compares the results with the exceptions.
+// checkResults reports tests that fail unexpectedly, tests that pass unexpectedly, and exceptions
+// that match no test.
 func judge(t *testing.T, results []result, exceptions []exception) {
 	passed := 0
 	used := make([]bool, len(exceptions))
@@ -108,8 +111,8 @@ func judge(t *testing.T, results []result, exceptions []exception) {
 	t.Logf("%d of %d tests pass", passed, len(results))
 }
 
-// buildSuite compiles the library's tests with the versions of its own go.mod. It returns the program and
-// the folder to run it in.
+// buildSuite compiles the library's tests, using the dependency versions in its own go.mod. It
+// returns the test binary and the directory to run it in.
 func buildSuite(t *testing.T) (program, dir string) {
 	output, err := exec.Command("go", "mod", "download", "-json", module).Output()
 	var download struct{ Dir string }
@@ -123,14 +126,15 @@ func buildSuite(t *testing.T) (program, dir string) {
 	return program, download.Dir
 }
 
-// result is the outcome of one test of the library.
+// result is the outcome of one of the library's tests.
 type result struct {
-	name    string // with the names of its groups: "Commands keys should Del"
-	failure string // "": it has passed
+	name    string // includes the enclosing groups, as in "Commands keys should Del"
+	failure string // empty if the test passed
 }
 
-// runSuite runs the tests against a server. The suite's mode for hosted servers takes any address, and does
-// not look for the replicas, sentinels and clusters that its other files need.
+// runSuite runs the tests against a server. It uses the suite's mode for hosted servers, which
+// accepts any address and does not look for the replicas, sentinels and clusters that the other
+// test files need.
 func runSuite(t *testing.T, program, dir, address string) []result {
 	temp := t.TempDir()
 	endpoints := filepath.Join(temp, "endpoints.json")
@@ -144,7 +148,8 @@ func runSuite(t *testing.T, program, dir, address string) []result {
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(),
 		"RE_CLUSTER=true", "REDIS_ENDPOINTS_CONFIG_PATH="+endpoints, "REDIS_VERSION="+newestRedis)
-	output, runErr := cmd.CombinedOutput() // an error if a test fails; the report has the details
+	// The command fails if any test fails. The details are in the report.
+	output, runErr := cmd.CombinedOutput()
 	data, err := os.ReadFile(report)
 	if err != nil {
 		t.Fatalf("the suite wrote no report: %v\n%s", runErr, output[max(0, len(output)-2000):])
@@ -152,7 +157,8 @@ func runSuite(t *testing.T, program, dir, address string) []result {
 	return parseReport(t, data)
 }
 
-// parseReport returns the tests that have run, from a report of the test framework Ginkgo.
+// parseReport returns the results of the tests that ran, given a JSON report from the Ginkgo test
+// framework.
 func parseReport(t *testing.T, data []byte) (results []result) {
 	var suites []struct {
 		SpecialSuiteFailureReasons []string
@@ -189,13 +195,14 @@ func parseReport(t *testing.T, data []byte) (results []result) {
 	return results
 }
 
-// exception names tests that must fail.
+// An exception matches tests that are expected to fail.
 type exception struct {
 	line int
 	name *regexp.Regexp
 }
 
-// readExceptions returns the exceptions for a place. The file describes its format.
+// readExceptions returns the exceptions that apply to a target. The format is described in the file
+// itself.
 func readExceptions(t *testing.T, place string) (list []exception) {
 	data, err := os.ReadFile("testdata/exceptions.txt")
 	if err != nil {

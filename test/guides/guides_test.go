@@ -1,7 +1,7 @@
 //go:build unix && (integration || long)
 
-// Package guides follows the pages for newcomers, as a reader would. Package operations does the
-// same for the operations guides.
+// Package guides tests the introductory documentation by running the commands on each page as a
+// reader would. Package operations does the same for the operations guides.
 package guides
 
 import (
@@ -28,7 +28,8 @@ func TestMain(m *testing.M) {
 	os.Exit(clustertest.Main(m))
 }
 
-// introductoryPages has each page, with a script that creates what its reader already has.
+// introductoryPages maps each page to a setup script that creates anything the page assumes the
+// reader already has.
 var introductoryPages = map[string]string{
 	"README.md":               "",
 	"docs/getting-started.md": "",
@@ -49,7 +50,7 @@ func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
 			commands := []markdown.Command{{Text: cmp.Or(setup, "true")}}
 			for _, block := range markdown.Read(t, filepath.Join("..", "..", page)) {
 				isShell := block.Language == "sh" || block.Language == "console"
-				// `make test-container` builds and runs the container image.
+				// Skip docker commands, which "make test-container" covers.
 				if isShell && !strings.HasPrefix(block.Lines[0], "docker ") {
 					commands = append(commands, block.Commands()...)
 				}
@@ -105,7 +106,8 @@ func TestGuides_GoExamplesAreRealTests(t *testing.T) {
 	}
 }
 
-// outputPattern matches the output that a page shows. A line "…" stands for any lines.
+// outputPattern returns a regular expression that matches the output shown on a page. A line
+// consisting of "…" matches any number of lines.
 func outputPattern(lines []string) *regexp.Regexp {
 	pattern := ""
 	for _, line := range lines {
@@ -118,8 +120,9 @@ func outputPattern(lines []string) *regexp.Regexp {
 	return regexp.MustCompile("^" + pattern + "$")
 }
 
-// shellPrelude prepares the reader's shell. Its go command hands out the programs that the tests
-// have built already, and does not run the tests again. The client prints as it does on a terminal.
+// shellPrelude sets up the reader's shell. It replaces the go command with a function that links to
+// the binaries that the tests have already built, and that does not rerun the tests. It also wraps
+// the client so that it formats its output as it would on a terminal.
 const shellPrelude = `set -e
 cat > .client <<'END'
 #!/bin/sh
@@ -148,14 +151,16 @@ wait_for_server() {
 }
 `
 
-// foregroundServer matches a line that starts a server, which the reader leaves running in a terminal
-// of its own. The pages say to stop it before the next one starts.
+// foregroundServer matches a line that starts a server, which the reader would leave running in a
+// separate terminal. The pages tell the reader to stop it before starting the next one.
 var foregroundServer = regexp.MustCompile(`(?m)^(\./vega-server|go run \./cmd/server)\b[^#\n]*`)
 
-// pagePort matches the ports in the pages. Their last two digits differ, so they fit in a range of 100.
+// pagePort matches the port numbers used on the pages. They all differ in their last two digits, so
+// they can be mapped into a range of 100 ports.
 var pagePort = regexp.MustCompile(`\b(?:83|70|63)(\d\d|\$\{n\}\d)\b`)
 
-// runInOneShell runs commands in a new directory and on free ports, and returns the output of each.
+// runInOneShell runs commands in a single shell, in a new directory and with the ports replaced by
+// free ones. It returns the output of each command.
 func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	t.Helper()
 	script := shellPrelude
@@ -166,7 +171,7 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	}
 	script += "stop_server\n"
 	hundreds := reservePorts(t)
-	server := clustertest.Server(t) // building the programs must not count for the timeout
+	server := clustertest.Server(t) // build the binaries before the timeout starts
 	client := clustertest.Client(t)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -184,15 +189,16 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 		t.Fatal(err)
 	}
 	failure := shell.Wait()
-	syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // the servers that are still in the background
+	syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // kill any servers still running in the background
 
 	outputs := make([]string, len(commands))
 	for i, c := range commands {
 		output, err := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".output", i)))
 		if err != nil {
-			break // an earlier command has failed
+			break // an earlier command failed
 		}
-		serverOutput, _ := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".server", i))) // if it starts one
+		// This file exists only if the command started a server.
+		serverOutput, _ := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".server", i)))
 		t.Logf("$ %s\n%s%s", c.Text, output, serverOutput)
 		outputs[i] = string(output)
 	}
@@ -202,9 +208,11 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	return outputs
 }
 
-// reservePorts takes 100 ports that differ only in their last two digits, and returns the other digits.
+// reservePorts reserves 100 ports that differ only in their last two digits, and returns the
+// leading digits that they share.
 func reservePorts(t *testing.T) string {
 	t.Helper()
-	first := testports.Take(t, 200) // any such range contains a whole hundred
+	// Any range of 200 ports contains an aligned block of 100.
+	first := testports.Take(t, 200)
 	return fmt.Sprint(first/100 + 1)
 }

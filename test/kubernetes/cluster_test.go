@@ -18,10 +18,12 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 
-// waitLimit bounds each wait. Only a failure takes so long.
+// waitLimit is the timeout for each wait. It is reached only if the test fails.
 const waitLimit = 3 * time.Minute
 
-// TestPods_FormAClusterAndKeepIt lives through what happens to pods.
+// The test takes the pods through their life cycle: initial startup, a rolling update, a restart of
+// all pods with new addresses, the loss of a volume, and a backup job. The cluster must keep its
+// members and its data throughout.
 func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	m := readManifests(t)
 	net := newNetwork(t)
@@ -54,7 +56,8 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	}
 
 	startAll()
-	whole() // a new cluster takes no write before it has its replicas
+	// A new cluster does not accept writes until its replicas are in place.
+	whole()
 	pods[0].exec("vega-server", "health")
 	pods[0].exec("vega-client", "set", "key", "value")
 	check("after the start")
@@ -100,7 +103,7 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	t.Error("there is no backup")
 }
 
-// waitReady does the kubelet's work: it asks as the readiness probe says.
+// waitReady polls the pod's readiness probe until it succeeds, as the kubelet would.
 func (p *pod) waitReady() {
 	p.net.t.Helper()
 	probe := p.spec.Containers[0].ReadinessProbe.HTTPGet
@@ -131,7 +134,7 @@ func (p *pod) waitReady() {
 	}
 }
 
-// nodeID returns the id of the pod's node.
+// nodeID returns the ID of the node that runs in the pod.
 func (p *pod) nodeID() string {
 	text, err := os.ReadFile(filepath.Join(p.volume("data"), "VEGA"))
 	p.net.must(err)
@@ -144,7 +147,7 @@ func (p *pod) nodeID() string {
 	return ""
 }
 
-// writeSecrets creates the files of the Secret, as docs/security.md tells.
+// writeSecrets creates the files of the Secret, following the instructions in docs/security.md.
 func (n *network) writeSecrets() {
 	certs := filepath.Join(n.dir, "certs")
 	secrets := filepath.Join(n.dir, "secrets")

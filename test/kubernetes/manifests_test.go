@@ -18,7 +18,7 @@ const (
 	namespace = "vegadb"
 )
 
-// manifests are the objects of packaging/kubernetes.
+// manifests holds the objects defined in packaging/kubernetes.
 type manifests struct {
 	set      apps.StatefulSet
 	backup   batch.CronJob
@@ -85,7 +85,7 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 	}
 }
 
-// TestManifests_FitTogether checks the references between objects, which no type checks.
+// The test checks the references between objects, which strict decoding cannot verify.
 func TestManifests_FitTogether(t *testing.T) {
 	m := readManifests(t)
 	template := m.set.Spec.Template

@@ -17,22 +17,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// network is a bridge with a network namespace for each pod. The test has an address on the bridge.
+// A network is a Linux bridge with one network namespace per pod. The test process also has an
+// address on the bridge.
 type network struct {
 	t      *testing.T
-	dir    string // volumes and logs
+	dir    string // holds volumes and logs
 	bridge string
 	subnet string
-	next   int // last byte of the next address: a recreated pod gets a new one
-	pods   []*pod
+	// next is the last byte of the most recently assigned address. A recreated pod always gets a
+	// new one.
+	next int
+	pods []*pod
 }
 
-// pod is a pod with one container.
+// A pod simulates a Kubernetes pod with a single container.
 type pod struct {
 	net     *network
 	name    string
 	spec    core.PodSpec
-	address string // "" while the pod does not exist
+	address string // empty while the pod is not running
 	program *clustertest.Program
 }
 
@@ -53,7 +56,7 @@ func (n *network) must(err error) {
 	}
 }
 
-// add creates the namespace for a pod, but not yet the pod.
+// add creates the network namespace for a pod. It does not start the pod.
 func (n *network) add(name string, spec core.PodSpec) *pod {
 	p := &pod{net: n, name: name, spec: spec}
 	outside := fmt.Sprintf("%s%d", n.bridge, len(n.pods))
@@ -80,10 +83,11 @@ func (n *network) add(name string, spec core.PodSpec) *pod {
 func (p *pod) space() string { return p.net.bridge + "-" + p.name }
 func (p *pod) log() string   { return filepath.Join(p.net.dir, p.name+".log") }
 
-// hosts is the file that `ip netns exec` shows as /etc/hosts.
+// hosts returns the path of the file that "ip netns exec" mounts as /etc/hosts.
 func (p *pod) hosts() string { return filepath.Join("/etc/netns", p.space(), "hosts") }
 
-// publish does the DNS server's work: it writes the names of all pods, and the client Service with all their addresses.
+// publish simulates the cluster's DNS. It updates every hosts file with the name of each running
+// server pod, and maps the name of the client Service to all of their addresses.
 func (n *network) publish() {
 	text := "127.0.0.1 localhost\n"
 	for _, p := range n.pods {
@@ -92,11 +96,12 @@ func (n *network) publish() {
 		}
 	}
 	for _, p := range n.pods {
-		n.must(os.WriteFile(p.hosts(), []byte(text), 0o644)) // the same file: running processes see the change
+		// Overwrite the file in place, so that running processes see the change.
+		n.must(os.WriteFile(p.hosts(), []byte(text), 0o644))
 	}
 }
 
-// start creates the pod with a new address.
+// start assigns the pod a new address and starts its process.
 func (p *pod) start() {
 	p.net.t.Helper()
 	p.net.next++
@@ -111,7 +116,8 @@ func (p *pod) start() {
 	p.net.must(err)
 }
 
-// inside returns the command that runs another one in the container, as kubectl exec does: with the container's variables alone.
+// inside wraps a command so that it runs in the container, as kubectl exec would. The command sees
+// only the container's environment variables.
 func (p *pod) inside(command []string) []string {
 	variables := map[string]string{"POD": p.name, "NAMESPACE": namespace}
 	expand := func(text string) string {
@@ -119,7 +125,8 @@ func (p *pod) inside(command []string) []string {
 	}
 	programs := map[string]string{"vega-server": clustertest.Server(p.net.t), "vega-client": clustertest.Client(p.net.t)}
 	all := []string{"ip", "netns", "exec", p.space(), "env", "-i"}
-	all = append(all, "VEGA_TIMEOUT="+waitLimit.String()) // a login takes seconds on a busy machine
+	// Authentication can take seconds on a busy machine.
+	all = append(all, "VEGA_TIMEOUT="+waitLimit.String())
 	for _, e := range p.spec.Containers[0].Env {
 		if e.ValueFrom == nil {
 			all = append(all, e.Name+"="+p.mounted(expand(e.Value)))
@@ -132,11 +139,13 @@ func (p *pod) inside(command []string) []string {
 	return all
 }
 
-// mounted replaces the paths of volumes. Each pod has its own, except for the secrets.
+// mounted replaces a volume's mount path in text with the local directory that backs it. Each pod
+// has its own volumes, except for the shared secrets.
 func (p *pod) mounted(text string) string {
 	for _, mount := range p.spec.Containers[0].VolumeMounts {
 		at := regexp.MustCompile(`(^|=)` + regexp.QuoteMeta(mount.MountPath) + `\b`)
-		if at.MatchString(text) { // only once, because the result may begin with another mount's path
+		// Replace only one mount, because the result may begin with another mount's path.
+		if at.MatchString(text) {
 			return at.ReplaceAllString(text, "${1}"+p.volume(mount.Name))
 		}
 	}
@@ -150,7 +159,7 @@ func (p *pod) volume(name string) string {
 	return filepath.Join(p.net.dir, p.name+"-"+name)
 }
 
-// exec runs a command in the container.
+// exec runs a command in the container and returns its output.
 func (p *pod) exec(command ...string) string {
 	p.net.t.Helper()
 	all := p.inside(command)
@@ -161,7 +170,8 @@ func (p *pod) exec(command ...string) string {
 	return string(output)
 }
 
-// stop deletes the pod: SIGTERM, and then no more name. The server must end by itself.
+// stop deletes the pod by sending SIGTERM and then removing its DNS name. The server must exit
+// cleanly without being killed.
 func (p *pod) stop() {
 	p.net.t.Helper()
 	p.net.must(p.program.Signal(syscall.SIGTERM))

@@ -10,12 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// moveDueJobs has the shape of the script that Laravel runs before each pop.
+// moveDueJobs is modeled on the script that Laravel runs before each pop.
 const moveDueJobs = `local due = redis.call('ZRANGE', KEYS[1], 0, -1)
 redis.call('ZREMRANGEBYRANK', KEYS[1], 0, #due - 1)
 for first = 1, #due, 100 do redis.call('RPUSH', KEYS[2], unpack(due, first, first + 99)) end
 return due`
 
+// checkBacklogMove checks that a script can move a backlog of 20,000 jobs in a 512 MiB container.
+// With 60,000 jobs, the script must fail with a limit error and write nothing.
 func movesABacklogOrWritesNothing(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {

@@ -11,7 +11,8 @@ import (
 
 var parentCgroup = flag.String("cgroup", "", "create the cgroups below this `directory`; default: the test's own cgroup")
 
-// inCgroups returns a command that runs each server in a new cgroup with a memory limit and without swap.
+// inCgroups returns a command prefix that runs each server in a new cgroup with the given memory
+// limit and no swap.
 func inCgroups(t *testing.T, bytes int) []string {
 	groups, err := clustertest.NewCgroups(*parentCgroup, bytes)
 	must(t, err)

@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// hugeType describes very large collections. Its commands have the placeholders of dataType.
+// A hugeType describes how to build a very large collection of one type. Its commands use the same
+// placeholders as dataType.
 type hugeType struct {
 	name, add, remove, length string
 }
@@ -30,7 +31,8 @@ var hugeTypes = []hugeType{
 // hugeKeys is the number of collections that fill a node. They grow side by side, so their memory is interleaved.
 const hugeKeys = 3
 
-// hugeCollections fills the nodes with a few collections, and then downloads, deletes, thins out and reloads them.
+// hugeCollections fills the nodes with a few huge collections. It then downloads them as an RDB
+// file, deletes one, removes a third of the elements from the others, and restarts the nodes.
 func (r *row) hugeCollections(t *testing.T, h hugeType) {
 	defer r.logPeak(t)()
 	c := r.dial(t)
@@ -76,7 +78,8 @@ func (r *row) nearlyFull(c *resptest.Client) bool {
 	return info["used_memory"] >= info["maxmemory"]/100*95
 }
 
-// download does what redis-cli --rdb does, and returns the number of keys in the file.
+// download fetches an RDB file the way "redis-cli --rdb" does, and returns the number of keys in
+// it.
 func (r *row) download(t *testing.T) (keys int) {
 	c := r.dial(t)
 	c.Timeout = *stepTimeout
@@ -119,14 +122,15 @@ func (r *row) awaitCompaction(t *testing.T) {
 // scatteredDeletions deletes every fourth key, which leaves free blocks everywhere.
 func (r *row) scatteredDeletions(t *testing.T) { r.removeAQuarter(t, "DEL K") }
 
-// massExpiry lets every fourth key expire at the same moment.
+// massExpiry makes every fourth key expire at the same time.
 func (r *row) massExpiry(t *testing.T) {
 	now, err := strconv.Atoi(resptest.Strings(r.dial(t).Do("TIME"))[0])
 	must(t, err)
 	r.removeAQuarter(t, fmt.Sprint("EXPIREAT K ", now+5))
 }
 
-// removeAQuarter applies a command to every fourth key of a full node, and waits until their memory is free.
+// removeAQuarter fills the nodes, applies command to every fourth key, waits until the memory has
+// been released, and fills the nodes again.
 func (r *row) removeAQuarter(t *testing.T, command string) {
 	must(t, r.startWriters(within(t), t, r.bytes, false)())
 	c := r.dial(t)

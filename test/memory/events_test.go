@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
+// An event is something that makes full nodes need more memory, such as a snapshot or a split.
 type event struct {
 	name         string
 	run          func(*row, *testing.T)
@@ -43,7 +44,8 @@ var events = []event{
 	{"grow", (*row).grow, true},
 }
 
-// snapshot also sends writes that never wait for memory. Each makes the snapshot keep the old values of many keys.
+// snapshot takes a snapshot under load. It also sends EXPIRE commands, which never wait for memory,
+// yet force the snapshot to retain the old values of many keys.
 func (r *row) snapshot(t *testing.T) {
 	var expires [][]string
 	w := r.writers[0]
@@ -61,7 +63,7 @@ func (r *row) snapshot(t *testing.T) {
 	}
 }
 
-// router repeats manyClients through a router in a cgroup of its own.
+// router runs manyClients through a router that has its own cgroup.
 func (r *row) router(t *testing.T) {
 	r.startRouter(t)
 	r.manyClients(t)
@@ -91,7 +93,7 @@ func (r *row) startRouter(t *testing.T) {
 	}))
 }
 
-// slowBackup lets the client run for only a quarter of the time.
+// slowBackup takes a backup under load, with the client suspended for three quarters of the time.
 func (r *row) slowBackup(t *testing.T) {
 	program := clustertest.Client(t)
 	backup := exec.CommandContext(within(t), program,
@@ -118,7 +120,8 @@ func (r *row) restart(t *testing.T) {
 	r.settle(t)
 }
 
-// pauseFollower stops a follower for more writes than the leader keeps in memory.
+// pauseFollower pauses a follower while more data is written than the leader's in-memory log
+// retains.
 func (r *row) pauseFollower(t *testing.T) {
 	follower := r.follower(t)
 	must(t, follower.Pause())
@@ -127,7 +130,8 @@ func (r *row) pauseFollower(t *testing.T) {
 	r.replace(t, r.bytes/4)
 }
 
-// largeScripts runs scripts that want up to 64 MB each, in Lua or in a key. They may be refused.
+// largeScripts runs scripts that allocate up to 64 MB each, either in Lua or in a key. The server
+// may reject them, but it must reply.
 func (r *row) largeScripts(t *testing.T) {
 	scripts := []string{
 		"local t = {} for i = 1, 10 * ARGV[1] do t[i] = ('x'):rep(1e5) .. i end return #t",
@@ -152,7 +156,8 @@ func (r *row) largeScripts(t *testing.T) {
 	r.dial(t).Want(resptest.AnyInt, "DEL script:4 script:16 script:64")
 }
 
-// manyClients connects 1,000 clients. Every tenth asks for about 8 MiB, and reads nothing.
+// manyClients connects 1,000 clients. Every tenth client requests about 8 MiB of replies and never
+// reads them.
 func (r *row) manyClients(t *testing.T) {
 	w := r.writers[0]
 	last := len(w.acknowledged) - 1
@@ -184,8 +189,9 @@ func (r *row) manyClients(t *testing.T) {
 	}
 }
 
-// awaitDeparture waits until the server has no client with a name. The server executes the remaining commands of a
-// closed connection, so its memory stays in use for a while, and the server may still close the largest client.
+// awaitDeparture waits until the server has no client with the given name. The server still
+// executes the remaining commands of a closed connection, so the connection's memory stays in use
+// for a while. Until then, the server may close whichever client uses the most memory.
 func (r *row) awaitDeparture(t *testing.T, name string) {
 	must(t, clustertest.Poll(within(t), func() error {
 		c := r.dial(t)
@@ -198,7 +204,8 @@ func (r *row) awaitDeparture(t *testing.T, name string) {
 	}))
 }
 
-// newIndex indexes the hashes or documents. For other types, the index only scans the keys.
+// newIndex creates a search index on the hashes or JSON documents. For other types, building the
+// index only scans the keys.
 func (r *row) newIndex(t *testing.T) {
 	create := "FT.CREATE index ON HASH SCHEMA 0 TEXT 1 TAG 2 TAG 3 TEXT SORTABLE 4 TAG 5 TAG 6 TAG 7 TAG"
 	if r.writers[0].name == "json" {
@@ -228,7 +235,8 @@ func (r *row) split(t *testing.T) {
 	must(t, r.startWriters(within(t), t, r.bytes, false)())
 }
 
-// splitOnce halves a partition. A full node has no room for the copy, so keys are deleted until it just fits.
+// splitOnce splits partition 0. A full node does not have enough free memory to copy the keys, so
+// splitOnce deletes keys until the split just fits.
 func (r *row) splitOnce(t *testing.T) {
 	c := r.dial(t)
 	ctx := within(t)
@@ -257,7 +265,7 @@ func (r *row) lateSplit(t *testing.T) {
 	must(t, r.startWriters(within(t), t, r.bytes, false)())
 }
 
-// grow adds a node to the full cluster. It must take over some data.
+// grow adds a node to the full cluster and waits until it has taken over some of the data.
 func (r *row) grow(t *testing.T) {
 	added, err := r.Add(within(t))
 	must(t, err)

@@ -26,8 +26,8 @@ var (
 	largeRate = flag.Int("rate", 2, "`MiB` per second that the large test writes during its steps")
 )
 
-// largeRun is a nearly full cluster under a steady write load. All clients use a router, so that they outlive
-// every node.
+// A largeRun is a nearly full cluster under a steady write load. All clients connect through a
+// router, so that their connections survive node restarts.
 type largeRun struct {
 	*row
 	data     int // bytes on each of the first three nodes
@@ -36,13 +36,17 @@ type largeRun struct {
 	step     stepReport         // guarded by mu
 }
 
-// stepReport is what one step has cost.
+// A stepReport records the cost of one step.
 type stepReport struct {
-	bytes        map[string]float64 // received by all nodes, as "peer" frames and as "raft_snapshot"
+	// bytes counts the bytes received by all nodes, under the keys "peer" and "raft_snapshot".
+	bytes        map[string]float64
 	longestStall time.Duration
-	errors       []string // of the small writes
+	errors       []string // error replies to the small writes
 }
 
+// The test takes a cluster with gigabytes of data through a rolling restart, a paused leader, a
+// node replacement, growth to five nodes, and a backup. It limits how much data each step may copy,
+// and checks that no acknowledged write is lost.
 func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 	r := &largeRun{
 		row:      startRow(t, *largeSize*mib, 3, dataType{}),
@@ -51,7 +55,7 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 	}
 	r.startRouter(t)
 	r.writers = nil
-	for i, d := range dataTypes[:len(dataTypes)-1] { // without the cache
+	for i, d := range dataTypes[:len(dataTypes)-1] { // skip the cache workload
 		r.writers = append(r.writers, &writer{dataType: d, next: i << 32})
 	}
 	c := resptest.Dial(t, r.Node(1).Addr)
@@ -116,7 +120,8 @@ func (r *row) client(t *testing.T, args ...string) {
 	}
 }
 
-// writeSteadily replaces keys of all types at a fixed rate, and times small writes, until stop is called.
+// writeSteadily replaces keys of all types at a fixed rate until stop is called. It also sends
+// small writes to measure stalls.
 func (r *largeRun) writeSteadily(t *testing.T) (stop func()) {
 	load := r.dial(t)
 	probe := r.dial(t)
@@ -149,8 +154,8 @@ func (r *largeRun) writeSteadily(t *testing.T) (stop func()) {
 	}
 }
 
-// measure runs a step, waits until the cluster has settled, and logs what the step has cost. maxCopies limits the
-// snapshots that the step may transfer, as a multiple of the data.
+// measure runs a step, waits until the cluster has settled, and logs the step's cost. maxCopies
+// limits the snapshot bytes that the step may transfer, as a multiple of the data size.
 func (r *largeRun) measure(t *testing.T, name string, maxCopies float64, step func(*testing.T)) {
 	r.sampleCounters(t.Context())
 	r.mu.Lock()
@@ -184,7 +189,7 @@ func (r *largeRun) sampleCounters(ctx context.Context) {
 		cancel()
 		r.mu.Lock()
 		for _, match := range receivedBytes.FindAllStringSubmatch(string(page), -1) {
-			counter := fmt.Sprint(n.Pid(), match[1]) // a restart resets it
+			counter := fmt.Sprint(n.Pid(), match[1]) // include the PID, because a restart resets counters
 			value, _ := strconv.ParseFloat(match[3], 64)
 			r.step.bytes[match[2]] += max(value-r.counters[counter], 0)
 			r.counters[counter] = max(value, r.counters[counter])

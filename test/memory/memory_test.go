@@ -1,20 +1,25 @@
 //go:build linux && memory
 
-// Package memory fills real servers in real cgroups to their default limit, and then makes them need more memory.
-// No process may be killed, no acknowledged write may be lost, and writes must succeed again afterwards.
+// Package memory tests that servers stay within their container's memory. It runs real servers in
+// real cgroups, fills them to their default memory limit, and then triggers events that need
+// additional memory. No process may be killed, no acknowledged write may be lost, and writes must
+// succeed again afterward.
 //
-// A row is named size/nodes/type/event. The events of a type run one after the other on the same servers:
+// Each test case is called a row and is named size/nodes/type/event. The events for one data type
+// run in sequence on the same servers. To run a single row:
 //
 //	make test-memory RUN=256MiB/three/hashes/split
 //
-// The rows size/split-stuck and size/split-crash have only one event each. So do size/catch-up-crash, and these rows,
-// which end in /one or /three:
+// The rows size/split-stuck, size/split-crash and size/catch-up-crash each consist of a single
+// event. The same is true of the following rows, whose names end in /one or /three for the number
+// of nodes:
 //
 //	size/huge-TYPE          a few very large collections
 //	size/burst-jobs         200 workers pop a large job each; no job may be lost
 //	size/burst-batches      the same with many small jobs
 //
-// The package also contains "make test-large", which takes a cluster with gigabytes of data through routine operations.
+// The package also contains the test behind "make test-large", which takes a cluster with gigabytes
+// of data through routine operations.
 package memory
 
 import (
@@ -111,12 +116,12 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 	}
 }
 
-// row is a node or a cluster with its writers.
+// A row is the node or cluster of one test case, together with its writers.
 type row struct {
 	*clustertest.Cluster
-	bytes    int      // of each cgroup
+	bytes    int      // memory limit of each cgroup
 	inCgroup []string // see inCgroups
-	addr     string   // of the server that the clients use
+	addr     string   // address that the clients connect to
 	writers  []*writer
 }
 
@@ -139,6 +144,8 @@ func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row 
 	return r
 }
 
+// run fills the nodes, runs the events in order, and verifies all acknowledged writes. It also
+// checks that the breakdown in INFO memory adds up to the resident size, within 10%.
 func (r *row) run(t *testing.T, events ...event) {
 	bytes := r.bytes
 	if r.writers[0].dataType == compressed {
@@ -176,7 +183,7 @@ func (r *row) run(t *testing.T, events ...event) {
 
 func (r *row) dial(t *testing.T) *resptest.Client { return resptest.Dial(t, r.addr) }
 
-// memoryInfo returns the numbers of INFO memory.
+// memoryInfo returns the numeric fields of INFO memory.
 func memoryInfo(c *resptest.Client) map[string]int {
 	numbers := map[string]int{}
 	for _, field := range regexp.MustCompile(`(\w+):(\d+)\r`).FindAllStringSubmatch(c.Do("INFO memory"), -1) {
@@ -185,7 +192,8 @@ func memoryInfo(c *resptest.Client) map[string]int {
 	return numbers
 }
 
-// startWriters calls writer.run for all writers.
+// startWriters calls writer.run for each writer in its own goroutine, dividing bytes evenly among
+// them.
 func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace bool) (wait func() error) {
 	var running sync.WaitGroup
 	errs := make([]error, len(r.writers))
@@ -206,13 +214,14 @@ func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace
 	}
 }
 
-// replace replaces some bytes of the data.
+// replace deletes about the given number of bytes and writes as many new ones.
 func (r *row) replace(t *testing.T, bytes int) {
 	t.Helper()
 	must(t, r.startWriters(within(t), t, bytes, true)())
 }
 
-// load replaces about half of the data, or less if stop is called earlier. The writers may lose their connections.
+// load replaces about half of the data in the background, or less if stop is called first. Errors
+// are ignored, because the writers may lose their connections.
 func (r *row) load(t *testing.T) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	wait := r.startWriters(ctx, t, r.bytes/3, true)
@@ -232,7 +241,8 @@ func (r *row) settle(t *testing.T) {
 	}
 }
 
-// logPeak samples the memory that the kernel cannot reclaim, until stop is called.
+// logPeak samples the memory of each node that the kernel cannot reclaim. Calling stop ends the
+// sampling and logs the peak.
 func (r *row) logPeak(t *testing.T) (stop func()) {
 	peak := 0
 	end := timeutil.Every(20*time.Millisecond, func() {

@@ -16,16 +16,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// queue is a list of numbered jobs. It checks conservation: each job that has left the list has reached exactly one
-// client, unless the test has broken that client's connection.
+// A queue is a list of numbered jobs. It checks that every job that left the list was delivered to
+// exactly one client, unless the test closed that client's connection.
 type queue struct {
 	key      string
 	jobBytes int
 	pushed   int
 
 	mu        sync.Mutex
-	delivered map[int]int // by job; guarded by mu
-	forfeited int         // the most jobs that broken connections may have taken
+	delivered map[int]int // delivery count per job; guarded by mu
+	forfeited int         // maximum number of jobs lost on closed connections
 }
 
 const jobDigits = 8
@@ -44,7 +44,7 @@ func (r *row) fillQueue(t *testing.T, key string, jobBytes int) *queue {
 	return q
 }
 
-// record notes the jobs in a reply, and returns their number.
+// record counts the jobs in a reply as delivered, and returns how many there were.
 func (q *queue) record(reply string) (jobs int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -61,7 +61,7 @@ func (q *queue) record(reply string) (jobs int) {
 	return jobs
 }
 
-// drain pops the remaining jobs, and checks conservation.
+// drain pops the remaining jobs and checks that none was lost or delivered twice.
 func (q *queue) drain(t *testing.T, c *resptest.Client) {
 	for q.record(c.Do("LPOP", q.key, max(mib/q.jobBytes, 1))) > 0 {
 	}
@@ -76,8 +76,8 @@ func (q *queue) drain(t *testing.T, c *resptest.Client) {
 	}
 }
 
-// burst lets 200 workers pop 300 kB each at the same moment, in this many jobs. Five of them disconnect instead of
-// reading their replies.
+// burst makes 200 workers pop 300 kB each at the same time, divided into jobsPerWorker jobs. Five
+// workers disconnect instead of reading their replies.
 func (r *row) burst(t *testing.T, jobsPerWorker int) {
 	const workers, broken, replyBytes = 200, 5, 300_000
 	defer r.logPeak(t)()
@@ -88,7 +88,8 @@ func (r *row) burst(t *testing.T, jobsPerWorker int) {
 		clients[i] = resptest.Dial(t, r.addr, "PING")
 		clients[i].Timeout = *stepTimeout
 	}
-	must(t, r.Node(1).Pause()) // so that the server finds all commands together
+	// Pause the server so that it receives all of the commands together.
+	must(t, r.Node(1).Pause())
 	for _, c := range clients {
 		c.Send("BLMPOP 0 1", q.key, "RIGHT", "COUNT", jobsPerWorker)
 	}
@@ -105,8 +106,9 @@ func (r *row) burst(t *testing.T, jobsPerWorker int) {
 	q.drain(t, r.dial(t))
 }
 
-// crashAfterCatchUp kills a follower as soon as it has received a snapshot. Its files then have two queues in
-// different partitions, each of which fills the node.
+// crashAfterCatchUp kills a follower as soon as it has received a snapshot. At that point its files
+// contain two queues in different partitions, a deleted one and a live one, each large enough to
+// fill the node. The follower must still be able to restart.
 func (r *row) crashAfterCatchUp(t *testing.T) {
 	const first, second, secondGroup = "b", "a", 2 // slots 3300 and 15495
 	defer r.logPeak(t)()

@@ -16,26 +16,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// splitEvents disturb a follower of a full cache during a split. Each gets new servers, because only the first split
-// moves half of all data.
+// splitEvents disrupt a follower while a partition of a full cache is being split. Each event runs
+// on new servers, because only the first split moves half of all the data.
 var splitEvents = []event{
 	{"stuck", (*row).splitWithoutSnapshots, true},
 	{"crash", (*row).crashAfterFirstSnapshot, true},
 }
 
-// follower returns a follower of partition 0 that the writers do not use.
+// follower returns a follower of partition 0 that the writers are not connected to.
 func (r *row) follower(t *testing.T) *clustertest.Node {
 	leader, err := r.Leader(within(t), 0)
 	must(t, err)
 	return r.Others(leader)[1]
 }
 
-// splitWithoutSnapshots keeps a follower from starting the new partition, while the old one fills the cache again. A
-// slow disk or a busy machine has the same effect for a shorter time.
+// splitWithoutSnapshots prevents a follower from starting the new partition, by moving its snapshot
+// directory away, while writes to the old partition fill the cache again. A slow disk or a busy
+// machine has the same effect for a shorter time.
 func (r *row) splitWithoutSnapshots(t *testing.T) {
-	// The leader of both partitions sees that the follower is stuck, and ignores its reports.
+	// Keep both leaders on one node, which then sees that the follower is stuck and ignores its
+	// memory reports.
 	must(t, r.Command(within(t), wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: "together"}, nil))
-	// The follower must get the split from the log, so its pause must be short.
+	// Free some memory first so that the follower's pause is short, because it must learn of the
+	// split from the log.
 	c := r.dial(t)
 	for info := memoryInfo(c); info["used_memory"] > info["maxmemory"]/5*4; info = memoryInfo(c) {
 		for _, w := range r.writers {
@@ -49,14 +52,14 @@ func (r *row) splitWithoutSnapshots(t *testing.T) {
 	must(t, os.Rename(snapshots, snapshots+".away"))
 	r.splitOnce(t)
 	must(t, follower.Resume())
-	timeutil.Sleep(t.Context(), time.Second)          // so that it applies the split first
+	timeutil.Sleep(t.Context(), time.Second)          // let the follower apply the split first
 	lowerHalf := &writer{dataType: cache, tag: "{b}"} // slot 3300
 	must(t, lowerHalf.run(within(t), c, r.bytes/4*3, true))
 	must(t, os.Rename(snapshots+".away", snapshots))
 }
 
-// crashAfterFirstSnapshot kills a follower that has saved the new partition, but not yet the old one. Its files have
-// the moved keys twice.
+// crashAfterFirstSnapshot kills a follower that has written a snapshot of the new partition but not
+// yet of the old one, so that its files contain the moved keys twice.
 func (r *row) crashAfterFirstSnapshot(t *testing.T) {
 	const childGroup = 2
 	follower := r.follower(t)

@@ -16,12 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// dataType describes the keys of a row. In its commands, K is the key, N the number of an element, and V its value.
+// A dataType describes the keys that a row writes. In its command templates, K is replaced by the
+// key, N by an element's number, and V by the element's value.
 type dataType struct {
-	name            string
-	write, element  string // the command that creates a key, and its arguments for each element
-	read            string // returns the first value
-	elements, bytes int    // a key has 1 to elements values of bytes to 2 × bytes
+	name           string
+	write, element string // command that creates a key, and the arguments per element
+	read           string // command that returns the first value
+	// Each key holds between 1 and elements values, and each value is between bytes and 2*bytes
+	// long.
+	elements, bytes int
 }
 
 var dataTypes = []dataType{
@@ -64,11 +67,12 @@ func (d dataType) value(key, element int) string {
 	return value
 }
 
-// writer keeps a node full. It writes each key only once, so a write with an unknown outcome cannot hide a loss.
+// A writer keeps a node full. It writes each key only once, so that a write with an unknown outcome
+// cannot mask the loss of an acknowledged one.
 type writer struct {
 	dataType
-	tag          string // precedes each key
-	next         int    // key
+	tag          string // prefix of every key
+	next         int    // number of the next key
 	acknowledged []int  // keys that must exist
 	written      int    // acknowledged bytes
 	lastError    string
@@ -89,7 +93,7 @@ func (w *writer) expand(template string, key, element int) []string {
 	return words
 }
 
-// keysPerBatch returns the number of keys in about 512 KiB.
+// keysPerBatch returns how many keys add up to about 512 KiB.
 func (d dataType) keysPerBatch() int { return max(mib/2/(d.bytes*(d.elements+1)*3/4), 1) }
 
 // add writes a batch of new keys, and reports whether the node is full.
@@ -132,8 +136,8 @@ func (w *writer) remove(c *resptest.Client) {
 	c.Pipeline(commands)
 }
 
-// run writes until ctx ends, or until it has written a number of bytes. If the node is full, it deletes keys if
-// replaces is set, and otherwise stops.
+// run writes the given number of bytes, or until ctx is done. When the node is full, run deletes
+// keys to free memory if replaces is set, and returns otherwise.
 func (w *writer) run(ctx context.Context, c *resptest.Client, bytes int, replaces bool) error {
 	for goal := w.written + bytes; w.written < goal && ctx.Err() == nil; {
 		full, err := w.add(c)
@@ -148,7 +152,8 @@ func (w *writer) run(ctx context.Context, c *resptest.Client, bytes int, replace
 	return ctx.Err()
 }
 
-// verify reads all acknowledged keys. A cache may have lost some, but must have no wrong value.
+// verify reads back all acknowledged keys. A cache may have evicted some of them, but must never
+// return a wrong value.
 func (w *writer) verify(t *testing.T, c *resptest.Client) {
 	for keys := range slices.Chunk(w.acknowledged, w.keysPerBatch()) {
 		var commands [][]string

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// changing finds what differs from run to run. Numbers of nodes, partitions and replicas do not.
+// masks matches the parts of the output that vary between runs. Counts of nodes, partitions and
+// replicas do not vary, so they are still compared.
 var changing = []struct {
 	pattern *regexp.Regexp
 	mask    string
@@ -28,11 +29,12 @@ var changing = []struct {
 	{regexp.MustCompile(`^group \d+: raft, .*$`), "group N: raft, …"},
 	{regexp.MustCompile(`\d+ replicas? moved`), "N replicas moved"},
 	{regexp.MustCompile(`: \d[\d,]* per second`), ": N per second"},
-	{regexp.MustCompile(`^(db\d \d.* (active|down)) .*$`), "$1 …"}, // the nodes' figures
+	{regexp.MustCompile(`^(db\d \d.* (active|down)) .*$`), "$1 …"}, // per-node statistics
 	{regexp.MustCompile(`(led by) db\d`), "$1 NODE"},
 }
 
-// masked returns the lines of an output without what changes. Their order does not count, so they are sorted.
+// masked returns the lines of output with the variable parts masked. The lines are sorted, because
+// their order is not compared.
 func masked(output string) []string {
 	var lines []string
 	for line := range strings.Lines(output) {
@@ -48,7 +50,8 @@ func masked(output string) []string {
 	return lines
 }
 
-// matches compares the output of a command with the page. A line "…" on the page means that it leaves out other lines.
+// matches reports whether a command's output matches the output on the page. If the page contains a
+// line "…", the command may print additional lines.
 func matches(got, page []string) bool {
 	if !slices.Contains(page, "…") {
 		return slices.Equal(got, page)

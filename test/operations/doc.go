@@ -1,21 +1,25 @@
-// Package operations runs the commands of the guides that docs/operations.md lists, exactly as
-// printed, against a cluster of three nodes with users, TLS and certificates for peers
-// (`make test-packaging`). So a command that no longer works fails a test.
+// Package operations tests the guides listed in docs/operations.md by running their commands
+// exactly as printed, so that a command that stops working fails a test. The commands run against a
+// three-node cluster with users, TLS and peer certificates. Run the tests with "make
+// test-packaging".
 //
-// Every ```sh or ```console block is run, in the order that guides_test.go gives. The output of a
-// console block is compared with the real one; ids, times and sizes may differ. Steps in
-// operations_test.go add what the page tells in words, such as a node that dies.
+// Every sh or console code block is executed, in the order listed in guides_test.go. For a console
+// block, the actual output is compared with the output on the page, ignoring IDs, times and sizes.
+// Anything that a guide describes only in prose, such as a node failure, is simulated by a step in
+// operations_test.go.
 //
-// A second test installs the previous release, and upgrades it under load with the page's commands
-// (`make test-upgrade`).
+// A second test, run by "make test-upgrade", installs the previous release and upgrades it under
+// load using the commands from the guide.
 //
-// # Machines
+// # Simulated machines
 //
-// The page has several machines; the test has one. Each machine is a folder with its own /etc, /var
-// and so on, and an address of its own on a virtual link. The other end of the link is the machine of
-// an application, in a network namespace of its own, so the test needs root and iproute2. Paths and
-// addresses in commands are replaced (world.translate), and replaced back in their output. Small
-// stand-ins on PATH play the programs that need real machines: ssh, scp, sudo and systemctl. The
-// stand-in of systemctl reads the unit files that the page has installed, with drop-ins, environment
-// files and credentials. `make install` and Prometheus are real.
+// The guides refer to several machines, which the test simulates on one. Each machine is a
+// directory with its own /etc, /var and so on, and has its own address on a virtual network link.
+// The other end of the link is the application's machine, which has its own network namespace, so
+// the test requires root and iproute2. world.translate rewrites the paths and addresses in each
+// command, and world.untranslate reverses that in the output.
+//
+// Small fakes on PATH replace the programs that would need real machines: ssh, scp, sudo and
+// systemctl. The fake systemctl reads the unit files that the guide has installed, including
+// drop-ins, environment files and credentials. "make install" and Prometheus are the real programs.
 package operations

@@ -9,14 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
 )
 
-// guides are the pages in docs whose commands run here.
+// guides lists the pages in docs whose commands are tested.
 var guides = []string{
 	"install.md", "sizing.md", "security.md", "deploy.md", "monitoring.md", "backups.md",
 	"maintenance.md", "upgrade.md", "standby.md", "errors.md", "undo.md", "recovery.md", "repair.md",
 }
 
-// order lists the headings that have commands. Each section works on the cluster that the earlier
-// ones have left.
+// order lists the headings of the sections that contain commands, in the order in which they run.
+// Each section operates on the cluster as the earlier sections left it.
 var order = []string{
 	"Install",
 	"Start and stop",

@@ -15,28 +15,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// operator is the machine on which the page's commands run.
+// operator is the machine on which the guides' commands run by default.
 const operator = "operator"
 
-// app is the machine of an application. It cannot reach the loopback addresses of the nodes.
+// app is the application's machine. It cannot reach the nodes' loopback addresses.
 const app = "app"
 
-// world is all machines of the page. Each one is a folder of dir.
+// A world simulates all of the machines that the guides mention. Each machine is a subdirectory of
+// dir.
 type world struct {
 	t     testing.TB
 	dir   string
-	bin   string // the stand-ins
+	bin   string // directory of the fake programs
 	nets  *strings.Replacer
-	space string // the network namespace of app
+	space string // network namespace of app
 
 	mu       sync.Mutex
-	services map[string]*clustertest.Program // guarded by mu; by machine and unit
+	services map[string]*clustertest.Program // keyed by machine and unit; guarded by mu
 }
 
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, dir: t.TempDir(), services: map[string]*clustertest.Program{}}
 	w.bin = filepath.Join(w.dir, "bin")
-	// Networks of its own, so that two tests at the same time can use the page's ports.
+	// Choose random subnets, so that concurrent test runs can all use the ports from the guides.
 	n := 2 * rand.IntN(128)
 	w.nets = strings.NewReplacer("10.0.0.", fmt.Sprintf("198.19.%d.", n), "10.1.0.", fmt.Sprintf("198.19.%d.", n+1))
 	w.connect()
@@ -49,10 +50,11 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-// connect creates the link between the nodes and app, and lets app find the first nodes by the name db.example.
+// connect creates the network link between the nodes and app, and makes the name db.example resolve
+// to the first three nodes on app.
 func (w *world) connect() {
 	w.space = fmt.Sprintf("vo%x", os.Getpid())
-	names := filepath.Join("/etc/netns", w.space) // `ip netns exec` shows its files in /etc
+	names := filepath.Join("/etc/netns", w.space) // "ip netns exec" mounts these files in /etc
 	w.t.Cleanup(func() {
 		clustertest.IP("link delete "+w.space, "netns delete "+w.space)
 		os.RemoveAll(names)
@@ -71,10 +73,10 @@ func (w *world) connect() {
 	w.must(os.WriteFile(filepath.Join(names, "hosts"), []byte(hosts), 0o644))
 }
 
-// root returns the folder of a machine.
+// root returns a machine's root directory.
 func (w *world) root(machine string) string { return filepath.Join(w.dir, machine) }
 
-// create creates a machine without VegaDB.
+// create creates the directory tree of a machine on which VegaDB is not installed yet.
 func (w *world) create(machine string) {
 	root := w.root(machine)
 	for _, dir := range []string{"etc/vegadb", "etc/default", "etc/systemd/system", "var/lib", "usr/local/bin", "home"} {
@@ -90,13 +92,13 @@ func (w *world) must(err error) {
 }
 
 var (
-	// machinePath finds absolute paths that belong to a machine.
+	// machinePath matches the absolute paths that must be moved under a machine's root.
 	machinePath = regexp.MustCompile(`(^|[\s'"=:>-])(/(?:etc|var|usr/local|backups)\b)`)
-	// missed finds paths that machinePath does not find.
+	// missed matches such paths in any context, to catch the ones that machinePath overlooks.
 	missed = regexp.MustCompile(`(^|\W)/(etc|var|usr/local|backups)\b`)
 )
 
-// translate replaces addresses and paths of the page by real ones.
+// translate replaces the addresses and paths used in the guides with the real ones for machine.
 func (w *world) translate(machine, text string) string {
 	root := w.root(machine)
 	text = machinePath.ReplaceAllString(w.nets.Replace(text), "${1}"+root+"${2}")
@@ -107,7 +109,7 @@ func (w *world) translate(machine, text string) string {
 	return text
 }
 
-// untranslate replaces real addresses and paths in an output by those of the page.
+// untranslate replaces the real addresses and paths in text with the ones used in the guides.
 func (w *world) untranslate(text string) string {
 	text = regexp.MustCompile(regexp.QuoteMeta(w.dir)+`/\w+`).ReplaceAllString(text, "")
 	for _, net := range []string{"10.0.0.", "10.1.0."} {

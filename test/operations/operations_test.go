@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
 )
 
-// waitLimit bounds each command. Only a failure takes so long.
+// waitLimit is the timeout for each command. It is reached only if the test fails.
 const waitLimit = 5 * time.Minute
 
 func TestMain(m *testing.M) {
@@ -33,14 +33,16 @@ func TestMain(m *testing.M) {
 	os.Exit(clustertest.Main(m))
 }
 
-// step is what happens around the blocks below a heading: the page tells it in words.
+// A step performs the setup and checks around a section's code blocks, covering what the guide
+// describes only in prose.
 type step struct {
-	on     string // the machine on which the commands run; "": the operator's
+	on     string // machine to run the commands on; defaults to operator
 	before func(*player)
 	after  func(*player)
 }
 
-// steps by heading. Blocks without a step run on the operator's machine.
+// steps maps section headings to their steps. Sections without a step run on the operator's
+// machine.
 var steps = map[string]step{
 	"Install": {before: func(p *player) {
 		p.clone()
@@ -54,7 +56,8 @@ var steps = map[string]step{
 	}},
 	"Start a cluster": {before: func(p *player) {
 		p.writeUsers()
-		p.copy("packaging/vega-server-cluster.conf", "vega-server-cluster.conf", p.w.nets.Replace) // each node has its own paths
+		// Only addresses are replaced here, because each node has its own paths.
+		p.copy("packaging/vega-server-cluster.conf", "vega-server-cluster.conf", p.w.nets.Replace)
 	}},
 	"Connect applications": {on: app, before: func(p *player) {
 		p.sh(operator, p.loginToCluster())
@@ -76,7 +79,8 @@ var steps = map[string]step{
 		on: "db2",
 		before: func(p *player) {
 			p.w.must(p.w.stop("db2", "vega-server.service"))
-			p.sh("db2", "cp -rL /var/lib/vegadb db4 && cp -r db4 db5") // the other nodes must keep running
+			// Work on copies, because the other nodes must keep running.
+			p.sh("db2", "cp -rL /var/lib/vegadb db4 && cp -r db4 db5")
 		},
 		after: func(p *player) { p.startAgain("db2", "10.0.0.2") },
 	},
@@ -84,7 +88,8 @@ var steps = map[string]step{
 		p.sh(operator, "vega-client cluster settings replicas 3 && vega-client cluster status --wait")
 	}},
 	"Rotate a password": {
-		// Logins take twice as long while a user has two hashes, which matters on a busy machine.
+		// Authentication takes twice as long while a user has two password hashes, which matters on
+		// a busy machine.
 		before: func(p *player) { p.sh(operator, "export VEGA_TIMEOUT=1m") },
 		after:  func(p *player) { p.checkNewPassword("shop") },
 	},
@@ -115,7 +120,7 @@ var steps = map[string]step{
 	},
 }
 
-// player runs the commands of the page.
+// A player runs the commands from the guides.
 type player struct {
 	t      *testing.T
 	w      *world
@@ -167,8 +172,8 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 	}
 }
 
-// play runs a command and compares its output with the page. A status is asked for until it is as on the page, because a cluster
-// needs some time to notice a change.
+// play runs a command and compares its output with the page. "cluster status" is retried until it
+// matches, because the cluster needs some time to notice a change.
 func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	p.t.Helper()
 	want := masked(strings.Join(c.Output, "\n"))
@@ -198,7 +203,8 @@ func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	}
 }
 
-// run runs a command in a machine's shell. Exported variables last until the next command.
+// run runs a command in a shell on the given machine. Exported variables carry over to later
+// commands.
 func (p *player) run(machine, text string) (string, error) {
 	home := filepath.Join(p.w.root(machine), "home")
 	text = p.w.translate(machine, text)
@@ -212,7 +218,8 @@ func (p *player) run(machine, text string) (string, error) {
 	cmd.Dir = home
 	cmd.Env = environment(p.w.dir, p.w.bin, machine)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // its children too
+	// Kill the whole process group, so that the shell's children exit too.
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	output, err := onTerminal(cmd)
 	if ctx.Err() != nil {
 		err = fmt.Errorf("it has not ended within %s: %w", waitLimit, err)
@@ -220,7 +227,7 @@ func (p *player) run(machine, text string) (string, error) {
 	return p.w.untranslate(output), err
 }
 
-// sh runs a command of a step.
+// sh runs a shell script for a step and fails the test on error.
 func (p *player) sh(machine, text string) {
 	p.t.Helper()
 	if output, err := p.run(machine, text); err != nil {
@@ -228,8 +235,8 @@ func (p *player) sh(machine, text string) {
 	}
 }
 
-// startAgain starts a stopped node, and waits until it serves. Until then it answers LOADING, and the page's
-// next command could be the one that gets this reply.
+// startAgain starts a stopped node and waits until it serves requests. Until then it replies with
+// LOADING, which could fail the guide's next command.
 func (p *player) startAgain(machine, address string) {
 	p.t.Helper()
 	p.w.must(p.w.start(machine, "vega-server.service"))
@@ -237,7 +244,7 @@ func (p *player) startAgain(machine, address string) {
 	p.sh(operator, "vega-client cluster status --wait")
 }
 
-// find returns the first block below a heading in a language.
+// find returns the first code block in the given language under a heading.
 func (p *player) find(heading, language string) *markdown.Block {
 	for i, b := range p.blocks {
 		if b.Heading == heading && b.Language == language {
@@ -248,7 +255,8 @@ func (p *player) find(heading, language string) *markdown.Block {
 	return nil
 }
 
-// copy copies a file of the repository to the operator's home, with changes.
+// copy copies a file from the repository to the operator's home directory, passing its contents
+// through change.
 func (p *player) copy(from, to string, change func(string) string) {
 	text, err := os.ReadFile(filepath.Join("../..", from))
 	p.w.must(err)
@@ -277,7 +285,8 @@ func (p *player) link(name, target string) {
 	p.w.must(os.Symlink(target, path))
 }
 
-// writeUsers writes the page's users file, with a real hash, and the user for backups that the page asks for.
+// writeUsers writes the users file shown in the guide, with a real password hash and with the
+// backup user that the guide tells the reader to add.
 func (p *player) writeUsers() {
 	hash := exec.Command(clustertest.Server(p.t), "hash-password")
 	hash.Stdin = strings.NewReader("secret\n")
@@ -293,8 +302,9 @@ func (p *player) writeUsers() {
 	}
 }
 
-// checkNewPassword checks that a user's first password is gone for good: now, after a restart of each node, after
-// another edit of the users file, and after ACL LOAD.
+// checkNewPassword checks that a user's new password works and the original one is permanently
+// invalid. It checks immediately, after restarting each node, after another edit of the users file,
+// and after ACL LOAD.
 func (p *player) checkNewPassword(user string) {
 	check := func() {
 		p.sh(operator, "until vega-client cluster status --wait; do sleep 0.1; done")
@@ -309,7 +319,8 @@ func (p *player) checkNewPassword(user string) {
 	for n := 1; n <= 3; n++ {
 		p.sh(operator, fmt.Sprintf("ssh db%d systemctl restart vega-server", n))
 		check()
-		if n == 1 { // the others restart with the recipe's change and this edit together
+		// The remaining nodes restart with both the guide's change and this edit.
+		if n == 1 {
 			p.sh(operator, "for n in 1 2 3; do scp users.acl db$n:/etc/vegadb/; done")
 		}
 	}
@@ -319,13 +330,15 @@ func (p *player) checkNewPassword(user string) {
 	check()
 }
 
-// loginToCluster returns the page's command that exports the variables of vega-client.
+// loginToCluster returns the guide's command that exports the environment variables for
+// vega-client.
 func (p *player) loginToCluster() string {
 	return p.find("Check the status", "console").Commands()[0].Text
 }
 
-// connectAfterFailovers kills one node after the other, and so the leader too. Each time, the page's
-// commands for applications must work as printed, and those of a plain client also at each other node.
+// connectAfterFailovers kills each node in turn, which includes the leader. After each kill, the
+// guide's commands for applications must work as printed. Commands that connect to db.example must
+// also work against each surviving node directly.
 func (p *player) connectAfterFailovers() {
 	b := p.find("Connect applications", "console")
 	for dead := 1; dead <= 3; dead++ {
@@ -346,7 +359,7 @@ func (p *player) connectAfterFailovers() {
 	}
 }
 
-// addNode runs the commands with which the first nodes have started once more, for another node.
+// addNode starts another node, using the same commands that started the first three.
 func (p *player) addNode(n string) {
 	script := strings.Join(p.find("Start a cluster", "sh").Lines, "\n")
 	i := strings.Index(script, "\n")
@@ -355,7 +368,7 @@ func (p *player) addNode(n string) {
 	p.sh(operator, "until vega-client cluster nodes | grep -q 10.0.0."+n+"; do sleep 0.1; done; vega-client cluster status --wait")
 }
 
-// startOther starts a single node with the users and CA of the cluster.
+// startOther starts a separate single node that uses the cluster's users and CA.
 func (p *player) startOther(machine, address string) {
 	p.sh(operator, fmt.Sprintf(`vega-server certs certs %s=%s
 ssh %[1]s mkdir -p /etc/systemd/system/vega-server.service.d

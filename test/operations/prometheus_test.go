@@ -14,9 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// scrape starts a real Prometheus with the folder that the page has prepared. Only the network of the
-// targets and the interval are changed. It must get the metrics of all three nodes, as a user that
-// cannot read keys.
+// scrape starts a real Prometheus with the configuration that the guide has prepared, changing only
+// the targets' subnet and the scrape interval. Prometheus must collect metrics from all three
+// nodes, as a user that is not allowed to read keys.
 func (p *player) scrape() {
 	dir := filepath.Join(p.w.root(operator), "home/monitoring")
 	file := filepath.Join(dir, "prometheus.yml")

@@ -24,15 +24,16 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// standIns play programs that need real machines, or that would not end. TestMain runs one of them if the test binary has its
-// name. They find themselves by the variables OPS_….
+// fakePrograms replace the programs that need real machines or that would never exit. TestMain runs
+// one of them when the test binary is invoked under its name. The OPS_* environment variables tell
+// a fake which machine it is running on.
 var standIns = map[string]func(args []string) error{
 	"ssh": ssh, "scp": scp, "systemctl": systemctl, "vega-server": foreground, "redis-cli": redisCLI,
 	"make": makeTarget,
 	"sudo": func(args []string) error { return run(exec.Command(args[0], args[1:]...)) },
 }
 
-// makeStandIns creates the folder that comes first on PATH.
+// installFakes creates the directory of fake programs, which comes first on PATH.
 func (w *world) makeStandIns() {
 	w.must(os.Mkdir(w.bin, 0o755))
 	self, err := os.Executable()
@@ -42,7 +43,8 @@ func (w *world) makeStandIns() {
 	}
 }
 
-// environment is what a command on a machine sees. A remote shell has none of the operator's variables.
+// environment returns the environment of a command on the given machine. As with a real remote
+// shell, it contains none of the operator's variables.
 func environment(dir, bin, machine string) []string {
 	root := filepath.Join(dir, machine)
 	return []string{
@@ -59,13 +61,13 @@ func run(cmd *exec.Cmd) error {
 	return cmd.Run()
 }
 
-// machineOf returns db1 for root@db1.example.
+// machineOf returns the machine name in an ssh destination, such as db1 for root@db1.example.
 func machineOf(host string) string {
 	host = host[strings.Index(host, "@")+1:]
 	return strings.TrimSuffix(host, ".example")
 }
 
-// moved changes paths of this machine to paths of another one.
+// rebasePaths rewrites paths under the current machine's root to the same paths on another machine.
 func moved(text, machine string) string {
 	dir := os.Getenv("OPS_DIR")
 	return strings.ReplaceAll(text, filepath.Join(dir, os.Getenv("OPS_MACHINE"))+"/", filepath.Join(dir, machine)+"/")
@@ -91,16 +93,16 @@ func scp(args []string) error {
 	return run(exec.Command("cp", append(args[:len(args)-1:len(args)-1], to)...))
 }
 
-// thisMachine returns the folder of the machine on which a stand-in runs.
+// thisMachine returns the root directory of the machine on which the fake is running.
 func thisMachine() string { return filepath.Join(os.Getenv("OPS_DIR"), os.Getenv("OPS_MACHINE")) }
 
-// makeTarget runs the real make, which installs into this machine's folder. The test has built the
-// programs already (player.clone).
+// makeTarget runs the real make, with this machine's root as the install destination. It skips
+// compilation, because the test has already built the binaries (see player.clone).
 func makeTarget(args []string) error {
 	return run(exec.Command(os.Getenv("OPS_MAKE"), append(args, "GO=true", "DESTDIR="+thisMachine())...))
 }
 
-// systemctl lets the test do the work: services outlive this process.
+// systemctl forwards its arguments to the test process, because services must outlive this process.
 func systemctl(args []string) error {
 	body, err := json.Marshal(call{os.Getenv("OPS_MACHINE"), args})
 	if err != nil {
@@ -120,7 +122,8 @@ func systemctl(args []string) error {
 	return nil
 }
 
-// redisCLI sends one command, with the options of its namesake that the page has. Without -c, it follows no redirection.
+// redisCLI sends one command and supports the redis-cli options that the guides use. It follows
+// redirects only with -c.
 func redisCLI(args []string) error {
 	flags := flag.NewFlagSet("redis-cli", flag.ContinueOnError)
 	host := flags.String("h", "127.0.0.1", "")
@@ -159,8 +162,9 @@ func redisCLI(args []string) error {
 	return nil
 }
 
-// foreground runs the installed vega-server. If it serves, it gets SIGTERM as soon as it is ready, like a Ctrl-C of the operator, and must end
-// without an error. It uses an address of its own, because the default one may be in use.
+// foreground runs the installed vega-server. If the arguments start a server, foreground sends
+// SIGTERM as soon as it is ready, as if the operator had interrupted it, and the server must exit
+// cleanly. The server listens on a private address, because the default one may be in use.
 func foreground(args []string) error {
 	cmd := exec.Command(filepath.Join(thisMachine(), "usr/local/bin/vega-server"), args...)
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// unit is the part of a systemd service that decides how its process runs.
+// A unit holds the settings of a systemd service that determine how its process is run.
 type unit struct {
 	command []string
 	env     []string
@@ -27,7 +27,8 @@ type unit struct {
 	notify  bool
 }
 
-// loadUnit reads an installed unit as systemd does: with the drop-ins, environment files and credentials of a machine.
+// loadUnit reads a unit installed on a machine as systemd would, including its drop-ins,
+// environment files and credentials.
 func (w *world) loadUnit(machine, name string) (*unit, error) {
 	files, err := filepath.Glob(filepath.Join(w.root(machine), "etc/systemd/system", name+".d", "*.conf"))
 	if err != nil {
@@ -82,15 +83,15 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 	u.command[0] = filepath.Join(w.root(machine), "usr/local/bin", u.command[0])
 	u.env = append(u.env, late...)
 	if filepath.Base(u.command[0]) == "vega-server" {
-		u.env = append(u.env, "VEGA_NAME="+machine) // in place of a host name of its own
+		u.env = append(u.env, "VEGA_NAME="+machine) // the simulated machines share one host name
 	}
 	return u, nil
 }
 
-// systemctl does what its namesake does with one unit.
+// systemctl implements the systemctl commands that the guides use, for a single unit.
 func (w *world) systemctl(machine string, args []string) error {
 	if len(args) == 1 && args[0] == "daemon-reload" {
-		return nil // every start reads the files
+		return nil // unit files are reread on every start
 	}
 	if len(args) == 3 && args[0] == "enable" && args[1] == "--now" {
 		args = []string{"start", args[2]}
@@ -102,7 +103,8 @@ func (w *world) systemctl(machine string, args []string) error {
 		return fmt.Errorf("this stand-in does not know systemctl %s", strings.Join(args, " "))
 	}
 	name := args[1]
-	if timer, ok := strings.CutSuffix(name, ".timer"); ok { // its time does not come in a test; the service must exist
+	// Timers never fire in this test, so only check that the service can be loaded.
+	if timer, ok := strings.CutSuffix(name, ".timer"); ok {
 		_, err := w.loadUnit(machine, timer+".service")
 		return err
 	}
@@ -161,7 +163,7 @@ func (w *world) start(machine, name string) error {
 	return nil
 }
 
-// stop sends SIGTERM, after which a service must end without an error.
+// stop sends SIGTERM to a service, which must then exit cleanly.
 func (w *world) stop(machine, name string) error {
 	w.mu.Lock()
 	p := w.services[machine+" "+name]
@@ -178,7 +180,7 @@ func (w *world) stop(machine, name string) error {
 	return nil
 }
 
-// kill ends a node immediately, like a machine that loses power.
+// kill sends SIGKILL to a machine's server, to simulate a machine failure.
 func (w *world) kill(machine string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -203,7 +205,7 @@ func (w *world) stopAll() {
 	}
 }
 
-// call is what the stand-in of systemctl sends to the test, which owns the processes.
+// A call is a request from the fake systemctl to the test process, which owns the services.
 type call struct {
 	Machine string
 	Args    []string

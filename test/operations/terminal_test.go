@@ -13,8 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onTerminal runs a command with its standard output on a terminal, as the page shows it: in a pipe, vega-client prints less. It
-// returns the output, and after it the errors.
+// onTerminal runs a command with its standard output connected to a pseudo-terminal. The guides
+// show terminal output, and vega-client prints less when it writes to a pipe. The result is the
+// standard output followed by the standard error.
 func onTerminal(cmd *exec.Cmd) (string, error) {
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -42,7 +43,9 @@ func onTerminal(cmd *exec.Cmd) (string, error) {
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
-	terminal.Close() // the command has its own; reading ends with the last one
+	// Close our copy of the terminal, because the read below returns only when every copy is
+	// closed.
+	terminal.Close()
 	io.Copy(&output, screen)
 	err = cmd.Wait()
 	return strings.ReplaceAll(output.String(), "\r\n", "\n") + errors.String(), err

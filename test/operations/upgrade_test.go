@@ -25,6 +25,9 @@ import (
 
 var older = flag.String("older", "", "a checkout of the previous release, with its three programs built in it")
 
+// The test follows the upgrade guide under load, including a rollback after two nodes. Afterward,
+// the cluster, a restore of its archive, and its standby must each contain every acknowledged order
+// and a complete search index.
 func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
 	if *older == "" {
 		t.Fatal("-older is missing: run make test-upgrade")
@@ -34,7 +37,8 @@ func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
 	p.clone()
 	load := p.startLoad()
 
-	// The page's first commands take a backup with the old client, and then install the new release.
+	// The guide's first commands take a backup with the old client and then install the new
+	// release.
 	p.sh(operator, strings.Join(p.find("Rolling upgrade", "sh").Lines, "\n"))
 	p.upgradeTwoNodesAndRollBack(load)
 	p.sh(operator, p.upgradeCommands())
@@ -59,7 +63,7 @@ func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
 	p.expectIndex("the standby", "10.1.0.2")
 }
 
-// playSection runs the sh blocks below a heading.
+// playSection runs the sh blocks under a heading.
 func (p *player) playSection(heading string) {
 	for _, b := range p.blocks {
 		if b.Heading != heading || b.Language != "sh" {
@@ -101,7 +105,8 @@ func (p *player) startOlderRelease() {
 	p.logStatus("before the upgrade")
 }
 
-// upgradeCommands returns the page's loop over the nodes, which ends with a comparison of the replicas.
+// upgradeCommands returns the guide's script that upgrades each node in a loop and then compares
+// the replicas.
 func (p *player) upgradeCommands() string {
 	for _, b := range p.blocks {
 		if b.Heading == "Rolling upgrade" && strings.HasPrefix(b.Lines[0], "for host in") {
@@ -112,13 +117,14 @@ func (p *player) upgradeCommands() string {
 	return ""
 }
 
-// upgradeCommandsFor is upgradeCommands for other hosts.
+// upgradeCommandsFor is like upgradeCommands, but loops over the given hosts.
 func (p *player) upgradeCommandsFor(hosts string) string {
 	_, body, _ := strings.Cut(p.upgradeCommands(), "\n")
 	return "for host in " + hosts + "; do\n" + body
 }
 
-// upgradeTwoNodesAndRollBack makes the old release start from the logs and snapshots of the new one.
+// upgradeTwoNodesAndRollBack upgrades two nodes and then downgrades them, so that the old release
+// has to start from logs and snapshots written by the new one.
 func (p *player) upgradeTwoNodesAndRollBack(load *orderLoad) {
 	commands := p.upgradeCommandsFor("db1 db2")
 	p.sh(operator, commands)
@@ -135,7 +141,8 @@ func (p *player) upgradeTwoNodesAndRollBack(load *orderLoad) {
 	p.expectProgress("after the rollback", load)
 }
 
-// expectProgress waits for new orders, and checks that a search at each node finds all acknowledged ones.
+// expectProgress waits for new orders to be acknowledged, and checks that a search on each node
+// finds all of them.
 func (p *player) expectProgress(when string, load *orderLoad) {
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
@@ -160,7 +167,7 @@ func (p *player) logStatus(when string) {
 	p.t.Logf("%s:\n%s", when, status)
 }
 
-// upgradeStandby repeats the page's loop for the standby, and restarts its follower.
+// upgradeStandby runs the guide's upgrade loop for the standby and restarts its follower.
 func (p *player) upgradeStandby() {
 	loop := p.upgradeCommandsFor("standby")
 	loop = strings.TrimSuffix(loop, "\nvega-client cluster verify") // this standby is a single node
@@ -169,20 +176,21 @@ func (p *player) upgradeStandby() {
 	p.startFollower()
 }
 
-// startFollower runs the page's commands that start the standby's follower, and records its process id.
+// startFollower runs the guide's commands that start the standby's follower, and records the
+// follower's process ID.
 func (p *player) startFollower() {
 	commands := strings.Join(p.find("A standby cluster", "sh").Lines, "\n")
 	p.sh(operator, "rm -f follow.log\n"+commands+"\necho $! > follow.pid")
 }
 
-// stopFollower ends the follower, and shows its output if the test has failed.
+// stopFollower terminates the follower, and logs its output if the test has failed.
 func (p *player) stopFollower(home string) {
 	if output, err := os.ReadFile(filepath.Join(home, "follow.log")); err == nil && p.t.Failed() {
 		p.t.Logf("the follower's output ends with:\n%s", output[max(0, len(output)-4000):])
 	}
 	text, _ := os.ReadFile(filepath.Join(home, "follow.pid"))
 	if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
-		_ = syscall.Kill(pid, syscall.SIGTERM) // it may have ended by itself
+		_ = syscall.Kill(pid, syscall.SIGTERM) // it may already have exited
 	}
 }
 
@@ -200,8 +208,8 @@ func (p *player) connect(address, user string) *redis.Client {
 	return c
 }
 
-// orderLoad has one client at each node. Each of its transactions stores an order and appends the
-// order's number to a list, which is usually in another partition.
+// An orderLoad runs one client per node. Each transaction stores an order and appends the order's
+// number to a list, which is usually in another partition.
 type orderLoad struct {
 	t      *testing.T
 	cancel context.CancelFunc
@@ -220,7 +228,7 @@ func (p *player) startLoad() *orderLoad {
 		l.done.Go(func() {
 			for ctx.Err() == nil {
 				l.order(c)
-				time.Sleep(20 * time.Millisecond) // leaves processor time for the five servers
+				time.Sleep(20 * time.Millisecond) // leave CPU time for the five servers
 			}
 		})
 	}
@@ -254,7 +262,7 @@ func (l *orderLoad) count() int {
 	return len(l.acknowledged)
 }
 
-// stop ends the load, and returns the numbers of the acknowledged orders.
+// stop stops the load and returns the numbers of the acknowledged orders.
 func (l *orderLoad) stop() []int {
 	l.cancel()
 	l.done.Wait()
@@ -265,8 +273,8 @@ func (l *orderLoad) stop() []int {
 	return l.acknowledged
 }
 
-// expectOrders checks that a server has the first data and each acknowledged order, and that every
-// transaction took effect completely and only once.
+// expectOrders checks that a server contains the initial keys and every acknowledged order, and
+// that every transaction was applied atomically and only once.
 func (p *player) expectOrders(name, address string, acknowledged []int) {
 	ctx := p.t.Context()
 	c := p.connect(address, "ops")
@@ -308,7 +316,8 @@ func (p *player) expectIndex(name, address string) {
 	}
 }
 
-// countIndexed returns the number of orders that a search finds. It waits for an unfinished index.
+// countIndexed returns the number of orders that a search finds. If the index is still being built,
+// the search waits for it.
 func (p *player) countIndexed(address string) int64 {
 	reply, err := p.connect(address, "ops").
 		Do(p.t.Context(), "FT.SEARCH", "orders", "@number:[1 +inf]", "LIMIT", 0, 0, "TIMEOUT", 50_000).Int64Slice()

@@ -1,7 +1,7 @@
 //go:build unix && (integration || long)
 
-// Package processes tests the built programs as the operating system sees them: flags, signals, exit
-// codes and notifications for systemd.
+// Package processes tests how the VegaDB binaries interact with the operating system: flags,
+// signals, exit codes and systemd notifications.
 package processes
 
 import (

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
-// What makes disks and clocks fail is in no server that is released.
+// The code that injects disk and clock faults must not be linked into a release build.
 func TestRelease_ReleasedServerCannotBeMadeToFail(t *testing.T) {
 	t.Parallel()
 	for _, server := range []struct {

@@ -18,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// The built program as people run it: it starts before the cluster, answers, reloads and
-// ends in an orderly way.
+// The vega-router binary must become ready, serve commands, survive a reload on SIGHUP, and shut
+// down gracefully on SIGTERM.
 func TestRouter_RunsAsAProcess(t *testing.T) {
 	t.Parallel()
 	path := clustertest.Router(t)
@@ -74,7 +74,7 @@ func TestRouter_RunsAsAProcess(t *testing.T) {
 	}
 }
 
-// addresses reads from the banner where the router listens.
+// addresses reads the router's listen addresses from its startup banner.
 func addresses(t *testing.T, stdout io.Reader) (data, admin string) {
 	t.Helper()
 	in := bufio.NewScanner(stdout)

@@ -25,7 +25,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// These tests run the built program as people do: what it prints, how it ends,
+// These tests run the vega-server binary as a user would, and check what it prints, how it exits,
 // and what it leaves on disk.
 
 // process is a running server.
@@ -33,11 +33,11 @@ type process struct {
 	cmd         *exec.Cmd
 	stderr      bytes.Buffer
 	addr, admin string
-	lines       []string // of standard output until it was ready
+	lines       []string // standard output up to the "Ready" line
 	ended       chan error
 }
 
-// start runs the server on free ports and waits until it says that it is ready.
+// start runs the server on free ports and waits until it reports that it is ready.
 func start(t *testing.T, path string, args ...string) *process {
 	t.Helper()
 	p := &process{ended: make(chan error, 1)}
@@ -74,7 +74,7 @@ func start(t *testing.T, path string, args ...string) *process {
 	return nil
 }
 
-// stop signals the server and returns how it ended.
+// stop sends a signal to the server and returns the result of waiting for it to exit.
 func (p *process) stop(t *testing.T, sig os.Signal) error {
 	t.Helper()
 	if err := p.cmd.Process.Signal(sig); err != nil {
@@ -89,7 +89,7 @@ func (p *process) stop(t *testing.T, sig os.Signal) error {
 	}
 }
 
-// ask sends one RESP command and returns the reply.
+// sendCommand sends one RESP command and returns the reply.
 func ask(t *testing.T, addr string, args ...string) string {
 	t.Helper()
 	c := resptest.Dial(t, addr)
@@ -102,8 +102,8 @@ func ask(t *testing.T, addr string, args ...string) string {
 	return strings.TrimSpace(reply)
 }
 
-// fails runs the server, which must end with exit code 1 and one line that
-// holds want, and must not have printed anything else.
+// checkFails runs the server and checks that it exits with code 1. Its only output must be one line
+// on standard error that contains all of the strings in want.
 func fails(t *testing.T, path string, env []string, want []string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -132,7 +132,7 @@ func fails(t *testing.T, path string, env []string, want []string, args ...strin
 	}
 }
 
-// tree lists a directory with the sizes and times of its files.
+// tree returns a recursive listing of dir, with file sizes and modification times.
 func tree(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
@@ -298,7 +298,9 @@ func testReload(t *testing.T, path string) {
 	}
 	write("not a hash")
 	p.cmd.Process.Signal(syscall.SIGHUP)
-	write(hash("new")) // takes longer than the signal does, and does not matter if not
+	// Hashing is slow enough that the first signal is usually handled by now, but the test does not
+	// depend on that.
+	write(hash("new"))
 	p.cmd.Process.Signal(syscall.SIGHUP)
 	deadline := time.Now().Add(time.Minute)
 	for ask(t, p.addr, "AUTH", "new") != "+OK" {

@@ -18,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
-// startService starts a program as systemd does with Type=notify: it returns when the program has
-// reported that it is ready. It returns the program's status text.
+// startService starts a program as systemd does for Type=notify, and waits until the program
+// reports that it is ready. It returns the program and its status text.
 func startService(t *testing.T, command ...string) (*clustertest.Program, string) {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
@@ -59,7 +59,8 @@ func TestSystemd_RouterStartsWithoutItsCluster(t *testing.T) {
 	startService(t, clustertest.Router(t), "--cluster=127.0.0.1:1", "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0")
 }
 
-// An operator starts the nodes one after another, so no start may wait for a later one.
+// An operator starts the nodes one at a time, so a node must report that it is ready without
+// waiting for the later ones.
 func TestSystemd_NodeStartsWithoutTheOtherNodes(t *testing.T) {
 	t.Parallel()
 	port := testports.Take(t, 4)

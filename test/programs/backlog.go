@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// goBacklog is the first argument with which this command is the backlog program of asynq.
+// goBacklog is the first argument that makes this binary run the asynq backlog program.
 const goBacklog = "go-backlog"
 
-// backlogPrograms returns the selected programs. Each gets the number of jobs as its last argument.
+// backlogPrograms returns the selected backlog programs. Each receives the number of jobs as its
+// last argument.
 func backlogPrograms(o options) (programs []program, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -38,7 +39,7 @@ func backlogPrograms(o options) (programs []program, err error) {
 	return programs, nil
 }
 
-// runBacklogs runs the backlog programs on the servers, and on the Redis of the options.
+// runBacklogs runs the backlog programs on each server, and also on Redis if o.redis is set.
 func runBacklogs(ctx context.Context, o options, servers []*server) error {
 	programs, err := backlogPrograms(o)
 	if err != nil {
@@ -52,7 +53,7 @@ func runBacklogs(ctx context.Context, o options, servers []*server) error {
 		defer os.RemoveAll(redis.Dir)
 		redis.Command = []string{
 			o.redis, "--bind", "127.0.0.1", "--port", fmt.Sprint(redis.Port), "--save", "",
-			"--busy-reply-threshold", "600000", // on a busy machine, the workers would get BUSY
+			"--busy-reply-threshold", "600000", // avoid BUSY replies on a slow machine
 		}
 		if err := redis.Start(ctx); err != nil {
 			return err

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// balance gives programs one address for several servers, as a load balancer or a service of Kubernetes does.
-// target returns the address of a server that works now, or "". balance returns when the listener is closed.
+// balance makes several servers available at one address, like a load balancer or a Kubernetes
+// Service. For each new connection it calls target, which returns the address of a working server
+// or "" if there is none. balance returns when the listener is closed.
 func balance(l net.Listener, target func() string) {
 	for {
 		client, err := l.Accept()
@@ -21,8 +22,8 @@ func balance(l net.Listener, target func() string) {
 	}
 }
 
-// forward connects a client with a server until one of them closes. Without a server, it closes the client's
-// connection immediately.
+// forward copies data between a client and a server until either closes its connection. If no
+// server is reachable, it closes the client's connection immediately.
 func forward(client net.Conn, target func() string) {
 	defer client.Close()
 	server, err := net.DialTimeout("tcp", target(), time.Second)
@@ -30,7 +31,7 @@ func forward(client net.Conn, target func() string) {
 		return
 	}
 	defer server.Close()
-	// When one side ends, both connections are closed, which ends the other copy too.
+	// When either copy finishes, it closes a connection that the other copy uses, so both stop.
 	go func() {
 		io.Copy(server, client)
 		server.Close()

@@ -12,17 +12,19 @@ import (
 	"time"
 )
 
-// goQueue is the first argument with which this command is a producer or a worker of asynq.
+// goQueue is the first argument that makes this binary run an asynq producer or worker.
 const goQueue = "go-queue"
 
-// jobTimeout is how long the queues may run no accepted job before the rest counts as lost. A job
-// whose worker lost its connection runs again after a minute with bullmq, after two with asynq.
+// jobTimeout is how long to wait without progress before the remaining accepted jobs count as lost.
+// It must exceed the time after which a job is retried when its worker loses the connection, which
+// is one minute for bullmq and two for asynq.
 const jobTimeout = 150 * time.Second
 
-// queue is a library's jobs in a failover test.
+// A queue is one library's producer and worker in a failover test. They list the IDs of their jobs
+// in the files "accepted" and "ran" in dir.
 type queue struct {
 	name    string
-	command []string // "produce" or "work" follows
+	command []string // run with "produce" or "work" appended
 	dir     string
 }
 
@@ -56,6 +58,8 @@ func failover(ctx context.Context, o options) error {
 	return os.RemoveAll(dir)
 }
 
+// failoverOn runs the failover test on one group of servers, prints a result line for each queue,
+// and returns the total number of lost jobs.
 func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err error) {
 	start := groups[name]
 	if start == nil {
@@ -131,7 +135,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	return lost, nil
 }
 
-// newQueue returns the queue of a library, with a new folder in dir.
+// newQueue returns the queue for the named library and creates its subdirectory in dir.
 func newQueue(o options, dir, name string) (*queue, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -160,7 +164,8 @@ func (q *queue) works() error {
 	return err
 }
 
-// waitForJobs waits until all accepted jobs have run, or none has for too long.
+// waitForJobs waits until all accepted jobs have run, or until there has been no progress for
+// jobTimeout.
 func waitForJobs(queues []*queue) error {
 	last := -1
 	since := time.Now()
@@ -185,7 +190,8 @@ func waitForJobs(queues []*queue) error {
 	return nil
 }
 
-// count compares the accepted jobs with those that ran.
+// count returns how many jobs were accepted, how many of those never ran, and how many jobs ran
+// more than once.
 func (q *queue) count() (accepted, missing, twice int, err error) {
 	ran, err := os.ReadFile(filepath.Join(q.dir, "ran"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -13,19 +13,21 @@ import (
 
 const (
 	grownNodes = 5
-	// splitsDecided is how long a cluster needs at most to observe its requests, and to begin a split.
+	// splitDecisionTime is the longest that a cluster needs to observe its traffic and begin a
+	// split.
 	splitsDecided = 25 * time.Second
 	growthRounds  = 3
 )
 
-// growingCluster is a cluster that gets its nodes one by one.
+// A growingCluster is a cluster to which nodes are added one at a time.
 type growingCluster struct {
 	*clustertest.Cluster
 	o   options
-	dir string // for the clients
+	dir string // working directory for the clients
 }
 
-// withCluster calls use with a new cluster of this many nodes. 0 partitions is the default of the servers.
+// withCluster calls use with a new cluster of the given size. If partitions is 0, the server's
+// default is used. The logs are kept if use returns an error.
 func withCluster(ctx context.Context, o options, nodes, partitions int, use func(*growingCluster) error) error {
 	dir, err := os.MkdirTemp("", "vegadb-growth-")
 	if err != nil {
@@ -44,11 +46,12 @@ func withCluster(ctx context.Context, o options, nodes, partitions int, use func
 }
 
 func (c *growingCluster) partitions(ctx context.Context) int {
-	s, _ := c.Status(ctx) // after an error, the result is 0
+	s, _ := c.Status(ctx) // yields 0 partitions on error
 	return len(s.Partitions)
 }
 
-// compareQueueRates prints the rates of BullMQ without hash tags, at the first node.
+// compareQueueRates prints BullMQ's throughput on several cluster configurations. BullMQ connects
+// to the first node and does not use hash tags.
 func compareQueueRates(ctx context.Context, o options) error {
 	cases := []struct {
 		name       string
@@ -81,7 +84,8 @@ func compareQueueRates(ctx context.Context, o options) error {
 	return nil
 }
 
-// queueRate measures BullMQ after the cluster has grown to this many nodes under its load.
+// queueRate grows the cluster to the given number of nodes while BullMQ is running, and then
+// measures jobs per second.
 func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, error) {
 	q, err := newQueue(c.o, c.dir, "bullmq")
 	if err != nil {

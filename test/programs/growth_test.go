@@ -20,7 +20,9 @@ import (
 
 var tools = flag.String("tools", "../../dist/programs", "folder with the libraries and vega-server: see make programs")
 
-// No client repeats a command or connects again, so each error and each lost connection fails the test.
+// Four client libraries stay connected to the first node while the cluster grows, splits partitions
+// and drains that node. None of them retries or reconnects, so any error or lost connection fails
+// the test.
 func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 	folder, err := filepath.Abs(*tools)
 	must(t, err)
@@ -75,7 +77,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// growSplitAndDrain ends with five nodes, of which the first has neither a leader nor a replica.
+// growSplitAndDrain grows the cluster to five nodes, waits for partitions to split, and drains the
+// first node until it holds no replicas.
 func (c *growingCluster) growSplitAndDrain(t *testing.T) {
 	ctx := t.Context()
 	await := func(what string, done func(wire.ClusterStatus) bool) {
@@ -89,7 +92,8 @@ func (c *growingCluster) growSplitAndDrain(t *testing.T) {
 		}))
 	}
 	must(t, c.Grow(ctx, grownNodes))
-	// The clients' requests cross every border, so the cluster would not split for balance.
+	// The clients' requests would cross any partition boundary, so the cluster would not split on
+	// its own to balance the load.
 	must(t, c.Command(ctx, wire.AdminRequest{Op: wire.AdminSettings, Key: "partitions-per-node", Value: "1"}, nil))
 	await("the split", func(s wire.ClusterStatus) bool { return len(s.Partitions) >= grownNodes })
 	must(t, wait(ctx, "the cluster", func() error { return c.WaitSettled(ctx) }))
@@ -104,8 +108,8 @@ func (c *growingCluster) growSplitAndDrain(t *testing.T) {
 	})
 }
 
-// startScript starts a process for each role at the first node, and waits until they work. finish
-// ends them in this order, and checks that they have passed.
+// startScript starts one process per role, connected to the first node, and waits until they are
+// working. finish stops the processes in the order of roles and checks that each one passed.
 func (c *growingCluster) startScript(t *testing.T, name, script string, roles ...string) (q *queue, finish func()) {
 	command := append(interpreters(c.o.tools)[filepath.Dir(script)], filepath.Join(c.o.tools, script))
 	q = &queue{name: name, command: command, dir: filepath.Join(c.dir, name)}
@@ -125,7 +129,7 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 		must(t, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
 		for i, role := range roles {
 			err := waits[i]()
-			output, _ := os.ReadFile(filepath.Join(q.dir, role+".log")) // without it, there is no PASS
+			output, _ := os.ReadFile(filepath.Join(q.dir, role+".log")) // a missing log fails the check below
 			if err != nil || !strings.HasSuffix(string(output), "PASS\n") {
 				t.Errorf("%s %s ended with %v, want PASS as its last line:\n%s", name, role, err, output)
 			}
@@ -133,7 +137,7 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 	}
 }
 
-// namedConnections returns the ids and names of the clients' connections.
+// namedConnections returns the IDs and names of the clients' connections.
 func (c *growingCluster) namedConnections(t *testing.T) (named []string) {
 	client := redis.NewClient(&redis.Options{Addr: c.Node(1).Addr})
 	defer client.Close()
@@ -146,8 +150,9 @@ func (c *growingCluster) namedConnections(t *testing.T) (named []string) {
 	return named
 }
 
-// countWithGoRedis increments keys of many slots over one connection, in turn in a transaction and in
-// a pipeline, until ctx ends. A lost or doubled write gives a wrong number.
+// countWithGoRedis increments keys in many slots over a single connection until ctx is done,
+// alternating between transactions and pipelines. A lost or duplicated write shows up as a wrong
+// count.
 func countWithGoRedis(ctx context.Context, addr string) error {
 	client := redis.NewClient(&redis.Options{
 		Addr: addr, ClientName: "go-redis", DB: 3, PoolSize: 1, MaxRetries: -1, ReadTimeout: time.Minute,

@@ -16,6 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/test/programs/golang"
 )
 
+// main runs the tests selected by the flags. The binary also re-executes itself to run the Go
+// programs as child processes, which it recognizes by their first argument.
 func main() {
 	children := map[string]func(name, addr string){
 		goProgram: golang.Run, goQueue: golang.Queue, goBacklog: golang.Backlog,
@@ -48,7 +50,7 @@ func main() {
 	flag.StringVar(&o.redis, "redis", "", "with --failover or --backlog: a redis-server, to do the same with")
 	flag.Parse()
 	o.names = flag.Args()
-	logging.Disable() // go-redis reports each connection that it cannot open
+	logging.Disable() // go-redis logs every failed connection attempt
 	if o.updateDocs && (o.addr != "" || len(o.names) > 0) {
 		fmt.Fprintln(os.Stderr,
 			"programs: the docs have the results of all programs on VegaDB: "+
@@ -61,6 +63,7 @@ func main() {
 	}
 }
 
+// options holds the command-line flags and arguments.
 type options struct {
 	tools, addr       string
 	limit             time.Duration
@@ -68,7 +71,7 @@ type options struct {
 	kill, growth      bool
 	sentinel          bool
 	updateDocs        bool
-	names             []string // empty: all programs
+	names             []string // empty means all programs
 	failover          time.Duration
 	backlog           int
 	redis             string
@@ -140,7 +143,7 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 				return err
 			}
 			p.Results = append(p.Results, r)
-			// The record has no results for the server of --addr.
+			// There are no recorded results for a server given with --addr.
 			if !r.Pass && o.addr == "" && passedBefore(record, p.Name, s.name) {
 				worse = append(worse, p.Name+" ("+s.name+")")
 			}

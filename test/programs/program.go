@@ -18,13 +18,15 @@ import (
 	"github.com/prakashpandey/vegadb/test/programs/golang"
 )
 
-// goProgram is the first argument with which this command is one of the Go programs.
+// goProgram is the first argument that makes this binary run one of the Go programs.
 const goProgram = "go-program"
 
-// subscribers are the programs that subscribe to channels. They also run through a router.
+// subscribers lists the programs that subscribe to channels. They are also run through a router.
 const subscribers = "bee-queue bull celery-tasks centrifuge django-channels go-redis graphql-subscriptions iovalkey " +
 	"node-redis redis-py redis-rb socketio-adapter"
 
+// A program is a script or Go function that exercises one library, together with its result on each
+// server.
 type program struct {
 	Name    string
 	Version string
@@ -33,7 +35,7 @@ type program struct {
 	command []string
 }
 
-// result is the result of a program on one server.
+// A result is the outcome of running a program on one server.
 type result struct {
 	Server  string
 	Pass    bool
@@ -41,7 +43,7 @@ type result struct {
 	Output  string
 }
 
-// find returns the programs with these names, or all, by name.
+// find returns the named programs, or all programs if names is empty, sorted by name.
 func find(tools string, names []string) ([]program, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -71,8 +73,8 @@ func find(tools string, names []string) ([]program, error) {
 	return programs, nil
 }
 
-// interpreters returns the command that runs the scripts of each folder. The scripts run as copies
-// in tools: Node.js looks for libraries beside a script.
+// interpreters maps each script directory to the command that runs its scripts. Scripts are run
+// from their copies in tools, because Node.js looks for libraries next to the script.
 func interpreters(tools string) map[string][]string {
 	commands := map[string][]string{"c": {"sh", filepath.Join(tools, "c/run.sh")}, "shell": {"sh"}}
 	for _, name := range []string{"node", "php", "python", "ruby"} {
@@ -106,7 +108,7 @@ func findScripts(tools string) ([]program, error) {
 			}
 			first := firstLine.FindSubmatch(text)
 			if first == nil {
-				continue // no program
+				continue // not a program
 			}
 			library := string(first[1])
 			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) +
@@ -124,8 +126,8 @@ func findScripts(tools string) ([]program, error) {
 	return programs, nil
 }
 
-// pinsOf returns the file that names the versions of a folder's libraries. Two languages may have
-// a library of the same name.
+// pinsOf returns the file that pins the library versions for a script directory. The lookup is per
+// directory because two languages may have libraries with the same name.
 func pinsOf(folder string) string {
 	if folder == "node" {
 		return "node/package.json"
@@ -133,7 +135,8 @@ func pinsOf(folder string) string {
 	return "install.sh"
 }
 
-// runOn runs the program on a server, and then empties the server. A cluster client uses the Redis Cluster port.
+// runOn runs the program on a server and then flushes the server. Cluster clients connect to the
+// Redis Cluster port.
 func (p *program) runOn(ctx context.Context, s *server, o options) (r result, err error) {
 	restart := func() error { return nil }
 	if o.kill && s.cluster != nil {
@@ -180,10 +183,11 @@ func (p *program) run(ctx context.Context, addr string, o options) (result, erro
 	return r, nil
 }
 
-// startClient starts a command that uses the server at addr. It runs in the folder of its log, and in a new
-// process group, which the caller ends with killGroup.
+// startClient starts a command that connects to the server at addr. The command runs in the
+// directory of its log file and in a new process group, which the caller must kill with killGroup.
 func startClient(o options, addr, log string, command []string) (*exec.Cmd, error) {
-	// A file, not a pipe: Wait would wait until the workers that a program starts have closed the pipe.
+	// Write to a file rather than a pipe. With a pipe, Wait would block until every worker started
+	// by the program had closed it.
 	output, err := os.Create(log)
 	if err != nil {
 		return nil, err
@@ -201,10 +205,11 @@ func startClient(o options, addr, log string, command []string) (*exec.Cmd, erro
 	return cmd, cmd.Start()
 }
 
-// killGroup ends a client and the workers that it has started.
+// killGroup kills a client and any workers that it has started.
 func killGroup(cmd *exec.Cmd) { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 
-// why is the reason for a failure: the line with FAIL, or the last line.
+// why returns the reason for a failure, which is the first line that starts with FAIL, or else the
+// last line of output.
 func (r result) why() string {
 	lines := strings.Split(strings.TrimSpace(r.Output), "\n")
 	for _, line := range lines {

@@ -11,7 +11,7 @@ import (
 )
 
 // printRate prints how many jobs per second the named queue enqueues and runs on the server at
-// o.addr. The rows jobs and cluster-jobs of bench/ use it.
+// o.addr. The jobs and cluster-jobs benchmarks in bench/ use it.
 func printRate(ctx context.Context, o options) error {
 	if o.addr == "" || len(o.names) != 1 {
 		return errors.New("--rate needs --addr and the name of a queue")
@@ -37,8 +37,8 @@ func printRate(ctx context.Context, o options) error {
 	return s.client.FlushAll(ctx).Err()
 }
 
-// rate returns how many jobs run in a second while the producer enqueues more. It first calls
-// underLoad.
+// rate starts the queue's producer and worker, calls underLoad once they are running, and then
+// measures how many jobs run per second.
 func (q *queue) rate(ctx context.Context, o options, addr string, underLoad func() error) (float64, error) {
 	for _, role := range []string{"produce", "work"} {
 		cmd, err := q.start(o, addr, role)

@@ -20,29 +20,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// replicated is a group of nodes that survives the loss of one: VegaDB, or Redis with a replica and Sentinel.
+// A serverGroup is a set of servers that can survive the loss of one: either a VegaDB cluster, or
+// Redis with a replica and Sentinel.
 type replicated struct {
 	name  string
 	nodes []*node
 
-	cluster *clustertest.Cluster // nil: Redis
+	cluster *clustertest.Cluster // nil for Redis
 	daemons []*clustertest.Daemon
 
-	leader func(context.Context) string // address; "": unknown
-	target func() string                // where clients connect
-	spared *node                        // is never killed; nil: none
-	calm   bool                         // the next node is killed only when Redis's replica has all data again
+	leader func(context.Context) string // the leader's address, or "" if unknown
+	target func() string                // the address for new client connections
+	spared *node                        // if not nil, this node is never killed
+	calm   bool                         // wait for the Redis replica to resync between kills
 
-	down atomic.Pointer[node] // nil: all nodes run
+	down atomic.Pointer[node] // nil while all nodes are running
 }
 
-// node is a server of a group.
+// A node is one server in a group.
 type node struct {
 	clustertest.Process
 	addr string
 }
 
-// stop ends all servers. Their logs stay in dir.
+// stop kills all servers and leaves their logs in dir.
 func (g *replicated) stop(dir string) error {
 	for _, d := range slices.Backward(g.daemons) {
 		d.Kill()
@@ -61,7 +62,7 @@ func (g *replicated) version(ctx context.Context, field string) (string, error) 
 	return info["Server"][field], err
 }
 
-// groups are the kinds of groups by name.
+// groups maps each group name to the function that starts it.
 var groups = map[string]func(ctx context.Context, o options, dir string) (*replicated, error){
 	"nodes":      startVegaDB,
 	"spared":     startSpared,
@@ -70,7 +71,7 @@ var groups = map[string]func(ctx context.Context, o options, dir string) (*repli
 	"redis-calm": startRedisCalm,
 }
 
-// startVegaDB starts the cluster of the options. Clients use any running node.
+// startVegaDB starts the cluster described by the options. Clients connect to any running node.
 func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error) {
 	c, err := o.open(ctx, clustertest.Options{Nodes: o.nodes, Partitions: o.partitions, Dir: dir})
 	g := &replicated{cluster: c}
@@ -93,8 +94,9 @@ func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error
 	return g, err
 }
 
-// startSpared is startVegaDB with clients that use one node, which is not killed. A job that
-// is lost only at the other nodes was therefore in a reply when its connection ended.
+// startSpared is like startVegaDB, but clients connect to a single node that is never killed. If
+// jobs are lost with startVegaDB but not here, they were in a reply that was in flight when the
+// client's connection broke.
 func startSpared(ctx context.Context, o options, dir string) (*replicated, error) {
 	g, err := startVegaDB(ctx, o, dir)
 	if err != nil {
@@ -106,7 +108,8 @@ func startSpared(ctx context.Context, o options, dir string) (*replicated, error
 	return g, nil
 }
 
-// startRouter is startVegaDB with clients that use a router, which runs beside them and is not killed.
+// startRouter is like startVegaDB, but clients connect through a router that runs alongside them
+// and is never killed.
 func startRouter(ctx context.Context, o options, dir string) (*replicated, error) {
 	g, err := startVegaDB(ctx, o, dir)
 	if err != nil {
@@ -122,7 +125,7 @@ func startRouter(ctx context.Context, o options, dir string) (*replicated, error
 	return g, router.Start(ctx)
 }
 
-// newRouter returns a router for a cluster. The caller starts it.
+// newRouter returns a router for a cluster. The caller must start it.
 func newRouter(o options, c *clustertest.Cluster, dir string) (*clustertest.Daemon, error) {
 	router, err := clustertest.NewDaemon(dir)
 	if err != nil {
@@ -135,8 +138,8 @@ func newRouter(o options, c *clustertest.Cluster, dir string) (*clustertest.Daem
 	return router, nil
 }
 
-// startRedis starts a Redis with a replica, and a Sentinel that makes the replica the master when
-// the master does not answer for a second. Clients use the master that Sentinel names.
+// startRedis starts a Redis master, a replica, and a Sentinel that promotes the replica when the
+// master has been unresponsive for one second. Clients connect to the master that Sentinel reports.
 func startRedis(ctx context.Context, o options, dir string) (*replicated, error) {
 	g := new(replicated)
 	const synced = "appendonly yes\nappendfsync always\n"
@@ -180,7 +183,7 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 	return g, err
 }
 
-// startRedisCalm is startRedis with the next failure only when the replica has all data again.
+// startRedisCalm is like startRedis, but each kill waits until the replica has resynchronized.
 func startRedisCalm(ctx context.Context, o options, dir string) (*replicated, error) {
 	g, err := startRedis(ctx, o, dir)
 	g.name += ", rare failures"
@@ -188,7 +191,7 @@ func startRedisCalm(ctx context.Context, o options, dir string) (*replicated, er
 	return g, err
 }
 
-// hasReplica returns an error until the replica of a Redis has all data.
+// hasReplica returns an error until the Redis master reports a fully synchronized replica.
 func (g *replicated) hasReplica(ctx context.Context) error {
 	c := redis.NewClient(&redis.Options{Addr: g.leader(ctx)})
 	defer c.Close()
@@ -199,7 +202,7 @@ func (g *replicated) hasReplica(ctx context.Context) error {
 	return err
 }
 
-// running is a random node that is not down.
+// running returns a random node that is not down.
 func (g *replicated) running() *node {
 	for {
 		if n := g.nodes[rand.IntN(len(g.nodes))]; n != g.down.Load() {
@@ -208,14 +211,16 @@ func (g *replicated) running() *node {
 	}
 }
 
-// Times between the kills.
+// A killed node stays down for downTime. After it restarts, all nodes run for upTime before the
+// next kill.
 const (
 	downTime = 3 * time.Second // long enough for a failover
 	upTime   = 3 * time.Second
 )
 
-// killAgain kills one node after the other with SIGKILL, mostly the leader, and starts it again,
-// until ctx ends. Then all nodes run.
+// killRepeatedly kills one node at a time with SIGKILL and restarts it, until ctx is done. Two out
+// of three kills target the leader. It returns the number of kills and how many of them hit the
+// leader. All nodes are running when it returns successfully.
 func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leaders int, err error) {
 	for ctx.Err() == nil {
 		leader := g.leader(ctx)

@@ -29,7 +29,8 @@ func printSums(programs []program, servers []*server) {
 	for i, s := range servers {
 		ran, passed := 0, 0
 		for _, p := range programs {
-			if i >= len(p.Results) { // only some programs run through the router, which is the last server
+			// Only some programs run through the router, which is the last server.
+			if i >= len(p.Results) {
 				continue
 			}
 			ran++
@@ -41,23 +42,24 @@ func printSums(programs []program, servers []*server) {
 	}
 }
 
-// The record of what passes is a table in this folder.
+// The recorded results are a table in RESULTS.md, between these two markers.
 const (
 	docs  = "RESULTS.md"
 	begin = "<!-- programs:begin, written by make programs ARGS=--update-docs -->\n"
 	end   = "<!-- programs:end -->"
 )
 
-// failureMark is the note in the row of a program that fails on a server.
+// failureMark returns the text that marks a program's row when it fails on a server.
 func failureMark(server string) string { return " **Fails: " + server + ".**" }
 
-// passedBefore reports whether the record has a row for the program, without a failure on the server.
+// passedBefore reports whether the recorded results list the program without a failure on the
+// server.
 func passedBefore(record []byte, program, server string) bool {
 	row := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(program) + ` \|.*`).Find(record)
 	return row != nil && !strings.Contains(string(row), failureMark(server))
 }
 
-// writeRecord replaces the table in the docs.
+// writeRecord replaces the table in RESULTS.md.
 func writeRecord(programs []program, version string) error {
 	text, err := os.ReadFile(docs)
 	if err != nil {

@@ -17,20 +17,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// goSentinel is the first argument with which this command is a Sentinel client.
+// goSentinel is the first argument that makes this binary run a Sentinel client.
 const goSentinel = "go-sentinel"
 
-// sentinelTrial is one thing that happens to the master while all clients write.
+// A sentinelTrial is an event that happens to the master while all clients are writing.
 type sentinelTrial struct {
 	name  string
 	cause func(ctx context.Context, master *clustertest.Node) error
-	// planned trials must repeat no write.
+	// planned is set for planned events, during which no write may be applied twice.
 	planned bool
-	// masterLast makes the clients ask the other nodes first. Otherwise they lose their sentinel too.
+	// masterLast puts the master's own sentinel last in the clients' list. Otherwise it comes
+	// first, so that clients lose their sentinel along with the master.
 	masterLast bool
 }
 
-// runSentinelClients runs the Sentinel clients of six libraries through each trial, at the discovery ports.
+// runSentinelClients takes the Sentinel clients of six libraries through each trial. The clients
+// use the nodes' discovery ports as their sentinels.
 func runSentinelClients(ctx context.Context, o options) (err error) {
 	c, err := o.open(ctx, clustertest.Options{Nodes: o.nodes, Partitions: 1, Discovery: true})
 	if err != nil {
@@ -79,7 +81,7 @@ func leadInTurn(ctx context.Context, c *clustertest.Cluster) error {
 		if err := wait(ctx, "the next leader", func() error { return n.Command(ctx, transfer, nil) }); err != nil {
 			return err
 		}
-		time.Sleep(300 * time.Millisecond) // clients write under each leader
+		time.Sleep(300 * time.Millisecond) // let the clients write under each leader
 	}
 	return nil
 }
@@ -100,6 +102,8 @@ func findMaster(ctx context.Context, c *clustertest.Cluster) (master *clustertes
 	return master, err
 }
 
+// run starts the writers, applies the trial's event to the master, waits for the writers to resume,
+// and checks their lists on a surviving node. It then restarts the old master.
 func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, o.limit)
 	defer cancel()
@@ -140,11 +144,13 @@ func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluste
 	return errors.Join(err, startAgain(master))
 }
 
-// sentinelWriter is a client that pushes 1, 2, 3, … to a list. It prints "ok N" for each acknowledged write. After an
-// error it continues with the next number, so only its library repeats anything.
+// A sentinelWriter is a client process that pushes 1, 2, 3 and so on to a list, and prints "ok N"
+// for each acknowledged write. After an error it moves on to the next number, so any duplicate is
+// caused by a retry inside the library.
 type sentinelWriter struct{ library, list, log string }
 
-// startSentinelWriters passes each client its library's name, its list and the sentinels. Always call stop.
+// startSentinelWriters starts one writer per library, passing it the library's name, its list and
+// the sentinel addresses. The caller must call stop even if an error is returned.
 func startSentinelWriters(o options, trial string, sentinels []string) (all []sentinelWriter, stop func(), err error) {
 	var cleanups []func()
 	stop = func() {
@@ -186,7 +192,7 @@ func startSentinelWriters(o options, trial string, sentinels []string) (all []se
 
 var acknowledgement = regexp.MustCompile(`(?m)^ok (\d+)\n`)
 
-// output returns the acknowledged numbers, and the rest of the log.
+// output returns the acknowledged numbers and the remainder of the writer's log.
 func (w sentinelWriter) output() (acknowledged []string, rest string) {
 	text, err := os.ReadFile(w.log)
 	if err != nil {
@@ -198,7 +204,8 @@ func (w sentinelWriter) output() (acknowledged []string, rest string) {
 	return acknowledged, string(acknowledgement.ReplaceAll(text, nil))
 }
 
-// awaitWrites waits until each client has completed more writes than it can have had in flight.
+// awaitWrites waits until each client has completed more new writes than it could have had in
+// flight, which shows that it has a working connection.
 func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
 	before := make([]int, len(writers))
 	for i, w := range writers {
@@ -206,7 +213,7 @@ func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
 		before[i] = len(acknowledged)
 	}
 	return wait(ctx, "a client", func() (err error) {
-		time.Sleep(500 * time.Millisecond) // the logs are long
+		time.Sleep(500 * time.Millisecond) // poll slowly, because the logs are long
 		for i, w := range writers {
 			if acknowledged, rest := w.output(); len(acknowledged) < before[i]+30 {
 				err = errors.Join(err, fmt.Errorf("%s completes no writes: %.1000s", w.library, rest))
@@ -216,7 +223,8 @@ func awaitWrites(ctx context.Context, writers []sentinelWriter) error {
 	})
 }
 
-// check compares the client's list with its log.
+// check compares the writer's list with its log. Lost writes are always an error, and duplicates
+// are an error if the trial was planned.
 func (w sentinelWriter) check(ctx context.Context, c *redis.Client, planned bool) error {
 	acknowledged, rest := w.output()
 	stored, err := c.LRange(ctx, w.list, 0, -1).Result()

@@ -14,24 +14,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// server is where programs run.
+// A server is a deployment that the programs run against.
 type server struct {
 	name         string
 	addr         string               // the client port
 	redisCluster string               // the Redis Cluster port of the same node
-	client       *redis.Client        // at addr
-	cluster      *clustertest.Cluster // nil: a single node, or the server of --addr
-	router       string               // if set, programs use this router instead of addr
+	client       *redis.Client        // connected to addr
+	cluster      *clustertest.Cluster // nil for a single node or with --addr
+	router       string               // if set, programs connect here instead of addr
 }
 
-// The servers' names in the docs.
+// These are the servers' names in the results.
 const (
 	oneNode = "one node"
 	cluster = "cluster"
 	router  = "router"
 )
 
-// replicas is the number of replicas of a partition, by default.
+// replicas is the default number of replicas per partition.
 const replicas = 3
 
 func connect(name, addr string) *server {
@@ -45,8 +45,8 @@ func (o options) open(ctx context.Context, c clustertest.Options) (*clustertest.
 	return clustertest.Open(ctx, c)
 }
 
-// withServers calls use with a single node and with the cluster that the options describe, or only with the
-// server of --addr.
+// withServers calls use with a single node and with the cluster described by the options. If --addr
+// is set, it calls use with only that server.
 func withServers(ctx context.Context, o options, use func(...*server) error) (err error) {
 	if o.addr != "" {
 		s := connect(o.addr, o.addr)
@@ -78,7 +78,7 @@ func connectToCluster(c *clustertest.Cluster, n *clustertest.Node) *server {
 	return s
 }
 
-// empty returns an error if the server has data, which the programs would delete.
+// checkEmpty returns an error if the server contains data, which the programs would delete.
 func (s *server) empty(ctx context.Context) error {
 	keyspace, err := s.client.InfoMap(ctx, "keyspace").Result()
 	if err == nil && len(keyspace["Keyspace"]) > 0 {
@@ -90,8 +90,8 @@ func (s *server) empty(ctx context.Context) error {
 	return nil
 }
 
-// settle waits until the cluster has settled, and returns the leader of the first partition. That is the
-// coordinator, too.
+// settle waits until the cluster has settled and returns the leader of the first partition, which
+// is also the transaction coordinator.
 func (s *server) settle(ctx context.Context) (*clustertest.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -101,8 +101,8 @@ func (s *server) settle(ctx context.Context) (*clustertest.Node, error) {
 	return s.cluster.Leader(ctx, 0)
 }
 
-// killLeader makes the programs use another node than the leader, and kills the leader as soon as
-// the program has written a key. The returned function starts the leader again.
+// killLeader points s at a node other than the leader, and kills the leader in the background as
+// soon as the program has written a key. The returned function restarts the leader.
 func (s *server) killLeader(ctx context.Context) (restart func() error, err error) {
 	leader, err := s.settle(ctx)
 	if err != nil {
@@ -134,7 +134,7 @@ func (s *server) killLeader(ctx context.Context) (restart func() error, err erro
 	}, nil
 }
 
-// wait calls ready until it returns nil, for a minute at most.
+// wait polls ready until it returns nil, for at most a minute.
 func wait(ctx context.Context, what string, ready func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -144,14 +144,15 @@ func wait(ctx context.Context, what string, ready func() error) error {
 	return nil
 }
 
-// startAgain starts a killed server, also when the time of the kills is over.
+// startAgain restarts a killed server. It uses its own context, so that it still works after the
+// kill phase has timed out.
 func startAgain(p clustertest.Process) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	return p.Start(ctx)
 }
 
-// saveLogsAndClose ends a cluster, and leaves the logs of its nodes in dir.
+// saveLogsAndClose saves the nodes' logs in dir and shuts down the cluster.
 func saveLogsAndClose(c *clustertest.Cluster, dir string) (err error) {
 	for _, n := range c.Nodes() {
 		name := fmt.Sprintf("%s/node-%d.log", dir, n.Number)

@@ -1,3 +1,3 @@
-// Package release tests what scripts/release.sh builds: `make test-packaging`, on Debian. It replaces
-// the contents of dist/release.
+// Package release tests the artifacts that scripts/release.sh builds. Run it on Debian with "make
+// test-packaging". The tests overwrite the contents of dist/release.
 package release

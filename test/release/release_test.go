@@ -14,9 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
-// TestRelease_IsReproducibleInstallsAndRuns builds the release of this commit for the machine's
-// processor. Then it does what a user does: check the sums, install the deb into a folder, start the
-// programs, and remove the package again.
+// The test builds a release of the current commit for the host architecture twice, and checks that
+// both builds are identical. It then does what a user would: it verifies the checksums, installs
+// the Debian package under a temporary root, runs the binaries, and removes the package.
 func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	t.Chdir("../..")
 	t.Setenv("TARGETS", "linux_"+command(t, "go", "env", "GOARCH"))
@@ -94,7 +94,8 @@ func TestRelease_IsRefusedForAVersionInDevelopment(t *testing.T) {
 	}
 }
 
-// single returns the one file in the folder that matches.
+// single returns the only file that matches pattern, and fails the test unless there is exactly
+// one.
 func single(t *testing.T, pattern string) string {
 	t.Helper()
 	files, err := filepath.Glob(pattern)

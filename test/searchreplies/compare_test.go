@@ -12,12 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// A reply is nil, an int64, a string, a []any, or one of these types. Simple and bulk strings are the same.
+// A reply is represented as nil, an int64, a string, a []any, or one of the following types. Simple
+// strings and bulk strings are not distinguished.
 type (
 	failure string
 	double  string
 	set     []any
-	mapping []any // of pairs, in any order
+	mapping []any // name-value pairs, in any order
 )
 
 // fromJSON converts a recorded reply or argument.
@@ -88,8 +89,9 @@ func chunks(items []any, size int) (all []any) {
 	return all
 }
 
-// rewritePairs applies change to the names and values of a map, or of the array that stands for one in
-// RESP2. The order of the result does not count. change may drop a pair.
+// rewritePairs applies change to each name and value of a map, or of the flat array that represents
+// a map in RESP2. A pair is omitted if change returns false. The result is compared without regard
+// to order.
 func rewritePairs(reply any, change func(name, value any) (changed any, keep bool)) any {
 	pairs, isMap := reply.(mapping)
 	if array, ok := reply.([]any); ok && len(array)%2 == 0 {
@@ -110,7 +112,8 @@ func rewritePairs(reply any, change func(name, value any) (changed any, keep boo
 	return set(kept)
 }
 
-// normalize removes from a reply what does not count, and makes a set of whatever has no defined order.
+// normalize removes the parts of a reply that are not compared, and converts anything without a
+// defined order to a set.
 func (s *scenario) normalize(reply any) any {
 	array, isArray := reply.([]any)
 	switch name := s.command[0]; {
@@ -199,7 +202,7 @@ func (s *scenario) fields(row any) any {
 	})
 }
 
-// equal compares two normalized replies.
+// equal reports whether two normalized replies are equal.
 func (s *scenario) equal(want, got any) bool {
 	switch want := want.(type) {
 	case failure:

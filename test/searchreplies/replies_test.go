@@ -19,10 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// leastEqual is the number of scenarios that must be equal, however many differences are listed.
+// minEqual is the minimum number of scenarios that must match Redis. It keeps the list of
+// differences from growing without bound.
 const leastEqual = 750
 
-// scenario is a line of the recording. The package comment describes its fields.
+// A scenario is one line of the recording. See the package comment for its fields.
 type scenario struct {
 	ID                         string
 	Setup                      [][]any
@@ -66,8 +67,9 @@ func commandOf(args []any) (command []string) {
 	return command
 }
 
-// readDifferences returns the reason for each listed scenario. An indented line has scenarios, and any
-// other line is the reason for those below it.
+// readDifferences returns the reason for each scenario listed in testdata/differences.txt. In that
+// file, an unindented line states a reason, and the indented lines below it list the scenarios that
+// it applies to.
 func readDifferences(t *testing.T) map[string]string {
 	text, err := os.ReadFile("testdata/differences.txt")
 	if err != nil {
@@ -90,16 +92,18 @@ func readDifferences(t *testing.T) map[string]string {
 	return reasons
 }
 
-// refusal matches the errors that refuse a feature.
+// unsupportedError matches the errors with which VegaDB rejects an unsupported feature.
 var refusal = regexp.MustCompile("is not supported by VegaDB|not allowed from script|^EXECABORT")
 
+// A connection runs scenarios on one node, and reuses the node's state between scenarios where it
+// can.
 type connection struct {
 	t      *testing.T
 	client *resptest.Client
 
-	cursor  string  // of the last reply that had one
-	refused bool    // a reply said that something is not supported
-	setup   [][]any // the node is in the state after these commands; nil: in an unknown one
+	cursor  string  // from the last reply that contained a cursor
+	refused bool    // a reply reported an unsupported feature
+	setup   [][]any // commands that produced the node's state; nil if unknown
 }
 
 func connect(t *testing.T) *connection {
@@ -128,8 +132,8 @@ func (c *connection) send(commands ...[]string) (reply any) {
 	return reply
 }
 
-// play runs a scenario, and returns the reply to its command. It starts with an empty node, unless the
-// last scenario had the same setup and changed nothing.
+// play runs a scenario and returns the reply to its command. It resets the node first, unless the
+// previous scenario had the same setup and made no changes.
 func (c *connection) play(s *scenario, protocol string) any {
 	onlyReads := s.command[0] == "FT.SEARCH" || s.command[0] == "FT.AGGREGATE"
 	if onlyReads && !c.refused && c.setup != nil && reflect.DeepEqual(c.setup, s.Setup) {
@@ -152,10 +156,11 @@ func (c *connection) play(s *scenario, protocol string) any {
 		}
 		switch step[0] {
 		case "@sleep":
-			// Asking whether the key has expired would delete it, which the scenario must not do.
+			// Sleep instead of polling, because checking whether the key has expired would delete
+			// it and change the scenario.
 			duration, _ := time.ParseDuration(step[1] + "ms")
 			time.Sleep(duration)
-		case "@indexed": // a search waits for the index
+		case "@indexed": // nothing to do, because searches wait for the index
 		default:
 			pending = append(pending, step)
 		}
@@ -190,8 +195,9 @@ func TestReplies_AreThoseOfRedisOrListedWithAReason(t *testing.T) {
 	}
 }
 
-// Most scenarios about RETURN share an index with two options that VegaDB refuses. Both only hide a field
-// here, so the replies must be equal without the options and their fields.
+// Most of the RETURN scenarios share an index that uses two options that VegaDB does not support.
+// Here, each option only hides a field, so the replies must be equal once the options and their
+// fields are removed.
 func TestReplies_AboutReturnAreEqualWithoutTheRefusedOptions(t *testing.T) {
 	c := connect(t)
 	unused := []any{"LANGUAGE_FIELD", "lg", "english", "PAYLOAD_FIELD", "pl", "load"}
@@ -210,6 +216,8 @@ func TestReplies_AboutReturnAreEqualWithoutTheRefusedOptions(t *testing.T) {
 	}
 }
 
+// check runs a scenario in RESP2 and RESP3. If reason is empty, the replies must match the
+// recording. Otherwise they must differ, in the way that the reason states.
 func (c *connection) check(s *scenario, reason string) {
 	var difference string
 	for i, recorded := range []any{s.Resp2, s.Resp3} {

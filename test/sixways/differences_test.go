@@ -7,23 +7,24 @@ import (
 	"strings"
 )
 
-// difference is an aspect in which a way differs from the plain way, for one command.
+// A difference records that, for one command, one aspect of a way's outcome differs from the plain
+// outcome.
 type difference struct {
 	way        way
 	aspect     aspect
 	args       []string
 	plain, got outcome
-	// early has the keys that this way has invalidated, and the plain way not yet.
+	// early contains the keys that this way has already invalidated but the plain way has not.
 	early map[string]bool
 }
 
-// rule describes differences that the test accepts.
+// A rule describes a class of differences that the test accepts.
 type rule struct {
 	name     string
 	explains func(d difference) bool
 }
 
-// inRedis are the differences that Redis 8.8 has, too.
+// inRedis lists the differences that also occur in Redis 8.8.
 var inRedis = []rule{
 	{"Lua has its own errors for unknown commands and wrong numbers of arguments", func(d difference) bool {
 		return d.way == lua && d.aspect == reply && refusedByServer.MatchString(d.plain[reply]) &&
@@ -34,13 +35,14 @@ var inRedis = []rule{
 	}},
 }
 
-// inNative is the one thing that the native protocol lacks.
+// inNative covers the only feature that the native protocol does not support.
 var inNative = rule{"native clients have no CLIENT TRACKING", func(d difference) bool {
 	return d.way == native && d.aspect == trackedKeys
 }}
 
-// inCluster is the price of delivering the invalidation for a client's own write together with the reply.
-// A key is invalidated only once for each read, so its next real change then causes no invalidation.
+// inCluster covers a side effect of delivering the invalidation for a client's own write together
+// with the reply: the key may be invalidated even if the write left it unchanged. Because a key is
+// invalidated only once per read, its next real change then causes no invalidation.
 var inCluster = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged", func(d difference) bool {
 	if d.way != proxy || d.aspect != trackedKeys {
 		return false
@@ -65,7 +67,7 @@ var inCluster = rule{"in a cluster, a write may invalidate a key that it names a
 	return true
 }}
 
-// ofIdleTime is the only reply that the stopped clock does not decide: see decision 0140.
+// ofIdleTime covers the only reply that does not follow the stopped clock. See decision 0140.
 var ofIdleTime = rule{"idle time follows the real clock, and a cluster needs a setting for it", func(d difference) bool {
 	asks := strings.HasPrefix(strings.Join(d.args, " "), "OBJECT IDLETIME ")
 	return asks && d.aspect == reply && idleReply.MatchString(d.plain[reply]) && idleReply.MatchString(d.got[reply])
@@ -102,7 +104,7 @@ var (
 	longInteger     = regexp.MustCompile(`(?m)^:-?\d{16,}`)
 )
 
-// throughLua returns a reply after its conversion to Lua and back.
+// throughLua returns reply as it would look after conversion to Lua and back.
 func throughLua(reply string) string {
 	reply = strings.ReplaceAll(reply, "*-1\r\n", "$-1\r\n")
 	return longInteger.ReplaceAllStringFunc(reply, func(text string) string {

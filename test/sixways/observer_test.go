@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// aspect is one thing that is compared.
+// An aspect is one kind of observable effect that the test compares.
 type aspect string
 
 const (
@@ -23,21 +23,24 @@ const (
 
 var aspects = []aspect{reply, events, statistics, broadcasts, trackedKeys}
 
-// outcome is what one command has caused.
+// An outcome holds the observed effects of one command.
 type outcome map[aspect]string
 
-// marker is written after each command. Its event and its invalidation follow those of the command.
+// marker is a key that is written after each command. Its event and invalidation arrive after the
+// command's, which tells the observer when it has seen everything.
 const marker = "six-ways-marker"
 
 func isMarker(key string) bool { return key == marker }
 
-// observer collects what the commands of one connection cause.
+// An observer collects the effects of the commands sent on one connection.
 type observer struct {
-	t        *testing.T
-	control  *resptest.Client // at the leader
-	proxy    *resptest.Client // at the client port, which counts the calls of its clients; may be nil
-	listener *resptest.Client // gets keyspace events and the invalidations of all keys
-	redirect *resptest.Client // gets the invalidations of the keys that the client has read
+	t       *testing.T
+	control *resptest.Client // connected to the leader
+	// proxy is connected to the client port, which counts its own clients' calls. It is nil if
+	// clients connect directly to the leader.
+	proxy    *resptest.Client
+	listener *resptest.Client // receives keyspace events and all invalidations
+	redirect *resptest.Client // receives invalidations of keys that the client has read
 }
 
 func newObserver(t *testing.T, s server, client *resptest.Client) *observer {
@@ -65,7 +68,7 @@ func (o *observer) expectOK(conn *resptest.Client, line string) {
 	}
 }
 
-// collect returns what has happened since its last call.
+// collect returns the effects observed since the previous call.
 func (o *observer) collect() outcome {
 	count := [][]string{{"INFO", "stats", "commandstats"}, {"CONFIG", "RESETSTAT"}}
 	info := o.control.Pipeline(append(count, []string{"SET", marker, "1"}))[0]
@@ -82,7 +85,8 @@ func (o *observer) collect() outcome {
 	}
 }
 
-// readPushes returns the events in their order and the set of invalidated keys, up to the marker.
+// readPushes reads push messages up to the marker. It returns the events in order and the sorted
+// set of invalidated keys.
 func (o *observer) readPushes(conn *resptest.Client, awaitEvent bool) (published, invalidated []string) {
 	for awaitInvalidation := true; awaitInvalidation || awaitEvent; {
 		push := conn.Receive()
@@ -106,12 +110,14 @@ func (o *observer) readPushes(conn *resptest.Client, awaitEvent bool) (published
 	return published, slices.Compact(invalidated)
 }
 
-// wrappers are the commands with which the ways and the observer do their work.
+// wrappers lists the commands that the ways and the observer use themselves, which are excluded
+// from the statistics.
 var wrappers = []string{"multi", "exec", "eval", "info", "config|resetstat"}
 
-// counters returns the hits, the misses and the calls of each command in replies to INFO.
+// counters extracts the keyspace hits, keyspace misses and per-command call counts from INFO
+// replies.
 func counters(info string) string {
-	sums := map[string]int{"set": -1} // without the marker
+	sums := map[string]int{"set": -1} // do not count the marker's SET
 	for line := range strings.Lines(info) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		name, isCommand := strings.CutPrefix(name, "cmdstat_")
@@ -131,7 +137,7 @@ func counters(info string) string {
 	return strings.Join(found, " ")
 }
 
-// joinLookups replaces the hits and misses in a result of counters with their sum.
+// joinLookups takes a result of counters and replaces the hits and misses with their sum.
 func joinLookups(counted string) string {
 	var calls []string
 	lookups := 0

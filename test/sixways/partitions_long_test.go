@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The events of different partitions have no order, so only the replies are compared.
+// Only the replies are compared, because events from different partitions are not ordered.
 func TestCommands_GetTheRepliesOfOneNodeFromTwelvePartitions(t *testing.T) {
 	steps := readSteps(t)
 	now := time.Now().Truncate(time.Second).Round(0)
@@ -25,7 +25,7 @@ func TestCommands_GetTheRepliesOfOneNodeFromTwelvePartitions(t *testing.T) {
 	}
 }
 
-// startPartitioned returns a cluster with 12 partitions whose clock stands still at a time.
+// startPartitioned starts a cluster with 12 partitions and a clock that is stopped at now.
 func startPartitioned(t *testing.T, now time.Time) server {
 	s, settings := stoppedClock(now)
 	cluster := vegadbtest.StartCluster(t, 3, settings, func(cfg *vegadb.Config) { cfg.Partitions = 12 })
@@ -34,7 +34,7 @@ func startPartitioned(t *testing.T, now time.Time) server {
 	return s
 }
 
-// replies is run without an observer.
+// replies is like run, but records only the replies.
 func replies(t *testing.T, w way, s server, steps []step) []outcome {
 	conn := resptest.Dial(t, s.addr)
 	send := sender(t, w, s, conn)

@@ -14,26 +14,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// conformanceFiles are the patterns of the files, from the repository's root.
+// conformanceFiles lists the glob patterns of the conformance files, relative to the repository
+// root.
 var conformanceFiles = []string{
 	"internal/*/testdata/conformance/*.txt",
 	"internal/types/*/testdata/conformance/*.txt",
 }
 
-// step is a line of a conformance file.
+// A step is one line of a conformance file.
 type step struct {
 	place   string // file and line
-	first   bool   // of its file, which begins without data
+	first   bool   // first step of its file, which starts with no data
 	args    []string
-	advance time.Duration // instead of a command
-	// late is set after an advance. From then on a background sweep removes keys, at any moment.
+	advance time.Duration // if args is nil, advance the clock by this much
+	// late is set once the file has advanced the clock. From then on, a background sweep may remove
+	// expired keys at any time.
 	late bool
-	// lateFields is late in a file that lets fields expire. A hash whose fields have all expired is
-	// a hit until the sweep removes it, and a miss afterwards.
+	// lateFields is set if late is set and the file makes hash fields expire. A hash whose fields
+	// have all expired counts as a hit until the sweep removes it, and as a miss afterward.
 	lateFields bool
 }
 
-// expiresFields matches the lines that may give a field of a hash a deadline.
+// expiresFields matches the commands that may set an expiration time on a hash field.
 var expiresFields = regexp.MustCompile(`(?im)^H(P?EXPIRE(AT)?|[GS]ETEX) `)
 
 func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
@@ -65,7 +67,7 @@ func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
 	}
 }
 
-// run executes the steps one way, and returns the outcome of each.
+// run executes the steps in the given way and returns the outcome of each.
 func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 	s := startServer(t, w, now)
 	conn := resptest.Dial(t, s.addr)
@@ -74,7 +76,8 @@ func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 	outcomes := make([]outcome, len(steps))
 	for i, st := range steps {
 		if st.first {
-			// FLUSHALL would invalidate all keys, and that message may replace the marker's.
+			// Delete the keys individually. FLUSHALL would send a single invalidation for all keys,
+			// which could replace the marker's.
 			keys := slices.DeleteFunc(resptest.Strings(conn.Do("KEYS", "*")), isMarker)
 			conn.Do("DEL", keys)
 			o.collect()
@@ -90,7 +93,7 @@ func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 	return outcomes
 }
 
-// withoutChance sorts a reply that is in a random order.
+// sortRandomReply sorts the elements of a reply whose order is random, so that it can be compared.
 func withoutChance(args []string, answer string) string {
 	if strings.EqualFold(args[0], "spop") && answer[0] == '*' {
 		return fmt.Sprint(slices.Sorted(slices.Values(resptest.Strings(answer))))
@@ -98,7 +101,8 @@ func withoutChance(args []string, answer string) string {
 	return answer
 }
 
-// compare reports the differences that no rule explains, and adds the other rules to used.
+// compare reports the differences that no rule explains. It records in used the rules that
+// explained a difference.
 func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, used map[string]bool) {
 	const mostShown = 10
 	n := 0
@@ -125,8 +129,8 @@ func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, u
 	}
 }
 
-// readSteps returns the commands of all conformance files. It ignores the expected replies: the
-// tests beside the files check those.
+// readSteps returns the commands from all conformance files. It ignores the expected replies, which
+// are checked by the tests in each file's own package.
 func readSteps(t *testing.T) (steps []step) {
 	for _, pattern := range conformanceFiles {
 		paths, _ := filepath.Glob("../../" + pattern) // the patterns are valid

@@ -23,7 +23,7 @@ import (
 
 var redisServer = flag.String("redis-server", "", "test this Redis program instead of VegaDB")
 
-// way is how a command arrives.
+// A way is a method of sending a command to the server.
 type way string
 
 const (
@@ -42,15 +42,15 @@ func ways() []way {
 	return []way{plain, multi, besideScript, lua, native, proxy}
 }
 
-// server is a node, a cluster or a real Redis that one way has to itself.
+// A server is a node, a cluster or a real Redis that is dedicated to one way.
 type server struct {
-	addr       string // for the clients
-	nativeAddr string // for native clients; "": addr
-	leader     string // of the node that executes the commands, and so counts them
+	addr       string // address for RESP clients
+	nativeAddr string // address for native clients; defaults to addr
+	leader     string // address of the node that executes and counts the commands
 	advance    func(time.Duration)
 }
 
-// startServer returns a server with one partition whose clock stands still at a time.
+// startServer starts a server with one partition and a clock that is stopped at now.
 func startServer(t *testing.T, w way, now time.Time) server {
 	if *redisServer != "" {
 		addr := realredis.StartProgram(t, *redisServer)
@@ -67,7 +67,8 @@ func startServer(t *testing.T, w way, now time.Time) server {
 		s.leader = s.addr
 		return s
 	}
-	// The second node has no replica. So it gets all events from the leader, in one order.
+	// The second node holds no replica, so it receives all events from the leader in a single
+	// order.
 	cluster := vegadbtest.StartCluster(t, 1, settings)
 	second, err := cluster.Add()
 	if err == nil {
@@ -81,7 +82,8 @@ func startServer(t *testing.T, w way, now time.Time) server {
 	return s
 }
 
-// stoppedClock returns a server without addresses, and the option that gives a node its clock.
+// stoppedClock returns a server that has no addresses yet, and an option that makes a node use the
+// clock that the server's advance function controls.
 func stoppedClock(now time.Time) (server, func(*vegadb.Config)) {
 	var advanced atomic.Int64
 	return server{advance: func(d time.Duration) { advanced.Add(int64(d)) }}, func(cfg *vegadb.Config) {
@@ -101,7 +103,7 @@ func openNative(t *testing.T, addr string) *client.Client {
 	return c
 }
 
-// sender returns the function that sends a command one way, and returns its reply in RESP2.
+// sender returns a function that sends a command in the given way and returns its reply in RESP2.
 func sender(t *testing.T, w way, s server, conn *resptest.Client) func(args []string) string {
 	switch w {
 	case multi:
@@ -119,8 +121,8 @@ func sender(t *testing.T, w way, s server, conn *resptest.Client) func(args []st
 	return func(args []string) string { return conn.Do(args) }
 }
 
-// transact sends commands as a transaction, and returns the reply to the first. The others must
-// answer 1.
+// transact sends commands as a transaction and returns the reply to the first one. The other
+// commands must return 1.
 func transact(conn *resptest.Client, commands ...[]string) string {
 	all := append([][]string{{"MULTI"}}, commands...)
 	replies := conn.Pipeline(append(all, []string{"EXEC"}))
@@ -131,7 +133,8 @@ func transact(conn *resptest.Client, commands ...[]string) string {
 	return strings.TrimSuffix(reply, strings.Repeat(":1\r\n", len(commands)-1))
 }
 
-// sendNative uses conn for a valid command without keys, which the native protocol does not carry.
+// sendNative sends a command over the native protocol. That protocol does not carry valid commands
+// without keys, so those are sent on conn instead.
 func sendNative(ctx context.Context, c *client.Client, conn *resptest.Client, words []string) string {
 	args := make([][]byte, len(words))
 	for i, word := range words {

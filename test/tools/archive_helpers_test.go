@@ -32,14 +32,16 @@ const place = "s3://bucket/archive"
 
 var errDown = errors.New("the store is down")
 
-// world is a store in memory, and a client of the nodes that upload to it.
+// A world is the fixture for the archive tests. It holds an in-memory object store that can inject
+// faults, and a client for the nodes that upload to the store.
 type world struct {
 	*testing.T
-	dir backup.Folder // without faults
-	// fault is called before each listing and each upload of a node. It may block.
+	dir backup.Folder // direct access to the store, without faults
+	// fault is called before each List and Put by a node, and fails the request if it returns an
+	// error. It may block.
 	fault    atomic.Pointer[func(path string) error]
 	db       *client.Client
-	timeline string // that is read; "": the only one
+	timeline string // timeline to read; empty if there is only one
 }
 
 func newWorld(t *testing.T) *world {
@@ -51,7 +53,7 @@ func newWorld(t *testing.T) *world {
 func (w *world) inject(fault func(path string) error) { w.fault.Store(&fault) }
 func (w *world) heal()                                { w.inject(func(string) error { return nil }) }
 
-// refuse fails the requests whose path has a part.
+// failPaths makes every request whose path contains part fail. An empty part matches all requests.
 func (w *world) refuse(part string) {
 	w.inject(func(path string) error {
 		if strings.Contains(path, part) {
@@ -61,6 +63,7 @@ func (w *world) refuse(part string) {
 	})
 }
 
+// faulty is a backup.Folder that calls the world's fault hook before listing or writing.
 type faulty struct {
 	backup.Folder
 	w *world
@@ -109,7 +112,7 @@ func (w *world) set(key, value string) {
 	suite.EventuallySucceeds(w, func() error { return w.trySet(key, value) })
 }
 
-// awaitStatus waits for a status of the archive.
+// awaitStatus waits until the archive status satisfies wanted.
 func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
 	w.Helper()
 	suite.EventuallySucceeds(w, func() error {
@@ -135,7 +138,8 @@ func (w *world) awaitProblem(text string) {
 	w.awaitStatus(func(s *wire.ArchiveStatus) bool { return strings.Contains(s.Problem, text) })
 }
 
-// awaitUploads waits until the status says that the archive has all writes so far.
+// awaitUploads waits until the status reports that the archive contains every write made before the
+// call.
 func (w *world) awaitUploads() {
 	w.Helper()
 	since := time.Now().Add(traffic.ClockError)
@@ -152,7 +156,8 @@ func (w *world) awaitUploads() {
 		if time.Since(since) > 3*time.Minute {
 			w.Fatal("the lag stays at", lag)
 		}
-		time.Sleep(50 * time.Millisecond) // each status costs processor time, also on a simulated clock
+		// Poll slowly, because each status request uses real CPU time even on a simulated clock.
+		time.Sleep(50 * time.Millisecond)
 		time.Sleep(50 * time.Millisecond)
 	}
 }
@@ -170,7 +175,7 @@ func (w *world) do(args ...string) string {
 	return string(reply)
 }
 
-// tryWrite is write for a cluster, which may be electing a leader.
+// tryWrite is like write but returns any error, because a cluster may be electing a leader.
 func (w *world) tryWrite(value string) error {
 	reply, err := w.db.DoRaw(w.Context(), bytes.Fields([]byte("MSET a "+value+" b "+value)), false, 2)
 	if err == nil && reply[0] == '-' {
@@ -179,8 +184,8 @@ func (w *world) tryWrite(value string) error {
 	return err
 }
 
-// write gives a value to the keys a and b, which are in the partitions 1 and 0, in one transaction. It returns a
-// time between this write and the next one.
+// write sets the keys a and b, which are in partitions 1 and 0, to value in one transaction. It
+// returns a time that lies between this write and the next one.
 func (w *world) write(value string) time.Time {
 	w.Helper()
 	w.do("MSET", "a", value, "b", value)
@@ -191,7 +196,7 @@ func (w *world) write(value string) time.Time {
 
 func (w *world) open() *archive.Reader { return must(archive.Open(w.Context(), w.dir, w.timeline)) }
 
-// valuesAt returns those of a and b.
+// valuesAt restores the archive to target and returns the values of a and b.
 func (w *world) valuesAt(target undo.Target) (string, error) {
 	r, err := archive.Open(w.Context(), w.dir, w.timeline)
 	if err != nil {
@@ -219,7 +224,8 @@ func (w *world) latest() *undo.Plan {
 	return must(undo.FromArchive(w.open()).Plan(w.Context(), undo.Latest()))
 }
 
-// awaitFork waits until readers refuse the archive, and returns the timelines that they name, newest first.
+// awaitFork waits until opening the archive fails with ErrFork, and returns the timelines listed in
+// the error, newest first.
 func (w *world) awaitFork() (timelines []string) {
 	w.Helper()
 	suite.EventuallySucceeds(w, func() error {
@@ -235,7 +241,7 @@ func (w *world) awaitFork() (timelines []string) {
 	return timelines
 }
 
-// removeAll deletes a folder's content.
+// removeAll recursively deletes the contents of dir.
 func removeAll(dir backup.Folder) {
 	for _, name := range must(dir.List()) {
 		if dir.Remove(name) != nil {
@@ -250,13 +256,13 @@ func (w *world) problems() error {
 	return errors.Join(append(problems, err)...)
 }
 
-// file is an object of the archive.
+// A file is an object in the archive.
 type file struct {
 	dir  backup.Folder
 	name string
 }
 
-// files returns the objects of a partition with an ending, in ascending order.
+// files returns a partition's objects whose names have the given suffix, in ascending order.
 func (w *world) files(partition int, ending string) (all []file) {
 	dirs := []backup.Folder{w.dir.Sub(fmt.Sprintf("p%05d", partition))}
 	for i := 0; i < len(dirs); i++ {

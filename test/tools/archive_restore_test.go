@@ -20,7 +20,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A base of partition 1 has its part of a transaction. The other part is lost with the nodes.
+// A base snapshot of partition 1 contains its half of a transaction, but the other half never
+// reaches the archive. A restore must not use that base, or it would apply only part of the
+// transaction.
 func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
 	for name, nodes := range map[string]int{"a single node": 1, "a cluster": 2, "a node joins": 1} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -49,7 +51,7 @@ func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
 			written := time.Now().Add(traffic.ClockError).UnixMilli()
 			w.set("archive-keep", "1s")
 			suite.EventuallySucceeds(w, func() error {
-				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a base needs new records
+				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a new base requires new records
 				isNew := func(f file) bool {
 					return must(strconv.ParseInt(strings.Split(f.name, "-")[3], 10, 64)) > written
 				}
@@ -136,6 +138,8 @@ func TestReader_NamesAChildWithoutObjects(t *testing.T) {
 	})
 }
 
+// A restore plan reports the latest time up to which every partition is complete. An idle partition
+// must not hold that time back, but a partition whose uploads fail must.
 func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {

@@ -40,7 +40,8 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 			return nil
 		})
 		w.awaitError("upload a base snapshot of partition 2")
-		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); { // one round of each partition
+		// Watch the status for long enough that every partition makes an upload pass.
+		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); {
 			w.awaitStatus(func(s *wire.ArchiveStatus) bool {
 				if s.Complete {
 					t.Fatal("the status calls an archive whole that cannot be restored")
@@ -83,7 +84,9 @@ func TestStatus_FailsUntilANewPlaceHasItsFirstUploads(t *testing.T) {
 	})
 }
 
-// Each node has a folder of its own with the marker, as after a lost mount. So each one finds all that it has uploaded.
+// Each node sees its own directory containing the archive's marker, as could happen after a lost
+// mount. Every node therefore finds everything that it uploaded, yet the status must still report a
+// problem.
 func TestStatus_FailsIfTheNodesSeeDifferentFolders(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

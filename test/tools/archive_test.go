@@ -29,6 +29,8 @@ import (
 
 const archivedLibrary = "#!lua name=lib\nredis.register_function('hello', function() return 'world' end)"
 
+// After its node is gone, the archive must still provide the FLUSHALL event and the state before
+// it, and a new node must be able to import all keys and functions from it.
 func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -67,7 +69,8 @@ func TestArchive_OutlastsASingleNodeWithAllItsData(t *testing.T) {
 		}
 		w.expectError(w.trySet("archive", place), "is the archive of another cluster")
 
-		// The imported keys are in no record, so the new archive needs bases.
+		// The imported keys do not appear in any log record, so the new archive needs base
+		// snapshots.
 		directory := t.TempDir()
 		w.dir = backup.Local(vfs.OS(), directory)
 		w.set("archive", directory)
@@ -86,7 +89,8 @@ func TestArchive_OfAnIdleNodeGetsOnlyItsProgress(t *testing.T) {
 		w.awaitUploads()
 		var uploads atomic.Int64
 		w.inject(func(path string) error {
-			if strings.Contains(path, ".") { // folders and reports have no ending
+			// Directories and progress reports have no file extension, so they are not counted.
+			if strings.Contains(path, ".") {
 				uploads.Add(1)
 			}
 			return nil
@@ -148,7 +152,8 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 		work.Stop()
 		w.awaitUploads()
 
-		// On a busy machine, a replica may have skipped the split by a snapshot. That leaves a gap, which is reported.
+		// On a busy machine, a replica may have skipped over the split by installing a snapshot.
+		// That leaves a gap in the archive, which the reader reports.
 		r := w.open()
 		since, _ := changelog.Reach(len(r.Ends), r.Spans, nil)
 		if gaps := r.Gaps(); len(gaps) > 0 || since > work.Began.UnixMilli() {
@@ -166,6 +171,8 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 	})
 }
 
+// Some writes are never uploaded, and the node's change log is then deleted. The archive must
+// report the gap, and become restorable again once a new base snapshot has been uploaded.
 func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -183,7 +190,8 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 		vegadbtest.Stop(t, node)
 		must(0, os.RemoveAll(dataDir+"/history"))
 
-		// The records go on while the base cannot be uploaded. They are not restored without it.
+		// Records continue to be uploaded while the base upload is blocked, but they cannot be
+		// restored without the base.
 		release := make(chan struct{})
 		unblock := sync.OnceFunc(func() { close(release) })
 		defer unblock()
@@ -288,7 +296,7 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 			lose(w)
 			lostAt := time.Now()
 			suite.EventuallySucceeds(w, func() error {
-				time.Sleep(200 * time.Millisecond) // simulated; a restore costs real time
+				time.Sleep(200 * time.Millisecond) // simulated time; each restore costs real time
 				if got, err := w.valuesAt(undo.Latest()); got != "[3] [3]" {
 					return fmt.Errorf("%s, %v", got, err)
 				}
@@ -305,6 +313,8 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 	}
 }
 
+// A node is restarted from an old copy of its data directory, which forks the archive. Both
+// timelines must stay restorable, and archiving must resume on the one that the operator chooses.
 func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -321,7 +331,7 @@ func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
 		w.awaitUploads()
 		vegadbtest.Stop(t, node)
 
-		w.refuse("") // until the log of the copy is longer than the archive
+		w.refuse("") // until the copy's log is longer than the archive
 		node = w.start(copied)
 		for range 3 {
 			w.write("copy")
@@ -349,7 +359,9 @@ func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
 	})
 }
 
-// Each log of the copy continues that of the original, or the other way round. So no index has two writes.
+// A node and a copy of it run at the same time. In each partition, one node's log extends the
+// other's, so they never disagree about an index. The archive must still detect the fork and keep
+// their writes apart.
 func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 	for name, b := range map[string]string{"the original is idle": "shared", "it writes elsewhere": "original"} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -373,7 +385,8 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 			w.awaitProblem("it has forked")
 			vegadbtest.Stop(t, trial)
 			stoppedAt := time.Now()
-			suite.EventuallySucceeds(w, func() error { // the original's report is the newest one then
+			// Wait for the original to report again, which makes its timeline the newest.
+			suite.EventuallySucceeds(w, func() error {
 				w.timeline = w.awaitFork()[0]
 				if moment, _ := w.latest().Complete(); !moment.After(stoppedAt) {
 					return errors.New("the original has not reported since")

@@ -18,14 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// serve starts a node with so many partitions and connects to it.
+// serve starts a node with the given number of partitions and returns a client for it.
 func serve(t testing.TB, partitions int, options ...func(*vegadb.Config)) *client.Client {
 	t.Helper()
 	node := vegadbtest.Start(t, append(options, func(c *vegadb.Config) { c.Partitions = partitions })...)
 	return inprocess.Open(t, client.Options{Addresses: []string{node.Addr()}, Timeout: 30 * time.Second})
 }
 
-// fill stores n entries; every seventh expires in an hour.
+// fill stores n entries and returns them. Every seventh entry expires in an hour.
 func fill(t testing.TB, db *client.Client, n int) map[string]string {
 	t.Helper()
 	want := map[string]string{}
@@ -46,12 +46,14 @@ func fill(t testing.TB, db *client.Client, n int) map[string]string {
 	return want
 }
 
-// backupHook runs before each BACKUP. It returns true if it has answered the request.
+// A backupHook runs before each BACKUP request. It returns true if it has handled the request, in
+// which case the request is not sent.
 type backupHook func(partition int, body *wire.BackupBody, reply *wire.Response) (bool, error)
 
-// hooked returns db with a hook.
+// hooked wraps db so that hook runs before each BACKUP request.
 func hooked(db backup.Cluster, hook backupHook) backup.Cluster {
-	type inner struct{ backup.Cluster } // one level deeper, so that the new Handle hides that of db
+	// Embed db one level deeper, so that the new Handle shadows the one in db.
+	type inner struct{ backup.Cluster }
 	return struct {
 		inner
 		rawclient.Handle
@@ -71,14 +73,14 @@ func (h hookedAPI) Forward(ctx context.Context, partition int, req *wire.Request
 	if done, err := h.hook(partition, &body, reply); done {
 		return err
 	}
-	// Small pieces: interesting things happen between them.
+	// Request small pieces, so that the hook has many chances to intervene.
 	body.Most = 300
 	small := *req
 	small.Body = body.Append(nil)
 	return h.API.Forward(ctx, partition, &small, reply)
 }
 
-// contents walks a backup.
+// contents returns all keys and values in a backup.
 func contents(t testing.TB, b *backup.Backup) map[string]string {
 	t.Helper()
 	got := map[string]string{}
@@ -118,7 +120,7 @@ func open(t testing.TB, fs vfs.FS, dir string) *backup.Backup {
 	return b
 }
 
-// flip changes a bit of a file.
+// flip inverts one bit in the byte at the given offset of a file.
 func flip(t testing.TB, fs vfs.FS, path string, at int64) {
 	t.Helper()
 	f, err := fs.OpenReadWrite(path)

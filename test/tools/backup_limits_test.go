@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// Each value is as large as a node accepts, or the collection is larger than a record of the log.
+// Keys and values are as large as a node accepts, and the collections are larger than a log record.
+// All of them must survive a backup and restore.
 func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 	t.Parallel()
 	const maxValue = 256 << 10

@@ -29,8 +29,8 @@ func execute(t *testing.T, db *client.Client, args ...string) {
 	}
 }
 
-// checkOneMoment takes backups while a client sets twelve keys to 1, one after the other, then to 2, and so on. At any
-// moment, their values descend, by 1 at most.
+// checkPointInTime takes backups while a client sets twelve keys to 1 in order, then to 2, and so
+// on. In any consistent state, the values are therefore equal except for at most one downward step.
 func checkOneMoment(t *testing.T, db *client.Client) {
 	const keys = 12
 	round := func(n int) {

@@ -25,7 +25,7 @@ import (
 
 const library = "#!lua name=lib\nredis.register_function('f', function() return 7 end)"
 
-// call executes a command and returns its reply in RESP.
+// call executes a command and returns its RESP-encoded reply.
 func call(t testing.TB, db *client.Client, args ...string) string {
 	t.Helper()
 	raw := make([][]byte, len(args))
@@ -39,7 +39,8 @@ func call(t testing.TB, db *client.Client, args ...string) string {
 	return string(reply)
 }
 
-// fillTypes stores a function, a list of several parts, and enough bytes for several pieces.
+// fillTypes stores some strings, a function, and a list that is large enough to span several
+// snapshot parts and several backup pieces.
 func fillTypes(t testing.TB, db *client.Client) {
 	fill(t, db, 200)
 	call(t, db, "FUNCTION", "LOAD", library)
@@ -50,7 +51,7 @@ func fillTypes(t testing.TB, db *client.Client) {
 	call(t, db, list...)
 }
 
-// expectCopy starts a node that imports a place, and compares it with the original.
+// expectCopy starts a node that imports the data at place, and checks that it matches the original.
 func expectCopy(t *testing.T, original *client.Client, place string) {
 	t.Helper()
 	db := serve(t, 3, func(c *vegadb.Config) { c.Import = place })
@@ -71,7 +72,8 @@ func expectCopy(t *testing.T, original *client.Client, place string) {
 	}
 }
 
-// synchronize sends commands and SYNC, and returns the file, or the first error.
+// synchronize sends the given commands followed by SYNC. It returns the RDB file, or the first
+// error reply.
 func synchronize(t *testing.T, addr string, commands ...string) (file []byte, refusal string) {
 	t.Helper()
 	conn, err := bubble.Dial(t, addr)
@@ -135,6 +137,8 @@ func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
 	}
 }
 
+// A partition loses its snapshot in the middle of a scan. If no entries have been delivered yet,
+// the scan can start over. Otherwise it must fail with ErrInterrupted.
 func TestScan_NeverMixesTwoMoments(t *testing.T) {
 	db := serve(t, 2)
 	fill(t, db, 50)

@@ -18,12 +18,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// daily returns options whose clock stands at 4 o'clock of a day in January 2030.
+// daily returns options whose clock is fixed at 04:00 on the given day of January 2030.
 func daily(day int) backup.Options {
 	return backup.Options{Now: func() time.Time { return time.Date(2030, 1, day, 4, 0, 0, 0, time.UTC) }}
 }
 
-// wantSeries compares the directories in /b. All must be complete and correct.
+// wantSeries checks that /b contains exactly the given backups, and that each is complete and
+// intact.
 func wantSeries(t *testing.T, fs vfs.FS, want ...string) {
 	t.Helper()
 	names, err := fs.List("/b")
@@ -50,7 +51,7 @@ func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 	}
 	wantSeries(t, fs, "2030-01-02T040000Z", "2030-01-03T040000Z")
 
-	// The second partition fails, so a part of a backup is left.
+	// Make the second partition fail, which leaves a partial backup behind.
 	failing := hooked(db, func(partition int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
 		return partition == 1, nil
@@ -90,7 +91,8 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 	}
 	wantSeries(t, fs, "2030-01-01T040000Z", "2030-01-04T040000Z", "before-the-upgrade")
 
-	// Somebody has put a file into a backup: it is reported, and both stay.
+	// If someone has added a file to an old backup, TakeNext reports it and keeps both the file and
+	// the backup.
 	if _, err := fs.Create("/b/2030-01-04T040000Z/notes.txt"); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +118,7 @@ func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
 	}
 }
 
-// withoutLock is a folder as in object storage.
+// withoutLock is a Folder that does not support locking, like object storage.
 type withoutLock struct{ backup.Folder }
 
 func (withoutLock) Lock() (io.Closer, error) { return nil, errors.ErrUnsupported }
@@ -147,11 +149,13 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 	if err := dir.Sub("2030-01-01T040000Z").Rename("BACKUP.json", "BACKUP.partial.json"); err != nil {
 		t.Fatal(err)
 	}
-	takeOn(9) // a week later, it is abandoned
+	// A week later, the partial backup is considered abandoned.
+	takeOn(9)
 	wantSeries(t, fs, "2030-01-02T040000Z", "2030-01-09T040000Z")
 }
 
-// TestSeries_PowerCutKeepsACompleteBackup cuts the power before each change of the disk while a new backup replaces an old one.
+// The test simulates a power loss before each disk change while a new backup replaces an old one.
+// At least one complete backup must always remain.
 func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 	db := serve(t, 2)
 	disk := vfs.NewMem()
@@ -188,7 +192,7 @@ func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 			t.Fatalf("crash %d of %d left no backup", i, len(clones))
 		}
 	}
-	// The next run removes the rest.
+	// The next run cleans up the leftovers.
 	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(clones[len(clones)-1], "/b"), 1, daily(3)); err != nil {
 		t.Fatal(err)
 	}

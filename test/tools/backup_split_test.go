@@ -30,9 +30,10 @@ func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
 		}
 		equal(t, contents(t, open(t, fs, "/after")), want)
 
-		// The split comes after the moment, so the old partition's file has all its keys.
+		// The split happens after the backup's point in time, so the parent partition's file still
+		// contains all of its keys.
 		splitting := func(partition int) backup.Cluster {
-			var splitting longlock.Mutex // the readers of other partitions wait for the split
+			var splitting longlock.Mutex // makes the other partitions' readers wait for the split
 			var once sync.Once
 			return hooked(db, func(_ int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
 				if body.Offset > 0 {

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// extract does what `tar x` does.
+// extract unpacks a tar archive into dir.
 func extract(t *testing.T, archive io.Reader, fs vfs.FS, dir string) error {
 	t.Helper()
 	if err := fs.MkdirAll(dir); err != nil {
@@ -66,7 +66,8 @@ func TestArchive_IsABackupAlsoWhenLeadersChange(t *testing.T) {
 	}
 	equal(t, contents(t, open(t, fs, "/b")), want)
 
-	_ = extract(t, bytes.NewReader(whole[:len(whole)*9/10]), fs, "/cut") // a cut between two files is no error for tar
+	// Ignore the error, because tar does not notice a truncation between two files.
+	_ = extract(t, bytes.NewReader(whole[:len(whole)*9/10]), fs, "/cut")
 	if _, err := backup.Open(backup.Local(fs, "/cut")); err == nil {
 		t.Error("an archive that was cut off is taken for a backup")
 	}

@@ -99,7 +99,7 @@ func TestBackup_NothingIsOverwritten(t *testing.T) {
 	}
 }
 
-// interrupt leaves a backup of six partitions with three files.
+// interrupt starts a backup of six partitions in /b and cancels it after three files are complete.
 func interrupt(t *testing.T, db backup.Cluster, fs vfs.FS) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -115,7 +115,7 @@ func interrupt(t *testing.T, db backup.Cluster, fs vfs.FS) {
 	}
 }
 
-// resume completes that backup, and returns the partitions that it has asked for.
+// resume completes the backup in /b and returns the partitions that it requested.
 func resume(t *testing.T, db backup.Cluster, fs vfs.FS) string {
 	t.Helper()
 	var mu sync.Mutex
@@ -144,7 +144,7 @@ func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, backup.ErrIncomplete) {
 		t.Errorf("again: %v", err)
 	}
-	execute(t, db, "SET", "late", "1") // after the backup's moment
+	execute(t, db, "SET", "late", "1") // after the backup's point in time
 	if asked := resume(t, db, fs); asked != "[3 4 5]" {
 		t.Errorf("it has asked for the partitions %s", asked)
 	}
@@ -156,7 +156,8 @@ func TestBackup_ResumedWithoutASnapshotOfItsMomentTakesANewMoment(t *testing.T) 
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()
 	interrupt(t, db, fs)
-	flip(t, fs, "/b/partition-00001.snap", 200) // the node has closed this file
+	// Corrupt a finished file. The node has already released the snapshot that it came from.
+	flip(t, fs, "/b/partition-00001.snap", 200)
 	for key := range want {
 		want[key] = "new"
 		execute(t, db, "SET", key, "new")
@@ -186,7 +187,7 @@ func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 
 func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 	t.Parallel()
-	// On a real disk, the files of an abandoned backup do not prevent a new one.
+	// Use a real disk, to check that the files of an abandoned backup do not block a new one.
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, suite.Size(180, 300))
 	fs := vfs.NewMem()
@@ -285,8 +286,8 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut cuts the power before every operation that changes the
-// disk. No file may be left that backup.Take then takes for somebody else's.
+// The test simulates a power loss before each disk change of a backup that fails to start. No
+// leftover file may make a later backup.Take mistake the directory for someone else's.
 func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 	t.Parallel()
 	db := serve(t, 2)
@@ -316,8 +317,8 @@ func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 	}
 }
 
-// TestBackup_PowerCutLeavesACompleteBackupOrNone cuts the power before every operation
-// that changes the disk.
+// The test simulates a power loss before each disk change. The backup must then be either complete
+// and intact, or recognizably incomplete.
 func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 	db := serve(t, 3)
 	want := fill(t, db, 50)
@@ -342,7 +343,7 @@ func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 	for i, clone := range clones {
 		b, err := backup.Open(backup.Local(clone, "/backups/b"))
 		if errors.Is(err, backup.ErrIncomplete) || errors.Is(err, backup.ErrNoBackup) {
-			// It can be resumed.
+			// An incomplete backup must be resumable. Check a sample of them.
 			if i%5 == 0 {
 				if _, err := backup.Take(t.Context(), db, backup.Local(clone, "/backups/b"), backup.Options{Resume: true}); err != nil {
 					t.Fatalf("seed %d, crash %d: %v", seed, i, err)

@@ -30,8 +30,8 @@ func (e *entries) Next(dst []store.Entry) []store.Entry {
 	return dst
 }
 
-// A newer server may store other types than byte strings. A backup keeps them, and a program that does not know them
-// says so before it has restored half of the entries.
+// A newer server may store types that this version does not know. A backup preserves them, and
+// Readable reports them up front, so that a restore does not fail halfway through.
 func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 	db := serve(t, 1)
 	fill(t, db, 10)
@@ -76,7 +76,7 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	b := open(t, fs, "/b") // it is intact
+	b := open(t, fs, "/b") // verification still passes
 	if err := b.Readable(); err == nil || !strings.Contains(err.Error(), "type 99") {
 		t.Errorf("readable: %v", err)
 	}
@@ -89,7 +89,8 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 	}
 }
 
-// Small collections are one entry of a snapshot, and large ones several parts.
+// Each type is tested in two sizes, because a snapshot stores a small collection as one entry and a
+// large one as several parts.
 func TestBackup_RestoresAllTypes(t *testing.T) {
 	t.Parallel()
 	from := serve(t, 2)
@@ -122,7 +123,7 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 		const addEntries = "for _, name in ipairs(ARGV) do redis.call('XADD', KEYS[1], name .. '-1', 'field', name) end"
 		do(from, append([]string{"EVAL", addEntries, "1", "stream" + size}, members...)...)
 		do(from, "JSON.SET", "json"+size, "$", "["+strings.Repeat(`{"b":1.5,"a":"x"},`, n)+"null]")
-		for i := range 3 { // two layers
+		for i := range 3 { // enough for two filter layers
 			do(from, "BF.INSERT", "bloom"+size, "CAPACITY", "2", "EXPANSION", size, "ITEMS", strconv.Itoa(i))
 		}
 	}

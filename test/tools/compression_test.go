@@ -84,10 +84,14 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 	})
 }
 
+// Each edit grows a compressed string beyond the size that can be compressed, so a tiny command
+// greatly increases memory use. Such edits must fail with OOM near the limit, whether they arrive
+// in a pipeline, a transaction or a script.
 func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
-	const keys = 24 // they take a tenth of the limit, and 1.5 times the limit without compression
+	// The keys use a tenth of the limit when compressed, and 1.5 times the limit otherwise.
+	const keys = 24
 	withCompression(t, func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node) {
-		end := compression.MaxValueBytes // a longer string stays plain
+		end := compression.MaxValueBytes // longer strings are not compressed
 		for _, edit := range []string{
 			"APPEND %s x", fmt.Sprintf("SETRANGE %%s %d x", end), fmt.Sprintf("SETBIT %%s %d 1", 8*end),
 			fmt.Sprintf("BITFIELD %%s SET u8 %d 1", 8*end), "RENAME %s %[1]s+; APPEND %[1]s+ x",
@@ -119,9 +123,12 @@ func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
 	})
 }
 
+// Compressed data goes through snapshots, new members (one without compression), a split, eviction
+// and a restart. The replicas must then verify as equal, and search and undo must still work.
 func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		const keys = 300 // of each type; they take four times the limit without compression
+		// There are this many keys of each type. Uncompressed, they would use four times the limit.
+		const keys = 300
 		cluster := vegadbtest.StartCluster(t, 1, compressing, func(c *vegadb.Config) {
 			c.Partitions = 1
 			c.Eviction = "volatile-lru"

@@ -1,6 +1,8 @@
-// Package tools tests the packages of internal/tools against whole nodes and clusters in the test's
-// process. Each file begins with the name of its package, except formats_test.go, which reads the files of releases.
+// Package tools tests the packages in internal/tools against complete nodes and clusters that run
+// inside the test process. File names generally begin with the name of the package under test.
+// formats_test.go checks that files written by earlier releases can still be read.
 //
-// The tests are here, and not beside their code, to save compile time. A node imports several of these
-// packages, so Go would compile and link a node again for the tests of each.
+// The tests live here rather than next to their code to save compile time. A node imports several
+// of these packages, so Go would otherwise have to compile and link the node again for each
+// package's tests.
 package tools

@@ -24,10 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// secret has no repetition, so a compressed snapshot has it as it is.
+// secret contains no repeated sequences, so it appears verbatim even in a compressed snapshot.
 const secret = "q7Zp-please-erase-K3xw9"
 
-// filesWithSecret searches all bytes of a directory.
+// filesWithSecret returns the files under dir that contain secret.
 func filesWithSecret(dir string) (found []string) {
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 		if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(secret)) {
@@ -38,7 +38,7 @@ func filesWithSecret(dir string) (found []string) {
 	return found
 }
 
-// rewriteAOF sends BGREWRITEAOF to a node, and waits for its end.
+// rewriteAOF sends BGREWRITEAOF to a node and waits for it to finish.
 func rewriteAOF(t *testing.T, node *vegadb.Node) {
 	t.Helper()
 	resptest.Dial(t, node.Addr(), "BGREWRITEAOF").Close()
@@ -74,7 +74,7 @@ func TestBGRewriteAOF_ErasesADeletedValueFromEveryFile(t *testing.T) {
 					must(0, node.Snapshot(t.Context()))
 				}
 			}
-			must(db.Do(t.Context(), "GETDEL", "person")) // its reply is stored for a retry
+			must(db.Do(t.Context(), "GETDEL", "person")) // the reply is also stored, for retries
 			<-time.After(c.history + time.Millisecond)
 			must(db.Do(t.Context(), "SET", "other", "stays"))
 			for _, node := range cluster.Nodes() {
@@ -135,7 +135,9 @@ func TestUndo_BeginsAtABaseThatIsOlderThanTheSetting(t *testing.T) {
 		must(db.Do(t.Context(), "MSET", "a", "old", "other", "old", "b", "old"))
 		<-time.After(61 * time.Second)
 		must(db.Do(t.Context(), "FLUSHALL"))
-		for range 2 { // BGREWRITEAOF leaves the base, because it has no value that was deleted long ago
+		// The second pass checks that BGREWRITEAOF keeps the base, which contains no value that was
+		// deleted long ago.
+		for range 2 {
 			past := must(undo.Open(t.Context(), db))
 			state := must(checker.Restored(t.Context(), past, must(past.Events(t.Context()))[0].Before()))
 			if strings.Join(state["other"], "") != "old" {

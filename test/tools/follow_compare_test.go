@@ -29,7 +29,7 @@ func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Of 199 random keys, about 126 are different ones.
+	// A random sample of 199 out of 200 keys contains about 126 distinct keys.
 	for _, c := range []struct{ sample, least, most int }{{10_000, keys, keys}, {keys, keys, keys}, {keys - 1, 20, 180}} {
 		r, err := follow.Compare(t.Context(), []follow.Shard{{Server: sides[0]}}, sides[1], c.sample, func(int64) {})
 		if err != nil || len(r.Differences) > 0 || r.Keys < int64(c.least) || r.Keys > int64(c.most) {

@@ -27,17 +27,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// oldServer imitates a Redis with one replica. A VegaDB holds its data, and the test decides what
-// its stream contains.
+// An oldServer is a fake Redis master with one replica, used as the source of a migration. It
+// stores its data in a VegaDB node, and the test controls the contents of its replication stream.
 type oldServer struct {
 	redis.Server
 	data *rig
 
-	mu       sync.Mutex // guards the following
+	mu       sync.Mutex // guards the fields below
 	stream   []byte
 	replica  net.Conn
 	settings map[string]string
-	replies  map[string]string // by command with its first argument; they replace the usual ones
+	replies  map[string]string // canned replies, keyed by command and first argument
 }
 
 func startOld(t *testing.T) *oldServer {
@@ -66,7 +66,7 @@ func startVega(t *testing.T, options ...func(*vegadb.Config)) *rig {
 // write executes commands and sends them to the replica.
 func (o *oldServer) write(lines ...string) { o.writeAs(lines, lines...) }
 
-// writeAs executes some commands and sends others to the replica.
+// writeAs executes one list of commands and sends a different list to the replica.
 func (o *oldServer) writeAs(executed []string, logged ...string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -76,7 +76,7 @@ func (o *oldServer) writeAs(executed []string, logged ...string) {
 	}
 	o.stream = append(o.stream, encode(logged)...)
 	if o.replica != nil {
-		_, _ = io.WriteString(o.replica, encode(logged)) // a replica that is gone gets them later
+		_, _ = io.WriteString(o.replica, encode(logged)) // a disconnected replica catches up later
 	}
 }
 
@@ -99,7 +99,7 @@ func (o *oldServer) serve(conn net.Conn) {
 		return
 	}
 	defer data.Close()
-	var queued [][]string // not nil in a transaction
+	var queued [][]string // non-nil inside a transaction
 	for in := resp.NewReplyReader(conn); ; {
 		request, err := in.ReadValue()
 		if err != nil {
@@ -131,7 +131,7 @@ func (o *oldServer) serve(conn net.Conn) {
 		default:
 			reply = o.execute(data, args)
 		}
-		_, _ = io.WriteString(conn, reply) // the next read fails, too
+		_, _ = io.WriteString(conn, reply) // on error, the next read fails too
 		o.mu.Unlock()
 	}
 }
@@ -146,7 +146,7 @@ func (o *oldServer) sync(args []string) string {
 		_ = w.Write(&loader.Record{Key: []byte(e.Key), Value: e.Value, Typed: e.Typed,
 			ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)})
 	}
-	_ = w.Flush() // the replica notices errors
+	_ = w.Flush() // the replica will detect any error
 	return fmt.Sprintf("+FULLRESYNC history %d\r\n$%d\r\n%s", len(o.stream), file.Len(), &file)
 }
 
@@ -194,7 +194,7 @@ func encodeReply(v *resp.Value) string {
 	return resptest.Array(elements...)
 }
 
-// move is a VegaDB that follows an oldServer.
+// A migrationTest is a VegaDB node that follows a source server.
 type move struct {
 	*rig
 	source redis.Server
@@ -215,7 +215,7 @@ func (m *move) shards() []follow.Shard {
 	return shards
 }
 
-// follow starts a Migration, and waits until it has copied everything.
+// follow starts a Migration and waits until its initial copy is complete.
 func (m *move) follow() {
 	ctx, cancel := context.WithCancel(m.Context())
 	migration := follow.Migration{Options: follow.Options{
@@ -234,7 +234,9 @@ func (m *move) follow() {
 		running.Wait()
 	}
 	m.Cleanup(m.stop)
-	m.await(func() bool { // the state below may be that of an earlier Migration
+	// Check the phase first, because the state key below may be left over from an earlier
+	// Migration.
+	m.await(func() bool {
 		all := migration.Followers()
 		return len(all) > 0 && all[0].Status().Phase == follow.Following
 	})
@@ -255,7 +257,8 @@ func (m *move) switchOver(force bool) (follow.Switched, error) {
 	return follow.Switch(m.Context(), m.shards(), m.target(), follow.SwitchOptions{Pause: time.Minute, Force: force})
 }
 
-// expectMissing expects that the switch-over is refused with one omission for each text.
+// expectMissing checks that the switchover fails with ErrMissing and reports one missing item for
+// each text.
 func (m *move) expectMissing(texts ...string) {
 	m.Helper()
 	r, err := m.switchOver(false)
@@ -269,7 +272,7 @@ func (m *move) expectMissing(texts ...string) {
 	}
 }
 
-// expectEqual switches over, and then compares all keys.
+// expectEqual switches over and then checks that all keys match.
 func (m *move) expectEqual() {
 	m.Helper()
 	if r, err := m.switchOver(false); err != nil {
@@ -281,7 +284,7 @@ func (m *move) expectEqual() {
 	}
 }
 
-// rig is a VegaDB with its clients.
+// A rig is a VegaDB node with a native client and a RESP connection.
 type rig struct {
 	*testing.T
 	address string
@@ -306,7 +309,8 @@ func (r *rig) must(err error) {
 	}
 }
 
-// expect takes commands and their replies in turn.
+// expect runs commands and checks their replies. Its arguments alternate between a command and the
+// expected reply.
 func (r *rig) expect(pairs ...string) {
 	r.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
@@ -316,7 +320,8 @@ func (r *rig) expect(pairs ...string) {
 	}
 }
 
-// encode returns commands as a replica gets them.
+// encode returns commands in the encoding of the replication stream. Within an argument, · becomes
+// two spaces and ¶ becomes two newlines.
 func encode(lines []string) string {
 	var b strings.Builder
 	for _, line := range lines {

@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/survey"
 )
 
-// followUntilRetry returns the error that ends a Follower, or the message with which it would try again.
+// followUntilRetry runs a Follower until it either fails or announces a retry. It returns the error
+// or message, and whether it was a retry.
 func followUntilRetry(old *oldServer, vega *rig) (text string, retries bool) {
 	ctx, cancel := context.WithCancel(vega.Context())
 	defer cancel()
@@ -98,7 +99,7 @@ func TestFollow_EndsIfItMayNotFetchAKey(t *testing.T) {
 func TestSurvey_NamesWhatEndsFollowing(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		replies []string // commands and their replies in turn
+		replies []string // alternating commands and replies
 		keys    int64
 		missing string
 	}{

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A supervisor may start the program again after the switch-over, with --replace.
+// A supervisor may restart the follower with --replace after the switchover. That must not
+// overwrite the data in VegaDB.
 func TestFollower_LeavesVegaDBAloneAfterTheSwitchOver(t *testing.T) {
 	target := redis.Server{Address: vegadbtest.Start(t).Addr()}
 	source := redis.Server{Address: "127.0.0.1:1"}

@@ -21,6 +21,9 @@ var large = strings.Repeat("x", 2000)
 
 func smallValues(c *vegadb.Config) { c.MaxValueBytes = 1 << 10 }
 
+// Values that exceed VegaDB's size limit cannot be migrated. The switchover must fail and list
+// their keys, tracking copies and renames across a restart of the follower, until the keys are
+// deleted or overwritten with smaller values.
 func TestSwitch_NamesMissingKeysUntilTheyAreGone(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
@@ -43,7 +46,8 @@ func TestSwitch_NamesMissingKeysUntilTheyAreGone(t *testing.T) {
 	m.expectEqual()
 }
 
-// VegaDB does not see the reads at the old server.
+// VegaDB does not see the reads on the source server, so its idle times are meaningless until the
+// switchover resets them.
 func TestSwitch_ResetsIdleTimes(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
@@ -127,7 +131,8 @@ func TestSwitch_IsRefusedWithoutAFence(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
 	m := startMove(t, old.Server)
-	for _, reply := range []string{"-ERR unknown command\r\n", "+OK\r\n"} { // the second one has no effect
+	// The second reply claims success, but the setting does not change.
+	for _, reply := range []string{"-ERR unknown command\r\n", "+OK\r\n"} {
 		old.answerWith("CONFIG SET", reply)
 		if _, err := m.switchOver(false); !errors.Is(err, follow.ErrNoFence) {
 			t.Errorf("after %q: %v", reply, err)
@@ -138,7 +143,8 @@ func TestSwitch_IsRefusedWithoutAFence(t *testing.T) {
 	}
 }
 
-// The logged expiries are over when VegaDB gets the commands, as after a long lag.
+// The expiration times in the stream have already passed when VegaDB receives the commands, as they
+// would after a long lag. Later commands extend them, so the keys must survive.
 func TestFollower_KeepsKeysThatWereRenewedDuringLag(t *testing.T) {
 	t.Parallel()
 	renew := fmt.Sprint("PEXPIREAT k ", time.Now().Add(time.Hour).UnixMilli())
@@ -168,7 +174,8 @@ func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
 	m.expectEqual()
 }
 
-// divide makes a cluster of two servers: the first has the slots below a border.
+// divide makes two fake servers report that they form a cluster. a owns the slots below border, and
+// b owns the rest.
 func divide(a, b *oldServer, border int) {
 	entry := func(first, last int, o *oldServer) string {
 		host, port, _ := net.SplitHostPort(o.Address)
@@ -181,7 +188,8 @@ func divide(a, b *oldServer, border int) {
 	}
 }
 
-// The slot of b is 3300, and that of a is 15495.
+// The slot of key b moves between nodes during the migration. Key b is in slot 3300, and key a is
+// in slot 15495.
 func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
 	t.Parallel()
 	giver := startOld(t)
@@ -224,7 +232,8 @@ func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
 	}
 	_, err := old.data.conn.Do(strings.Fields("XREADGROUP GROUP g a STREAMS s 0")...)
 	vega.must(err)
-	// Redis 6 has no counters: an empty stream after 1-1, whose group has read it.
+	// Redis 6 dumps have no stream counters. This one is an empty stream whose last ID is 1-1, with
+	// a group that has read that entry.
 	vega.expect("XADD six 1-1 f v", `$"1-1"`, "XGROUP CREATE six g 1-1 ENTRIESREAD 1", `+"OK"`, "XDEL six 1-1", ":1")
 	old.write("SET six placeholder")
 	old.answerWith("DUMP six",
@@ -241,7 +250,8 @@ func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 	future := time.Now().Add(time.Hour).UnixMilli()
 	old := startOld(t)
 	r := startMove(t, old.Server)
-	// The old server has only the hash, so the other keys cannot be repaired from there.
+	// The source holds only the hash, so the follower cannot hide a failed command by fetching the
+	// other keys from it.
 	old.writeAs([]string{"HSET h lasting 1 expiring 1", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 expiring", future)},
 		"SET k old", "SET k new IFNE x", "SET k newer IFDNE 0000000000000000",
 		"XADD s IDMP p i 1-1 f v", "XADD s IDMP p i * f v", "XADD s IDMPAUTO p MAXLEN = 9 LIMIT 5 2-1 f v",
@@ -253,7 +263,7 @@ func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 		"HSET h lasting 1 expiring 1", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 expiring", future+1),
 		fmt.Sprintf("HPEXPIREAT h %d XX LT FIELDS 2 lasting expiring", future),
 	)
-	_, err := r.switchOver(true) // waits for all commands
+	_, err := r.switchOver(true) // waits until all commands are applied
 	r.must(err)
 	r.expect("GET k", `$"newer"`, "XLEN s", ":2", "ZSCORE u x", `$"5"`, "ZSCORE u y", `$"2"`, "ZSCORE i x", `$"2"`,
 		"ZCARD i", ":1", "XADD t IDMP p i * f v", `$"9000000000000-1"`, "XADD t IDMPAUTO p * f v", `$"9000000000000-2"`)

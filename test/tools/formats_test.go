@@ -22,14 +22,16 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Each release leaves a zip file in releasedFiles, and every later build must read it: see "Formats" in
-// docs/architecture.md. It has the data directories of a single node and of a cluster, a backup and an archive.
-// Never record the file of a published release again.
+// releasedFiles is a directory with one zip file per release, which every later build must be able
+// to read (see "Formats" in docs/architecture.md). Each zip file contains the data directories of a
+// single node and of a cluster, a backup, and an archive. Never re-record the file of a published
+// release.
 const releasedFiles = "testdata/releases"
 
 var recordFormats = flag.Bool("record-formats", false, "record the files of this version in "+releasedFiles)
 
-// releasedValues are written twice: before a snapshot, and into the log after it. KEY stands for the key.
+// releasedValues are written twice, once before a snapshot and once after it, so that both the
+// snapshot and the log contain them. KEY is replaced by the key.
 var releasedValues = []struct{ key, write, read, reply string }{
 	{"string", "SET KEY text", "GET KEY", "$4 text"},
 	{"counter", "INCRBY KEY 7", "GET KEY", "$1 7"},
@@ -55,19 +57,20 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 		t.Fatal("no release is recorded in", releasedFiles)
 	}
 	for _, release := range releases {
-		// read gives a test its own copy of the files.
+		// read runs a subtest on its own copy of the files.
 		read := func(name string, test func(w *world, dir string)) {
 			bubble.Run(t, filepath.Base(release)+" "+name, func(t *testing.T) {
 				files := must(zip.OpenReader(release))
 				defer files.Close()
 				dir := t.TempDir()
 				must(0, os.CopyFS(dir, files))
-				// Every bubble's clock begins at the same time. This one must be past the recording.
+				// Every bubble's clock starts at the same time, so advance this one past the end of
+				// the recording.
 				time.Sleep(10 * time.Minute)
 				w := worldIn(t, dir)
 				test(w, dir)
 				w.expectReleasedValues()
-				if filepath.Base(release) != "0.1.0.zip" { // that release has no search
+				if filepath.Base(release) != "0.1.0.zip" { // 0.1.0 did not support search
 					expectIndexes(t, w.db, "in the files of the release", "[released]")
 				}
 			})
@@ -77,7 +80,7 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 		})
 		read("cluster", func(w *world, dir string) {
 			w.expectReleasedNode(w.startClusterIn(dir + "/cluster").Addrs()[0])
-			w.awaitUploads() // the cluster still has the setting archive
+			w.awaitUploads() // the archive setting is still in effect
 		})
 		read("recovered cluster", func(w *world, dir string) {
 			paths := vnode.LastCopyPaths{From: must(filepath.Glob(dir + "/cluster/node*")), To: dir + "/new"}
@@ -92,7 +95,7 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 	}
 }
 
-// expectReleasedValues checks the keys and the library of writeReleasedData.
+// expectReleasedValues checks the keys and the function library that writeReleasedData wrote.
 func (w *world) expectReleasedValues() {
 	for _, prefix := range []string{"snapshot:", "log:"} {
 		for _, v := range releasedValues {
@@ -111,7 +114,7 @@ func (w *world) expectReleasedValues() {
 	}
 }
 
-// expectReleasedNode checks what only a data directory has: users, and the change log.
+// expectReleasedNode checks the users and the change log, which exist only in a data directory.
 func (w *world) expectReleasedNode(address string) {
 	if _, err := dial(w.T, address).Do("AUTH", "shop", "password"); err != nil {
 		w.Errorf("the user cannot log in: %v", err)
@@ -151,7 +154,7 @@ func (w *world) writeReleasedData(nodes ...*vegadb.Node) {
 	must(dial(w.T, nodes[0].Addr()).Do("ACL", "SETUSER", "shop", "on", ">password", "~shop:*", "+get"))
 	run(w.T, w.db, createIndex("released"))
 	w.writeReleasedValues("snapshot:")
-	time.Sleep(time.Second) // on the bubble's clock: the followers apply the writes
+	time.Sleep(time.Second) // let the followers apply the writes (simulated time)
 	for _, n := range nodes {
 		must(0, n.Snapshot(w.Context()))
 	}
@@ -167,7 +170,7 @@ func (w *world) writeReleasedValues(prefix string) {
 	w.write(prefix) // a transaction across partitions
 }
 
-// worldIn returns a world whose archive is in a directory.
+// worldIn returns a world whose archive is stored under dir.
 func worldIn(t *testing.T, dir string) *world {
 	w := newWorld(t)
 	w.dir = backup.Local(vfs.OS(), dir+"/archive")
@@ -176,7 +179,8 @@ func worldIn(t *testing.T, dir string) *world {
 
 func smallLog(c *vegadb.Config) { c.LogSegmentBytes, c.MaxValueBytes = 4<<20, 64<<10 }
 
-// startClusterIn starts three nodes with the data in a directory, which may be new, and connects to them.
+// startClusterIn starts three nodes with their data in dir, which may be new or already contain a
+// cluster, and connects to them.
 func (w *world) startClusterIn(dir string) *vegadb.DevCluster {
 	c := vegadb.DefaultConfig()
 	w.useStore(&c)

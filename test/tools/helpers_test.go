@@ -24,11 +24,12 @@ func connect(t testing.TB, addrs ...string) *client.Client {
 	return inprocess.Open(t, client.Options{Addresses: addrs, Timeout: time.Minute})
 }
 
-// split splits a partition, and waits until the client knows the new one.
+// split splits a partition and waits until the client's topology includes the new one.
 func split(t testing.TB, db *client.Client, partition int) {
 	t.Helper()
 	before := len(must(db.Topology(t.Context())).Partitions)
-	suite.EventuallySucceeds(t, func() error { // it is refused while a replica moves
+	// Retry, because a split is rejected while a replica is being moved.
+	suite.EventuallySucceeds(t, func() error {
 		_, err := db.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d,"force":true}`, partition))
 		return err
 	})

@@ -24,7 +24,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestLead_VegaDBFollowsAnother writes to one node while another copies it, and compares both.
+// The test writes to one node while a second node replicates it through package lead, and then
+// compares the two.
 func TestLead_VegaDBFollowsAnother(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		first := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}

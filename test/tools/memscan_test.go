@@ -33,7 +33,7 @@ func fillForScan(t *testing.T, addr string) *resptest.Client {
 	return c
 }
 
-// startScan returns a scan with small pages.
+// startScan returns a scan that uses small pages.
 func startScan(db *client.Client) *memscan.Scan {
 	return memscan.New(db, keystats.Request{Separators: ":", Limit: 100})
 }
@@ -102,9 +102,9 @@ func TestMemoryScan_CountsEachKeyOnceDuringSplitsAndFailovers(t *testing.T) {
 					}
 				}
 				advance(0.2)
-				split(t, admin, 0) // the current partition
+				split(t, admin, 0) // the partition being scanned
 				advance(0.7)
-				split(t, admin, 0) // a finished one
+				split(t, admin, 0) // a partition that has already been scanned
 				stopLeader()
 				if r := finishScan(ctx, scan); !r.Complete || r.Keys != scannedKeys {
 					t.Fatalf("got %+v, want all %d keys", r, scannedKeys)
@@ -112,7 +112,7 @@ func TestMemoryScan_CountsEachKeyOnceDuringSplitsAndFailovers(t *testing.T) {
 
 				scan = startScan(db)
 				advance(0.7)
-				stopLeader() // its partition loses the majority
+				stopLeader() // partition 1 loses its majority
 				if r := finishScan(ctx, scan); r.Complete || r.Scanned != 0.5 || !strings.Contains(r.Problem, "partition 1") {
 					t.Errorf("got %+v, want half of a report, which names partition 1", r)
 				}

@@ -31,16 +31,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// testdata/logs/N.zip has a data directory without a snapshot, which the real server of the release with
-// cluster version N has written, and the data that this server had. Never record a published one again.
+// testdata/logs/N.zip contains a data directory, with a log but no snapshot, that was written by
+// the released server with cluster version N. It also contains the data that this server held.
+// Never re-record the file of a published release. To record a new one, run:
 //
 //	go test -tags integration ./test/tools -run ReleasedLog_ -record-log /path/to/vega-server
 //
-// The server gets the conformance cases of all types, valid or not, and moreWrites. After each write,
-// COPY saves the keys in another database, so the final data shows the result of every single write.
+// The recording sends the server the conformance cases of all types, valid or not, followed by
+// moreWrites. After each write it copies the affected keys to another database, so that the final
+// data shows the result of every individual write.
 var recordLog = flag.String("record-log", "", "path of the released vega-server whose log is to be recorded")
 
-// moreWrites are what the conformance cases lack. Add requests here that a later release treats differently.
+// moreWrites lists writes that the conformance cases do not cover. Add any request here that a
+// later release handles differently.
 var moreWrites = []string{
 	"JSON.SET n $ [9223372036854775807,-9223372036854775808,4611686018427387904,2]",
 	"JSON.NUMINCRBY n $[0] 1", "JSON.NUMINCRBY n $[1] -1", "JSON.NUMMULTBY n $[2] 2", "JSON.NUMPOWBY n $[3] 64",
@@ -55,10 +58,10 @@ var moreWrites = []string{
 	"VEGA INSTALL staged " + strconv.FormatInt(command.StagedSum(0, []byte("\x00\x00\x01v")), 10) + " 0 NX",
 }
 
-// recordedLog describes what the released server has done.
+// A recordedLog describes the writes that the released server executed and the data that resulted.
 type recordedLog struct {
 	EndMs    int64
-	Commands []string // the names of the writes that it was sent
+	Commands []string // names of the write commands that it executed
 	Keys     []recordedKey
 }
 
@@ -100,7 +103,9 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 				got[k.name()] = k
 			}
 			for _, k := range want.Keys {
-				if k.hasFieldExpiringBy(want.EndMs + 30_000) { // reading all keys takes some simulated seconds
+				// Skip hashes with fields that expire soon, because reading all keys takes several
+				// simulated seconds.
+				if k.hasFieldExpiringBy(want.EndMs + 30_000) {
 					delete(got, k.name())
 					continue
 				}
@@ -123,13 +128,14 @@ func (k *recordedKey) name() string {
 	return strconv.Itoa(k.Database) + ":" + strconv.Quote(string(k.Key))
 }
 
-// hasFieldExpiringBy reports whether the key is a hash with a field that expires by this time, in unix ms.
+// hasFieldExpiringBy reports whether the key is a hash with a field that expires by the given Unix
+// time in milliseconds.
 func (k *recordedKey) hasFieldExpiringBy(ms int64) bool {
-	const hashWithExpiries = 24 // its dump starts with the earliest expiry time
+	const hashWithExpiries = 24 // RDB type whose payload starts with the earliest expiry
 	return k.Dump[0] == hashWithExpiries && int64(binary.LittleEndian.Uint64(k.Dump[1:])) <= ms
 }
 
-// loggedWrites returns the commands that write to the log of a partition.
+// loggedWrites returns the commands that are written to a partition's log.
 func loggedWrites() (writes []*command.Spec) {
 	for id := range types.Table().MaxID() + 1 {
 		s := types.Table().ByID(uint16(id))
@@ -199,7 +205,7 @@ func recordReleasedLog(t *testing.T, path string) {
 	}
 	r.log.EndMs = time.Now().UnixMilli()
 	r.log.Keys = dumpKeys(r.conn, r.log.EndMs)
-	must(0, server.Process.Kill()) // so that it writes no snapshot
+	must(0, server.Process.Kill()) // kill it, so that it does not write a snapshot
 	_ = server.Wait()
 
 	must(0, os.WriteFile(dir+"/recorded.json", must(json.Marshal(r.log)), 0o644))
@@ -212,14 +218,14 @@ func recordReleasedLog(t *testing.T, path string) {
 	must(0, file.Close())
 }
 
-// recorder sends writes to the released server.
+// A recorder sends writes to the released server.
 type recorder struct {
 	conn   *redis.Conn
 	log    recordedLog
 	writes int
 }
 
-// send is sendArgs for an inline command.
+// send parses an inline command and passes it to sendArgs.
 func (r *recorder) send(line string) {
 	parser := resp.Parser{Limits: resp.DefaultLimits()}
 	args, _, err := parser.Next([]byte(line+"\r\n"), nil)
@@ -228,19 +234,20 @@ func (r *recorder) send(line string) {
 	}
 }
 
-// sendArgs sends a command, unless it only reads. Then it copies the command's keys.
+// sendArgs sends a command and then copies its keys to database 15. Read-only commands are skipped.
 func (r *recorder) sendArgs(args ...[]byte) {
 	spec, err := types.Table().Resolve(args)
 	if err != nil || spec.Kind == command.KindRead {
 		return
 	}
-	if spec.Wait != nil { // in a transaction, it does not block
+	// Wrap a blocking command in a transaction, where it does not block.
+	if spec.Wait != nil {
 		must(r.conn.Do("MULTI"))
 	}
 	r.conn.SendBytes(string(args[0]), args[1:]...)
 	_, err = r.conn.Answer()
 	if spec.Wait != nil {
-		_, _ = r.conn.Do("EXEC") // errors are welcome
+		_, _ = r.conn.Do("EXEC") // failing commands are part of the recording
 	}
 	if err == nil && !slices.Contains(r.log.Commands, spec.FullName()) {
 		r.log.Commands = append(r.log.Commands, spec.FullName())

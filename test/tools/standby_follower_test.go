@@ -26,8 +26,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// writesOf returns the writes in a file of conformance cases. Their keys get a prefix that changes with each
-// flush, so that one comparison at the end sees the results of all cases.
+// writesOf returns the write commands in a conformance file. It gives their keys a prefix that
+// changes every few cases, so that a single comparison at the end sees the results of all cases.
 func writesOf(t *testing.T, path string) (writes [][][]byte) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -54,8 +54,8 @@ func writesOf(t *testing.T, path string) (writes [][][]byte) {
 	return writes
 }
 
-// The conformance cases have every command of every type. The source has one partition, so its history has
-// commands whose keys are in several partitions of the standby.
+// The conformance cases cover every command of every type. The source has one partition, so its
+// change log contains commands whose keys belong to several partitions on the standby.
 func TestFollower_RepeatsEveryCommandInOtherPartitions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestFollower_RepeatsEveryCommandInOtherPartitions(t *testing.T) {
 		common, _ := filepath.Glob("../../internal/types/testdata/conformance/*.txt")
 		for _, path := range append(paths, common...) {
 			for _, args := range writesOf(t, path) {
-				_, _ = source.DoKey(t.Context(), nil, args, false, 2) // many are meant to fail
+				_, _ = source.DoKey(t.Context(), nil, args, false, 2) // many cases are expected to fail
 			}
 		}
 		f.awaitEqual()
@@ -76,7 +76,8 @@ func TestFollower_RepeatsEveryCommandInOtherPartitions(t *testing.T) {
 		}
 		f.stop()
 
-		// A first copy has all that, too, and collections of several groups.
+		// An initial copy must handle the same data, as well as collections that are too large to
+		// send in one group.
 		for i := range 60 {
 			text := fmt.Sprint(i, strings.Repeat(rand.Text(), 400))
 			run(t, source, words("RPUSH", "list", text), words("SADD", "set", text), words("ZADD", "zset", i, text),
@@ -107,7 +108,9 @@ func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
 				"FLUSHALL,SET h 8",
 			} {
 				for line := range strings.SplitSeq(lines, ",") {
-					_, _ = c.Do(strings.Fields(line)...) // the comparison counts, whatever a change of leader refuses
+					// Ignore errors, which a leader change may cause. Only the final comparison
+					// matters.
+					_, _ = c.Do(strings.Fields(line)...)
 				}
 				f.awaitEqual()
 			}
@@ -115,7 +118,7 @@ func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
 	})
 }
 
-// Each push is in the list as often as it was applied.
+// The workload pushes to lists, so a write that is applied twice shows up as a duplicate element.
 func TestFollower_AppliesEachWriteOnceThroughRestartsAndBesideAnother(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -153,6 +156,10 @@ func TestFollower_AppliesEachWriteOnceThroughRestartsAndBesideAnother(t *testing
 	})
 }
 
+// Keys are made persistent on the source while the follower is stopped, and their old expiration
+// time then passes on the standby. The standby must hide them but keep them, so that they reappear
+// when the follower catches up. The loop doubles the TTL if the machine was too slow to persist
+// them in time.
 func TestFollower_KeepsAKeyWhoseExpiryWasChangedInTime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -165,7 +172,7 @@ func TestFollower_KeepsAKeyWhoseExpiryWasChangedInTime(t *testing.T) {
 					words("SET", "a", 1, "PX", ttl), words("SET", "b", 2, "PX", ttl), words("SET", "gone", 3, "PX", ttl))
 				f.await()
 				f.stop()
-				run(t, source, words("SWAPDB", 4, 5)) // an entry in each partition, before the next writes
+				run(t, source, words("SWAPDB", 4, 5)) // writes an entry to every partition first
 				run(t, source, words("PERSIST", "a"), words("COPY", "b", "c", "REPLACE"), words("PERSIST", "c"),
 					words("HPERSIST", "h", "FIELDS", 1, "f"))
 				late = run(t, source, words("EXISTS", "h", "a", "c")) != int64(3)
@@ -219,7 +226,8 @@ func TestFollower_KeepsUpWithACacheOfTheSameSize(t *testing.T) {
 	})
 }
 
-// The ops are a few bytes, but their copies together exceed the memory of one transaction.
+// Each op is only a few bytes, but together the copies that they make exceed the memory limit of
+// one transaction.
 func TestFollower_DividesAGroupThatTheStandbyRefuses(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -255,13 +263,16 @@ func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
 		if err == nil {
 			_, err = plan.Write(t.Context(), backup.Local(vfs.OS(), t.TempDir()), undo.Selection{}, backup.Options{})
 		}
-		// On a very slow machine, the write is more than 15 s after the target.
+		// On a very slow machine the write may be more than 15 s after the target, in which case no
+		// error is expected.
 		if !strings.Contains(fmt.Sprint(err), "change log of a standby") && time.Since(before) < 10*time.Second {
 			t.Errorf("got %v", err)
 		}
 	})
 }
 
+// The source is restored from an older copy of its data directory and loses a write that the
+// standby has. The follower must detect this, whether or not it was running at the time.
 func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -271,7 +282,7 @@ func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
 			_, target := start(t, 1, 1)
 			f := startFollower(t, &standby.Follower{Source: source.db, Target: target})
 			f.await()
-			source.restart(func(*vegadb.Config) { // the node is stopped now
+			source.restart(func(*vegadb.Config) { // the node is stopped during this call
 				if err := os.CopyFS(old, os.DirFS(source.dir)); err != nil {
 					t.Fatal(err)
 				}
@@ -281,7 +292,8 @@ func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
 			if !runs {
 				f.stop()
 			}
-			// The copy gets a longer log before the follower sees it.
+			// Extend the copy's log before the follower sees it, so that its length does not reveal
+			// the rollback.
 			other := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, old, 1 })
 			db := connect(t, other.Addr())
 			for i := range 10 {

@@ -25,7 +25,7 @@ import (
 
 const waitLimit = 2 * time.Minute
 
-// start starts a cluster, which may have one node.
+// start starts a cluster, or a standalone node if nodes is 1, and returns a client for it.
 func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config)) (*vegadb.DevCluster, *client.Client) {
 	t.Helper()
 	c := vegadbtest.StartCluster(t, nodes,
@@ -33,7 +33,7 @@ func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config))
 	return c, connect(t, c.Addrs()...)
 }
 
-// node is a single node that keeps its address.
+// A node is a single node that keeps its address across restarts.
 type node struct {
 	*vegadb.Node
 	db      *client.Client
@@ -78,7 +78,7 @@ func run(t *testing.T, db *client.Client, commands ...[]any) (reply any) {
 
 func words(all ...any) []any { return all }
 
-// dial returns a connection in Redis's protocol.
+// dial opens a RESP connection.
 func dial(t *testing.T, address string) *redis.Conn {
 	t.Helper()
 	c, err := (&redis.Server{Dialer: bubble.Dialer(t), Address: address, Timeout: waitLimit}).Dial(t.Context())
@@ -89,7 +89,7 @@ func dial(t *testing.T, address string) *redis.Conn {
 	return c
 }
 
-// following is a Follower on a goroutine.
+// A runningFollower is a standby.Follower that runs in its own goroutine.
 type following struct {
 	*standby.Follower
 	t      *testing.T
@@ -115,7 +115,7 @@ func (f *following) stop() {
 	<-f.ended
 }
 
-// result waits until Run returns by itself.
+// result waits for Run to return without being canceled, and returns its error.
 func (f *following) result() error {
 	f.t.Helper()
 	select {
@@ -129,7 +129,7 @@ func (f *following) result() error {
 // await waits until the follower reports that the standby has all earlier writes.
 func (f *following) await() {
 	f.t.Helper()
-	goal := time.Now().Add(25 * time.Millisecond) // a node's clock is not exact
+	goal := time.Now().Add(25 * time.Millisecond) // allow for error in the node's clock
 	suite.EventuallySucceeds(f.t, func() error {
 		select {
 		case <-f.ended:
@@ -143,7 +143,8 @@ func (f *following) await() {
 	})
 }
 
-// awaitEqual waits until both clusters have the same keys. Some may be about to expire.
+// awaitEqual waits until both clusters contain the same data, ignoring keys that are about to
+// expire.
 func (f *following) awaitEqual() {
 	f.t.Helper()
 	f.await()
@@ -156,6 +157,8 @@ type value struct {
 	expireAt int64
 }
 
+// difference returns an error that describes one difference between the two clusters, or nil if
+// they are equal. It ignores the standby's state key and keys that expire within a second.
 func difference(ctx context.Context, source, target *client.Client) error {
 	var all [2]map[string]value
 	var errs [2]error

@@ -40,7 +40,7 @@ func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
 				_, err := target.Do(t.Context(), "FCALL", "get", 1, "a")
 				return err
 			})
-			// Each is repeated, because a change of leader has errors of its own.
+			// expect retries its commands, because a leader change can cause unrelated errors.
 			expect := func(address, want string, commands ...[]string) {
 				t.Helper()
 				c := dial(t, address)
@@ -168,6 +168,8 @@ func TestStandby_PacksSortedSetsLikeItsSource(t *testing.T) {
 	})
 }
 
+// Clients keep writing to the source during a switchover. The promoted standby must contain every
+// acknowledged write, and the old source must be able to become its standby.
 func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -221,7 +223,8 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 			if n := run(t, target, words("EXISTS", standby.Key)); n != int64(0) {
 				t.Error("the state is still there")
 			}
-			startFollower(t, &standby.Follower{Source: target, Target: source, Replace: true}).awaitEqual() // and back
+			// The old source can now follow the new one.
+			startFollower(t, &standby.Follower{Source: target, Target: source, Replace: true}).awaitEqual()
 		}
 	})
 }
@@ -232,7 +235,7 @@ func TestSwitch_TheOldFollowerEndsWellIfItsSourceIsReplacedAtOnce(t *testing.T) 
 		_, source := start(t, 1, 4)
 		_, target := start(t, 1, 1)
 		run(t, source, words("SET", "k", 1))
-		for range 2 { // there and back
+		for range 2 { // switch over, then switch back
 			f := startFollower(t, &standby.Follower{Source: source, Target: target, Replace: true})
 			f.await()
 			suite.EventuallySucceeds(t, func() error {
@@ -273,7 +276,8 @@ func TestPromote_SaysUpToWhenItHasTheData(t *testing.T) {
 		run(t, source, words("SET", "early", 1))
 		early := time.Now()
 		f.await()
-		suite.EventuallySucceeds(t, func() error { // the report of an idle follower reaches the node
+		// Wait until the idle follower's progress report has reached the node.
+		suite.EventuallySucceeds(t, func() error {
 			since := time.Since(early) - 50*time.Millisecond
 			if lag := *to.Nodes()[0].Facts().Node.StandbyLag; lag > since.Seconds() {
 				return fmt.Errorf("the lag is %v s", lag)
@@ -345,7 +349,8 @@ func TestStandby_CallsItselfAReplica(t *testing.T) {
 					t.Errorf("got %q, want %q", got, want)
 				}
 			}
-			suite.EventuallySucceeds(t, func() error { // a router learns it there
+			// Routers learn about standby mode from the topology.
+			suite.EventuallySucceeds(t, func() error {
 				if topology, err := db.Topology(t.Context()); topology.Standby != (value == "on") {
 					return fmt.Errorf("the topology has not changed: %v", err)
 				}

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestSurvey_DescribesVegaDB uses VegaDB as the old server, because it has all commands that a survey needs.
+// The test uses VegaDB as the source server, because it supports all of the commands that a survey
+// needs.
 func TestSurvey_DescribesVegaDB(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		server := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
@@ -37,7 +38,9 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 		if r.Keys != 3 || r.Sampled != 2 || len(r.Types) != 2 || len(r.Missing) != 0 {
 			t.Errorf("the survey is %+v, want 3 keys, 2 of them sampled, 2 types and nothing missing", r)
 		}
-		if r.Needed < 3<<15 || r.Needed > 1<<18 { // one and a half times the two keys, which have 64 KiB and little more
+		// The estimate is 1.5 times the size of the two sampled keys, which is a little over 64
+		// KiB.
+		if r.Needed < 3<<15 || r.Needed > 1<<18 {
 			t.Errorf("%d bytes are needed", r.Needed)
 		}
 		for _, kind := range r.Types {

@@ -24,7 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// site is a single node or a cluster whose files a test changes.
+// A site is a single node or a cluster whose data directories a test can modify between restarts.
 type site struct {
 	*vegadb.DevCluster
 	t    *testing.T
@@ -41,7 +41,7 @@ func startSite(t *testing.T, nodes, partitions int) *site {
 	return s
 }
 
-// restart stops all nodes, calls change for each directory, and starts them again.
+// restart stops all nodes, calls change for each data directory, and starts the nodes again.
 func (s *site) restart(change func(i int, dir string) error) {
 	s.t.Helper()
 	var err error
@@ -59,7 +59,7 @@ func (s *site) restart(change func(i int, dir string) error) {
 	s.db = connect(s.t, s.Addrs()...)
 }
 
-// backUp returns the position of a new backup.
+// backUp takes a backup, discards its data, and returns its change feed position.
 func (s *site) backUp() string {
 	s.t.Helper()
 	m, err := backup.Scan(s.t.Context(), s.db, backup.Options{}, func(backup.Entry) error { return nil })
@@ -96,7 +96,7 @@ func (s *site) expectInFeed(position, want string) (next string) {
 	return next
 }
 
-// nextInWatch is nextInFeed for the value of the key k.
+// nextInWatch is like nextInFeed, but watches the key k and returns its next value.
 func (s *site) nextInWatch(position string) (value, next string, err error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), waitLimit)
 	defer cancel()
@@ -110,6 +110,8 @@ func (s *site) nextInWatch(position string) (value, next string, err error) {
 	return "", "", nil
 }
 
+// All nodes are restored from an older copy of their data. Feed and watch positions from the lost
+// timeline must be rejected, while positions from before the copy must still work.
 func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -134,7 +136,8 @@ func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
 			s.restart(func(i int, dir string) error {
 				return errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(copyOf(i))))
 			})
-			for i := range 6 { // the log ends before the positions at first, and then after them
+			// The new log is at first shorter than the lost positions, and then grows past them.
+			for i := range 6 {
 				_, _, feedErr := s.nextInFeed(lost)
 				_, _, watchErr := s.nextInWatch(watched)
 				_, timeline, _ := strings.Cut(lost, "@")
@@ -153,6 +156,8 @@ func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
 	})
 }
 
+// After the change log's files are deleted, a feed can still resume if none of the deleted records
+// changed any data. Otherwise it must fail with ErrCompacted.
 func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -163,7 +168,7 @@ func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
 			position := s.backUp()
 
 			run(t, s.db, words("SETNX", "a", 2), words("MSETNX", "a", 2, "b", 2), words("DEL", "absent"))
-			s.backUp() // in a cluster, its barrier has a record in each partition
+			s.backUp() // in a cluster, this logs a barrier in every partition
 			if nodes > 1 {
 				split := wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0)}
 				if _, err := s.db.Admin(t.Context(), split.Append(nil)); err != nil {
@@ -187,7 +192,7 @@ func TestFeed_NeedsNoOldFileUnlessItHasMissedAChange(t *testing.T) {
 			if _, _, err := s.nextInFeed(missed); !errors.Is(err, client.ErrCompacted) {
 				t.Errorf("%d nodes, with a missed change: %v", nodes, err)
 			}
-			for _, key := range []string{"a", "b", "c", "d"} { // in all partitions
+			for _, key := range []string{"a", "b", "c", "d"} { // these keys cover all partitions
 				run(t, s.db, words("SET", key, 3))
 				position = s.expectInFeed(position, "[SET "+key+" 3]")
 			}
@@ -214,7 +219,8 @@ func TestFeed_RefusesAPositionThatLacksAPartition(t *testing.T) {
 	})
 }
 
-// The standby has writes that its source has lost. So its indexes are higher, although it lacks the newest write.
+// The standby has writes that its source lost in a rollback. Its log indexes are therefore higher
+// than the source's, even though it is missing the newest write.
 func TestSwitch_RefusesAStandbyOnAnotherTimeline(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -253,7 +259,7 @@ func TestFeed_ContinuesAtAPositionWhenItsNodeIsBack(t *testing.T) {
 			_, err := n.db.Feed(t.Context(), client.After(position))
 			opened <- err
 		}()
-		time.Sleep(3 * time.Minute) // longer than the timeout of the client
+		time.Sleep(3 * time.Minute) // longer than the client's timeout
 		n.restart()
 		if err := <-opened; err != nil {
 			t.Error(err)

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Package test has the same with kills, but no replicas that move.
+// No restore point may contain half of a bank transfer, across restarts, splits and the addition of
+// a node. Package test/faults has a similar test that kills nodes but does not move replicas.
 func TestRestore_TearsNoTransferAtManyPointsAcrossRestartsAndSplits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 2 })

@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// damaging is a Source with a flipped bit in the bases of one node. It has no records before the oldest base.
+// corruptingSource is an undo.Source that flips a bit in every base snapshot held by one node. It
+// reports a gap for all records before the oldest base, so that a restore has to use a base.
 type damaging struct {
 	undo.Source
 	holder uint32
@@ -52,7 +53,7 @@ func (f flipped) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// insist repeats a request that an election may disturb.
+// retryUntilOK calls try until it succeeds, for requests that may fail during an election.
 func insist(t *testing.T, try func() error) {
 	t.Helper()
 	deadline := time.Now().Add(3 * time.Minute)
@@ -109,14 +110,14 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 				_, err := db.Do(t.Context(), name, args...)
 				return err
 			})
-			time.Sleep(2 * time.Second) // all nodes write it to their history
+			time.Sleep(2 * time.Second) // let every node write it to its change log
 		}
 		do("SET", "key", "before the gap")
 		for _, node := range cluster.Nodes() {
 			must(0, node.Snapshot(t.Context()))
 		}
 		do("SET", "key", "in the gap")
-		// The data is in another temporary directory of this test.
+		// The nodes' data is in a sibling of this temporary directory.
 		files := must(filepath.Glob(filepath.Join(t.TempDir(), "..", "*", "*", "history", "*.open")))
 		if len(files) != 3 {
 			t.Fatalf("the newest files are %v", files)
@@ -124,7 +125,7 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 		for _, path := range files {
 			must(0, os.Remove(path))
 		}
-		time.Sleep(10 * time.Second) // the nodes notice it, and write new bases
+		time.Sleep(10 * time.Second) // let the nodes notice and write new bases
 		do("FLUSHALL")
 		must(0, cluster.Stop(t.Context(), 2))
 		do("SET", "key", "after the failover")
@@ -148,7 +149,7 @@ func TestEvents_ListAFlushInAScriptOfACluster(t *testing.T) {
 				return err
 			})
 		}
-		do("SET", "a", "old") // partition 0, which has the events, stays empty
+		do("SET", "a", "old") // partition 0, which records the events, stays empty
 		do("EVAL", "redis.call('FLUSHALL')", 0)
 		for _, key := range []string{"a", "b", "c", "d"} {
 			do("SET", key, "new")

@@ -22,13 +22,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// tokens checks that the fencing tokens of a lock rise.
+// tokens checks that a lock's fencing tokens keep increasing.
 type tokens struct {
 	*testing.T
 	last uint64
 }
 
-// take takes and releases the lock, so no backup has its key.
+// take acquires the lock and checks its token. It then releases the lock, so that no backup
+// contains the key.
 func (k *tokens) take(db *client.Client, when string) {
 	k.Helper()
 	token := must(db.Put(k.Context(), "lock", nil, client.IfAbsent()))
@@ -131,6 +132,8 @@ func TestVersions_AreTheSameOnEveryRouteWithAnOffset(t *testing.T) {
 	})
 }
 
+// checkVersionRoutes checks that every API that exposes a key's version reports the same value,
+// including the offset.
 func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 	ctx := t.Context()
 	watcher := must(db.Watch(ctx, "k"))

@@ -34,12 +34,12 @@ const all = "type/string type/incr type/hash type/list type/list-3 type/set type
 	"type/stream-cgroups expire hashexpire scan sort geo bitops bitfield hyperloglog keyspace multi " +
 	"pubsub tracking scripting functions acl acl-v2"
 
-// perFile is the time limit for a file. Most take some seconds, but scripting and functions load
-// thousands of libraries, each of which all nodes must confirm.
+// perFile is the timeout for one file. Most files take a few seconds, but scripting and functions
+// load thousands of libraries, each of which must be confirmed by all nodes.
 const perFile = 30 * time.Minute
 
-// outcome maps the name of each test to its failure, or to "" if it has passed. A test that runs several times has to
-// pass each time.
+// An outcome maps each test's name to its failure message, or to "" if it passed. A test that runs
+// several times must pass every time.
 type outcome map[string]string
 
 func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
@@ -98,10 +98,12 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 	t.Logf("%d of %d tests pass", passed, possible)
 }
 
-// starter starts a server with lines of Valkey's configuration file, and returns its address.
+// A starter starts a server configured by lines in Valkey's configuration file format, and returns
+// its address.
 type starter func(t *testing.T, settings []string) string
 
-// run runs a file of the suite against a server. start makes the further ones that the file asks for.
+// run runs one file of the suite against a server. It calls start for any additional servers that
+// the file requests.
 func run(t *testing.T, suite, address, file string, start starter) outcome {
 	driver, err := filepath.Abs("driver.tcl")
 	if err != nil {
@@ -121,7 +123,7 @@ func run(t *testing.T, suite, address, file string, start starter) outcome {
 	return parse(output)
 }
 
-// converse runs the driver, answers its requests for servers, and returns its output.
+// converse runs the Tcl driver, starts the servers that it requests, and returns its output.
 func converse(t *testing.T, cmd *exec.Cmd, start starter) (output []byte, err error) {
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -211,7 +213,8 @@ func startValkey(t *testing.T, program string, settings []string) string {
 	return ""
 }
 
-// readDifferences reads the tests that may fail: file, a space, a regular expression for the name, " ~ ", the reason.
+// readDifferences returns patterns for the tests that are allowed to fail. Each line consists of
+// the suite file, a space, a regular expression for the test name, " ~ " and the reason.
 func readDifferences(t *testing.T, path string) (list []*regexp.Regexp) {
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// cacheRows has the work of a cache: large values, expiry and eviction.
+// cacheRows returns the benchmarks for cache workloads, which involve large values, expiry and
+// eviction.
 func cacheRows() []row {
 	set := func(size, connections, requests int, at port) step {
 		c := commands{text: setKey, numbers: 20, size: size, connections: connections, pipeline: 1, port: at}
@@ -31,7 +32,7 @@ func cacheRows() []row {
 		{work: "SET of 1 MB, 10 connections", load: inTurn(set(1_000_000, 10, 200, atLeader))},
 		{work: "SET of 0.6 to 1.2 MB in turn, 10 connections", load: inTurn(mixed...)},
 	}
-	// As behind a load balancer, two thirds of the requests arrive at a follower.
+	// Send two thirds of the requests to a follower, as a load balancer would.
 	onThreeNodes := []test{
 		{
 			work: "SET of 100 kB, 12 connections",
@@ -57,7 +58,8 @@ func cacheRows() []row {
 			{name: "mixed sizes"}, {name: "scans", scan: 1200}, {name: "a shifting hot set", shift: 3000},
 		} {
 			t.policy = policy
-			// Two points more than 66 % are 1.03 times as many. With fewer misses, the target is stricter.
+			// At a miss rate of 66%, two extra percentage points are a ratio of 1.03. The same
+			// ratio is a stricter target when the miss rate is lower.
 			traces = append(traces,
 				test{work: policy + ": " + t.name, load: t.load, targets: targets{misses: {ratio: 1.03}}})
 		}
@@ -83,7 +85,8 @@ func cacheRows() []row {
 	}
 }
 
-// massExpiry measures how long an idle server needs to remove keys that expire at the same moment.
+// massExpiry measures how long an idle server takes to remove 90% of a million keys that all expire
+// at the same time.
 func massExpiry(ctx context.Context, b *bench, s *side) (round, error) {
 	keys := b.scaled(1_000_000)
 	return func() ([]sample, error) {
@@ -97,7 +100,7 @@ func massExpiry(ctx context.Context, b *bench, s *side) (round, error) {
 		}
 		timeutil.Sleep(ctx, time.Until(deadline))
 		err := clustertest.Poll(ctx, func() error {
-			size, err := s.do(ctx, "DBSIZE") // counts an expired key until it is removed
+			size, err := s.do(ctx, "DBSIZE") // includes expired keys that have not been removed yet
 			if err == nil && size.N > int64(keys/10) {
 				return fmt.Errorf("%d keys are left", size.N)
 			}
@@ -107,21 +110,23 @@ func massExpiry(ctx context.Context, b *bench, s *side) (round, error) {
 	}, nil
 }
 
-// trace is a client of a cache: it reads keys with a Zipf distribution, and stores those that are missing.
+// trace simulates a cache client. It reads keys with a Zipf distribution and stores each key that
+// it misses.
 type trace struct {
 	name, policy string
-	scan         int // of every 5,000 requests, this many are for keys that are never read again
-	shift        int // after every 10,000 requests, this many of the most popular keys are replaced
+	scan         int // requests per 5,000 that are for keys that are never read again
+	shift        int // number of hot keys that are replaced every 10,000 requests
 }
 
 const (
 	traceRequests = 60_000
-	traceWarmUp   = 20_000 // requests that are not counted
-	tracePeriod   = 1000   // requests between two corrections of the memory limit
-	cacheBytes    = 8e6    // of values
+	traceWarmUp   = 20_000 // initial requests that are not measured
+	tracePeriod   = 1000   // requests between adjustments of the memory limit
+	cacheBytes    = 8e6    // target total size of the cached values
 )
 
-// valueSize returns the size of a key's value: 80 % are small, 17 % medium and 3 % large.
+// valueSize returns the size of a key's value. 80% of the values are small, 17% are medium and 3%
+// are large.
 func valueSize(key int) int {
 	switch percentile := key * 2654435761 >> 8 % 100; {
 	case percentile < 80:
@@ -132,8 +137,9 @@ func valueSize(key int) int {
 	return 60_000
 }
 
-// load measures the share of reads that miss. The servers count their memory differently, so the same
-// limit would not be fair. Instead, each server's limit is corrected until it holds cacheBytes of values.
+// load measures the cache miss rate. The servers account for memory differently, so giving them the
+// same memory limit would not be fair. Instead, each server's limit is adjusted until the server
+// holds cacheBytes of values.
 func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 	return func() (_ []sample, failure error) {
 		c, err := s.emptied(ctx)
@@ -165,7 +171,8 @@ func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 			if i%tracePeriod != 0 {
 				continue
 			}
-			// Redis measures the age of a key in seconds, so a trace without pauses would put it at a disadvantage.
+			// Redis tracks idle times with a resolution of one second, so running the trace without
+			// pauses would put it at a disadvantage.
 			timeutil.Sleep(ctx, b.each/30)
 			held := 0
 			for _, name := range do("KEYS", "*").Elements {
@@ -173,7 +180,7 @@ func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 				held += valueSize(key)
 			}
 			heldSum += float64(held)
-			if i > traceWarmUp/2 { // the cache is full
+			if i > traceWarmUp/2 { // by now, the cache is full
 				limit += (cacheBytes - held) / 2
 				do("CONFIG", "SET", "maxmemory", fmt.Sprint(limit))
 			}

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// chart is a bar chart with a group of bars for each test, and a bar for each server.
+// chart describes a bar chart that has one group of bars per test, with one bar per server.
 type chart struct {
 	file, title, subtitle string
 	metric                metric
-	having                string  // selects the tests whose description contains it
-	fullScale             float64 // the value of a bar of full length; 0: the largest of each group
+	having                string  // include only the tests whose description contains this text
+	fullScale             float64 // value of a full-length bar, or 0 to scale each group separately
 }
 
 const (
@@ -28,7 +28,7 @@ var charts = []chart{
 	{"capacity.svg", "Data that fits into 1 GiB", aboutCapacity, capacity, "", containerBytes >> 20},
 }
 
-// The layout, in pixels.
+// Layout dimensions, in pixels.
 const (
 	chartWidth, margin        = 840, 24
 	headerHeight, footHeight  = 76, 36
@@ -36,7 +36,8 @@ const (
 	barLeft, barWidth, barTop = 320, 270, 12
 )
 
-// The chart has its own background, because a page's theme can differ from the one that the browser reports.
+// chartStyle is the charts' style sheet. A chart draws its own background, because the theme of the
+// page that embeds it can differ from the color scheme that the browser reports.
 const chartStyle = `<style>
 svg { --paper: #fff; --ink: #1f2328; --faint: #59636e; --rule: #d8dee4; --worse: #b3500a; --better: #1a7f37 }
 @media (prefers-color-scheme: dark) {
@@ -51,20 +52,22 @@ text { font: 12px -apple-system, "Segoe UI", Helvetica, Arial, sans-serif; fill:
 </style>
 `
 
-// canvas collects the elements of an SVG image.
+// canvas accumulates the elements of an SVG image.
 type canvas struct{ strings.Builder }
 
 func (c *canvas) text(x, y int, class, text string) {
 	fmt.Fprintf(c, `<text x="%d" y="%d" class="%s">%s</text>`+"\n", x, y, class, html.EscapeString(text))
 }
 
-// bar draws a share of the full length, and returns where it ends.
+// bar draws a bar whose length is the given fraction of the full width, and returns the x
+// coordinate of its end.
 func (c *canvas) bar(y int, class string, share float64) int {
 	width := max(int(share*barWidth), 1)
 	fmt.Fprintf(c, `<rect x="%d" y="%d" width="%d" height="14" rx="2" class="%s"/>`+"\n", barLeft, y, width, class)
 	return barLeft + width
 }
 
+// draw renders the chart as an SVG document, using the figures that match its metric and filter.
 func (c chart) draw(figures []figure, footer string) string {
 	var body canvas
 	body.text(margin, 38, "title", c.title)
@@ -96,12 +99,13 @@ func (c chart) draw(figures []figure, footer string) string {
 `, chartWidth, height, c.title, chartStyle, chartWidth-1, height-1, body.String())
 }
 
-// drawGroup draws the bars of one test. If outer has another metric than f, it gets pale bars.
+// drawGroup draws the bars for one test. If outer is a different metric than f, such as the p99
+// latency for a median, it is drawn as pale bars over the same rows.
 func (c chart) drawGroup(body *canvas, top int, f, outer figure) {
 	fmt.Fprintf(body, `<path d="M%d %d.5H%d" class="card"/>`+"\n", margin, top, chartWidth-margin)
 	nodes, work, _ := strings.Cut(f.Work, ": ")
 	work, details, _ := strings.Cut(work, ", ")
-	if f.Metric != rate { // the chart has both one node and three
+	if f.Metric != rate { // these charts mix single-node and three-node tests
 		details = strings.ToLower(nodes) + ", " + details
 	}
 	body.text(margin, top+34, "work", strings.ToUpper(work[:1])+work[1:])
@@ -129,7 +133,7 @@ func (c chart) drawGroup(body *canvas, top int, f, outer figure) {
 	}
 }
 
-// judge returns the style of a ratio. Differences of up to a tenth are not highlighted.
+// ratioClass returns the CSS class for a ratio. Differences of 10% or less are not highlighted.
 func judge(m metric, ratio float64) string {
 	switch {
 	case ratio >= 0.9 && ratio <= 1.1:

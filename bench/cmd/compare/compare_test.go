@@ -57,6 +57,8 @@ func TestRunTest_StartsEachRoundWithAnotherSide(t *testing.T) {
 	}
 }
 
+// The test publishes a failing result for every test to a copy of bench/README.md. If every row's
+// lines are found and replaced, the page must then report all targets as missed.
 func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 	root := copyOfDocs(t)
 	all := 0
@@ -86,7 +88,7 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 	s := &side{addrs: [2]string{vegadbtest.Start(t).Addr()}}
 	defer s.close()
-	if _, err := s.emptied(t.Context()); err != nil { // connects without the time limit below
+	if _, err := s.emptied(t.Context()); err != nil { // connect before the deadline below applies
 		t.Fatal(err)
 	}
 	smallest := regexp.MustCompile(` at (1|5|10|1000)x16$`)
@@ -95,7 +97,8 @@ func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 		if !smallest.MatchString(test.work) {
 			continue
 		}
-		// The side has no process whose CPU time could end the round, so the time limit does.
+		// The side has no server process whose CPU time could end the round, so use an expired
+		// context to end it after the first request.
 		ctx, cancel := context.WithTimeout(t.Context(), 0)
 		_, err := test.load(ctx, &bench{each: time.Second}, s)
 		cancel()
@@ -116,7 +119,7 @@ func TestQueue_DetectsALostJob(t *testing.T) {
 	cfg.Callers = producers
 	cfg.Count = 20
 	_, err := runWorkload(t.Context(), q, cfg)
-	if err == nil { // the next callers are workers
+	if err == nil { // the next callers to connect become workers
 		cfg.Count = 15
 		_, err = runWorkload(t.Context(), q, cfg)
 	}

@@ -12,7 +12,8 @@ import (
 
 func today() string { return time.Now().UTC().Format(time.DateOnly) }
 
-// publish saves the results of a row, and replaces its lines in the full tables.
+// publish writes a row's results to bench/README.md. If the row is part of the performance guide,
+// it also saves the results in guideFile.
 func (b *bench) publish(r row, results []result) error {
 	if r.inGuide() {
 		if err := b.guide.save(repository, r.name, results); err != nil {
@@ -23,13 +24,14 @@ func (b *bench) publish(r row, results []result) error {
 	return updateDocs(repository, r.name, note, results)
 }
 
-// updateDocs writes the lines of a row, with a note about their origin.
+// updateDocs replaces a row's table lines in bench/README.md, along with the note that records when
+// and with which build the row was measured. It then recounts the targets that were met and missed.
 func updateDocs(root, row, origin string, results []result) error {
 	table := root + "/bench/README.md"
 	var lines string
 	for i, r := range results {
 		if i > 0 && r.work == results[i-1].work {
-			r.work = "" // the line above names it
+			r.work = "" // do not repeat the description of the previous line
 		}
 		lines += r.tableLine(row)
 	}
@@ -46,17 +48,18 @@ func updateDocs(root, row, origin string, results []result) error {
 		strings.Count(string(text), met), strings.Count(string(text), missed)))
 }
 
-// replaceLines replaces the first run of lines that begin with a prefix.
+// replaceLines replaces the first run of consecutive lines that start with prefix.
 func replaceLines(path, prefix, lines string) error {
 	return replace(path, `(?m)((?:^`+regexp.QuoteMeta(prefix)+`.*\n)+)`, lines)
 }
 
-// replaceBlock replaces the lines between the comments bench-NAME:begin and bench-NAME:end.
+// replaceBlock replaces the text between the HTML comments bench-NAME:begin and bench-NAME:end.
 func replaceBlock(path, name, lines string) error {
 	return replace(path, `(?s)<!-- bench-`+name+`:begin.*?\n(.*?)<!-- bench-`+name+`:end`, "\n"+lines+"\n")
 }
 
-// replace replaces the first group of a regular expression in a file.
+// replace finds the first match of pattern in a file, and replaces the text of its first capture
+// group with lines.
 func replace(path, pattern, lines string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -17,26 +17,28 @@ import (
 
 const guideFile = "/bench/guide.json"
 
-// guide has the raw results behind docs/performance.md and the README. They all have one origin.
+// guide holds the raw results from which the performance guide (docs/performance.md) and the table
+// in the README are generated. All of its results have the same origin.
 type guide struct {
 	Origin origin
 	Date   string
 	Rows   map[string][]figure
 }
 
-// origin is everything that must be equal for two results to appear on the same page.
+// origin describes the conditions of a measurement. Results may appear on the same page only if
+// their origins are equal.
 type origin struct {
-	Version, SHA256 string // of vega-server
+	Version, SHA256 string // identify the vega-server binary
 	Peers, Machine  string
 	Rounds          int
 	Each            time.Duration
 }
 
-// figure is one metric of one test.
+// figure holds the measurements of one metric in one test.
 type figure struct {
 	Work   string
 	Metric metric
-	Values map[string]series // by the names in servers
+	Values map[string]series // keyed by the names in servers
 }
 
 var servers = []string{"VegaDB", "Redis", "Valkey"}
@@ -69,8 +71,9 @@ func readGuide(root string) (g guide, err error) {
 	return g, err
 }
 
-// openGuide returns the guide to which a run adds its rows. A run with another origin than the saved
-// one starts an empty guide, so it must measure all rows of the guide or none.
+// openGuide returns the guide that a run should add its results to. If the run's origin differs
+// from the saved one, the saved results cannot be reused and openGuide returns an empty guide. In
+// that case, rows must include either all of the guide's rows or none of them.
 func openGuide(root string, o origin, rows []row) (guide, error) {
 	saved, err := readGuide(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -89,7 +92,7 @@ func openGuide(root string, o origin, rows []row) (guide, error) {
 	return guide{Origin: o, Date: today(), Rows: map[string][]figure{}}, nil
 }
 
-// save replaces the results of a row.
+// save replaces a row's results and writes the guide to guideFile.
 func (g guide) save(root, row string, results []result) error {
 	g.Rows[row] = nil
 	for _, r := range results {
@@ -103,11 +106,12 @@ func (g guide) save(root, row string, results []result) error {
 	if err != nil {
 		return err
 	}
-	lines := strings.ReplaceAll(string(text), `{"Work"`, "\n"+`{"Work"`) // one line for each figure
+	lines := strings.ReplaceAll(string(text), `{"Work"`, "\n"+`{"Work"`) // one line per figure
 	return os.WriteFile(root+guideFile, []byte(lines+"\n"), 0o644)
 }
 
-// drawGuide writes the charts and the generated lines of the pages from the saved results.
+// drawGuide regenerates the charts, and the generated sections of the README and
+// docs/performance.md, from the saved results.
 func drawGuide(root string) error {
 	g, err := readGuide(root)
 	if err != nil {
@@ -140,7 +144,8 @@ func drawGuide(root string) error {
 		replaceBlock(root+"/README.md", "summary", table))
 }
 
-// summary returns the table of the README.
+// summary returns the Markdown table of headline results, which appears in the README and the
+// performance guide.
 func summary(figures []figure) (string, error) {
 	table := "| | " + strings.Join(servers, " | ") + " |\n|---|--:|--:|--:|\n"
 	for _, line := range []struct {
@@ -179,7 +184,7 @@ func findFigure(figures []figure, workPrefix string, m metric) (figure, bool) {
 	return figure{}, false
 }
 
-// text returns the median of a server with its unit.
+// text formats a server's median result with its unit.
 func (f figure) text(server string) string {
 	v := f.Values[server].median()
 	switch {

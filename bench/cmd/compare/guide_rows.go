@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// The guide's tests are described as "servers: request, details". Charts select them by these parts.
+// The descriptions of the guide's tests have the form "servers: request, details", and are built
+// from these fragments. The charts select their tests by matching the fragments.
 const (
 	oneNode    = "One node: "
 	threeNodes = "Three nodes: "
@@ -22,8 +23,8 @@ const (
 	inPipelines = ", 50 clients, 16 commands at a time"
 )
 
-// guideRows returns the rows behind docs/performance.md. Tests with heavy writes come last in a row,
-// so that their snapshots do not disturb the others.
+// guideRows returns the rows that are shown in docs/performance.md. Write-heavy tests come last in
+// each row, so that the snapshots they trigger do not affect the other tests.
 func guideRows() []row {
 	request := func(text string, at port, connections, pipeline int) load {
 		c := commands{text: text, numbers: 100_000, connections: connections, pipeline: pipeline, port: at}
@@ -48,7 +49,7 @@ func guideRows() []row {
 	}
 	bullMQ := func(ctx context.Context, b *bench, s *side) (round, error) {
 		longer := *b
-		longer.each *= 2 // each round starts Node.js, which is slow at first
+		longer.each *= 2 // each round starts Node.js, which needs time to warm up
 		return blockedWorkers(ctx, &longer, s)
 	}
 	largeValues := commands{text: setKey, numbers: 20, size: 100_000, connections: 12, pipeline: 1}
@@ -87,7 +88,8 @@ func guideRows() []row {
 
 const containerBytes = 1 << 30
 
-// capacityRow fills new servers, each in its own container.
+// capacityRow returns a row that measures how much data fits into a fresh server. Each server runs
+// in its own memory-limited container.
 func capacityRow(name, servers string, replicas, size int) row {
 	fill := func(ctx context.Context, _ *bench, s *side) (round, error) {
 		return func() ([]sample, error) {
@@ -102,7 +104,8 @@ func capacityRow(name, servers string, replicas, size int) row {
 	}
 }
 
-// fillUntilRefused writes until the first OOM reply, and returns the bytes of all keys and values.
+// fillUntilOOM writes keys until the first OOM error, and returns the total size of the stored keys
+// and values in bytes.
 func (s *side) fillUntilRefused(ctx context.Context, replicas, size int) (int64, error) {
 	const keyBytes, keysPerCommand, batchBytes = 16, 50, 1 << 20
 	c, err := s.emptied(ctx)
@@ -130,11 +133,11 @@ func (s *side) fillUntilRefused(ctx context.Context, replicas, size int) (int64,
 			case err == nil, full:
 				return nil
 			case refused:
-				return err // for example a timeout behind a slow disk: repeat the batch
+				return err // retry the batch, for example after a slow disk caused a timeout
 			}
 			return clustertest.Stop(err)
 		})
-		if err == nil && s.cluster == nil { // Redis must not spend its memory on replicas that lag
+		if err == nil && s.cluster == nil { // keep Redis from spending memory on buffers for lagging replicas
 			_, err = c.Do("WAIT", fmt.Sprint(replicas), "0")
 		}
 		if err != nil {

@@ -7,7 +7,8 @@ import (
 
 const checkout = "../../.."
 
-// copyOfDocs returns a folder with the pages that the program writes.
+// copyOfDocs copies the pages that the command updates to a temporary directory, and returns its
+// path.
 func copyOfDocs(t *testing.T) string {
 	root := t.TempDir()
 	script := `cd "$0"; cp -r docs README.md "$1"; mkdir "$1/bench"; cp bench/*.* "$1/bench"`

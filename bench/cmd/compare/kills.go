@@ -14,12 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// The loads that kill servers: for their memory from the start, for a restart, and for a failover.
+// This file defines the loads that kill servers in order to measure the memory usage of a fresh
+// process, the restart time, and the failover time.
 
 const manyEntries = 5_000_000
 
-// memory measures the whole resident memory of a server. Each round begins with a new process, because a server
-// does not give back all memory.
+// memory measures a server's total resident memory per entry. Each round starts a new process,
+// because servers do not return all freed memory to the operating system.
 func memory(ctx context.Context, b *bench, s *side) (round, error) {
 	server := s.processes[0]
 	entries := b.scaled(manyEntries)
@@ -31,19 +32,20 @@ func memory(ctx context.Context, b *bench, s *side) (round, error) {
 		if _, err := s.fill(ctx, records(entries, valueBytes)); err != nil {
 			return nil, err
 		}
-		timeutil.Sleep(ctx, b.each) // tables finish their growth in the background
+		timeutil.Sleep(ctx, b.each) // let hash tables finish resizing in the background
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", server.Pid()))
 		if err != nil {
 			return nil, err
 		}
-		var virtual, resident int // pages
+		var virtual, resident int // in pages
 		_, err = fmt.Sscan(string(text), &virtual, &resident)
 		return []sample{{bytesPerEntry, float64(resident*os.Getpagesize()) / float64(entries)}}, err
 	}, nil
 }
 
-// restart measures the time from the start of a process until it answers with all its data. The snapshots are in
-// the page cache; a log that was written with direct I/O is not.
+// restart measures the time from starting a server until it responds to requests with all of its
+// data loaded. Snapshots are read from the page cache, but a log that was written with direct I/O
+// has to be read from disk.
 func restart(ctx context.Context, b *bench, s *side) (round, error) {
 	server := s.processes[0]
 	entries := b.scaled(manyEntries)
@@ -67,8 +69,8 @@ func restart(ctx context.Context, b *bench, s *side) (round, error) {
 
 const manyPartitions = 12
 
-// failover kills one node after the other. It measures the longest time from a signal until each partition has
-// taken a write.
+// failover kills the nodes one at a time. It reports the longest time from a kill until every
+// partition has accepted a write.
 func failover(ctx context.Context, b *bench, s *side) (round, error) {
 	keys := map[int]string{}
 	for i := 0; len(keys) < manyPartitions; i++ {

@@ -1,19 +1,33 @@
-// Command compare measures VegaDB beside Redis, Valkey and etcd on this machine, or beside another build.
+// Command compare benchmarks VegaDB against Redis, Valkey and etcd on the local machine, or against
+// another build of VegaDB.
 //
-//	make bench-peers                                   every row, five rounds
-//	make bench-peers ROWS=resp-p16,memory              some rows; ARGS=--list names them
-//	make bench-sweep ARGS="--only ZADD"                the sweep of all commands (sweep.txt), or of some
-//	make bench-peers ARGS=--update-docs                and write the results into the docs
-//	make bench-peers ROWS=guide ARGS="--against FILE"  the guide's rows beside another vega-server
-//	make bench-guide                                   measure and draw docs/performance.md
+//	make bench-peers                                   run all rows, with five rounds each
+//	make bench-peers ROWS=resp-p16,memory              run selected rows (ARGS=--list lists them)
+//	make bench-sweep ARGS="--only ZADD"                run matching cases of the sweep (sweep.txt)
+//	make bench-peers ARGS=--update-docs                also write the results to the docs
+//	make bench-peers ROWS=guide ARGS="--against FILE"  compare with another vega-server binary
+//	make bench-guide                                   measure and regenerate docs/performance.md
 //
-// A row (rows.go) starts the servers of each side (sides.go), and runs its tests on them. Each round of a test
-// begins with another side, so that a drift of the machine's speed affects all. The load comes from
-// valkey-benchmark (commands.go), or from package workload through a client library (libraries.go).
-// CPU time and memory come from the Linux kernel, in the same way for every server.
+// # Terms
 //
-// Every row has lines in bench/README.md (docs.go). The rows of the guide (guide_rows.go) are also saved in
-// bench/guide.json (guide.go), which is the only source of the charts (chart.go) and of the README's table.
+//   - A row is a named group of tests that share a server setup (rows.go).
+//   - A side is the set of running servers for one product, such as VegaDB or Redis (sides.go). The
+//     sides other than VegaDB are its peers.
+//   - A round measures one test once on every side. Each round starts with a different side, so
+//     that changes in the machine's speed affect all sides equally.
+//   - The guide is the performance guide, docs/performance.md.
+//
+// # Measurement
+//
+// Load is generated either by valkey-benchmark (commands.go) or by package workload through a
+// client library (libraries.go). CPU time and memory usage are read from the Linux kernel, in the
+// same way for every server.
+//
+// # Output
+//
+// With --update-docs, each row's results are written to bench/README.md (docs.go). The results of
+// the guide's rows (guide_rows.go) are also saved in bench/guide.json (guide.go), which is the only
+// input for the charts (chart.go) and for the table in the README.
 package main
 
 import (
@@ -39,7 +53,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// bench is one run of the program.
+// bench holds the options and state of one benchmark run.
 type bench struct {
 	rounds          int
 	each            time.Duration
@@ -51,11 +65,11 @@ type bench struct {
 	updateDocs      bool
 	only            regexp.Regexp
 
-	peers []product // Redis and Valkey, or the other build
-	guide guide     // only with updateDocs
+	peers []product // Redis and Valkey, or the build given by --against
+	guide guide     // set only if updateDocs is true
 }
 
-// repository is the root of the repository: the program runs in the folder bench.
+// repository is the path to the repository root. The command must be run from the bench directory.
 const repository = ".."
 
 func main() {
@@ -132,7 +146,7 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 		if ctx.Err() != nil {
 			return errors.Join(failures, ctx.Err())
 		}
-		if err != nil { // the other rows still run
+		if err != nil { // continue with the remaining rows
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", r.name, err))
 		}
 	}
@@ -160,7 +174,7 @@ func chooseRows(names string) (chosen []row, err error) {
 	return chosen, nil
 }
 
-// prepare checks the options and installs the peers.
+// prepare validates the options and installs the peers.
 func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.rounds < 1 || b.each <= 0 {
 		return errors.New("--rounds and --each must be above zero")
@@ -184,7 +198,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if disk.Type == unix.TMPFS_MAGIC {
 		return fmt.Errorf("%s is on tmpfs, where fsync costs nothing: choose another --dir", b.dir)
 	}
-	releases := []release{valkeyRelease} // it has valkey-benchmark
+	releases := []release{valkeyRelease} // always needed, for valkey-benchmark
 	switch {
 	case b.profiles != "":
 		err = os.MkdirAll(b.profiles, 0o755)
@@ -200,7 +214,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	return err
 }
 
-// scaled returns an amount of data, or a tenth of it in a quick run.
+// scaled returns n, or a tenth of n if --quick was given.
 func (b *bench) scaled(n int) int {
 	if b.quick {
 		return max(n/10, 1)
@@ -215,15 +229,16 @@ func (b *bench) roundsOf(r row) int {
 	return b.rounds
 }
 
-// hasTargets reports whether the peers run that the targets are about.
+// hasTargets reports whether the performance targets apply to this run. They are defined relative
+// to the usual peers, which do not run with --against or --server-profiles.
 func (b *bench) hasTargets() bool { return b.against == "" && b.profiles == "" }
 
-// products returns the sides of a row, ours first.
+// products returns the products that a row compares, starting with VegaDB.
 func (b *bench) products(r row) []product {
 	products := []product{b.vega("VegaDB", b.server)}
 	switch {
 	case !b.hasTargets():
-		return append(products, b.peers...) // the other build, if there is one
+		return append(products, b.peers...) // empty unless --against was given
 	case r.onlyRedis:
 		return append(products, b.peers[0])
 	case r.withEtcd:
@@ -237,7 +252,7 @@ func (b *bench) products(r row) []product {
 	return append(products, b.peers...)
 }
 
-// runRow starts the servers of a row, and runs its tests.
+// runRow starts a row's servers, runs its tests, and stops the servers again.
 func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
 	if r.setup.inContainers {
 		r.setup.cgroups, err = clustertest.NewCgroups(b.cgroup, containerBytes)
@@ -260,7 +275,7 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 	}
 	for _, t := range r.tests {
 		if !b.only.MatchString(t.work) {
-			r.mean = test{} // its target is about all tests
+			r.mean = test{} // the mean is meaningful only if all tests run
 			continue
 		}
 		measured, err := b.runTest(ctx, t, sides, b.roundsOf(r))
@@ -283,7 +298,8 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 	return results, nil
 }
 
-// runTest measures each side once in each round. It returns a result for each metric.
+// runTest runs count rounds of a test, measuring each side once per round. It returns one result
+// per metric.
 func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (results []result, err error) {
 	rounds := make([]round, len(sides))
 	for i, s := range sides {
@@ -298,7 +314,7 @@ func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (
 	for first := range count {
 		for turn := range sides {
 			i := (first + turn) % len(sides)
-			runtime.GC() // one library must not pay for the garbage of another
+			runtime.GC() // do not charge one client library for another's garbage
 			samples, err := rounds[i]()
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", sides[i].name, err)
@@ -319,7 +335,7 @@ func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (
 	return results, nil
 }
 
-// output runs a command, and returns what it has printed.
+// output runs a command and returns its combined standard output and standard error.
 func output(ctx context.Context, command ...string) (string, error) {
 	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
 	if err != nil {

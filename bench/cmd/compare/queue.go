@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// The scripts of a queue. KEYS[1] is the prefix of its keys.
+// These Lua scripts implement a simple job queue. KEYS[1] is the prefix of the queue's keys.
 const (
 	addJob = `local id = redis.call('INCR', KEYS[1] .. 'id')
 redis.call('HSET', KEYS[1] .. id, 'data', cjson.encode({user = id, template = 'welcome'}), 'state', 'waiting')
@@ -33,14 +33,16 @@ redis.call('XADD', KEYS[1] .. 'events', 'MAXLEN', '~', 1000, '*', 'completed', A
 return redis.call('LREM', KEYS[1] .. 'active', -1, ARGV[1])`
 )
 
-// The callers of a queue. Its workers do nothing with a job.
+// The number of producers and workers in the queue benchmark. The workers finish each job
+// immediately.
 const producers, workers = 4, 16
 
-// queue is load from a job queue of three scripts. A job that is lost or doubled is an error.
+// queue is a load that runs the job queue implemented by the three scripts above. It fails if a job
+// is lost or duplicated.
 type queue struct {
 	port port
-	// shared gives the producers one connection and the workers another, as BullMQ does. Otherwise each
-	// has its own.
+	// shared is true if the producers share one connection and the workers share another, as in
+	// BullMQ. Otherwise, each caller has its own connection.
 	shared bool
 }
 
@@ -65,7 +67,8 @@ func (q queue) load(ctx context.Context, b *bench, s *side) (round, error) {
 	}), nil
 }
 
-// queueTarget is a workload.Target for one round. Its first callers are the producers.
+// queueTarget is the workload.Target for one round of the queue benchmark. The first callers to
+// connect become producers, and the rest become workers.
 type queueTarget struct {
 	queue
 	addr, prefix string
@@ -90,7 +93,8 @@ func (q *queueTarget) Conn(context.Context) (workload.Conn, error) {
 	caller := func(text string) func(job int64) (int64, error) {
 		script := rueidis.NewLuaScript(text)
 		return func(job int64) (int64, error) {
-			// With a context that can end, rueidis would pass each call through two more goroutines.
+			// Use a context that cannot be canceled. Otherwise, rueidis would route each call
+			// through two extra goroutines.
 			return script.Exec(context.Background(), c, []string{q.prefix}, []string{fmt.Sprint(job)}).AsInt64()
 		}
 	}
@@ -124,7 +128,7 @@ func (q *queueTarget) record(jobs *[]int64, job int64) {
 	*jobs = append(*jobs, job)
 }
 
-// checkJobs returns an error unless each added job has finished once, or still waits.
+// checkJobs verifies that every added job has either finished exactly once or is still waiting.
 func (q *queueTarget) checkJobs(ctx context.Context) error {
 	c := q.clients[0]
 	waiting, err := c.Do(ctx, c.B().Lrange().Key(q.prefix+"wait").Start(0).Stop(-1).Build()).AsIntSlice()
@@ -146,7 +150,8 @@ func (q *queueTarget) Close() error {
 
 const programs = repository + "/test/programs"
 
-// removal is a program for Node.js. It adds 4,000 jobs to a queue of BullMQ, or removes them all concurrently.
+// removal is a Node.js program that either adds 4,000 jobs to a BullMQ queue or removes all of them
+// concurrently.
 const removal = `
 const [libraries, url, action] = process.argv.slice(1);
 const { Queue } = require(libraries + '/node/node_modules/bullmq');
@@ -160,14 +165,14 @@ const ids = Array.from({ length: 4000 }, (_, i) => 'job' + i);
   await queue.close();
 })();`
 
-// removeJobs measures the CPU time for each job that BullMQ removes. The scripts arrive in one
-// pipeline, and their keys have no hash tag.
+// removeJobs measures the server CPU time per job that BullMQ removes. BullMQ sends the removal
+// scripts in one pipeline, and their keys have no hash tag.
 func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
 	run := func(action string) error {
 		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removal, b.libraries, "redis://"+s.addrs[atLeader], action)
 		return err
 	}
-	// The rate would include the start of Node.js.
+	// Report only CPU time, because throughput would include the startup time of Node.js.
 	remove := onlyCPU(s.withCPU(func() (int64, float64, error) { return 4000, 0, run("remove") }))
 	_, err := output(ctx, programs+"/install.sh", b.libraries)
 	return func() ([]sample, error) {
@@ -181,14 +186,15 @@ func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
 //go:embed workers.cjs
 var workersProgram string
 
-// blockedWorkers measures a queue of BullMQ whose workers often wait for jobs.
+// blockedWorkers measures the throughput of a BullMQ queue whose workers are often blocked waiting
+// for jobs.
 func blockedWorkers(ctx context.Context, b *bench, s *side) (round, error) {
 	_, err := output(ctx, programs+"/install.sh", b.libraries)
 	return printedRate(ctx, b.libraries+"/tools/bin/node", "-e", workersProgram,
 		b.libraries, "redis://"+s.addrs[atLeader], fmt.Sprint(b.each.Milliseconds())), err
 }
 
-// printedRate returns a round that runs a command, whose output is a rate.
+// printedRate returns a round that runs a command and parses its output as operations per second.
 func printedRate(ctx context.Context, command ...string) round {
 	return func() ([]sample, error) {
 		out, err := output(ctx, command...)
@@ -200,7 +206,8 @@ func printedRate(ctx context.Context, command ...string) round {
 	}
 }
 
-// jobs returns the load of a real library's producers and workers, which test/programs has.
+// jobs returns a load that runs the producers and workers of a real job queue library, using the
+// programs in test/programs.
 func jobs(library string, at port) load {
 	return func(ctx context.Context, b *bench, s *side) (round, error) {
 		_, err := output(ctx, programs+"/install.sh", b.libraries)

@@ -11,19 +11,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// metric is a measured quantity, named by its unit.
+// metric is a measured quantity. Its value is the unit shown in the results.
 type metric string
 
 const (
 	rate          metric = "op/s"
-	cpu           metric = "µs CPU" // of all servers, for one operation
+	cpu           metric = "µs CPU" // per operation, summed over all servers
 	seconds       metric = "s"
 	bytesPerEntry metric = "B per entry" // resident memory
-	misses        metric = "% misses"    // of the reads of a cache
+	misses        metric = "% misses"    // of all cache reads
 	heldData      metric = "MB of values"
 	medianLatency metric = "ms (median)"
 	tailLatency   metric = "ms (p99)"
-	capacity      metric = "MiB of data" // keys and values in a full container
+	capacity      metric = "MiB of data" // keys and values that fit in a container
 )
 
 func (m metric) higherIsBetter() bool { return m == rate || m == capacity }
@@ -33,19 +33,21 @@ type sample struct {
 	value  float64
 }
 
-// targets has the worst acceptable median of some metrics: of the ratio to the first peer, or of our own value.
+// targets maps a metric to its worst acceptable median. The limit applies either to the ratio
+// between VegaDB and the first peer, or to VegaDB's absolute result.
 type targets map[metric]struct{ ratio, absolute float64 }
 
-// series has one value for each round.
+// series holds one value per round.
 type series []float64
 
-// median is used instead of the mean, because one disturbed round must not decide.
+// median returns the median value. Unlike the mean, it is not skewed by a single noisy round.
 func (s series) median() float64 {
 	sorted := slices.Sorted(slices.Values(s))
 	return (sorted[(len(s)-1)/2] + sorted[len(s)/2]) / 2
 }
 
-// over divides round by round, so that a disturbance of both sides cancels out.
+// over returns the ratio of s to other for each round. Dividing per round cancels out noise that
+// affected both sides.
 func (s series) over(other series) (ratios series) {
 	for i := range s {
 		ratios = append(ratios, s[i]/other[i])
@@ -53,12 +55,13 @@ func (s series) over(other series) (ratios series) {
 	return ratios
 }
 
-// String returns the median with the range.
+// String formats the median, followed by the range in parentheses.
 func (s series) String() string {
 	return fmt.Sprintf("%s (%s–%s)", format(s.median()), format(slices.Min(s)), format(slices.Max(s)))
 }
 
-// format returns a number with about three digits, or with all digits before the point.
+// format formats a number with about three significant digits. Numbers of 100 or more are rounded
+// to an integer.
 func format(v float64) string {
 	switch {
 	case v >= 100:
@@ -69,20 +72,21 @@ func format(v float64) string {
 	return fmt.Sprintf("%.2f", v)
 }
 
-// measured is one metric of one side.
+// measured holds one side's measurements of one metric.
 type measured struct {
 	name   string
 	values series
 }
 
-// result is one metric of a test: a line of the table.
+// result holds all measurements of one metric in one test. It corresponds to one line in the
+// results table.
 type result struct {
 	test
 	metric metric
-	sides  []measured // ours is the first
+	sides  []measured // VegaDB comes first
 }
 
-// sortPeers makes the best peer the first one.
+// sortPeers sorts the peers from best to worst, so that targets are checked against the best one.
 func (r result) sortPeers() {
 	peers := r.sides[1:]
 	slices.SortFunc(peers, func(a, b measured) int { return cmp.Compare(a.values.median(), b.values.median()) })
@@ -91,13 +95,14 @@ func (r result) sortPeers() {
 	}
 }
 
-// ratio returns the median ratio to the first peer, or to our own side if there is no peer.
+// ratio returns the median ratio of VegaDB's result to the first peer's, or 1 if there are no
+// peers.
 func (r result) ratio() float64 {
 	peer := r.sides[min(1, len(r.sides)-1)]
 	return r.sides[0].values.over(peer.values).median()
 }
 
-// geometricMeans combines the rates of several tests, and their CPU times.
+// geometricMeans returns the geometric means of the tests' throughput and CPU time.
 func geometricMeans(t test, all []result) (means []result) {
 	for _, m := range []metric{rate, cpu} {
 		parts := slices.DeleteFunc(slices.Clone(all), func(r result) bool { return r.metric != m })
@@ -119,10 +124,11 @@ func geometricMeans(t test, all []result) (means []result) {
 	return means
 }
 
-// The last cell of a line with a target.
+// met and missed are the possible last cells of a table line that has a target.
 const met, missed = "| met |", "| **missed** |"
 
-// verdict returns the last two cells of the table.
+// verdict returns the last two cells of the result's table line, which show the target and whether
+// it was met.
 func (r result) verdict() string {
 	target, ok := r.targets[r.metric]
 	if !ok {
@@ -148,10 +154,11 @@ func (r result) verdict() string {
 	return sign + text + " " + missed
 }
 
-// releaseNumber matches the version in the name of a peer. bench/README.md names each version once.
+// releaseNumber matches the version number in a peer's name. The tables omit it, because
+// bench/README.md lists the versions separately.
 var releaseNumber = regexp.MustCompile(` \d+\.\d+\.\d+$`)
 
-// tableLine returns the line for bench/README.md.
+// tableLine formats the result as a table line for bench/README.md.
 func (r result) tableLine(row string) string {
 	ours := r.sides[0].values
 	var ratios []string

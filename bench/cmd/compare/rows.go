@@ -10,36 +10,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// row is some tests on the same servers.
+// row is a named group of tests that run on the same servers.
 type row struct {
 	name  string
 	setup setup
 	tests []test
-	mean  test // describes the geometric mean of the tests; without work, there is none
+	mean  test // reports the tests' geometric mean, unless its work is empty
 
-	withEtcd     bool // etcd is a peer, too, and the targets are about it
+	withEtcd     bool // add etcd as a peer, and check the targets against it
 	withoutRedis bool
-	onlyRedis    bool // Valkey is no peer
-	once         bool // a round uses the servers up, so there is only one
-	ranked       bool // the results are sorted, the worst ratio first, and the docs get the first ten
-	// baseline is the name of a peer that is our own build with one partition, and with small
-	// values if the load has a choice. The targets are then about it. "": there is none.
+	onlyRedis    bool // do not run Valkey
+	once         bool // run a single round, because the servers cannot be reused
+	ranked       bool // sort by worst ratio, and publish only the first ten results
+	// baseline, if not empty, is the name of an additional peer that the targets are checked
+	// against. This peer is the same VegaDB build, but with one partition and, if the load supports
+	// it, with small values.
 	baseline string
 }
 
-// test is one kind of work.
+// test is a single workload and its performance targets. work describes the workload, and
+// identifies it in the saved results.
 type test struct {
 	work    string
 	load    load
 	targets targets
 }
 
-// load prepares a side for a test, and returns the function that measures it once.
+// load prepares a side for a test, and returns a function that measures one round on that side.
 type load func(context.Context, *bench, *side) (round, error)
 
 type round func() ([]sample, error)
 
-// allRows returns the rows in the order of the table.
+// allRows returns all rows, in the order in which they appear in bench/README.md.
 func allRows() []row {
 	return slices.Concat(guideRows(), oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(),
 		pipelineRows(), cacheRows(), []row{sweepRow()})
@@ -96,7 +98,8 @@ func oneNodeRows() []row {
 	}
 }
 
-// typesRow has the common commands of each type. The reads use the data of the writes before them.
+// typesRow returns a row that covers the common commands of each data type. Each read test uses the
+// data written by the test before it.
 func typesRow() row {
 	r := row{name: "types"}
 	add := func(work, text, fill string) {
@@ -170,8 +173,8 @@ func clusterRows() []row {
 	}
 }
 
-// pipelineRows shows whether a cluster pays for a commit or a read round once in a pipeline, or for
-// each command.
+// pipelineRows returns the rows that measure pipelining in a cluster. They show whether the cost of
+// a commit or a read confirmation is paid once per pipeline or once per command.
 func pipelineRows() []row {
 	oneGroup := setup{fsync: "always", replicas: 2, partitions: 1}
 	portNames := [...]string{atLeader: "the leader", atFollower: "a follower"}

@@ -7,7 +7,7 @@ import (
 
 const incrScript = "return redis.call('INCR', KEYS[1])"
 
-// limiterScript is a token bucket of ARGV[1] tokens.
+// limiterScript implements a token bucket with a capacity of ARGV[1] tokens.
 const limiterScript = `
 local t = redis.call('TIME')
 local now, most = t[1] * 1000 + math.floor(t[2] / 1000), tonumber(ARGV[1])
@@ -19,7 +19,7 @@ redis.call('HSET', KEYS[1], 'tokens', math.floor(tokens), 'at', now)
 redis.call('PEXPIRE', KEYS[1], 60000)
 return {allowed and 1 or 0, math.floor(tokens)}`
 
-// jobScript takes one job through all steps of a queue.
+// jobScript moves one job through every stage of a job queue.
 const jobScript = `
 local q = string.sub(KEYS[1], 1, 6)
 local function event(name, id) redis.call('XADD', q .. 'events', 'MAXLEN', '~', 1000, '*', 'event', name, 'job', id) end
@@ -37,14 +37,16 @@ redis.call('DEL', q .. id .. ':lock', q .. id)
 event('completed', id)
 return #job`
 
-// tablesScript calls no command. Of the row lua, it compares worst with Redis.
+// tablesScript manipulates Lua tables and does not call any commands. Of all the scripts in the
+// "lua" row, it is the slowest relative to Redis.
 const tablesScript = `local t, s = {}, 0
 for i = 1, 500 do t[#t + 1] = {id = i, n = i * 2} end
 for _, v in ipairs(t) do s = s + v.id + v.n end
 return s`
 
-// addToFilter adds items to a Bloom filter of 27 MB in a script. The baseline has as many bytes in
-// small filters, because a single one would soon be full and grow.
+// addToFilter is a load that uses a script to add items to a 27 MB Bloom filter. The baseline
+// spreads the same amount of memory over many small filters, because a single small filter would
+// soon fill up and grow.
 func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
 	key := "filter"
 	capacity := 20_000_000
@@ -76,7 +78,7 @@ func scriptRows() []row {
 		},
 		mean: test{work: "four kinds of script: geometric mean", targets: targets{cpu: {ratio: 1.3}}},
 	}, {
-		name: "lua", // scripts that call no command
+		name: "lua", // scripts that do not call any commands
 		tests: []test{
 			lua("arithmetic", "local s = 0 for i = 1, 10000 do s = s + i % 7 * 2 end return s"),
 			lua("calls", "local function f(n) if n < 2 then return n end return f(n - 1) + f(n - 2) end return f(16)"),

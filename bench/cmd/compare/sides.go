@@ -22,25 +22,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// setup describes the servers that a row needs. All sides acknowledge a write at the same moment, except that Redis
-// and Valkey do not wait for their replicas.
+// setup describes the server configuration for a row. All sides are given the same durability
+// before they acknowledge a write, except that Redis and Valkey do not wait for their replicas.
 type setup struct {
-	fsync string // "always"; "": nothing is written to disk
-	// snapshots makes the servers restart from a snapshot. Redis then has no append-only file, because it would
-	// load that instead. VegaDB has its log, and syncs it every second.
+	fsync string // "always", or empty to write nothing to disk
+	// snapshots makes the servers restart from a snapshot. Redis then runs without an append-only
+	// file, which it would otherwise load instead of the snapshot. VegaDB still writes its log, and
+	// syncs it every second.
 	snapshots bool
-	// replicas is the number of Redis's replicas. Unless it is 0, VegaDB and etcd have three nodes.
+	// replicas is the number of Redis replicas. If it is not 0, VegaDB and etcd run three nodes.
 	replicas   int
-	partitions int           // of VegaDB; 0: its default
-	syncDelay  time.Duration // added to each sync
-	noLease    bool          // VegaDB confirms each read with a majority, as etcd does
-	// inContainers limits each server to containerBytes. VegaDB then chooses its own limit for the data,
-	// and Redis gets three quarters as its maxmemory.
+	partitions int           // VegaDB's partition count, or 0 for its default
+	syncDelay  time.Duration // artificial delay added to each sync
+	noLease    bool          // VegaDB confirms each read with a quorum, as etcd does
+	// inContainers limits each server's memory to containerBytes. VegaDB derives its own data limit
+	// from this, and Redis's maxmemory is set to three quarters of it.
 	inContainers bool
-	cgroups      *clustertest.Cgroups // set by runRow, if inContainers
+	cgroups      *clustertest.Cgroups // set by runRow if inContainers is true
 }
 
-// prefix returns the command that limits a server's memory or makes its syncs slower.
+// prefix returns the wrapper command, if any, that limits a server's memory or slows down its
+// syncs.
 func (u setup) prefix() []string {
 	if u.inContainers {
 		return slices.Clone(u.cgroups.Prefix)
@@ -48,12 +50,13 @@ func (u setup) prefix() []string {
 	if u.syncDelay == 0 {
 		return nil
 	}
-	// With -D the server is our child, and strace ends with it.
+	// With -D, the server remains our direct child, and strace exits when the server does.
 	return strings.Fields(fmt.Sprint("strace -D -f --seccomp-bpf -qq -o /dev/null -e signal=none -e trace=fdatasync ",
 		"-e inject=fdatasync:delay_enter=", u.syncDelay.Microseconds()))
 }
 
-// port is the place where the load enters a cluster of VegaDB. Redis gets all load at its primary.
+// port selects the node of a VegaDB cluster that receives the load. For Redis, the primary always
+// receives it.
 type port int
 
 const (
@@ -61,19 +64,20 @@ const (
 	atFollower
 )
 
-// side is the running servers of one product.
+// side is the set of running servers for one product in a comparison.
 type side struct {
 	name      string
 	baseline  bool      // see row.baseline
-	addrs     [2]string // by port
+	addrs     [2]string // indexed by port
 	processes []clustertest.Process
 	cluster   *clustertest.Cluster            // nil unless the product is VegaDB
-	library   func() (workload.Target, error) // connects with the product's fastest Go client
-	conn      *redis.Conn                     // see emptied
+	library   func() (workload.Target, error) // connects using the product's fastest Go client
+	conn      *redis.Conn                     // opened by flushAll
 	closers   []io.Closer
 }
 
-// product starts the servers of a side. The caller closes the side, also after an error.
+// product starts a product's servers and records them in the side. The caller must close the side
+// even if an error is returned.
 type product func(context.Context, setup, *side) error
 
 func (s *side) close() (err error) {
@@ -88,7 +92,8 @@ func (s *side) do(ctx context.Context, args ...string) (resp.Value, error) {
 	return (&redis.Server{Address: s.addrs[atLeader], Timeout: 5 * time.Minute}).Do(ctx, args...)
 }
 
-// emptied deletes all keys, and returns a connection to the leader. The side closes it.
+// flushAll deletes all keys and returns a connection to the leader. The connection is closed when
+// the side is closed.
 func (s *side) emptied(ctx context.Context) (_ *redis.Conn, err error) {
 	if s.conn == nil {
 		s.conn, err = (&redis.Server{Address: s.addrs[atLeader], Timeout: time.Minute}).Dial(ctx)
@@ -101,9 +106,10 @@ func (s *side) emptied(ctx context.Context) (_ *redis.Conn, err error) {
 	return s.conn, err
 }
 
-// checkSyncDelay fails for a server that syncs with another system call than the delayed one.
+// checkSyncDelay verifies that the artificial sync delay is effective. It would not be if the
+// server synced with a system call other than fdatasync.
 func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
-	for i := 0; i < 3 && delay > 0; i++ { // the first write can be slow for other reasons
+	for i := 0; i < 3 && delay > 0; i++ { // the first write may be slow for unrelated reasons
 		began := time.Now()
 		if _, err := s.do(ctx, "INCR", "delay"); err != nil {
 			return err
@@ -115,10 +121,11 @@ func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
 	return nil
 }
 
-// cpuTime returns the user and system time of all servers.
+// cpuTime returns the total user and system CPU time of the side's servers.
 func (s *side) cpuTime() (sum time.Duration, err error) {
 	for _, p := range s.processes {
-		// The clock that clock_getcpuclockid(3) names. The times in /proc have steps of 10 ms.
+		// Read the process's CPU clock, computing its ID as clock_getcpuclockid(3) does. The times
+		// in /proc have a resolution of only 10 ms.
 		var used unix.Timespec
 		err = errors.Join(err, unix.ClockGettime(int32(^p.Pid()<<3|2), &used))
 		sum += time.Duration(used.Nano())
@@ -126,7 +133,8 @@ func (s *side) cpuTime() (sum time.Duration, err error) {
 	return sum, err
 }
 
-// withCPU returns a round that runs work, and measures its rate and the servers' CPU time.
+// withCPU returns a round that runs work and reports its throughput and the servers' CPU time per
+// operation.
 func (s *side) withCPU(work func() (ops int64, perSecond float64, err error)) round {
 	return func() ([]sample, error) {
 		before, err := s.cpuTime()
@@ -142,7 +150,7 @@ func (s *side) withCPU(work func() (ops int64, perSecond float64, err error)) ro
 	}
 }
 
-// onlyCPU leaves the rate out of a round that withCPU has returned.
+// onlyCPU wraps a round returned by withCPU so that it reports only CPU time.
 func onlyCPU(measure round) round {
 	return func() ([]sample, error) {
 		samples, err := measure()
@@ -150,7 +158,8 @@ func onlyCPU(measure round) round {
 	}
 }
 
-// vega is a vega-server with its default settings, but without TLS between the nodes: the peers have none either.
+// vega returns the product for a vega-server binary. It uses the default settings, except that TLS
+// between nodes is disabled because the peers do not use it either.
 func (b *bench) vega(name, program string) product {
 	return func(ctx context.Context, u setup, s *side) error {
 		s.name = name
@@ -192,7 +201,8 @@ func (b *bench) vega(name, program string) product {
 	}
 }
 
-// findLeader updates the addresses of a cluster of VegaDB, whose leader can change.
+// findLeader refreshes the leader and follower addresses of a VegaDB cluster, whose leader may have
+// changed.
 func (s *side) findLeader(ctx context.Context) error {
 	if s.cluster == nil || len(s.processes) == 1 {
 		return nil
@@ -204,7 +214,7 @@ func (s *side) findLeader(ctx context.Context) error {
 	return err
 }
 
-// baseline is the measured build with one partition.
+// baseline returns the product for the build under test, configured with one partition.
 func (b *bench) baseline(name string) product {
 	return func(ctx context.Context, u setup, s *side) error {
 		s.baseline = true
@@ -213,7 +223,7 @@ func (b *bench) baseline(name string) product {
 	}
 }
 
-// saveProfiles writes a CPU profile of each second until the node ends.
+// saveProfiles saves consecutive one-second CPU profiles of a node until it exits.
 func (b *bench) saveProfiles(ctx context.Context, n *clustertest.Node) {
 	for second := 0; ; second++ {
 		profile, err := clustertest.Fetch(ctx, n.Admin+"/debug/pprof/profile?seconds=1")
@@ -226,7 +236,8 @@ func (b *bench) saveProfiles(ctx context.Context, n *clustertest.Node) {
 	}
 }
 
-// release is a version of Redis or Valkey. Its package has the name of its server.
+// release identifies a version of Redis or Valkey. server is the name of both the server binary and
+// its conda-forge package.
 type release struct{ name, server, version string }
 
 var (
@@ -244,7 +255,7 @@ func (r release) install(ctx context.Context, dir string) error {
 	return err
 }
 
-// addDaemons gives the side servers that have no command yet.
+// addDaemons adds n daemons to the side. The caller must set their commands and start them.
 func (s *side) addDaemons(dir string, n int) (all []*clustertest.Daemon, err error) {
 	for range n {
 		d, err := clustertest.NewDaemon(dir)
@@ -258,8 +269,9 @@ func (s *side) addDaemons(dir string, n int) (all []*clustertest.Daemon, err err
 	return all, nil
 }
 
-// redis is a primary with its replicas. They never rewrite their logs or take snapshots by themselves, so they
-// do not pay for compaction during a run. VegaDB does.
+// redis returns the product for a Redis or Valkey primary and its replicas. Automatic snapshots and
+// AOF rewrites are disabled, so unlike VegaDB, these servers do not spend time on compaction during
+// a run.
 func (b *bench) redis(r release) product {
 	return func(ctx context.Context, u setup, s *side) error {
 		s.name = r.name + " " + r.version
@@ -297,7 +309,8 @@ func (b *bench) redis(r release) product {
 	}
 }
 
-// etcd is three processes of cmd/etcdnode. They sync their logs before every reply, as etcd does by default.
+// etcd is the product for a three-node etcd cluster, built from cmd/etcdnode. The nodes sync their
+// logs before every reply, which is etcd's default.
 func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
 	s.name = "etcd"
 	program := filepath.Join(b.dir, "etcdnode")
@@ -315,7 +328,7 @@ func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
 		peer := fmt.Sprint("http://127.0.0.1:", d.Port+1)
 		d.Command = []string{
 			program, "--name", name, "--data-dir", d.Dir, "--log-level=error",
-			"--quota-backend-bytes=8589934592", // 8 GiB instead of 2, so that long runs do not end in an alarm
+			"--quota-backend-bytes=8589934592", // 8 GiB instead of 2, to avoid a quota alarm in long runs
 			"--listen-client-urls", url, "--advertise-client-urls", url,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 		}
@@ -330,7 +343,7 @@ func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
 	}
 	for _, d := range nodes {
 		err = errors.Join(err, d.Await(ctx, func() error {
-			_, err := clustertest.Fetch(ctx, d.Addr+"/health") // it makes a linearizable read
+			_, err := clustertest.Fetch(ctx, d.Addr+"/health") // performs a linearizable read
 			return err
 		}))
 	}

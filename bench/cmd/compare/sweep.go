@@ -16,12 +16,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// sweepCases starts with a description of its format.
+// sweepCases holds the benchmark cases of the sweep. The format is documented at the top of
+// sweep.txt.
 //
 //go:embed sweep.txt
 var sweepCases string
 
-// sweepRow looks for cliffs: commands that cost much more than in Redis at some size of their data.
+// sweepRow returns the sweep, a row that runs many commands at several data sizes. Its purpose is
+// to find performance cliffs, where a command is much more expensive than in Redis.
 func sweepRow() row {
 	r := row{name: "sweep", onlyRedis: true, ranked: true}
 	text := regexp.MustCompile(`(?m)^#.*\n`).ReplaceAllString(sweepCases, "")
@@ -37,8 +39,8 @@ func sweepRow() row {
 	return r
 }
 
-// sweepCase is a line of sweep.txt at one size. It does not use valkey-benchmark, whose start would
-// take longer than a round.
+// sweepCase is one line of sweep.txt at one data size. It sends its own requests, because starting
+// valkey-benchmark would take longer than a round.
 type sweepCase struct {
 	size, fill, text string
 
@@ -47,8 +49,9 @@ type sweepCase struct {
 	value    string
 }
 
-// load creates the data in an empty server. There are hundreds of cases, so a round is short: it ends
-// when the server has used 10 ms, unless --each is given.
+// load flushes the server, creates the case's data, and returns a function that measures one round.
+// Because there are hundreds of cases, rounds are short. With the default --each, a round ends once
+// the server has used 10 ms of CPU time.
 func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err error) {
 	var size int
 	if _, err := fmt.Sscanf(c.size, "%dx%d", &c.elements, &size); err != nil {
@@ -65,7 +68,8 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 			return nil, err
 		}
 	}
-	// A pipeline keeps the system calls from hiding a command's cost. It grows until it takes a millisecond.
+	// Pipeline the requests so that system calls do not dominate the cost of a cheap command. The
+	// pipeline grows until it takes a millisecond to execute.
 	pipeline := 1
 	measure := func() ([]sample, error) {
 		var requests int
@@ -83,12 +87,12 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 		}
 		return []sample{{cpu, used.Seconds() * 1e6 / float64(requests)}}, err
 	}
-	_, err = measure() // warms the server up
+	_, err = measure() // warm up the server
 	return measure, err
 }
 
-// send sends a line for n elements in one pipeline, and returns the number of commands. An error reply
-// is an error.
+// send expands a line for n consecutive elements, sends the commands in one pipeline, and returns
+// the number of commands sent. It returns an error if any reply is an error.
 func (c sweepCase) send(line string, first, n int) (requests int, err error) {
 	element := first
 	variable := func(name string) string {

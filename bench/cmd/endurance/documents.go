@@ -16,17 +16,21 @@ import (
 
 const (
 	writers   = 4
-	groupSize = 20   // a group of documents has one writer, so the result of a search in it is known
-	fillShare = 0.92 // of the memory limit
+	groupSize = 20   // documents per group; each group has one writer, so its search results are predictable
+	fillShare = 0.92 // fraction of the memory limit to fill
 )
 
-// documents are the indexed hashes that fill the nodes.
+// documents is the workload that fills the nodes with indexed hashes, and then keeps updating and
+// searching them.
 type documents struct {
 	*run
-	versions []int // the acknowledged version of each document; only its writer uses an element
+	// versions holds the last acknowledged version of each document. Each element is accessed only
+	// by the document's writer.
+	versions []int
 }
 
-// writeDocument returns the previous version. A repeated or delayed call changes nothing.
+// writeDocument is a script that writes a new version of a document and returns the previous
+// version. It ignores versions that are not newer, so a retried or delayed call has no effect.
 const writeDocument = `local old = tonumber(redis.call('HGET', KEYS[1], 'version') or 0)
 if old < tonumber(ARGV[1]) then
   redis.call('HSET', KEYS[1], 'version', ARGV[1], 'number', ARGV[2], 'title', ARGV[3], 'body', ARGV[4])
@@ -35,10 +39,10 @@ return old`
 
 func key(number int) string { return fmt.Sprint("doc:", number) }
 
-// title returns a word that no other document or version has.
+// title returns a search term that is unique to a document and version.
 func title(number, version int) string { return fmt.Sprintf("d%dv%d", number, version) }
 
-// body returns 1 to 8 KiB that cannot be compressed. Each version has another size.
+// body returns 1 to 8 KiB of incompressible data. The size varies from one version to the next.
 func body(number, version int) (b []byte) {
 	rng := rand.New(rand.NewPCG(uint64(number), uint64(version)))
 	for range 128 + rng.IntN(7*128) {
@@ -52,7 +56,7 @@ func write(ctx context.Context, c redis.Scripter, number, version int) *redis.Cm
 		version, number, title(number, version), body(number, version))
 }
 
-// fill creates the index, and adds documents until the nodes are nearly full.
+// fill creates the search index and adds documents until the nodes are nearly full.
 func (d *documents) fill(ctx context.Context) error {
 	const batch = 10 * groupSize
 	err := d.redis.Do(ctx, "FT.CREATE", "docs", "PREFIX", 1, "doc:",
@@ -79,7 +83,8 @@ func (d *documents) fill(ctx context.Context) error {
 	return err
 }
 
-// keepUpdating rewrites random documents of one writer, and searches after every third write.
+// keepUpdating rewrites random documents that belong to the given writer until the run ends. After
+// every third write, it also runs a search.
 func (d *documents) keepUpdating(ctx context.Context, writer int) {
 	rng := rand.New(rand.NewPCG(d.seed, uint64(writer)))
 	d.repeat(ctx, writers*d.interval(), func(i int) error {
@@ -92,7 +97,8 @@ func (d *documents) keepUpdating(ctx context.Context, writer int) {
 	})
 }
 
-// update checks the version that it overwrites, so a new write cannot hide the loss of an old one.
+// update writes the next version of a document. It also checks the version that it overwrote, so
+// that a new write cannot hide the loss of an earlier one.
 func (d *documents) update(ctx context.Context, number int) error {
 	acknowledged := d.versions[number]
 	var found int
@@ -111,7 +117,8 @@ func (d *documents) update(ctx context.Context, number int) error {
 	return nil
 }
 
-// search checks that the index has the current title of each document in a group, and not the previous one.
+// search checks that the index contains the current title of every document in a group, and none of
+// their previous titles.
 func (d *documents) search(ctx context.Context, group int) error {
 	first := group * groupSize
 	var current, previous []string
@@ -136,7 +143,8 @@ func (d *documents) search(ctx context.Context, group int) error {
 	return err
 }
 
-// checkAll reads every document, and searches for it. Call it when the writers have stopped.
+// checkAll reads and searches for every document. It must be called only after the writers have
+// stopped.
 func (d *documents) checkAll(ctx context.Context) error {
 	readers, ctx := errgroup.WithContext(ctx)
 	readers.SetLimit(8)

@@ -13,14 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// sparedNode is the last node. It is never restarted or drained, because that would hide a leak.
+// sparedNode is the number of the last node, which is never restarted or drained, because doing so
+// would hide a resource leak.
 const sparedNode = nodes
 
 func restartable(_ context.Context, c *clustertest.Cluster, rng *rand.Rand) (*clustertest.Node, error) {
 	return c.Node(1 + rng.IntN(sparedNode-1)), nil
 }
 
-// injectFaults injects each kind of fault in turn. The cluster must recover before the next one.
+// injectFaults cycles through the kinds of fault until the run ends. After each fault, it waits for
+// the cluster to recover.
 func (r *run) injectFaults(ctx context.Context) {
 	const lasting = 8 * time.Second
 	faults := []clustertest.Fault{
@@ -47,7 +49,8 @@ func (r *run) injectFaults(ctx context.Context) {
 	})
 }
 
-// awaitRecovery waits until the cluster has converged. It restarts a node that has crashed.
+// awaitRecovery waits until the cluster has converged. If a node has crashed, it records a failure
+// and restarts the node.
 func (r *run) awaitRecovery(ctx context.Context) error {
 	return r.retry(ctx, "recovery", func() error {
 		for _, n := range r.cluster.Nodes() {
@@ -64,7 +67,8 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	})
 }
 
-// compareReplicas repeats the cluster's own comparison until it has covered all replicas.
+// compareReplicas runs the cluster's built-in replica verification, and restarts it if necessary
+// until every replica has been checked.
 func (r *run) compareReplicas(ctx context.Context) error {
 	var started wire.AdminVerifyReply
 	return r.retry(ctx, "comparison of the replicas", func() error {
@@ -94,7 +98,8 @@ func (r *run) compareReplicas(ctx context.Context) error {
 	})
 }
 
-// drain makes a node drop its replicas. Afterwards it copies them again from the leaders.
+// drain is a fault that makes a node give up its replicas. When the fault is healed, the node
+// copies them back from the leaders.
 func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
 	id, err := c.Node(1 + rng.IntN(sparedNode-1)).ID()
 	if err != nil {

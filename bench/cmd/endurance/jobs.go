@@ -11,9 +11,10 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// runJobs runs a producer and a worker of asynq. It returns an error if an accepted job never runs.
+// runJobs runs an asynq producer and worker until the run ends. It returns an error if a job was
+// accepted but never executed.
 func (r *run) runJobs(ctx context.Context) error {
-	var waiting sync.Map // the ids of the jobs that have not run yet
+	var waiting sync.Map // IDs of the jobs that have not run yet
 	worker := asynq.NewServerFromRedisClient(r.redis, asynq.Config{
 		Concurrency: 4, DelayedTaskCheckInterval: time.Second, LogLevel: asynq.FatalLevel,
 		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return time.Second },
@@ -25,7 +26,8 @@ func (r *run) runJobs(ctx context.Context) error {
 		} else {
 			r.counts.add("repeated jobs", 1)
 		}
-		// If expiry did not free these results, the memory for data would grow.
+		// Store a result with a TTL. If expiry failed to free it, memory usage would grow and the
+		// run would fail.
 		return r.redis.Set(ctx, "result:"+id, make([]byte, 1000), 30*time.Second).Err()
 	}))
 	if err != nil {
@@ -37,12 +39,12 @@ func (r *run) runJobs(ctx context.Context) error {
 	r.repeat(ctx, r.interval(), func(i int) error {
 		id := strconv.Itoa(i)
 		waiting.Store(id, true)
-		delay := time.Duration(i%3) * 10 * time.Second // so every fault finds jobs in the queue
+		delay := time.Duration(i%3) * 10 * time.Second // ensures that jobs are queued during every fault
 		job := asynq.NewTask("job", []byte(id), asynq.TaskID(id), asynq.ProcessIn(delay))
 		return r.retry(ctx, "enqueue", func() error {
 			_, err := queue.EnqueueContext(ctx, job)
 			if errors.Is(err, asynq.ErrTaskIDConflict) {
-				return nil // an earlier attempt has succeeded
+				return nil // an earlier attempt succeeded
 			}
 			return err
 		})

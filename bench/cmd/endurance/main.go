@@ -1,14 +1,22 @@
-// Command endurance runs three nearly full nodes in cgroups of 512 MiB, with a job queue, a search
-// index and a fault every minute. It needs Linux, root, iproute2 and loop devices.
+// Command endurance is a soak test. It runs a three-node cluster whose nodes are nearly full, each
+// in a 512 MiB cgroup. While a job queue and a search workload run against the cluster, it injects
+// a fault every minute. It requires Linux, root access, iproute2 and loop devices.
 //
-//	make endurance                                     an hour
-//	make endurance SERVER=/usr/local/bin/vega-server   with a server that is already built
-//	make endurance ARGS="--for 5m --fault-every 25s"   too short to find slow leaks
+//	make endurance                                     run for an hour
+//	make endurance SERVER=/usr/local/bin/vega-server   use an existing binary
+//	make endurance ARGS="--for 5m --fault-every 25s"   run briefly (may miss slow leaks)
 //
-// It fails if a write or a job is lost, a search or a history is wrong, replicas differ, a node
-// crashes or is killed by the kernel, or a resource grows (usage.go). Clients repeat failed calls,
-// and only a call that fails for five minutes counts, so the machine may be busy. The run
-// continues after a failure, and leaves its logs and samples in the directory that it prints.
+// The test fails if any of the following happens:
+//
+//   - A write or a job is lost.
+//   - A search returns wrong results, or a recorded history violates its consistency level.
+//   - Replicas diverge.
+//   - A node crashes or is killed by the kernel.
+//   - The usage of a resource keeps growing (see usage.go).
+//
+// Clients retry failed calls, and a call counts as a failure only if it keeps failing for five
+// minutes, so the test can run on a busy machine. The run continues after a failure. Logs and
+// samples are left in a directory whose path is printed at startup.
 package main
 
 import (
@@ -39,7 +47,7 @@ import (
 const (
 	nodes          = 3
 	containerBytes = 512 << 20
-	callTimeout    = 10 * time.Second // longer than a failover
+	callTimeout    = 10 * time.Second // longer than a failover takes
 )
 
 type options struct {
@@ -72,7 +80,8 @@ func main() {
 	log.Printf("PASS: %v", &r.counts)
 }
 
-// withCluster starts the cluster, exercises it, and removes everything but the logs and samples.
+// withCluster starts the cluster, runs the test on it, and then removes everything except the logs
+// and samples.
 func (r *run) withCluster(ctx context.Context) (err error) {
 	r.dir, err = os.MkdirTemp(r.dir, "endurance-")
 	if err != nil {
@@ -84,7 +93,8 @@ func (r *run) withCluster(ctx context.Context) (err error) {
 	}
 	defer func() { r.check(groups.Close()) }()
 
-	// With the default history of an hour, disk use would rightly grow until the end.
+	// Shorten the history retention. With the default of one hour, disk usage would legitimately
+	// grow throughout the run and look like a leak.
 	retention := max(r.length/12, time.Minute)
 	args := []string{"--history", retention.String(), "--log-segment-bytes", "8MiB"}
 	log.Printf("%v with seed %d and the settings %v; logs and samples: %s", r.length, r.seed, args, r.dir)
@@ -108,7 +118,7 @@ func (r *run) save(name, text string) {
 	r.check(os.WriteFile(filepath.Join(r.dir, name), []byte(text+"\n"), 0o600))
 }
 
-// exercise fills the nodes, runs the load and the faults, and checks the final state.
+// exercise fills the nodes, runs the workloads while injecting faults, and checks the final state.
 func (r *run) exercise(ctx context.Context) error {
 	r.redis = connect(r.cluster.Addrs())
 	defer r.redis.Close()
@@ -126,26 +136,31 @@ func (r *run) exercise(ctx context.Context) error {
 	tasks.Go(func() { r.check(r.checkHistories(ctx)) })
 	tasks.Go(func() { r.check(r.watchUsage(ctx)) })
 	tasks.Go(func() { r.injectFaults(ctx) })
-	// A snapshot from the leader could repair a difference before the final comparison.
+	// Also compare the replicas during the run, because a snapshot from the leader could repair a
+	// divergent replica before the final comparison.
 	tasks.Go(func() { r.repeat(ctx, r.length/4, func(int) error { return r.compareReplicas(ctx) }) })
 	tasks.Wait()
 	log.Print("reading all documents, and comparing the replicas")
 	return errors.Join(r.awaitRecovery(ctx), docs.checkAll(ctx), r.compareReplicas(ctx))
 }
 
-// connect returns a client whose connections go to random nodes, as through a load balancer.
+// connect returns a client that opens each connection to a random node, as if it were behind a load
+// balancer.
 func connect(addrs []string) *redis.Client {
-	logging.Disable() // it reports every attempt to reach a node that is meant to be down
+	// Disable the client's logging, which would report every attempt to reach a node that is
+	// intentionally down.
+	logging.Disable()
 	return redis.NewClient(&redis.Options{
 		Protocol: 2, ReadTimeout: callTimeout, PoolSize: 16,
-		ConnMaxLifetime: 20 * time.Second, // otherwise all would end up at the spared node
+		ConnMaxLifetime: 20 * time.Second, // otherwise, all connections would end up on the spared node
 		Dialer: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, addrs[rand.N(len(addrs))])
 		},
 	})
 }
 
-// checkHistories records and checks one history of the Go client after the other.
+// checkHistories repeatedly records a history of operations made through the Go client, and checks
+// it against the consistency level that was requested.
 func (r *run) checkHistories(ctx context.Context) error {
 	db, err := client.Open(ctx, client.Options{Addresses: r.cluster.Addrs(), Timeout: callTimeout})
 	if err != nil {

@@ -18,35 +18,36 @@ import (
 )
 
 const (
-	// retryLimit also covers the two minutes after which asynq repeats a job whose reply was lost.
+	// retryLimit is how long a failing call is retried. It must exceed the two minutes that asynq
+	// waits before retrying a job whose reply was lost.
 	retryLimit      = 5 * time.Minute
 	printedFailures = 100
 )
 
-// run is the state that the workloads and the faults share.
+// run holds the state shared by the workloads and the fault injector.
 type run struct {
 	options
 	cluster *clustertest.Cluster
 	redis   *redis.Client
-	began   time.Time // when the nodes were full
+	began   time.Time // when the nodes were filled and the workloads started
 
-	counts   tally // of finished work
-	retries  tally // by their error
+	counts   tally // completed work, by kind
+	retries  tally // retried calls, by error
 	failures atomic.Int64
 }
 
-// check records a failure, unless err is nil. The run continues.
+// check records a failure if err is not nil. It does not stop the run.
 func (r *run) check(err error) {
 	if err != nil && r.failures.Add(1) <= printedFailures {
 		log.Print("FAILURE: ", err)
 	}
 }
 
-// interval returns the time between two steps of a workload.
+// interval returns the time between consecutive steps of a workload.
 func (r *run) interval() time.Duration { return time.Second / time.Duration(r.rate) }
 
-// repeat calls step at most once per interval until the time of the run is over, and records its
-// failures. It lets the last step finish.
+// repeat calls step at most once per interval until the run's time is up, and records any errors as
+// failures. A step that is in progress at that time is allowed to finish.
 func (r *run) repeat(ctx context.Context, interval time.Duration, step func(i int) error) {
 	next := time.Now().Add(interval / 2)
 	for i := 0; next.Sub(r.began) < r.length && timeutil.Sleep(ctx, time.Until(next)); i++ {
@@ -58,7 +59,7 @@ func (r *run) repeat(ctx context.Context, interval time.Duration, step func(i in
 	}
 }
 
-// retry calls try until it succeeds, for up to retryLimit.
+// retry calls try until it succeeds or retryLimit has elapsed.
 func (r *run) retry(ctx context.Context, what string, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
@@ -72,7 +73,8 @@ func (r *run) retry(ctx context.Context, what string, try func() error) error {
 	}
 }
 
-// tally is a set of named counters. The zero value is ready, and safe for concurrent use.
+// tally is a set of named counters. It is safe for concurrent use, and its zero value is ready to
+// use.
 type tally struct {
 	mu     sync.Mutex
 	counts map[string]int // guarded by mu

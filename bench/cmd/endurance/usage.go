@@ -17,28 +17,31 @@ import (
 )
 
 const (
-	// These describe the files in the data directory.
+	// These values are computed from the files in the data directory.
 	snapshotBytes  = "snapshot_bytes"
 	snapshotAge    = "oldest_snapshot_seconds"
 	otherFileBytes = "other_file_bytes"
 
-	// These are metrics of the server.
+	// These values are metrics exported by the server.
 	residentBytes = "process_resident_memory_bytes"
 	usedBytes     = "vegadb_memory_used_bytes"
 	limitBytes    = "vegadb_memory_limit_bytes"
 	goroutines    = "go_goroutines"
 )
 
-// resources must level off. The first third of a run fills caches and the history. A node's median
-// in the last third may exceed that in the second only by an allowance. Peaks would not do,
-// because they depend on the faults and on the other work of the machine.
+// resources lists the resources whose usage must level off. The run is divided into thirds. The
+// first third is ignored, because caches and the history are still filling up. A node's median
+// usage in the last third may exceed its median in the second third only by a small allowance.
+// Medians are compared rather than peaks, because peaks depend on the injected faults and on other
+// load on the machine.
 //
-// Snapshots come and go in rounds of about 275 MiB, and faults shift these rounds, so their median
-// size may differ by one round. A single snapshot that is never deleted still shows in their age.
+// Snapshots are created and deleted in cycles of about 275 MiB, and faults shift the timing of
+// these cycles, so the median snapshot size may vary by one cycle. A single leaked snapshot is
+// still detected through the age of the oldest snapshot.
 var resources = []struct {
 	name         string
-	share, least float64 // the allowance is the larger one
-	durable      bool    // a restart does not reset it, so it counts on all nodes
+	share, least float64 // relative and absolute allowance; the larger one applies
+	durable      bool    // survives a restart, so it is checked on all nodes
 }{
 	{residentBytes, 0.05, 16 << 20, false},
 	{"go_memstats_heap_inuse_bytes", 0.10, 16 << 20, false},
@@ -50,7 +53,7 @@ var resources = []struct {
 	{goroutines, 0.10, 8, false},
 }
 
-// sample has the metrics of a node at one time.
+// sample holds a node's metrics at one point in time.
 type sample map[string]float64
 
 func (s sample) fullness() float64 { return s[usedBytes] / s[limitBytes] }
@@ -73,9 +76,10 @@ func takeSample(ctx context.Context, n *clustertest.Node) (sample, error) {
 	return s, nil
 }
 
-// sampleFiles ignores errors, because files come and go meanwhile.
+// sampleFiles measures the files in a data directory. It ignores errors, because the node creates
+// and deletes files concurrently.
 func sampleFiles(dir string) sample {
-	const partitionBytes = 1 << 20 // the meta group's snapshots are smaller, and may rightly be old
+	const partitionBytes = 1 << 20 // excludes the meta group's snapshots, which may legitimately be old
 	s := sample{}
 	_ = filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err != nil {
@@ -92,7 +96,7 @@ func sampleFiles(dir string) sample {
 	return s
 }
 
-// series names the values of a resource on one node in one third of the run (0 to 2).
+// series identifies the samples of one resource on one node during one third (0 to 2) of the run.
 type series struct {
 	resource    string
 	node, third int
@@ -100,7 +104,8 @@ type series struct {
 
 type usage map[series][]float64
 
-// watchUsage samples all nodes and prints a line each minute. In the end it checks the resources.
+// watchUsage samples all nodes periodically and logs a progress line every minute. When the run
+// ends, it checks the resources for growth.
 func (r *run) watchUsage(ctx context.Context) error {
 	const samplesPerMinute = 12
 	file, err := os.Create(filepath.Join(r.dir, "samples.csv"))
@@ -115,7 +120,7 @@ func (r *run) watchUsage(ctx context.Context) error {
 		for _, n := range r.cluster.Nodes() {
 			s, err := takeSample(ctx, n)
 			if err != nil {
-				continue // the node is down or frozen
+				continue // the node is down or paused
 			}
 			if n.Number == sparedNode {
 				spared = s
@@ -140,11 +145,13 @@ func (s sample) String() string {
 		100*s.fullness(), s[residentBytes]/(1<<20), (s[snapshotBytes]+s[otherFileBytes])/(1<<20), s[goroutines])
 }
 
-// check prints a table of the resources, and returns an error for each that has grown or was not measured.
+// check prints a table of resource usage. It returns an error for each resource that grew beyond
+// its allowance or has no samples.
 func (u usage) check(out io.Writer) (err error) {
 	fmt.Fprintf(out, "%-30s %4s %12s %12s %12s\n", "median", "node", "second third", "last third", "allowed")
 	for _, r := range resources {
-		// The baseline is never below the spared node's, because a restart postpones snapshots.
+		// Use the spared node's usage as a minimum baseline. The other nodes may have unusually low
+		// usage in the second third, because a restart postpones snapshots.
 		baseline := median(u[series{r.name, sparedNode, 1}])
 		for node := 1; node <= nodes; node++ {
 			if !r.durable && node != sparedNode {
@@ -164,7 +171,7 @@ func (u usage) check(out io.Writer) (err error) {
 	return err
 }
 
-// median sorts the values. It returns 0 if there are none.
+// median returns the median of values, or 0 if there are none. It sorts values in place.
 func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0

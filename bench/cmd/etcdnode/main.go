@@ -1,5 +1,6 @@
-// Command etcdnode is etcd's own server, in the version that go.mod names. It has etcd's flags and defaults.
-// The comparison starts three of them.
+// Command etcdnode is an unmodified etcd server, built at the version listed in go.mod. It accepts
+// etcd's usual flags and uses its defaults. The compare command runs three instances to benchmark
+// etcd.
 package main
 
 import (

@@ -1,4 +1,5 @@
-// Package adapter lets package workload send its requests through any client library.
+// Package adapter turns a plain function into a workload.Target, so that package workload can send
+// its requests through any client library.
 package adapter
 
 import (
@@ -7,26 +8,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// Target is a workload.Target whose callers all use the same function.
+// Target is a workload.Target in which all callers share the same function.
 type Target struct {
 	Do      Conn
-	Release func() // closes the library's client
+	Release func() // closes the underlying client
 }
 
-// Conn returns Do.
+// Conn returns t.Do.
 func (t Target) Conn(context.Context) (workload.Conn, error) { return t.Do, nil }
 
-// Close calls Release.
+// Close calls t.Release.
 func (t Target) Close() error {
 	t.Release()
 	return nil
 }
 
-// Conn is a workload.Conn that executes a request or a batch. All ops get its error. If the keys of reads must
-// exist, it returns an error for a missing one.
+// Conn is a function that implements workload.Conn. It executes a single request or a batch of
+// requests, and its error is reported for every op in the batch. If reads are expected to find
+// their keys, the function must return an error for a missing key.
 type Conn func(context.Context, []workload.Op) error
 
-// Do calls the function.
+// Do calls c and records the outcome in each op.
 func (c Conn) Do(ctx context.Context, ops []workload.Op, _ bool) {
 	err := c(ctx, ops)
 	for i := range ops {
@@ -35,5 +37,5 @@ func (c Conn) Do(ctx context.Context, ops []workload.Op, _ bool) {
 	}
 }
 
-// Close does nothing: the target owns the connections.
+// Close does nothing, because the Target owns the connections.
 func (Conn) Close() error { return nil }

@@ -1,16 +1,17 @@
-// Package authtest has the ACL rules of the typical users in tests.
+// Package authtest provides ACL rules for the kinds of users that tests commonly need.
 package authtest
 
 import "fmt"
 
-// Admin allows everything.
+// Admin allows every command on every key and channel.
 const Admin = "~* &* +@all"
 
-// application allows all commands but those that concern other clients.
+// application allows every command except those that affect other clients.
 const application = "+@all -@admin -flushall -flushdb -swapdb -migrate -memory|purge +role " +
 	"-script|flush -script|kill -function|flush -function|kill -function|restore"
 
-// Writer allows an application to use the keys and channels with a prefix, which may be empty.
+// Writer returns the rules for an application that reads and writes the keys and channels that
+// start with prefix. An empty prefix allows all keys and channels.
 func Writer(prefix string) string {
 	if prefix == "" {
 		return "~* &* " + application
@@ -18,7 +19,8 @@ func Writer(prefix string) string {
 	return fmt.Sprintf("~%s* &%[1]s** %s -function|load -function|delete", prefix, application)
 }
 
-// Reader is Writer without writes. Its selector is for scripts, which need the right to write their keys.
+// Reader is like Writer but denies writes. It adds a selector for EVAL, EVALSHA and FCALL, because
+// those commands require write permission on their keys even if the script only reads.
 func Reader(prefix string) string {
 	return fmt.Sprintf("%%R%s -@write -publish -spublish +sort +bitfield +georadius +georadiusbymember "+
 		"(~%s* +eval +evalsha +fcall)", Writer(prefix), prefix)

@@ -9,29 +9,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Bounds are the first and the longest pause of an exponential backoff.
+// Bounds holds the initial delay (First) and the maximum delay (Last) of an exponential backoff.
 type Bounds struct{ First, Last time.Duration }
 
-// Pause is an exponential backoff: the pause doubles each time. The zero value starts with the first pause.
+// Pause tracks the state of an exponential backoff, in which the delay doubles after each attempt.
+// The zero value is ready to use and starts at the initial delay.
 type Pause struct{ next time.Duration }
 
-// Next returns the current pause, and doubles the next one. If the bounds change between calls, the
-// pause continues to grow from its current value.
+// Next returns the current delay and doubles it for the next call, up to b.Last. If the bounds
+// change between calls, the delay continues from its current value instead of starting over.
 func (p *Pause) Next(b Bounds) time.Duration {
 	now := max(p.next, b.First)
 	p.next = min(2*now, max(b.Last, now))
 	return now
 }
 
-// Take is Next with Jitter, so that a thousand clients do not retry at the same moment.
+// NextJittered is like Next but applies Jitter to the delay, so that many clients do not all retry
+// at the same moment.
 func (p *Pause) Take(b Bounds, random uint64) time.Duration { return Jitter(p.Next(b), random) }
 
-// Sleep waits for the result of Take. It returns false if ctx ends first.
+// Sleep waits for the next jittered delay. It returns false if ctx is done before the delay has
+// elapsed.
 func (p *Pause) Sleep(ctx context.Context, b Bounds) bool {
 	return timeutil.Sleep(ctx, p.Take(b, rand.Uint64()))
 }
 
-// After returns the pause after a number of failures, for a caller that counts them.
+// After returns the delay that follows the given number of consecutive failures. It is for callers
+// that count failures instead of keeping a Pause.
 func (b Bounds) After(failures int) time.Duration {
 	var p Pause
 	for ; failures > 1 && p.next < b.Last; failures-- {
@@ -40,10 +44,10 @@ func (b Bounds) After(failures int) time.Duration {
 	return p.Next(b)
 }
 
-// Reset starts again with the first pause.
+// Reset restarts the backoff at the initial delay.
 func (p *Pause) Reset() { p.next = 0 }
 
-// Jitter returns a random duration between d/2 and d.
+// Jitter maps random, a uniformly distributed 64-bit value, to a duration between d/2 and d.
 func Jitter(d time.Duration, random uint64) time.Duration {
 	extra, _ := bits.Mul64(random, uint64(d/2)+1)
 	return d/2 + time.Duration(extra)

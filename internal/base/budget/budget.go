@@ -7,20 +7,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
-// Small is the number of bytes up to which an Account may use the reserve.
+// Small is the most bytes that an Account can hold and still draw on the reserve.
 const Small = 64 << 10
 
-// Budget is a number of bytes in use, and its limit. It is safe for concurrent use.
+// Budget tracks the number of bytes in use and enforces a limit on them. It is safe for concurrent
+// use.
 type Budget struct {
 	limit, base func() int64
-	process     *footprint.Budget // nil means that only limit applies
+	process     *footprint.Budget // nil if only limit applies
 	used        atomic.Int64
 
-	// Pool is the part of the budget that long-lived client state holds.
+	// Pool is the share of the budget used for long-lived client state.
 	Pool Pool
 }
 
-// New returns an unused budget. limit returns the current limit in bytes, and must be fast.
+// New returns an empty budget. The limit function returns the current limit in bytes. It is called
+// on every charge, so it must be fast.
 func New(limit func() int64) *Budget {
 	b := &Budget{limit: limit, base: limit}
 	b.Pool.budget = b
@@ -30,55 +32,63 @@ func New(limit func() int64) *Budget {
 // Limit returns the current limit in bytes.
 func (b *Budget) Limit() int64 { return b.limit() }
 
-// Within makes b a part of the budget of the process until leave is called. Call it before any
-// other method. base returns the value of Base.
+// Within registers b with the process-wide memory budget, and returns a function that unregisters
+// it. The base function supplies the value for Base. Within must be called before any other method.
 func (b *Budget) Within(process *footprint.Budget, base func() int64) (leave func()) {
 	b.process = process
 	b.base = base
 	return process.TrackBuffers(b.Used)
 }
 
-// Base returns the bytes for which the data must make way. Anything above it is borrowed. The
-// server's own caches, such as compiled scripts and stored replies, are limited to a part of Base.
+// Base returns the number of bytes set aside for buffers, which stored data may not use. Buffers
+// borrow anything beyond that from memory that the data does not currently need. The server's own
+// caches, such as compiled scripts and stored replies, are limited to a fraction of Base.
 func (b *Budget) Base() int64 { return min(b.base(), b.process.MaxData()) }
 
-// Capacity returns the part of the limit for which the process has memory now. Whatever the Pool
-// holds, it leaves some memory for requests.
+// Capacity returns the effective limit: the configured limit, reduced to the memory that the
+// process can currently spare. That reduction always leaves some memory for requests, however much
+// the Pool holds.
 func (b *Budget) Capacity() int64 {
 	least := b.Pool.Used() + b.process.MinBufferRoom()
 	return min(b.limit(), max(b.process.BufferRoom(b.base()), least))
 }
 
-// MinCapacity returns the capacity that the budget has even when the process is full.
+// MinCapacity returns the capacity that remains even when the process has no free memory.
 func (b *Budget) MinCapacity() int64 { return min(b.limit(), b.process.MinBufferRoom()) }
 
-// RequestCapacity returns the part of Capacity that the Pool leaves to requests and replies.
+// RequestCapacity returns the capacity available to requests and replies, which is Capacity minus
+// the bytes held by the Pool.
 func (b *Budget) RequestCapacity() int64 { return max(b.Capacity()-b.Pool.Used(), 0) }
 
-// Above reports whether requests and replies would use more than a percentage of RequestCapacity
-// with n more bytes.
+// Above reports whether charging n more bytes would put requests and replies above the given
+// percentage of RequestCapacity.
 func (b *Budget) Above(percent, n int) bool {
 	return b.Used()-b.Pool.Used()+int64(n) > b.RequestCapacity()/100*int64(percent)
 }
 
-// Used returns the bytes in use. They exceed the limit only after Add, or after the limit was lowered.
+// Used returns the number of bytes in use. It can exceed the limit only after a call to Add or
+// after the limit has been lowered.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
 // Available returns the largest number of bytes that Take would grant now.
 func (b *Budget) Available() int64 { return max(b.unreserved()-b.Used(), 0) }
 
-// Shortfall returns how many bytes must be returned before Take grants n. It is not positive if they fit.
+// Shortfall returns the number of bytes that must be released before Take(n) can succeed. The
+// result is zero or negative if n bytes already fit.
 func (b *Budget) Shortfall(n int) int64 { return b.Used() + int64(n) - b.unreserved() }
 
-// Take charges n bytes if they fit without the reserve, and reports whether they did.
+// Take charges n bytes if they fit without using the reserve, and reports whether it did so.
 func (b *Budget) Take(n int) bool { return b.takeUpTo(int64(n), b.unreserved()) }
 
-// Add charges n bytes even above the limit. It is for memory that is already allocated.
+// Add charges n bytes even if that exceeds the limit. Use it for memory that has already been
+// allocated.
 func (b *Budget) Add(n int) { b.used.Add(int64(n)) }
 
-// Give returns n bytes that Take or Add has charged.
+// Give releases n bytes previously charged by Take or Add.
 func (b *Budget) Give(n int) { b.used.Add(-int64(n)) }
 
+// unreserved returns the capacity minus the reserve for small accounts. The reserve is one eighth
+// of the capacity not held by the Pool.
 func (b *Budget) unreserved() int64 {
 	capacity := b.Capacity()
 	return capacity - max(capacity-b.Pool.Used(), 0)/8
@@ -96,26 +106,26 @@ func (b *Budget) takeUpTo(n, limit int64) bool {
 	}
 }
 
-// Account is the part of a Budget that one connection or script holds. Call Open before its first
-// use. It is safe for concurrent use, and its lock is the last in every lock order.
+// Account tracks the share of a Budget held by one connection or script. Open must be called before
+// it is used. An Account is safe for concurrent use, and its mutex comes last in every lock order.
 type Account struct {
 	budget *Budget
 	mu     sync.Mutex
-	held   atomic.Int64 // changed under mu
+	held   atomic.Int64 // written only while holding mu
 	closed bool         // guarded by mu
 }
 
-// Open makes a an empty account of b.
+// Open initializes a as an empty account that charges b.
 func (a *Account) Open(b *Budget) { a.budget = b }
 
-// Held returns the bytes that the account holds.
+// Held returns the number of bytes currently charged to the account.
 func (a *Account) Held() int64 { return a.held.Load() }
 
-// Take charges n bytes if they fit, and reports whether they did. An account that then holds at most
-// Small bytes may use the reserve. A closed account gets nothing.
+// Take charges n bytes if they fit, and reports whether it did so. The account may use the reserve
+// if it will hold at most Small bytes afterward. Take always fails on a closed account.
 func (a *Account) Take(n int) bool { return a.take(n, false) }
 
-// TakeReserve is Take that may use the reserve for an account of any size.
+// TakeReserve is like Take but may use the reserve regardless of the account's size.
 func (a *Account) TakeReserve(n int) bool { return a.take(n, true) }
 
 func (a *Account) take(n int, reserve bool) bool {
@@ -123,7 +133,8 @@ func (a *Account) take(n int, reserve bool) bool {
 	defer a.mu.Unlock()
 	limit := a.budget.unreserved()
 	if reserve || int64(n) <= Small-a.held.Load() {
-		// The capacity may have fallen below the use.
+		// The capacity may have shrunk below the bytes already in use. Allow up to half of the
+		// process's headroom on top of it, so that small requests still succeed.
 		limit = min(a.budget.Limit(), a.budget.Capacity()+a.budget.process.Headroom()/2)
 	}
 	if a.closed || !a.budget.takeUpTo(int64(n), limit) {
@@ -133,7 +144,8 @@ func (a *Account) take(n int, reserve bool) bool {
 	return true
 }
 
-// Add charges n bytes even above the limit. It is for memory that is already allocated.
+// Add charges n bytes even if that exceeds the limit. Use it for memory that has already been
+// allocated.
 func (a *Account) Add(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -143,10 +155,10 @@ func (a *Account) Add(n int) {
 	}
 }
 
-// Give returns n bytes that Take or Add has charged.
+// Give releases n bytes previously charged by Take or Add.
 func (a *Account) Give(n int) { a.Add(-n) }
 
-// Close returns all bytes of the account. Later calls of Add and Give have no effect.
+// Close releases all bytes held by the account. Later calls to Add and Give have no effect.
 func (a *Account) Close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

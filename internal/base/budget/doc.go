@@ -1,6 +1,8 @@
-// Package budget counts the bytes that many goroutines allocate against one limit.
+// Package budget limits the total memory that many goroutines allocate for buffers.
 //
-// A server has one Budget (the setting buffer-limit) and one Account for each connection or script:
+// A server has one [Budget], whose limit is the buffer-limit setting, and one [Account] for each
+// connection or script. Code charges its account before it allocates, and returns the bytes when it
+// is done with the memory:
 //
 //	if !account.Take(n) {
 //		return errBufferLimit // nothing was allocated
@@ -9,13 +11,16 @@
 //	…
 //	account.Give(n)
 //
-// The last eighth of the limit is reserved for accounts that hold at most Small bytes. So clients
-// with large requests get errors first, and small requests continue.
+// The last eighth of the limit is a reserve for accounts that hold at most [Small] bytes. When
+// memory runs short, large requests therefore fail first while small requests continue to be
+// served.
 //
-// If the process has less free memory than the limit, [Budget.Capacity] applies instead: it is the
-// memory that the data leaves free (package footprint). State that outlives a request, such as a
-// subscription, is charged to the budget's [Pool].
+// Buffers share the process's memory with the stored data (see package footprint). If the data
+// leaves less free memory than the limit, that smaller amount, [Budget.Capacity], is enforced
+// instead. State that outlives a request, such as a subscription, is charged to the budget's
+// [Pool].
 //
-// The package only counts. It allocates nothing, frees nothing and never waits. Each call is an
-// atomic operation on memory that all processors share, so hot paths charge in coarse steps.
+// The package only does the accounting. It does not allocate or free memory, and it never waits for
+// memory to become available. Every call performs an atomic operation on a counter shared by all
+// CPUs, so hot paths should charge in large increments.
 package budget

@@ -2,28 +2,29 @@ package budget
 
 import "sync/atomic"
 
-// Pool counts the client state that stays in memory between requests: connections, subscriptions,
-// search cursors and tracked keys. No kind of state has a share of its own. Together they may take
-// three quarters of the memory that is available to clients, which includes whatever the data does
-// not use. The rest is left to requests and replies.
+// Pool accounts for client state that stays in memory between requests: connections, subscriptions,
+// search cursors and tracked keys. There is no separate quota for each kind of state. Together they
+// may use three quarters of the memory available to clients, which includes any memory that the
+// data is not using. The remaining quarter is left for requests and replies.
 //
-// The bytes in a Pool also count against its Budget. It is safe for concurrent use.
+// Bytes charged to a Pool also count against its Budget. A Pool is safe for concurrent use.
 type Pool struct {
 	budget *Budget
 	used   atomic.Int64
 }
 
-// Used returns the bytes in the pool.
+// Used returns the number of bytes charged to the pool.
 func (p *Pool) Used() int64 { return p.used.Load() }
 
-// Limit returns the current size of the pool. It falls as the data grows, even below Used.
+// Limit returns the pool's current limit in bytes. The limit shrinks as the data grows, and can
+// drop below Used.
 func (p *Pool) Limit() int64 {
 	b := p.budget
 	return min(b.limit(), b.process.BufferRoom(b.base())) / 4 * 3
 }
 
-// Take charges n bytes if they fit, and reports whether they did. It leaves the last eighth of the
-// pool to new connections.
+// Take charges n bytes if they fit, and reports whether it did so. It does not use the last eighth
+// of the pool, which is reserved for new connections.
 func (p *Pool) Take(n int) bool {
 	limit := p.Limit()
 	if p.used.Add(int64(n)) > limit-limit/8 {
@@ -34,11 +35,11 @@ func (p *Pool) Take(n int) bool {
 	return true
 }
 
-// Add charges n bytes even above the limit.
+// Add charges n bytes even if that exceeds the limit.
 func (p *Pool) Add(n int) {
 	p.used.Add(int64(n))
 	p.budget.Add(n)
 }
 
-// Give returns n bytes that Take or Add has charged.
+// Give releases n bytes previously charged by Take or Add.
 func (p *Pool) Give(n int) { p.Add(-n) }

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// emptyPool gives a test a pool without idle buffers. The tests share the pool, so none is parallel.
+// emptyPool discards all idle buffers and sets the pool's limit. The pool is global, so the tests
+// in this package must not run in parallel.
 func emptyPool(limit int) {
 	Trim(0)
 	Trim(limit)

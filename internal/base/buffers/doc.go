@@ -1,9 +1,10 @@
-// Package buffers is the pool of large byte slices that a request uses on its way from the socket
-// to the log and to other nodes.
+// Package buffers pools the large byte slices that carry a request from the socket to the log and
+// to other nodes.
 //
-// The data lives outside Go's heap, so that heap has only a few megabytes. Allocating a buffer for
-// each large request would start a garbage collection every few requests, and the runtime would
-// return its pages to the operating system and fault them in again.
+// Stored data lives outside the Go heap, so the heap is only a few megabytes in size. Without a
+// pool, allocating a buffer for each large request would trigger a garbage collection every few
+// requests, and the runtime would keep releasing pages to the operating system only to fault them
+// back in.
 //
 //	b := buffers.Get(n)
 //	b = append(b, value...)
@@ -12,16 +13,19 @@
 //
 // # Ownership
 //
-// A buffer that is returned too early shows one client's data to another. So every buffer has
-// exactly one owner, and only the owner returns it. Anyone else may use the buffer only during the
-// call that passes it. An owner that is unsure whether others still use a buffer, for example after
-// an error, leaves it to the garbage collector. docs/decisions/0109 lists the owners.
+// Returning a buffer to the pool too early can expose one client's data to another. To prevent
+// this, every buffer has exactly one owner, and only the owner may return it. Other code may use
+// the buffer only for the duration of the call in which it is passed. If the owner cannot be sure
+// that nothing else is using the buffer, for example after an error, it leaves the buffer to the
+// garbage collector. docs/decisions/0109 lists the owners.
 //
-// With the build tag invariants, Put and Reset overwrite buffers of every size. So a late reader sees
-// nonsense, and the race detector reports it. A write to an idle buffer, or a second Put, causes a panic.
+// Building with the invariants tag helps to catch mistakes. [Put] and [Reset] then overwrite
+// buffers of every size with a poison value, so a read after Put sees garbage and is reported by
+// the race detector. Writing to an idle buffer or calling Put twice causes a panic.
 //
-// # Memory
+// # Memory accounting
 //
-// The owner accounts for a buffer in use, by its capacity. The process has one pool, whose idle
-// buffers stay within a limit that a server takes from the unused part of buffer-limit: see [Trim].
+// While a buffer is in use, its owner accounts for its full capacity. Idle buffers are held in a
+// single process-wide pool. A server limits the size of that pool based on the unused part of
+// buffer-limit; see [Trim].
 package buffers

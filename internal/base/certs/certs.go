@@ -12,19 +12,19 @@ import (
 	"time"
 )
 
-// Files are the paths of PEM files.
+// Files holds the paths of the PEM files to load, along with the minimum TLS version.
 type Files struct {
 	Cert, Key string
 
-	// The CA that must have signed the certificates of clients (for Mutual: of nodes); "": clients
-	// need no certificate.
+	// ClientCA is the path of the CA bundle used to verify client certificates or, with Mutual, the
+	// certificates of other nodes. If it is empty, clients are not asked for a certificate.
 	ClientCA string
 
 	MinVersion string // "1.2" or "1.3"
 }
 
-// Certificates are the certificate and the trusted CA of a TLS listener. They can be reloaded while the
-// listener runs; open connections keep the old ones.
+// Certificates holds a TLS listener's certificate and trusted CAs. They can be reloaded while the
+// listener is running, without affecting established connections.
 type Certificates struct {
 	files   Files
 	current atomic.Pointer[tls.Config]
@@ -33,19 +33,19 @@ type Certificates struct {
 	read [][]byte // contents of the files in use; guarded by mu
 }
 
-// Load reads the files.
+// Load reads and parses the given files.
 func Load(files Files) (*Certificates, error) {
 	c := &Certificates{files: files}
 	return c, c.Reload()
 }
 
-// Reload reads the files again. After an error the old certificates stay in use.
+// Reload reads the files again. If it fails, the previous certificates remain in use.
 func (c *Certificates) Reload() error {
 	_, err := c.reload()
 	return err
 }
 
-// reload is Reload. It reports whether the contents of the files have changed.
+// reload is like Reload but also reports whether the contents of the files changed.
 func (c *Certificates) reload() (changed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,7 +62,8 @@ func (c *Certificates) reload() (changed bool, err error) {
 	return true, nil
 }
 
-// read returns the contents of the certificate, the key and the CA, if there is one.
+// read returns the contents of the certificate file, the key file and, if one is configured, the CA
+// file, in that order.
 func (f *Files) read() (contents [][]byte, err error) {
 	for _, name := range []string{f.Cert, f.Key, f.ClientCA} {
 		if name == "" {
@@ -96,10 +97,11 @@ func (f *Files) parse(contents [][]byte) (*tls.Config, error) {
 	return config, nil
 }
 
-// Expires returns the time at which the certificate in use expires.
+// Expires returns the expiration time of the current certificate.
 func (c *Certificates) Expires() time.Time { return c.current.Load().Certificates[0].Leaf.NotAfter }
 
-// Config returns a TLS configuration for a listener. It always uses the newest certificates.
+// Config returns a TLS configuration for a listener. Each handshake uses the most recently loaded
+// certificates.
 func (c *Certificates) Config() *tls.Config {
 	return &tls.Config{
 		MinVersion:         c.current.Load().MinVersion,
@@ -107,7 +109,8 @@ func (c *Certificates) Config() *tls.Config {
 	}
 }
 
-// ConfigForAnyClient is like Config, but asks clients for no certificate, even if there is a CA.
+// ConfigForAnyClient is like Config but never requests a client certificate, even if a client CA is
+// configured.
 func (c *Certificates) ConfigForAnyClient() *tls.Config {
 	return &tls.Config{
 		MinVersion: c.current.Load().MinVersion,
@@ -117,7 +120,7 @@ func (c *Certificates) ConfigForAnyClient() *tls.Config {
 	}
 }
 
-// ReadPool reads the certificates of CAs from a PEM file.
+// ReadPool returns a pool containing the CA certificates in a PEM file.
 func ReadPool(file string) (*x509.CertPool, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -1,16 +1,15 @@
-// Package certs reads TLS certificates from files, and reloads them without a restart. Config returns the
-// TLS configuration of a listener for clients, Mutual that of connections between nodes.
+// Package certs loads TLS certificates from files and reloads them without a restart.
+// [Certificates.Config] returns the TLS configuration for a client-facing listener, and
+// [Certificates.Mutual] returns the configuration for connections between nodes.
 //
-// Example:
+// For example:
 //
 //	c, err := certs.Load(certs.Files{Cert: "server.crt", Key: "server.key", MinVersion: "1.3"})
 //	listener = tls.NewListener(listener, c.Config())
-//	go c.Watch(ctx, logger) // reloads changed files, warns before the certificate expires
-//	err = c.Reload()        // now, on SIGHUP
+//	go c.Watch(ctx, logger) // reloads changed files and warns before the certificate expires
+//	err = c.Reload()        // reloads immediately, for example on SIGHUP
 //
-// Invariants:
-//
-//   - A new connection always uses the certificates that were read last. Open connections keep the old
-//     ones.
-//   - Invalid files change nothing: the old certificates stay in use.
+// New connections always use the most recently loaded certificates, while established connections
+// are unaffected by a reload. If the files are invalid, the reload fails and the previous
+// certificates remain in use.
 package certs

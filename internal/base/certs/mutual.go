@@ -6,12 +6,14 @@ import (
 	"errors"
 )
 
-// Mutual returns a TLS configuration for both ends of a connection between nodes (mutual TLS). Each node
-// presents its newest certificate. It accepts only certificates that the newest CA has signed for both
-// server and client use; a certificate for clients only is refused.
+// Mutual returns a mutual TLS configuration for connections between nodes, which works for both
+// dialing and listening. Each node presents its most recently loaded certificate. It accepts a
+// peer's certificate only if the current CA signed it for both server and client authentication, so
+// a client-only certificate is rejected.
 //
-// The names in the certificates are not checked, because a node may change its address. The protocol above
-// identifies the nodes. So use the CA only for nodes.
+// Host names in certificates are not verified, because a node's address may change and the peer
+// protocol identifies nodes itself. Any certificate with both usages can therefore join the
+// cluster, so the CA should be used only for nodes.
 func (c *Certificates) Mutual() (*tls.Config, error) {
 	if c.files.ClientCA == "" {
 		return nil, errors.New("TLS between nodes needs a CA certificate: set peer-tls-ca")
@@ -19,7 +21,8 @@ func (c *Certificates) Mutual() (*tls.Config, error) {
 	newest := func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		config := c.current.Load().Clone()
 		config.VerifyConnection = c.verify
-		config.SessionTicketsDisabled = true // a resumed session would skip the check of the certificate
+		// A resumed session would skip certificate verification.
+		config.SessionTicketsDisabled = true
 		return config, nil
 	}
 	return &tls.Config{
@@ -29,12 +32,13 @@ func (c *Certificates) Mutual() (*tls.Config, error) {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &c.current.Load().Certificates[0], nil
 		},
-		InsecureSkipVerify: true, // verify checks the certificate, except for the name
+		InsecureSkipVerify: true, // verify checks everything except the host name
 		VerifyConnection:   c.verify,
 	}, nil
 }
 
-// verify accepts a certificate that the CA has signed for both client and server use.
+// verify checks that the CA signed the peer's certificate for both client and server
+// authentication.
 func (c *Certificates) verify(state tls.ConnectionState) error {
 	if len(state.PeerCertificates) == 0 {
 		return errors.New("the other node has presented no certificate")

@@ -10,19 +10,20 @@ import (
 
 const (
 	reloadInterval  = 10 * time.Second
-	warnBefore      = 14 * 24 * time.Hour // the expiry of a certificate
+	warnBefore      = 14 * 24 * time.Hour // how long before expiration to start warning
 	warningInterval = 24 * time.Hour
 )
 
-// Watch reloads the files when their contents change. It logs a warning when the certificate expires
-// within 14 days or has expired. It returns when ctx ends.
+// Watch polls the files and reloads them when their contents change. It also logs a daily warning
+// if the certificate has expired or will expire within 14 days. It returns when ctx is done.
 //
-// Watch compares contents, because a file can be replaced without a new name or time (Kubernetes changes
-// a symbolic link to the directory). While only one of certificate and key has been written, the two do
-// not match. Watch therefore logs an error only if the second attempt fails as well.
+// Watch compares contents because a file can be replaced without a change to its name or
+// modification time. Kubernetes, for example, swaps a symbolic link to the directory. The
+// certificate and key do not match while only one of them has been rewritten, so Watch logs an
+// error only after two consecutive failures.
 func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 	logger = logger.With("certificate", c.files.Cert)
-	var warned time.Time // zero: not yet
+	var warned time.Time // time of the last warning, if any
 	for failures := 0; ; {
 		if time.Until(c.Expires()) < warnBefore && time.Since(warned) >= warningInterval {
 			warned = time.Now()

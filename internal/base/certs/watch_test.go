@@ -46,7 +46,7 @@ func write(t *testing.T, name string, content []byte) {
 	}
 }
 
-// logBuffer is a log that a test reads while Watch writes it.
+// logBuffer collects log output. It is safe for the test to read it while Watch is writing.
 type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -58,7 +58,7 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	return b.text.Write(p)
 }
 
-// take returns the text since the last call.
+// take returns the text written since the previous call.
 func (b *logBuffer) take() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -98,7 +98,7 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 
 		newCert, newKey := create(t, 90*day)
 		write(t, files.Cert, newCert)
-		after(reloadInterval) // the key may follow
+		after(reloadInterval) // no error yet, since the key may be written next
 		after(10*reloadInterval, "the old certificates stay in use")
 		write(t, files.Key, newKey)
 		after(reloadInterval, "TLS certificates reloaded")

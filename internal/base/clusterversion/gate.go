@@ -6,17 +6,18 @@ import (
 	"sync/atomic"
 )
 
-// Gate holds the cluster version as far as this process knows it, and refuses newer features. It is
-// safe for concurrent use. A nil Gate is at Newest: it belongs to a node that can have no peers.
+// Gate tracks the cluster version known to this process and rejects features that require a newer
+// version. It is safe for concurrent use. A nil Gate represents a node that cannot have peers, and
+// always reports Newest.
 type Gate struct {
-	// Behind returns the names of the members that are not known to support a version. Set it
-	// before the Gate is used.
+	// Behind returns the names of the members that are not known to support the needed version. It
+	// must be set before the Gate is used.
 	Behind func(needed Version) []string
 
 	current atomic.Uint32
 }
 
-// Current returns the version at which new log entries run. It never decreases.
+// Current returns the version to use for new log entries. It never decreases.
 func (g *Gate) Current() Version {
 	if g == nil {
 		return Newest
@@ -24,14 +25,16 @@ func (g *Gate) Current() Version {
 	return max(Version(g.current.Load()), Oldest)
 }
 
-// Raise records that the cluster has reached a version.
+// Raise records that the cluster has reached version v. It never lowers the version or raises it
+// beyond Newest.
 func (g *Gate) Raise(v Version) {
 	for old := g.current.Load(); uint32(min(v, Newest)) > old; old = g.current.Load() {
 		g.current.CompareAndSwap(old, uint32(min(v, Newest)))
 	}
 }
 
-// Check returns a Refusal unless the cluster has reached the version that a feature needs.
+// Check returns nil if the cluster has reached the version needed by feature. Otherwise it returns
+// the result of UpgradeError.
 func (g *Gate) Check(feature string, needed Version) error {
 	if needed <= g.Current() {
 		return nil
@@ -39,7 +42,8 @@ func (g *Gate) Check(feature string, needed Version) error {
 	return g.Refusal(feature, needed)
 }
 
-// Refusal returns the error for a feature that is too new. It names the nodes to upgrade.
+// UpgradeError returns the error for a feature that the cluster does not support yet. The message
+// names the nodes that must be upgraded.
 func (g *Gate) Refusal(feature string, needed Version) error {
 	var nodes []string
 	if g != nil && g.Behind != nil {
@@ -48,7 +52,8 @@ func (g *Gate) Refusal(feature string, needed Version) error {
 	return fmt.Errorf("%s needs cluster version %d: %s", feature, needed, Advice(nodes))
 }
 
-// Advice returns what to do about the nodes that keep a cluster at an old version.
+// Advice returns a phrase for error messages that tells the user which nodes to upgrade. If nodes
+// is empty, the cluster is about to raise its version, and the advice is to retry.
 func Advice(nodes []string) string {
 	switch len(nodes) {
 	case 0:

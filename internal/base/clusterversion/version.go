@@ -1,9 +1,9 @@
 package clusterversion
 
-// Version is a cluster version. The handshake of the peer protocol carries the same number.
+// Version is a cluster version. The peer protocol's handshake uses the same numbers.
 type Version = uint8
 
-// Each release that changes a message or a write adds one version.
+// A new version is added for each release that changes a message or the behavior of a write.
 const (
 	V1 Version = 1 // release 0.1.0
 	V2 Version = 2 // release 0.2.0
@@ -12,8 +12,8 @@ const (
 )
 
 const (
-	// Oldest is the lowest version that a peer must support: that of the previous release.
-	// Files and log entries of all earlier versions stay readable.
+	// Oldest is the lowest version that a peer must support, which is the previous release's
+	// version. Files and log entries from all earlier versions remain readable.
 	Oldest = V3
 	// Newest is the highest version that this build supports.
 	Newest = V4

@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// MinValueBytes and MaxValueBytes are the sizes of the shortest and the longest value that a Codec compresses.
+	// MinValueBytes and MaxValueBytes bound the size of the values that are eligible for
+	// compression.
 	MinValueBytes = 96
 	MaxValueBytes = 256 << 10
 
@@ -22,20 +23,22 @@ type Codec struct {
 	dict *s2.Dict
 }
 
-// New returns a codec that needs no dictionary file.
+// New returns a codec for use when no dictionary is configured.
 func New() *Codec {
-	// S2's encoder without a dictionary gives different results with and without assembly. The dictionary encoder
-	// does not, so replicas on different processors need the same memory.
+	// Use a dummy dictionary. S2's plain encoder produces different output in its assembly and pure
+	// Go implementations, but its dictionary encoder does not. This ensures that replicas on
+	// different CPU architectures use the same amount of memory.
 	return &Codec{dict: s2.MakeDict(make([]byte, s2.MinDictSize), nil)}
 }
 
 // EncodeBufferLen returns the size of the buffer that Encode needs for a value of n bytes.
 func EncodeBufferLen(n int) int { return binary.MaxVarintLen32 + s2.MaxEncodedLen(n) }
 
-// Encode compresses value into buffer, which must hold EncodeBufferLen(len(value)) bytes, and returns the start of
-// buffer. The result depends only on the value and the dictionary:
+// Encode compresses value into buffer, which must hold EncodeBufferLen(len(value)) bytes, and
+// returns the prefix of buffer that it filled. The result depends only on the value and the
+// dictionary, and has this layout:
 //
-//	length of the padding, uvarint │ S2 block │ padding
+//	padding length (uvarint) │ S2 block │ padding
 func (c *Codec) Encode(buffer, value []byte) []byte {
 	block := c.dict.Encode(buffer[binary.MaxVarintLen32:], value)
 	padding := max(len(value)/MaxRatio-len(block), 0)
@@ -44,26 +47,28 @@ func (c *Codec) Encode(buffer, value []byte) []byte {
 	return append(result, make([]byte, padding)...)
 }
 
-// blockOf returns the S2 block in a result of Encode.
+// blockOf returns the S2 block within an encoded value.
 func blockOf(stored []byte) []byte {
 	padding, size := binary.Uvarint(stored)
 	return stored[size : len(stored)-int(padding)]
 }
 
-// Eligible reports whether a value of n bytes is worth an attempt to compress it.
+// Eligible reports whether it is worth trying to compress a value of n bytes.
 func Eligible(n int) bool { return n >= MinValueBytes && n <= MaxValueBytes }
 
-// SavesEnough reports whether a value should be stored in its compressed form, which must save a fifth.
+// SavesEnough reports whether a value should be stored compressed, given its compressed and plain
+// sizes. Compression must save at least 20%.
 func SavesEnough(stored, plain int) bool { return stored <= plain-plain/5 }
 
-// DecodedLen returns the plain size of a result of Encode, without decompressing it.
+// DecodedLen returns the original size of an encoded value without decompressing it.
 func DecodedLen(stored []byte) int {
 	n, _ := s2.DecodedLen(blockOf(stored))
 	return n
 }
 
-// Decode decompresses a result of Encode into buffer, which must hold DecodedLen(stored) bytes. Compressed values
-// never leave the process, so invalid input means that memory is corrupt, and Decode panics.
+// Decode decompresses an encoded value into buffer, which must hold DecodedLen(stored) bytes. It
+// panics if the input is invalid. Compressed values never leave the process, so invalid input can
+// only mean memory corruption.
 func (c *Codec) Decode(buffer, stored []byte) {
 	if _, err := c.dict.Decode(buffer, blockOf(stored)); err != nil {
 		panic(fmt.Sprint("compression: a value in memory is corrupt: ", err))

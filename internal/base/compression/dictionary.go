@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// MinDictionaryBytes and MaxDictionaryBytes limit the content of a dictionary.
+	// MinDictionaryBytes and MaxDictionaryBytes bound the size of a dictionary's content.
 	MinDictionaryBytes = s2.MinDictSize
 	MaxDictionaryBytes = s2.MaxDictSize
 
@@ -25,22 +25,23 @@ const (
 	framingBytes      = headerBytes + sha256.Size
 )
 
-// A Dictionary holds byte sequences that many values share, so that a compressed value can refer to them instead of
-// storing them. It is immutable. Its file has this layout:
+// A Dictionary holds byte sequences that many values share, so that a compressed value can refer to
+// them instead of storing them. It is immutable. A dictionary file has the following layout
+// (offset, size, field):
 //
 //	0   8  magic "VegaDict"
 //	8   4  format version, 1, little-endian
 //	12  n  content, 16 bytes to 64 KiB
 //	…  32  SHA-256 of all preceding bytes
 //
-// Future versions keep the magic, the version and the checksum in these places, so that a newer file can be told
-// from a corrupt one.
+// Future versions must keep the magic, version and checksum in these positions, so that a newer
+// file can be distinguished from a corrupt one.
 type Dictionary struct {
 	file []byte
 }
 
-// NewDictionary returns a dictionary with a copy of content. The encoder finds the end of the content most reliably,
-// so the most useful bytes belong there.
+// NewDictionary returns a dictionary containing a copy of content. The encoder finds matches most
+// reliably near the end of the content, so the most useful bytes should come last.
 func NewDictionary(content []byte) (*Dictionary, error) {
 	file := binary.LittleEndian.AppendUint32([]byte(dictionaryMagic), dictionaryVersion)
 	file = append(file, content...)
@@ -48,14 +49,14 @@ func NewDictionary(content []byte) (*Dictionary, error) {
 	return parseDictionary(append(file, sum[:]...))
 }
 
-// ReadDictionary reads and verifies a dictionary file. Errors name the file.
+// ReadDictionary reads and verifies a dictionary file. Any error includes the file's path.
 func ReadDictionary(fs vfs.FS, path string) (*Dictionary, error) {
 	f, err := fs.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	const readLimit = 1 << 20 // far above any valid file
+	const readLimit = 1 << 20 // far larger than any valid file
 	file, err := io.ReadAll(io.NewSectionReader(f, 0, readLimit))
 	if err != nil {
 		return nil, err
@@ -85,10 +86,11 @@ func parseDictionary(file []byte) (*Dictionary, error) {
 	return &Dictionary{file: file}, nil
 }
 
-// File returns the bytes of the dictionary's file. The caller must not change them.
+// File returns the dictionary in its file format. The caller must not modify the result.
 func (d *Dictionary) File() []byte { return d.file }
 
-// ID returns the first 12 hexadecimal digits of the checksum, which identify the content.
+// ID returns a short identifier for the dictionary: the first 12 hexadecimal digits of its
+// checksum.
 func (d *Dictionary) ID() string { return hex.EncodeToString(d.file[len(d.file)-sha256.Size:][:6]) }
 
 // Codec returns a codec that uses the dictionary.

@@ -37,7 +37,8 @@ func TestDictionary_RejectsInvalidFiles(t *testing.T) {
 	}
 }
 
-// FuzzDictionary checks that no file crashes the loader, and that every accepted dictionary preserves values.
+// FuzzDictionary checks that no file crashes the parser, and that values round-trip through every
+// dictionary that it accepts.
 func FuzzDictionary(f *testing.F) {
 	f.Add([]byte(testHeader+testContent), []byte(strings.Repeat(testContent, 3)))
 	f.Fuzz(func(t *testing.T, body, value []byte) {

@@ -1,2 +1,3 @@
-// Package compression compresses values in memory with S2 and an optional dictionary.
+// Package compression compresses stored values to save memory. It uses S2, an extension of Snappy,
+// optionally with a [Dictionary] of byte sequences that the values have in common.
 package compression

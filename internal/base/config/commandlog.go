@@ -1,13 +1,15 @@
 package config
 
-// DefaultSlowAfter is the default of slowlog-log-slower-than. Up to it, commands are timed
-// together, see the setting's text.
+// DefaultSlowAfter is the default value of slowlog-log-slower-than, in microseconds. At or above
+// this threshold, the commands in a pipeline are timed as a group rather than individually.
 const DefaultSlowAfter = 100_000
 
-// LargeBytes is the lowest limit for large requests and replies that needs no measuring of each command.
+// LargeBytes is the lowest COMMANDLOG size threshold that does not require measuring each command
+// individually.
 const LargeBytes = 64 << 10
 
-// MeasuresEach reports whether a limit of SLOWLOG or COMMANDLOG is so low that each command is measured.
+// MeasuresEach reports whether any SLOWLOG or COMMANDLOG threshold is low enough that each command
+// must be measured individually.
 func (c *Server) MeasuresEach() bool {
 	low := func(limit, usual int) bool { return limit >= 0 && limit < usual }
 	return low(c.SlowAfter, DefaultSlowAfter) ||

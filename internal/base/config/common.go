@@ -2,13 +2,13 @@ package config
 
 import "slices"
 
-// Common returns the settings that should have the same values on all nodes of a cluster, by name:
-// durability, the log, and limits. What belongs to one machine, such as addresses, directories and
-// files, is not among them.
+// Common returns the settings that should be the same on every node of a cluster, as a map from
+// name to value. These are the data and durability settings, the log settings and the limits.
+// Machine-specific settings, such as addresses and paths, are excluded.
 func Common(c *Server) map[string]string {
 	common := map[string]string{}
-	// These rows are bound to c. Setting.Get would build the rows again for each value, which is too slow for
-	// every status report.
+	// Read the values directly from rows bound to c. Setting.Get would rebuild the rows for each
+	// value, which is too slow to do for every status report.
 	for _, s := range slices.Concat(dataSettings(c), logSettings(c), limitSettings(c)) {
 		if s.Name != "data-dir" && s.Name != "partitions" && s.Name != "compression-dictionary" {
 			common[s.Name] = s.value.String()

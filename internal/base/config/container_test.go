@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// originsOf returns the origins of a program's settings for a command line.
+// originsOf resolves a command line against table and returns the origin of each setting.
 func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 	t.Helper()
 	flags := pflag.NewFlagSet(table.Program, pflag.ContinueOnError)
@@ -22,7 +22,7 @@ func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 	return from
 }
 
-// docs/sizing.md gives these shares.
+// The expected limits are the ones documented in docs/sizing.md.
 func TestFitMemory_GivesTheDocumentedLimits(t *testing.T) {
 	for container, want := range map[int64][5]int64{
 		256:   {154, 32, 16, 8, 4},
@@ -48,7 +48,7 @@ func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 		{"--memory-limit", "300MiB"},
 		{"--max-value-bytes", "100MiB"},
 		{"--output-limit", "512MiB"},
-		{"--max-value-bytes", "64MiB"}, // this row and the next repeat the defaults
+		{"--max-value-bytes", "64MiB"}, // this case and the next set the defaults explicitly
 		{"--buffer-limit", "1GiB", "--output-limit", "256MiB", "--log-queue-bytes", "64MiB"},
 		{"--buffer-limit", "300MiB", "--log-queue-bytes", "32MiB"},
 	} {
@@ -72,7 +72,8 @@ func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 	}
 }
 
-// Release 0.3.0 did not look at the machine, so an upgrade must not lower the limits on data.
+// Release 0.3.0 ignored the size of the machine's memory, so upgrading from it must not lower the
+// data limits.
 func TestFitMemory_KeepsTheLimitsOnDataOnAPlainMachine(t *testing.T) {
 	c := Default()
 	c.FitMemory(Memory{Bytes: 512 << 20}, originsOf(t, ServerTable()))

@@ -5,14 +5,15 @@ import (
 	"strings"
 )
 
-// AllKeyspaceEvents are the classes of events that A stands for in keyspace-events.
+// AllKeyspaceEvents lists the event classes that the letter A selects in keyspace-events.
 const AllKeyspaceEvents = "g$lshzxetd"
 
-// otherEventLetters are the classes that A leaves out, and the kinds of channels, in Redis's order.
-// Redis's class a, of arrays, is accepted and dropped.
+// otherEventLetters lists the event classes that A does not include and the letters that select
+// channels, in Redis's order. Redis's class a (arrays) is accepted but ignored.
 const otherEventLetters = "nocKEmSTIV"
 
-// eventsValue is the value of notify-keyspace-events: letters in any order.
+// eventsValue is the value type of keyspace-events. It accepts the letters in any order and stores
+// them in canonical form.
 type eventsValue struct{ stringValue }
 
 func (v eventsValue) Set(text string) error {
@@ -38,12 +39,13 @@ func (v eventsValue) Set(text string) error {
 	return nil
 }
 
-// CheckKeyspaceEvents returns an error unless text is a value of keyspace-events.
+// CheckKeyspaceEvents returns an error if text is not a valid value for keyspace-events.
 func CheckKeyspaceEvents(text string) error {
 	return eventsValue{stringValue{p: new(string)}}.Set(text)
 }
 
-// ShortKeyspaceEvents returns a value of keyspace-events with each letter once; "" if it is invalid.
+// ShortKeyspaceEvents returns the canonical form of a keyspace-events value, in which each letter
+// appears at most once. It returns "" if text is invalid.
 func ShortKeyspaceEvents(text string) (letters string) {
 	_ = eventsValue{stringValue{p: &letters}}.Set(text)
 	return letters

@@ -14,14 +14,15 @@ import (
 // maxFileBytes is the maximum size of a configuration file.
 const maxFileBytes = 64 << 10
 
-// ApplyFile sets the settings in the TOML text data, and returns their names, sorted. path is used only in
-// errors. After an error some settings in c may have changed.
+// ApplyFile parses data as TOML, stores the settings in c, and returns their names in sorted order.
+// The path is used only in error messages. If ApplyFile fails, c may have been partially updated.
 //
-// The parser was chosen because its cost is linear in the size of the file. For 64 KiB of dotted keys it
-// allocates 20 MB; BurntSushi/toml v1.6.0 allocated 40 GB (see TestLoad_HostileFilesCostLittle).
+// The file must be flat, with one key per setting, named like the flag. A value may be a TOML
+// number, boolean or string, provided that it can be parsed as the setting's type.
 //
-// The file is flat: one key per setting, with the same name as the flag. Numbers, booleans and strings are
-// accepted if they can be parsed as the setting's type.
+// The TOML library was chosen because its cost is linear in the size of the file. It allocates 20
+// MB to parse 64 KiB of dotted keys, whereas BurntSushi/toml v1.6.0 allocated 40 GB. See
+// TestLoad_HostileFilesCostLittle.
 func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 	if len(data) > maxFileBytes {
 		return nil, fmt.Errorf("%s: %d bytes are too many for a configuration file (limit %d)",
@@ -54,7 +55,7 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 	return keys, nil
 }
 
-// scalarText converts a TOML value to the text of a flag.
+// scalarText converts a TOML value to the text that the equivalent flag would take.
 func scalarText(v any) (string, error) {
 	switch v := v.(type) {
 	case string, bool, int64:
@@ -66,7 +67,7 @@ func scalarText(v any) (string, error) {
 	}
 }
 
-// excerpt shortens a message of the parser to one line of reasonable length.
+// excerpt truncates text to a single short line, so that it can be included in an error message.
 func excerpt(text string) string {
 	const longest = 120
 	if i := strings.IndexAny(text, "\r\n"); i >= 0 {

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// FuzzFile promises that no file makes the parser panic, take more than a
-// fixed amount of memory, return an error of several lines, or leave behind
-// settings that Validate would have refused.
+// FuzzFile checks that no configuration file makes the parser panic, allocate more than a fixed
+// amount of memory, return a multi-line error, or produce settings that Validate rejects.
 func FuzzFile(f *testing.F) {
 	var all strings.Builder
 	c := Default()
@@ -47,11 +46,11 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// allocationCeiling is far above the allocations for a file of maxFileBytes.
+// allocationCeiling is far more memory than parsing a file of maxFileBytes should allocate.
 const allocationCeiling = 64 << 20
 
-// Files made to be expensive, at the limit of size: deep nesting, deep keys,
-// many keys.
+// This test loads files that are close to the maximum size and designed to be expensive to parse,
+// with deep nesting, long dotted keys or many keys.
 func TestLoad_HostileFilesCostLittle(t *testing.T) {
 	fill := func(unit string) string { return strings.Repeat(unit, (maxFileBytes-64)/len(unit)) }
 	for name, text := range map[string]string{

@@ -2,9 +2,10 @@ package config
 
 import "log/slog"
 
-// SlogLevel returns the slog level for a value of log-level.
+// SlogLevel converts a log-level value to a slog.Level. It returns slog.LevelInfo for an unknown
+// value.
 func SlogLevel(word string) slog.Level {
 	level := slog.LevelInfo
-	_ = level.UnmarshalText([]byte(word)) // after an error it is unchanged
+	_ = level.UnmarshalText([]byte(word)) // leaves level unchanged on error
 	return level
 }

@@ -7,44 +7,46 @@ import (
 	"sync/atomic"
 )
 
-// Errors of Live.Set for a name that does not exist or cannot be changed.
+// Errors returned by Live.Set for a setting that does not exist or cannot be changed at run time.
 var (
 	ErrUnknown = errors.New("unknown setting")
 	ErrFixed   = errors.New("cannot be changed while the server runs")
 )
 
-// Pair is the name and the value of a setting, as in CONFIG GET and CONFIG SET.
+// Pair is a setting's name and value, as used by CONFIG GET and CONFIG SET.
 type Pair struct{ Name, Value string }
 
-// Live holds the settings of a running server. Readers get a consistent copy without a lock; CONFIG SET
-// replaces the whole copy.
+// Live holds the settings of a running server. CONFIG SET replaces the settings as a whole instead
+// of modifying them in place, so readers see a consistent snapshot without locking.
 type Live struct {
 	current atomic.Pointer[Server]
-	mu      sync.Mutex // one Set at a time, so that no change is lost
+	mu      sync.Mutex // serializes calls to Set, so that no update is lost
 }
 
-// NewLive returns a Live with the settings c, which the caller has validated.
+// NewLive returns a Live that holds c. The caller must already have validated c.
 func NewLive(c Server) *Live {
 	l := &Live{}
 	l.current.Store(&c)
 	return l
 }
 
-// Current returns the current settings. The caller must not change the result.
+// Current returns the current settings. The caller must not modify them.
 func (l *Live) Current() *Server { return l.current.Load() }
 
-// WhileUnchanged calls f with the current settings, which do not change until f returns. It returns f's error.
+// WhileUnchanged calls f with the current settings and blocks any changes until f returns. It
+// returns the error from f.
 func (l *Live) WhileUnchanged(f func(now *Server) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return f(l.current.Load())
 }
 
-// Set changes all of pairs or none. It accepts Redis names too. An error wraps ErrUnknown, ErrFixed or a
-// *ValueError, and name is the name of the pair that caused it, as in pairs.
+// Set atomically applies pairs, so that either all of the settings change or none do. It accepts
+// both VegaDB and Redis names. If a pair is rejected, Set returns its name as the caller spelled
+// it, and an error that wraps ErrUnknown, ErrFixed or a *ValueError.
 //
-// If apply is not nil, Set calls it with the old and the new settings. No other Set runs at the same time.
-// If apply returns an error, nothing changes.
+// If apply is not nil, Set calls it with the old and new settings before publishing them, while
+// other calls to Set are blocked. If apply returns an error, the settings are left unchanged.
 func (l *Live) Set(pairs []Pair, apply func(old, now *Server) error) (name string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Origin is the source of a value.
+// Origin identifies where a setting's value came from.
 type Origin string
 
-// The origins in ascending precedence: each overrides those before it.
+// The origins, from lowest to highest precedence.
 const (
 	FromDefault Origin = "default"
 	FromFile    Origin = "file"
@@ -25,11 +25,12 @@ const (
 // Origins maps the name of each setting to the source of its value.
 type Origins map[string]Origin
 
-// FileFlag is the flag (and, in upper case, the environment variable) with the path of the configuration
-// file. It is not a setting, so a file cannot refer to another file.
+// FileFlag is the name of the flag that specifies the configuration file. The corresponding
+// environment variable is VEGA_CONFIG. It is not a setting, so one file cannot refer to another.
 const FileFlag = "config"
 
-// AddFlags registers a flag for every setting, and --config. Resolve reads the values later.
+// AddFlags registers --config and a flag for every setting. After the flags have been parsed, call
+// Resolve to obtain the values.
 func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 	flags.String(FileFlag, "", "TOML file of settings")
 	shown := t.defaults()
@@ -43,10 +44,11 @@ func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 	t.addRedisFlags(flags)
 }
 
-// Resolve computes the settings from defaults, file, environment and flags; each overrides the one before it.
-// It also returns the source of each value. The caller has registered flags with AddFlags, and parsed them.
-// env has the form of os.Environ. The path of the file comes from --config or VEGA_CONFIG; without them no
-// file is read.
+// Resolve computes the settings from the defaults, the configuration file, the environment and the
+// flags, in increasing order of precedence. It also returns the origin of each value.
+//
+// The flags must have been registered with AddFlags and then parsed. The env slice has the same
+// format as os.Environ. A configuration file is read only if --config or VEGA_CONFIG names one.
 func (t *Table[T]) Resolve(
 	flags *pflag.FlagSet, env []string, readFile func(string) ([]byte, error),
 ) (none T, _ Origins, _ error) {
@@ -100,15 +102,18 @@ func (t *Table[T]) Resolve(
 	return c, from, nil
 }
 
-// FilePath returns the path of the configuration file that Resolve has read; "": none.
+// FilePath returns the path of the configuration file that Resolve read, or "" if there is none.
 func (t *Table[T]) FilePath(flags *pflag.FlagSet, env []string) string {
-	_, path, _ := t.readEnv(flags, env) // Resolve has reported the error
+	_, path, _ := t.readEnv(flags, env) // Resolve has already reported any error
 	return path
 }
 
-// readEnv selects the program's variables from env. An unknown variable with the program's prefix is an
-// error: if a misspelled limit were ignored, the server would run without that limit. Variables of other
-// programs are skipped. file is the path of the configuration file, for which a flag overrides the variable.
+// readEnv extracts this binary's variables from env, skipping those meant for other programs. It
+// also returns the path of the configuration file, for which the flag takes precedence over the
+// variable.
+//
+// An unknown variable with this binary's prefix is an error. If it were ignored, a typo in the name
+// of a limit would silently leave the server running without that limit.
 func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]string, file string, err error) {
 	known := map[string]bool{}
 	for _, s := range t.Rows {
@@ -122,7 +127,7 @@ func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]
 		case name == t.variable(FileFlag):
 			file = text
 		case name == EnvPrefix+"ADDR" && strings.Contains(text, ","):
-			// A list of nodes is meant for vega-client: a server has one address.
+			// A server has only one address, so a list of addresses must be meant for vega-client.
 		case known[name]:
 			vars[name] = text
 		case !t.foreignEnv(name):
@@ -136,10 +141,10 @@ func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]
 	return vars, file, nil
 }
 
-// foreignEnv reports whether a variable has the program's prefix but belongs to another program: the settings
-// of vega-client, the settings of vega-router, or the variables that Kubernetes sets in every container
-// when a service has a name that starts with "vega" (VEGA_SERVICE_HOST, VEGA_PORT, VEGA_PORT_8342_TCP_ADDR,
-// VEGA_DB_SERVICE_PORT).
+// foreignEnv reports whether a variable that has this binary's prefix is meant for another program.
+// It may be a vega-client or vega-router setting. It may also be one of the variables that
+// Kubernetes sets in every container when a service's name starts with "vega", such as
+// VEGA_SERVICE_HOST, VEGA_PORT, VEGA_PORT_8342_TCP_ADDR or VEGA_DB_SERVICE_PORT.
 func (t *Table[T]) foreignEnv(name string) bool {
 	if slices.Contains(clientVariables, strings.TrimPrefix(name, EnvPrefix)) {
 		return true
@@ -151,7 +156,8 @@ func (t *Table[T]) foreignEnv(name string) bool {
 		strings.HasSuffix(name, "_PORT") || strings.Contains(name, "_PORT_")
 }
 
-// FlagError converts an error of pflag to one line in the style of this package.
+// FlagError converts a pflag parsing error to a single-line message in the style of this package's
+// other errors.
 func (t *Table[T]) FlagError(err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) {
@@ -173,8 +179,8 @@ func (t *Table[T]) FlagError(err error) error {
 	return err
 }
 
-// clientVariables are the settings of vega-client that the server does not have. An administrator
-// may have set them in the same shell or container.
+// clientVariables lists the environment variables, without their prefix, that only vega-client
+// reads. An administrator may have set them in the shell or container that also runs the server.
 var clientVariables = []string{
 	"USER", "PASSWORD", "PASSWORD_FILE", "TLS", "TLS_CA", "TLS_SERVER_NAME", "TIMEOUT", "CONTEXT", "CLIENT_CONFIG",
 }

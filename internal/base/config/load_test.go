@@ -19,7 +19,8 @@ func files(content map[string]string) func(string) ([]byte, error) {
 	}
 }
 
-// loadSettings parses a command line and resolves the settings, as the programs do.
+// loadSettings parses a command line and resolves the settings in the same way as the real
+// binaries.
 func loadSettings[T any](table *Table[T], args, env []string, readFile func(string) ([]byte, error)) (c T, err error) {
 	flags := pflag.NewFlagSet(table.Program, pflag.ContinueOnError)
 	table.AddFlags(flags)
@@ -66,7 +67,8 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 	}
 }
 
-// companions are the settings that an example needs in addition to be valid.
+// companions lists, for each setting, the other names and values that must be set for its example
+// to be valid.
 var companions = map[string][]string{
 	"tls-cert":            {"tls-key", "k"},
 	"tls-key":             {"tls-cert", "c"},
@@ -101,7 +103,7 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 		if err := s.Set(&want, s.Example); err != nil {
 			t.Fatal(err)
 		}
-		line(s.Name, s.Get(&want)) // the canonical form must read back too
+		line(s.Name, s.Get(&want)) // the canonical form must be accepted too
 		for way, load := range map[string]func() (Server, error){
 			"flag": func() (Server, error) {
 				return loadSettings(ServerTable(), append(args, "--"+s.Name, s.Example), nil, files(nil))

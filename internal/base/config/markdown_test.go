@@ -7,12 +7,14 @@ import (
 	"time"
 )
 
-// ServerMarkdown and Golden are for reference_test.go, which imports a package that imports this one.
+// ServerMarkdown and Golden are exported for reference_test.go. That test must be in an external
+// test package, because it imports a package that imports this one.
 func ServerMarkdown() string { return ServerTable().markdown("##") }
 
 func Golden(t *testing.T, path, got string) { golden(t, path, got) }
 
-// markdown returns one table per section, under headings of the given level.
+// markdown renders the settings as one Markdown table per section. The level argument is the
+// heading prefix, such as "##".
 func (t *Table[T]) markdown(level string) string {
 	var b strings.Builder
 	c := t.defaults()
@@ -36,7 +38,8 @@ func code(text string) string {
 	return "`" + text + "`"
 }
 
-// meaning returns the text of the last column: Help, the limits, Detail and the Redis name.
+// meaning returns the description column for a setting. It combines the help text, the valid range,
+// the details, an example and the Redis name.
 func meaning[T any](s *SettingOf[T], c *T) string {
 	parts := []string{strings.ToUpper(s.Help[:1]) + s.Help[1:] + "."}
 	if l := limits(s.bind(c)); l != "" {
@@ -45,7 +48,8 @@ func meaning[T any](s *SettingOf[T], c *T) string {
 	if s.Detail != "" {
 		parts = append(parts, s.Detail)
 	}
-	if s.Get(c) == "" && s.Type() != "file" && s.Type() != "password" { // else the default or the type shows the form
+	// Show an example only if neither the default nor the type makes the format clear.
+	if s.Get(c) == "" && s.Type() != "file" && s.Type() != "password" {
 		parts = append(parts, fmt.Sprintf("Example: `%s`.", s.Example))
 	}
 	if s.Redis != "" && s.Redis != s.Name {

@@ -3,14 +3,15 @@ package config
 const (
 	defaultBufferLimit = 1 << 30
 
-	runtimeBytes  = 48 << 20 // Go's memory in a process without data and clients, with room for garbage
-	minQueueBytes = 4 << 20  // of a queue for the messages between nodes
+	runtimeBytes  = 48 << 20 // Go heap of an empty, idle process, including slack for garbage
+	minQueueBytes = 4 << 20  // minimum size of a queue for messages between nodes
 )
 
-// HeapBytes returns the most memory that these settings let Go's runtime use. The log has two
-// queues: one is filled while the other is written. Each takes at least one write of any size.
+// HeapBytes returns the maximum memory that the Go runtime may need with these settings. The log
+// queue is counted twice because the log fills one queue while it writes out the other. Each queue
+// always accepts at least one write, however large.
 func (c *Server) HeapBytes() int64 {
-	const most = maxSize / 4 // so that no sum overflows
+	const most = maxSize / 4 // keeps the sum from overflowing
 	buffers := min(c.BufferLimit, most)
 	idleBuffers := buffers / 4
 	changeLog := min(4*max(c.LogQueueBytes, minQueueBytes), 128<<20)
@@ -19,42 +20,48 @@ func (c *Server) HeapBytes() int64 {
 
 // Memory describes the memory that a process may use.
 type Memory struct {
-	// Bytes is the memory limit of the process, or else the physical memory of the machine.
+	// Bytes is the process's memory limit or, if it has none, the machine's physical memory.
 	Bytes int64
-	// Dedicated is true if someone chose that size for this process, as with a cgroup.
+	// Dedicated is true if the size was chosen specifically for this process, as with a cgroup
+	// limit.
 	Dedicated bool
 }
 
-// FitMemory adapts the limits that were not set to the memory of the process. It must run before
-// Validate.
+// FitMemory scales the limits that the user did not set to the memory available to the process. It
+// must be called before Validate.
 //
-// Dedicated memory says how large the node is meant to be, so it also sets the limits that clients
-// notice. The data then gets 60 % of 256 MiB, 70 % of 512 MiB, and 75 % from 1 GiB on, and less in
-// a cluster. The size of a machine says nothing like that, so there the data may grow as far as
-// the budget allows (package footprint), and values keep their maximum size.
+// Dedicated memory indicates how large the node is meant to be, so in that case FitMemory also
+// adjusts limits that are visible to clients. The data may then use 60% of 256 MiB, 70% of 512 MiB,
+// or 75% of 1 GiB or more, and somewhat less in a cluster.
+//
+// A machine's physical memory does not express any such intent. Without dedicated memory, the data
+// may therefore grow as far as the process-wide budget allows (see package footprint), and the
+// maximum value size is not reduced.
 func (c *Server) FitMemory(m Memory, from Origins) {
 	c.FitBuffers(m, from)
 	lowerDefault(&c.LogQueueBytes, from["log-queue-bytes"], max(m.Bytes/128, minQueueBytes))
 	if m.Dedicated && c.MemoryLimit == 0 {
 		rest := max(m.Bytes/4, m.Bytes/5+50<<20)
-		if c.HasPeers() { // a leader learns late that a follower is short of memory
+		// A leader finds out only after a delay that a follower is low on memory, so leave space
+		// for the writes that are already in flight.
+		if c.HasPeers() {
 			const queuesInFlight = 6
 			rest += queuesInFlight * c.LogQueueBytes
 		}
 		c.MemoryLimit = max(m.Bytes-rest, m.Bytes/8)
-		from["memory-limit"] = FromDefault // zero asks for the default
+		from["memory-limit"] = FromDefault // an explicit zero also selects the default
 	}
 }
 
-// FitBuffers is the part of FitMemory that concerns requests and replies. It may be called again
-// after the settings have changed.
+// FitBuffers performs the part of FitMemory that sizes the buffers for requests and replies. It may
+// be called again after the settings change.
 func (c *Server) FitBuffers(m Memory, from Origins) {
 	m.Bytes /= 8
 	c.fitBuffersInto(m, from)
 }
 
-// FitMemory is Server.FitMemory for a router, which has no data and gives half of its memory to
-// clients.
+// FitMemory is the router's equivalent of Server.FitMemory. A router stores no data, so it gives
+// half of its memory to client buffers.
 func (r *Router) FitMemory(m Memory, from Origins) {
 	m.Bytes /= 2
 	r.Front.fitBuffersInto(m, from)
@@ -71,9 +78,9 @@ func (c *Server) fitBuffersInto(m Memory, from Origins) {
 	}
 }
 
-// BufferBase returns the memory that clients get even if data has to make way for it. Caches and
-// stored replies derive their limits from it. It is buffer-limit, or a part of the process's memory
-// if buffer-limit was not set.
+// BufferBase returns the memory guaranteed to clients, even if stored data has to shrink to provide
+// it. The limits on caches and stored replies are derived from it. It equals buffer-limit if that
+// was set, and a fraction of the process's memory otherwise.
 func (c *Server) BufferBase() int64 {
 	share := c.bufferShare.Bytes
 	if share == 0 || c.BufferLimit != defaultBufferLimit {
@@ -85,8 +92,8 @@ func (c *Server) BufferBase() int64 {
 	return min(c.BufferLimit, share)
 }
 
-// GuessOrigins guesses the origins of settings that a program has filled in itself: a setting that has
-// its default value counts as not set.
+// GuessOrigins infers the origins of settings that were assigned in Go code rather than loaded by
+// Resolve. A setting that has its default value is treated as unset.
 func GuessOrigins(c *Server) Origins {
 	defaults := Default()
 	from := Origins{}
@@ -99,14 +106,16 @@ func GuessOrigins(c *Server) Origins {
 	return from
 }
 
-// lowerDefault goes by the origin of a setting, because a user may have chosen the same value as the default.
+// lowerDefault reduces *setting to at most to, unless the user set it. It checks the origin rather
+// than the value, because the user may have explicitly chosen the default value.
 func lowerDefault(setting *int64, origin Origin, to int64) {
 	if origin == FromDefault {
 		*setting = min(*setting, to)
 	}
 }
 
-// HeapBytes is Server.HeapBytes for a router, which has no log.
+// HeapBytes is the router's equivalent of Server.HeapBytes. A router has no log, so only its buffer
+// limit matters.
 func (r *Router) HeapBytes() int64 {
 	front := Server{BufferLimit: r.Front.BufferLimit}
 	return front.HeapBytes()

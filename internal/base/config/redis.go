@@ -11,11 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// derived is a parameter of Redis that is not a setting here. Its value is fixed or computed from settings.
+// derived describes a Redis parameter that has no corresponding VegaDB setting. CONFIG GET reports
+// a value that is either constant or computed from the settings.
 type derived struct {
 	name string
 	get  func(*Server) string
-	set  func(c *Server, text string) error // nil: CONFIG SET refuses it
+	set  func(c *Server, text string) error // nil if CONFIG SET rejects the parameter
 }
 
 func derivedParameters() []derived {
@@ -38,7 +39,8 @@ func derivedParameters() []derived {
 
 var errInMemory = errors.New("this node was started with in-memory, and cannot write to a disk")
 
-// setAppendOnly accepts "no" without effect: a client cannot turn durability off.
+// setAppendOnly handles CONFIG SET appendonly. It accepts "no" but ignores it, because clients are
+// not allowed to turn durability off.
 func setAppendOnly(c *Server, text string) error {
 	var on bool
 	if err := (boolValue{&on}).Set(text); err != nil {
@@ -50,7 +52,8 @@ func setAppendOnly(c *Server, text string) error {
 	return nil
 }
 
-// setSave accepts a schedule of snapshots without effect, because the log has every write.
+// setSave handles CONFIG SET save. It validates the snapshot schedule and then ignores it, because
+// the log already records every write.
 func setSave(c *Server, text string) error {
 	words := strings.Fields(text)
 	switch {
@@ -62,8 +65,10 @@ func setSave(c *Server, text string) error {
 	return nil
 }
 
-// setOutputLimits takes groups of a class, a hard limit, a soft limit and seconds. All clients have the same
-// limit here, so it can only raise output-limit, to the largest hard limit of clients.
+// setOutputLimits handles CONFIG SET client-output-buffer-limit, whose value consists of groups of
+// a client class, a hard limit, a soft limit and a number of seconds. VegaDB applies one limit to
+// all clients, so the only effect is to raise output-limit to the largest hard limit given for
+// normal or pubsub clients.
 func setOutputLimits(c *Server, text string) error {
 	words := strings.Fields(strings.ToLower(text))
 	if len(words) == 0 || len(words)%4 != 0 {
@@ -83,7 +88,9 @@ func setOutputLimits(c *Server, text string) error {
 	return nil
 }
 
-// setImportMode refuses to stop expiry: each replica decides by the time of an entry which keys have expired.
+// setImportMode handles CONFIG SET import-mode, and accepts only "no". Import mode would suspend
+// expiration, which is not possible because each replica uses the time in the log entry to decide
+// which keys have expired.
 func setImportMode(_ *Server, text string) error {
 	if !strings.EqualFold(text, "no") {
 		return errors.New("keys always expire; vega-client follow copies a running server")
@@ -91,8 +98,9 @@ func setImportMode(_ *Server, text string) error {
 	return nil
 }
 
-// SetParameter sets a setting or a parameter of Redis, by any name that CONFIG SET knows. It also sets those
-// that cannot change while the server runs. An error wraps ErrUnknown, ErrFixed or a *ValueError.
+// SetParameter sets a setting or Redis parameter in c, by any name that CONFIG SET recognizes.
+// Unlike Live.Set, it also accepts settings that cannot be changed at run time. Any error wraps
+// ErrUnknown, ErrFixed or a *ValueError.
 func SetParameter(c *Server, name, text string) error {
 	if s := Lookup(name); s != nil {
 		return s.Set(c, text)
@@ -114,7 +122,7 @@ func SetParameter(c *Server, name, text string) error {
 	return nil
 }
 
-// CanChange reports whether CONFIG SET accepts a name, which is in lower case.
+// CanChange reports whether CONFIG SET accepts name, which must be in lower case.
 func CanChange(name string) bool {
 	if s := Lookup(name); s != nil {
 		return s.Runtime
@@ -123,9 +131,10 @@ func CanChange(name string) bool {
 	return IsTuning(name) || slices.ContainsFunc(derivedParameters(), settable)
 }
 
-// tuningParameters adjust Redis's own data structures and algorithms, and have no meaning here. CONFIG
-// SET accepts and ignores them, so that programs which tune their Redis can start. CONFIG GET
-// returns the defaults, by which OBJECT ENCODING goes.
+// tuningParameters returns the parameters that tune Redis's internal data structures and
+// algorithms, which do not apply to VegaDB. CONFIG SET accepts and ignores them, so that
+// applications that tune Redis at startup still work. CONFIG GET always returns the values listed
+// here, which are also the thresholds that OBJECT ENCODING uses.
 func tuningParameters() []Pair {
 	all := []Pair{
 		{"set-max-intset-entries", "512"},
@@ -162,13 +171,14 @@ func tuningParameters() []Pair {
 	return all
 }
 
-// IsTuning reports whether a parameter of Redis is accepted without effect.
+// IsTuning reports whether name is a Redis tuning parameter, which is accepted but has no effect.
 func IsTuning(name string) bool {
 	return slices.ContainsFunc(tuningParameters(), func(p Pair) bool { return p.Name == name })
 }
 
-// Parameters returns the parameters of the table for CONFIG GET whose name match accepts: first every
-// setting in its canonical form, then the Redis names with values in Redis's form.
+// Parameters returns the CONFIG GET results for the names accepted by match. The settings come
+// first, under their own names and in canonical form, followed by their Redis aliases with values
+// formatted as in Redis.
 func (t *Table[T]) Parameters(c *T, match func(name string) bool) []Pair {
 	var own, redis []Pair
 	for _, s := range t.Rows {
@@ -182,11 +192,10 @@ func (t *Table[T]) Parameters(c *T, match func(name string) bool) []Pair {
 	return append(own, redis...)
 }
 
-// Parameters returns the parameters of a server for CONFIG GET whose name match accepts: first every
-// setting in its canonical form, then the Redis names with values in Redis's form, then the derived
-// parameters.
+// Parameters is like Table.Parameters for a server's settings, but also includes the derived and
+// tuning parameters that exist only for Redis compatibility.
 //
-// The result can contain a password: requirepass, as in Redis.
+// As in Redis, the result may include the password in requirepass.
 func Parameters(c *Server, match func(name string) bool) []Pair {
 	out := ServerTable().Parameters(c, match)
 	for _, d := range derivedParameters() {

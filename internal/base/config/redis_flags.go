@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// addRedisFlags lets a command line of redis-server work: each setting has its Redis name as a second flag,
-// and --bind and --port change the two parts of addr.
+// addRedisFlags adds support for redis-server command lines. It makes each setting's Redis name an
+// alias for its flag, and adds --bind and --port, which set the two halves of addr.
 func (t *Table[T]) addRedisFlags(flags *pflag.FlagSet) {
 	flags.String("bind", "", "the host of addr, as in Redis")
 	flags.Uint16("port", 0, "the port of addr, as in Redis")
@@ -25,7 +25,7 @@ func (t *Table[T]) addRedisFlags(flags *pflag.FlagSet) {
 	})
 }
 
-// applyBindAndPort changes addr by the flags --bind and --port.
+// applyBindAndPort updates addr from the --bind and --port flags, if either was given.
 func (t *Table[T]) applyBindAndPort(flags *pflag.FlagSet, c *T, from Origins) error {
 	if !flags.Changed("bind") && !flags.Changed("port") {
 		return nil
@@ -52,16 +52,18 @@ func (t *Table[T]) applyBindAndPort(flags *pflag.FlagSet, c *T, from Origins) er
 	return addr.Set(c, net.JoinHostPort(host, port))
 }
 
-// BindHost chooses the host of addr from the addresses of Redis's setting bind. others are the addresses on
-// which the server will not listen then, except for a second form of loopback. Example: "127.0.0.1 -::1" is
-// 127.0.0.1, and "* -::*" is 0.0.0.0.
+// BindHost picks the host for addr from the addresses in Redis's bind setting, since VegaDB listens
+// on only one. For example, "127.0.0.1 -::1" yields 127.0.0.1, and "* -::*" yields 0.0.0.0. It also
+// returns the addresses that the server will not listen on, unless all of the addresses are
+// loopback addresses.
 func BindHost(addresses []string) (host string, others []string) {
 	var local, outside []string
 	for _, address := range addresses {
-		address = strings.TrimPrefix(address, "-") // Redis starts without this address if the machine lacks it
+		// In Redis, a leading "-" marks an address as optional.
+		address = strings.TrimPrefix(address, "-")
 		switch {
 		case address == "*", address == "::*", everyAddress(net.JoinHostPort(address, "0")):
-			return "0.0.0.0", nil // Go listens on IPv6 too
+			return "0.0.0.0", nil // Go also listens on IPv6 for this address
 		case IsLoopback(address):
 			local = append(local, address)
 		default:
@@ -77,7 +79,7 @@ func BindHost(addresses []string) (host string, others []string) {
 	return "", nil
 }
 
-// IsLoopback reports whether only this machine can reach a host.
+// IsLoopback reports whether host is localhost or a loopback IP address.
 func IsLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return strings.EqualFold(host, "localhost") || (err == nil && ip.Unmap().IsLoopback())

@@ -40,7 +40,7 @@ func TestSet_TakesParametersOfRedisWithoutPromisingTooMuch(t *testing.T) {
 	inMemory.InMemory = true
 	for _, test := range []struct {
 		before           Server
-		name, text, want string // want is "" for an error
+		name, text, want string // want is empty if Set should fail
 	}{
 		{Default(), "appendonly", "no", "yes"},
 		{Default(), "appendonly", "perhaps", ""},

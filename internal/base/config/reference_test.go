@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// The texts of docs/configuration.md between its tables. An apostrophe stands for a backtick.
+// These templates hold the prose that surrounds the generated tables in docs/configuration.md.
+// Every apostrophe is replaced with a backtick, because a raw string cannot contain one.
 const (
 	introduction = `# Configuration
 
@@ -54,8 +55,8 @@ func TestDocumentation_IsWhatTheTableSays(t *testing.T) {
 	config.Golden(t, "../../../docs/configuration.md", page+prose(values))
 }
 
-// allowedValues reads the values of a cluster's setting from the error for a wrong one. They are "text" if the
-// error has no range or list.
+// allowedValues describes the values that a cluster setting accepts, by extracting them from the
+// error for an invalid value. It returns "text" if the error contains no range or list.
 func allowedValues(key string) string {
 	_, err := metagroup.ChangeSetting(key, "?")
 	for _, phrase := range []string{"is not a number from ", "is not a time from ", "is not one of "} {

@@ -13,8 +13,8 @@ type section[T any] struct {
 	rows    []*SettingOf[T]
 }
 
-// sections returns each setting once, in the order of --help and the documentation: first those of Main, then
-// the others by group.
+// sections groups the settings in the order used by --help and the documentation. The settings in
+// Main come first, followed by the rest by group. Each setting appears exactly once.
 func (t *Table[T]) sections() []section[T] {
 	all := []section[T]{{heading: headingMain}}
 	for _, name := range t.Main {
@@ -29,8 +29,9 @@ func (t *Table[T]) sections() []section[T] {
 	return all
 }
 
-// Help returns the settings for --help, with type and default: those of Main, and the others. Each section
-// begins with an empty line.
+// Help returns the --help text for the settings in Main and, separately, for all other settings.
+// Each entry shows the setting's type, description and default. Each section begins with a blank
+// line.
 func (t *Table[T]) Help() (main, others string) {
 	all := t.sections()
 	return t.help(all[:1]), t.help(all[1:])
@@ -59,8 +60,8 @@ func (t *Table[T]) help(sections []section[T]) string {
 	return b.String()
 }
 
-// shownDefault returns " (default …)", or nothing for "false", "" and "0", which the help text already
-// explains.
+// shownDefault returns the " (default …)" suffix for a help line. It returns "" if the default is
+// false, empty or zero, since the help text already explains those values.
 func shownDefault[T any](s *SettingOf[T], c *T) string {
 	switch text := s.Get(c); text {
 	case "", "false", "0", "0s":
@@ -70,12 +71,14 @@ func shownDefault[T any](s *SettingOf[T], c *T) string {
 	}
 }
 
-// hiddenPassword is not valid TOML. So a server refuses a file that has it, and does not start without a
-// password or with a known one.
+// hiddenPassword replaces a password in printed settings. It is deliberately not valid TOML, so
+// that a server rejects a file containing it rather than starting with no password or a well-known
+// one.
 const hiddenPassword = "<hidden>"
 
-// FileText returns c as a configuration file, which Resolve reads back to the same settings. With from, each
-// line has a comment with the source of the value. A password is replaced by hiddenPassword.
+// FileText formats c as a configuration file from which Resolve reads back the same settings,
+// except that a password is replaced by hiddenPassword. If from is not nil, each line ends with a
+// comment showing the value's origin.
 func (t *Table[T]) FileText(c *T, from Origins) string {
 	var b strings.Builder
 	for i, group := range t.Groups {
@@ -100,10 +103,11 @@ func (t *Table[T]) FileText(c *T, from Origins) string {
 	return b.String()
 }
 
-// ChangedText is FileText with only the settings that differ from their defaults, and with passwords.
+// ChangedText is like FileText, but includes only the settings that differ from their defaults and
+// does not hide passwords.
 func (t *Table[T]) ChangedText(c *T) string { return tomlLines(t.Differing(c, new(t.defaults())), c) }
 
-// tomlLines returns a line of a configuration file for each row.
+// tomlLines formats each row as a line of a configuration file.
 func tomlLines[T any](rows []*SettingOf[T], c *T) (text string) {
 	for _, s := range rows {
 		text += s.Name + " = " + tomlValue(s.bind(c)) + "\n"
@@ -111,8 +115,9 @@ func tomlLines[T any](rows []*SettingOf[T], c *T) (text string) {
 	return text
 }
 
-// tomlValue writes numbers and booleans without quotes, and all other values as strings. TOML and Go have
-// the same escape sequences for them.
+// tomlValue formats v as a TOML value. Numbers and booleans are unquoted, and all other values are
+// strings. It can use strconv.Quote because Go and TOML have the same escape sequences for the
+// characters that settings allow.
 func tomlValue(v value) string {
 	switch v.(type) {
 	case boolValue, rangeValue[int]:

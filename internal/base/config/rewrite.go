@@ -8,22 +8,23 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// rewritten is the comment above the lines that Rewrite adds.
+// rewritten is the comment that Rewrite puts above the lines it appends.
 const rewritten = "# Added by CONFIG REWRITE\n"
 
-// Rewrite returns the configuration file data with the settings c. It changes only the values that
-// differ, so comments, order and spelling stay. Settings that the file does not have are added at
-// its end if they differ from defaults, which are the values that a server
-// would use without the file. path is used only in errors.
+// Rewrite implements CONFIG REWRITE. It returns the configuration file in data, updated to match
+// the settings in c. Only the values that differ are replaced, so comments, ordering and formatting
+// are preserved. A setting that is missing from the file is appended if it differs from defaults,
+// which holds the values that the server would use without the file. The path is used only in error
+// messages.
 func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, error) {
 	old := defaults
 	names, err := t.ApplyFile(&old, path, data)
 	if err != nil {
 		return nil, err
 	}
-	rows := t.Differing(&old, c) // those that are not written yet
+	rows := t.Differing(&old, c) // settings that still need to be written
 	var out bytes.Buffer
-	written := 0 // bytes of data
+	written := 0 // bytes of data already copied to out
 	var p unstable.Parser
 	for p.Reset(data); p.NextExpression(); {
 		e := p.Expression()
@@ -55,7 +56,8 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 	return out.Bytes(), nil
 }
 
-// appendLines adds settings at the end of a file.
+// appendLines appends lines to the file in out, preceded by the rewritten comment unless the file
+// already contains it.
 func appendLines(out *bytes.Buffer, lines string) {
 	if text := out.Bytes(); len(text) > 0 && text[len(text)-1] != '\n' {
 		out.WriteByte('\n')

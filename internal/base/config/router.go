@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// RouterEnvPrefix is the prefix of the environment variables for settings of vega-router.
+// RouterEnvPrefix is the prefix of vega-router's environment variables.
 const RouterEnvPrefix = "VEGA_ROUTER_"
 
 // Router holds all settings of a router.
 type Router struct {
-	// Front holds the settings for clients. A router has the same settings as a server here: those with a
-	// row in frontRows. The other fields have no effect.
+	// Front holds the client-facing settings, which a router shares with a server. Only the fields
+	// that have a row in frontRows are used.
 	Front Server
 
-	// The cluster behind the router.
-	Cluster             string // host:port, separated by commas
+	// How to connect to the cluster.
+	Cluster             string // comma-separated host:port addresses
 	ClusterUser         string
 	ClusterPasswordFile string
 	ClusterTLS          bool
@@ -29,10 +29,11 @@ type Router struct {
 	ClusterConnections  int // per node
 
 	RequestTimeout time.Duration
-	MaxRequests    int // requests in progress towards the cluster, over all connections
+	MaxRequests    int // limit on in-flight requests across all connections
 }
 
-// DefaultRouter returns the settings of a router that is started with only --cluster.
+// DefaultRouter returns the default settings for a router. They are valid once Cluster has been
+// set.
 func DefaultRouter() Router {
 	r := Router{Front: Default(), ClusterConnections: 2, RequestTimeout: 5 * time.Second, MaxRequests: 16384}
 	r.Front.Addr = "127.0.0.1:8350"
@@ -45,7 +46,7 @@ func (r *Router) Addresses() []string { return splitList(r.Cluster) }
 
 const groupCluster = "Cluster"
 
-// RouterTable returns the table of vega-router.
+// RouterTable returns the settings table for vega-router.
 func RouterTable() *Table[Router] {
 	return &Table[Router]{
 		Program: "vega-router", EnvPrefix: RouterEnvPrefix,
@@ -124,7 +125,7 @@ func clusterSettings(r *Router) []*SettingOf[Router] {
 	}
 }
 
-// frontRows returns the rows of the server's table that a router has too.
+// frontRows returns the settings that a router shares with a server, bound to Router.Front.
 func frontRows() []*SettingOf[Router] {
 	names := []string{
 		"addr", "admin-addr", "allow-no-auth",
@@ -134,7 +135,7 @@ func frontRows() []*SettingOf[Router] {
 		"output-limit", "buffer-limit", "handshake-timeout", "frame-timeout", "write-timeout", "idle-timeout",
 		"log-format", "log-level", "shutdown-timeout",
 	}
-	// Texts that differ from the server's.
+	// These help texts replace the server's.
 	helps := map[string]string{"max-pipeline-bytes": "maximum size of the requests in progress from one connection"}
 	var rows []*SettingOf[Router]
 	for _, name := range names {
@@ -153,8 +154,8 @@ func frontRows() []*SettingOf[Router] {
 	return rows
 }
 
-// Validate checks the limits of each setting, and then combinations of settings. The error is one line that
-// names the setting and says how to fix it.
+// Validate checks that each setting is within its range and that the settings are consistent with
+// each other. The error is a single line that names the setting and explains how to fix it.
 func (r *Router) Validate() error {
 	err := cmp.Or(
 		RouterTable().checkRows(r),

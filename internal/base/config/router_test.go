@@ -21,7 +21,8 @@ func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 	}
 }
 
-// routerCompanions are what an example needs beside it to be valid.
+// routerCompanions lists, for each setting, the other flags that must be set for its example to be
+// valid.
 var routerCompanions = map[string][]string{
 	"tls-cert":                {"--tls-key=k"},
 	"tls-key":                 {"--tls-cert=c"},

@@ -5,58 +5,58 @@ import (
 	"time"
 )
 
-// Server holds all settings of one node. The table in settings.go defines the name, limits and
-// documentation of each field; this struct only stores the values.
+// Server holds the settings of one node. It only stores the values. The name, valid range and
+// documentation of each field are defined by the table in settings.go.
 //
-// Sizes are in bytes. Zero means "none" or "no limit" if the table says so.
+// Sizes are in bytes.
 type Server struct {
-	// Listening.
+	// Listeners.
 	Addr        string
-	AdminAddr   string // empty: no admin HTTP
-	AdminHosts  string // names, separated by commas; see AdminNames
-	Console     string // ConsoleNone …
+	AdminAddr   string // empty disables the admin server
+	AdminHosts  string // comma-separated host names; see AdminNames
+	Console     string // ConsoleNone, ConsoleRead or ConsoleWrite
 	AllowNoAuth bool
 
 	ProtectedMode string // "yes" or "no"
-	ImageIgnore   string // variables and paths, comma-separated
+	ImageIgnore   string // comma-separated variable names and paths
 
-	UnixSocket     string // path; "": none
+	UnixSocket     string // socket path, or empty for none
 	UnixSocketMode fs.FileMode
 
-	// Data.
+	// Data and durability.
 	DataDir        string
 	InMemory       bool
 	Fsync          string // FsyncAlways, FsyncEverySec or FsyncNever
-	Partitions     int    // 0: as in the data directory; a new one splits by itself
-	MemoryLimit    int64  // 0: none
-	Eviction       string // see EvictionPolicies
+	Partitions     int    // 0 uses the stored count; a new cluster splits automatically
+	MemoryLimit    int64  // 0 means no limit
+	Eviction       string // one of EvictionPolicies
 	Compression    bool   // compress values in memory
-	Dictionary     string // file for Compression, which it turns on; "": none
-	KeyspaceEvents string // as notify-keyspace-events in Redis
+	Dictionary     string // optional dictionary file; implies Compression
+	KeyspaceEvents string // same format as Redis's notify-keyspace-events
 	MaxValueBytes  int64
-	SweepBudget    time.Duration // time per sweep; there is one every 100 ms
+	SweepBudget    time.Duration // time limit for each expiration sweep, run every 100 ms
 
-	// Default consistency of reads in a cluster.
+	// Default read consistency in a cluster.
 	ReadConsistency string        // one of ReadLevels
-	ReadMaxAge      time.Duration // for the level bounded
+	ReadMaxAge      time.Duration // maximum staleness of bounded reads
 
 	// Cluster.
 	RedisClusterAddr  string // RedisClusterAuto, RedisClusterNone or host:port
 	ProxyTimeout      time.Duration
-	SentinelAddr      string // "": none
+	SentinelAddr      string // empty disables the Sentinel port
 	SentinelNames     string // comma-separated
 	PeerAddr          string // PeerAuto, PeerNone or host:port
-	AdvertiseAddr     string // "": the address on which the node listens
-	AdvertisePeerAddr string // the same for peers
+	AdvertiseAddr     string // defaults to the listening address
+	AdvertisePeerAddr string // defaults to the peer listening address
 
-	AdvertiseRedisClusterAddr string // the same for clients of Redis Cluster
+	AdvertiseRedisClusterAddr string // address advertised to Redis Cluster clients
 
-	Name              string // "": the host name
-	Join              string // peer addresses, comma-separated
+	Name              string // defaults to the host name
+	Join              string // comma-separated peer addresses
 	Zone              string
 	Capacity          int
 	Replicas          int
-	ClusterSecretFile string // "": nodes authenticate with certificates, or not at all
+	ClusterSecretFile string // empty if peers use certificates or no authentication
 	PeerTLSCert       string
 	PeerTLSKey        string
 	PeerTLSCA         string
@@ -66,30 +66,30 @@ type Server struct {
 	LogQueueBytes      int64
 	SnapshotLogBytes   int64
 	SnapshotKeep       int
-	SnapshotRate       int64         // bytes per second; 0: no limit
-	History            time.Duration // 0: none is recorded
+	SnapshotRate       int64         // bytes per second; 0 means no limit
+	History            time.Duration // change log retention; 0 disables recording
 	HistoryDiskPercent int
 
 	// Security.
 	UsersFile             string
-	InlineUsers           string // an ACL file as text, from a redis.conf. It is not a setting, and excludes UsersFile
-	RemovedCommands       string // rules such as "-flushall -keys" for every user, from rename-command. Not a setting
-	RequirePass           string // the password of the user default; "": none
+	InlineUsers           string // ACL file text from redis.conf; not a setting; excludes UsersFile
+	RemovedCommands       string // ACL rules from rename-command, such as "-keys"; not a setting
+	RequirePass           string // the default user's password, or empty for none
 	ACLPubSubDefault      string // ResetChannels or AllChannels
 	ACLPasswordHash       string // HashPBKDF2 or HashSHA256
 	ACLLogMaxLen          int
-	AuthFailuresPerMinute int // per address, 0: no limit
+	AuthFailuresPerMinute int // per address; 0 means no limit
 	TLSCert               string
 	TLSKey                string
-	TLSOptional           bool // the client ports also serve clients without TLS
+	TLSOptional           bool // client ports also accept plaintext connections
 	TLSClientCA           string
 	TLSMinVersion         string // "1.2" or "1.3"
-	AdminTLS              bool   // AdminAddr serves HTTPS, with TLSCert
+	AdminTLS              bool   // serve HTTPS on AdminAddr, using TLSCert
 	DebugEndpoints        bool
 
 	// Connections and limits.
 	MaxConnections           int
-	MaxConnectionsPerAddress int // 0: no limit
+	MaxConnectionsPerAddress int // 0 means no limit
 	MaxQueryBytes            int64
 	MaxPipelineBytes         int64
 	OutputLimit              int64
@@ -99,50 +99,56 @@ type Server struct {
 	HandshakeTimeout         time.Duration
 	FrameTimeout             time.Duration
 	WriteTimeout             time.Duration
-	IdleTimeout              time.Duration // 0: never
+	IdleTimeout              time.Duration // 0 disables the timeout
 	BulkTimeout              time.Duration
-	BusyAfter                int // ms; 0: never
-	SlowAfter                int // µs; -1: never
-	SlowKept                 int // commands
-	LargeRequestBytes        int // -1: never
+	BusyAfter                int // in milliseconds; 0 disables BUSY replies
+	SlowAfter                int // in microseconds; -1 disables SLOWLOG
+	SlowKept                 int // maximum number of SLOWLOG entries
+	LargeRequestBytes        int // -1 disables logging of large requests
 	LargeRequestsKept        int
-	LargeReplyBytes          int // -1: never
+	LargeReplyBytes          int // -1 disables logging of large replies
 	LargeRepliesKept         int
-	TCPKeepalive             time.Duration // 0: off
+	TCPKeepalive             time.Duration // 0 disables keepalive probes
 
 	// Process.
-	IOThreads       int    // 0: DefaultIOThreads
+	IOThreads       int    // 0 selects DefaultIOThreads
 	LogFormat       string // "text" or "json"
-	OTLPEndpoint    string // URL of an OpenTelemetry collector; "": no traces
-	TraceEvery      int    // one in this number of commands is traced; 0: only slow ones and those of traced clients
+	OTLPEndpoint    string // OpenTelemetry collector URL; empty disables tracing
+	TraceEvery      int    // trace one in this many commands; 0 disables sampling
 	LogLevel        string // "debug", "info", "warn" or "error"
 	ShutdownTimeout time.Duration
 }
 
 // Special values of PeerAddr and RedisClusterAddr.
 const (
-	PeerAuto = "auto" // only if HasPeers; on loopback, at the client port plus 2, or at any free port if that is taken
-	PeerNone = "none" // no peers
+	// PeerAuto listens for peers only if HasPeers is true. It uses the client port plus 2 on the
+	// loopback interface, or any free port if that one is in use.
+	PeerAuto = "auto"
+	// PeerNone runs the node without peers.
+	PeerNone = "none"
 
-	RedisClusterAuto = "auto" // on the host of Addr, at its port plus 3; closed if that is taken
-	RedisClusterNone = "none" // closed
+	// RedisClusterAuto listens on the host of Addr, at its port plus 3. If that port is in use, the
+	// listener is disabled.
+	RedisClusterAuto = "auto"
+	// RedisClusterNone disables the Redis Cluster listener.
+	RedisClusterNone = "none"
 )
 
-// What the console may do, as Server.Console names it.
+// Values of Server.Console, which limits what the web console may do.
 const (
 	ConsoleNone  = "none"  // statistics only
-	ConsoleRead  = "read"  // nothing that changes data or the cluster
-	ConsoleWrite = "write" // everything that the user's rules allow
+	ConsoleRead  = "read"  // anything that does not modify data or the cluster
+	ConsoleWrite = "write" // anything that the user's ACL rules allow
 )
 
-// The durability policies, as Server.Fsync names them.
+// Values of Server.Fsync, the durability policy.
 const (
 	FsyncAlways   = "always"
 	FsyncEverySec = "everysec"
 	FsyncNever    = "never"
 )
 
-// EvictionPolicies are what Server.Eviction can be, with Redis's names.
+// EvictionPolicies returns the valid values of Server.Eviction. The names are the same as in Redis.
 func EvictionPolicies() []string {
 	return []string{
 		"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
@@ -150,11 +156,11 @@ func EvictionPolicies() []string {
 	}
 }
 
-// ReadLevels are what Server.ReadConsistency can be, from the strongest on.
+// ReadLevels returns the valid values of Server.ReadConsistency, from strongest to weakest.
 func ReadLevels() []string { return []string{"linearizable", "lease", "session", "bounded", "local"} }
 
-// Default returns the settings of a server started with no flags: durable,
-// on loopback, with limits that fit a small machine.
+// Default returns the settings of a server started without flags. It stores data durably, listens
+// only on the loopback interface, and uses limits that suit a small machine.
 func Default() Server {
 	return Server{
 		Addr:      "127.0.0.1:8342",

@@ -5,23 +5,25 @@ import (
 	"strings"
 )
 
-// SettingOf is the definition of one setting: one row in the table of a program whose settings have the
-// type T. Flags, environment variables, file keys, --help, the documentation and CONFIG GET/SET are all
-// generated from it.
+// SettingOf defines one setting, and is one row of a Table. T is the struct that stores the values,
+// either Server or Router. The flag, environment variable, file key, --help entry, documentation
+// and CONFIG GET/SET support for the setting are all derived from this definition.
 type SettingOf[T any] struct {
-	Name    string // flag (--name) and key in the file
-	Redis   string // second name for CONFIG GET/SET; empty: none
+	Name    string // flag name and configuration file key
+	Redis   string // equivalent Redis name, if any
 	Group   string // heading in --help and in the documentation
-	Help    string // one line, no full stop
-	Detail  string // further sentences for the documentation; may be empty
-	Example string // a value that is not the default, used in docs and tests
-	Runtime bool   // CONFIG SET may change it while the program runs
+	Help    string // one-line description, without a final period
+	Detail  string // optional extra sentences for the documentation
+	Example string // a non-default value, used in docs and tests
+	Runtime bool   // whether CONFIG SET can change the setting
 
-	value value // only for group
+	value value // used only by group, to implement bind
 	bind  func(*T) value
 }
 
-// group puts rows under a heading. rowsOf returns them with values that point into its argument.
+// group returns the rows built by rowsOf, assigned to the given heading. rowsOf must return rows
+// whose values point at fields of its argument. To bind a row to a particular struct, the row calls
+// rowsOf again with that struct.
 func group[T any](heading string, rowsOf func(*T) []*SettingOf[T]) []*SettingOf[T] {
 	rows := rowsOf(new(T))
 	for i, row := range rows {
@@ -31,20 +33,22 @@ func group[T any](heading string, rowsOf func(*T) []*SettingOf[T]) []*SettingOf[
 	return rows
 }
 
-// Setting is a row of the server's table.
+// Setting defines one server setting.
 type Setting = SettingOf[Server]
 
-// EnvPrefix is the prefix of the environment variables for settings of the server.
+// EnvPrefix is the prefix of vega-server's environment variables.
 const EnvPrefix = "VEGA_"
 
-// Type returns the type of the value as shown in --help: size, duration, text…
+// Type returns the type name shown in --help, such as "size" or "duration".
 func (s *SettingOf[T]) Type() string { return s.bind(new(T)).Type() }
 
-// Get returns the setting's value in c in its canonical form. Set converts it back to the same value.
+// Get returns the setting's value in c, in canonical form. Passing the result to Set restores the
+// same value.
 func (s *SettingOf[T]) Get(c *T) string { return s.bind(c).String() }
 
-// Set parses text and stores the value in c. After an error c is unchanged; the error names the setting and
-// the accepted values. Set does not check combinations of settings: Validate does.
+// Set parses text and stores the value in c. If text is invalid, c is left unchanged and the error
+// names the setting and the values it accepts. Set does not check for conflicts with other
+// settings, which is the job of Validate.
 func (s *SettingOf[T]) Set(c *T, text string) error {
 	if err := s.bind(c).Set(text); err != nil {
 		return &ValueError{Setting: s.Name, Err: err}
@@ -52,7 +56,7 @@ func (s *SettingOf[T]) Set(c *T, text string) error {
 	return nil
 }
 
-// ValueError means that a setting does not accept a value.
+// ValueError reports an invalid value for a setting.
 type ValueError struct {
 	Setting string
 	Err     error
@@ -61,13 +65,13 @@ type ValueError struct {
 func (e *ValueError) Error() string { return e.Setting + ": " + e.Err.Error() }
 func (e *ValueError) Unwrap() error { return e.Err }
 
-// invalid returns a *ValueError.
+// invalid returns a *ValueError with a formatted message.
 func invalid(setting, format string, args ...any) error {
 	return &ValueError{setting, fmt.Errorf(format, args...)}
 }
 
-// Lookup finds a setting of the server by its name or its Redis name, in upper or lower case. It returns
-// nil if there is none.
+// Lookup returns the server setting with the given name or Redis name, ignoring case. It returns
+// nil if there is no such setting.
 func Lookup(name string) *Setting {
 	name = strings.ToLower(name)
 	for _, s := range Settings() {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Groups, in the order --help and the documentation show them.
+// Group headings for --help and the documentation.
 const (
 	groupListen   = "Listening"
 	groupData     = "Data and durability"
@@ -24,8 +24,8 @@ const (
 	maxDuration = 365 * 24 * time.Hour
 )
 
-// Settings returns the table, in the order of the documentation. To add a setting, add a row here, a field
-// in Server, and its default in Default.
+// Settings returns the definitions of all server settings, in documentation order. To add a
+// setting, add a row to one of these groups, a field to Server, and a default value to Default.
 func Settings() []*Setting {
 	return slices.Concat(
 		group(groupListen, listenSettings), group(groupData, dataSettings),
@@ -411,7 +411,7 @@ func securitySettings(c *Server) []*Setting {
 	}
 }
 
-// DefaultTCPKeepalive is the default of tcp-keepalive, as in Redis.
+// DefaultTCPKeepalive is the default value of tcp-keepalive. It matches Redis's default.
 const DefaultTCPKeepalive = 5 * time.Minute
 
 func limitSettings(c *Server) []*Setting {

@@ -14,8 +14,8 @@ func TestSettings_DefaultsAreValid(t *testing.T) {
 	}
 }
 
-// Every field of Server is one row of the table and every row one field, so
-// that no value is out of reach of a flag and no flag is without effect.
+// The exported fields of Server and the rows of the table must correspond one to one, so that every
+// field can be set by a flag and every flag has an effect.
 func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 	bound := map[string]string{"InlineUsers": "the lines of a redis.conf", "RemovedCommands": "rename-command"}
 	for _, s := range Settings() {
@@ -85,8 +85,8 @@ func TestSettings_TableIsWellFormed(t *testing.T) {
 	}
 }
 
-// CONFIG GET shows every setting, so none may contain a secret. The path of a file with a secret is allowed.
-// The one exception is requirepass, which Redis shows too.
+// CONFIG GET shows every setting, so no setting may contain a secret, although it may contain the
+// path of a file that does. The only exception is requirepass, which Redis also shows.
 func TestSettings_NoSettingHoldsASecret(t *testing.T) {
 	for _, s := range Settings() {
 		for _, word := range []string{"password", "secret", "token"} {

@@ -9,9 +9,9 @@ import (
 	"unicode"
 )
 
-// sizeUnits has the factor of each suffix that ParseSize accepts. As in a redis.conf, single letters
-// are powers of 1000 and "kb", "mb", "gb" are powers of 1024. The IEC names ("KiB", "MiB", "GiB") are
-// unambiguous; FormatSize writes these. Read only.
+// sizeUnits maps each suffix that ParseSize accepts to its multiplier. As in redis.conf, single
+// letters are powers of 1000, while "kb", "mb" and "gb" are powers of 1024. FormatSize writes only
+// the unambiguous IEC suffixes, such as "KiB". The map must not be modified.
 var sizeUnits = map[string]uint64{
 	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
 	"kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30, "tb": 1 << 40,
@@ -19,8 +19,8 @@ var sizeUnits = map[string]uint64{
 	"b": 1, "": 1,
 }
 
-// ParseSize parses a number of bytes, such as "1048576", "64MiB", "1.5GiB", "100mb" or "1g". It refuses
-// negative numbers and numbers that do not fit into an int64.
+// ParseSize parses a size in bytes, such as "1048576", "64MiB", "1.5GiB", "100mb" or "1g". It
+// returns an error if the size is negative or overflows an int64.
 func ParseSize(text string) (int64, error) {
 	lower := strings.ToLower(strings.TrimSpace(text))
 	number := strings.TrimRightFunc(lower, unicode.IsLetter)
@@ -44,8 +44,8 @@ func ParseSize(text string) (int64, error) {
 
 func digits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// FormatSize formats n exactly, with the largest unit that divides it. Example: 1536 is "1536", 2048 is
-// "2KiB".
+// FormatSize formats n without rounding, using the largest unit that divides it evenly. For
+// example, 2048 is formatted as "2KiB" but 1536 as "1536".
 func FormatSize(n int64) string {
 	if n <= 0 {
 		return strconv.FormatInt(n, 10)

@@ -5,12 +5,13 @@ import (
 	"strings"
 )
 
-// riskySettings turn durability or protection off. They are suggested only for a single wrong
-// letter, because people follow a hint without reading more.
+// riskySettings lists the settings that turn off durability or a security protection. People tend
+// to follow a suggestion without looking it up, so these are suggested only if the input is a
+// single typo away.
 var riskySettings = []string{"in-memory", "allow-no-auth", "protected-mode", "debug-endpoints"}
 
-// redisSettings are settings of Redis that are no second name of a row, with the setting that has
-// their job here. Empty: there is none.
+// redisSettings maps Redis settings that are not aliases of a VegaDB setting to the closest
+// equivalent. An empty value means that there is no equivalent, so nothing is suggested.
 var redisSettings = map[string]string{
 	"appendonly": "fsync", "save": "snapshot-log-bytes", "bind": "addr", "port": "addr",
 	"replicaof": "join", "slaveof": "join",
@@ -19,8 +20,8 @@ var redisSettings = map[string]string{
 	"masterauth": "", "no-appendfsync-on-rewrite": "", "logfile": "",
 }
 
-// Suggestion returns ` (did you mean "x"?)` with the most similar name, or an empty string if no name is
-// similar.
+// Suggestion returns ` (did you mean "x"?)`, where x is the element of names most similar to
+// written. It returns "" if none is similar enough.
 func Suggestion(written string, names []string) string {
 	return didYouMean(closest(written, names))
 }
@@ -32,9 +33,10 @@ func didYouMean(name string) string {
 	return ` (did you mean "` + name + `"?)`
 }
 
-// suggestion is Suggestion for the settings of the table. It also knows their names in Redis:
-// maxmemory means memory-limit. spell returns a name as the user must write it, and other are
-// further names in that form.
+// suggestion is like Suggestion, using the table's settings as candidates. It also recognizes Redis
+// names, so that "maxmemory" suggests "memory-limit". The spell function converts a setting's name
+// to the form that the user must write, such as an environment variable. Any other candidates must
+// already be in that form.
 func (t *Table[T]) suggestion(written string, spell func(name string) string, other ...string) string {
 	var names []string
 	meant := map[string]string{}
@@ -66,11 +68,11 @@ func (t *Table[T]) suggestion(written string, spell func(name string) string, ot
 
 func asWritten(name string) string { return name }
 
-// maxTyped is the length in bytes above which input is not a typing error. distance takes time
-// proportional to the square of the length.
+// maxTyped is the length in bytes of the longest input that is treated as a possible typo. It
+// bounds the cost of distance, which is quadratic.
 const maxTyped = 64
 
-// closest returns the most similar name, or "".
+// closest returns the name most similar to written, or "" if none is similar enough.
 func closest(written string, names []string) string {
 	if len(written) > maxTyped {
 		return ""
@@ -90,8 +92,8 @@ func typos(written, name string) int { return distance(fold(written), fold(name)
 
 func fold(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "-") }
 
-// distance is the Damerau–Levenshtein distance: the number of bytes to insert, remove, change, or swap
-// with the next byte.
+// distance returns the Damerau–Levenshtein distance between a and b: the number of insertions,
+// deletions, substitutions and transpositions of adjacent bytes needed to turn one into the other.
 func distance(a, b string) int {
 	prev2 := make([]int, len(b)+1)
 	prev := make([]int, len(b)+1)
@@ -112,7 +114,7 @@ func distance(a, b string) int {
 			}
 		}
 		prev2, prev = prev, prev2
-		prev, row = row, prev // the oldest row is reused
+		prev, row = row, prev // reuse the oldest row
 	}
 	return prev[len(b)]
 }

@@ -5,21 +5,23 @@ import (
 	"strings"
 )
 
-// Table contains the settings of one program, and the program's names in texts about them.
+// Table describes all the settings of one binary. T is the struct that stores their values, either
+// Server or Router.
 type Table[T any] struct {
-	Program   string   // "vega-server"
-	EnvPrefix string   // of its environment variables: "VEGA_"
-	Main      []string // names of the settings that matter most; they come before the groups
+	Program   string   // name of the binary, such as "vega-server"
+	EnvPrefix string   // environment variable prefix, such as "VEGA_"
+	Main      []string // names of the most important settings, which are listed first
 	Groups    []string
 	Rows      []*SettingOf[T]
-	// Adjust may change the settings after Resolve has read all sources, and before it validates them. nil: none.
+	// Adjust, if not nil, is called by Resolve after it has read all sources and before it
+	// validates the result. It may modify the settings.
 	Adjust func(*T, Origins) error
 
 	defaults func() T
 	validate func(*T) error
 }
 
-// ServerTable returns the table of vega-server.
+// ServerTable returns the settings table for vega-server.
 func ServerTable() *Table[Server] {
 	return &Table[Server]{
 		Program: "vega-server", EnvPrefix: EnvPrefix, Rows: Settings(),
@@ -32,16 +34,17 @@ func ServerTable() *Table[Server] {
 	}
 }
 
-// SkipValidation makes Resolve accept settings that contradict each other or are incomplete. It is for
-// a command that sees only a part of the settings of a running program.
+// SkipValidation makes Resolve accept settings that are inconsistent or incomplete. It is meant for
+// commands that see only some of a running process's settings.
 func (t *Table[T]) SkipValidation() { t.validate = func(*T) error { return nil } }
 
-// variable returns the environment variable for the name of a flag, for example VEGA_MEMORY_LIMIT.
+// variable returns the environment variable that corresponds to a flag, such as VEGA_MEMORY_LIMIT
+// for memory-limit.
 func (t *Table[T]) variable(name string) string {
 	return t.EnvPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// row returns the setting with a name, or nil.
+// row returns the setting with the given name, or nil if there is none.
 func (t *Table[T]) row(name string) *SettingOf[T] {
 	for _, s := range t.Rows {
 		if s.Name == name {
@@ -51,12 +54,12 @@ func (t *Table[T]) row(name string) *SettingOf[T] {
 	return nil
 }
 
-// Differing returns the settings whose values in a and b differ.
+// Differing returns the settings whose values differ between a and b.
 func (t *Table[T]) Differing(a, b *T) []*SettingOf[T] {
 	return slices.DeleteFunc(slices.Clone(t.Rows), func(s *SettingOf[T]) bool { return s.Get(a) == s.Get(b) })
 }
 
-// checkRows checks the limits of each setting.
+// checkRows checks that each setting is within its valid range.
 func (t *Table[T]) checkRows(c *T) error {
 	for _, s := range t.Rows {
 		if err := s.bind(c).check(); err != nil {

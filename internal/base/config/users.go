@@ -2,7 +2,7 @@ package config
 
 import "strings"
 
-// The values of the settings acl-pubsub-default and acl-password-hash.
+// Values of the acl-pubsub-default and acl-password-hash settings.
 const (
 	ResetChannels = "resetchannels"
 	AllChannels   = "allchannels"
@@ -11,15 +11,18 @@ const (
 	HashSHA256 = "sha256"
 )
 
-// HasPasswords reports whether the settings name a users file or a password. Inline users count if one of
-// them has a password, which is written as #HASH.
+// HasPasswords reports whether a users file or password is configured. Users defined inline in
+// redis.conf count only if at least one of them has a password, which is stored as a #HASH rule.
 func (c *Server) HasPasswords() bool {
 	return c.UsersFile != "" || c.RequirePass != "" || strings.Contains(c.InlineUsers, " #")
 }
 
-// ExpectsPasswords reports whether the server may listen on a public address because clients will have to
-// log in. A node that joins gets the users of its cluster, unless certificates take their place. With
-// protected-mode no, that cluster may have no passwords, unless the node's admin port is public too.
+// ExpectsPasswords reports whether clients will have to log in, which makes it safe to listen on a
+// public address.
+//
+// This is also assumed for a node that joins a cluster, because it will receive the cluster's
+// users. The assumption does not hold if the node uses client certificates instead of passwords, or
+// if protected-mode is off and the admin port is not public.
 func (c *Server) ExpectsPasswords() bool {
 	adminIsLocal, _ := loopback(c.AdminAddr)
 	waived := c.Unprotected() && (adminIsLocal || c.AdminAddr == "")

@@ -12,12 +12,13 @@ import (
 	"strings"
 )
 
-// queryOverheadBytes is the minimum size of a command without its value: key, options and protocol
-// overhead.
+// queryOverheadBytes is the space that must be allowed for the parts of a command other than its
+// value: the key, the options and the protocol framing.
 const queryOverheadBytes = 64 << 10
 
-// Validate checks the limits of each setting, and then combinations of settings. The error is one line that
-// names the setting and says how to fix it. Validate uses neither disk nor network.
+// Validate checks that each setting is within its range and that the settings are consistent with
+// each other. The error is a single line that names the setting and explains how to fix it.
+// Validate does not access the disk or the network.
 func (c *Server) Validate() error {
 	return cmp.Or(
 		ServerTable().checkRows(c),
@@ -30,7 +31,7 @@ func (c *Server) Validate() error {
 	)
 }
 
-// checkNode checks the data directory and the name.
+// checkNode validates the data directory and the node name.
 func (c *Server) checkNode() error {
 	switch {
 	case c.DataDir == "" && !c.InMemory:
@@ -42,21 +43,22 @@ func (c *Server) checkNode() error {
 	return nil
 }
 
-// nodeName matches the name of a node. Its first character is not '-', which would look like a flag.
+// nodeName matches a valid node name. A name cannot start with '-', because it would look like a
+// flag.
 var nodeName = regexp.MustCompile(`[A-Za-z0-9][\w.-]{0,63}`)
 
-// NameOfHost returns the default name of a node: the first part of the host name that is a valid name.
-// That is nearly always the whole host name.
+// NameOfHost returns the default node name for a host, which is the first substring of the host
+// name that is a valid node name. This is almost always the entire host name.
 func NameOfHost(host string) string { return nodeName.FindString(host) }
 
-// HasPeers reports whether the node has peers, or may get some, according to its settings.
+// HasPeers reports whether the settings allow the node to have peers, now or in the future.
 func (c *Server) HasPeers() bool {
 	usesPeerSetting := cmp.Or(c.Join, c.ClusterSecretFile, c.PeerTLSCert, c.AdvertisePeerAddr) != ""
 	wantsPeers := c.PeerAddr != PeerAuto || usesPeerSetting
 	return wantsPeers && c.PeerAddr != PeerNone && !c.InMemory
 }
 
-// checkPeerCredentials checks that the settings choose at most one way to authenticate other nodes.
+// checkPeerCredentials checks that at most one method of authenticating peers is configured.
 func (c *Server) checkPeerCredentials() error {
 	files := []string{c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA}
 	usesTLS := cmp.Or(files...) != ""
@@ -70,7 +72,7 @@ func (c *Server) checkPeerCredentials() error {
 	return nil
 }
 
-// checkClusterAddresses checks the form of the advertised addresses, and of those in Join.
+// checkClusterAddresses checks the syntax of the advertised addresses and the addresses in Join.
 func (c *Server) checkClusterAddresses() error {
 	for name, addr := range map[string]string{
 		"advertise-addr":               c.AdvertiseAddr,
@@ -91,7 +93,8 @@ func (c *Server) checkClusterAddresses() error {
 	return nil
 }
 
-// checkPeers checks that a node which meets other nodes can be reached, and authenticates them.
+// checkPeers checks that a node with peers advertises a reachable address and authenticates other
+// nodes.
 func (c *Server) checkPeers() error {
 	_, badPeerAddr := loopback(c.PeerAddr)
 	switch {
@@ -119,7 +122,7 @@ func (c *Server) checkPeers() error {
 // Seeds returns the addresses in Join.
 func (c *Server) Seeds() []string { return splitList(c.Join) }
 
-// AdminScheme returns the beginning of the admin server's URLs: "http://" or "https://".
+// AdminScheme returns the prefix of the admin server's URLs, either "http://" or "https://".
 func (c *Server) AdminScheme() string {
 	if c.AdminTLS {
 		return "https://"
@@ -127,7 +130,8 @@ func (c *Server) AdminScheme() string {
 	return "http://"
 }
 
-// ClientTLS describes the encryption of the client ports for a banner: "", or a phrase that starts with a comma.
+// ClientTLS returns a phrase for the startup banner that describes the use of TLS on the client
+// ports. The phrase starts with a comma, or is empty if TLS is disabled.
 func (c *Server) ClientTLS() string {
 	switch {
 	case c.TLSOptional:
@@ -149,7 +153,7 @@ func (c *Server) AdminNames() []string {
 	return names
 }
 
-// splitList returns the parts of a list that is separated by commas, without spaces and empty parts.
+// splitList splits a comma-separated list, trimming spaces and omitting empty elements.
 func splitList(list string) (parts []string) {
 	for part := range strings.SplitSeq(list, ",") {
 		if part = strings.TrimSpace(part); part != "" {
@@ -159,17 +163,19 @@ func splitList(list string) (parts []string) {
 	return parts
 }
 
-// requestCopies is how often a value is in a server's buffers while it is written, rounded up.
+// requestCopies is the number of copies of a value, rounded up, that a server's buffers hold while
+// the value is being written.
 const requestCopies = 4
 
-// RaiseLimits raises the limits of connections as far as max-value-bytes and output-limit require.
+// RaiseLimits raises the connection limits to the minimum that max-value-bytes and output-limit
+// require.
 func (c *Server) RaiseLimits() {
 	c.MaxQueryBytes = max(c.MaxQueryBytes, c.MaxValueBytes+queryOverheadBytes)
 	c.OutputLimit = max(c.OutputLimit, c.MaxValueBytes+queryOverheadBytes)
 	c.BufferLimit = max(c.BufferLimit, c.OutputLimit, requestCopies*c.MaxValueBytes)
 }
 
-// checkFront checks the settings for clients: TLS and limits.
+// checkFront validates the client-facing TLS settings and limits, which servers and routers share.
 func (c *Server) checkFront() error {
 	request := c.MaxValueBytes + queryOverheadBytes
 	buffers := requestCopies * c.MaxValueBytes
@@ -202,8 +208,9 @@ func (c *Server) checkFront() error {
 	return nil
 }
 
-// checkExposure checks the addresses for clients. Unless the server expects passwords, other machines must
-// not reach them. flags names the settings that bring passwords.
+// checkExposure validates the listening addresses. Unless passwords is true or the user has opted
+// out of authentication, they must not be reachable from other machines. The error recommends flags
+// as the way to configure passwords.
 func (c *Server) checkExposure(passwords bool, flags string) error {
 	if c.Addr == "" {
 		return invalid("addr", "must not be empty: clients need an address to connect to")
@@ -228,7 +235,7 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 		err = cmp.Or(err, checkPort("redis-cluster-addr", c.RedisClusterAddr, publicData))
 	}
 	if c.SentinelAddr != "" {
-		err = cmp.Or(err, checkPort("sentinel-addr", c.SentinelAddr, true)) // it has no data
+		err = cmp.Or(err, checkPort("sentinel-addr", c.SentinelAddr, true)) // this port serves no data
 	}
 	if c.AdminAddr != "" {
 		err = cmp.Or(err, checkPort("admin-addr", c.AdminAddr, publicAdmin))
@@ -239,7 +246,8 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 	return err
 }
 
-// everyAddress reports whether addr is a wildcard such as 0.0.0.0, to which other machines cannot connect.
+// isWildcard reports whether the host in addr is a wildcard such as 0.0.0.0, which other machines
+// cannot use as a destination.
 func everyAddress(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -249,8 +257,9 @@ func everyAddress(addr string) bool {
 	return host == "" || (err == nil && ip.IsUnspecified())
 }
 
-// loopback reports whether addr can be reached only from this machine. A host name other than localhost
-// counts as reachable from outside, because its address may change.
+// loopback reports whether addr is reachable only from this machine. Any host name other than
+// localhost is assumed to be reachable from outside, because the address that it resolves to may
+// change.
 func loopback(addr string) (bool, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

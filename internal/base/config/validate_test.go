@@ -10,7 +10,7 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 	for _, tc := range []struct {
 		name   string
 		change func(*Server)
-		want   string // "": valid
+		want   string // empty if the settings are valid
 	}{
 		{"peers on another machine", func(c *Server) { c.PeerAddr = "10.0.0.1:8344" }, "cluster-secret-file"},
 		{"peers on a trusted network", func(c *Server) { c.PeerAddr, c.AllowNoAuth = "10.0.0.1:8344", true }, ""},
@@ -117,6 +117,8 @@ func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
 	}
 }
 
+// expect applies change to the default settings and validates them. It checks that the error
+// contains want or, if want is empty, that there is no error.
 func expect(t *testing.T, change func(*Server), want string) {
 	t.Helper()
 	c := Default()

@@ -11,21 +11,21 @@ import (
 	"unicode/utf8"
 )
 
-// value is a typed view of one field of the settings. It implements pflag.Value, so flags, environment
-// variables, the file and CONFIG SET all use the same code to parse and check a value.
+// value is a typed view of one settings field. It implements pflag.Value, so flags, environment
+// variables, the configuration file and CONFIG SET all share the same parsing and validation code.
 type value interface {
-	Set(text string) error // parses, checks and stores the text; stores nothing after an error
-	String() string        // canonical text; Set(String()) gives the same value
-	Type() string          // type name shown in --help
-	check() error          // checks that the stored value is within its limits
-	redis() string         // value as shown by CONFIG GET under the Redis name
+	Set(text string) error // parses, validates and stores text; stores nothing on error
+	String() string        // returns the canonical text, which Set accepts
+	Type() string          // returns the type name shown in --help
+	check() error          // checks that the stored value is within its range
+	redis() string         // returns the text that CONFIG GET shows for the Redis name
 }
 
-// maxTextBytes is the maximum length of a text, such as a path or an address.
+// maxTextBytes is the maximum length of a string setting, such as a path or an address.
 const maxTextBytes = 4096
 
-// stringValue accepts any text of limited length without control characters, which would make errors and
-// logs unreadable.
+// stringValue is a string of at most maxTextBytes. It rejects control characters, which would
+// garble error messages and logs.
 type stringValue struct {
 	p    *string
 	kind string
@@ -49,7 +49,7 @@ func (v stringValue) Type() string   { return v.kind }
 func (v stringValue) check() error   { return nil }
 func (v stringValue) redis() string  { return *v.p }
 
-// passwordValue is text that no error quotes, and that FileText hides.
+// passwordValue is a string that is never quoted in errors and is hidden by FileText.
 type passwordValue struct{ stringValue }
 
 func (v passwordValue) Set(text string) error {
@@ -82,32 +82,33 @@ func (v boolValue) redis() string {
 	return "no"
 }
 
-// rangeValue is a number between two limits: a count, a size or a duration.
+// rangeValue is a count, size or duration that must be between min and max, inclusive.
 type rangeValue[N ~int | ~int64] struct {
 	p         *N
 	min, max  N
 	kind      string
 	parse     func(string) (N, error)
 	format    func(N) string
-	redisUnit N      // CONFIG GET counts in this unit
-	zeroMeans string // such as "never"; if it is set, 0 is accepted although it is below min
+	redisUnit N      // unit in which CONFIG GET reports the Redis alias
+	zeroMeans string // meaning of 0, such as "never"; if set, 0 is allowed even below min
 }
 
 func intValue(p *int, min, max int) rangeValue[int] {
 	return rangeValue[int]{p, min, max, "number", parseInt, strconv.Itoa, 1, ""}
 }
 
-// sizeValue is a number of bytes.
+// sizeValue returns a value for a size in bytes.
 func sizeValue(p *int64, min, max int64) rangeValue[int64] {
 	return rangeValue[int64]{p, min, max, "size", ParseSize, FormatSize, 1, ""}
 }
 
-// durationValue is a Go duration ("30s", "2m"). A number without a unit means seconds, as for timeouts in Redis.
+// durationValue returns a value for a Go duration, such as "30s" or "2m". A number without a unit
+// is in seconds, like Redis timeouts.
 func durationValue(p *time.Duration, min, max time.Duration) rangeValue[time.Duration] {
 	return rangeValue[time.Duration]{p, min, max, "duration", parseDuration, formatDuration, time.Second, ""}
 }
 
-// orZero also accepts 0, with a special meaning.
+// orZero returns a copy of v that also accepts 0, which has the given special meaning.
 func (v rangeValue[N]) orZero(meaning string) value {
 	v.zeroMeans = meaning
 	return v
@@ -149,7 +150,7 @@ func parseInt(text string) (int, error) {
 	return n, nil
 }
 
-// modeValue is the permissions of a file, as an octal number.
+// modeValue holds file permissions, written in octal.
 type modeValue struct{ p *fs.FileMode }
 
 func (v modeValue) Set(text string) error {
@@ -179,7 +180,8 @@ func parseDuration(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// formatDuration omits the zero units that time.Duration prints: 5m, not 5m0s.
+// formatDuration is like time.Duration.String but omits trailing zero units, returning "5m" instead
+// of "5m0s".
 func formatDuration(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {
@@ -191,12 +193,12 @@ func formatDuration(d time.Duration) string {
 	return s
 }
 
-// enumValue is one of several words. synonyms are the words that Redis uses for the same values: they are
-// accepted, and shown under the setting's Redis name.
+// enumValue is a string restricted to a fixed set of words. It also accepts the synonyms that Redis
+// uses for them, and reports those synonyms when the setting is read by its Redis name.
 type enumValue struct {
 	p        *string
 	words    []string
-	synonyms map[string]string // Redis's word → ours
+	synonyms map[string]string // maps a Redis word to an element of words
 }
 
 func (v enumValue) Set(text string) error {

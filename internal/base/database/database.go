@@ -2,10 +2,10 @@ package database
 
 import "bytes"
 
-// Count is the number of databases: 0 to 15.
+// Count is the number of databases. They are numbered from 0 to 15.
 const Count = 16
 
-// All stands for all databases where a function takes the number of one.
+// All can be passed in place of a database number to select every database.
 const All = -1
 
 const (
@@ -14,7 +14,7 @@ const (
 	prefixLen = len(mark) + 1
 )
 
-// AppendKey appends the stored key for a key of a database.
+// AppendKey appends the stored form of key in database db to dst and returns the extended slice.
 func AppendKey(dst []byte, db int, key []byte) []byte {
 	if db != 0 || !Plain(key) {
 		dst = append(append(dst, mark...), digits[db])
@@ -22,11 +22,12 @@ func AppendKey(dst []byte, db int, key []byte) []byte {
 	return append(dst, key...)
 }
 
-// Plain reports whether a key of database 0 is stored as it is.
+// Plain reports whether a key in database 0 is stored unchanged, without a prefix.
 func Plain(key []byte) bool { return len(key) == 0 || key[0] != mark[0] || !ambiguous(key) }
 
-// ambiguous reports whether key is a staging key or the stored key of another database, after any number of prefixes
-// of database 0.
+// ambiguous reports whether a key in database 0 must be escaped. That is the case if, after any
+// leading \x00db0 prefixes are removed, it looks like a staging key or a stored key of another
+// database.
 func ambiguous(key []byte) bool {
 	for {
 		switch digit := prefixOf(key); {
@@ -41,7 +42,7 @@ func ambiguous(key []byte) bool {
 	}
 }
 
-// prefixOf returns the database in the prefix of a key; -1: it has none.
+// prefixOf returns the database number in the prefix of key, or -1 if key has no prefix.
 func prefixOf(key []byte) int {
 	if len(key) < prefixLen || string(key[:len(mark)]) != mark {
 		return -1
@@ -49,7 +50,8 @@ func prefixOf(key []byte) int {
 	return bytes.IndexByte([]byte(digits), key[len(mark)])
 }
 
-// Split returns the database of a stored key, and the key as clients see it: a part of stored.
+// Split is the inverse of AppendKey. It returns the database of a stored key and the key that
+// clients see, which is a subslice of stored.
 func Split(stored []byte) (db int, key []byte) {
 	if Plain(stored) {
 		return 0, stored
@@ -60,7 +62,7 @@ func Split(stored []byte) (db int, key []byte) {
 	return prefixOf(stored), stored[prefixLen:]
 }
 
-// Prefix returns what the stored keys of a database begin with. For database 0 it is empty.
+// Prefix returns the prefix shared by all stored keys in database db. It is empty for database 0.
 func Prefix(db int) []byte {
 	if db == 0 {
 		return nil
@@ -68,8 +70,8 @@ func Prefix(db int) []byte {
 	return AppendKey(nil, db, nil)
 }
 
-// StoredPrefixes returns prefixes that together match the stored keys of all keys of a database that start with a
-// prefix. They may also match keys of other databases.
+// StoredPrefixes returns a set of stored-key prefixes that together cover every key in database db
+// that starts with prefix. They may also match keys in other databases.
 func StoredPrefixes(db int, prefix string) []string {
 	marked := mark + digits[db:db+1] + prefix
 	if db == 0 {
@@ -78,17 +80,23 @@ func StoredPrefixes(db int, prefix string) []string {
 	return []string{marked}
 }
 
-// A large value is built under staging keys, before one step gives it its real name: see
-// command.Stage. A table, a snapshot and a split treat these keys like any others. But they belong to no
-// database of the clients, so no client can name, list or count them.
+// A large value is assembled under staging keys and then moved to its real key in a single step
+// (see command.Stage). Tables, snapshots and partition splits treat staging keys like any other
+// key. However, staging keys are outside every database that clients can select, so clients cannot
+// access, list or count them.
 //
-//	the key user:1 of database 3 has the staging keys   \x00db-staging-\x03user:1   and   \x00db-staging-\x13user:1
+// For example, the key user:1 in database 3 has these two staging keys:
 //
-// For such a key, Split returns Count or a higher number. So it has the slot of its real key.
+//	\x00db-staging-\x03user:1
+//	\x00db-staging-\x13user:1
+//
+// For a staging key, Split returns the real key and a database number of Count or higher. A staging
+// key therefore has the same slot as its real key.
 
 const (
 	stagingMark = mark + "-staging-"
-	// stagingNumbers is how many numbers Split can return for staging keys: two for each database.
+	// stagingNumbers is the number of pseudo-databases used for staging keys, two for each real
+	// database.
 	stagingNumbers = 2 * Count
 )
 
@@ -101,7 +109,7 @@ func StagingKeys(stored []byte) (first, second []byte) {
 	return first, second
 }
 
-// IsStaging reports whether a stored key is one of StagingKeys.
+// IsStaging reports whether stored is a staging key.
 func IsStaging(stored []byte) bool {
 	return len(stored) > len(stagingMark) && stored[0] == mark[0] &&
 		string(stored[:len(stagingMark)]) == stagingMark && stored[len(stagingMark)] < stagingNumbers

@@ -31,7 +31,7 @@ func TestStoredKeys_HaveTheirDatabase(t *testing.T) {
 	}
 }
 
-// part is a piece of a key that makes prefixes likely.
+// part generates key fragments, chosen so that random keys often resemble database prefixes.
 var part = rapid.SampledFrom([]string{"\x00", "\x00db", "\x00db0", "\x00db1", "\x00dbf", "\x00dbg", "0", "1", "a", "{t}"})
 
 func drawKey(t *rapid.T) (key []byte) {

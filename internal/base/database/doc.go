@@ -1,11 +1,16 @@
-// Package database maps the keys of Redis's numbered databases to the keys of one table.
+// Package database implements Redis's numbered databases on top of a single table. It converts a
+// database number and a client's key to a "stored key", and back. Keys in database 0 are normally
+// stored unchanged, while keys in other databases get a prefix that ends in the database number as
+// a hexadecimal digit:
 //
 //	database 0   user:1   is stored as   user:1
-//	database 3   user:1   is stored as   \x00db3user:1     the digit is hexadecimal
+//	database 3   user:1   is stored as   \x00db3user:1
 //
-// Two keys of different databases never have the same stored key, and every stored key is a key of
-// one database, or a staging key (see StagingKeys). A key of database 0 that looks like the stored key of another database gets one
-// more prefix, with the digit 0.
+// The mapping is one-to-one. Keys in different databases never have the same stored key, and every
+// stored key either belongs to exactly one database or is a staging key (see [StagingKeys]). To
+// guarantee this, a key in database 0 that could be mistaken for another kind of stored key is
+// escaped with the prefix \x00db0.
 //
-// The functions of package ring ignore the prefix, so equal keys of all databases have the same slot.
+// Package ring ignores the prefix when it computes slots, so a key has the same slot in every
+// database.
 package database

@@ -1,2 +1,3 @@
-// Package fifo has a queue that reuses its memory, so that a steady flow of elements allocates nothing.
+// Package fifo provides a generic queue that reuses its backing array, so that pushing and popping
+// at a steady rate does not allocate.
 package fifo

@@ -2,20 +2,24 @@ package fifo
 
 import "slices"
 
-// Queue is a first-in, first-out queue. The zero value is empty. It is not safe for concurrent use.
+// Queue is a first-in, first-out queue. The zero value is an empty queue ready to use. A Queue is
+// not safe for concurrent use.
 type Queue[T any] struct {
 	all  []T
 	head int
 }
 
-// Items returns the elements, oldest first. The slice is valid until the queue changes.
+// Items returns the elements, oldest first. The slice is valid only until the queue is next
+// modified.
 func (q *Queue[T]) Items() []T { return q.all[q.head:] }
 
 // Len returns the number of elements.
 func (q *Queue[T]) Len() int { return len(q.all) - q.head }
 
-// Push adds an element.
+// Push adds v to the back of the queue.
 func (q *Queue[T]) Push(v T) {
+	// If the array is full but more than half of it has been popped, move the elements to the front
+	// instead of growing it.
 	if len(q.all) == cap(q.all) && q.head > len(q.all)/2 {
 		n := copy(q.all, q.Items())
 		clear(q.all[n:])
@@ -25,14 +29,14 @@ func (q *Queue[T]) Push(v T) {
 	q.all = append(q.all, v)
 }
 
-// Pop removes the oldest element. There must be one.
+// Pop removes and returns the oldest element. The queue must not be empty.
 func (q *Queue[T]) Pop() (v T) {
 	v, q.all[q.head] = q.all[q.head], v
 	q.head++
 	return v
 }
 
-// PopNewest removes the newest element. There must be one.
+// PopNewest removes and returns the newest element. The queue must not be empty.
 func (q *Queue[T]) PopNewest() (v T) {
 	last := len(q.all) - 1
 	v, q.all[last] = q.all[last], v
@@ -40,5 +44,5 @@ func (q *Queue[T]) PopNewest() (v T) {
 	return v
 }
 
-// Remove removes some elements.
+// Remove removes every element for which match returns true.
 func (q *Queue[T]) Remove(match func(T) bool) { q.all, q.head = slices.DeleteFunc(q.Items(), match), 0 }

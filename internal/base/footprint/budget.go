@@ -9,26 +9,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Level says how scarce memory is.
+// Level indicates how scarce memory is.
 type Level int
 
-// Each level includes the reactions of the lower ones.
+// The levels, in order of increasing scarcity. The measures taken at one level also apply at the
+// levels after it.
 const (
-	Ample     Level = iota
-	Low             // less than half of the headroom is free: tables are compacted, and snapshots stop resting
-	Short           // less than a quarter: writes that add data wait
-	Exhausted       // nothing: snapshots and backups that keep many old values are cancelled
+	// Ample means that at least half of the headroom is free.
+	Ample Level = iota
+	// Low means that less than half of the headroom is free. Tables are compacted, and snapshots no
+	// longer pause between steps.
+	Low
+	// Short means that less than a quarter of the headroom is free. Writes that add data must wait.
+	Short
+	// Exhausted means that the budget has been exceeded. Snapshots and backups that retain many old
+	// values are canceled.
+	Exhausted
 )
 
 const (
 	unlimited = 1 << 60
-	// outsideBytes, and 1 % of the memory, are left for the program's code and the kernel.
+	// outsideBytes, plus 1% of the total memory, is set aside for the executable's code and the
+	// kernel.
 	outsideBytes = 16 << 20
 	minHeadroom  = 32 << 20
-	minSize      = minHeadroom + 8<<20 // a smaller budget would stop all writes
+	minSize      = minHeadroom + 8<<20 // a smaller budget would block all writes
 )
 
-// Budget is the memory that a process may use. Sizes are in bytes. It is safe for concurrent use.
+// Budget tracks the memory used by a process against the amount that it may use. All sizes are in
+// bytes. A Budget is safe for concurrent use.
 type Budget struct {
 	size     int64
 	process  Process
@@ -40,14 +49,14 @@ type Budget struct {
 	mu      sync.Mutex
 	buffers []*func() int64 // one for each server in the process; guarded by mu
 
-	// The monitor sets these after each sample.
-	others     atomic.Int64 // the footprint without the tables
+	// The monitor updates the following fields after each sample.
+	others     atomic.Int64 // the footprint, excluding tables
 	bufferRoom atomic.Int64
-	wakeAbove  atomic.Int64 // the size of tables and indexes at which the next sample is due
+	wakeAbove  atomic.Int64 // wake the monitor when tables plus indexes exceed this
 	wake       chan struct{}
 }
 
-// NewBudget returns the budget of a process that has this many bytes of memory in total.
+// NewBudget returns a budget for a process that has the given total amount of memory.
 func NewBudget(bytes int64, process Process) *Budget {
 	b := &Budget{
 		size:    max(bytes-outsideBytes-bytes/100, minSize),
@@ -60,7 +69,7 @@ func NewBudget(bytes int64, process Process) *Budget {
 	return b
 }
 
-// Size returns the limit of the footprint.
+// Size returns the maximum footprint that the budget allows.
 func (b *Budget) Size() int64 {
 	if b == nil {
 		return unlimited
@@ -68,7 +77,7 @@ func (b *Budget) Size() int64 {
 	return b.size
 }
 
-// Report returns Size and Used for statistics. Both are zero for a nil Budget.
+// Report returns Size and Used for use in statistics. Both are zero for a nil Budget.
 func (b *Budget) Report() (size, used int64) {
 	if b == nil {
 		return 0, 0
@@ -76,16 +85,16 @@ func (b *Budget) Report() (size, used int64) {
 	return b.size, b.Used()
 }
 
-// MaxData returns the most data that leaves the process enough memory to work. The memory that the
-// rest of the process needs does not grow in proportion to the data, so a large machine can be
-// filled almost completely.
+// MaxData returns the largest amount of data that still leaves the process enough memory to
+// operate. The rest of the process does not grow in proportion to the data, so a large machine can
+// be filled almost completely.
 func (b *Budget) MaxData() int64 {
 	size := b.Size()
 	return size - max(minHeadroom, min(size/12, 256<<20+size/100))
 }
 
-// CapDataLimit returns the limit that applies to the data for a value of the setting memory-limit.
-// In both the argument and the result, zero means no limit.
+// CapDataLimit returns the effective data limit for the given memory-limit setting, which is capped
+// at MaxData. In both the argument and the result, zero means no limit.
 func (b *Budget) CapDataLimit(setting int64) int64 {
 	if b == nil {
 		return setting
@@ -93,18 +102,20 @@ func (b *Budget) CapDataLimit(setting int64) int64 {
 	return min(cmp.Or(setting, unlimited), b.MaxData())
 }
 
-// MinData returns the data limit below which no shortage can push a node, so that a slow disk or a
-// long snapshot cannot drain a cache. It is half of the memory that clients do not hold.
+// MinData returns the lowest value to which a memory shortage may reduce the data limit. It
+// prevents a slow disk or a long snapshot from evicting a cache's entire contents. The value is
+// half of the memory not reserved by clients.
 func (b *Budget) MinData() int64 { return max(b.Size()-b.reservedBuffers(), minSize/4) / 2 }
 
-// SetDataLimit derives the headroom from the setting memory-limit.
+// SetDataLimit recomputes the headroom for a new memory-limit setting.
 func (b *Budget) SetDataLimit(limit int64) {
 	if b != nil {
 		b.headroom.Store(min(b.size-min(limit, b.MaxData()), b.size/4))
 	}
 }
 
-// Headroom returns the memory that the data must leave free, but at most a quarter of the budget.
+// Headroom returns the amount of memory that the data must leave free. It is at most a quarter of
+// the budget.
 func (b *Budget) Headroom() int64 {
 	if b == nil {
 		return unlimited
@@ -112,14 +123,15 @@ func (b *Budget) Headroom() int64 {
 	return b.headroom.Load()
 }
 
-// AddTables records a change of the tables' resident pages.
+// AddTables records that the tables' resident memory has changed by n bytes.
 func (b *Budget) AddTables(n int64) {
 	if b != nil && b.tables.Add(n)+b.indexes.Load() > b.wakeAbove.Load() {
 		timeutil.Signal(b.wake)
 	}
 }
 
-// AddIndexes records a change of the search indexes, which are on Go's heap.
+// AddIndexes records that the search indexes, which live on the Go heap, have changed in size by n
+// bytes.
 func (b *Budget) AddIndexes(n int64) {
 	if b != nil {
 		b.indexes.Add(n)
@@ -127,7 +139,8 @@ func (b *Budget) AddIndexes(n int64) {
 	}
 }
 
-// TrackBuffers counts the reservations of a server's clients and scripts until stop is called.
+// TrackBuffers includes a server's client and script buffers in the footprint until stop is called.
+// The reserved function returns their current size.
 func (b *Budget) TrackBuffers(reserved func() int64) (stop func()) {
 	if b == nil {
 		return func() {}
@@ -154,19 +167,20 @@ func (b *Budget) reservedBuffers() (bytes int64) {
 	return bytes
 }
 
-// TrackSockets sets the function that returns the kernel's memory for sockets, if the container
-// pays for it. Call it before Start.
+// TrackSockets registers a function that returns the kernel's socket memory, for containers that
+// are charged for it. It must be called before Start.
 func (b *Budget) TrackSockets(bytes func() int64) { b.sockets = bytes }
 
-// MinBufferRoom returns the memory that requests get however full the process is, so that clients
-// can always read and delete.
+// MinBufferCapacity returns the memory available to requests no matter how full the process is, so
+// that clients can always read and delete keys.
 func (b *Budget) MinBufferRoom() int64 { return min(b.Size()/16, b.Headroom()) }
 
-// BufferRoom returns how much clients and scripts may reserve in total. It is at least
-// MinBufferRoom.
+// BufferCapacity returns the total memory that clients and scripts may reserve. It is never less
+// than MinBufferCapacity.
 //
-// Up to base, they may make the budget Short, and so displace data. Beyond it, they only borrow
-// memory that the data does not use. Otherwise they could drain a cache.
+// Reservations up to base may push the budget to the Short level and thereby displace data. Beyond
+// base, they may only borrow memory that the data is not using. Otherwise clients could cause a
+// cache's entire contents to be evicted.
 func (b *Budget) BufferRoom(base int64) int64 {
 	if b == nil {
 		return unlimited
@@ -175,7 +189,7 @@ func (b *Budget) BufferRoom(base int64) int64 {
 	return max(min(room, base), room-b.Headroom()/4, b.MinBufferRoom())
 }
 
-// Used returns the footprint. A nil Budget measures nothing, and returns zero.
+// Used returns the current footprint. It returns zero for a nil Budget.
 func (b *Budget) Used() int64 {
 	if b == nil {
 		return 0
@@ -183,7 +197,8 @@ func (b *Budget) Used() int64 {
 	return b.tables.Load() + b.others.Load()
 }
 
-// Room returns how much the footprint can grow before the level is Short. From then on, it is negative.
+// Available returns the number of bytes by which the footprint can grow before the level becomes
+// Short. It is negative at Short and Exhausted.
 func (b *Budget) Room() int64 { return b.Size() - b.Used() - b.Headroom()/4 }
 
 // Level returns the current level.

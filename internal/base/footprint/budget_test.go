@@ -41,7 +41,8 @@ func TestBufferRoom_LendsOnlyWhatTheDataDoesNotUse(t *testing.T) {
 	m := monitor{Budget: NewBudget(512*mib, HostProcess{})}
 	var buffers int64
 	m.TrackBuffers(func() int64 { return buffers })
-	// The buffers reserve all that they get. They allocate nothing, so no garbage collection sees them.
+	// Reserve all of the buffer capacity at each step, but allocate nothing, so that no garbage
+	// collection sees the buffers.
 	for cycles := range uint64(20) {
 		m.update(Sample{Cycles: cycles}, 0, unlimited)
 		buffers = m.BufferRoom(base)

@@ -1,25 +1,27 @@
-// Package footprint measures the memory of the whole process and keeps it within a budget.
+// Package footprint measures the total memory used by the process and keeps it within a budget.
 //
 //	b := footprint.NewBudget(bytes, footprint.OwnProcess())
 //	defer b.Start(heapLimit)()
 //	if b.Level() >= footprint.Short { … make the write wait … }
 //
-// A server takes its budget from the memory limit of its cgroup, or else from the physical memory
-// of the machine. The simulator supplies a [Process] with simulated measurements.
+// A server derives its [Budget] from its cgroup's memory limit or, if there is none, from the
+// machine's physical memory. The simulator instead supplies a [Process] that returns simulated
+// measurements. Other processes in the same container or on the same machine are not taken into
+// account.
 //
-// The footprint is the resident pages of the tables plus the memory that Go's runtime needs. Tables
-// report each change. The size of Go's heap is known only after a garbage collection, so buffers
-// and search indexes count from the moment they are reserved. Garbage does not count, because Go's
-// soft memory limit makes the collector free it when the tables need the memory.
+// The "footprint" is the resident memory of the tables that store the data, plus the memory that
+// the Go runtime needs. Tables report every change in their size. The live size of the Go heap is
+// known only after a garbage collection, so buffers and search indexes are counted as soon as they
+// are reserved. Garbage is not counted, because the package lowers Go's soft memory limit as the
+// tables grow, which forces the collector to free it.
 //
-// The headroom is the part of the budget that the data may not use. All other consumers share it,
-// along with the memory that the data has not used yet. The [Level] says how much is left. Each
-// consumer reacts to the level on its own: this package frees only Go's garbage, and only Refresh
-// waits, so it cannot block a heartbeat or a committed entry.
+// The "headroom" is the part of the budget that stored data may not use. All other consumers of
+// memory share the headroom, along with any memory that the data has not used yet. The [Level]
+// indicates how much of it remains, and each consumer is responsible for reacting to the level.
+// This package frees nothing but Go garbage, and only [Budget.Refresh] waits, so the package cannot
+// delay a heartbeat or the application of a committed entry.
 //
-// A nil *Budget is unlimited. A node that is embedded in another program has a nil Budget unless
-// that program supplies one. Callers do not test for nil: they apply the same rules to every
-// Budget, and an unlimited one never runs short.
-//
-// Other processes in the container or on the machine are not counted.
+// A nil *Budget is valid and unlimited. A node embedded in another program has a nil Budget unless
+// that program supplies one. Callers do not need to check for nil, because an unlimited Budget
+// simply never runs short.
 package footprint

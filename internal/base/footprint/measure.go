@@ -6,24 +6,25 @@ import (
 	"runtime/metrics"
 )
 
-// Sample is the memory of the process at one moment, in bytes.
+// Sample is a measurement of the process's memory at one point in time. Sizes are in bytes.
 type Sample struct {
-	// The resident pages, as Linux counts them; 0 on other systems. The kernel can drop pages of Code.
+	// Anonymous and Code are the anonymous and file-backed resident memory reported by Linux. They
+	// are zero on other systems. The kernel can reclaim the pages counted in Code.
 	Anonymous, Code int64
 
-	Runtime  int64  // all that Go's runtime holds, with garbage and free pages
-	Live     int64  // the part of Runtime that the last garbage collection has found in use
-	Overhead int64  // the part of Runtime outside the heap: stacks and metadata
+	Runtime  int64  // memory held by the Go runtime, including garbage and free pages
+	Live     int64  // part of Runtime found live by the last garbage collection
+	Overhead int64  // part of Runtime outside the heap, such as stacks and metadata
 	Cycles   uint64 // number of garbage collections so far
 }
 
-// Resident returns the physical memory of the process; 0 if it is unknown.
+// Resident returns the process's resident set size, or zero if it is unknown.
 func (s Sample) Resident() int64 { return s.Anonymous + s.Code }
 
-// Measure takes a sample. It does not stop other goroutines.
+// Measure takes a sample of the current process without stopping other goroutines.
 func Measure() Sample {
 	var mapped, resident, fromFiles int64
-	statm, _ := os.ReadFile("/proc/self/statm") // after any error, the numbers stay 0
+	statm, _ := os.ReadFile("/proc/self/statm") // on error, the counts remain zero
 	fmt.Sscan(string(statm), &mapped, &resident, &fromFiles)
 	page := int64(os.Getpagesize())
 

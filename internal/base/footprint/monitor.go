@@ -6,25 +6,28 @@ import (
 	"time"
 )
 
-// The pauses between two samples.
+// The interval between samples depends on how close the process is to its limit.
 const (
-	busyPause = 10 * time.Millisecond // the footprint changes, or memory is short
+	busyPause = 10 * time.Millisecond // while memory is short, or growing near the limit
 	idlePause = 100 * time.Millisecond
-	// safeRoom is more memory than the process can allocate during an idlePause.
+	// safeMargin is more memory than the process can allocate during one idlePause.
 	safeRoom = 1 << 30
 )
 
-// monitor keeps a Budget and Go's soft memory limit up to date. It belongs to one goroutine.
+// monitor periodically updates a Budget and Go's soft memory limit. It is used by a single
+// goroutine.
 type monitor struct {
 	*Budget
 	cycles       uint64
-	reserved     int64 // buffers and indexes at the last garbage collection
+	reserved     int64 // size of buffers and indexes at the last garbage collection
 	collectAfter time.Time
 }
 
-// Start measures the process and adjusts Go's soft memory limit until stop is called.
+// Start launches a goroutine that measures the process and adjusts Go's soft memory limit until
+// stop is called.
 //
-// heapLimit returns the most that the settings let Go's runtime use, without search indexes.
+// The heapLimit function returns the maximum memory that the settings allow the Go runtime to use,
+// not counting search indexes.
 func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 	quit := make(chan struct{})
 	var running sync.WaitGroup
@@ -36,7 +39,7 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 			tables := b.tables.Load()
 			s := b.process.Measure()
 			limit := m.update(s, max(tables, b.tables.Load()), heapLimit())
-			// Each change stops all goroutines for a moment.
+			// Changing the limit briefly stops the world, so ignore small changes.
 			if max(limit-applied, applied-limit) > limit/32 {
 				b.process.LimitHeap(limit)
 				applied = limit
@@ -68,7 +71,8 @@ func (m *monitor) pause(growth int64) time.Duration {
 	return idlePause
 }
 
-// update takes a sample and the size of the tables at that time. It returns Go's soft limit.
+// update recomputes the footprint from a sample and the size of the tables when the sample was
+// taken. It returns the new soft memory limit for the Go runtime.
 func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	buffers := m.reservedBuffers()
 	indexes := m.indexes.Load()
@@ -76,11 +80,13 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 		m.cycles = s.Cycles
 		m.reserved = buffers + indexes
 	}
-	// Without some room for garbage, the collector would run without a pause.
+	// Allow 25% for garbage, since the collector would otherwise run continuously.
 	needed := s.Overhead + s.Live + s.Live/4
-	uncounted := max(s.Anonymous-tables-s.Runtime, 0) // such as the private tables of scripts
+	uncounted := max(s.Anonymous-tables-s.Runtime, 0) // for example, scripts' private tables
 	measured := needed + uncounted + max(buffers+indexes-m.reserved, 0)
-	promised := s.Overhead + buffers + indexes // a reservation may be used long after it was made
+	// A reservation may not be allocated until long after it was made, so count it even if no
+	// garbage collection has seen it.
+	promised := s.Overhead + buffers + indexes
 	sockets := m.sockets()
 	m.others.Store(max(measured, promised) + sockets)
 	margin := m.Headroom() / 8
@@ -90,8 +96,9 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	return max(limit, needed)
 }
 
-// collect frees Go's garbage if the process needs the memory, and reports whether it did. While writes wait, nothing
-// else may start a collection, and an outdated Sample.Live would keep them waiting.
+// collect forces a garbage collection if the process needs the memory, and reports whether it did
+// so. While writes are waiting for memory, there may be no allocations to trigger a collection, and
+// a stale Sample.Live would keep the writes waiting.
 func (m *monitor) collect(s Sample) bool {
 	const minPause, lowPause = 50 * time.Millisecond, 5 * time.Second
 	began := time.Now()

@@ -2,5 +2,6 @@
 
 package footprint
 
-// PhysicalMemory returns zero, because this system has no known way to report its memory.
+// PhysicalMemory returns zero, because querying the machine's memory is not supported on this
+// platform.
 func PhysicalMemory() int64 { return 0 }

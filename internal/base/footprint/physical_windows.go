@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// memoryStatus has the layout of MEMORYSTATUSEX in the Windows API.
+// memoryStatus mirrors the MEMORYSTATUSEX structure in the Windows API.
 type memoryStatus struct {
 	length, load  uint32
 	totalPhysical uint64

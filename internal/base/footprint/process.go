@@ -5,18 +5,19 @@ import (
 	"runtime/debug"
 )
 
-// Process is what a Budget needs from the process that it watches.
+// Process is the interface through which a Budget measures and controls a process's memory.
 type Process interface {
 	// Measure returns the current memory use.
 	Measure() Sample
-	// Collect frees Go's garbage. If release is true, it also returns free pages to the system.
+	// Collect runs a garbage collection. If release is true, it also returns free pages to the
+	// operating system.
 	Collect(release bool)
-	// LimitHeap sets the soft memory limit of Go's runtime, in bytes.
+	// LimitHeap sets the Go runtime's soft memory limit, in bytes.
 	LimitHeap(bytes int64)
 }
 
-// HostProcess is this process as seen by a node that is embedded in another program. The runtime's
-// settings belong to that program, so LimitHeap does nothing.
+// HostProcess is the Process for a node embedded in another program. That program owns the
+// runtime's settings, so LimitHeap does nothing.
 type HostProcess struct{}
 
 // Measure implements Process.
@@ -34,8 +35,9 @@ func (HostProcess) Collect(release bool) {
 // LimitHeap implements Process.
 func (HostProcess) LimitHeap(int64) {}
 
-// OwnProcess returns this process for a program that owns it, such as vega-server. Only one Budget
-// at a time may use it. A lower limit from GOMEMLIMIT stays in force.
+// OwnProcess returns the Process for a binary that controls its own runtime, such as vega-server.
+// Only one Budget may use it at a time. It never raises the soft memory limit above the value set
+// by GOMEMLIMIT.
 func OwnProcess() Process { return ownProcess{initialLimit: debug.SetMemoryLimit(-1)} }
 
 type ownProcess struct {

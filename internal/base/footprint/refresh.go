@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Refresh collects Go's garbage, and gives the monitor time for a new sample. Until then, memory that was just
-// freed still counts. It is only for very large requests, and the caller must hold no lock.
+// Refresh runs a garbage collection and then sleeps long enough for the monitor to take a new
+// sample, so that recently freed memory no longer counts toward the footprint. It is meant only for
+// very large requests. The caller must not hold any locks.
 func (b *Budget) Refresh() {
 	if b != nil {
 		b.process.Collect(false)

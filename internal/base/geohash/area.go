@@ -2,16 +2,17 @@ package geohash
 
 import "math"
 
-// Area is a circle, a box or a polygon around a location.
+// Area is a search region: a circle, box or polygon around a center point.
 type Area struct {
-	Lon, Lat      float64 // of the centre
-	Radius        float64 // in metres
-	Width, Height float64 // in metres, from west to east and from south to north
-	Box           bool    // the area has Width and Height instead of Radius
-	Vertices      []Point // not nil: the area is a Polygon
+	Lon, Lat      float64 // center, in degrees
+	Radius        float64 // in meters
+	Width, Height float64 // east-west and north-south extents, in meters
+	Box           bool    // use Width and Height instead of Radius
+	Vertices      []Point // non-nil if the area is a polygon
 }
 
-// Contains reports whether a location is in the area, and its distance from the centre in metres.
+// Contains reports whether a location is inside the area. If it is, Contains also returns its
+// distance from the center in meters.
 func (a *Area) Contains(lon, lat float64) (distance float64, ok bool) {
 	if a.Vertices != nil {
 		if !a.encloses(lon, lat) {
@@ -26,11 +27,12 @@ func (a *Area) Contains(lon, lat float64) (distance float64, ok bool) {
 	return distance, a.Box || !(distance > a.Radius)
 }
 
-// Range has the numbers from First to After-1.
+// Range is the half-open interval of geohashes [First, After).
 type Range struct{ First, After uint64 }
 
-// Ranges returns up to nine ranges in which all locations of the area are, and others. They are the
-// cell of the centre and those around it, in the order in which Redis searches them.
+// Ranges returns up to nine geohash ranges that together cover the area. They also cover locations
+// outside it, so callers must filter the results with Contains. The ranges correspond to the cell
+// that contains the center and its neighbors, in the order in which Redis searches them.
 func (a *Area) Ranges() []Range {
 	if a.Vertices != nil {
 		return a.polygonRanges()
@@ -54,7 +56,8 @@ func (a *Area) Ranges() []Range {
 		if centre.step > 1 && b.endsBefore(centre, d.east, d.north) {
 			continue
 		}
-		// In a coarse grid, the neighbours on both sides are the same cell.
+		// In a very coarse grid, the neighbors on opposite sides can be the same cell, so skip
+		// duplicates.
 		c := centre.neighbour(d.east, d.north)
 		if r := (Range{c.first(), c.after()}); len(ranges) == 1 || r != ranges[len(ranges)-1] {
 			ranges = append(ranges, r)
@@ -63,10 +66,9 @@ func (a *Area) Ranges() []Range {
 	return ranges
 }
 
-// step returns the finest grid in which the area most probably reaches no further than to the
-// neighbours of its centre's cell.
+// step estimates the finest grid in which the center's cell and its neighbors cover the whole area.
 func (a *Area) step() uint8 {
-	const quarter = 20037726.37 // metres from the equator to the end of the Mercator projection, on its map
+	const quarter = 20037726.37 // half the width of the Mercator map, in meters
 	reach := a.Radius
 	if a.Box {
 		reach = math.Sqrt(float64(a.Width*a.Width)+float64(a.Height*a.Height)) / 2
@@ -78,7 +80,7 @@ func (a *Area) step() uint8 {
 	for ; reach < quarter; reach *= 2 {
 		step++
 	}
-	if math.Abs(a.Lat) > 66 { // the columns are narrow
+	if math.Abs(a.Lat) > 66 { // columns get narrower toward the poles
 		step--
 	}
 	if math.Abs(a.Lat) > 80 {
@@ -87,7 +89,7 @@ func (a *Area) step() uint8 {
 	return uint8(min(maxStep, max(1, step)))
 }
 
-// bounds are the borders around an area in degrees.
+// bounds is the bounding box of an area, in degrees.
 type bounds struct{ west, east, south, north float64 }
 
 func (a *Area) bounds() bounds {
@@ -98,7 +100,7 @@ func (a *Area) bounds() bounds {
 		height = a.Height / 2
 	}
 	lat := height / earthRadius / degree
-	widest := a.Lat + lat // where a degree has the fewest metres
+	widest := a.Lat + lat // latitude at which a degree of longitude is shortest
 	if a.Lat < 0 {
 		widest = a.Lat - lat
 	}
@@ -106,7 +108,7 @@ func (a *Area) bounds() bounds {
 	return bounds{a.Lon - lon, a.Lon + lon, a.Lat - lat, a.Lat + lat}
 }
 
-// near reports whether the neighbours of a cell reach beyond the bounds.
+// coveredBy reports whether c and its neighbors cover the whole bounding box.
 func (b *bounds) near(c cell) bool {
 	_, _, _, north := c.neighbour(0, 1).borders()
 	_, _, south, _ := c.neighbour(0, -1).borders()
@@ -115,7 +117,8 @@ func (b *bounds) near(c cell) bool {
 	return !(north < b.north || south > b.south || east < b.east || west > b.west)
 }
 
-// endsBefore reports whether the bounds end within a cell in one of the directions.
+// endsBefore reports whether the bounding box ends within c in either of the given directions, in
+// which case the neighbor in that direction need not be searched.
 func (b *bounds) endsBefore(c cell, eastward, northward int32) bool {
 	west, east, south, north := c.borders()
 	endsVertically := (northward < 0 && south < b.south) || (northward > 0 && north > b.north)

@@ -2,16 +2,17 @@ package geohash
 
 import "math"
 
-// This file has its own sin, cos and arcsin, and wraps products in float64(), so that every processor
-// computes the same bits. The conversions look redundant, but they keep the compiler from emitting a
-// fused multiply-add. See "Invariants" in the package comment.
+// This file implements its own sine, cosine and arcsine, and wraps products in float64(), so that
+// every architecture computes identical results. The conversions look redundant, but they keep the
+// compiler from emitting a fused multiply-add. See "Invariants" in the package comment.
 
-// earthRadius is in metres. Redis uses the same value.
+// earthRadius is the Earth's radius in meters. Redis uses the same value.
 const earthRadius = 6372797.560856
 
 const degree = math.Pi / 180
 
-// Distance returns the distance between two locations in metres, by the haversine formula.
+// Distance returns the great-circle distance in meters between two locations, using the haversine
+// formula.
 func Distance(lon1, lat1, lon2, lat2 float64) float64 {
 	v := sin((float64(lon2*degree) - float64(lon1*degree)) / 2)
 	if v == 0 {
@@ -24,7 +25,7 @@ func Distance(lon1, lat1, lon2, lat2 float64) float64 {
 	return 2 * earthRadius * arcsinRoot(h)
 }
 
-// alongMeridian returns the distance in metres between two locations with the same longitude.
+// alongMeridian returns the distance in meters between two locations with the same longitude.
 func alongMeridian(lat1, lat2 float64) float64 {
 	return earthRadius * math.Abs(float64(lat2*degree)-float64(lat1*degree))
 }
@@ -54,12 +55,13 @@ func polynomial(x float64, t *[8]float64) (sum float64) {
 func sin(x float64) float64 { return quarterTurns(x, 0) }
 func cos(x float64) float64 { return quarterTurns(x, 1) }
 
-// quarterTurns returns the sine of x + add*π/2. |x| must be below 2^20; otherwise the result is not a number.
+// quarterTurns returns the sine of x + add*π/2. It returns NaN unless |x| is less than 2^20.
 func quarterTurns(x float64, add int) float64 {
 	if !(math.Abs(x) < 1<<20) {
 		return math.NaN()
 	}
-	// π/2 in three parts. The first two have 33 bits, so that their products are exact (Cody and Waite, 1980).
+	// Split π/2 into three parts for argument reduction. The first two parts have 33 significant
+	// bits each, so multiplying them by turns is exact (Cody and Waite, 1980).
 	const part1, part2, part3 = 0x1.921fb544p+0, 0x1.0b4611a6p-34, 2.0222662487959506e-21
 	turns := math.Floor(float64(x*(2/math.Pi)) + 0.5)
 	x = x - float64(turns*part1) - float64(turns*part2) - float64(turns*part3)

@@ -1,31 +1,35 @@
-// Package geohash turns geospatial coordinates into numbers, so that a sorted set can find those near
-// a point. Example:
+// Package geohash encodes geographic coordinates as integers, so that a sorted set can find the
+// members near a point with a few range queries. For example:
 //
 //	score := geohash.Encode(13.361389, 38.115556)
 //	lon, lat := geohash.Decode(score)
 //	area := geohash.Area{Lon: 15, Lat: 37, Radius: 200_000}
-//	for _, r := range area.Ranges() { … } // the members whose scores are in r, which area.Contains checks
+//	for _, r := range area.Ranges() {
+//		// Scan the members with scores in r, and filter them with area.Contains.
+//	}
 //
-// # Numbers
+// # Encoding
 //
-// The map from -180° to 180° east and from -85.05112878° to 85.05112878° north (that of the
-// Mercator projection) is divided into 2^26 columns and as many rows. The bits of column and row
-// alternate, beginning with the highest bit of the column:
+// The map covers longitudes from -180° to 180° and latitudes from -85.05112878° to 85.05112878°,
+// the limits of the Mercator projection. It is divided into a grid of 2^26 columns and 2^26 rows. A
+// geohash interleaves the bits of the column and row numbers, starting with the column's most
+// significant bit:
 //
 //	bit     51  50  49  48  …  1   0
 //	        c25 r25 c24 r24 …  c0  r0
 //
-// So the locations in a square of the grid with 2^step columns are a range of numbers. These are the
-// scores of Redis, bit for bit.
+// As a result, each cell of a coarser grid with 2^step columns corresponds to a contiguous range of
+// geohashes. The geohashes are bit-for-bit identical to Redis's scores.
 //
 // # Invariants
 //
-// All functions give the same bits on every processor, because replicas store their results. So
-// there are no functions of package math that differ between processors, and each product that is a
-// part of a sum is converted to float64: compilers would fuse the two operations and round once
-// instead of twice.
+// Replicas store the results of these functions, so the results must be bit-for-bit identical on
+// every CPU architecture. The package therefore avoids the functions in package math whose results
+// vary by architecture. It also wraps every product that is part of a sum in an explicit float64
+// conversion. Without the conversion, the compiler could fuse the multiplication and addition,
+// rounding once instead of twice.
 //
-// # Left out
+// # Limitations
 //
-// The earth is a sphere, as in Redis: distances are wrong by up to 0.5 %.
+// As in Redis, the Earth is modeled as a sphere, so distances can be off by up to 0.5%.
 package geohash

@@ -2,7 +2,8 @@ package geohash
 
 import "math"
 
-// The map's borders in degrees.
+// MaxLon and MaxLat are the largest absolute longitude and latitude that can be encoded, in
+// degrees.
 const (
 	MaxLon = 180
 	MaxLat = 85.05112878
@@ -10,12 +11,12 @@ const (
 
 const maxStep = 26
 
-// Encode returns the number of a location, which must be on the map. The location is rounded by at most
-// 0.3 m in each direction.
+// Encode returns the geohash of a location, which must be within MaxLon and MaxLat. Encoding rounds
+// the location by at most 0.3 m in each direction.
 func Encode(lon, lat float64) uint64 { return cellAt(lon, lat, maxStep).first() }
 
-// Decode returns the location with a number, which may also be any other score of a sorted set: then
-// the location is somewhere on the map.
+// Decode returns the location for a geohash. Since a sorted set can contain any score, Decode also
+// accepts values that are not geohashes, and maps them to an arbitrary valid location.
 func Decode(score float64) (lon, lat float64) {
 	if !(math.Abs(score) < 1<<63) {
 		score = 0
@@ -28,8 +29,9 @@ func Decode(score float64) (lon, lat float64) {
 	return lon, lat
 }
 
-// Text returns the geohash of a place as other programs have it: 11 characters, of which the last
-// is always 0. It counts rows between the poles.
+// Text returns the standard base-32 geohash string for a location, as used by other software. It
+// has 11 characters, the last of which is always 0. Unlike Encode, it uses the full latitude range
+// from -90° to 90°.
 func Text(lon, lat float64) string {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
 	column := scale(lon, 180, maxStep)
@@ -42,9 +44,9 @@ func Text(lon, lat float64) string {
 	return string(text)
 }
 
-// cell is a square of the grid with 2^step columns and rows.
+// cell is one cell of the grid that has 2^step columns and 2^step rows.
 type cell struct {
-	column, row uint32 // from the west and from the south
+	column, row uint32 // counted from the west and from the south
 	step        uint8
 }
 
@@ -52,29 +54,30 @@ func cellAt(lon, lat float64, step uint8) cell {
 	return cell{scale(lon, MaxLon, step), scale(lat, MaxLat, step), step}
 }
 
-// scale divides the degrees from -limit to limit into 2^step parts. limit itself is in a part of
-// its own, after the last.
+// scale divides the range from -limit to limit into 2^step equal intervals and returns the index of
+// the interval that contains degrees. The value limit itself maps to 2^step, one past the last
+// interval.
 func scale(degrees, limit float64, step uint8) uint32 {
 	return uint32((degrees + limit) / (2 * limit) * float64(uint64(1)<<step))
 }
 
-// borders returns the borders of the cell in degrees.
+// borders returns the edges of the cell in degrees.
 func (c cell) borders() (west, east, south, north float64) {
 	n := float64(uint64(1) << c.step)
 	at := func(i uint32, limit float64) float64 { return -limit + float64(float64(i)/n*(2*limit)) }
 	return at(c.column, MaxLon), at(c.column+1, MaxLon), at(c.row, MaxLat), at(c.row+1, MaxLat)
 }
 
-// first returns the lowest number of a location in the cell.
+// first returns the lowest geohash in the cell.
 func (c cell) first() uint64 {
 	return (spread(c.column)<<1 | spread(c.row)) << (2 * (maxStep - c.step))
 }
 
-// after returns the number after those of the cell.
+// after returns one more than the highest geohash in the cell.
 func (c cell) after() uint64 { return c.first() + 1<<(2*(maxStep-c.step)) }
 
-// neighbour returns the cell so many columns and rows away. The grid has no edges: west of the
-// first column is the last.
+// neighbor returns the cell at the given offset from c. The grid wraps around, so the cell west of
+// the first column is in the last column.
 func (c cell) neighbour(columns, rows int32) cell {
 	last := uint32(1)<<c.step - 1
 	if columns != 0 {
@@ -86,7 +89,8 @@ func (c cell) neighbour(columns, rows int32) cell {
 	return c
 }
 
-// masks are the steps of spread and deinterleave: groups of bits that move apart by as many places as they have bits.
+// masks lists the steps of spread and deinterleave. Each step of spread splits the bits into groups
+// of shift bits and moves adjacent groups shift positions apart.
 var masks = [...]struct {
 	shift uint
 	mask  uint64
@@ -107,7 +111,7 @@ func spread(v uint32) uint64 {
 	return x
 }
 
-// deinterleave is the inverse of spread. It ignores the bits between.
+// deinterleave is the inverse of spread. It ignores the odd-numbered bits of x.
 func deinterleave(x uint64) uint32 {
 	x &= masks[4].mask
 	for i := len(masks) - 1; i > 0; i-- {

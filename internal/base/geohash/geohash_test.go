@@ -42,7 +42,8 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 			t.Fatalf("cosine: %v, want %v", got, want)
 		}
 		x = rapid.Float64Range(0, 1).Draw(t, "square")
-		// The nearer x is to 1, the more the rounding of the root changes the arcsine.
+		// Rounding errors in the square root are magnified as x approaches 1, so widen the
+		// tolerance there.
 		limit := 1e-15 + 3e-16/math.Sqrt(1-x+1e-16)
 		if got, want := arcsinRoot(x), math.Asin(math.Sqrt(x)); math.Abs(got-want) > limit*want {
 			t.Fatalf("arcsine: %v, want %v", got, want)
@@ -50,7 +51,8 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 	})
 }
 
-// Every point of an area is in its ranges, unless the area is so large or so far north or south that Redis misses places too.
+// Every point in an area must fall within one of the area's ranges. The test avoids areas that are
+// very large or near the poles, where Redis misses points too.
 func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		a := Area{Radius: rapid.Float64Range(1, 300_000).Draw(t, "radius")}

@@ -5,9 +5,9 @@ import "math"
 // Point is a location in degrees.
 type Point struct{ Lon, Lat float64 }
 
-// Polygon returns the area within these vertices. Its edges are straight on a map whose axes are
-// longitude and latitude, so none crosses the 180th meridian. Its centre is the mean of the
-// directions in which the vertices lie from the middle of the earth, as in Valkey.
+// Polygon returns the area enclosed by vertices. Edges are straight lines in the longitude-latitude
+// plane, so an edge never crosses the 180th meridian. As in Valkey, the center is computed by
+// averaging the unit vectors that point from the center of the Earth to the vertices.
 func Polygon(vertices []Point) Area {
 	var x, y, z float64
 	for _, v := range vertices {
@@ -20,7 +20,7 @@ func Polygon(vertices []Point) Area {
 	return Area{Lon: angle(y, x) / degree, Lat: angle(z, equatorial) / degree, Vertices: vertices}
 }
 
-// angle is math.Atan2 with the same bits on every processor.
+// angle is like math.Atan2, but returns identical results on every architecture.
 func angle(y, x float64) float64 {
 	xx := float64(x * x)
 	yy := float64(y * y)
@@ -29,7 +29,7 @@ func angle(y, x float64) float64 {
 	case xx+yy == 0:
 	case yy <= xx:
 		a = arcsinRoot(yy / (xx + yy))
-	default: // the arcsine is inexact near 1
+	default: // the arcsine loses precision near 1
 		a = math.Pi/2 - arcsinRoot(xx/(xx+yy))
 	}
 	if x < 0 {
@@ -38,8 +38,8 @@ func angle(y, x float64) float64 {
 	return math.Copysign(a, y)
 }
 
-// encloses reports whether a line from a location to the east crosses an odd number of edges (the
-// even-odd rule; Shimrat, 1962).
+// encloses reports whether a location is inside the polygon. It uses the even-odd rule (Shimrat,
+// 1962): the location is inside if a ray cast from it to the east crosses an odd number of edges.
 func (a *Area) encloses(lon, lat float64) (inside bool) {
 	from := a.Vertices[len(a.Vertices)-1]
 	for _, to := range a.Vertices {
@@ -52,7 +52,8 @@ func (a *Area) encloses(lon, lat float64) (inside bool) {
 	return inside
 }
 
-// polygonRanges returns the cells of the finest grid in which three columns and rows cover the vertices.
+// polygonRanges finds the finest grid in which the polygon's bounding box spans at most three
+// columns and three rows, and returns the ranges of those cells.
 func (a *Area) polygonRanges() (ranges []Range) {
 	low, high := a.Vertices[0], a.Vertices[0]
 	for _, v := range a.Vertices {
@@ -60,7 +61,7 @@ func (a *Area) polygonRanges() (ranges []Range) {
 		high = Point{max(high.Lon, v.Lon), max(high.Lat, v.Lat)}
 	}
 	var first, last cell
-	for step := uint8(maxStep); ; step-- { // the grid with two columns and rows ends the loop
+	for step := uint8(maxStep); ; step-- { // terminates at the latest with the 2x2 grid
 		first = cellAt(low.Lon, low.Lat, step)
 		last = cellAt(high.Lon, high.Lat, step)
 		if last.column-first.column < 3 && last.row-first.row < 3 {

@@ -1,8 +1,8 @@
-// Package jsonescape writes and reads the escape sequences of JSON strings (RFC 8259, section 7), for the JSON type
-// and for the cjson library of scripts:
+// Package jsonescape encodes and decodes the escape sequences in JSON strings (RFC 8259, section
+// 7). It is shared by the JSON data type and the cjson library for Lua scripts.
 //
 //	text := jsonescape.Append(nil, '\n')           // `\n`
 //	r, size := jsonescape.Decode([]byte(`\u00e9`)) // 'é', 6
 //
-// The caller decides which characters need an escape.
+// The caller decides which characters need to be escaped.
 package jsonescape

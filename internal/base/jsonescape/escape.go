@@ -7,13 +7,14 @@ import (
 	"unicode/utf8"
 )
 
-// The characters with a short escape, and the letters that stand for them.
+// escapedCharacters lists the characters that have a two-character escape sequence. escapeLetters
+// holds the corresponding letters at the same indexes.
 const (
 	escapedCharacters = "\"\\\b\f\n\r\t/"
 	escapeLetters     = `"\bfnrt/`
 )
 
-// Append appends the shortest escape of an ASCII character.
+// Append appends the shortest escape sequence for the ASCII character c to dst.
 func Append(dst []byte, c byte) []byte {
 	const hex = "0123456789abcdef"
 	if i := strings.IndexByte(escapedCharacters, c); i >= 0 {
@@ -22,8 +23,9 @@ func Append(dst []byte, c byte) []byte {
 	return append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
 }
 
-// Decode decodes the escape at the start of text, which begins with a backslash. size is 0
-// if the escape is invalid.
+// Decode decodes the escape sequence at the start of text, which must begin with a backslash. It
+// returns the character and the length of the sequence, or a size of 0 if the sequence is invalid.
+// A UTF-16 surrogate pair is decoded as one character.
 func Decode(text []byte) (r rune, size int) {
 	if len(text) < 2 {
 		return 0, 0
@@ -48,7 +50,7 @@ func Decode(text []byte) (r rune, size int) {
 
 const unitBytes = len(`\u0000`)
 
-// decodeUnit decodes an escape with one code unit of UTF-16.
+// decodeUnit decodes a \uXXXX escape sequence, which represents one UTF-16 code unit.
 func decodeUnit(text []byte) (r rune, ok bool) {
 	if len(text) < unitBytes || string(text[:2]) != `\u` {
 		return 0, false

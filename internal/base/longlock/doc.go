@@ -1,6 +1,7 @@
-// Package longlock provides a mutex whose holder may wait for a timer or for the network.
+// Package longlock provides a mutex that can be held while waiting for a timer or the network.
 //
-// In testing/synctest, the clock stands still while a goroutine waits for a sync.Mutex. A holder
-// that sleeps would then never wake up. A wait for this package's [Mutex] lets time pass. It is
-// slower than sync.Mutex, so it is not for the path of a request.
+// A sync.Mutex is unsuitable for this under testing/synctest. The fake clock does not advance while
+// any goroutine is blocked on a sync.Mutex, so a holder that sleeps would never wake up. This
+// package's [Mutex] is built on a channel, which allows the clock to advance. It is slower than
+// sync.Mutex and should not be used on the request path.
 package longlock

@@ -1,24 +1,29 @@
-// Package monoclock provides the clock of a node, in unix ms. Log entries get their timestamp from it, and the
-// expiry of keys is calculated and checked with it. It follows the wall clock, but hides small corrections.
+// Package monoclock provides a node's clock, in Unix milliseconds. The clock is used to timestamp
+// log entries and to compute and check key expiration times. It follows the wall clock but smooths
+// over small backward corrections.
 //
 //	c := &monoclock.Clock{Wall: time.Now, Start: time.Now()}
 //	c.Reached(lastTimestamp) // after replaying the log
 //	timestamp := c.Now()
 //
-// The clocks of healthy nodes differ by milliseconds, and are corrected by seconds at most. Within
-// [Tolerance], the clock never goes back and is never earlier than a timestamp in the log. If the wall clock is
-// behind, this clock continues at half speed until the wall clock has caught up. The alternatives are worse.
-// If it stood still, no key would expire for that time. If it went back, it would contradict the timestamps in
-// the log, and a new key could be expired from the start.
+// The clocks of healthy nodes differ by milliseconds, and are corrected by a few seconds at most.
+// For differences within [Tolerance], the clock never goes backward and never reports a time
+// earlier than a timestamp in the log. If the wall clock is behind, this clock runs at half speed
+// until the wall clock catches up. Stopping the clock instead would prevent keys from expiring
+// during that period. Letting it go backward would contradict the timestamps in the log, and could
+// cause a new key to be expired as soon as it is written.
 //
-// A larger difference means that one of the clocks is wrong. Then this clock follows the wall clock immediately,
-// also backwards, and ignores timestamps that are too far ahead. The log time is corrected by the next entry
-// (statemachine.LogTime.SetTimestamp).
+// A difference larger than Tolerance means that one of the clocks is wrong. In that case this clock
+// immediately follows the wall clock, even backward, and ignores timestamps that are too far ahead.
+// The next log entry then corrects the log time (see statemachine.LogTime.SetTimestamp).
 //
-// Let m be the time since the start by the monotonic clock. Half speed is the line (m + c) / 2. Each call
-// of Now raises c, if necessary, so that the line is not below the wall clock.
+// To implement half speed, the clock reports (m + c) / 2, where m is the monotonic time since
+// startup and c is a stored value. While c is unchanged, the result advances at half the rate of m.
+// Each call to [Clock.Now] raises c as needed to keep the result from falling behind the wall
+// clock.
 //
-// Call Reached with each timestamp that is applied or replayed, before the next call of Now.
+// Callers must pass every timestamp that they apply or replay to [Clock.Reached] before they next
+// call Now.
 package monoclock
 
 import (
@@ -28,46 +33,49 @@ import (
 	"time"
 )
 
-// Tolerance is the largest difference, in ms, between two clocks that both count as right.
+// Tolerance is the largest difference, in milliseconds, at which two clocks are both considered
+// correct.
 const Tolerance = 10_000
 
-// Clock is the clock of one node. Set its fields before use. Its methods are safe for concurrent use.
+// Clock is a node's clock. Its exported fields must be set before use. Its methods are safe for
+// concurrent use.
 type Clock struct {
 	Wall    func() time.Time
-	Elapsed func() time.Duration // monotonic time since Start; nil: calculated from Wall
+	Elapsed func() time.Duration // monotonic time since Start; derived from Wall if nil
 	Start   time.Time
 	c       atomic.Int64
-	offset  atomic.Int64 // wall clock minus monotonic clock at the last call of Jumped; 0: never called
+	offset  atomic.Int64 // wall minus monotonic time at the last call to Jumped, or 0
 
 	mu       sync.Mutex
 	settings []setting // guarded by mu; see observe
 }
 
-// setting is a position of the wall clock against the monotonic one. Each jump starts another setting.
+// segment is a period during which the wall clock kept a steady offset from the monotonic clock.
+// Each jump of the wall clock starts a new segment.
 type setting struct {
-	offset   int64 // wall clock minus monotonic clock
-	lastSeen int64 // on the monotonic clock
+	offset   int64 // wall time minus monotonic time
+	lastSeen int64 // monotonic time of the latest observation
 }
 
-// maxSettings limits the jumps ahead that a Clock remembers.
+// maxSegments limits the number of forward jumps that a Clock tracks.
 const maxSettings = 64
 
-// Now returns the time in unix ms.
+// Now returns the current time in Unix milliseconds.
 func (l *Clock) Now() int64 {
 	wall, mono := l.read()
 	return l.raise(wall, wall, mono)
 }
 
-// Reached ensures that Now never returns a time before timestamp, unless timestamp is ahead of the wall clock by more
-// than the tolerance.
+// Reached ensures that Now does not return a time before timestamp. It has no effect if timestamp
+// is more than Tolerance ahead of the wall clock.
 func (l *Clock) Reached(timestamp int64) {
 	if wall, mono := l.read(); timestamp-wall <= Tolerance {
 		l.raise(timestamp, wall, mono)
 	}
 }
 
-// Jumped returns by how many ms the wall clock was set since the last call, or 0 if that is within the
-// tolerance. A machine that was suspended also has its wall clock set.
+// Jumped returns the number of milliseconds by which the wall clock has jumped since the previous
+// call, or 0 if the jump is within Tolerance. Resuming a suspended machine also appears as a jump.
 func (l *Clock) Jumped() int64 {
 	wall, mono := l.read()
 	l.observe(wall, mono)
@@ -78,9 +86,12 @@ func (l *Clock) Jumped() int64 {
 	return 0
 }
 
-// Ago returns a time, in unix ms, that is at least age ago by the wall clock and by the monotonic clock. Use it to
-// delete by age. If the wall clock was set in either direction, it is unknown which reading is right. So Ago uses the
-// one that deletes less, until age has passed. It only notices settings during which it or Jumped was called.
+// Ago returns a time, in Unix milliseconds, that is at least age in the past according to both the
+// wall clock and the monotonic clock. Use it as the cutoff when deleting data by age.
+//
+// After the wall clock jumps in either direction, there is no way to know whether the old or the
+// new reading is correct. Ago uses whichever reading deletes less, until age has elapsed since the
+// jump. It only knows about offsets that were in effect during a call to Ago or Jumped.
 func (l *Clock) Ago(age time.Duration) int64 {
 	wall, mono := l.read()
 	l.observe(wall, mono)
@@ -88,21 +99,23 @@ func (l *Clock) Ago(age time.Duration) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.IndexFunc(l.settings, func(s setting) bool { return s.lastSeen >= then })
-	if i < 0 { // another goroutine has observed an earlier moment
+	if i < 0 { // another goroutine recorded an earlier reading
 		i = len(l.settings) - 1
 	}
 	return then + l.settings[i].offset
 }
 
-// Resume tells Ago the last timestamp of the process before. The node cannot tell a long downtime from a clock
-// that is wrong at the start, so the time since then counts as a jump.
+// Resume records the last timestamp from before the process restarted, for use by Ago. A node
+// cannot distinguish a long downtime from a clock that is wrong at startup, so the time since
+// timestamp is treated as a jump.
 func (l *Clock) Resume(timestamp int64) {
 	_, mono := l.read()
 	l.observe(timestamp, mono)
 }
 
-// observe records a reading of both clocks. The offsets of the settings ascend with their times, because a lower
-// offset replaces all higher ones before it. So the first setting since a moment has the lowest offset since then.
+// observe records a reading of both clocks. A new reading replaces all earlier segments with a
+// similar or higher offset, so the segments remain sorted by both time and offset. The first
+// segment after any given moment therefore has the lowest offset seen since that moment.
 func (l *Clock) observe(wall, mono int64) {
 	now := setting{offset: wall - mono, lastSeen: mono}
 	l.mu.Lock()
@@ -122,7 +135,8 @@ func (l *Clock) read() (wall, mono int64) {
 	return t.UnixMilli(), t.Sub(l.Start).Milliseconds()
 }
 
-// raise returns the time at mono. It is at least ms, and ahead of the wall clock by the tolerance at most.
+// raise returns the clock's value at monotonic time mono, first adjusting c if necessary so that
+// the value is at least ms and no more than Tolerance ahead of the wall clock.
 func (l *Clock) raise(ms, wall, mono int64) int64 {
 	want := 2*ms - mono
 	for {

@@ -16,12 +16,12 @@ func TestClock_NodesTimeIsSmoothWithinTheToleranceAndFollowsTheWallClockBeyond(t
 		}
 	}
 	at(10*hour, 0, 10*hour)
-	at(10*hour+5, 5, 10*hour+5)                            // as the wall clock goes
-	at(10*hour+4*second+6, 6, 10*hour+4*second+6)          // set forward by four seconds: so be it
-	at(10*hour+8, 8, 10*hour+4*second+7)                   // back again: on at half speed from where it was
-	at(10*hour+8*second+6, 8*second+6, 10*hour+8*second+6) // eight seconds later they meet
-	at(11*hour, 9*second, 11*hour)                         // an hour ahead
-	at(10*hour+10*second, 10*second, 10*hour+10*second)    // and right again immediately
+	at(10*hour+5, 5, 10*hour+5)                            // follows the wall clock
+	at(10*hour+4*second+6, 6, 10*hour+4*second+6)          // follows a 4 s jump forward
+	at(10*hour+8, 8, 10*hour+4*second+7)                   // jump back: runs at half speed
+	at(10*hour+8*second+6, 8*second+6, 10*hour+8*second+6) // the wall clock has caught up
+	at(11*hour, 9*second, 11*hour)                         // follows a 1 h jump forward
+	at(10*hour+10*second, 10*second, 10*hour+10*second)    // follows the correction immediately
 	at(10*hour+11*second, 11*second, 10*hour+11*second)
 }
 
@@ -62,7 +62,7 @@ func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
 	for _, step := range []struct {
 		name            string
 		passes, wrongBy time.Duration
-		want            time.Duration // Ago(time.Hour), from the right time
+		want            time.Duration // Ago(time.Hour) relative to the true time
 	}{
 		{"after three hours of downtime", time.Second, 0, -4 * time.Hour},
 		{"an hour later", time.Hour, 0, -time.Hour},

@@ -1,3 +1,4 @@
-// Package murmur has the hash function of Redis's HyperLogLogs and Bloom filters. Its results are
-// part of stored values, so they are the same on every processor and never change.
+// Package murmur implements the hash function that Redis uses for HyperLogLogs and Bloom filters.
+// Stored values depend on its results, so they must be the same on every architecture and must
+// never change.
 package murmur

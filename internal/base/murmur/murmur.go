@@ -2,7 +2,7 @@ package murmur
 
 import "encoding/binary"
 
-// Hash64A is MurmurHash64A by Austin Appleby.
+// Hash64A returns the hash of b, computed with Austin Appleby's MurmurHash64A algorithm.
 func Hash64A(b []byte, seed uint64) uint64 {
 	const m = 0xc6a4a7935bd1e995
 	h := seed ^ uint64(len(b))*m

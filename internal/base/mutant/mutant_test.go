@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// guarded stands for the product code that a mutant's condition guards.
+// guarded represents production code that runs only when a mutant is enabled.
 //
 //go:noinline
 func guarded(n int) int { return n * n }
@@ -19,8 +19,8 @@ func product(n int) int {
 	return n
 }
 
-// The linker drops functions that are never called. So the test searches its own binary for the name of
-// guarded, to see whether the compiler has removed the call.
+// The linker discards functions that are never called. The test can therefore tell whether the
+// compiler removed the call to guarded by searching its own binary for that symbol.
 func TestMutant_GuardedCodeIsLinkedOnlyWithTheBuildTag(t *testing.T) {
 	if got := product(3); got != 3 {
 		t.Fatalf("product(3) = %d, want 3: no mutant should be on", got)

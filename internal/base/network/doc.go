@@ -1,11 +1,11 @@
-// Package network opens TCP ports and connections. VegaDB's nodes use a [Network] for it, so that
-// the same code runs on the network of the operating system and on a simulated one
-// (internal/testkit/simnet).
+// Package network abstracts listening and dialing over TCP. Nodes open all of their connections
+// through a [Network], so that the same code can run on the operating system's network or on a
+// simulated one (see internal/testkit/simnet).
 //
 //	l, err := network.OS().Listen("127.0.0.1:8342", net.KeepAliveConfig{})
 //	c, err := network.OS().Dial(ctx, "127.0.0.1:8342", net.KeepAliveConfig{})
 //
-// Only opening passes through the interface. After that, programs use the connection itself, and on
-// Linux the server takes its descriptor for its event loops, so the interface costs nothing per
-// request. [WithRawCalls] makes the reads and writes of a busy connection cheaper.
+// Only listening and dialing go through the interface. Callers then use the connection directly,
+// and on Linux the server hands its file descriptor to an event loop, so the abstraction adds no
+// per-request overhead. [WithRawCalls] reduces the cost of reads and writes on a busy connection.
 package network

@@ -5,17 +5,18 @@ import (
 	"net"
 )
 
-// Network opens TCP ports and connections. Its methods are safe for concurrent use.
+// Network creates TCP listeners and connections. Its methods are safe for concurrent use.
 type Network interface {
-	// Listen opens the port host:port. Without a host, it accepts connections at every address of
-	// the machine. Port 0 stands for any free port. keepAlive configures how accepted connections
-	// notice a vanished peer; its zero value stands for Go's defaults.
+	// Listen listens on a host:port address. An empty host means all local addresses, and port 0
+	// selects any free port. keepAlive configures TCP keepalive for accepted connections, and its
+	// zero value selects Go's defaults.
 	Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error)
-	// Dial connects to host:port, until ctx ends. Addresses of the connection are of type *net.TCPAddr.
+	// Dial connects to a host:port address, giving up when ctx is done. The connection's local and
+	// remote addresses are of type *net.TCPAddr.
 	Dial(ctx context.Context, address string, keepAlive net.KeepAliveConfig) (net.Conn, error)
 }
 
-// OS returns the network of the operating system. Its connections are of type *net.TCPConn.
+// OS returns the operating system's network. Its connections are of type *net.TCPConn.
 func OS() Network { return system{} }
 
 type system struct{}

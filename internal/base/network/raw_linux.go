@@ -12,13 +12,13 @@ import (
 	"unsafe"
 )
 
-// WithRawCalls returns a connection that behaves like c, but makes its reads and writes as raw
-// system calls: without telling Go's scheduler. It returns c itself unless c is a *net.TCPConn.
+// WithRawCalls returns a connection that behaves like c but reads and writes with raw system calls,
+// which do not notify the Go scheduler. If c is not a *net.TCPConn, it is returned unchanged.
 //
-// Go's sockets never block, so the scheduler need not know. If it is told, it wakes its monitor
-// thread (sysmon), which then polls every 20 µs. For a process that exchanges many small messages,
-// that thread makes half of all context switches. Waiting and deadlines work as usual, through Go's
-// network poller.
+// Go's sockets are non-blocking, so the scheduler does not need to know about these calls.
+// Notifying it wakes the runtime's monitor thread (sysmon), which then polls every 20 µs. In a
+// process that exchanges many small messages, that thread accounts for half of all context
+// switches. Waiting and deadlines still go through Go's network poller as usual.
 func WithRawCalls(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -34,20 +34,21 @@ func WithRawCalls(c net.Conn) net.Conn {
 	return r
 }
 
-// rawBytes is the most that one raw call copies. The garbage collector may have to wait for the
-// call, so it must be short.
+// rawBytes is the maximum number of bytes that one raw call transfers. Calls must be short, because
+// the garbage collector may have to wait for them to return.
 const rawBytes = 256 << 10
 
+// rawConn is the net.Conn returned by WithRawCalls.
 type rawConn struct {
 	net.Conn
 	socket  syscall.RawConn
 	in, out transfer
 }
 
-// transfer is the read or the write in progress. It is part of the connection, so that a call
-// allocates nothing.
+// transfer holds the state of the read or write in progress. It is embedded in the connection so
+// that Read and Write do not allocate.
 type transfer struct {
-	attempt func(fd uintptr) (done bool) // read or write
+	attempt func(fd uintptr) (done bool) // the read or write method, bound once
 
 	mu    sync.Mutex
 	buf   []byte        // guarded by mu
@@ -72,7 +73,8 @@ func (c *rawConn) Write(p []byte) (int, error) {
 	return c.run(&c.out, "write", c.socket.Write, p)
 }
 
-// run transfers p. await repeats the attempt whenever the socket is ready. Errors have the form of package net.
+// run reads or writes p. The await function calls t.attempt each time the socket is ready, until
+// the attempt reports that it is done. Errors are wrapped in the same way as in package net.
 func (c *rawConn) run(t *transfer, op string, await func(func(uintptr) bool) error, p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -82,7 +84,7 @@ func (c *rawConn) run(t *transfer, op string, await func(func(uintptr) bool) err
 	err := await(t.attempt)
 	t.buf = nil
 	switch {
-	case err != nil: // a deadline, or Close
+	case err != nil: // deadline exceeded, or connection closed
 		if e, ok := errors.AsType[*net.OpError](err); ok {
 			e.Op = op
 		}
@@ -110,7 +112,7 @@ func (t *transfer) write(fd uintptr) (done bool) {
 	return t.errno != syscall.EAGAIN
 }
 
-// call makes one system call for the rest of the buffer.
+// call makes one system call to transfer the rest of the buffer, retrying if it is interrupted.
 func (t *transfer) call(number, fd uintptr) {
 	rest := t.buf[t.n:]
 	for {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/nettest"
 )
 
-// tcpPair returns the two ends of a connection on loopback.
+// tcpPair returns both ends of a loopback TCP connection.
 func tcpPair() (a, b *net.TCPConn, err error) {
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {

@@ -4,7 +4,7 @@ package network
 
 import "net"
 
-// WithRawCalls returns c. Raw system calls are used only on Linux. They are left out with the race
-// detector, too: it learns from the ordinary calls that a write to a socket happens before the read
-// of these bytes.
+// WithRawCalls returns c unchanged. Raw system calls are used only on Linux, and not with the race
+// detector, which relies on the ordinary calls to learn that a write to a socket happens before the
+// corresponding read.
 func WithRawCalls(c net.Conn) net.Conn { return c }

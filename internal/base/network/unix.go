@@ -8,15 +8,16 @@ import (
 	"syscall"
 )
 
-// ListenUnix opens a Unix socket with the given permissions. Closing the listener removes its file. A socket
-// that a killed process has left is replaced; one that is in use, or any other file, is an error.
+// ListenUnix listens on a Unix socket with the given file permissions. Closing the listener removes
+// the socket file. A stale socket left behind by a killed process is replaced, but ListenUnix fails
+// if path is a socket that is in use or any other kind of file.
 func ListenUnix(path string, mode fs.FileMode) (*net.UnixListener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
 		conn, err := net.Dial("unix", path)
 		if err == nil {
 			conn.Close()
 		} else if errors.Is(err, syscall.ECONNREFUSED) {
-			os.Remove(path) // after an error, ListenUnix fails with a clearer one
+			os.Remove(path) // if this fails, net.ListenUnix reports a clearer error
 		}
 	}
 	ln, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})

@@ -4,12 +4,13 @@ package prefetch
 
 import "unsafe"
 
-// Line loads the cache line at p. It neither waits nor faults.
+// Line prefetches the cache line that contains p. It does not wait for the load, and does not fault
+// if p is invalid.
 //
 //go:noescape
 func Line(p unsafe.Pointer)
 
-// Lines loads n ≥ 1 cache lines from p on.
+// Lines prefetches n consecutive cache lines starting at p. n must be at least 1.
 //
 //go:noescape
 func Lines(p unsafe.Pointer, n int)

@@ -4,8 +4,8 @@ package prefetch
 
 import "unsafe"
 
-// Line does nothing here: the instruction is only a hint.
+// Line does nothing on this architecture. Prefetching is only a hint, so it is safe to omit.
 func Line(unsafe.Pointer) {}
 
-// Lines does nothing here.
+// Lines does nothing on this architecture.
 func Lines(unsafe.Pointer, int) {}

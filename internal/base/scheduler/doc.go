@@ -1,13 +1,14 @@
-// Package scheduler lets work that can wait give way to work that cannot, such as a snapshot to a
-// client's request.
+// Package scheduler lets background work, such as writing a snapshot, yield the CPU to
+// latency-sensitive work, such as client requests.
 //
 //	for more() {
 //		workFor50Microseconds()
 //		scheduler.Yield()
 //	}
 //
-// Two schedulers decide who runs. Go's interrupts a goroutine only after 10 ms, and Linux's a
-// thread after a millisecond or more. Yield asks both. If nothing else can run, it returns immediately.
+// Without yielding, a request can wait a long time for the CPU. The Go scheduler preempts a
+// goroutine only after 10 ms, and Linux preempts a thread only after a millisecond or more. [Yield]
+// yields to both schedulers, and returns immediately if nothing else is ready to run.
 package scheduler
 
 import (
@@ -15,12 +16,14 @@ import (
 	"time"
 )
 
-// Yield lets the other goroutines of this process run, and on Linux also other threads and processes.
+// Yield lets other goroutines in this process run. On Linux, it also yields to other threads and
+// processes.
 func Yield() {
 	before := time.Now()
 	runtime.Gosched()
-	// Callers stop yielding when it has taken long. A simulated clock stands still and hides that, so on a
-	// busy machine a test would lose a time slice in each call.
+	// Callers stop yielding once yields take too long. A simulated clock does not advance and so
+	// hides that delay, which would make a test on a busy machine lose a time slice on every call.
+	// Yield the thread only if the clock is advancing.
 	if time.Since(before) > 0 {
 		yieldThread()
 	}

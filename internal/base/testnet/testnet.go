@@ -1,7 +1,7 @@
-// Package testnet lets a test choose the network of the nodes that package vegadbtest starts for it.
-// VegaDB's own tests assign a simulated network (see internal/testkit/bubble). All other tests get the operating
-// system's. So vegadbtest, which users import, does not depend on the simulation. No program links this
-// package.
+// Package testnet lets a test choose the network used by the nodes that package vegadbtest starts
+// for it. VegaDB's own tests assign a simulated network (see internal/testkit/bubble), while all
+// other tests use the operating system's network. This indirection keeps vegadbtest, which users
+// import, from depending on the simulator. The package is not linked into any of VegaDB's binaries.
 package testnet
 
 import (
@@ -11,10 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/network"
 )
 
-// assigned has the networks of the running tests, by the name of the test.
+// assigned maps the name of each running test to its network.
 var assigned sync.Map
 
-// Assign makes n the network of t until the test ends.
+// Assign makes n the network for t until the test finishes.
 func Assign(t testing.TB, n network.Network) {
 	assigned.Store(t.Name(), n)
 	t.Cleanup(func() { assigned.Delete(t.Name()) })
@@ -26,7 +26,7 @@ func IsAssigned(t testing.TB) bool {
 	return ok
 }
 
-// Of returns the network that was assigned to t, or else that of the operating system.
+// Of returns the network assigned to t, or the operating system's network if none was assigned.
 func Of(t testing.TB) network.Network {
 	if n, ok := assigned.Load(t.Name()); ok {
 		return n.(network.Network)

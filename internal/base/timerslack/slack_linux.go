@@ -11,8 +11,9 @@ const (
 	raised        = time.Millisecond
 )
 
-// Raise sets the slack of all threads, and new threads inherit it. It keeps a slack that the operator has chosen,
-// for example with systemd's TimerSlackNSec. It ignores failures, which only cost CPU time. It is not safe for
+// Raise raises the timer slack of all existing threads, from which new threads inherit it. It does
+// nothing if the operator has already chosen a value, for example with systemd's TimerSlackNSec.
+// Failures are ignored, because their only effect is higher CPU usage. Raise is not safe for
 // concurrent use.
 func Raise() {
 	if current() == kernelDefault {
@@ -20,7 +21,7 @@ func Raise() {
 	}
 }
 
-// current returns the slack of the calling thread, or 0 if the kernel does not report it.
+// current returns the calling thread's timer slack, or 0 if the kernel does not report it.
 func current() time.Duration {
 	nanoseconds, _ := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	return time.Duration(nanoseconds)

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// The runs with the race detector use cgo, and so test the second implementation.
+// The race detector requires cgo, so running this test with -race covers the cgo implementation of
+// setInAllThreads.
 func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
 	const chosen = 7 * time.Microsecond
 	for before, want := range map[time.Duration]time.Duration{kernelDefault: raised, chosen: chosen} {

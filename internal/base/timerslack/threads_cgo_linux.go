@@ -45,12 +45,14 @@ import (
 	"time"
 )
 
-// setInAllThreads replaces syscall.AllThreadsSyscall, which fails in any program with cgo. A plain `go build` uses
-// cgo for package net if the machine has a C compiler. Without privileges, a thread can change only its own slack,
-// so each thread does that in a signal handler.
+// setInAllThreads sets the timer slack of every thread. It cannot use syscall.AllThreadsSyscall,
+// which fails in binaries that use cgo, and a plain `go build` uses cgo for package net whenever a
+// C compiler is installed. An unprivileged thread can change only its own slack, so each thread is
+// signaled and makes the change in a signal handler.
 func setInAllThreads(slack time.Duration) {
 	done := map[int]bool{}
-	// A thread may start another one before its turn, so repeat until the list has no new thread.
+	// A thread may create another thread before its own slack has been set, so repeat until every
+	// thread in the list has been handled.
 	for foundNew := true; foundNew; {
 		foundNew = false
 		threads, _ := os.ReadDir("/proc/self/task")

@@ -14,7 +14,8 @@ func TestAlignedClock_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testin
 			{7 * time.Millisecond, 50 * time.Millisecond, 50 * time.Millisecond},
 			{0, 50 * time.Millisecond, 100 * time.Millisecond},
 			{33 * time.Millisecond, 250 * time.Millisecond, 250 * time.Millisecond},
-			{49900 * time.Microsecond, 100 * time.Millisecond, 300900 * time.Microsecond}, // not sooner than in a millisecond
+			// The next multiple is less than 1 ms away, so Next waits for 1 ms instead.
+			{49900 * time.Microsecond, 100 * time.Millisecond, 300900 * time.Microsecond},
 		} {
 			time.Sleep(c.busy)
 			if <-p.Next(c.period); p() != c.want {

@@ -1,4 +1,5 @@
-// Package timeutil has the ways in which goroutines wait, and wake each other.
+// Package timeutil provides helpers for sleeping, running periodic and parallel work, and waking
+// goroutines.
 package timeutil
 
 import (
@@ -8,7 +9,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d. It returns false if ctx ends first.
+// Sleep pauses for the duration d. It returns false if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -20,7 +21,7 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Ticks yields once in each period, until stop is closed.
+// Ticks returns an iterator that yields the current time once per period, until stop is closed.
 func Ticks(stop <-chan struct{}, period time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		for tick := time.Tick(period); ; {
@@ -36,8 +37,8 @@ func Ticks(stop <-chan struct{}, period time.Duration) iter.Seq[time.Time] {
 	}
 }
 
-// Signal wakes the goroutine that waits for c, whose capacity is 1. It never blocks: signals that
-// were not received yet count as one.
+// Signal wakes the goroutine waiting on c, which must have a capacity of 1. It never blocks.
+// Signals sent before the receiver wakes up are coalesced into one.
 func Signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -45,7 +46,8 @@ func Signal(c chan<- struct{}) {
 	}
 }
 
-// Every calls do once in each period, on a separate goroutine. stop waits for its end.
+// Every calls do once per period on a new goroutine. The returned function stops the goroutine and
+// waits for it to exit.
 func Every(period time.Duration, do func()) (stop func()) {
 	quit := make(chan struct{})
 	var running sync.WaitGroup
@@ -60,8 +62,9 @@ func Every(period time.Duration, do func()) (stop func()) {
 	}
 }
 
-// Parallel calls do for 0 to count-1, with at most limit calls at a time, and waits for them.
-// The first error ends the context of the others and is returned; no call begins after it.
+// Parallel calls do for each i from 0 to count-1, running at most limit calls concurrently, and
+// waits for them to return. If a call fails, Parallel cancels the context of the running calls,
+// starts no new ones, and returns that first error.
 func Parallel(ctx context.Context, count, limit int, do func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -83,12 +86,13 @@ func Parallel(ctx context.Context, count, limit int, do func(ctx context.Context
 	return context.Cause(ctx)
 }
 
-// AlignedClock is the monotonic time since a node was opened. It aligns all periodic work of a
-// node to the same moments. An idle node spends most of its CPU time on waking up, and with a
-// ticker for each goroutine it would wake a third more often.
+// AlignedClock returns the monotonic time since a node was opened. It is used to align all of the
+// node's periodic work, so that the goroutines wake up together. An idle node spends most of its
+// CPU time on wakeups, and would have a third more of them if each goroutine had its own ticker.
 type AlignedClock func() time.Duration
 
-// Next returns a channel that delivers at the next multiple of period, but not sooner than in a millisecond.
+// Next returns a channel that fires at the next multiple of period, or in one millisecond if that
+// is later.
 func (p AlignedClock) Next(period time.Duration) <-chan time.Time {
 	return time.After(max(period-p()%period, time.Millisecond))
 }

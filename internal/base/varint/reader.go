@@ -2,8 +2,9 @@ package varint
 
 import "encoding/binary"
 
-// Reader reads fields. After a failure, Unread is empty and all fields are zero. The slices that it returns are
-// views into the message.
+// Reader decodes the fields of a message in order. After a read fails, Failed is true, Unread is
+// empty, and all further reads return zero values. Returned byte slices point into the message and
+// are not copied.
 type Reader struct {
 	Unread []byte
 	Failed bool
@@ -29,7 +30,7 @@ func (r *Reader) Signed() int64 {
 	return int64(n>>1) ^ -int64(n&1) // the zigzag encoding of binary.AppendVarint
 }
 
-// AtMost reads a number. One above limit is a failure.
+// AtMost reads an unsigned varint, and fails if it is greater than limit.
 func (r *Reader) AtMost(limit uint64) uint64 {
 	n := r.Number()
 	if n > limit {
@@ -39,8 +40,9 @@ func (r *Reader) AtMost(limit uint64) uint64 {
 	return n
 }
 
-// Count reads the length of a list whose items have at least so many bytes each. So a damaged length cannot make
-// the caller loop or allocate beyond the size of the message.
+// Count reads the length of a list whose items each occupy at least itemBytes bytes. It fails if
+// the rest of the message is too short for that many items, so a corrupt length cannot make the
+// caller loop or allocate out of proportion to the message's size.
 func (r *Reader) Count(itemBytes int) int {
 	n := r.Number()
 	if n > uint64(len(r.Unread)/itemBytes) {
@@ -69,10 +71,11 @@ func (r *Reader) Byte() byte {
 	return 0
 }
 
-// Bytes reads a length, and so many bytes.
+// Bytes reads a length-prefixed byte string.
 func (r *Reader) Bytes() []byte { return r.Fixed(r.Number()) }
 
-// Strings reads a length, and that many strings. They are copies.
+// Strings reads a count followed by that many length-prefixed strings. The strings are copied out
+// of the message.
 func (r *Reader) Strings() (list []string) {
 	for range r.Count(1) {
 		list = append(list, string(r.Bytes()))
@@ -80,7 +83,7 @@ func (r *Reader) Strings() (list []string) {
 	return list
 }
 
-// Append appends numbers as Reader.Number reads them.
+// Append appends numbers to dst as unsigned varints, for Reader.Number to read.
 func Append(dst []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
 		dst = binary.AppendUvarint(dst, n)
@@ -88,12 +91,12 @@ func Append(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-// AppendBytes appends a string after its length, for Reader.Bytes.
+// AppendBytes appends s to dst with a length prefix, for Reader.Bytes to read.
 func AppendBytes[S string | []byte](dst []byte, s S) []byte {
 	return append(Append(dst, uint64(len(s))), s...)
 }
 
-// AppendStrings appends a list after its length, for Reader.Strings.
+// AppendStrings appends a count and the strings in list to dst, for Reader.Strings to read.
 func AppendStrings(dst []byte, list []string) []byte {
 	dst = Append(dst, uint64(len(list)))
 	for _, s := range list {

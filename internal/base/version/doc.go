@@ -1,2 +1,2 @@
-// Package version contains the version of the program.
+// Package version reports VegaDB's release number and identifies the exact build that is running.
 package version

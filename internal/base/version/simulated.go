@@ -2,6 +2,7 @@
 
 package version
 
-// Nodes send the name of their build to each other. In a simulation it must not have the checksum of the
-// program, or a seed would run differently in each build, and in a browser.
+// Nodes send their build names to each other. In a simulation, the name must not include the
+// executable's checksum, because the same seed would then run differently in each build and in a
+// browser.
 func init() { commit = "build" }

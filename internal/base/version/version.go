@@ -14,31 +14,34 @@ import (
 	"sync"
 )
 
-// Release is the version that the source tree leads to. It is written nowhere else.
+// Release is the version of the release that this source tree is or will become. This is the only
+// place where it is defined.
 const Release = "0.4.0-dev"
 
-// ErrDevelopmentFormat refuses a data directory, a backup or an archive whose format has a name from
-// before the first release. Its version number has another meaning.
+// ErrDevelopmentFormat is returned for a data directory, backup or archive whose format name
+// predates the first release. The version numbers of those formats are not comparable with current
+// ones.
 var ErrDevelopmentFormat = errors.New("written by a development build from before the first release, " +
 	"whose formats this program does not read: " +
 	"copy the data with 'vega-client dump' of that build and 'vega-client load' of this one")
 
-// commit is set by the linker. It counts when the go command has recorded none, such as in a
-// container without the repository or in a git worktree:
+// commit can be set by the linker. It is used when the go command has not recorded a commit, for
+// example in a git worktree or in a container without the repository:
 //
 //	go build -ldflags "-X github.com/prakashpandey/vegadb/internal/base/version.commit=$(git rev-parse HEAD)"
 var commit string
 
 const module = "github.com/prakashpandey/vegadb"
 
-// Build returns a name that no program built from other sources has:
+// Build returns a name that distinguishes this binary from any binary built from different sources:
 //
-//	0.1.0                                      a release, by go install
-//	0.1.0-dev+2fe2daf6c01f                     a commit
-//	0.1.0-dev+2fe2daf6c01f.modified.9b1c07e4   files differed from the commit
-//	0.1.0-dev+build.9b1c07e4                   the commit is not known
+//	0.1.0                                      a release, built by go install
+//	0.1.0-dev+2fe2daf6c01f                     an unmodified commit
+//	0.1.0-dev+2fe2daf6c01f.modified.9b1c07e4   a commit with local changes
+//	0.1.0-dev+build.9b1c07e4                   an unknown commit
 //
-// The last eight digits are a checksum of the executable. They are missing if it cannot be read.
+// The eight-digit suffix in the last two forms is a checksum of the executable. It is omitted if
+// the executable cannot be read.
 func Build() string { return build() }
 
 var build = sync.OnceValue(func() string {
@@ -60,15 +63,16 @@ func nameOf(info *debug.BuildInfo, linkedCommit string, sum func() string) strin
 	return Release + "+" + name
 }
 
-// isRelease reports whether the go command has fetched the module with the tag of Release.
+// isRelease reports whether the go command fetched this module at the tag that matches Release.
 func isRelease(info *debug.BuildInfo) bool {
 	return slices.ContainsFunc(append([]*debug.Module{&info.Main}, info.Deps...), func(m *debug.Module) bool {
 		return m.Path == module && m.Version == "v"+Release && m.Replace == nil
 	})
 }
 
-// executableSum returns a checksum of the running program; "" if it cannot be read. The first bytes are
-// enough: the go command writes a hash of all the others there, the build ID.
+// executableSum returns a checksum of the running executable, or "" if it cannot be read.
+// Checksumming the first 64 KiB is enough, because they contain the build ID, which is a hash of
+// the rest of the file.
 func executableSum() string {
 	path, err := os.Executable()
 	if err != nil {
@@ -86,12 +90,14 @@ func executableSum() string {
 	return fmt.Sprintf("%08x", sum.Sum32())
 }
 
-// pseudoVersion matches the version that the go command gives to an untagged commit of a module.
+// pseudoVersion matches the pseudo-version that the go command assigns to an untagged commit.
 var pseudoVersion = regexp.MustCompile(`[.-]\d{14}-([0-9a-f]{12})$`)
 
-// commitOf finds the commit in what the go command has recorded; "" if it has not.
+// commitOf returns the VegaDB commit recorded in the build information, or "" if there is none.
 func commitOf(info *debug.BuildInfo) string {
-	if info.Main.Path != module { // a program that embeds a node: the recorded commit is its own
+	// VegaDB is embedded in another program, so the VCS settings describe that program's commit
+	// instead.
+	if info.Main.Path != module {
 		for _, dep := range info.Deps {
 			if dep.Path == module {
 				return pseudoCommit(dep.Version)

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CacheID misses a volume that was mounted again as the same device without a reboot.
+// CacheID implements [FS]. On macOS, it cannot detect that a volume was remounted as the same
+// device without a reboot.
 func (osFS) CacheID(name string) string {
 	boot, err := unix.Sysctl("kern.bootsessionuuid")
 	var file unix.Stat_t

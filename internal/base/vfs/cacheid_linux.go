@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// CacheID implements [FS]. It combines the boot ID, the mount, and the file's inode number and
+// change time.
 func (osFS) CacheID(name string) string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	var file unix.Statx_t
@@ -19,11 +21,12 @@ func (osFS) CacheID(name string) string {
 	return fmt.Sprintf("%s/%d/%d/%d.%d", bytes.TrimSpace(boot), mountID(&file), file.Ino, file.Ctime.Sec, file.Ctime.Nsec)
 }
 
-// mountID returns a number that changes when the file system of a file is mounted again.
+// mountID returns a number that changes whenever the file system containing file is remounted.
 //
-// The kernel's id of a mount is only the second choice: each start of a container gets a new one, although the
-// cache has survived, and Linux before 6.8 reuses the ids. But ext4 and XFS create a directory in sysfs when they
-// open a device. It gets a new inode number each time, which is the same in all containers.
+// It prefers the inode number of the directory that ext4 and XFS create in sysfs when they open a
+// device. That number changes with each mount and is the same in all containers. The kernel's mount
+// ID is only a fallback, because it changes each time a container starts even though the page cache
+// survives, and because Linux versions before 6.8 reuse mount IDs.
 func mountID(file *unix.Statx_t) uint64 {
 	device, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", file.Dev_major, file.Dev_minor))
 	if err != nil {

@@ -7,24 +7,31 @@ import (
 	"math/rand"
 )
 
-// sectorBytes is the unit of a disk write: after a power cut a sector is either old or new, never a mix.
+// sectorBytes is the size of an atomic disk write. After a power failure, a sector contains either
+// its old or its new data, never a mix of both.
 const sectorBytes = 512
 
-// CrashClone returns a copy of the file system as a power cut at this moment could leave it. Synced data is
-// always kept. rng decides which unsynced changes survive; with a nil rng none survive, which is the
-// strictest case. The same state and the same rng give the same clone. The original does not change.
+// CrashClone returns a copy of the file system in a state that a power failure at this moment could
+// produce. It does not modify m.
+//
+// Synced data always survives, and rng decides which unsynced changes do. If rng is nil, none
+// survive, which is the strictest case. The result is deterministic for a given file system state
+// and rng state.
 func (m *Mem) CrashClone(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.crashClone(rng)
 }
 
-// ErrPowerCut is matched by the error of each operation on a [Mem] after [Mem.CutPower].
+// ErrPowerCut is wrapped by the error from every operation on a [Mem] after [Mem.CutPower].
 var ErrPowerCut = errors.New("the power of this disk was cut")
 
-// CutPower returns a clone like [Mem.CrashClone], and makes every later operation on m and its files fail.
-// Use it if the program on m is still running and others rely on its answers. With CrashClone, that program
-// could sync a write after the copy was made, and acknowledge it: the clone would lack an acknowledged write.
+// CutPower is like [Mem.CrashClone], but also makes all later operations on m and its open files
+// fail.
+//
+// Use it when the code using m is still running and others rely on its replies. With CrashClone,
+// that code could sync and acknowledge a write after the copy was taken, and the clone would then
+// appear to have lost an acknowledged write.
 func (m *Mem) CutPower(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -32,7 +39,7 @@ func (m *Mem) CutPower(rng *rand.Rand) *Mem {
 	return m.crashClone(rng)
 }
 
-// crashClone requires mu.
+// crashClone implements CrashClone. The caller must hold mu.
 func (m *Mem) crashClone(rng *rand.Rand) *Mem {
 	c := &crash{rng: rng, out: NewMem(), dirs: map[*memDir]map[string]any{}, nodes: map[*memNode]*memNode{}}
 	c.out.limit = m.limit
@@ -46,17 +53,18 @@ func (m *Mem) crashClone(rng *rand.Rand) *Mem {
 	return c.out
 }
 
-// crash is the state of one CrashClone.
+// crash holds the state of one call to CrashClone.
 type crash struct {
 	rng   *rand.Rand
 	out   *Mem
 	dirs  map[*memDir]map[string]any // surviving entries of directories with unsynced changes
-	nodes map[*memNode]*memNode      // clones of files; a file may survive under two names
+	nodes map[*memNode]*memNode      // cloned files, since a file may survive under two names
 }
 
 func (c *crash) coin() bool { return c.rng != nil && c.rng.Intn(2) == 0 }
 
-// survivors returns the surviving entries of d. The caller may change the result.
+// survivors returns the entries of d that survive the crash. The caller may modify the map to add
+// or remove entries.
 func (c *crash) survivors(d *memDir) map[string]any {
 	s, ok := c.dirs[d]
 	if !ok {
@@ -97,7 +105,8 @@ func (c *crash) cloneNode(n *memNode) *memNode {
 	return clone
 }
 
-// survive applies the surviving part of an unsynced change: all, nothing, or some sectors.
+// survive applies all, none or a random subset of the sectors of an unsynced write to contents, and
+// returns the result.
 func (c *crash) survive(w memWrite, contents []byte) []byte {
 	if c.rng == nil {
 		return contents

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// clones calls check with many outcomes of a power cut, the strictest first.
+// clones calls check with the strictest crash clone of m, and then with n random ones.
 func clones(m *Mem, n int, check func(*Mem)) {
 	check(m.CrashClone(nil))
 	for seed := range n {
@@ -80,7 +80,8 @@ func TestCrash_TearsUnsyncedWritesAtSectors(t *testing.T) {
 	}
 }
 
-// TestCutPower_KeepsEverySyncThatSucceeded cuts the power while another goroutine writes and syncs.
+// TestCutPower_KeepsEverySyncThatSucceeded cuts the power while another goroutine is writing and
+// syncing. The clone must contain exactly the writes whose Sync succeeded.
 func TestCutPower_KeepsEverySyncThatSucceeded(t *testing.T) {
 	for range 100 {
 		m := newMemDirFS(t, "/d")
@@ -92,7 +93,8 @@ func TestCutPower_KeepsEverySyncThatSucceeded(t *testing.T) {
 		begun := make(chan struct{})
 		end := make(chan error)
 		go func() {
-			// A limit on the count could be reached before the other goroutine gets a processor.
+			// Limit the loop by time, because a limit on the count could be reached before the main
+			// goroutine is scheduled.
 			for began := time.Now(); time.Since(began) < time.Minute; synced++ {
 				if _, err := f.Write([]byte("x")); err != nil {
 					end <- err
@@ -143,7 +145,7 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 			t.Errorf("%s after the power cut returned %v, want ErrPowerCut", name, err)
 		}
 	}
-	must(t, left.MkdirAll("/d")) // the clone is a disk like any other
+	must(t, left.MkdirAll("/d")) // the clone is fully usable
 }
 
 func TestCrash_ForgetsNamesThatWereNotSynced(t *testing.T) {
@@ -232,8 +234,9 @@ func TestCrash_ClonesAreIndependentAndRepeatable(t *testing.T) {
 	}
 }
 
-// TestMem_IsAFileSystemWhateverTheOrder compares a Mem file with a byte slice, and its strictest crash clone with the
-// slice as of the last sync.
+// TestMem_MatchesByteSliceModel applies random operations to a Mem file and to a byte slice. The
+// file must always match the slice, and its strictest crash clone must match the slice as of the
+// last sync.
 func TestMem_IsAFileSystemWhateverTheOrder(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := NewMem()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// OutOfDescriptors reports whether a file could not be opened because the process or the system has
-// too many open files. The shortage is temporary, and does not mean that the disk has failed.
+// OutOfDescriptors reports whether err means that the process or the system has too many open
+// files. This condition is temporary and does not indicate a disk failure.
 func OutOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
@@ -19,7 +19,8 @@ const (
 	shortagePause   = 10 * time.Millisecond
 )
 
-// openFile is os.OpenFile, which it tries again for up to shortageTimeout while there are too many open files.
+// openFile is like os.OpenFile, but retries for up to shortageTimeout while there are too many open
+// files.
 func openFile(name string, flag int) (f *os.File, err error) {
 	for began := time.Now(); ; time.Sleep(shortagePause) {
 		f, err = os.OpenFile(name, flag, filePerm)
@@ -29,9 +30,9 @@ func openFile(name string, flag int) (f *os.File, err error) {
 	}
 }
 
-// WaitingForDescriptors returns a file system that waits for a free descriptor as long as ctx lasts, in Open,
-// List and SyncDir. It is for work that cannot be refused or undone, such as the installation of a
-// snapshot.
+// WaitingForDescriptors wraps fs so that Open, List and SyncDir wait for a file descriptor to
+// become available, until ctx is done. It is meant for work that cannot be rejected or rolled back,
+// such as installing a snapshot.
 func WaitingForDescriptors(ctx context.Context, fs FS) FS { return descriptorWaiter{fs, ctx} }
 
 type descriptorWaiter struct {
@@ -57,7 +58,8 @@ func (p descriptorWaiter) SyncDir(dir string) (err error) {
 	return err
 }
 
-// again pauses and returns true if an operation that has failed with err should be repeated.
+// shouldRetry reports whether an operation that returned err should be retried. If so, it pauses
+// briefly before returning.
 func (p descriptorWaiter) again(err error) bool {
 	if !OutOfDescriptors(err) || p.ctx.Err() != nil {
 		return false

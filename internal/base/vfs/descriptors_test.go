@@ -16,7 +16,7 @@ func TestOpen_WaitsForADescriptor(t *testing.T) {
 		t.Fatal(err)
 	}
 	lowered := limit
-	lowered.Cur = 0 // open files stay open
+	lowered.Cur = 0 // files that are already open are unaffected
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &lowered); err != nil {
 		t.Fatal(err)
 	}

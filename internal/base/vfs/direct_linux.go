@@ -8,26 +8,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directBytes is the most that one direct write copies.
+// directBytes is the maximum number of bytes that one direct write copies.
 const directBytes = 1 << 20
 
-// directFile is a file with O_DIRECT. The kernel then takes only whole blocks, from aligned memory. So a write
-// repeats the beginning of its first block, and fills its last block with zeros:
+// directFile is a file that uses O_DIRECT. In this mode the kernel accepts only whole blocks, from
+// block-aligned memory. To write p at an arbitrary offset, directFile rewrites the earlier bytes of
+// the first block and pads the last block with zeros:
 //
 //	| block           | block           | block           |
 //	| earlier bytes | p                          | zeros  |
 //
-// The disk gets the same blocks as from the page cache.
+// The disk receives the same blocks that it would have received from the page cache.
 type directFile struct {
 	f   *os.File
-	buf []byte // aligned
-	// end is the offset after the last write. buf begins with the bytes from the start of that
-	// block up to end. -1: unknown.
+	buf []byte // block-aligned staging buffer
+	// end is the offset just past the last write, or -1 if it is unknown. buf starts with the bytes
+	// of the partial block that precede end, so that a sequential write does not have to read them
+	// from the disk.
 	end     int64
-	refused bool // the file system has refused a direct write, so the file uses the page cache again
+	refused bool // a direct write was rejected, so the page cache is used instead
 }
 
-// bypassCache switches f to direct I/O. It returns f itself if that is not possible.
+// bypassCache switches f to direct I/O. If that is not possible, it returns f unchanged.
 func bypassCache(f *os.File) randomAccess {
 	if info, err := f.Stat(); err != nil || info.Size()%BlockBytes != 0 || setDirect(f, true) != nil {
 		return f
@@ -56,7 +58,8 @@ func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 		case err == nil:
 			n += len(piece)
 		case errors.Is(err, unix.EINVAL) && setDirect(d.f, false) == nil:
-			// it needs a larger alignment, and has written nothing
+			// The file system requires a larger alignment and has written nothing. Fall back to the
+			// page cache.
 			d.refused = true
 		default:
 			return n, err
@@ -66,7 +69,7 @@ func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n + rest, err
 }
 
-// write writes the blocks that contain p.
+// write writes the whole blocks that cover p at offset off.
 func (d *directFile) write(p []byte, off int64) error {
 	before := int(off % BlockBytes)
 	known := d.end == off
@@ -92,8 +95,8 @@ func (d *directFile) write(p []byte, off int64) error {
 	return nil
 }
 
-// blocks returns as many whole blocks of buf as n bytes need. If buf must grow, its first block
-// keeps its content.
+// blocks returns the first n bytes of buf, rounded up to whole blocks. If buf has to grow, the
+// contents of its first block are preserved.
 func (d *directFile) blocks(n int) []byte {
 	n = wholeBlocks(n)
 	if n > len(d.buf) {
@@ -115,11 +118,11 @@ func (d *directFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// aligned returns n bytes that begin at a multiple of BlockBytes in memory.
+// aligned allocates n bytes at an address that is a multiple of BlockBytes.
 func aligned(n int) []byte {
 	b := make([]byte, n+BlockBytes)
 	return b[(BlockBytes-misalignment(b))%BlockBytes:][:n]
 }
 
-// misalignment returns how far b begins after a multiple of BlockBytes in memory.
+// misalignment returns the address of b modulo BlockBytes.
 func misalignment(b []byte) int { return int(uintptr(unsafe.Pointer(&b[0])) % BlockBytes) }

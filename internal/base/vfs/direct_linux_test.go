@@ -29,7 +29,9 @@ func TestDirectIO_RefusedDirectWriteGoesToThePageCache(t *testing.T) {
 	f := bypassed(t, OS(), name, want)
 	defer f.Close()
 	if d, ok := f.(*osFile).content.(*directFile); ok {
-		d.buf = aligned(2 * BlockBytes)[1:] // the kernel refuses this as it refuses blocks that are too small for the disk
+		// The kernel rejects a misaligned buffer with the same error as a block size that is too
+		// small for the disk.
+		d.buf = aligned(2 * BlockBytes)[1:]
 	}
 	for i, b := range []byte("abc") {
 		if n, err := f.WriteAt([]byte{b}, int64(i)); n != 1 || err != nil {

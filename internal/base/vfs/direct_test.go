@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// bypassed returns a file with this content, after BypassCache.
+// bypassed creates a file with the given content and calls BypassCache on it.
 func bypassed(t rapid.TB, fs FS, name string, content []byte) File {
 	f, err := fs.Create(name)
 	if err == nil {
@@ -24,7 +24,7 @@ func bypassed(t rapid.TB, fs FS, name string, content []byte) File {
 	return f
 }
 
-// wantContent reads a file through the page cache.
+// wantContent reads a file through the page cache and checks that it equals want.
 func wantContent(t rapid.TB, fs FS, name string, want []byte) {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -36,7 +36,8 @@ func wantContent(t rapid.TB, fs FS, name string, want []byte) {
 	}
 }
 
-// The writes are those of a log: they continue after old content, sometimes leave a gap, and have any size.
+// This test writes in the same pattern as the log. Writes of any size are appended after existing
+// content, sometimes leaving a gap.
 func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	sizes := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, 3*BlockBytes), rapid.SampledFrom([]int{BlockBytes, 16 * BlockBytes, 1<<20 + 5}))
@@ -76,7 +77,8 @@ func TestDirectIO_BypassingTheCacheDoesNotGrowAFileThatEndsWithinABlock(t *testi
 	wantContent(t, OS(), name, []byte("abc\x00"))
 }
 
-// So the tests of the log notice if it ever needs the bytes after a write.
+// Mem must imitate the zero padding of direct writes, so that the log's tests fail if the log ever
+// depends on the bytes that follow a write.
 func TestDirectIO_MemClearsTheRestOfABlockAsDirectWritesDo(t *testing.T) {
 	fs := NewMem()
 	want := bytes.Repeat([]byte{1}, 2*BlockBytes)

@@ -1,36 +1,41 @@
-// Package vfs is the virtual file system: VegaDB reads and writes every file through an [FS]. So the same
-// code runs on a real disk, in memory, and on a disk with injected faults.
+// Package vfs defines the virtual file system through which VegaDB reads and writes its files.
+// Because all access goes through an [FS], the same code can run on a real disk, in memory, or on a
+// disk with injected faults. There are three implementations:
 //
-//	OS()             the file system of the operating system
-//	NewMem()         files in memory that remember what has been synced; [Mem.CrashClone] gives the
-//	                 disk as it may be found after a power cut at this instant; [Mem.CutPower]
-//	                 also stops the old disk, for a program that is still running
-//	Inject(fs, hook) an FS with a hook before each operation, which can count or delay it, or make
-//	                 it fail
+//   - [OS] returns the operating system's file system.
+//   - [NewMem] returns an in-memory file system that tracks which data has been synced.
+//     [Mem.CrashClone] returns the state in which a power failure could leave it. [Mem.CutPower]
+//     does the same and also disables the original, for use while the code under test is still
+//     running.
+//   - [Inject] wraps an FS and calls a hook before each operation. The hook can count the
+//     operation, delay it or make it fail.
 //
-// Example: a test writes a file, cuts the power, and checks the content.
+// For example, a test can write a file, simulate a power failure and check what survived:
 //
 //	fs := vfs.NewMem()
-//	writeFile(fs, "a")                      // no Sync
-//	after := fs.CrashClone(nil)             // the disk after a power cut
-//	_, err := after.Open("a")               // os.ErrNotExist
+//	writeFile(fs, "a")          // without Sync
+//	after := fs.CrashClone(nil) // the disk after a power failure
+//	_, err := after.Open("a")   // returns os.ErrNotExist
 //
-// # What a power cut leaves (the model of Mem)
+// # Crash model
 //
-//   - The content and the size at the last successful [File.Sync] survive.
-//   - Of later writes, each 512-byte sector survives or not, independently of the others and of the order
-//     of writing. If the file has grown, the new size may survive without the data, which then reads as
-//     zeros.
-//   - A change of a directory (a file created, renamed or removed) survives after [FS.SyncDir] of that
-//     directory has returned. Until then, each change survives or not, independently of the others. A rename
-//     survives completely or not at all.
-//   - Syncing a file does not make its name durable. Syncing a directory does not make the content of its
-//     files durable.
+// [Mem] simulates a power failure according to these rules:
 //
-// This model is stricter than today's journaling file systems, so code that is correct here is correct on
+//   - A file's contents and size as of the last successful [File.Sync] always survive.
+//   - For later writes, each 512-byte sector may or may not survive, independently of other sectors
+//     and of the order of the writes. If the file grew, the new size may survive without the data,
+//     which then reads as zeros.
+//   - Creating, renaming or removing a file is durable once [FS.SyncDir] has returned for its
+//     directory. Until then, each such change may or may not survive, independently of the others.
+//     A rename is atomic.
+//   - Syncing a file does not make its directory entry durable, and syncing a directory does not
+//     make the contents of its files durable.
+//
+// This model guarantees less than current journaling file systems do, so code that is correct under
+// it is also correct on them.
+//
+// # Limitations
+//
+// The interface does not support permissions, links or memory mapping, because VegaDB does not need
 // them.
-//
-// # Left out
-//
-// No permissions, links or memory maps: VegaDB does not need them.
 package vfs

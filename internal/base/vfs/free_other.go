@@ -4,6 +4,6 @@ package vfs
 
 import "math"
 
-// Free returns a huge number, because this system has no call for the free space. Callers use the
-// result only to warn early.
+// Free reports unlimited space, because querying free space is not supported on this platform.
+// Callers use the result only for early warnings.
 func (osFS) Free(string) (uint64, error) { return math.MaxUint64, nil }

@@ -2,7 +2,7 @@ package vfs
 
 import "io"
 
-// Kind is the kind of an operation on a file system or a file.
+// Kind identifies a type of file system or file operation.
 type Kind uint8
 
 // The operations for which [Inject] calls the hook.
@@ -38,8 +38,8 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Changes reports whether the operation can change the state after a power cut. If not, a crash before it
-// and a crash after it have the same result.
+// Changes reports whether the operation can affect what survives a power failure. If it cannot,
+// crashing just before the operation is equivalent to crashing just after it.
 func (k Kind) Changes() bool {
 	switch k {
 	case OpCreate, OpRemove, OpRename, OpMkdir, OpSyncDir, OpWrite, OpSync, OpTruncate, OpAllocate:
@@ -48,18 +48,18 @@ func (k Kind) Changes() bool {
 	return false
 }
 
-// Op describes an operation that is about to happen.
+// Op describes an operation that is about to be performed.
 type Op struct {
 	Kind Kind
 	Name string // the file or directory; for a rename, the old name
 	To   string // for a rename, the new name
-	Off  int64  // for a positioned read or write, an allocation or a truncation; -1 if sequential
+	Off  int64  // offset or new size; -1 for a sequential read or write
 	Len  int    // bytes to read, write or allocate
 }
 
-// Inject returns a view of fs that calls hook before each operation, in the caller's goroutine and without
-// holding a lock. If the hook returns an error, the operation does not happen and returns that error. The
-// hook may block, to simulate a disk that hangs.
+// Inject wraps fs so that hook is called before each operation. The hook runs on the caller's
+// goroutine with no locks held, and may block to simulate a hung disk. If it returns an error, the
+// operation is skipped and fails with that error.
 func Inject(fs FS, hook func(Op) error) FS { return &injectFS{fs: fs, hook: hook} }
 
 type injectFS struct {
@@ -67,7 +67,7 @@ type injectFS struct {
 	hook func(Op) error
 }
 
-// ask calls the hook for an operation on one name.
+// runHook calls the hook for an operation on the named file or directory.
 func (i *injectFS) ask(kind Kind, name string) error { return i.hook(Op{Kind: kind, Name: name}) }
 
 func (i *injectFS) Create(name string) (File, error) { return i.open(OpCreate, name, i.fs.Create) }
@@ -99,7 +99,7 @@ func (i *injectFS) MkdirAll(dir string) error {
 	return i.fs.MkdirAll(dir)
 }
 
-// query calls the hook, and then an operation with a result unless the hook has failed.
+// query calls the hook and then, if the hook succeeds, returns the result of do.
 func query[T any](i *injectFS, kind Kind, name string, do func(string) (T, error)) (none T, err error) {
 	if err := i.ask(kind, name); err != nil {
 		return none, err
@@ -132,13 +132,14 @@ func (i *injectFS) open(kind Kind, name string, open func(string) (File, error))
 	return &injectFile{File: f, hook: i.hook}, nil
 }
 
-// injectFile embeds the file for the methods without a hook: Name and Size.
+// injectFile wraps a File with the hook. Name, Size and BypassCache pass through without calling
+// it.
 type injectFile struct {
 	File
 	hook func(Op) error
 }
 
-// ask calls the hook for an operation on n bytes of the file at an offset.
+// runHook calls the hook for an operation on n bytes of the file at offset off.
 func (f *injectFile) ask(kind Kind, off int64, n int) error {
 	return f.hook(Op{Kind: kind, Name: f.Name(), Off: off, Len: n})
 }

@@ -12,33 +12,34 @@ import (
 	"syscall"
 )
 
-// Mem is a file system in memory. For each byte and each directory entry it records whether a power cut
-// would keep it. See the package comment for the model, and [Mem.CrashClone].
+// Mem is an in-memory file system that tracks which bytes and directory entries would survive a
+// power failure. See the package comment for the crash model, and [Mem.CrashClone] for how to
+// simulate a crash.
 type Mem struct {
-	mu    sync.Mutex // guards everything below, and the nodes
+	mu    sync.Mutex // guards the fields below and all memNodes
 	root  *memDir
 	ops   []dirChange     // directory changes not yet synced, oldest first
-	locks map[string]bool // names of files that are locked
-	limit int64           // maximum number of bytes in all files together
-	used  int64           // number of bytes in all files together
-	off   bool            // after CutPower: every operation fails
-	cuts  int             // number of power cuts that the content has been through
+	locks map[string]bool // names of locked files
+	limit int64           // maximum total size of all files
+	used  int64           // total size of all files
+	off   bool            // set by CutPower; makes every operation fail
+	cuts  int             // number of simulated power failures so far
 }
 
-// NewMem returns an empty file system whose root directory exists.
+// NewMem returns a file system that contains only an empty root directory.
 func NewMem() *Mem {
 	return &Mem{root: newMemDir(), locks: map[string]bool{}, limit: math.MaxInt64}
 }
 
-// SetLimit limits the number of bytes in all files together. Beyond the limit, growing a file returns
-// ENOSPC, like a full disk.
+// SetLimit limits the total size of all files. Growing a file beyond the limit fails with ENOSPC,
+// as on a full disk.
 func (m *Mem) SetLimit(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.limit = bytes
 }
 
-// Used returns the number of bytes in all files together.
+// Used returns the total size of all files in bytes.
 func (m *Mem) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -49,7 +50,7 @@ func pathError(op, name string, err error) error {
 	return &os.PathError{Op: op, Path: name, Err: err}
 }
 
-// split returns the parts of a path. The root has none.
+// split returns the elements of a path, or nil for the root directory.
 func split(name string) []string {
 	clean := path.Clean("/" + filepath.ToSlash(name))
 	if clean == "/" {
@@ -58,7 +59,7 @@ func split(name string) []string {
 	return strings.Split(clean[1:], "/")
 }
 
-// lookup finds a directory or file. Requires mu.
+// lookup returns the *memDir or *memNode at the given path. The caller must hold mu.
 func (m *Mem) lookup(name string) (any, error) {
 	if m.off {
 		return nil, ErrPowerCut
@@ -76,7 +77,8 @@ func (m *Mem) lookup(name string) (any, error) {
 	return at, nil
 }
 
-// parent returns the directory that contains name, and the last part of name. Requires mu.
+// parent returns the directory that contains name, and the last element of name. The caller must
+// hold mu.
 func (m *Mem) parent(name string) (*memDir, string, error) {
 	parts := split(name)
 	if len(parts) == 0 {
@@ -86,7 +88,8 @@ func (m *Mem) parent(name string) (*memDir, string, error) {
 	return d, parts[len(parts)-1], err
 }
 
-// release frees the space of a file without names and open handles. Requires mu.
+// release frees a file's space if it no longer has any names or open handles. The caller must hold
+// mu.
 func (m *Mem) release(n *memNode) {
 	if n.links == 0 && n.open == 0 {
 		m.used -= int64(len(n.data))
@@ -219,7 +222,7 @@ func (m *Mem) List(dir string) ([]string, error) {
 	return listed(sortedKeys(d.entries)), nil
 }
 
-// dir finds a directory. Requires mu.
+// dir returns the directory at the given path. The caller must hold mu.
 func (m *Mem) dir(name string) (*memDir, error) {
 	at, err := m.lookup(name)
 	if err != nil {
@@ -246,7 +249,8 @@ func (m *Mem) Stat(name string) (Info, error) {
 	return Info{IsDir: true}, nil
 }
 
-// Lock implements [FS]. A crash clone has no locks, because the processes that held them are gone.
+// Lock implements [FS]. Locks are not copied to a crash clone, because the processes that held them
+// would have died.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	key := strings.Join(split(name), "/")
 	m.mu.Lock()

@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
-// memDir is a directory. A child is a *memDir or a *memNode.
+// memDir is a directory in a Mem. Each entry is a *memDir or a *memNode.
 type memDir struct {
-	entries map[string]any // entries that programs see
-	durable map[string]any // entries that survive a power cut
+	entries map[string]any // current entries
+	durable map[string]any // entries guaranteed to survive a power failure
 }
 
-// dirChange is one atomic change of directory entries.
+// dirChange is a set of directory entry updates that take effect atomically, such as the two halves
+// of a rename.
 type dirChange []link
 
-// link sets a name in a directory to child, or removes it if child is nil.
+// link is an update to one directory entry. It points name at child, or removes the entry if child
+// is nil.
 type link struct {
 	dir   *memDir
 	name  string
@@ -25,8 +27,8 @@ func newMemDir() *memDir {
 	return &memDir{entries: map[string]any{}, durable: map[string]any{}}
 }
 
-// change applies a directory change to the entries that programs see, and records that it is not synced.
-// Requires mu.
+// change applies links to the current directory entries and records them as one unsynced change.
+// The caller must hold mu.
 func (m *Mem) change(links ...link) {
 	for _, l := range links {
 		if old, ok := l.dir.entries[l.name].(*memNode); ok && old != l.child {
@@ -65,8 +67,8 @@ func (m *Mem) SyncDir(dir string) error {
 	return nil
 }
 
-// makeDurable applies the change to the durable entries of its directories. The function entries returns
-// these.
+// makeDurable applies c to the durable entries of the directories that it affects. The entries
+// function returns the map to update for a directory.
 func (c dirChange) makeDurable(entries func(*memDir) map[string]any) {
 	for _, l := range c {
 		if l.child == nil {

@@ -8,24 +8,26 @@ import (
 	"syscall"
 )
 
-// memNode is the content of a file, independent of its names. Guarded by Mem.mu.
+// memNode holds a file's contents independently of its names, like an inode. It is guarded by
+// Mem.mu.
 type memNode struct {
-	data    []byte     // content that programs see
-	durable []byte     // content that certainly survives a power cut
+	data    []byte     // current contents
+	durable []byte     // contents guaranteed to survive a power failure
 	pending []memWrite // changes since the last Sync, oldest first
-	links   int        // number of directory entries that programs see
-	open    int        // number of open files
-	gone    bool       // the space is freed; the content is no longer used
+	links   int        // number of current directory entries for the file
+	open    int        // number of open handles
+	gone    bool       // the file was deleted and its space released
 }
 
-// memWrite is a change of the content or, if data is nil, of the size.
+// memWrite is a change to a file. It writes data at off or, if data is nil, resizes the file to
+// size.
 type memWrite struct {
 	off  int64
 	data []byte
 	size int64
 }
 
-// apply returns the content after the change.
+// apply applies the change to contents and returns the result.
 func (w memWrite) apply(contents []byte) []byte {
 	if w.data == nil {
 		return setLen(contents, w.size)
@@ -37,7 +39,7 @@ func (w memWrite) apply(contents []byte) []byte {
 	return contents
 }
 
-// setLen truncates b or extends it with zeros.
+// setLen truncates b or extends it with zeros, so that its length is n.
 func setLen(b []byte, n int64) []byte {
 	if n <= int64(len(b)) {
 		return b[:n]
@@ -45,8 +47,8 @@ func setLen(b []byte, n int64) []byte {
 	return append(b, make([]byte, n-int64(len(b)))...)
 }
 
-// do applies a change to the content that programs see, if there is space, and records that it is not
-// synced. Requires m.mu.
+// do applies w to the current contents of n and records it as unsynced. It returns ENOSPC if the
+// change would exceed the size limit. The caller must hold m.mu.
 func (m *Mem) do(n *memNode, w memWrite) error {
 	end := w.size
 	if w.data != nil {
@@ -78,7 +80,8 @@ func (n *memNode) sync() {
 	n.pending = nil
 }
 
-// memFile is an open file. It has its own offset for Read and Write; the node is shared.
+// memFile is an open file handle. Handles for the same file share a memNode, but each has its own
+// offset for Read and Write.
 type memFile struct {
 	fs     *Mem
 	node   *memNode
@@ -91,7 +94,8 @@ type memFile struct {
 
 func (f *memFile) Name() string { return f.name }
 
-// use runs an operation on the open file with the file system's lock. It adds the file's name to the error.
+// use calls do with the file system's lock held, after checking that the handle permits the
+// operation. It wraps any error other than io.EOF with op and the file's name.
 func (f *memFile) use(op string, write bool, do func() error) (err error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
@@ -151,7 +155,8 @@ func (f *memFile) Write(p []byte) (int, error) {
 	return written(p, err)
 }
 
-// written returns the result of a write, which stores all of p or nothing.
+// written returns the result of a Write or WriteAt call. Writes are all or nothing, so the count is
+// len(p) or zero.
 func written(p []byte, err error) (int, error) {
 	if err != nil {
 		return 0, err
@@ -191,7 +196,7 @@ func (f *memFile) Truncate(size int64) error {
 	})
 }
 
-// Allocate grows the file: a Mem file counts every byte of its size as used.
+// Allocate implements [File] by growing the file, since Mem counts a file's whole size as used.
 func (f *memFile) Allocate(off, n int64) error {
 	return f.use("allocate", true, func() error {
 		if off < 0 || n <= 0 {
@@ -224,8 +229,9 @@ func (f *memFile) BypassCache() {
 	f.direct = true
 }
 
-// padded returns p with the zeros that a direct write at off puts after it, if they change the
-// file. Requires fs.mu.
+// padded simulates the zero padding of a direct write. It returns p extended with zeros to the end
+// of its last block, or p itself if the padding would not change the file. The caller must hold
+// fs.mu.
 func (f *memFile) padded(p []byte, off int64) []byte {
 	end := int(off) + len(p)
 	if !f.direct || len(p) == 0 || end > len(f.node.data) {

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// MkdirAllSync creates a directory and its parents, and makes the new names durable. It syncs the name of
-// the directory itself in any case, because an earlier process may have been killed after creating it and
-// before syncing.
+// MkdirAllSync creates a directory and any missing parents, and makes their directory entries
+// durable. It syncs the entry for dir even if dir already exists, because an earlier process may
+// have been killed between creating and syncing it.
 func MkdirAllSync(fs FS, dir string) error {
 	dir = filepath.Clean(dir)
 	parents := []string{filepath.Dir(dir)}
@@ -35,8 +35,8 @@ func MkdirAllSync(fs FS, dir string) error {
 	return nil
 }
 
-// RenameAside gives a file a new name, and syncs the directory of that name. It replaces no file: if
-// name exists, it uses name.2, name.3 and so on. It returns the name that it has used.
+// RenameAside renames path to name and syncs the destination directory. It never overwrites a file.
+// If name exists, it tries name.2, name.3 and so on, and it returns the name that it used.
 func RenameAside(fs FS, path, name string) (string, error) {
 	to := name
 	for n := 2; ; n++ {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// incidentalNames are created by file systems, file managers and tools, without a user's intent.
+// incidentalNames lists files that file systems, file managers and other tools create
+// automatically. They do not count as directory contents.
 var incidentalNames = []string{
 	"lost+found", ".snapshot", ".snapshots", ".zfs", "@eaDir", // file systems and file servers
 	".DS_Store", ".localized", ".Spotlight-V100", ".fseventsd", ".Trashes", ".TemporaryItems", // macOS
@@ -15,32 +16,36 @@ var incidentalNames = []string{
 	".directory", ".gitkeep", ".keep", ".gitignore",
 }
 
-// incidental reports whether a file is one of incidentalNames, holds the attributes of another
-// file (macOS), is a desktop's wastebasket, or was deleted while it was open (NFS).
+// incidental reports whether name is in incidentalNames, or is a macOS attribute file, a desktop
+// trash directory, or an NFS placeholder for a file that was deleted while open.
 func incidental(name string) bool {
 	return slices.Contains(incidentalNames, name) || strings.HasPrefix(name, "._") ||
 		strings.HasPrefix(name, ".Trash-") || strings.HasPrefix(name, ".nfs")
 }
 
-// listed is what List returns of a directory's entries, in any order.
+// listed converts a directory's entries to the result of List, by removing the incidental files and
+// sorting the rest.
 func listed(names []string) []string {
 	names = slices.DeleteFunc(names, incidental)
 	slices.Sort(names)
 	return names
 }
 
-// urlScheme needs two letters, because C://data is a path on Windows.
+// urlScheme matches the start of a URL. It requires at least two characters, because C://data is a
+// valid path on Windows.
 var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+:/`)
 
-// remotePath matches the paths of scp and rsync: user@host:path, and 10.0.0.7:/path.
+// remotePath matches scp and rsync paths, such as user@host:path and 10.0.0.7:/path.
 var remotePath = regexp.MustCompile(`^([\w.-]+@[A-Za-z][\w.-]*|([\w.-]+@)?\d+(\.\d+){3}):`)
 
-// CheckLocal returns an error if a user's path is a URL, a path on another machine, or "-". The
-// operating system would accept them: s3://bucket/x is the folder x in a local folder "s3:". The
-// error leaves out the rest of the URL, which may contain a password.
+// CheckLocal returns an error if a user-supplied path is a URL, a path on another machine, or "-".
+// The operating system would accept these as local paths, treating s3://bucket/x, for example, as a
+// path inside a directory named "s3:". The error includes only the URL's scheme, because the rest
+// may contain a password.
 func CheckLocal(path string) error { return CheckPath(path, "a local path") }
 
-// CheckPath is CheckLocal for a caller that has other choices too. The error tells the user to give wanted.
+// CheckPath is like CheckLocal, for callers that accept more than just local paths. The error uses
+// wanted to describe what the user should specify instead.
 func CheckPath(path, wanted string) error {
 	if path == "-" {
 		return fmt.Errorf("- (standard input or output) is not supported here: give %s", wanted)

@@ -14,7 +14,7 @@ func OS() FS { return osFS{} }
 
 type osFS struct{}
 
-// The permissions prevent other users of the machine from reading the data.
+// These permissions prevent other users on the machine from reading the data.
 const (
 	filePerm = 0o600
 	dirPerm  = 0o700
@@ -32,15 +32,17 @@ func (osFS) OpenReadWrite(name string) (File, error) {
 
 func (osFS) Remove(name string) error {
 	err := os.Remove(name)
-	if !errors.Is(err, os.ErrExist) { // a directory that is not empty
+	// ErrExist means that name is a non-empty directory. It can still be removed if it contains
+	// only incidental files.
+	if !errors.Is(err, os.ErrExist) {
 		return err
 	}
-	entries, _ := os.ReadDir(name) // err has the cause
+	entries, _ := os.ReadDir(name) // on failure, the final Remove reports an error
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !incidental(e.Name()) }) {
 		return err
 	}
 	for _, e := range entries {
-		_ = os.Remove(filepath.Join(name, e.Name())) // the next call fails, too
+		_ = os.Remove(filepath.Join(name, e.Name())) // on failure, the final Remove fails too
 	}
 	return os.Remove(name)
 }
@@ -84,10 +86,10 @@ func (osFS) Lock(name string) (io.Closer, error) {
 	return f, nil
 }
 
-// osFile adds the methods that os.File does not have.
+// osFile adapts an *os.File to the File interface.
 type osFile struct {
 	*os.File
-	content randomAccess // the file itself, until BypassCache
+	content randomAccess // the *os.File, or a direct I/O wrapper after BypassCache
 }
 
 type randomAccess interface {

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncData uses fdatasync. It does not write the modification time, which saves a journal commit when only
-// existing blocks were overwritten. It does write a changed size.
+// syncData calls fdatasync. Unlike fsync, it does not write the modification time, which saves a
+// journal commit when only existing blocks were overwritten. It still persists a change in the
+// file's size.
 func syncData(f *os.File) error {
 	fd := int(f.Fd())
 	for {
@@ -17,8 +18,8 @@ func syncData(f *os.File) error {
 		if err == nil {
 			return nil
 		}
-		// EINTR says nothing about the disk, so the call is repeated. Any other error is returned and never
-		// retried.
+		// EINTR does not indicate a disk problem, so it is safe to retry. Any other error is
+		// returned and must never be retried.
 		if !errors.Is(err, unix.EINTR) {
 			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 		}

@@ -7,7 +7,8 @@ import (
 	"os"
 )
 
-// lockFile always fails: without locks two servers could use the same directory.
+// lockFile always fails on this platform, because without file locks two servers could use the same
+// directory.
 func lockFile(*os.File) error { return errors.ErrUnsupported }
 
 func syncDir(string) error { return nil }

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockFile uses flock. The lock belongs to the open file, so it ends with the process in every case. It
-// also excludes a second opener in the same process.
+// lockFile locks f with flock. The lock belongs to the open file, so it is always released when the
+// process exits. It also conflicts with a second open of the file by the same process.
 func lockFile(f *os.File) error {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// lockFile locks the first byte of the file. The lock ends when the handle is closed.
+// lockFile locks the first byte of f. The lock is released when the handle is closed.
 func lockFile(f *os.File) error {
 	err := windows.LockFileEx(windows.Handle(f.Fd()),
 		windows.LOCKFILE_EXCLUSIVE_LOCK|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, new(windows.Overlapped))
@@ -17,5 +17,5 @@ func lockFile(f *os.File) error {
 	return err
 }
 
-// syncDir does nothing: on Windows the file system orders directory changes itself.
+// syncDir does nothing, because Windows file systems order directory changes themselves.
 func syncDir(string) error { return nil }

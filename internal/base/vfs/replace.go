@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 )
 
-// ReplaceFile writes a small file atomically and durably: after a crash it has the old or the new content.
-// It uses the name path.tmp meanwhile.
+// ReplaceFile atomically and durably replaces the contents of a small file, so that after a crash
+// the file has either its old or its new contents. It writes to path + ".tmp" and then renames that
+// file.
 func ReplaceFile(fs FS, path, text string) error {
 	tmp := path + ".tmp"
 	f, err := fs.Create(tmp)
@@ -25,7 +26,7 @@ func ReplaceFile(fs FS, path, text string) error {
 		err = fs.Rename(tmp, path)
 	}
 	if err != nil {
-		// The old file is still there. Remove the incomplete new one.
+		// The old file is intact, so just remove the incomplete new one.
 		if removeErr := fs.Remove(tmp); !errors.Is(removeErr, os.ErrNotExist) {
 			err = errors.Join(err, removeErr)
 		}
@@ -37,8 +38,8 @@ func ReplaceFile(fs FS, path, text string) error {
 	return nil
 }
 
-// ReplaceOSFile is ReplaceFile for a file outside of a data directory: it sets the permissions, and
-// several processes may call it at the same time.
+// ReplaceOSFile is like ReplaceFile, for files outside a data directory. It sets the file's
+// permissions and uses a unique temporary name, so several processes may call it concurrently.
 func ReplaceOSFile(path string, content []byte, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {

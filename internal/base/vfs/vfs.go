@@ -5,45 +5,47 @@ import (
 	"io"
 )
 
-// ErrLocked is the error of [FS.Lock] when another process holds the lock.
+// ErrLocked is returned by [FS.Lock] when another process holds the lock.
 var ErrLocked = errors.New("locked by another process")
 
-// FS is a file system. Paths have the form of the platform. All methods are safe for concurrent use. If a
-// file does not exist, errors.Is(err, os.ErrNotExist) is true.
+// FS is a file system. Paths use the platform's syntax, and all methods are safe for concurrent
+// use. Operations on a file that does not exist return an error that matches os.ErrNotExist.
 type FS interface {
-	// Create creates an empty file for reading and writing. It truncates an existing file.
+	// Create creates a file, or truncates it if it exists, and opens it for reading and writing.
 	Create(name string) (File, error)
 	// Open opens a file for reading.
 	Open(name string) (File, error)
 	// OpenReadWrite opens an existing file for reading and writing.
 	OpenReadWrite(name string) (File, error)
-	// Remove removes a file, or a directory in which List finds nothing.
+	// Remove removes a file or an empty directory. A directory is empty if List returns no names
+	// for it.
 	Remove(name string) error
-	// Rename atomically renames a file and replaces an existing file of the new name.
+	// Rename atomically renames a file, replacing any existing file with the new name.
 	Rename(oldname, newname string) error
 	// MkdirAll creates a directory and its parents. It is not an error if the directory exists.
 	MkdirAll(dir string) error
-	// List returns the names in a directory, sorted, without the path. It leaves out the files of
-	// file systems and file managers, such as lost+found and .DS_Store: a directory that holds
-	// nothing else is empty.
+	// List returns the sorted base names of a directory's entries. It omits files that file systems
+	// and file managers create automatically, such as lost+found and .DS_Store, so a directory that
+	// contains only such files appears empty.
 	List(dir string) ([]string, error)
-	// Stat describes a file or directory.
+	// Stat returns information about a file or directory.
 	Stat(name string) (Info, error)
-	// SyncDir makes the changes of a directory durable: files created, renamed or removed in it.
+	// SyncDir makes all file creations, renames and removals in a directory durable.
 	SyncDir(dir string) error
-	// Lock takes an exclusive lock on a file, and creates the file if needed. The lock ends when the result
-	// is closed or the process ends. Lock does not wait: if another process holds the lock, it returns
-	// [ErrLocked].
+	// Lock acquires an exclusive lock on a file, creating the file if necessary. The lock is
+	// released when the result is closed or the process exits. Lock does not block, and returns
+	// [ErrLocked] if another process holds the lock.
 	Lock(name string) (io.Closer, error)
 	// Free returns the number of bytes available to this process on the file system that contains dir.
 	Free(dir string) (uint64, error)
-	// CacheID identifies a file that never changes, together with the page cache of its file system. If two
-	// processes get the same result, the second one sees the unsynced writes of the first. The result differs
-	// after a reboot, after the file system was mounted again, and for a copy. "" means unknown.
+	// CacheID returns a string that identifies both the named file, which must never be modified,
+	// and the page cache of its file system. If a process obtains the same ID as an earlier
+	// process, it can see that process's unsynced writes. The ID changes after a reboot or a
+	// remount, and differs for a copy of the file. An empty string means that the ID is unknown.
 	CacheID(name string) string
 }
 
-// BlockBytes is the unit of direct I/O, see [File.BypassCache].
+// BlockBytes is the block size for direct I/O. See [File.BypassCache].
 const BlockBytes = 4096
 
 // wholeBlocks rounds n up to a multiple of BlockBytes.
@@ -56,26 +58,27 @@ type File interface {
 	io.Writer
 	io.WriterAt
 	io.Closer
-	// Sync makes the content and size of the file durable (fdatasync), but not its directory entry: see
-	// [FS.SyncDir]. After an error the content of the disk is unknown, and a second call that succeeds
-	// proves nothing.
+	// Sync makes the file's contents and size durable, like fdatasync. It does not sync the file's
+	// directory entry, which requires [FS.SyncDir]. If Sync fails, the state of the data on disk is
+	// unknown, even if a later call succeeds.
 	Sync() error
-	// Truncate sets the size. An extension reads as zeros.
+	// Truncate changes the size of the file. If the file grows, the new bytes read as zeros.
 	Truncate(size int64) error
-	// Allocate reserves disk blocks for n bytes from off, and grows the file to include them. Later writes
-	// in this range cannot fail because of a full disk. The content does not change; bytes never written
-	// read as zeros. If the file system cannot reserve blocks, the error is errors.ErrUnsupported; writing
-	// zeros then has the same effect.
+	// Allocate reserves disk blocks for n bytes starting at off, growing the file if necessary, so
+	// that later writes to that range cannot fail because the disk is full. Existing contents are
+	// unchanged, and bytes that were never written read as zeros. If the file system cannot reserve
+	// blocks, the error matches errors.ErrUnsupported, and the caller can write zeros to achieve
+	// the same effect.
 	Allocate(off, n int64) error
-	// BypassCache lets WriteAt go to the disk directly instead of to the page cache (direct I/O), if
-	// the file system can do that. It saves CPU time if each write is synced and not read again.
-	// Sync is still needed.
+	// BypassCache switches WriteAt to direct I/O, which bypasses the page cache, if the file system
+	// supports it. This saves CPU time when every write is synced and the data is not read back.
+	// Writes must still be synced.
 	//
-	// From now on, do not use Read, Write and Truncate. Call WriteAt from one goroutine at a time,
-	// within the file's size. It may overwrite the bytes after its end with zeros, up to the next
-	// multiple of [BlockBytes].
+	// After BypassCache, the caller must not use Read, Write or Truncate. Calls to WriteAt must not
+	// be concurrent and must not extend the file. Each write may zero the bytes that follow it, up
+	// to the next multiple of [BlockBytes].
 	BypassCache()
-	// Size returns the size in bytes.
+	// Size returns the size of the file in bytes.
 	Size() (int64, error)
 	// Name returns the path with which the file was opened.
 	Name() string

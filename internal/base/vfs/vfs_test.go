@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestImplementations_Agree runs the same checks on every file system: a test that passes on Mem must also hold
-// on a real disk.
+// TestImplementations_Agree runs the same checks against every FS implementation, so that a test
+// that passes on Mem is also valid for a real disk.
 func TestImplementations_Agree(t *testing.T) {
 	roots := map[string]func(t *testing.T) (FS, string){
 		"OS":  func(t *testing.T) (FS, string) { return OS(), t.TempDir() },
@@ -194,7 +194,7 @@ func askList(t *testing.T, fs FS, dir string) {
 	sub := filepath.Join(dir, "deep", "down")
 	must(t, fs.MkdirAll(sub))
 	must(t, fs.MkdirAll(sub))
-	must(t, fs.MkdirAll(filepath.Join(sub, "lost+found"))) // the file system's own
+	must(t, fs.MkdirAll(filepath.Join(sub, "lost+found"))) // List must omit this
 	visited := filepath.Join(dir, "visited")
 	must(t, fs.MkdirAll(visited))
 	write(t, fs, filepath.Join(visited, ".DS_Store"), "x")

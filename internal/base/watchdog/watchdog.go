@@ -5,19 +5,22 @@ import (
 	"time"
 )
 
-// Watchdog watches the steps of one loop.
+// A Watchdog monitors the steps of one loop and transfers the loop to a new goroutine when a step
+// runs for too long.
 type Watchdog struct {
 	takeOver func()
 	timeout  atomic.Int64 // a time.Duration
-	// step is odd during a step. The goroutine that raises it to the next even number owns the loop.
+	// step is odd while a step is running. The loop and the timer race to advance it to the next
+	// even number, and the winner owns the loop.
 	step  atomic.Uint64
-	armed atomic.Bool // the timer will call check, or check is running
+	armed atomic.Bool // check is scheduled or running
 	timer *time.Timer
-	seen  uint64 // step at the last check
+	seen  uint64 // value of step at the previous check
 }
 
-// New returns a Watchdog that calls takeOver on a new goroutine when a step has lasted between
-// timeout and twice as long. That goroutine owns the loop from then on.
+// New returns a Watchdog that calls takeOver on a new goroutine when a step runs for too long.
+// Because the loop is only checked periodically, the takeover happens between timeout and 2*timeout
+// after the step began. The new goroutine owns the loop from then on.
 func New(timeout time.Duration, takeOver func()) *Watchdog {
 	w := &Watchdog{takeOver: takeOver}
 	w.SetTimeout(timeout)
@@ -26,10 +29,11 @@ func New(timeout time.Duration, takeOver func()) *Watchdog {
 	return w
 }
 
-// SetTimeout changes the timeout from the next interval on.
+// SetTimeout changes the timeout. The new value takes effect the next time the timer is armed.
 func (w *Watchdog) SetTimeout(timeout time.Duration) { w.timeout.Store(int64(timeout)) }
 
-// Begin marks the beginning of a step. Until End, the caller must not use the state of the loop.
+// Begin marks the start of a step and returns a token to pass to End. The caller must not access
+// the loop's state between Begin and End, because another goroutine may take over at any moment.
 func (w *Watchdog) Begin() (step uint64) {
 	step = w.step.Add(1)
 	if !w.armed.Load() {
@@ -38,7 +42,7 @@ func (w *Watchdog) Begin() (step uint64) {
 	return step
 }
 
-// End marks the end of a step, and reports whether the caller still owns the loop.
+// End marks the end of a step and reports whether the caller still owns the loop.
 func (w *Watchdog) End(step uint64) (owner bool) { return w.step.CompareAndSwap(step, step+1) }
 
 func (w *Watchdog) arm() {
@@ -47,6 +51,9 @@ func (w *Watchdog) arm() {
 	}
 }
 
+// check runs when the timer fires. It takes over the loop if the step that was running at the
+// previous check has still not ended. Otherwise it rearms the timer, unless the loop has been idle
+// since then.
 func (w *Watchdog) check() {
 	step := w.step.Load()
 	moved := step != w.seen
@@ -55,7 +62,9 @@ func (w *Watchdog) check() {
 	switch {
 	case !moved && step%2 == 1 && w.End(step):
 		w.takeOver()
-	case moved, w.step.Load() != step: // Begin may have found the timer still armed
+	case moved, w.step.Load() != step:
+		// A Begin that ran during this check may have seen the timer as still armed, so step is
+		// loaded a second time.
 		w.arm()
 	}
 }

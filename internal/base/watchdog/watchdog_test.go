@@ -22,7 +22,8 @@ func TestWatchdog_TakesOverOnlyFromASlowStep(t *testing.T) {
 					t.Fatal("a fast step has lost the loop")
 				}
 			}
-			<-time.After(time.Duration(round) * time.Second) // the timer stops
+			// Stay idle so that, in later rounds, the timer stops and Begin has to rearm it.
+			<-time.After(time.Duration(round) * time.Second)
 			if run(21*time.Millisecond) || takeovers.Load() != round+1 {
 				t.Fatalf("round %d: %d takeovers", round, takeovers.Load())
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// AsCommands replaces the ops of all records by commands, for changelog.DecodeCommands. It leaves out the
-// changes of search indexes.
+// AsCommands replaces the ops of every record in page with the equivalent commands, encoded for
+// changelog.DecodeCommands. Changes to search index definitions are omitted.
 func AsCommands(commands *command.Table, page *changelog.Page) error {
 	var all []byte
 	for i := range page.Records {
@@ -32,7 +32,8 @@ func AsCommands(commands *command.Table, page *changelog.Page) error {
 	return nil
 }
 
-// EachCommand calls each with the ops of a record as a client would send them. A command is valid during the call.
+// EachCommand converts every op of r to the command that a client would send to make the same
+// change, and passes it to each. The command is valid only for the duration of the callback.
 func EachCommand(commands *command.Table, r *changelog.Record, each func(*changelog.Command)) (err error) {
 	var e command.Effect
 	var c changelog.Command
@@ -59,6 +60,7 @@ func number[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n),
 
 func words(name string, args ...[]byte) [][]byte { return append([][]byte{[]byte(name)}, args...) }
 
+// commandOf returns the Redis command that has the same effect as e.
 func commandOf(commands *command.Table, e *command.Effect) (c changelog.Command, err error) {
 	db, key := database.Split(e.Key)
 	c = changelog.Command{Database: db, Keys: []int{1}}
@@ -93,7 +95,8 @@ func commandOf(commands *command.Table, e *command.Effect) (c changelog.Command,
 	return c, err
 }
 
-// callOf takes the databases out of the keys of a call.
+// callOf converts a call op, which stores a command verbatim. Keys in the log are prefixed with
+// their database, so callOf strips the prefix and sets Command.Database instead.
 func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err error) {
 	spec, err := commands.Resolve(args)
 	if err != nil {
@@ -104,7 +107,8 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 		return c, fmt.Errorf("the command %s has no key", spec.FullName())
 	}
 	c.Database, _ = database.Split(keys.At(0))
-	if spec.RightsOf == "move" { // the log has another form of MOVE
+	// The log stores MOVE in an internal form, with a source key and a destination key.
+	if spec.RightsOf == "move" {
 		to, key := database.Split(keys.At(1))
 		c.Args = words("MOVE", key, number(to))
 		c.Keys = []int{1}
@@ -119,7 +123,7 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 	return c, nil
 }
 
-// Dump returns the value of a store as DUMP does.
+// Dump returns the value that a store op writes, serialized in the format of the DUMP command.
 func Dump(commands *command.Table, e *command.Effect) ([]byte, error) {
 	scratch := store.New(store.Options{Stripes: 1})
 	defer scratch.Close()

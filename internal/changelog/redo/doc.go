@@ -1,3 +1,6 @@
-// Package redo gives the records of package changelog their meaning: it applies them to a table, or
-// converts them to commands. It is separate because the client must not depend on tables and commands.
+// Package redo interprets change log records. It can apply a record to a table, convert it to Redis
+// commands, or report which keys its ops read and write.
+//
+// It is separate from package changelog because the Go client imports that package and must not
+// depend on the table and command implementations.
 package redo

@@ -18,11 +18,12 @@ type Access struct {
 	Key    []byte
 	Reads  bool // the result depends on the key's previous value
 	Writes bool // the op may have changed the key
-	// Replaces is set if the op sets or deletes the whole value. Its conditions or its expiry may still read the key.
+	// Replaces is set if the op overwrites or deletes the entire value. The op may still read the
+	// key to evaluate a condition or to preserve its expiry.
 	Replaces bool
 }
 
-// AppendAccesses appends an Access for each key of a command that has changed the data.
+// AppendAccesses appends to dst an Access for each key of a command that modified data.
 func AppendAccesses(dst []Access, spec *command.Spec, args [][]byte) []Access {
 	keys := spec.KeysOf(args)
 	start := len(dst)
@@ -36,25 +37,28 @@ func AppendAccesses(dst []Access, spec *command.Spec, args [][]byte) []Access {
 		dst = append(dst, a)
 	}
 	for i := start; i < len(dst); i++ {
-		dst[i].Reads = dst[i].Reads || !hasSource        // MSETEX overwrites its keys, but may keep their expiry
-		dst[i].Writes = dst[i].Writes || !hasDestination // the flags of XREADGROUP name no destination
+		// MSETEX overwrites its keys, but may preserve their expiry.
+		dst[i].Reads = dst[i].Reads || !hasSource
+		// XREADGROUP writes even though its key flags mark no key as written.
+		dst[i].Writes = dst[i].Writes || !hasDestination
 	}
 	return dst
 }
 
-// Op is an op of a record. An op above 1 MiB is abridged: its keys are complete, but its value and its other arguments
-// may be truncated or missing.
+// An Op is one decoded op of a record. An op larger than 1 MiB is abridged: its keys are complete,
+// but its value and other arguments may be truncated or missing.
 type Op struct {
 	command.Effect
-	Accesses []Access // with stored keys; a flush, a swap and a time have none
-	Size     int64    // of the whole op, in bytes
-	Omitted  int64    // the bytes that an abridged op lacks
+	Accesses []Access // keys in stored form; empty for flush, swap and time ops
+	Size     int64    // size of the complete op, in bytes
+	Omitted  int64    // number of bytes removed by abridging
 
 	encoded []byte
 	whole   *io.SectionReader // nil unless the op is abridged
 }
 
-// Append appends the whole op. It reads an abridged op from its record.
+// Append appends the encoding of the complete op to dst. If the op is abridged, it is read again
+// from its record.
 func (o *Op) Append(dst []byte) ([]byte, error) {
 	if o.whole == nil {
 		return append(dst, o.encoded...), nil
@@ -64,23 +68,26 @@ func (o *Op) Append(dst []byte) ([]byte, error) {
 	return dst[:len(dst)+n], err
 }
 
-// Command converts the op, which must not be a time. Afterwards, its Args no longer have stored keys.
+// Command converts the op to a Redis command. It must not be called for a time op. As a side
+// effect, it strips the database prefix from the keys in o.Args.
 func (o *Op) Command(commands *command.Table) (changelog.Command, error) {
 	return commandOf(commands, &o.Effect)
 }
 
-// OpReader reads the ops of records in bounded memory, however large they are. It is not safe for concurrent use.
+// An OpReader iterates over the ops of records using a bounded amount of memory, regardless of how
+// large the records are. It is not safe for concurrent use.
 type OpReader struct {
 	Commands *command.Table
 
 	op Op
-	in *bufio.Reader // of a record with unread ops
+	in *bufio.Reader // buffers Record.Unread
 }
 
-// windowBytes is the size above which an op is abridged. It exceeds the longest key.
+// windowBytes is the size above which an op is abridged. It is larger than the longest key.
 const windowBytes = 2 * wire.MaxKeyBytes
 
-// Each calls visit for each op of a record, until it returns an error. The Op is valid during the call.
+// Each calls visit for each op of r, and stops at the first error. The Op is valid only for the
+// duration of the callback.
 func (d *OpReader) Each(r *changelog.Record, visit func(*Op) error) (err error) {
 	if r.Unread != nil {
 		return d.eachUnread(r.Unread, visit)
@@ -94,7 +101,7 @@ func (d *OpReader) Each(r *changelog.Record, visit func(*Op) error) (err error) 
 	return err
 }
 
-// decode sets d.op to the first op.
+// decode decodes the first op in ops into d.op.
 func (d *OpReader) decode(ops []byte) error {
 	o := &d.op
 	rest, err := o.Decode(ops)
@@ -121,6 +128,7 @@ func (d *OpReader) decode(ops []byte) error {
 	return nil
 }
 
+// eachUnread implements Each for a record whose ops have not been read into memory.
 func (d *OpReader) eachUnread(unread *io.SectionReader, visit func(*Op) error) error {
 	source := io.NewSectionReader(unread, 0, unread.Size())
 	if d.in == nil {
@@ -138,13 +146,15 @@ func (d *OpReader) eachUnread(unread *io.SectionReader, visit func(*Op) error) e
 	return nil
 }
 
-// offsetIn returns the offset of the next byte of d.in.
+// offsetIn returns the offset in source of the next byte that d.in will return.
 func (d *OpReader) offsetIn(source *io.SectionReader) int64 {
 	offset, _ := source.Seek(0, io.SeekCurrent) // cannot fail
 	return offset - int64(d.in.Buffered())
 }
 
-// readOp sets d.op to the next op of d.in. Ops do not state their length, so it tries to decode the buffered bytes.
+// readOp reads the next op from d.in into d.op. Ops are not length-prefixed, so it first tries to
+// decode the bytes that are already buffered, then a full window, and finally falls back to
+// abridging the op.
 func (d *OpReader) readOp(source *io.SectionReader) error {
 	var window []byte
 	for _, size := range []int{d.in.Buffered(), windowBytes} {
@@ -169,7 +179,8 @@ func (d *OpReader) readOp(source *io.SectionReader) error {
 	return err
 }
 
-// abridge consumes the op with which window begins, and returns the encoding of a shorter one with the same keys.
+// abridge consumes the op at the start of window and returns the encoding of a shorter op with the
+// same keys.
 func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, error) {
 	const argsOfOneKey = 1024 // enough to show the start of a command
 	head, count, isCall := command.CutOpHead(window)
@@ -206,7 +217,8 @@ func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, err
 	return command.AppendBytes(op, fields[0]), nil
 }
 
-// readField consumes a length and that many bytes, and returns at most keep of them. It does not fetch the others.
+// readField consumes a length-prefixed field and returns at most its first keep bytes. The
+// remainder is skipped without being read from source.
 func (d *OpReader) readField(source *io.SectionReader, keep int) ([]byte, error) {
 	length, err := binary.ReadUvarint(d.in)
 	if err != nil {

@@ -8,23 +8,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Applier applies records, one at a time.
+// An Applier replays change log records onto a table, one at a time.
 type Applier struct {
 	applier *command.Applier
 	effect  command.Effect
 	entry   []byte
 }
 
-// NewApplier returns an Applier for records with these commands.
+// NewApplier returns an Applier that executes ops using the given command table.
 func NewApplier(commands *command.Table) *Applier {
 	return &Applier{applier: command.NewApplier(commands)}
 }
 
-// Apply applies a record to the table of its partition. Changed keys get the record's index as their version.
-// It does nothing for a Split.
+// Apply applies r to the table of its partition. The version of every changed key is set to the
+// record's index. Splits are ignored.
 //
-// The table's own time (store.Table.SetTime) must not pass the time of any later op, and an op may be older than
-// the record before it. So the table may keep keys that have expired: judge them by the time of the last record.
+// The caller must not advance the table's clock (store.Table.SetTime) beyond the time of any op
+// that is still to be applied, and an op may be older than the preceding record. As a result, the
+// table may still contain expired keys. To find out whether a key has expired, compare its expiry
+// with the time of the last record.
 func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
 	if r.TimeBefore != 0 {
 		t.SetTime(r.TimeBefore)
@@ -38,7 +40,8 @@ func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
 		}
 	}
 	entry := command.Begin(a.entry[:0])
-	if count != 1 { // only a time allows a flush or a swap among other ops
+	// An entry may mix a flush or a swap with other ops only if it contains a time op.
+	if count != 1 {
 		entry = command.AppendTime(entry, r.Time)
 		command.SetCount(entry, 1+count)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// record executes a command, and returns its record.
+// record executes a command line and returns the change log record that it produces.
 func record(x *commandtest.Executor, line string) *changelog.Record {
 	var e command.Effects
 	e.Reset(x.Now)
@@ -76,7 +76,8 @@ func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 	}
 }
 
-// contents returns the live keys of a table with their values.
+// contents describes every unexpired key in a table by its kind, its expiry and, if versions is
+// set, its version.
 func contents(x *commandtest.Executor, versions bool) map[string]string {
 	all := map[string]string{}
 	view := x.Data.NewView()
@@ -106,7 +107,9 @@ func valueOf(t *testing.T, x *commandtest.Executor, key string) *rdb.Value {
 	return v
 }
 
-// The conformance cases have every command of every type.
+// The test runs the conformance cases, which cover every command of every type, and replays the
+// resulting records on two other tables: on one as ops, and on the other as commands. All three
+// tables must end up with the same contents.
 func TestRecords_MakeTheSameChangesAsOpsAndAsCommands(t *testing.T) {
 	table := types.Table()
 	commandtest.WalkConformance(t, "../../types", func(t *testing.T, path string) {

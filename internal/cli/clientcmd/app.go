@@ -16,59 +16,62 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Env is the environment of a command: arguments, streams, and terminal. Tests replace it.
+// Env is everything that a command uses from the outside world: its arguments, its streams and the
+// terminal. Tests substitute their own implementations.
 type Env struct {
-	Args     []string // without the program's name
+	Args     []string // excluding the program name
 	In       io.Reader
 	Out, Err io.Writer
-	// Whether each stream is a terminal.
+	// These fields report whether each stream is a terminal.
 	InTerminal, OutTerminal, ErrTerminal bool
 	Getenv                               func(string) string
 	// Width returns the width of the terminal in characters.
 	Width func() int
 	Now   func() time.Time
-	// Seed returns a random number. It is used if the user gives no seed.
+	// Seed returns a random seed for commands that are run without --seed.
 	Seed func() uint64
-	// ReadPassword reads a password from the terminal without showing it.
+	// ReadPassword reads a password from the terminal without echoing it.
 	ReadPassword func(prompt string) (string, error)
 	// NewLineEditor returns a line editor for the shell.
 	NewLineEditor func(aids typingAids) lineEditor
-	// Dial replaces net.Dialer.DialContext, for tests.
+	// Dial, if not nil, replaces net.Dialer.DialContext. It is used by tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// GuardMemory is called before a command loads an earlier state. It returns a function that measures how many more
-	// bytes the process may use, or nil if there is no limit. GuardMemory itself may be nil.
+	// GuardMemory, if not nil, is called before a command loads a past state of the data. It
+	// returns a function that reports how many more bytes the process may use, or nil if there is
+	// no memory limit.
 	GuardMemory func() (free func() int64)
-	// Interruptible returns a context that ends when the user presses Ctrl-C.
+	// Interruptible returns a context that is canceled when the user presses Ctrl-C.
 	Interruptible func(context.Context) (context.Context, context.CancelFunc)
 }
 
 func (e *Env) since(t time.Time) time.Duration { return e.Now().Sub(t) }
 
-// DefaultAddress is the default address of a server.
+// DefaultAddress is the server address that is used when none is configured.
 const DefaultAddress = "127.0.0.1:8342"
 
-// session is the state that all lines of a shell share: the settings and the connections.
+// session holds the settings and connections that last for the whole process. In the shell, they
+// are shared by all input lines.
 type session struct {
 	*Env
-	shell     bool // the lines come from standard input
-	prompting bool // a person types them
+	shell     bool // commands are read from standard input
+	prompting bool // a user is typing the commands interactively
 	conn      connection
 	replies   replyFormat
-	broken    bool           // the last error was that of a connection
-	warned    bool           // of a password file that other users can read
-	commands  *cobra.Command // see tree
+	broken    bool           // the last error was a connection error
+	warned    bool           // a warning about the password file's permissions was printed
+	commands  *cobra.Command // cached by tree
 
 	remote remote         // for Redis commands
-	client *client.Client // for the program's own commands; nil: not connected yet
-	// clientTimeout and clientDatabase are the options of client.
+	client *client.Client // for built-in commands; nil until first used
+	// clientTimeout and clientDatabase are the options that client was opened with.
 	clientTimeout  time.Duration
 	clientDatabase int
 
-	base    context.Context    // does not end with Ctrl-C
-	release context.CancelFunc // restores the normal effect of Ctrl-C
+	base    context.Context    // not canceled by Ctrl-C
+	release context.CancelFunc // restores the default handling of Ctrl-C
 }
 
-// connection holds the flags for the connection to the server.
+// connection holds the settings for connecting to the server, most of which come from flags.
 type connection struct {
 	address      string
 	user         string
@@ -78,30 +81,34 @@ type connection struct {
 	certFile     string
 	keyFile      string
 	serverName   string
-	connections  int           // of the Go client; 0: its default
-	timeout      time.Duration // default timeout of the shell's lines; 0: the general default
-	hasTimeLimit bool          // the user has set it
+	connections  int           // for the Go client; 0 selects its default
+	timeout      time.Duration // default for commands in the shell; 0 if unset
+	hasTimeLimit bool          // the user set timeout explicitly
 
 	host, port, url string
 	urlTLS          *tls.Config
 	database        int
 	password        string
-	hasPassword     bool // password is known: from the command line, the terminal, or AUTH
-	noAuthWarning   bool
+	// hasPassword is set once password is known from the command line, a prompt or AUTH.
+	hasPassword   bool
+	noAuthWarning bool
 }
 
-// app runs one command line of a session.
+// app holds the state for executing one command line within a session.
 type app struct {
 	*session
 	json    bool
 	noColor bool
-	verbose bool // of the commands that show a cluster
+	verbose bool // used by the commands that display cluster state
 	timeout time.Duration
-	// hasTimeLimit is set if the user has chosen timeout. Otherwise a Redis command may take any time.
+	// hasTimeLimit is set if the user set timeout explicitly. Otherwise, Redis commands run without
+	// a time limit.
 	hasTimeLimit bool
 	sending      sendFlags
-	timeline     string // of an archive; "": its only one
-	command      string // that has failed, such as "cluster drain"; "": a Redis command
+	timeline     string // archive timeline to read; empty if there is only one
+	// command names the built-in command that failed, such as "cluster drain". It is empty for a
+	// Redis command.
+	command string
 }
 
 // Run runs the command in env.Args and returns the exit code.
@@ -114,16 +121,18 @@ func Run(ctx context.Context, env *Env) int {
 	return s.run(ctx, env.Args)
 }
 
-// run runs one command line.
+// run executes one command line and returns its exit code.
 func (s *session) run(ctx context.Context, args []string) int {
 	a := &app{session: s}
 	root := newRoot(a)
-	root.SetOut(s.Out) // the commands for completion remember it
+	// The completion commands capture the writer when they are created, so set it first.
+	root.SetOut(s.Out)
 	args, err := forCobra(completeRoot(root), args)
 	if err != nil {
 		return a.report(err)
 	}
-	root.SetArgs(append([]string{}, args...)) // nil would mean the arguments of the process
+	// The slice must not be nil, or cobra would fall back to os.Args.
+	root.SetArgs(append([]string{}, args...))
 	root.SetIn(s.In)
 	root.SetErr(s.Err)
 	cmd, err := root.ExecuteContextC(ctx)
@@ -137,12 +146,13 @@ func (s *session) run(ctx context.Context, args []string) int {
 	e, explained := errors.AsType[*explanation](err)
 	explained = explained && (e.isReply || e.endsScript) // the outcome of a Redis command
 	if ctx.Err() != nil && statusCode(err) != exitUnknown && !explained && !errors.As(err, &silent) {
-		err = context.Canceled // other errors are only consequences
+		err = context.Canceled // any other error is a consequence of the interruption
 	}
 	return a.report(err)
 }
 
-// tree returns the commands of the shell, to look at.
+// tree returns the shell's command tree. It is meant for inspection only, not for executing
+// commands.
 func (s *session) tree() *cobra.Command {
 	if s.commands == nil {
 		s.commands = completeRoot(newRoot(&app{session: &session{Env: s.Env, shell: true}}))
@@ -157,12 +167,12 @@ func (s *session) close() {
 
 func (s *session) closeClient() {
 	if s.client != nil {
-		_ = s.client.Close() // all errors of the commands have been reported
+		_ = s.client.Close() // the commands have already reported any errors
 		s.client = nil
 	}
 }
 
-// bindConnection defines the flags for the connection.
+// bindConnection defines the connection flags.
 func (s *session) bindConnection(flags *pflag.FlagSet) {
 	c := &s.conn
 	flags.StringVar(&c.address, "addr", DefaultAddress,
@@ -180,26 +190,30 @@ func (s *session) bindConnection(flags *pflag.FlagSet) {
 	flags.String("context", "", "use the flags above from the context `NAME` of the settings file (env VEGA_CONTEXT)")
 }
 
-// bindOutput defines the flags that every command has, also in the shell.
+// bindOutput defines the flags that every command accepts, both on the command line and in the
+// shell.
 func (a *app) bindOutput(flags *pflag.FlagSet) {
-	usual := cmp.Or(a.conn.timeout, 5*time.Second) // in the shell: the timeout with which it was started
+	// In the shell, the default is the timeout that the shell was started with.
+	usual := cmp.Or(a.conn.timeout, 5*time.Second)
 	flags.DurationVar(&a.timeout, "timeout", usual,
 		"time limit for each request; Redis commands have none unless it is set")
 	flags.BoolVar(&a.json, "json", false, "print results and errors as JSON, one object per line")
 	flags.BoolVar(&a.noColor, "no-color", a.Getenv("NO_COLOR") != "", "no colours (env NO_COLOR)")
 }
 
-// db returns the client for all databases. The first call connects.
+// db returns a client for commands that operate on all databases. It connects on first use.
 func (a *app) db(ctx context.Context) (*client.Client, error) { return a.open(ctx, 0) }
 
-// selectedDB returns the client for the database of -n or SELECT.
+// selectedDB returns a client for the database that was chosen with -n or SELECT.
 func (a *app) selectedDB(ctx context.Context) (*client.Client, error) {
 	return a.open(ctx, a.conn.database)
 }
 
+// open returns the session's client, connecting first if there is none or if it was opened with a
+// different timeout or database.
 func (a *app) open(ctx context.Context, database int) (*client.Client, error) {
 	if a.clientTimeout != a.timeout || a.clientDatabase != database {
-		a.closeClient() // this line of the shell needs other options
+		a.closeClient() // this shell command needs different options
 	}
 	if a.client != nil {
 		return a.client, nil
@@ -211,20 +225,23 @@ func (a *app) open(ctx context.Context, database int) (*client.Client, error) {
 		return nil, err
 	}
 	options.Database = database
-	a.client, err = client.Open(ctx, options) // DialTimeout limits the time for each address
+	a.client, err = client.Open(ctx, options) // DialTimeout applies to each address
 	return a.client, err
 }
 
-// options converts the flags to options of the Go client.
+// options builds the Go client's options from the connection flags.
 func (s *session) options(timeout time.Duration) (client.Options, error) {
 	o := client.Options{
 		Addresses: strings.Split(s.conn.address, ","), Username: s.conn.user, Name: "vega-client",
 		Timeout: timeout, Connections: s.conn.connections, Dial: s.Dial,
-		DialTimeout: max(timeout, s.conn.timeout), // a line of the shell with a short timeout needs a new connection
+		// A shell command with a short timeout has to reconnect, so allow at least the session's
+		// timeout for dialing.
+		DialTimeout: max(timeout, s.conn.timeout),
 	}
 	for i, address := range o.Addresses {
 		o.Addresses[i] = strings.TrimSpace(address)
-		// In a container, VEGA_ADDR is the address on which the server listens. No certificate has it.
+		// In a container, VEGA_ADDR holds the server's listen address, which no certificate is
+		// valid for. Connect to the loopback address instead.
 		if port, ok := strings.CutPrefix(address, "0.0.0.0:"); ok {
 			o.Addresses[i] = "127.0.0.1:" + port
 		}
@@ -244,7 +261,8 @@ func (s *session) options(timeout time.Duration) (client.Options, error) {
 // exactly is like cobra.ExactArgs, but its error names the missing arguments.
 func exactly(names ...string) cobra.PositionalArgs { return between(len(names), names...) }
 
-// between accepts at least least arguments, and at most one for each name.
+// between returns a validator that accepts from least to len(names) positional arguments. The names
+// are used in error messages.
 func between(least int, names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {
@@ -257,7 +275,7 @@ func between(least int, names ...string) cobra.PositionalArgs {
 	}
 }
 
-// exclusive returns an error if the user sets more than one of these flags.
+// exclusive makes cmd fail with a usage error if more than one of the named flags is set.
 func exclusive(cmd *cobra.Command, names ...string) {
 	earlier := cmd.PreRunE
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {

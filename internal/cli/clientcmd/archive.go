@@ -16,11 +16,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// What the commands for backups and for the change log do with an archive.
+// This file contains the archive support that the backup and change log commands share. An archive
+// is a directory or an S3 prefix to which a cluster continuously uploads its snapshots and change
+// log.
 
 const archiveFlagHelp = "read the archive at `PLACE` instead of the nodes' disks"
 
-// openArchive opens a place. The error matches archive.ErrNoArchive if that has none.
+// openArchive opens the archive at place. If there is none, the error matches archive.ErrNoArchive.
 func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, error) {
 	dir, err := a.backupFolder(ctx, place)
 	if err != nil {
@@ -63,7 +65,8 @@ has passed. Stop their nodes first, or the fork returns.`,
 	}
 }
 
-// openBackupOrArchive returns one of them.
+// openBackupOrArchive opens place as a backup or, if it contains none, as an archive. On success,
+// exactly one of the results is non-nil.
 func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Backup, *archive.Reader, error) {
 	b, err := a.openBackup(ctx, place)
 	if !errors.Is(err, backup.ErrNoBackup) {
@@ -76,8 +79,8 @@ func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Ba
 	return nil, r, archiveErr
 }
 
-// openPast opens the change log in an archive. If place is "", it opens that of the running cluster. key is
-// the only key of interest; nil: all keys.
+// openPast opens the change log in the archive at place or, if place is empty, the change log of
+// the running cluster. A non-nil key indicates that the caller is interested only in that key.
 func (a *app) openPast(ctx context.Context, place string, key *undo.Key) (*undo.Past, *archive.Reader, error) {
 	if place == "" {
 		db, err := a.db(ctx)
@@ -98,7 +101,8 @@ func (a *app) openPast(ctx context.Context, place string, key *undo.Key) (*undo.
 	return undo.FromArchive(r), r, nil
 }
 
-// plan finds the state at a target, and explains a gap. r is the archive of past; nil: it has none.
+// plan determines how to rebuild the state at target, and adds a hint to the error if a gap in the
+// change log prevents that. r is the archive that past reads from, or nil for a running cluster.
 func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, target undo.Target) (*undo.Plan, error) {
 	a.guardMemory(past)
 	plan, err := past.Plan(ctx, target)
@@ -118,7 +122,7 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 	return plan, nil
 }
 
-// guardMemory makes past stop before it exhausts the memory of the container.
+// guardMemory configures past to fail before it exhausts the container's memory.
 func (a *app) guardMemory(past *undo.Past) {
 	if a.GuardMemory != nil {
 		past.FreeMemory = a.GuardMemory()
@@ -134,11 +138,14 @@ func explainMemory(err error) error {
 		"as in the Helm chart's undo job, or undo fewer keys at a time with --database, --prefix or --key")
 }
 
-// temporaryBackup writes a state to a new directory. Call remove, also after an error.
+// temporaryBackup writes the state that plan describes to a temporary backup. The caller must call
+// remove, even if an error is returned.
 func (a *app) temporaryBackup(
 	ctx context.Context, plan *undo.Plan, only undo.Selection,
 ) (b *backup.Backup, remove func(), err error) {
-	if only.Key != nil { // it has to fit into memory anyway, and the file system may be read-only
+	// Keep a single key in memory, since it has to fit there anyway and the file system may be
+	// read-only.
+	if only.Key != nil {
 		b, err = a.writePlan(ctx, plan, backup.Local(vfs.NewMem(), "/key"), only)
 		return b, func() {}, err
 	}
@@ -150,7 +157,7 @@ func (a *app) temporaryBackup(
 	return b, func() { _ = os.RemoveAll(dir) }, err
 }
 
-// latestBackup writes the newest state of an archive as temporaryBackup does.
+// latestBackup is like temporaryBackup, but writes the latest state in an archive.
 func (a *app) latestBackup(ctx context.Context, r *archive.Reader) (b *backup.Backup, remove func(), err error) {
 	plan, err := a.plan(ctx, undo.FromArchive(r), r, undo.Latest())
 	if err != nil {
@@ -160,7 +167,8 @@ func (a *app) latestBackup(ctx context.Context, r *archive.Reader) (b *backup.Ba
 	return a.temporaryBackup(ctx, plan, undo.Selection{})
 }
 
-// verifyArchive reads all objects, and finds the newest state.
+// verifyArchive reads every object in the archive, checks that the latest state can be restored,
+// and prints a summary.
 func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string) error {
 	show, stop := a.backupProgress("verified")
 	problems, err := r.Verify(ctx, show)

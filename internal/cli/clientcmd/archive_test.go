@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// One node archives its writes, a function and a flush. Every command that reads archives is then
+// run against the result, mostly from a second, unrelated node. Finally, an archive file is
+// truncated, which both verify and restore must detect.
 func TestArchive_ServesHistoryUndoVerifyAndRestore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dataDir := t.TempDir()

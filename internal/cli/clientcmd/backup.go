@@ -69,10 +69,11 @@ them are left. The systemd timer vega-backup.timer uses this.
 	return cmd
 }
 
-// localPaths refuses URLs and "-" where a command needs files or directories.
+// localPaths returns a usage error unless every argument is a local path. It rejects URLs, "-" and
+// empty strings.
 func localPaths(paths ...string) error {
 	for _, path := range paths {
-		if path == "" { // probably a variable of the shell that is not set
+		if path == "" { // probably an unset shell variable
 			return usagef("the path is empty")
 		}
 		if err := vfs.CheckLocal(path); err != nil {
@@ -82,15 +83,15 @@ func localPaths(paths ...string) error {
 	return nil
 }
 
-// backupJob is one run of backup.
+// backupJob holds the parameters of one run of the backup command.
 type backupJob struct {
 	dir     string
-	keep    int    // 0: dir is the directory of this backup alone
-	metrics string // file for node_exporter; "": none
+	keep    int    // number of backups to retain; if 0, dir holds a single backup
+	metrics string // metrics file for node_exporter, if any
 	options backup.Options
 }
 
-// backupFolder returns the folder of a path or an s3:// URL.
+// backupFolder returns the backup.Folder for a local path or an s3:// URL.
 func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, error) {
 	if err := backup.CheckPlace(place); err != nil {
 		return nil, usageError{err}
@@ -160,9 +161,9 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	})
 }
 
-// writeMetrics replaces a file that node_exporter may read at any time. The temporary name does not
-// end in .prom, so node_exporter ignores it. node_exporter runs as another user, so all users may
-// read the file.
+// writeMetrics atomically replaces the metrics file, which node_exporter may read at any time.
+// node_exporter ignores the temporary file because its name does not end in .prom. The file is
+// world-readable because node_exporter runs as a different user.
 func writeMetrics(path string, m *backup.Manifest) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -170,14 +171,15 @@ func writeMetrics(path string, m *backup.Manifest) error {
 	return vfs.ReplaceOSFile(path, m.Metrics(), 0o644)
 }
 
-// resumeHint prints how to continue an interrupted backup, if that is possible.
+// resumeHint tells the user about --resume if dir contains a backup that can be resumed.
 func (a *app) resumeHint(dir backup.Folder) {
 	if _, err := backup.Open(dir); errors.Is(err, backup.ErrIncomplete) {
 		a.informf("%v; --resume continues the backup", err)
 	}
 }
 
-// backupProgress shows the progress of a backup or its verification. show may be called from any goroutine.
+// backupProgress starts displaying the progress of a backup or a verification. The show function
+// may be called from any goroutine.
 func (a *app) backupProgress(verb string) (show func(backup.Progress), stop func()) {
 	var last atomic.Pointer[backup.Progress]
 	last.Store(new(backup.Progress))
@@ -231,7 +233,8 @@ The result names the last moment that all partitions have.
 	}
 }
 
-// openBackup opens a backup and returns clear errors if there is none.
+// openBackup opens the backup at place. If the backup is incomplete or corrupt, the error includes
+// a hint for the user.
 func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, error) {
 	dir, err := a.backupFolder(ctx, place)
 	if err != nil {
@@ -249,7 +252,7 @@ func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, err
 
 const backupHint = "do not use this backup: use another one, and check where it is stored"
 
-// verifyBackup reads all files and reports the damaged ones.
+// verifyBackup reads every file of the backup and reports the files that fail verification.
 func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) error {
 	show, stop := a.backupProgress("verified")
 	problems, err := b.Verify(ctx, show)
@@ -262,7 +265,8 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 	return a.reportProblems(problems, text, backupHint)
 }
 
-// reportProblems prints the first problems, and returns an error with their summary.
+// reportProblems prints the first few problems and returns an error with the given summary and
+// hint.
 func (a *app) reportProblems(problems []error, text, hint string) error {
 	const most = 20
 	for i, problem := range problems {

@@ -25,7 +25,8 @@ func partitions(n int) func(*vegadb.Config) {
 	return func(c *vegadb.Config) { c.Partitions = n }
 }
 
-// someData fills a node with data that is hard to copy correctly.
+// someData fills a node with data that is easy to copy incorrectly: empty values, binary keys and
+// values, and keys that are about to expire.
 func someData(t *testing.T, w world) {
 	t.Helper()
 	var lines strings.Builder
@@ -53,7 +54,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	from.run(t, "--json", "backup", "verify", dir).want(t, exitOK, `~"whole":true`, "")
 	for _, n := range []int{1, 7, 32} {
 		to := serve(t, partitions(n))
-		// Entries that have expired since the backup are left out.
+		// Wait for the short-lived key to expire, so that the restore has to skip it.
 		for deadline := time.Now().Add(time.Minute); ; {
 			r := from.run(t, "ttl", "dying")
 			if r.out == "-2\n" {
@@ -71,14 +72,14 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 		to.run(t, "get", "bytes\x00\xff").want(t, exitOK, "\xfe\r\n\",\t\n", "")
 		to.run(t, "ttl", "short").want(t, exitOK, "~35", "")
 		to.run(t, "ttl", "key-1").want(t, exitOK, "-1\n", "")
-		// Once more: nothing changes.
+		// Restoring a second time must not change anything.
 		to.run(t, "--json", "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, `~"restored":1003`, `~"open":true`)
 		to.run(t, "dbsize").want(t, exitOK, "1003\n", "")
 	}
 }
 
-// Fault 34: a backup restored into another cluster is refused on the cluster's id
-// unless a flag allows it.
+// Fault 34: restoring a backup into a cluster with a different ID must be rejected unless
+// --into-other-cluster is given.
 func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 	from := serve(t, partitions(3))
 	dir := filepath.Join(t.TempDir(), "b")
@@ -175,7 +176,7 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 	w.run(t, "backup", filepath.Dir(dir)).want(t, exitUsage, "", "~is not empty")
 }
 
-// interrupted returns a cluster that calls ctrlC at the first request for partition 1.
+// interrupted wraps db so that it calls ctrlC when partition 1 is requested.
 func interrupted(db *client.Client, ctrlC func()) backup.Cluster {
 	return struct {
 		*client.Client
@@ -215,7 +216,7 @@ func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
 	from.stdin = strings.Repeat("x", 3<<19)
 	from.run(t, "-x", "set", "large").want(t, exitOK, "OK\n", "")
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
-	to := serve(t) // its limit is 1 MiB
+	to := serve(t) // its value limit is 1 MiB
 	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry")
 	to.run(t, "strlen", "large").want(t, exitOK, "1572864\n", "")
 	to.run(t, "acl", "setuser", "default", "resetkeys", "~other")
@@ -241,7 +242,8 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	if files, err := os.ReadDir(filepath.Dir(metrics)); err != nil || len(files) != 1 {
 		t.Errorf("temporary files are left: %v %v", files, err)
 	}
-	// A failure leaves the metrics as they were, so their age grows.
+	// A failed backup must leave the metrics unchanged, so that monitoring sees the last success
+	// grow older.
 	world{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
 	if after, err := os.ReadFile(metrics); err != nil || string(after) != string(text) {
 		t.Errorf("reading the metrics returned %v and %s, want them unchanged", err, after)

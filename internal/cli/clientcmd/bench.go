@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// benchFlags are the flags of bench.
+// benchFlags holds the flags of the bench command.
 type benchFlags struct {
 	mix, distribution  string
 	valueSize          string
@@ -67,10 +67,11 @@ code is 9. The load continues while the server restarts.`,
   vega-client bench --workload a --duration 1m --verify      kill the server during the run`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if b.config.Count > 0 && !cmd.Flags().Changed("duration") {
-				b.config.Duration = 0 // only the count ends the run
+				b.config.Duration = 0 // stop on the count alone
 			}
 			if !cmd.Flags().Changed("seed") {
-				b.config.Seed = a.Seed() >> 12 // small enough to be exact in JSON and easy to type
+				// Keep the seed small enough to be exact in JSON and easy to type.
+				b.config.Seed = a.Seed() >> 12
 			}
 			if err := b.complete(); err != nil {
 				return err
@@ -113,7 +114,7 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	exclusive(cmd, "load", "no-load")
 }
 
-// complete fills b.config from the flags.
+// complete validates the flags and fills in the rest of b.config from them.
 func (b *benchFlags) complete() error {
 	c := &b.config
 	var err error
@@ -152,7 +153,7 @@ func (b *benchFlags) complete() error {
 	return nil
 }
 
-// classify returns the error class for the report.
+// classify returns the category under which the report counts err.
 func classify(err error) string {
 	if failed, ok := errors.AsType[*client.Error](err); ok {
 		return failed.Status.String()
@@ -196,7 +197,7 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 			"acknowledged data was lost or changed: "+
 				"keep the server's data directory and its log, and report this as a bug")
 	case report.Interrupted:
-		return &silentError{exitInterrupted} // the report already says it
+		return &silentError{exitInterrupted} // the report already mentions the interruption
 	}
 	return nil
 }
@@ -217,8 +218,8 @@ func (a *app) benchTarget(ctx context.Context, b *benchFlags) (workload.Target, 
 	return workload.NewRESP(server, b.connections, b.config.Callers), err
 }
 
-// showTick updates the live line. If standard error is not a terminal, it prints one line per second of the
-// measured run.
+// showTick updates the status line. If standard error is not a terminal, it prints one line for
+// each second of the measured run instead.
 func (a *app) showTick(line *statusLine, t workload.Tick) {
 	text := fmt.Sprintf("%-6s %4.0f s  %10s/s", t.Phase, t.Elapsed.Seconds(), status.Thousands(int64(t.Rate)))
 	if t.P50 > 0 {

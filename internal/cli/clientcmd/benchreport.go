@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// reportText formats the results of a bench as text.
+// reportText formats the results of a benchmark for display.
 func reportText(r *workload.Report, s style) string {
 	var out strings.Builder
 	out.WriteString(describeSettings(&r.Settings))
@@ -49,6 +49,7 @@ func reportText(r *workload.Report, s style) string {
 	return out.String()
 }
 
+// describeSettings returns a one-line summary of the benchmark's parameters.
 func describeSettings(c *workload.Settings) string {
 	var shares []string
 	for _, kind := range []string{"read", "update", "insert", "scan", "read-modify-write"} {
@@ -77,6 +78,7 @@ func perSecond(p *workload.PhaseReport) string { return status.Thousands(int64(p
 
 func inSeconds(s float64) string { return fmt.Sprintf("%.2f s", s) }
 
+// errorsOf returns a suffix that lists the errors of a phase by class, or "" if there were none.
 func errorsOf(p *workload.PhaseReport, s style) string {
 	var parts []string
 	for _, class := range p.ErrorClasses() {
@@ -88,6 +90,8 @@ func errorsOf(p *workload.PhaseReport, s style) string {
 	return s.red("; errors: " + strings.Join(parts, ", "))
 }
 
+// latencyTable writes a table of latency percentiles with one row for each kind of request, and a
+// total if there are several kinds.
 func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
 	columns := []column{leftAligned("latency")}
 	for head := range strings.FieldsSeq("requests mean p50 p90 p99 p99.9 p99.99 max") {
@@ -108,7 +112,8 @@ func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
 	out.WriteString(layout{style: s, width: math.MaxInt}.table(columns, rows))
 }
 
-// milliseconds formats microseconds as milliseconds with three significant digits.
+// milliseconds formats a duration given in microseconds as milliseconds, with three significant
+// digits.
 func milliseconds(us float64) string {
 	ms := us / 1000
 	decimals := 3

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// casFlags are the flags of cas for the value and its expiry.
+// casFlags holds the flags of the cas command, which specify the value's source and its expiry.
 type casFlags struct {
 	ttl     time.Duration
 	at      time.Time
@@ -48,8 +48,8 @@ func (p *casFlags) bind(cmd *cobra.Command) {
 	exclusive(cmd, "ttl", "expire-at", "keep-ttl")
 }
 
-// casValue returns the value for cas: from VALUE, from standard input, or from a file. args are the
-// arguments after VERSION.
+// casValue returns the value to store, taken from the VALUE argument, standard input or a file.
+// args holds the arguments that follow VERSION.
 func (a *app) casValue(args []string, file string) ([]byte, error) {
 	switch {
 	case len(args) > 0 && file != "":

@@ -52,7 +52,9 @@ cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes af
 			if len(args) > 0 {
 				key = args[0]
 			}
-			if _, _, err := changelog.ParsePosition(from); err == nil || since != "" { // a watch has no such past
+			// A watch cannot start at a past time or at a feed position, so filter the change feed
+			// instead.
+			if _, _, err := changelog.ParsePosition(from); err == nil || since != "" {
 				only := &undo.Filter{Key: undo.Key{Database: a.conn.database, Name: key}, IsPrefix: len(args) == 0}
 				return a.printFeed(ctx, from, since, only, limit)
 			}
@@ -86,8 +88,8 @@ cleared, tab, key, tab, value. The cluster keeps these changes for 10 minutes af
 	return cmd
 }
 
-// printStream prints changes or transactions as they arrive. limit is their maximum number; 0: no limit.
-// print gets the number of each one, from 1.
+// printStream calls print for each change or transaction as it arrives, along with its sequence
+// number starting at 1. It stops after limit items, unless limit is 0.
 func printStream[T any](stream iter.Seq2[T, error], limit int, print func(item *T, n int) error) error {
 	n := 0
 	for item, err := range stream {
@@ -107,7 +109,7 @@ func printStream[T any](stream iter.Seq2[T, error], limit int, print func(item *
 
 var errCannotPrint = errors.New("the changes cannot be printed")
 
-// whyLeftOut returns the reason why a change has no value, or "".
+// whyLeftOut returns the reason why a change's value was omitted, or "" if it was not.
 func whyLeftOut(c *client.Change) string {
 	switch {
 	case c.Typed:
@@ -130,7 +132,7 @@ func changeJSON(c *client.Change, position string) map[string]any {
 	case utf8.Valid(c.Value):
 		fields["value"] = string(c.Value)
 	default:
-		fields["value_base64"] = c.Value // package json encodes it
+		fields["value_base64"] = c.Value // encoding/json encodes []byte as base64
 	}
 	return fields
 }

@@ -19,7 +19,7 @@ func TestChanges_PrintsChanges(t *testing.T) {
 	w.run(t, "changes", "k", "--from", "x").want(t, exitError, "", "~is not a position")
 	done := make(chan result)
 	go func() { done <- w.run(t, "changes", "k", "--limit", "1") }()
-	for watched := false; !watched; { // until the watch is in place
+	for watched := false; !watched; { // keep writing until the watch has started
 		w.run(t, "set", "k", "a\tb")
 		select {
 		case r := <-done:
@@ -45,7 +45,8 @@ func TestChanges_PrintsTransactionsAndSaysThatAHashIsLeftOut(t *testing.T) {
 		c.Fsync = "never"
 		c.Partitions = 2
 	})
-	// first runs a command until changes has printed a line.
+	// first starts the changes command and keeps writing to a hash until the command has printed
+	// one line.
 	first := func(args ...string) result {
 		done := make(chan result)
 		go func() { done <- w.run(t, append([]string{"--json", "changes", "--limit", "1"}, args...)...) }()

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// checkFlags are the flags of check.
+// checkFlags holds the flags of the check command.
 type checkFlags struct {
 	consistency string
 	duration    time.Duration
@@ -36,7 +36,7 @@ type checkFlags struct {
 	htmlFile    string
 }
 
-// Values of --judge: which finding sets the exit code.
+// Values of --judge, which selects the verdict that determines the exit code.
 const (
 	judgeLevel  = "level"
 	judgeStrict = "linearizable"
@@ -77,7 +77,8 @@ check finds a problem with them.`,
   vega-client check --duration 0                        until Ctrl-C`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("seed") {
-				f.seed = a.Seed() >> 12 // small enough to be exact in JSON and easy to type
+				// Keep the seed small enough to be exact in JSON and easy to type.
+				f.seed = a.Seed() >> 12
 			}
 			o, err := f.options(a)
 			if err != nil {
@@ -126,7 +127,8 @@ func (f *checkFlags) options(a *app) (o checker.Options, err error) {
 	case f.duration < 0 || f.rate < 0 || f.maxAge <= 0:
 		return o, usagef("--duration and --rate must not be negative, --max-age must be above zero")
 	}
-	// Use a new prefix for each run. Old keys of a run with the same seed would look like lost writes.
+	// Use a new prefix for each run. Otherwise, keys left over from a run with the same seed would
+	// look like lost writes.
 	f.prefix += fmt.Sprintf("%d-%s:", f.seed, strconv.FormatInt(a.Now().UnixMilli(), 36))
 	w := history.Workload{
 		Seed: f.seed, Clients: f.callers, Keys: f.keys, Levels: []history.Level{level}, MaxAge: f.maxAge,
@@ -175,7 +177,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 	return f.judged(r)
 }
 
-// anyNodeDialer returns a function that connects to a random node in the Redis protocol.
+// anyNodeDialer returns a function that opens a RESP connection to a randomly chosen node.
 func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn, error), error) {
 	o, err := a.options(a.timeout)
 	return func(ctx context.Context) (net.Conn, error) {
@@ -194,7 +196,8 @@ func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn,
 	}, err
 }
 
-// judged returns an error with the exit code that --judge asks for.
+// exitError returns an error that carries the exit code for the verdict selected by --judge, or nil
+// if the check passed.
 func (f *checkFlags) judged(r *checker.Result) error {
 	switch verdict := f.verdict(r); {
 	case verdict == history.Illegal:
@@ -205,7 +208,7 @@ func (f *checkFlags) judged(r *checker.Result) error {
 	return nil
 }
 
-// verdict returns the worse one of the verdicts on single keys and on transactions.
+// verdict returns the worse of the verdicts for single-key operations and for transactions.
 func (f *checkFlags) verdict(r *checker.Result) history.Verdict {
 	verdict := f.decides(r).Verdict
 	if r.Transactions != nil && r.Transactions.Verdict != history.Legal && verdict != history.Illegal {
@@ -214,6 +217,7 @@ func (f *checkFlags) verdict(r *checker.Result) history.Verdict {
 	return verdict
 }
 
+// decidingReport returns the report that --judge selects.
 func (f *checkFlags) decides(r *checker.Result) *history.Report {
 	if f.judge == judgeStrict && r.AsLinearizable != nil {
 		return r.AsLinearizable
@@ -221,6 +225,7 @@ func (f *checkFlags) decides(r *checker.Result) *history.Report {
 	return &r.Promised
 }
 
+// checkTick formats the progress line for a check that is to run for the given duration.
 func (a *app) checkTick(t checker.Tick, of time.Duration) string {
 	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown",
 		t.Elapsed.Seconds(), status.Thousands(t.OK), status.Thousands(t.Failed), status.Thousands(t.Unknown))
@@ -233,7 +238,7 @@ func (a *app) checkTick(t checker.Tick, of time.Duration) string {
 	return text
 }
 
-// writeFiles writes the files that the flags ask for.
+// writeFiles writes the files requested with --history and --html.
 func (f *checkFlags) writeFiles(r *checker.Result) error {
 	if f.historyFile != "" {
 		if err := createFile(f.historyFile, func(w io.Writer) error { return writeHistory(w, r) }); err != nil {
@@ -251,7 +256,7 @@ func (f *checkFlags) writeFiles(r *checker.Result) error {
 }
 
 func writeHistory(w io.Writer, r *checker.Result) error {
-	out := bufio.NewWriter(w) // it keeps the first error for Flush
+	out := bufio.NewWriter(w) // Flush returns the first write error
 	for _, op := range r.History {
 		writeJSON(out, op)
 	}

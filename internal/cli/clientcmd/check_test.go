@@ -24,7 +24,7 @@ func TestCheck_FindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "history.json")
 	r := w.run(t, "check", "--duration", "300ms", "--rate", "0", "--history", file)
 	r.want(t, exitOK, "~legal: writes and reads are linearizable\nseed 42\n", "~checking 127.0.0.1:")
-	w.run(t, "dbsize").want(t, exitOK, "0\n", "") // it has cleaned up
+	w.run(t, "dbsize").want(t, exitOK, "0\n", "") // the check deleted its keys
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +73,8 @@ lost value: a lacks 1
 	}
 }
 
-// TestCheck_CatchesALostWrite deletes the callers' keys during the check.
+// TestCheck_CatchesALostWrite simulates a lost write by deleting one of the callers' keys during
+// the check.
 func TestCheck_CatchesALostWrite(t *testing.T) {
 	w := serve(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -99,7 +100,8 @@ func TestCheck_CatchesALostWrite(t *testing.T) {
 	}
 }
 
-// deleteOne deletes the first counter it sees: the next increment reveals the loss.
+// deleteOne deletes the first counter that it finds. The next increment of that counter exposes the
+// loss.
 func deleteOne(ctx context.Context, c *client.Client) error {
 	for {
 		for e, err := range c.Scan(ctx, client.WithPrefix("check:"), client.WithKeysOnly()) {
@@ -144,6 +146,8 @@ func TestCheck_RefusesInvalidFlags(t *testing.T) {
 	}
 }
 
+// A stale read is legal at the local level, but is not linearizable. The report must show both
+// findings, and --judge must decide which of them sets the exit code.
 func TestCheck_ShowsWhatAWeakLevelCosts(t *testing.T) {
 	stale := history.History{
 		{Client: 0, Kind: history.Put, Key: "k", Value: "a", Call: 1, Return: 2, Reply: history.Reply{Outcome: history.OK, Version: 1}},

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// checkText returns the result of a check as text.
+// checkText formats the result of a check for display.
 func checkText(f *checkFlags, r *checker.Result, s style) string {
 	var out strings.Builder
 	fmt.Fprintf(&out,
@@ -74,7 +74,8 @@ func verdictText(v history.Verdict, s style) string {
 	return s.yellow("unknown")
 }
 
-// promised describes the guarantee that the verdict is about.
+// promised returns a sentence that applies verdict v to the guarantee of the chosen consistency
+// level.
 func promised(f *checkFlags, v history.Verdict) string {
 	level := map[string]string{
 		"linearizable": "writes and reads are linearizable",
@@ -108,7 +109,8 @@ func writeProblems(out *strings.Builder, r *history.Report) {
 	}
 }
 
-// writeRest lists what the check has left on the server, and the command that repeats it.
+// writeFooter reports any keys that the check left on the server, and the seed that is needed to
+// reproduce the run.
 func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
 	if r.Left > 0 {
 		why := ""
@@ -121,7 +123,7 @@ func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
 	fmt.Fprintf(out, "seed %d\n", f.seed)
 }
 
-// checkJSON returns the result of a check for programs.
+// checkJSON returns the result of a check in the form that --json prints.
 func checkJSON(f *checkFlags, r *checker.Result) any {
 	return struct {
 		Verdict        history.Verdict `json:"verdict"`

@@ -53,8 +53,8 @@ A NODE is a name as in cluster nodes, an address (host:port), or at least 4 digi
 	return cmd
 }
 
-// admin sends an administrative request. It repeats the request if the reply is lost, because repeating has
-// no further effect.
+// admin sends an administrative request, decodes the JSON reply into reply, and also returns it
+// undecoded. Because these requests are idempotent, admin retries once if the reply is lost.
 func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (json.RawMessage, error) {
 	db, err := a.db(ctx)
 	if err != nil {
@@ -65,7 +65,8 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 	if errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil {
 		text, err = db.Admin(ctx, body)
 	}
-	// The cluster refuses a removal by force until it is sure that the node is down.
+	// The cluster rejects a forced removal until it is certain that the node is down, so keep
+	// retrying for as long as the node appears to be down.
 	giveUp := a.Now().Add(15 * time.Second)
 	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.Now().Before(giveUp) {
 		if !a.seemsDown(ctx, request.Node) || !timeutil.Sleep(ctx, 200*time.Millisecond) {
@@ -82,15 +83,15 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 	return text, nil
 }
 
-// clusterStatus requests the status of the cluster.
+// clusterStatus fetches the cluster's status.
 func (a *app) clusterStatus(ctx context.Context) (*view, error) {
 	var st wire.ClusterStatus
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &st)
 	return newView(&st), err
 }
 
-// resolve finds the node for a NODE argument. A name or an address can match several nodes, for example one
-// that is down and its replacement.
+// resolve returns the node that a NODE argument refers to. It fails if the argument is ambiguous,
+// which can happen when a dead node and its replacement share a name or an address.
 func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 	var found *wire.NodeStatus
 	var all, candidates []string
@@ -112,11 +113,13 @@ func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 	return nil, notFoundf("%q may be %s: give one of these names", arg, strings.Join(candidates, " or "))
 }
 
-// leastIDDigits keeps a short name such as db1 from matching the id of another node.
+// minIDDigits is the shortest ID prefix that is accepted. It keeps a short name such as db1 from
+// matching another node's ID.
 const leastIDDigits = 4
 
-// describes reports whether a NODE argument describes a node. It accepts each form that meta.State.NameOf may
-// give the node's name, so a name from an earlier status still works when other nodes have come or gone.
+// matchesNode reports whether a NODE argument refers to n. It accepts every form of the name that
+// meta.State.NameOf can produce, so that a name copied from an earlier status still works after
+// other nodes have joined or left.
 func describes(n *wire.NodeStatus, arg string) bool {
 	name, _, _ := strings.Cut(n.Name, "/")
 	name, _, _ = strings.Cut(name, ":")
@@ -131,7 +134,7 @@ func describes(n *wire.NodeStatus, arg string) bool {
 	return len(arg) >= leastIDDigits && strings.HasPrefix(n.ID, strings.ToLower(arg))
 }
 
-// findNode requests the status and finds the node in it.
+// findNode fetches the cluster's status and resolves a NODE argument in it.
 func (a *app) findNode(ctx context.Context, name string) (*view, *wire.NodeStatus, error) {
 	v, err := a.clusterStatus(ctx)
 	if err != nil {
@@ -141,7 +144,8 @@ func (a *app) findNode(ctx context.Context, name string) (*view, *wire.NodeStatu
 	return v, n, err
 }
 
-// findPartition requests the status, and looks up the arguments PARTITION [NODE] in it. n is nil without a NODE.
+// findPartition fetches the cluster's status and resolves the arguments PARTITION [NODE]. If NODE
+// is omitted, n is nil.
 func (a *app) findPartition(ctx context.Context, args []string) (v *view, number int, n *wire.NodeStatus, err error) {
 	number, err = strconv.Atoi(args[0])
 	if err != nil || number < 0 {
@@ -157,8 +161,9 @@ func (a *app) findPartition(ctx context.Context, args []string) (v *view, number
 	return v, number, n, err
 }
 
-// change sends a request and prints the result. It prints done if something has changed, and already if
-// not. If done ends with a colon, the server's details follow.
+// change sends a request that modifies the cluster, and prints the message done if it changed
+// anything or the message already if it did not. If done ends with a colon, the server's details
+// are appended to it.
 func (a *app) change(ctx context.Context, request wire.AdminRequest, done, already string) error {
 	var reply wire.AdminReply
 	text, err := a.admin(ctx, request, &reply)

@@ -123,7 +123,8 @@ func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 		f.status.Nodes[0].State, f.status.Nodes[1].Version = wire.NodeDraining, "0.5.0"
 		f.status.Nodes[0].Settings = map[string]string{"fsync": "always", "max-value-bytes": "64MiB"}
 		f.status.Nodes[1].Settings = map[string]string{"fsync": "everysec", "max-value-bytes": "64MiB"}
-		f.status.Nodes[1].Settings["compression"] = "using no dictionary" // the other node is too old to report it
+		// The first node is too old to report this setting.
+		f.status.Nodes[1].Settings["compression"] = "using no dictionary"
 		f.status.Nodes[0].ClockJumps = 2
 		f.status.Nodes[0].Admission = wire.AdmitSecret
 		f.status.Nodes[1].Joined = 1
@@ -166,7 +167,7 @@ func TestStatus_SaysHowManyReplicasAreYetToMove(t *testing.T) {
 	}
 }
 
-// summary is a status's first lines.
+// summary returns the summary lines at the top of the status output.
 func summary(st *wire.ClusterStatus) string {
 	return newView(st).summaryText(layout{}, status.Judge(st))
 }
@@ -263,6 +264,8 @@ func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
 	}
 }
 
+// The fake server advances the drain or removal each time the status is polled. --wait must return
+// when it has finished, and --within must limit the wait.
 func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -428,7 +431,9 @@ func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 		f, w := newFakeAdminServer(t)
 		f.change(func(f *fakeAdminServer) {
 			f.status.Partitions[1].Leader = ""
-			for p := range 6 { // one replica of each moves, one partition after the other
+			// Remove one replica from six partitions. The fake server moves them back one at a
+			// time.
+			for p := range 6 {
 				f.status.Partitions[p].Replicas = f.status.Partitions[p].Replicas[:2]
 			}
 			f.look = func(f *fakeAdminServer) {
@@ -478,7 +483,7 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 }
 
 func TestCluster_ReportsUsageErrors(t *testing.T) {
-	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // nothing must be sent there
+	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // unreachable; no request should be sent
 	for _, c := range []struct {
 		message string
 		args    []string
@@ -503,6 +508,7 @@ func TestCluster_ReportsUsageErrors(t *testing.T) {
 	w.run(t, "cluster").want(t, exitOK, "~Usage:", "")
 }
 
+// Tables must be truncated to the terminal's width even if every field has an extreme value.
 func TestTables_FitTheirWidthWhereTheyCan(t *testing.T) {
 	st := threeNodes()
 	for i := range st.Nodes {

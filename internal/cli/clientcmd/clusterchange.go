@@ -30,7 +30,7 @@ use remove.`,
 	return cmd
 }
 
-// warn prints what an administrator should know before a request.
+// warn prints any warnings that an administrator should see before the request is sent.
 func (a *app) warn(v *view, request *wire.AdminRequest) {
 	if a.json {
 		return
@@ -40,8 +40,8 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 	}
 }
 
-// begin is change for work that the cluster does in the background. It also prints which command waits
-// until that is done.
+// begin is like change, but for work that the cluster performs in the background. It also tells the
+// user which command waits for that work to finish.
 func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
 	err := a.change(ctx, request, done, already)
 	if err == nil {
@@ -51,8 +51,9 @@ func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, alread
 	return err
 }
 
-// changeAndWait requests a drain or a removal. It shows the progress until the node is empty, or until it
-// is no longer a member and other nodes have all replicas.
+// changeAndWait starts a drain or a removal and displays its progress. A drain is finished when the
+// node is empty. A removal is finished when the node is no longer a member and all of its replicas
+// exist on other nodes.
 func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name string, within time.Duration) error {
 	if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
 		return err
@@ -73,7 +74,8 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		case began:
 			undone = true
 			return true, ""
-		default: // the node that has answered does not know about the request yet
+		default:
+			// The node that returned this status has not seen the request yet.
 			return false, name + " has not started"
 		}
 		total = max(total, n.Replicas)
@@ -109,7 +111,8 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	})
 }
 
-// drainText returns the progress line of a drain.
+// drainText returns the progress line for a drain. total is the number of replicas that the node
+// started with.
 func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) string {
 	done := float64(total - n.Replicas)
 	rate := int64(0)
@@ -171,8 +174,8 @@ again, restore a backup, or use 'vega-server recover'.`,
 	return cmd
 }
 
-// seemsDown reports whether a node does not answer. The cluster needs some more seconds until it is
-// sure, and refuses to remove the node by force before that.
+// seemsDown reports whether the status shows the node as down. The cluster takes a few more seconds
+// to be certain, and rejects a forced removal until then.
 func (a *app) seemsDown(ctx context.Context, node string) bool {
 	v, err := a.clusterStatus(ctx)
 	if err != nil {
@@ -182,7 +185,7 @@ func (a *app) seemsDown(ctx context.Context, node string) bool {
 	return n != nil && n.State == wire.NodeDown
 }
 
-// emptyNode sends a request that drains or removes the node that the user has named.
+// emptyNode resolves a NODE argument and sends the request to drain or remove that node.
 func (a *app) emptyNode(ctx context.Context, node string, request wire.AdminRequest, wait waitFlags) error {
 	v, n, err := a.findNode(ctx, node)
 	if err != nil {
@@ -300,8 +303,8 @@ starts it now.`,
 	return cmd
 }
 
-// pollsWithoutMoves is how many requests in a row must show no moves. There may be a short time without moves
-// between two of them.
+// pollsWithoutMoves is the number of consecutive polls that must show no moves before the cluster
+// counts as balanced. One poll is not enough, because there can be a short pause between moves.
 const pollsWithoutMoves = 4
 
 func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *wire.ClusterStatus) error {
@@ -338,8 +341,9 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 	return a.printResult(words, map[string]any{"replicas_moved": moved})
 }
 
-// movedReplicas counts the replicas on nodes that had no replica of the same partition before. The cluster
-// moves only a few partitions at a time, so no single status shows all moves.
+// movedReplicas counts the replicas that are now on a node that did not hold their partition
+// before. It compares placements because the cluster moves only a few partitions at a time, so no
+// single status lists all the moves.
 func movedReplicas(before, now *wire.ClusterStatus) (count int) {
 	for i := range min(len(before.Partitions), len(now.Partitions)) {
 		for _, r := range now.Partitions[i].Replicas {

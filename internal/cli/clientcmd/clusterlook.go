@@ -48,7 +48,7 @@ also if a node refuses writes, or if undo, the archive or the standby cannot be 
 				}
 				return err
 			}
-			var last *view // the status that ended the wait
+			var last *view // the most recent status
 			err := a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
 				last = v
 				h := status.Judge(v.Status)
@@ -65,11 +65,12 @@ also if a node refuses writes, or if undo, the archive or the standby cannot be 
 	return cmd
 }
 
-// judgedStatus is the output of cluster status --json.
+// judgedStatus is the output of cluster status --json: the raw status together with the verdict on
+// the cluster's health.
 type judgedStatus struct {
 	*wire.ClusterStatus          // nil for an in-memory node
 	Verdict             string   `json:"verdict"`
-	Problems            []string `json:"problems"` // all that make --check fail
+	Problems            []string `json:"problems"` // everything that makes --check fail
 }
 
 func newJudgedStatus(st *wire.ClusterStatus, h status.Health) judgedStatus {
@@ -80,7 +81,8 @@ func newJudgedStatus(st *wire.ClusterStatus, h status.Health) judgedStatus {
 	return judgedStatus{st, h.Verdict.String(), append(problems, h.Problems...)}
 }
 
-// showStatus requests the status, and prints it. An in-memory node has none, so its statistics are used instead.
+// showStatus fetches and prints the cluster's status. An in-memory node does not provide a cluster
+// status, so its health is derived from its statistics instead.
 func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 	v, refusal := a.clusterStatus(ctx)
 	if refusal == nil {
@@ -106,7 +108,7 @@ func (a *app) printStatus(v *view) error {
 	return a.printEither(statusText(v, a.layout(), a.Now()), newJudgedStatus(v.Status, status.Judge(v.Status)))
 }
 
-// statusText returns the whole status as text.
+// statusText formats the complete output of cluster status.
 func statusText(v *view, l layout, now time.Time) string {
 	text := v.summaryText(l, status.Judge(v.Status)) + "\n" + v.nodesTable(l, now)
 	if len(v.Status.Moves) > 0 {
@@ -115,14 +117,14 @@ func statusText(v *view, l layout, now time.Time) string {
 	return text + v.transactionsText(l)
 }
 
-// layout describes the output for a table.
+// layout holds the parameters for rendering a table.
 type layout struct {
 	style
 	width   int
-	verbose bool // with ids, epochs, terms and protocol versions
+	verbose bool // include IDs, epochs, terms and protocol versions
 }
 
-// layout returns the layout of standard output. In a pipe, nothing is shortened.
+// layout returns the layout for standard output. Cells are truncated only on a terminal.
 func (a *app) layout() layout {
 	if a.OutTerminal {
 		return layout{a.outStyle(), a.Width(), a.verbose}
@@ -130,7 +132,7 @@ func (a *app) layout() layout {
 	return layout{width: math.MaxInt, verbose: a.verbose}
 }
 
-// withVerbose adds the flag --verbose to a command.
+// withVerbose adds the --verbose flag to cmd and returns cmd.
 func (a *app) withVerbose(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&a.verbose, "verbose", false, "also print internal numbers, such as ids and terms")
 	return cmd
@@ -206,10 +208,10 @@ has no vote yet. ! marks a replica on a node that is down.`,
 	return cmd
 }
 
-// waitFlags are the flags of a command that can wait for the cluster.
+// waitFlags holds the --wait and --within flags of commands that can wait for the cluster.
 type waitFlags struct {
 	on     bool
-	within time.Duration // 0: no limit
+	within time.Duration // zero means no limit
 }
 
 func (w *waitFlags) bind(cmd *cobra.Command, help string) {
@@ -225,14 +227,15 @@ func (w *waitFlags) bind(cmd *cobra.Command, help string) {
 }
 
 const (
-	// pollEvery is the interval at which a wait requests the status.
+	// pollEvery is how often waitFor fetches the status.
 	pollEvery = 500 * time.Millisecond
-	// pollTimeout is how long requests may fail before a wait gives up. Nodes may be restarting.
+	// pollTimeout is how long waitFor tolerates transient errors, which are expected while nodes
+	// restart.
 	pollTimeout = 30 * time.Second
 )
 
-// waitFor requests the status again and again until check returns true. On a terminal it shows the text
-// that check returns. within 0 means no time limit.
+// waitFor polls the cluster's status until check returns true or, if within is not zero, until that
+// much time has passed. On a terminal, it displays the text returned by check as a progress line.
 func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*view) (bool, string)) error {
 	line := a.statusLine()
 	defer line.wipe()
@@ -267,7 +270,7 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 	}
 }
 
-// transient reports whether the request may succeed if it is repeated.
+// transient reports whether a request that failed with err may succeed if it is retried.
 func transient(err error) bool {
 	switch statusCode(err) {
 	case exitUnreachable, exitBusy, exitUnknown:

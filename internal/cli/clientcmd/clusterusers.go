@@ -63,7 +63,7 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 	return cmd
 }
 
-// tellStopped names the stopped nodes that a change of the users has missed.
+// reportStopped warns that the given nodes missed a change to the users because they are stopped.
 func (a *app) tellStopped(nodes []string) {
 	if a.json {
 		writeJSON(a.Err, map[string]any{"stopped": nodes})
@@ -73,9 +73,10 @@ func (a *app) tellStopped(nodes []string) {
 		resp.OneLine(strings.Join(nodes, ", ")))
 }
 
-// maxDocument limits how much is read. A users file must be smaller.
+// maxDocument is the maximum size of a users file, in bytes.
 const maxDocument = 2 << 20
 
+// readDocument reads a users file, or standard input if name is "-".
 func (a *app) readDocument(name string) ([]byte, error) {
 	if name == "-" && a.shell {
 		return nil, usagef("the shell cannot read users from standard input: use a file")
@@ -119,12 +120,14 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 	return a.print(a.layout().table(columns, rows))
 }
 
-// tellUsers prints which users can access the data of a restore or a standby. Users are not copied with
-// the data, and its source may have had passwords. The data is there in any case, so it returns no error.
+// reportUsers tells the operator which users can access the data after a restore or on a standby.
+// This matters because users are not copied with the data, so data that was protected by passwords
+// at its source may now be open. The data has been copied either way, so reportUsers never fails.
 func (a *app) tellUsers(ctx context.Context) {
 	var reply wire.AdminUsersReply
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)
-	if err != nil { // for example at a router, or for a user who may only write
+	// The request fails at a router, for example, or for a user who only has write permission.
+	if err != nil {
 		reply.Summary = "see vega-client cluster users"
 		reply.Open = a.anonymous()
 	}

@@ -38,7 +38,8 @@ found but a replica could not be checked, for example because its node is down.`
 	return cmd
 }
 
-// verifyReplicas starts a round of comparisons, and returns the first status that has all results.
+// verifyReplicas starts a verification round and waits for it. It returns the first status that
+// includes a result for every partition.
 func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *view, err error) {
 	var reply wire.AdminVerifyReply
 	_, err = a.admin(ctx, wire.AdminRequest{Op: wire.AdminVerify}, &reply)
@@ -61,7 +62,7 @@ func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *v
 	return last, err
 }
 
-// partitionResult is a line of cluster verify --json.
+// partitionResult is one line of the output of cluster verify --json.
 type partitionResult struct {
 	Partition int    `json:"partition"`
 	Result    string `json:"result"` // equal, different or incomplete
@@ -156,7 +157,7 @@ func (a *app) replaceReplica(ctx context.Context, args []string, force bool, wai
 	return a.printResult(subject+" was replaced", map[string]any{"partition": number, "node": n.ID})
 }
 
-// replicaOn returns a node's replica of a partition, or the zero value.
+// replicaOn returns the node's replica of the given partition, or the zero value if it has none.
 func replicaOn(v *view, partition int, node string) wire.ReplicaStatus {
 	if partition < len(v.Status.Partitions) {
 		for _, r := range v.Status.Partitions[partition].Replicas {

@@ -12,12 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// view is a status, prepared for display.
+// view wraps a cluster status with methods that render it as text and tables.
 type view struct{ *status.View }
 
 func newView(st *wire.ClusterStatus) *view { return &view{status.New(st)} }
 
-// verdict paints text in the colour of a verdict.
+// verdict colors text according to the severity of v.
 func (s style) verdict(v status.Verdict, text string) string {
 	switch v {
 	case status.Unavailable:
@@ -28,7 +28,8 @@ func (s style) verdict(v status.Verdict, text string) string {
 	return s.green(text)
 }
 
-// summaryText returns the first lines of a status.
+// summaryText formats the summary at the top of the cluster status output: the verdict, the size of
+// the cluster, and any problems.
 func (v *view) summaryText(s layout, h status.Health) string {
 	st := v.Status
 	var out strings.Builder
@@ -79,7 +80,8 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	return out.String()
 }
 
-// metaGroupText names the leader and the voters of the meta group.
+// metaGroupText describes the leader and voters of the meta group, the Raft group that stores the
+// cluster's metadata.
 func (v *view) metaGroupText() string {
 	meta := &v.Status.Meta
 	voters := make([]string, len(meta.Voters))
@@ -90,7 +92,7 @@ func (v *view) metaGroupText() string {
 	return fmt.Sprintf("meta group led by %s, voters %s", v.nameOr(meta.Leader, "nobody"), strings.Join(voters, " "))
 }
 
-// nodesTable lists all nodes. It omits columns without information.
+// nodesTable formats a table of all nodes, omitting the columns that do not apply to this cluster.
 func (v *view) nodesTable(l layout, now time.Time) string {
 	columns := []column{
 		leftAligned("node"), flexible("address", 15),
@@ -109,7 +111,7 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 		memory := byteSize(n.Bytes)
 		lag := compact(int64(n.AppliedLag))
 		if n.State == wire.NodeDown {
-			// only the node itself knows them
+			// These figures are reported by the node itself, so they are unknown while it is down.
 			keys = "–"
 			memory = "–"
 			lag = "–"
@@ -138,7 +140,7 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 	return l.table(columns, rows)
 }
 
-// omit deletes a column from the rows, and returns the remaining columns.
+// omit deletes the column at the given index from every row, and returns the remaining columns.
 func omit(columns []column, rows [][]cell, at int) []column {
 	for i := range rows {
 		rows[i] = slices.Delete(rows[i], at, at+1)
@@ -146,7 +148,7 @@ func omit(columns []column, rows [][]cell, at int) []column {
 	return slices.Delete(columns, at, at+1)
 }
 
-// joined returns how long ago a node became a member.
+// joined formats how long ago the node joined the cluster.
 func (v *view) joined(n *wire.NodeStatus, now time.Time) string {
 	if n.Joined == 0 {
 		return "–"
@@ -181,7 +183,7 @@ func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 	return c
 }
 
-// emptying returns the reason why a node is being emptied.
+// emptying returns the state to display for a node that is being emptied: "leaving" or "draining".
 func emptying(n *wire.NodeStatus) string {
 	if n.Leaving {
 		return "leaving"
@@ -189,7 +191,7 @@ func emptying(n *wire.NodeStatus) string {
 	return wire.NodeDraining
 }
 
-// partitionsTable lists the partitions for which keep returns true.
+// partitionsTable formats a table of the given partitions.
 func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) string {
 	columns := []column{
 		{head: "partition"},
@@ -216,8 +218,8 @@ func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) str
 	return l.table(columns, rows)
 }
 
-// followers lists all replicas except the leader. + marks a learner, and ! a replica that is damaged or on
-// a node that is down.
+// followers lists every replica of p except the leader. A "+" marks a learner, and a "!" marks a
+// replica that is corrupt or whose node is down.
 func (v *view) followers(p *wire.PartitionStatus) string {
 	var list []string
 	for _, r := range p.Replicas {
@@ -236,7 +238,7 @@ func (v *view) followers(p *wire.PartitionStatus) string {
 	return strings.Join(list, " ")
 }
 
-// movesTable lists the first moves.
+// movesTable formats a table of the replica moves in progress, truncated if there are many.
 func (v *view) movesTable(l layout) string {
 	const most = 20
 	moves := v.Status.Moves
@@ -277,7 +279,7 @@ func (v *view) movesTable(l layout) string {
 	return text
 }
 
-// transactionsText describes the transactions across partitions, if there are any.
+// transactionsText summarizes the cross-partition transactions, or returns "" if there are none.
 func (v *view) transactionsText(l layout) string {
 	lines := v.Transactions()
 	if len(lines) == 0 || len(v.Status.Partitions) == 1 {
@@ -303,7 +305,7 @@ func (v *view) transactionsText(l layout) string {
 	return text
 }
 
-// compact formats a number with few characters.
+// compact formats a count, abbreviating it with M or G if it is large.
 func compact(n int64) string {
 	switch {
 	case n < 10_000_000:
@@ -314,14 +316,14 @@ func compact(n int64) string {
 	return fmt.Sprintf("%.1f G", float64(n)/1e9)
 }
 
-// shortBar is a progress bar for a table.
+// shortBar returns a progress bar that is narrow enough for a table cell.
 func shortBar(share float64) string {
 	const width = 8
 	full := int(min(max(share, 0), 1) * width)
 	return strings.Repeat("█", full) + strings.Repeat("░", width-full)
 }
 
-// nameOr returns the name of a node, or none if id is empty.
+// nameOr returns the name of the node with the given ID, or the string none if id is empty.
 func (v *view) nameOr(id, none string) string {
 	if id == "" {
 		return none
@@ -329,7 +331,7 @@ func (v *view) nameOr(id, none string) string {
 	return v.Name(id)
 }
 
-// since formats the time since a moment in unix ms, in whole seconds.
+// since formats the time elapsed since ms, a Unix time in milliseconds, in whole seconds.
 func (v *view) since(ms int64, now time.Time) string {
 	return span(max(v.Now(now).Sub(time.UnixMilli(ms)).Truncate(time.Second), time.Second))
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// serve starts a node and returns a world whose commands go to it.
+// serve starts a node and returns a world that sends its commands to that node.
 func serve(t testing.TB, options ...func(*vegadb.Config)) world {
 	node := vegadbtest.Start(t, options...)
 	return world{env: map[string]string{"VEGA_ADDR": node.Addr()}}
 }
 
-// serveTLS is serve with TLS.
+// serveTLS is like serve, but uses TLS.
 func serveTLS(t testing.TB) world {
 	cert, key := selfSigned(t, t.TempDir())
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })
@@ -78,7 +78,7 @@ func TestCommands_ValuesComeFromStandardInputAndFiles(t *testing.T) {
 }
 
 func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
-	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // nothing must be sent there
+	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // unreachable; no request should be sent
 	for _, c := range []struct {
 		message string
 		args    []string
@@ -139,7 +139,7 @@ func TestCommands_UnreachableServerIsNamedWithWhatToTry(t *testing.T) {
 	r := world{}.run(t, "--addr", address, "get", "k")
 	r.want(t, exitUnreachable, "", "~cannot reach "+address+": connection refused")
 	r.want(t, exitUnreachable, "", "~vega-server")
-	const badName = "no..host:8342" // the resolver refuses it without a query
+	const badName = "no..host:8342" // the resolver rejects it without a DNS query
 	world{}.run(t, "--addr", badName, "get", "k").want(t, exitUnreachable, "", "~cannot reach "+badName)
 	world{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
 }

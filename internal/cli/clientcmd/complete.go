@@ -13,8 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// complete suggests commands for the first word. Later it suggests subcommands, the options of Redis
-// commands, flags and file names.
+// complete returns tab-completion candidates for the last word of before, the text to the left of
+// the cursor. It also returns the text that precedes that word. The first word of a line is
+// completed with command names, and later words with subcommands, options of Redis commands, flags
+// or file names.
 func (s *session) complete(before string) (head string, candidates []string) {
 	at := strings.LastIndexAny(before, " \t") + 1
 	head = before[:at]
@@ -56,7 +58,7 @@ func (s *session) complete(before string) (head string, candidates []string) {
 	return head, nil
 }
 
-// firstWords returns all words that can start a line.
+// firstWords returns the sorted list of all words that can start a line.
 func (s *session) firstWords() []string {
 	names := append(commandNames(s.tree()), "clear", "exit")
 	for _, spec := range types.Table().All() {
@@ -66,7 +68,8 @@ func (s *session) firstWords() []string {
 	return slices.Compact(names)
 }
 
-// startingWith returns the names that begin with a word. A word in capitals gets capitals.
+// startingWith returns the names that have word as a prefix, ignoring case. If word contains
+// uppercase letters, the results are uppercased.
 func startingWith(names []string, word string) (found []string) {
 	lower := strings.ToLower(word)
 	for _, name := range names {
@@ -94,7 +97,7 @@ func flagNames(cmd *cobra.Command) []string {
 	return names
 }
 
-// fileNames completes a path. Directories end with a separator.
+// fileNames returns the completions for a partial path. Directory names end with a path separator.
 func fileNames(word string) []string {
 	dir, base := filepath.Split(word)
 	entries, err := os.ReadDir(cmp.Or(dir, "."))
@@ -118,7 +121,7 @@ func fileNames(word string) []string {
 	return out
 }
 
-// commandNames returns the visible subcommands. cobra sorts them by name.
+// commandNames returns the names of parent's visible subcommands, which cobra keeps sorted.
 func commandNames(parent *cobra.Command) (names []string) {
 	for _, c := range parent.Commands() {
 		if c.IsAvailableCommand() || c.Name() == "help" {

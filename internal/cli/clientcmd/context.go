@@ -15,15 +15,17 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// connectionFlags can also be set by a variable, VEGA_TLS_CA for --tls-ca, and by a context of the
-// settings file. A flag overrides a variable, and a variable overrides the context.
+// connectionFlags lists the flags that can also be set by an environment variable (such as
+// VEGA_TLS_CA for --tls-ca) or by a context in the settings file. A flag overrides the variable,
+// which in turn overrides the context.
 var connectionFlags = []string{
 	"addr", "user", "password-file", "tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "timeout",
 }
 
-// settingsFile names contexts: sets of connection flags, each for one cluster.
+// settingsFile is the client's TOML settings file. It defines contexts, which are named sets of
+// connection flags, one for each cluster:
 //
-//	context = "test"             # the one that is used without --context
+//	context = "test"             # used when --context is not given
 //
 //	[contexts.test]
 //	addr = "10.0.0.1:8342,10.0.0.2:8342"
@@ -34,7 +36,8 @@ type settingsFile struct {
 	Contexts map[string]map[string]any `toml:"contexts"`
 }
 
-// fillConnection sets the connection flags that the command line does not have.
+// fillConnection fills in the connection flags that were not given on the command line, using the
+// environment and the selected context.
 func (s *session) fillConnection(flags *pflag.FlagSet) error {
 	if err := s.conn.applyURL(flags); err != nil {
 		return err
@@ -51,7 +54,8 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 		case flags.Changed(name):
 			continue
 		case name == "password-file" && s.Getenv("VEGA_PASSWORD") != "":
-			continue // a variable, like VEGA_PASSWORD_FILE
+			// Like VEGA_PASSWORD_FILE, VEGA_PASSWORD takes precedence over the context.
+			continue
 		case value == "":
 			value = context[name]
 			source = "the context's " + name
@@ -66,7 +70,7 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 	return s.applyAddressFlags()
 }
 
-// context returns the settings of the context that the user chose; none without a settings file.
+// context returns the settings of the selected context. It returns nil if no context is selected.
 func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 	chosen := cmp.Or(flags.Lookup("context").Value.String(), s.Getenv("VEGA_CONTEXT"))
 	file, err := s.readSettings()
@@ -98,13 +102,13 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 		}
 	}
 	if flags.Changed("user") || s.Getenv("VEGA_USER") != "" {
-		delete(settings, "password-file") // it is another user's
+		delete(settings, "password-file") // the context's password belongs to a different user
 	}
 	return settings, nil
 }
 
-// readSettings reads vegadb/client.toml in the user's folder for settings, or the file that
-// VEGA_CLIENT_CONFIG names.
+// readSettings reads the file named by VEGA_CLIENT_CONFIG or, by default, vegadb/client.toml in the
+// user's configuration directory.
 func (s *session) readSettings() (*settingsFile, error) {
 	path := s.Getenv("VEGA_CLIENT_CONFIG")
 	if path == "" {

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
+// Connection settings come from the selected context, unless an environment variable or a flag
+// overrides them. An invalid settings file is a usage error, while a missing one is an error only
+// if a context was requested.
 func TestContext_HasTheSettingsOfOneCluster(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := selfSigned(t, dir)

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 )
 
-// password returns the password from the command line, a file, the environment or the terminal.
+// password returns the password from the first available source: the command line, the password
+// file, the environment, or a prompt on the terminal.
 func (s *session) password() (password string, err error) {
 	if s.conn.hasPassword {
 		return s.conn.password, nil
@@ -32,6 +33,8 @@ func (s *session) password() (password string, err error) {
 	return password, err
 }
 
+// readPasswordFile returns the first line of the password file. It warns once per session if other
+// users have access to the file.
 func (s *session) readPasswordFile() (string, error) {
 	name := s.conn.passwordFile
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o007 != 0 && !s.warned {
@@ -46,7 +49,7 @@ func (s *session) readPasswordFile() (string, error) {
 	return strings.TrimSuffix(line, "\r"), nil
 }
 
-// tls returns the TLS configuration, or nil if no flag asks for TLS.
+// tls returns the TLS configuration, or nil if neither a flag nor the URL enables TLS.
 func (c *connection) tls() (*tls.Config, error) {
 	if !c.useTLS && c.caFile == "" && c.certFile == "" && c.serverName == "" {
 		return c.urlTLS, nil

@@ -64,7 +64,8 @@ reads all data as a backup does, and needs the same permissions. With --from it 
 	return cmd
 }
 
-// checkDictionaryFile returns an error if a dictionary should not be written to path.
+// checkDictionaryFile returns an error if path is not a valid destination for the dictionary. An
+// existing file is accepted only if force is set.
 func checkDictionaryFile(path string, force bool) error {
 	info, err := os.Lstat(path)
 	switch {
@@ -100,7 +101,8 @@ func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Rep
 	return sample.Train(ctx)
 }
 
-// readEntries adds all entries of a snapshot file or a backup to sample, or those of the server if from is empty.
+// readEntries feeds all entries of the snapshot file or backup at from into sample. If from is
+// empty, it reads them from the server.
 func (a *app) readEntries(ctx context.Context, from string, sample *dictionary.Sample) error {
 	if from == "" {
 		return a.readServer(ctx, sample)
@@ -118,8 +120,8 @@ func (a *app) readEntries(ctx context.Context, from string, sample *dictionary.S
 	return sample.ReadBackup(ctx, b)
 }
 
-// readServer adds all entries of the server to sample. A router does not serve backups, so it is asked for the
-// addresses of the nodes instead.
+// readServer feeds all entries on the server into sample. A router does not serve backups, so in
+// that case readServer looks up the addresses of the nodes and connects to them directly.
 func (a *app) readServer(ctx context.Context, sample *dictionary.Sample) error {
 	db, err := a.db(ctx)
 	if err != nil {
@@ -152,7 +154,7 @@ func (a *app) readServer(ctx context.Context, sample *dictionary.Sample) error {
 	return sample.ReadCluster(ctx, nodes)
 }
 
-// finishDictionary writes the dictionary to file, unless that is empty, and prints the report.
+// finishDictionary prints the report and, if file is not empty, writes the dictionary to it.
 func (a *app) finishDictionary(r *dictionary.Report, file string, force bool) error {
 	result := struct {
 		*dictionary.Report
@@ -166,7 +168,8 @@ func (a *app) finishDictionary(r *dictionary.Report, file string, force bool) er
 	case r.Dictionary == nil:
 		err = refused(file+" was not written, because a dictionary would not help", "")
 	default:
-		err = checkDictionaryFile(file, force) // again, because reading the data may have taken minutes
+		// Check again, because reading the data may have taken minutes.
+		err = checkDictionaryFile(file, force)
 		if err == nil {
 			err = vfs.ReplaceOSFile(file, r.Dictionary.File(), 0o600)
 		}
@@ -195,6 +198,8 @@ func compressionAdvice(r *dictionary.Report) string {
 	return "This data does not compress well. Leave compression off."
 }
 
+// estimateTable formats the estimated memory use for each key prefix and type, under a headline
+// with the total savings.
 func estimateTable(l layout, r *dictionary.Report) string {
 	if r.Keys == 0 {
 		return ""

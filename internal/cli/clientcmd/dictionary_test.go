@@ -16,6 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// The test trains a dictionary from each kind of source: a cluster, a router, a backup and a
+// snapshot file. It then starts a cluster with that dictionary, and checks the status after one
+// node has lost first the dictionary file and then its own copy.
 func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

@@ -1,32 +1,38 @@
-// Package clientcmd implements vega-client: its commands, the interactive shell, and the output of results and
-// errors. For example, a test runs a command like this:
+// Package clientcmd implements the vega-client command: its subcommands, the interactive shell, and
+// the formatting of results and errors. The entry point is Run, which a test can call like this:
 //
-//	env := &cli.Env{Args: []string{"get", "greeting"}, Out: &out, Err: &errors, …}
-//	code := cli.Run(ctx, env)   // 0, or another exit code of docs/client.md
+//	env := &clientcmd.Env{Args: []string{"get", "greeting"}, Out: &out, Err: &errors, …}
+//	code := clientcmd.Run(ctx, env) // 0, or another exit code listed in docs/client.md
 //
 // # Structure
 //
-// A command gets streams, environment variables and the terminal only through Env, so tests can run
-// complete commands. A command returns an error. Only Run converts it into a message and an exit code
-// (exit.go). The shell builds the command tree again for every line, because cobra stores the values of
-// flags in it. All lines share the connections.
+// Commands access streams, environment variables and the terminal only through Env, which allows
+// tests to run them end to end. A command that fails returns an error, and only Run converts that
+// error into a message and an exit code (exit.go). The shell rebuilds the command tree for every
+// input line, because cobra stores flag values in the tree, but all lines share the same
+// connections.
 //
 // # Redis commands
 //
-// Words that are no command of the program go to the server as they are (redisflags.go), on one
-// connection in Redis's protocol (remote.go). A node of a cluster forwards the commands, and this package
-// routes nothing. Help, hints and completion come from the table of commands. The program's
-// own commands use the Go client. That includes PUT and DELETE (put.go), which take their arguments
-// and print their replies as Redis commands do.
+// Arguments that do not name a built-in command are sent to the server unchanged (redisflags.go),
+// over a single RESP connection (remote.go). This package does no routing, because any node of a
+// cluster forwards commands as needed. Help, hints and completion for Redis commands are generated
+// from the command table.
+//
+// Built-in commands use the Go client instead. They include PUT and DELETE (put.go), even though
+// these parse their arguments and print their replies like Redis commands.
 //
 // # Output
 //
-// Standard output holds only results. On a terminal, unprintable bytes are quoted, JSON values are indented,
-// and colours are used unless NO_COLOR or --no-color is set. In a pipe or a file, replies are raw, as those
-// of redis-cli. With --json, every result is one line of JSON; entries have the fields of dump files. Progress,
-// hints and errors go to standard error.
+// Only results go to standard output. Progress, hints and errors go to standard error.
+//
+// On a terminal, unprintable bytes are quoted, JSON values are indented, and output is colored
+// unless NO_COLOR or --no-color is set. When output is redirected to a pipe or a file, replies are
+// printed raw, as in redis-cli. With --json, each result is a single line of JSON, and entries use
+// the same fields as dump files.
 //
 // # Exit codes
 //
-// Scripts rely on them, so they do not change. See exit.go and docs/client.md; a test compares the two.
+// Exit codes never change, because scripts depend on them. They are defined in exit.go and
+// documented in docs/client.md, and a test checks that the two agree.
 package clientcmd

@@ -16,10 +16,10 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// manual is docs/client.md, seen from this package.
+// manual is the path of docs/client.md relative to this package.
 const manual = "../../../docs/client.md"
 
-// commands returns the tree's commands, without cobra's own.
+// commands returns the top-level commands, excluding those that cobra adds.
 func commands() []*cobra.Command {
 	root := newRoot(&app{session: &session{Env: world{}.build(nil, nil, nil)}})
 	return root.Commands()
@@ -47,7 +47,7 @@ func TestHelp_IsAsReviewed(t *testing.T) {
 	}
 }
 
-// names returns the words of every command, those of subcommands included.
+// names returns the full name of every command and subcommand, split into words.
 func names() (args [][]string) {
 	for _, c := range commands() {
 		args = append(args, wordsOf(c)...)
@@ -65,7 +65,7 @@ func wordsOf(c *cobra.Command) [][]string {
 	return all
 }
 
-// everyCommand returns the tree's commands, subcommands included, by their words.
+// everyCommand returns all commands and subcommands, keyed by their full names.
 func everyCommand() map[string]*cobra.Command {
 	all := map[string]*cobra.Command{}
 	var add func(c *cobra.Command, before string)

@@ -60,7 +60,8 @@ may not be in it. For the state of one moment, use vega-client backup.`,
 	return cmd
 }
 
-// dumpFormat returns the format for a file. The default is JSONL.
+// dumpFormat returns the format with the given name or, for "auto", the format that the file name
+// implies. The default is JSONL.
 func dumpFormat(name, file string) (loader.Format, error) {
 	f, err := loader.ParseFormat(name)
 	if f == loader.Auto {
@@ -83,7 +84,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 	if err != nil {
 		return err
 	}
-	total := int64(0) // 0: unknown
+	total := int64(0) // stays 0 if unknown
 	if prefix == "" {
 		if total, err = db.Count(ctx); err != nil {
 			return err
@@ -120,6 +121,8 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
 }
 
+// dumpEntries copies the matching entries to out and returns how many it wrote. total is the
+// expected number, for the progress bar, or 0 if unknown.
 func (a *app) dumpEntries(
 	ctx context.Context, db *client.Client, out loader.Writer, prefix string, limit, total int64,
 ) (int64, error) {
@@ -143,13 +146,14 @@ func (a *app) dumpEntries(
 	return done.Load(), nil
 }
 
-// summary ends dump and load with one line of text on standard error, or with JSON.
+// summary prints the final summary of dump or load, either as a line of text on standard error or
+// as JSON.
 func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, tail string) error {
 	perSecond := math.Round(float64(n) / max(took.Seconds(), 1e-3))
 	if a.json {
 		fields["seconds"] = math.Round(took.Seconds()*1000) / 1000
 		fields["per_s"] = perSecond
-		// The summary must not be part of a dump on standard output.
+		// Keep the summary out of a dump that is being written to standard output.
 		w := a.Out
 		if fields["file"] == "-" && fields["dumped"] != nil {
 			w = a.Err
@@ -161,7 +165,7 @@ func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, 
 	return nil
 }
 
-// mention returns "; 3 bad" for a summary, or nothing if n is 0.
+// mention returns a clause such as "; 3 bad" to append to a summary, or "" if n is 0.
 func mention(n int64, format string) string {
 	if n == 0 {
 		return ""

@@ -13,27 +13,30 @@ import (
 	"golang.org/x/term"
 )
 
-// typingAids are the history, completion and hints for the line editor.
+// typingAids supplies the line editor with history, completion and hints.
 type typingAids struct {
 	history *lineHistory
-	// complete returns candidates for the last word before the cursor. head is the text before that word.
+	// complete returns the candidates for the word that ends at the cursor, along with the text
+	// that precedes that word.
 	complete func(beforeCursor string) (head string, candidates []string)
-	// hint returns the text to show behind a line; nil: none.
+	// hint, if not nil, returns the text to display after the end of the line.
 	hint func(line string) string
 }
 
-// lineEditor reads a line from a terminal. It returns io.EOF at Ctrl-D and errLineAborted at Ctrl-C.
+// lineEditor reads a line from the terminal. It returns io.EOF if the user presses Ctrl-D and
+// errLineAborted if the user presses Ctrl-C.
 type lineEditor func(prompt string) (string, error)
 
 var errLineAborted = errors.New("line aborted")
 
-// newLineEditor returns an editor for the terminal of the process. The terminal is in raw mode only while
-// the user types a line, so Ctrl-C reaches a running command as a signal.
+// newLineEditor returns an editor for the process's terminal. The terminal is in raw mode only
+// while the user is typing a line, so that Ctrl-C is delivered as a signal while a command is
+// running.
 func newLineEditor(aids typingAids) lineEditor {
 	input := bufio.NewReader(os.Stdin)
 	if os.Getenv("TERM") == "dumb" || !isTerminal(os.Stdout) {
 		return func(prompt string) (string, error) {
-			_, _ = io.WriteString(os.Stderr, prompt) // the line can be read without it
+			_, _ = io.WriteString(os.Stderr, prompt) // input still works without the prompt
 			line, err := input.ReadString('\n')
 			return strings.TrimRight(line, "\r\n"), err
 		}
@@ -56,7 +59,7 @@ func newLineEditor(aids typingAids) lineEditor {
 	} {
 		editor.BindKey(key, readline.AnonymousCommand(func(ctx context.Context, b *readline.Buffer) readline.Result {
 			readline.CmdEndOfLine.Call(ctx, b)
-			_, _ = b.Out.WriteString("\x1b[K") // erases the hint
+			_, _ = b.Out.WriteString("\x1b[K") // erase the hint
 			return result
 		}))
 	}
@@ -70,7 +73,8 @@ func newLineEditor(aids typingAids) lineEditor {
 	}
 }
 
-// completeWord extends the word before the cursor as far as all candidates agree, or else lists them.
+// completeWord extends the word before the cursor to the longest common prefix of the candidates.
+// If that would add nothing, it lists the candidates instead.
 func completeWord(b *readline.Buffer, complete func(string) (string, []string)) {
 	before := b.SubString(0, b.Cursor)
 	head, candidates := complete(before)
@@ -92,11 +96,12 @@ func completeWord(b *readline.Buffer, complete func(string) (string, []string)) 
 	b.RepaintAll()
 }
 
-// rawTerminal gives the editor the keys of standard input. The library's own reader leaves raw mode between
-// two reads, and cuts characters at the end of its buffer, which damages long pasted text.
+// rawTerminal feeds keystrokes from standard input to the editor. It replaces the library's own
+// reader, which garbles long pasted text because it leaves raw mode between reads and splits
+// characters at the end of its buffer.
 type rawTerminal struct {
 	input  *bufio.Reader
-	before *term.State // nil: not in raw mode
+	before *term.State // state to restore; nil unless in raw mode
 }
 
 func (t *rawTerminal) IsOpen() bool { return t.before != nil }
@@ -117,7 +122,7 @@ func (t *rawTerminal) Size() (width, height int, err error) {
 	return width, height, nil
 }
 
-// GetKey returns one character, or the escape sequence of a key.
+// GetKey returns the next keystroke, which is either one character or an escape sequence.
 func (t *rawTerminal) GetKey() (key string, err error) {
 	for {
 		r, _, err := t.input.ReadRune()
@@ -132,7 +137,8 @@ func (t *rawTerminal) GetKey() (key string, err error) {
 	}
 }
 
-// usualKey returns the sequence that the library knows for a key that terminals send in several ways.
+// normalizeKey maps the various escape sequences that terminals send for a key to the one that the
+// library recognizes.
 func usualKey(key string) string {
 	switch key {
 	case "\x1b[1~", "\x1b[7~":

@@ -20,81 +20,88 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// The exit codes of vega-client. A test checks that the manual lists each of them.
+// Exit codes of vega-client. A test checks that docs/client.md lists each of them.
 const (
 	exitOK          = 0
 	exitError       = 1   // any other error
 	exitUsage       = 2   // the command line is invalid; nothing was sent
 	exitNotFound    = 3   // the node or setting does not exist
-	exitCondition   = 4   // a condition is not met: cas, …
-	exitUnknown     = 5   // a write was sent and its outcome is unknown
+	exitCondition   = 4   // a precondition failed, as in cas
+	exitUnknown     = 5   // a write was sent, but its outcome is unknown
 	exitUnreachable = 6   // no server could be reached; nothing was done
-	exitDenied      = 7   // wrong credentials, or no permission
-	exitBusy        = 8   // refused or timed out, nothing was executed: a retry is safe
-	exitCheck       = 9   // a verification found wrong or lost data
+	exitDenied      = 7   // wrong credentials or insufficient permissions
+	exitBusy        = 8   // rejected or timed out without executing; safe to retry
+	exitCheck       = 9   // a verification found incorrect or lost data
 	exitNotYet      = 10  // the cluster is not in the requested state
-	exitUndecided   = 11  // a check has no verdict
-	exitInterrupted = 130 // ended by Ctrl-C
+	exitUndecided   = 11  // a check was inconclusive
+	exitInterrupted = 130 // interrupted by Ctrl-C
 )
 
-// usageError is an error in the command line.
+// usageError reports an invalid command line.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// checkFailed means that a verification has found wrong or lost data.
+// checkFailed returns the error for a verification that found incorrect or lost data.
 func checkFailed(text, hint string) error {
 	return &explanation{Exit: exitCheck, Status: "CHECK_FAILED", Message: text, Hint: hint}
 }
 
-// refused means that a command has changed nothing, to prevent a mistake.
+// rejected returns the error for a command that stopped without changing anything in order to
+// prevent a mistake.
 func refused(text, hint string) error {
 	return &explanation{Exit: exitCondition, Status: "REFUSED", Message: text, Hint: hint}
 }
 
-// notFoundf means that a name fits no node or setting, or several.
+// notFoundf returns the error for a name that matches no node or setting, or that is ambiguous.
 func notFoundf(format string, args ...any) error {
 	return &explanation{Exit: exitNotFound, Status: "NOT_FOUND", Message: fmt.Sprintf(format, args...)}
 }
 
-// notYet means that the cluster has not reached the state that a command has waited for.
+// notYet returns the error for a cluster that did not reach the state that the command was waiting
+// for.
 func notYet(text string) error {
 	return &explanation{Exit: exitNotYet, Status: "NOT_YET", Message: text}
 }
 
-// silentError sets the exit code without a message, because the command has already printed one.
+// silentError sets the exit code without printing a message. It is used when the command has
+// already reported the problem.
 type silentError struct{ code int }
 
 func (e *silentError) Error() string { return fmt.Sprintf("exit code %d", e.code) }
 
-// explanation is an error as the user sees it.
+// explanation is an error in the form in which it is presented to the user: an exit code, a status
+// name, a message, and an optional hint on what to do next.
 type explanation struct {
 	Exit    int    `json:"exit"`
 	Status  string `json:"status"`
 	Message string `json:"message"`
 	Hint    string `json:"hint,omitempty"`
 
-	isReply    bool // the message is a server's error reply
-	endsScript bool // later lines of a script must not run: they may rely on the connection's state
+	isReply bool // Message is an error reply from the server
+	// endsScript aborts the rest of a script, whose later lines may depend on connection state.
+	endsScript bool
 }
 
 func (e *explanation) Error() string { return e.Message }
 
 const loginHint = "set --user, and the password in VEGA_PASSWORD or --password-file"
 
-// requiresTLS reports whether a server has refused the connection because it does not use TLS.
+// requiresTLS reports whether message is a server's rejection of a connection that did not use TLS.
 func requiresTLS(message string) bool { return strings.Contains(message, "this port requires TLS") }
 
-// answered reports whether a node refused the request for now. The cluster is running, and a retry is safe.
+// temporarilyRejected reports whether a node was reached but could not serve the request at the
+// moment. In that case, the cluster is running and it is safe to retry.
 func answered(err error) bool {
 	failed, ok := errors.AsType[*client.Error](err)
 	return ok && failed.Is(client.ErrUnavailable) && failed.Message != "" &&
 		!strings.HasPrefix(failed.Message, "not connected")
 }
 
-// statusCode returns the exit code for an error of the server or the client. The first match counts.
+// statusCode returns the exit code for an error from the server or the Go client. If err matches
+// several entries in the table, the first one wins.
 func statusCode(err error) int {
 	if answered(err) {
 		return exitBusy
@@ -153,7 +160,8 @@ func (a *app) explain(err error) explanation {
 	return e
 }
 
-// plainMessage removes what the user already knows: the name of the library and of the command.
+// plainMessage returns err's message without the names of the client library and the operation,
+// which are of no use to someone who has just typed the command.
 func plainMessage(err error) string {
 	var bad *loader.LineError
 	if errors.As(err, &bad) {
@@ -166,7 +174,7 @@ func plainMessage(err error) string {
 		switch {
 		case failed.Message == "":
 		case failed.Op == wire.OpAdmin.Name() && statusCode(err) != exitUnknown:
-			short = failed.Message // already a whole sentence
+			short = failed.Message // already a complete sentence
 		default:
 			short += ": " + failed.Message
 		}
@@ -184,8 +192,8 @@ func plainMessage(err error) string {
 	return text
 }
 
-// deepest returns the innermost error message, for example "connection refused". It is usually the most
-// helpful one.
+// deepest returns the message of the innermost error, such as "connection refused", which is
+// usually the most helpful one.
 func deepest(err error) string {
 	var failed *client.Error
 	var tlsErr *tls.CertificateVerificationError
@@ -205,7 +213,7 @@ func deepest(err error) string {
 	return err.Error()
 }
 
-// hint returns advice for the user, or "" if the message is enough.
+// hint returns advice on how to resolve err, or "" if the error message is sufficient.
 func hint(err error, code int) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
@@ -241,7 +249,7 @@ func hint(err error, code int) string {
 	}
 	switch code {
 	case exitUnreachable:
-		if deepest(err) == "the server closed the connection" { // before its first reply
+		if deepest(err) == "the server closed the connection" { // closed before the first reply
 			return "a server with TLS needs --tls or --tls-ca"
 		}
 		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -264,7 +272,8 @@ func hint(err error, code int) string {
 	return ""
 }
 
-// refusedOperation finds the native operation in a refusal. The user knows only the command that has sent it.
+// deniedOperation matches the name of the native operation in a permission error. report replaces
+// it with the name of the command, which is what the user typed.
 var refusedOperation = regexp.MustCompile(`(may not run |to run the )'native\.\w+'`)
 
 // report prints an error to standard error and returns the exit code.
@@ -273,8 +282,9 @@ func (a *app) report(err error) int {
 	switch {
 	case errors.As(err, &silent):
 		return silent.code
-	case errors.Is(err, syscall.EPIPE) && !errors.As(err, new(*net.OpError)): // a lost server is a failure
-		return exitOK // the reader of the output has closed it, as in: scan | head
+	case errors.Is(err, syscall.EPIPE) && !errors.As(err, new(*net.OpError)):
+		// A broken pipe to the server is a real failure, and is reported below.
+		return exitOK // the reader closed our output, as in "scan | head"
 	}
 	e := a.explain(err)
 	if e.Exit == exitDenied && a.command != "" {
@@ -311,7 +321,8 @@ func (a *app) report(err error) int {
 	return e.Exit
 }
 
-// writeJSON writes v in one line. Callers that report something ignore its error.
+// writeJSON writes v as a single line of JSON. Callers that are only reporting a result or an error
+// ignore its return value.
 func writeJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)

@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// fakeAdminServer is a server that implements only ADMIN. Its state is
-// a status that tests change.
+// fakeAdminServer is a fake server that speaks just enough of the native protocol to handle ADMIN
+// requests. It serves a cluster status that tests can modify.
 type fakeAdminServer struct {
 	t        testing.TB
 	listener net.Listener
@@ -25,23 +25,23 @@ type fakeAdminServer struct {
 	mu       sync.Mutex
 	conns    map[net.Conn]bool      // guarded by mu
 	status   wire.ClusterStatus     // guarded by mu
-	requests []wire.AdminRequest    // guarded by mu; all but status
-	looks    int                    // guarded by mu; how often the status was asked for
-	look     func(*fakeAdminServer) // guarded by mu; called with mu held before each status
-	refuse   *wire.Error            // guarded by mu; the answer to everything but status
-	unheard  int                    // guarded by mu; so many replies get lost, with their connection
+	requests []wire.AdminRequest    // guarded by mu; excludes status requests
+	looks    int                    // guarded by mu; number of status requests
+	look     func(*fakeAdminServer) // guarded by mu; hook run under mu before each status
+	refuse   *wire.Error            // guarded by mu; if set, fails all but status requests
+	unheard  int                    // guarded by mu; replies to drop by disconnecting
 	users    wire.AdminUsersReply   // guarded by mu
 	settings map[string]string      // guarded by mu
 }
 
-// Ids of the fake cluster's nodes; the first two have the same prefix.
+// IDs of the fake cluster's nodes. The first two share a prefix.
 const (
 	nodeA = "3f2a11c0a1b2c3d4e5f60718293a4b5c"
 	nodeB = "3f2a99d1a1b2c3d4e5f60718293a4b5c"
 	nodeC = "91bc77aa00b2c3d4e5f60718293a4b5c"
 )
 
-// threeNodes is the status of a cluster that is healthy.
+// threeNodes returns the status of a healthy three-node cluster.
 func threeNodes() wire.ClusterStatus {
 	st := wire.ClusterStatus{ClusterID: "c0ffee00c0ffee00c0ffee00c0ffee00", Node: nodeA, Epoch: 12, Replicas: 3,
 		Meta: wire.MetaStatus{Leader: nodeA, Term: 2, Voters: []string{nodeA, nodeB, nodeC}}, Moves: []wire.MoveStatus{}}
@@ -146,7 +146,8 @@ func (f *fakeAdminServer) serve(c net.Conn) {
 	}
 }
 
-// answer returns the reply frame; lost: it is executed, and its reply gets lost.
+// handle executes a request and returns the reply frame. If lost is true, the caller must close the
+// connection instead of replying.
 func (f *fakeAdminServer) answer(req *wire.Request) (reply []byte, lost bool) {
 	switch req.Op {
 	case wire.OpTopology:
@@ -227,7 +228,7 @@ func (f *fakeAdminServer) admin(r *wire.AdminRequest) (any, error) {
 	return reply, nil
 }
 
-// node finds a node by id; mu is held.
+// node returns the node with the given ID. f.mu must be held.
 func (f *fakeAdminServer) node(id string) *wire.NodeStatus {
 	for i := range f.status.Nodes {
 		if f.status.Nodes[i].ID == id {
@@ -238,14 +239,14 @@ func (f *fakeAdminServer) node(id string) *wire.NodeStatus {
 	return &wire.NodeStatus{}
 }
 
-// change edits the cluster.
+// change calls edit with f.mu held, so that a test can modify the fake's state.
 func (f *fakeAdminServer) change(edit func(*fakeAdminServer)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	edit(f)
 }
 
-// asked returns the requests so far, without those for the status.
+// received returns the requests received so far, excluding status requests.
 func (f *fakeAdminServer) asked() []wire.AdminRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit. only may be nil.
+// printFeed prints the transactions in the cluster's change feed, restricted to the commands that
+// the filter only selects if it is not nil. It stops after limit transactions, unless limit is 0.
 func (a *app) printFeed(ctx context.Context, from, since string, only *undo.Filter, limit int) error {
 	feed, err := a.openFeed(ctx, from, since)
 	if err != nil {
@@ -32,7 +33,8 @@ func (a *app) printFeed(ctx context.Context, from, since string, only *undo.Filt
 	})
 }
 
-// filterFeed removes the commands that a filter does not select, and the transactions that become empty.
+// filterFeed removes the commands that the filter does not select, and skips transactions that have
+// none left.
 func filterFeed(all iter.Seq2[client.Transaction, error], only *undo.Filter) iter.Seq2[client.Transaction, error] {
 	isOther := func(c client.Command) bool { return !only.Selects(c.Database, c.Args) }
 	return func(yield func(client.Transaction, error) bool) {
@@ -48,7 +50,8 @@ func filterFeed(all iter.Seq2[client.Transaction, error], only *undo.Filter) ite
 	}
 }
 
-// openFeed starts the change feed at --from, at --since, or now.
+// openFeed opens the change feed at the position given by --from, at the time given by --since, or
+// by default at the current end.
 func (a *app) openFeed(ctx context.Context, from, since string) (*client.Feed, error) {
 	if since != "" {
 		return a.feedSince(ctx, since)
@@ -63,6 +66,8 @@ func (a *app) openFeed(ctx context.Context, from, since string) (*client.Feed, e
 	return db.Feed(ctx)
 }
 
+// feedSince opens the change feed at a time in the past. If the change log does not go back that
+// far, it prints a warning and starts at the oldest available time.
 func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error) {
 	at, err := pastTime("--since", since, a.Now())
 	if err != nil {
@@ -90,13 +95,15 @@ func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error)
 	return plan.Feed()
 }
 
+// feedLine is the JSON form of a transaction.
 type feedLine struct {
 	Time     string        `json:"time"`
 	Commands []feedCommand `json:"commands"`
 	Position string        `json:"position"`
 }
 
-// feedCommand has Args if all arguments are text, and otherwise ArgsBase64.
+// feedCommand is the JSON form of a command. It uses Args if all arguments are valid UTF-8, and
+// ArgsBase64 otherwise.
 type feedCommand struct {
 	Database   *int     `json:"db,omitempty"`
 	TimeMs     int64    `json:"time_ms"`
@@ -118,14 +125,15 @@ func commandJSON(database int, timeMs int64, args [][]byte) feedCommand {
 		out.Database = &database
 	}
 	if slices.ContainsFunc(args, func(arg []byte) bool { return !utf8.Valid(arg) }) {
-		out.ArgsBase64 = args // package json encodes them
+		out.ArgsBase64 = args // encoding/json encodes []byte as base64
 	} else {
 		out.Args = resp.Words(args)
 	}
 	return out
 }
 
-// printTransaction prints a line for each command of the n-th transaction.
+// printTransaction prints one line for each command of t, which is the nth transaction of the
+// output.
 func (a *app) printTransaction(t *client.Transaction, n int) error {
 	var out []byte
 	for _, c := range t.Commands {

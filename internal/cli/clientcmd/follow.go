@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// bindSourceFlags defines the flags for TLS to the old server.
+// bindSourceFlags defines the TLS flags for the connection to the source, the server that data is
+// copied from.
 func (c *connection) bindSourceFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&c.caFile, "source-ca", "", "CA certificates of the old server, in `FILE` (PEM)")
@@ -24,8 +25,8 @@ func (c *connection) bindSourceFlags(cmd *cobra.Command) {
 	f.StringVar(&c.keyFile, "source-key", "", "key `FILE` of that certificate (PEM)")
 }
 
-// source reads the address of the old server. Its password can also be in REDISCLI_AUTH, which
-// other users do not see.
+// source parses the URL of the old server. The password may also be given in REDISCLI_AUTH, where
+// other users of the machine cannot see it.
 func (a *app) source(text string, flags *connection) (server redis.Server, err error) {
 	if server, err = redis.ParseURL(text); err != nil {
 		return server, usageError{err}
@@ -38,7 +39,7 @@ func (a *app) source(text string, flags *connection) (server redis.Server, err e
 	return server, err
 }
 
-// redisNode returns how to reach a node of VegaDB with Redis's protocol.
+// redisNode returns the parameters for connecting to a VegaDB node over RESP.
 func (a *app) redisNode() (s redis.Server, err error) {
 	o, err := a.options(a.timeout)
 	if err != nil {
@@ -133,7 +134,7 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
 	return cmd
 }
 
-// follow follows the shards of a server until the switch-over.
+// follow replicates the shards of the source server to the target until the switchover.
 func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.Shard, target redis.Server,
 	replace bool) error {
 	db, err := a.db(ctx)
@@ -155,7 +156,7 @@ func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.S
 	return err
 }
 
-// followText describes how far the followers are together.
+// followText summarizes the combined progress of all followers, one per shard, for the status line.
 func followText(all []*follow.Follower) string {
 	var sum follow.Status
 	if len(all) > 0 {
@@ -181,7 +182,7 @@ func followText(all []*follow.Follower) string {
 		status.Thousands(sum.Commands), byteSize(sum.Behind), sum.Lag.Round(100*time.Millisecond))
 }
 
-// switchOver ends the following of another vega-client.
+// switchOver performs the switchover for a replication that another vega-client process is running.
 func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redis.Server,
 	o follow.SwitchOptions) error {
 	r, err := follow.Switch(ctx, shards, target, o)
@@ -218,7 +219,8 @@ func (a *app) printMissing(missing []follow.Omission) {
 	}
 }
 
-// printFence prints whether an old primary refuses writes, and what would end that.
+// printFence tells the user whether an old primary has been fenced, meaning that it now rejects
+// writes, and how the fence can be lifted.
 func (a *app) printFence(f *follow.Fence) {
 	if f.Err != nil {
 		a.printf("%s still accepts writes, which VegaDB does not get (%v): stop the applications that "+
@@ -235,7 +237,8 @@ func (a *app) printFence(f *follow.Fence) {
 	}
 }
 
-// compare compares keys on both sides.
+// compare implements --verify. It compares up to sample keys between the source and the target, and
+// prints the differences.
 func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.Server, sample int) error {
 	line := a.statusLine()
 	r, err := follow.Compare(ctx, shards, target, sample, func(n int64) {

@@ -12,21 +12,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// result is the output and the exit code of a run of vega-client.
+// result holds the output and exit code of one run of vega-client.
 type result struct {
 	code     int
 	out, err string
 }
 
-// world builds an Env; its zero value is a run with pipes everywhere.
+// world describes the simulated environment in which a test runs vega-client. In the zero value,
+// all three streams are pipes.
 type world struct {
 	stdin    string
-	flags    []string // before the arguments of each run
+	flags    []string // prepended to the arguments of every run
 	env      map[string]string
-	terminal bool // all three streams
+	terminal bool // whether the three streams are terminals
 	editor   *fakeEditor
 	password string
-	free     func() int64 // the free memory; nil: no limit
+	free     func() int64 // reports free memory; nil means no limit
 }
 
 func (w world) run(t testing.TB, args ...string) result {
@@ -51,11 +52,11 @@ func (w world) build(out, errOut io.Writer, args []string) *Env {
 	}
 }
 
-// fakeEditor types lines; each may be preceded by Ctrl-C ("^C").
+// fakeEditor is a line editor that returns scripted lines. The line "^C" simulates pressing Ctrl-C.
 type fakeEditor struct {
 	lines   []string
 	prompts []string
-	before  map[string]func() // runs when this line is typed
+	before  map[string]func() // hooks that run just before the given line is returned
 }
 
 func (e *fakeEditor) ReadLine(prompt string) (string, error) {
@@ -74,8 +75,8 @@ func (e *fakeEditor) ReadLine(prompt string) (string, error) {
 	return line, nil
 }
 
-// want compares a result: "" for a stream means that it must be empty, a text
-// that starts with ~ that it must contain the rest.
+// want checks the exit code and the output of a run. An expected text that starts with "~" matches
+// any output that contains the rest of the text. Any other text, including "", must match exactly.
 func (r result) want(t testing.TB, code int, out, errOut string) {
 	t.Helper()
 	if r.code != code || !matches(r.out, out) || !matches(r.err, errOut) {

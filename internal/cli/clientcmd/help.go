@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Help comes from the table of commands that the server is built from, so it needs no connection.
+// Help for Redis commands is generated from the same command table that the server uses, so it
+// works without a connection.
 
 func (a *app) helpCommand() *cobra.Command {
 	return &cobra.Command{
@@ -66,7 +67,8 @@ func groupNames() (names []string) {
 	return names
 }
 
-// listCommand writes the syntax and summary of a command, or those of its subcommands.
+// listCommand writes the syntax and summary of a Redis command or, if it has subcommands, of each
+// subcommand.
 func (a *app) listCommand(out *strings.Builder, spec *command.Spec) {
 	for _, sub := range spec.Subs {
 		a.listCommand(out, sub)
@@ -76,7 +78,8 @@ func (a *app) listCommand(out *strings.Builder, spec *command.Spec) {
 	}
 }
 
-// commandHelp describes the program's command and the Redis command with a name. SCAN is both.
+// commandHelp prints the help for the built-in command or Redis command that words name. Some
+// names, such as SCAN, refer to both, in which case both are described.
 func (a *app) commandHelp(root *cobra.Command, words []string) error {
 	if len(words) == 0 {
 		return usagef("COMMAND is empty")
@@ -102,13 +105,13 @@ func (a *app) commandHelp(root *cobra.Command, words []string) error {
 	return a.print(out.String())
 }
 
-// usageOf returns a command with its arguments: "HGET key field".
+// usageOf returns the syntax of a command, such as "HGET key field".
 func usageOf(spec *command.Spec) string {
 	name := strings.ToUpper(strings.ReplaceAll(spec.FullName(), "|", " "))
 	return strings.TrimSpace(name + " " + syntax.Print(spec.Args))
 }
 
-// similarCommands returns a hint for a word that is no command.
+// similarCommands returns a hint that suggests what the user may have meant by an unknown command.
 func (s *session) similarCommands(word string) string {
 	word = strings.ToLower(word)
 	usual := map[string]string{
@@ -120,7 +123,8 @@ func (s *session) similarCommands(word string) string {
 		names.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
 	}
 	similar := names.SuggestionsFor(word)
-	for i := 0; i+1 < len(word); i++ { // two letters that are swapped count as two mistakes
+	// Try swapping adjacent letters too, because cobra counts a transposition as two edits.
+	for i := 0; i+1 < len(word); i++ {
 		if swapped := word[:i] + word[i+1:i+2] + word[i:i+1] + word[i+2:]; subcommand(names, swapped) != nil {
 			similar = []string{swapped}
 		}
@@ -134,7 +138,7 @@ func (s *session) similarCommands(word string) string {
 	return "did you mean " + strings.Join(similar[:min(3, len(similar))], " or ") + "?"
 }
 
-// inColumns arranges words in lines of at most width characters.
+// inColumns arranges words in columns, on lines of at most width characters.
 func inColumns(words []string, width int) string {
 	longest := 0
 	for _, word := range words {

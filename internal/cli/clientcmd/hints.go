@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 )
 
-// hint returns the arguments that may follow a line. The shell shows them behind the cursor.
-// Example: for "SET k v EX " it begins with "seconds".
+// hint returns the syntax of the arguments that may follow line, which the shell displays after the
+// cursor. For example, the hint for "SET k v EX " begins with "seconds".
 func (s *session) hint(line string) string {
 	words, err := splitWords(line)
 	if err != nil || len(words) == 0 {
@@ -28,8 +28,8 @@ func (s *session) hint(line string) string {
 	return text
 }
 
-// argumentsAfter returns what may follow the words of a Redis command; nothing if they do not fit its
-// syntax.
+// argumentsAfter returns the arguments that may follow the given words of a Redis command, or nil
+// if the words do not match the command's syntax.
 func argumentsAfter(words []string) []syntax.Arg {
 	spec, length := specOf(words)
 	if spec == nil {
@@ -42,7 +42,9 @@ func argumentsAfter(words []string) []syntax.Arg {
 	return rest
 }
 
-// consume returns what is left of args after one word. Options may come in any order.
+// consume matches one word against args and returns the arguments that remain. It first tries the
+// word as a keyword, which leaves earlier options available because options may appear in any
+// order, and then as a positional value.
 func consume(args []syntax.Arg, word string) []syntax.Arg {
 	for i, arg := range reachable(args) {
 		if after, ok := afterWord(arg, word, true); ok {
@@ -57,7 +59,8 @@ func consume(args []syntax.Arg, word string) []syntax.Arg {
 	return nil
 }
 
-// reachable returns the arguments that the next word can begin: all up to the first required one.
+// reachable returns the arguments that the next word could start: the leading optional arguments
+// and the first required one.
 func reachable(args []syntax.Arg) []syntax.Arg {
 	if i := slices.IndexFunc(args, func(a syntax.Arg) bool { return !a.Optional }); i >= 0 {
 		return args[:i+1]
@@ -65,10 +68,13 @@ func reachable(args []syntax.Arg) []syntax.Arg {
 	return args
 }
 
-// repetition is the type of "[field value ...]" after the first field. Args has the repeated argument.
+// repetition is the type of a synthetic argument that stands for further occurrences of a
+// repeatable argument, such as "[field value ...]" after the first field. Its Args field holds the
+// argument being repeated.
 const repetition syntax.Type = "repetition"
 
-// afterWord returns what is left of an argument that begins with a word, which is a token or else a value.
+// afterWord reports whether arg can start with word and, if so, returns the rest of arg. The word
+// is treated as a keyword if isToken is set, and as a value otherwise.
 func afterWord(arg syntax.Arg, word string, isToken bool) (rest []syntax.Arg, ok bool) {
 	switch {
 	case arg.Type == repetition:
@@ -105,7 +111,7 @@ func afterWord(arg syntax.Arg, word string, isToken bool) (rest []syntax.Arg, ok
 	return rest, ok
 }
 
-// nextTokens returns the literal words that can begin args, in lower case.
+// nextTokens returns the keywords that can appear first in args, in lowercase.
 func nextTokens(args []syntax.Arg) (tokens []string) {
 	for _, arg := range reachable(args) {
 		switch {

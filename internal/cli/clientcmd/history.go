@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// historyJob is one run of history.
+// historyJob holds the flags of the history command.
 type historyJob struct {
 	archive, at, since string
 	databases          []int
@@ -76,6 +76,7 @@ needs --at.`,
 	return cmd
 }
 
+// reachOf reports how far back the change log of past can restore the data.
 func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 	partitions := max(len(past.Ends), past.Roots)
 	for _, span := range past.Spans {
@@ -85,6 +86,8 @@ func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 	return &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
 }
 
+// listHistory implements the history command without a key. It prints how far back the change log
+// goes, followed by its flushes and swaps.
 func (a *app) listHistory(ctx context.Context, place string) error {
 	past, archived, err := a.openPast(ctx, place, nil)
 	if err != nil {

@@ -11,18 +11,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// kindJSON is the Kind of a string that indentJSON has prepared for people. RESP has no such type.
+// kindJSON is a pseudo-type, unknown to RESP, that marks a string that indentJSON has
+// pretty-printed.
 const kindJSON = 'j'
 
-// maxJSONDepth limits the nesting of JSON that is indented. Otherwise a small value could become gigabytes
-// of spaces.
+// maxJSONDepth is the deepest nesting that is pretty-printed. Without a limit, a small value could
+// expand to gigabytes of indentation.
 const maxJSONDepth = 32
 
-// indentJSON indents the strings of a reply that hold a JSON object or array. With scalars, it takes any
-// JSON. Numbers, escapes and the order of members stay as they are.
+// indentJSON pretty-prints every string in a reply that contains a JSON object or array. If scalars
+// is set, it accepts any JSON value. Numbers, escape sequences and the order of members are
+// preserved.
 func indentJSON(v *resp.Value, scalars bool) {
 	for i := range v.Elements {
-		if v.Kind != '%' || i%2 == 1 { // not the name of a field
+		if v.Kind != '%' || i%2 == 1 { // skip map keys
 			indentJSON(&v.Elements[i], scalars)
 		}
 	}
@@ -39,10 +41,11 @@ func indentJSON(v *resp.Value, scalars bool) {
 	}
 }
 
-// isTooDeep reports whether a text has more than maxJSONDepth levels before its end or its first error.
+// isTooDeep reports whether text is nested more than maxJSONDepth levels deep. It stops scanning at
+// the first syntax error.
 func isTooDeep(text []byte) bool {
 	tokens := json.NewDecoder(bytes.NewReader(text))
-	tokens.UseNumber() // 1e999 is no float64
+	tokens.UseNumber() // a number such as 1e999 would overflow a float64
 	for depth := 0; depth <= maxJSONDepth; {
 		switch token, err := tokens.Token(); {
 		case err != nil:
@@ -56,8 +59,8 @@ func isTooDeep(text []byte) bool {
 	return true
 }
 
-// escapeUnprintable writes the characters that JSON allows in a string, but that could control a terminal,
-// as \uXXXX. The result is the same JSON value.
+// escapeUnprintable rewrites as \uXXXX any characters that are legal in a JSON string but could
+// control a terminal. The result denotes the same JSON value.
 func escapeUnprintable(text string) (escaped []byte) {
 	for _, r := range text {
 		if unicode.IsPrint(r) || r == '\n' {

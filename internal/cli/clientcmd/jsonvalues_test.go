@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// JSON values are pretty-printed on a terminal, with control characters escaped. Invalid or deeply
+// nested JSON is printed as an ordinary quoted string, and raw output is never altered.
 func TestReplies_ShowJSONReadablyOnlyOnATerminal(t *testing.T) {
 	pipe := serve(t)
 	terminal := pipe

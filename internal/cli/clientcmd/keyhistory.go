@@ -13,13 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// How many bytes of each change history prints.
+// Maximum number of bytes that the history command prints for each change.
 const (
 	changeBytesInText = 1 << 10
 	changeBytesInJSON = 64 << 10
 )
 
-// keyChange is a change in the JSON of history KEY.
+// keyChange is one change in the JSON output of history KEY.
 type keyChange struct {
 	Time string `json:"time"`
 	feedCommand
@@ -27,7 +27,7 @@ type keyChange struct {
 	Event        *undo.Event `json:"event,omitempty"`
 }
 
-// listChanges prints the history of a key.
+// listChanges prints the history of changes to a key.
 func (a *app) listChanges(ctx context.Context, job *historyJob, key undo.Key) (err error) {
 	o := undo.HistoryOptions{MaxChanges: job.limit, MaxArgBytes: changeBytesInText}
 	if a.json {
@@ -82,7 +82,8 @@ func historyJSON(key undo.Key, history *undo.History) map[string]any {
 	return fields
 }
 
-// changeText returns a change as it would be typed in the shell, with remarks in brackets.
+// changeText formats a change as it would be typed in the shell, followed by any annotations in
+// parentheses.
 func changeText(c *undo.Change, key undo.Key) string {
 	words := make([]string, len(c.Args))
 	for i, arg := range c.Args {
@@ -108,7 +109,7 @@ func changeText(c *undo.Change, key undo.Key) string {
 	return text
 }
 
-// printValueAt prints the value that a key had at the time of --at.
+// printValueAt prints the value that key had at the time given by --at.
 func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) error {
 	at, err := pastTime("--at", job.at, a.Now())
 	if err != nil {
@@ -136,7 +137,7 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 	}
 	protocol := a.replies.version
 	if a.json {
-		protocol = 3 // also for a single line of the shell
+		protocol = 3 // even if --json applies to only one shell command
 	}
 	value, err := plan.Value(ctx, key, protocol)
 	if err != nil {
@@ -145,7 +146,8 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 	return a.printOldValue(key, at, &value)
 }
 
-// printOldValue prints only the value on standard output, so that a script can use it.
+// printOldValue prints a past value of a key. Only the value goes to standard output, so that
+// scripts can consume it; its type and expiry go to standard error.
 func (a *app) printOldValue(key undo.Key, at time.Time, v *undo.Value) error {
 	fields := keyFields(key.Name)
 	fields["database"] = key.Database

@@ -25,7 +25,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// recording is a server or cluster with a change log, on a simulated clock.
+// recording is a test fixture: a server or cluster that records a change log and runs on a
+// simulated clock.
 type recording struct {
 	*testing.T
 	world
@@ -43,7 +44,8 @@ func withRecording(t *testing.T, nodes, partitions int, test func(r recording)) 
 	})
 }
 
-// do runs lines of the shell, and returns their output.
+// do runs the given lines as a script and returns the output. It fails the test if the script
+// fails.
 func (r recording) do(lines ...string) string {
 	r.Helper()
 	r.stdin = strings.Join(lines, "\n") + "\n"
@@ -61,7 +63,8 @@ func (r recording) want(line, want string) {
 	}
 }
 
-// moment returns a time between the earlier writes and the later ones.
+// moment advances the clock and returns a time that is later than all previous writes and earlier
+// than all future ones.
 func (r recording) moment() string {
 	time.Sleep(2 * time.Second)
 	return preciseTime(time.Now().Add(-time.Second))
@@ -72,6 +75,8 @@ type printedHistory struct {
 	Gaps    []undo.Gap
 }
 
+// wantChanges runs the history command with args and checks that it lists the commands in want,
+// which are separated by semicolons.
 func (r recording) wantChanges(args, want string) (h printedHistory) {
 	r.Helper()
 	if err := json.Unmarshal([]byte(r.do("history --json "+args)), &h); err != nil {
@@ -152,9 +157,11 @@ func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
 	})
 }
 
+// A key's history, and its value at each listed time, must remain available after its partition has
+// been split twice and a node has stopped.
 func TestHistory_FollowsAKeyThroughSplitsAndAFailover(t *testing.T) {
 	withRecording(t, 3, 1, func(r recording) {
-		for i := range 2 { // a moves in both splits, and b in none
+		for i := range 2 { // both splits move key a, but not key b
 			r.do(fmt.Sprintf("mset a %d b %[1]d", i))
 			r.moment()
 			suite.Eventually(r.T, "the split is accepted", func() bool {
@@ -181,6 +188,8 @@ func TestHistory_FollowsAKeyThroughSplitsAndAFailover(t *testing.T) {
 	})
 }
 
+// Deleting the open change log files creates a gap. The history command must report the gap and
+// reject a time within it, and must hide changes that are older than the history setting.
 func TestHistory_NamesGapsAndHidesWhatIsTooOld(t *testing.T) {
 	withRecording(t, 1, 1, func(r recording) {
 		r.do("set k first")
@@ -221,10 +230,12 @@ func TestHistory_PrintsTheGroupsOfAnOldStream(t *testing.T) {
 	})
 }
 
+// After partition 0 has lost its quorum, the history of a key in another partition must still be
+// readable.
 func TestHistory_NeedsOnlyThePartitionOfTheKey(t *testing.T) {
 	withRecording(t, 5, 8, func(r recording) {
 		keys := strings.Split("abcdefghijklmnop", "")
-		time.Sleep(time.Minute) // until the replicas are spread over all nodes
+		time.Sleep(time.Minute) // let the replicas spread over all nodes
 		for _, key := range keys {
 			r.do("set " + key + " v")
 		}
@@ -285,6 +296,8 @@ func TestChanges_SinceStartsAtTheOldestChange(t *testing.T) {
 	})
 }
 
+// With --since, the client converts records to commands, whereas with --from the node does. Both
+// must produce the same output for large records.
 func TestChanges_NodeConvertsLargeRecordsLikeTheClient(t *testing.T) {
 	withRecording(t, 1, 2, func(r recording) {
 		r.do("set b first")
@@ -296,7 +309,9 @@ func TestChanges_NodeConvertsLargeRecordsLikeTheClient(t *testing.T) {
 		r.do(
 			`eval "for i=1,3000 do redis.call('SET', '{a}k', string.rep(i, 200), 'EX', 99) end" 0`,
 			`eval "for i=1,6000 do redis.call('SADD', 'a', string.rep(i, 250)) end" 0`,
-			"rename a b", // across partitions: one RESTORE that needs two pieces
+			// A rename across partitions is recorded as one RESTORE, which is large enough to need
+			// two pieces.
+			"rename a b",
 			"set b last")
 		want := r.do("changes --limit 4 --since " + since)
 		if got := r.do("changes --limit 4 --from " + first.Position); got != want || !strings.Contains(got, "RESTORE") {
@@ -355,6 +370,8 @@ func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 	}
 }
 
+// For each kind of last change, undo --key must revert that change, and a second run must report
+// that it has already been reverted instead of undoing the undo.
 func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 	withRecording(t, 3, 2, func(r recording) {
 		for i, c := range []struct{ writes, flag, reverted, read, want string }{
@@ -399,6 +416,8 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 	})
 }
 
+// An ordinary client write must not be mistaken for the write of an earlier undo, which would make
+// undo report the change as already reverted.
 func TestUndo_OfAKeyDoesNotMistakeAClientForAnEarlierRun(t *testing.T) {
 	withRecording(t, 1, 2, func(r recording) {
 		resptest.Dial(r.T, r.cluster.Addrs()[0]).DoAll("SET a 1", "DEL a", "SET b 2", "DEL b")
@@ -410,7 +429,7 @@ func TestUndo_OfAKeyDoesNotMistakeAClientForAnEarlierRun(t *testing.T) {
 		r.want("get {t}y", "2\n")
 
 		r.moment()
-		r.do("sadd k x", "undo --key k", "del k", "undo --key k") // the first run keeps the key
+		r.do("sadd k x", "undo --key k", "del k", "undo --key k") // the first undo leaves the key unchanged
 		r.want("smembers k", "x\n")
 	})
 }
@@ -466,7 +485,7 @@ func TestUndo_OfAKeyChecksTheTimeOfAFormerStandby(t *testing.T) {
 		state := fmt.Sprintf(`'{"complete_ms":%d}'`, time.Now().Add(15*time.Second).UnixMilli())
 		r.do("mset a late b late " + changelog.StandbyKey + " " + state)
 		to := r.moment()
-		r.do("del a b " + changelog.StandbyKey)  // as a promotion does
+		r.do("del a b " + changelog.StandbyKey)  // simulate a promotion
 		for _, key := range []string{"a", "b"} { // in different partitions
 			if got := r.run(r.T, "undo", "--key", key, "--to", to); !strings.Contains(got.err, "log of a standby") {
 				r.Errorf("undo --key %s: got %+v, want a refusal", key, got)

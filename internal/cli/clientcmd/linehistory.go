@@ -9,15 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// The oldest lines of the history are dropped at these limits.
+// The oldest lines are discarded when the history exceeds either of these limits.
 const (
 	maxHistoryLines = 1000
 	maxHistoryBytes = 1 << 20
 )
 
-// lineHistory is the lines that the user has typed, oldest first.
+// lineHistory holds the lines that the user has entered in the shell, oldest first.
 type lineHistory struct {
-	file  string // "": they are not stored
+	file  string // empty if the history is not saved
 	lines []string
 }
 
@@ -29,8 +29,8 @@ func loadHistory(file string) *lineHistory {
 	return &lineHistory{file: file, lines: strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })}
 }
 
-// add appends a line and replaces the file atomically. Only the owner can read it, because lines contain
-// values.
+// add appends a line to the history and atomically rewrites the history file. The file is readable
+// only by its owner, because the lines can contain stored values.
 func (h *lineHistory) add(line string) error {
 	if n := len(h.lines); n > 0 && h.lines[n-1] == line {
 		return nil
@@ -50,7 +50,8 @@ func (h *lineHistory) add(line string) error {
 	return vfs.ReplaceOSFile(h.file, []byte(text), 0o600)
 }
 
-// mayHavePassword reports whether a line must stay out of the history.
+// mayHavePassword reports whether a line might contain a password and must therefore be kept out of
+// the history.
 func mayHavePassword(line string) bool {
 	return slices.ContainsFunc(strings.Fields(strings.ToLower(line)), func(word string) bool {
 		return slices.Contains([]string{"auth", "auth2", "setuser", "requirepass", "masterauth"}, word) ||
@@ -58,8 +59,8 @@ func mayHavePassword(line string) bool {
 	})
 }
 
-// historyFile returns the path of the history, following the XDG base directory specification; "" if there
-// is no home directory.
+// historyFile returns the path of the history file according to the XDG Base Directory
+// Specification, or "" if there is no home directory.
 func historyFile(getenv func(string) string) string {
 	dir := getenv("XDG_STATE_HOME")
 	if !filepath.IsAbs(dir) { // the specification says to ignore relative paths

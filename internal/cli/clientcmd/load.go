@@ -15,10 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// loadConnections is the number of connections of load. The server works on several at the same time.
+// loadConnections is the number of connections that the load command opens. The server processes
+// them in parallel.
 const loadConnections = 4
 
-// loadFlags are the flags of load.
+// loadFlags holds the flags of the load command.
 type loadFlags struct {
 	format, onError string
 	reader          loader.Options
@@ -106,7 +107,8 @@ func (l *loadFlags) complete() error {
 	return nil
 }
 
-// checkInput refuses a file that must not be loaded. It returns the size, or 0 for a pipe.
+// checkInput rejects inputs that cannot be loaded, namely directories and append-only files. It
+// returns the size of the file, or 0 for a pipe.
 func checkInput(file *os.File) (size int64, err error) {
 	info, err := file.Stat()
 	switch {
@@ -122,6 +124,8 @@ func checkInput(file *os.File) (size int64, err error) {
 	return info.Size(), nil
 }
 
+// loadFile loads one file, or standard input if name is "-", and prints a summary. If it fails
+// after storing some records, the error includes advice on how to proceed.
 func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	var source io.Reader
 	var size int64
@@ -152,7 +156,8 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	if err != nil {
 		return err
 	}
-	// For other users, a load is only a series of writes.
+	// Announcing the load requires an administrator. For other users, the load proceeds as an
+	// ordinary series of writes.
 	if _, err := loader.Announce(ctx, db, "load "+name, 0); err != nil && !errors.Is(err, client.ErrPermission) {
 		return err
 	}
@@ -178,7 +183,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 			advice = "the loaded keys lack the later writes: delete them"
 		case errors.Is(err, rdb.ErrDamaged), errors.Is(err, rdb.ErrNoChecksum):
 			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
-		case errors.As(err, new(rdb.UnsupportedError)): // --skip does not get past such a record
+		case errors.As(err, new(rdb.UnsupportedError)): // --skip cannot get past such a record
 			advice = "VegaDB has only the keys before it"
 		case errors.Is(err, rdb.ErrCutOff):
 			advice = "VegaDB has only a part of the data: load a complete copy of the file"
@@ -213,7 +218,7 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 		mention(bad, "%s bad")+mention(expired, "%s left out: expired")+mention(present, "%s left out: the keys exist"))
 }
 
-// badLines prints invalid lines, up to a limit.
+// badLines returns a callback that reports skipped lines, and goes quiet after the first few.
 func (a *app) badLines(line *statusLine, name string) func(error) {
 	const most = 20
 	n := 0
@@ -229,13 +234,14 @@ func (a *app) badLines(line *statusLine, name string) func(error) {
 	}
 }
 
-// interruptible returns a reader that ends with ctx, even if a read of r waits for a terminal or a pipe.
-// The goroutine that reads from r then stays until the process ends.
+// interruptible wraps r in a reader that fails as soon as ctx is done, even while a read of r is
+// blocked on a terminal or a pipe. In that case, the goroutine that reads from r stays blocked
+// until the process exits.
 func interruptible(ctx context.Context, r io.Reader) io.Reader {
 	in, out := io.Pipe()
 	go func() {
 		_, err := io.Copy(out, r)
-		_ = out.CloseWithError(err) // never fails; nil means end of file
+		_ = out.CloseWithError(err) // never fails; a nil err is reported as io.EOF
 	}()
 	context.AfterFunc(ctx, func() { _ = in.CloseWithError(ctx.Err()) })
 	return in

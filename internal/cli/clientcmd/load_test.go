@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-// A snapshot with n = 1, and a command.
+// snapshotOfN is an RDB file in which key n is 1, and incrN is the command INCR n as it appears in
+// an append-only file.
 const (
 	snapshotOfN = "REDIS0009\x00\x01n\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	incrN       = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"
@@ -112,6 +113,8 @@ func TestImport_RefusesFilesThatItCannotReadWhole(t *testing.T) {
 	refusesImport(t, "gs://bucket/dump.rdb", "URLs")
 }
 
+// wantImportError checks that a server fails to start with --import file, with an error that
+// contains want.
 func refusesImport(t *testing.T, file, want string) {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()

@@ -14,10 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// Main runs vega-client with the streams of the process and returns the exit code.
+// Main runs vega-client with the process's arguments and standard streams, and returns the exit
+// code.
 func Main() int {
-	// If the output is closed (vega-client scan | head), a write must return an error. Otherwise the signal
-	// would end the process, with another exit code.
+	// Ignore SIGPIPE so that writing to a closed output (as in "vega-client scan | head") returns
+	// an error. Otherwise the signal would kill the process with a different exit code.
 	signal.Ignore(syscall.SIGPIPE)
 	return Run(context.Background(), &Env{
 		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
@@ -28,13 +29,13 @@ func Main() int {
 	})
 }
 
-// guardMemory implements Env.GuardMemory. A server may share the container, so it also asks Linux to kill the client
-// first if the memory runs out anyway.
+// guardMemory implements Env.GuardMemory. Because a server may be running in the same container, it
+// also asks the Linux OOM killer to pick the client first if memory runs out anyway.
 func guardMemory() (free func() int64) {
 	if _, limited := commandline.FreeMemory(os.ReadFile); !limited {
 		return nil
 	}
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // a sandbox may forbid this precaution
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0) // best effort; a sandbox may forbid it
 	return func() int64 {
 		bytes, _ := commandline.FreeMemory(os.ReadFile)
 		return bytes
@@ -57,7 +58,7 @@ func terminalSize() (width, height int) {
 	return 80, 24
 }
 
-// readPassword reads a password from the terminal without showing it.
+// readPassword reads a password from the terminal without echoing it.
 func readPassword(prompt string) (string, error) {
 	fmt.Fprint(os.Stderr, prompt)
 	password, err := term.ReadPassword(int(os.Stdin.Fd()))
@@ -68,8 +69,8 @@ func readPassword(prompt string) (string, error) {
 	return string(password), nil
 }
 
-// interruptibleBySignal ends the context at the first Ctrl-C or SIGTERM. The next signal ends the process,
-// in case a function ignores the context.
+// interruptibleBySignal returns a context that is canceled by the first Ctrl-C or SIGTERM. A second
+// signal terminates the process, in case some code ignores the context.
 func interruptibleBySignal(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)

@@ -87,7 +87,7 @@ func memoryText(l layout, r *memscan.Report, now time.Time) string {
 	return strings.Join(sections, "\n")
 }
 
-// usageTable draws the memory by prefix, by type and by expiry.
+// usageTable formats the breakdown of memory by prefix, type and expiry.
 func usageTable(l layout, r *memscan.Report) string {
 	var rows [][]cell
 	add := func(name, sign string, u keystats.Usage) {
@@ -106,14 +106,16 @@ func usageTable(l layout, r *memscan.Report) string {
 				continue // probably the start of an ID, such as the first group of a UUID
 			}
 			for p.Keys > 1 && len(p.Prefixes) == 1 && p.Prefixes[0].Keys == p.Keys {
-				p = p.Prefixes[0] // one row for celery-, celery-task- and celery-task-meta-
+				// Collapse a chain such as celery-, celery-task- and celery-task-meta- into one
+				// row.
+				p = p.Prefixes[0]
 			}
 			sign := ""
 			if p.AtLeast {
 				sign = "≥ "
 			}
 			add(indent+resp.OneLine(p.Raw()), sign, p.Usage)
-			if p.Bytes >= r.Bytes/20 && p.Keys > 1 { // the details of small prefixes would fill the screen
+			if p.Bytes >= r.Bytes/20 && p.Keys > 1 { // expanding small prefixes would flood the screen
 				addBelow(p, indent+"  ")
 			}
 			rest.Add(keystats.Usage{Keys: -p.Keys, Bytes: -p.Bytes})
@@ -156,6 +158,7 @@ func biggestTable(l layout, r *memscan.Report, now time.Time) string {
 	}, rows)
 }
 
+// residentTable formats the breakdown of each node's resident memory.
 func residentTable(l layout, nodes []memscan.Node) string {
 	var rows [][]cell
 	notes := l.style.dim("  data: all replicas on the node; retained: snapshots, deleted values, free space") + "\n"

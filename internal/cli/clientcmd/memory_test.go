@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// The memory command scans the keys and groups them by prefix, unless it is followed by a
+// subcommand, in which case it is sent to the server as the Redis command.
 func TestMemory_ScansUnlessItIsTheRedisCommand(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := serve(t)

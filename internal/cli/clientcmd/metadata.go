@@ -15,15 +15,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
-// loadMetadata stores the metadata of a snapshot file whose keys have been loaded, and warns about
-// every part that it leaves out.
+// loadMetadata loads the search indexes and function libraries of an RDB file after its keys have
+// been loaded. It prints a notice for everything that it skips.
 func (a *app) loadMetadata(ctx context.Context, db *client.Client, file *rdb.Reader, l *loadFlags) error {
 	a.noteEach("left out: %s", file.LeftOut)
 	meta := metadata.OfRDB(file)
 	return errors.Join(a.loadIndexes(ctx, db, &meta, l), a.loadFunctions(ctx, meta.Libraries, !l.ifAbsent))
 }
 
-// loadIndexes adds the search indexes of a snapshot file to those that the server already has.
+// loadIndexes adds the search indexes of an RDB file to the server's existing indexes.
 func (a *app) loadIndexes(ctx context.Context, db *client.Client, meta *metadata.Set, l *loadFlags) error {
 	names := (&metadata.Set{Indexes: meta.Indexes}).All()
 	if len(names) == 0 {
@@ -54,7 +54,8 @@ func (a *app) loadIndexes(ctx context.Context, db *client.Client, meta *metadata
 	return nil
 }
 
-// loadFunctions loads the libraries of a snapshot file by their sources.
+// loadFunctions loads function libraries from their source code. Existing libraries are overwritten
+// only if replace is set.
 func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace bool) error {
 	if len(libraries) == 0 {
 		return nil
@@ -88,8 +89,8 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 	return nil
 }
 
-// dumpMetadata writes the metadata to a dump, and warns about every part that the dump leaves out.
-// A dump of only some keys has no metadata.
+// dumpMetadata writes the search indexes and function libraries to a dump, and prints a notice for
+// everything that the dump omits. They are written only if allKeys is set.
 func (a *app) dumpMetadata(ctx context.Context, db *client.Client, out *loader.Output, allKeys bool) (err error) {
 	meta, unread := metadata.Read(ctx, db)
 	a.noteEach("left out: %s", unread)

@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// Every way of copying data (dump, load, backup, undo --into and --import) must either preserve
+// function libraries and search indexes or warn that it omits them.
 func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// sharedLog is the log of several nodes.
+// sharedLog is a log buffer that several nodes can write to concurrently.
 type sharedLog struct {
 	mu   sync.Mutex
 	text bytes.Buffer // guarded by mu
@@ -34,6 +34,9 @@ func (l *sharedLog) String() string {
 	return l.text.String()
 }
 
+// Node names must stay unambiguous in the status, in errors and in the log. The test covers two
+// nodes with the same name, a node that restarts under a new name, and a dead node whose
+// replacement reuses its name and address.
 func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -13,12 +13,12 @@ import (
 )
 
 func toRecord(e *client.Entry) *loader.Record {
-	expireAt := max(e.ExpiresAt.UnixMilli(), 0) // the zero time is before 1970
+	expireAt := max(e.ExpiresAt.UnixMilli(), 0) // the zero time is negative in Unix milliseconds
 	return &loader.Record{Key: []byte(e.Key), Value: e.Value, Version: e.Version, Typed: e.Typed, ExpireAt: expireAt}
 }
 
-// printDone prints the result of a write: a sentence on a terminal, and only the value in a pipe. So
-// v=$(vega-client cas …) stores the version in v.
+// printDone prints the result of a write: words on a terminal, the bare value in a pipe, or fields
+// with --json. This lets a script capture the value, as in v=$(vega-client cas …).
 func (a *app) printDone(words, bare string, fields map[string]any) error {
 	text := bare
 	if a.OutTerminal {
@@ -27,7 +27,8 @@ func (a *app) printDone(words, bare string, fields map[string]any) error {
 	return a.printEither(text+"\n", fields)
 }
 
-// keyFields returns JSON fields with the key, in base64 if necessary.
+// keyFields returns a map of JSON fields that contains the key, base64-encoded if it is not valid
+// UTF-8.
 func keyFields(key string) map[string]any {
 	if utf8.ValidString(key) {
 		return map[string]any{"key": key}
@@ -35,8 +36,8 @@ func keyFields(key string) map[string]any {
 	return map[string]any{"key_base64": []byte(key)}
 }
 
-// appendEscaped appends b as a field of a line with tabs. It escapes only control characters, backslashes and
-// bytes that are not UTF-8, so that text stays readable.
+// appendEscaped appends b as a field of a tab-separated line. To keep text readable, it escapes
+// only control characters and backslashes, plus all non-ASCII bytes if b is not valid UTF-8.
 func appendEscaped(dst, b []byte) []byte {
 	text := utf8.Valid(b)
 	for _, c := range b {
@@ -53,12 +54,12 @@ func appendEscaped(dst, b []byte) []byte {
 	return dst
 }
 
-// printResult is printDone with the same text for a terminal and a pipe.
+// printResult is like printDone, but prints the same text on a terminal and in a pipe.
 func (a *app) printResult(words string, fields map[string]any) error {
 	return a.printDone(words, words, fields)
 }
 
-// printEither prints the text, or with --json the value.
+// printEither prints value as JSON if --json is set, and text otherwise.
 func (a *app) printEither(text string, value any) error {
 	if a.json {
 		return a.printJSON(value)
@@ -78,7 +79,7 @@ func (s *session) notef(format string, args ...any) { fmt.Fprintf(s.Err, format+
 
 func (a *app) printJSON(v any) error { return writeJSON(a.Out, v) }
 
-// printEach prints a line of JSON for each item.
+// printEach prints each item as one line of JSON.
 func printEach[T any](a *app, items []T) error {
 	for i := range items {
 		if err := a.printJSON(&items[i]); err != nil {
@@ -88,7 +89,7 @@ func printEach[T any](a *app, items []T) error {
 	return nil
 }
 
-// createFile creates a file with the content that write produces.
+// createFile creates the named file and calls write to produce its contents.
 func createFile(name string, write func(io.Writer) error) error {
 	file, err := os.Create(name)
 	if err != nil {
@@ -97,10 +98,10 @@ func createFile(name string, write func(io.Writer) error) error {
 	return errors.Join(write(file), file.Close())
 }
 
-// note prints its values as a line on standard error.
+// note writes its arguments as a line to standard error.
 func (s *session) note(values ...any) { fmt.Fprintln(s.Err, values...) }
 
-// informf is notef for a line that is left out with --json.
+// informf is like notef, but prints nothing if --json is set.
 func (a *app) informf(format string, args ...any) {
 	if !a.json {
 		a.notef(format, args...)

@@ -10,13 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// statusLine is a line at the bottom of a terminal that is updated in place. Without a terminal it prints
-// nothing.
+// statusLine is a progress line at the bottom of the terminal that is updated in place. It displays
+// nothing if standard error is not a terminal or --json is set. It is safe for concurrent use.
 type statusLine struct {
 	mu    sync.Mutex
 	env   *Env
 	on    bool
-	shown bool // a line is visible; guarded by mu
+	shown bool // the line is currently visible; guarded by mu
 }
 
 func (a *app) statusLine() *statusLine {
@@ -36,7 +36,8 @@ func (l *statusLine) show(text string) {
 	l.shown = true
 }
 
-// showOrPrint updates the status line. Without a terminal, it prints the text as a separate line.
+// showOrPrint updates the status line or, if there is no terminal, prints text on a line of its
+// own.
 func (a *app) showOrPrint(line *statusLine, text string) {
 	if line.on {
 		line.show(text)
@@ -50,7 +51,7 @@ func (l *statusLine) notef(format string, args ...any) { l.replace(fmt.Sprintf(f
 
 func (l *statusLine) wipe() { l.replace("") }
 
-// replace removes the status line, and prints a text in its place.
+// replace erases the status line and prints text in its place.
 func (l *statusLine) replace(text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +62,7 @@ func (l *statusLine) replace(text string) {
 	fmt.Fprint(l.env.Err, text)
 }
 
-// bar returns a progress bar for a share from 0 to 1.
+// bar returns a progress bar that is filled to share, a fraction between 0 and 1.
 func bar(share float64) string {
 	const width = 24
 	share = min(max(share, 0), 1)
@@ -79,8 +80,8 @@ func bar(share float64) string {
 // withoutBar removes the progress bar from the start of a status line.
 func withoutBar(text string) string { return strings.TrimLeft(text, "█▏▎▍▌▋▊▉░ ") }
 
-// progressText returns a status line with the count and its rate. If the end is known, it also has a
-// progress bar and the remaining time.
+// progressText formats a status line with a count and a rate. If the total is known, it adds a
+// progress bar and the estimated time remaining.
 func progressText(what string, done int64, share float64, known bool, elapsed time.Duration) string {
 	rate := float64(done) / max(elapsed.Seconds(), 0.001)
 	text := fmt.Sprintf("%s %s, %s/s", status.Thousands(done), what, status.Thousands(int64(rate)))
@@ -90,7 +91,7 @@ func progressText(what string, done int64, share float64, known bool, elapsed ti
 	return text
 }
 
-// withProgress puts a progress bar before a text, and the remaining time behind it.
+// withProgress prefixes text with a progress bar and appends the estimated time remaining.
 func withProgress(text string, share float64, elapsed time.Duration) string {
 	if share > 0.02 && share < 1 {
 		remaining := time.Duration(float64(elapsed) * (1 - share) / share)
@@ -99,7 +100,8 @@ func withProgress(text string, share float64, elapsed time.Duration) string {
 	return fmt.Sprintf("%s %3.0f %%  %s", bar(share), share*100, text)
 }
 
-// update shows a new text five times a second, until stop is called. stop wipes the line.
+// update refreshes the line with the result of text five times per second. The returned function
+// stops the updates and erases the line.
 func (l *statusLine) update(text func(elapsed time.Duration) string) (stop func()) {
 	begin := l.env.Now()
 	end := timeutil.Every(200*time.Millisecond, func() { l.show(text(l.env.since(begin))) })

@@ -10,11 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// PUT and DELETE use the native protocol, so the Go client sends them straight to the leader of
-// the key's partition. In all other respects they behave like SET and DEL: flags come before the
-// command, arguments are taken literally (PUT k -1 stores -1), and replies have the same format.
+// PUT and DELETE use the native protocol, so the Go client sends them directly to the leader of the
+// key's partition. In every other respect they behave like SET and DEL: flags come before the
+// command, arguments are taken literally (PUT k -1 stores -1), and replies are printed in the same
+// format.
 
-// isNativeWrite reports whether a word is the name of one of the nativeWrites, in any case.
+// isNativeWrite reports whether word names one of the nativeWrites, ignoring case.
 func isNativeWrite(word string) bool {
 	return strings.EqualFold(word, "put") || strings.EqualFold(word, "delete")
 }
@@ -43,7 +44,7 @@ For several keys or a transaction, use DEL.`,
 	}}
 }
 
-// sendNative runs the words of a PUT or DELETE, without looking for flags in them.
+// sendNative executes a PUT or DELETE command line without interpreting any of its words as flags.
 func (a *app) sendNative(ctx context.Context, words []string) error {
 	commands := new(cobra.Command)
 	commands.AddCommand(a.nativeWrites()...)

@@ -29,7 +29,7 @@ func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) 
 			{args: "put k --json", code: exitUsage, err: "~write --json before the command"},
 			{args: "delete --help", out: "~vega-client delete KEY"},
 			{stdin: "put a --json\nGET a\nselect 1\nDELETE a\nhset a f v\ndelete a\n", out: "OK\n--json\nOK\n0\n1\n1\n"},
-			// The Redis protocol has no PUT, so the whole transaction fails.
+			// RESP has no PUT command, so the whole transaction fails.
 			{stdin: "multi\nset b 1\nput c 2\nexec\n", code: exitError, out: "OK\nQUEUED\n", err: "~EXECABORT"},
 			{args: "exists b c", out: "0\n"},
 		} {

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// serveCluster starts n nodes in this process and returns a world whose commands go
+// serveCluster starts an in-process cluster of n nodes and returns a world that sends its commands
 // to them.
 func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
 	t.Helper()
@@ -25,7 +25,8 @@ func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
 	return c, world{env: map[string]string{"VEGA_ADDR": strings.Join(c.Addrs(), ",")}}
 }
 
-// TestCommands_WorkOnARealCluster goes through the life of a cluster as a user would.
+// TestCommands_WorkOnARealCluster takes a cluster through its life cycle as an operator would:
+// backup, node failure, restore, growing, shrinking and changing settings.
 func TestCommands_WorkOnARealCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -40,7 +41,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 			}
 		}
 
-		// A backup while it serves, and again when a node is gone.
+		// Back up the healthy cluster, and again while one node is down.
 		w.run(t, "backup", dir).want(t, exitOK, "~6 partitions with 1,00", "")
 		stop, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -69,7 +70,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
 		w.run(t, "dbsize").want(t, exitOK, "1003\n", "")
 
-		// Grow, hand over, shrink.
+		// Add a node, transfer a leadership to it, and remove it again.
 		added, err := c.Add()
 		if err != nil {
 			t.Fatal(err)

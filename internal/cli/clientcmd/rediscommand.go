@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// specOf returns the Redis command that words begin with, and the number of words in its name. It
-// returns nil if this program does not know the command; a newer server may.
+// specOf looks up the Redis command at the start of words, and also returns the number of words in
+// its name. spec is nil if vega-client does not know the command, although a newer server might.
 func specOf(words []string) (spec *command.Spec, length int) {
 	spec = types.Table().Lookup([]byte(words[0]))
 	if spec != nil && len(words) > 1 {
@@ -29,7 +29,8 @@ func specOf(words []string) (spec *command.Spec, length int) {
 	return spec, 1
 }
 
-// redisCommand runs the Redis command of the command line, with the flags -x, -r and -i.
+// redisCommand runs a Redis command that was given on the command line, applying the flags -x, -r
+// and -i.
 func (a *app) redisCommand(ctx context.Context, words []string) error {
 	f := &a.sending
 	if f.lastFromInput {
@@ -50,13 +51,14 @@ func (a *app) redisCommand(ctx context.Context, words []string) error {
 	return nil
 }
 
-// send sends a Redis command and prints its reply. It never repeats a command.
+// send sends a Redis command and prints its reply. It never retries.
 func (a *app) send(ctx context.Context, words []string) error {
-	// Inside MULTI, the server must see and reject the command, so that EXEC fails as a whole.
+	// Inside MULTI, PUT and DELETE go to the server, which rejects them so that the whole EXEC
+	// fails.
 	if isNativeWrite(words[0]) && !a.remote.inMulti {
 		return a.sendNative(ctx, words)
 	}
-	// A person may have been idle during a restart of the server.
+	// In an interactive shell, the server may have restarted while the user was idle.
 	mayReconnect := a.prompting && a.remote.conn != nil && !a.remote.inTransaction()
 	if mayReconnect && a.remote.closedByServer() {
 		a.remote.close()
@@ -67,7 +69,7 @@ func (a *app) send(ctx context.Context, words []string) error {
 	return a.exchange(ctx, words)
 }
 
-// connect opens the connection for Redis commands, unless it is open.
+// connect opens the connection for Redis commands if it is not already open.
 func (a *app) connect(ctx context.Context) error {
 	if a.remote.conn != nil {
 		return nil
@@ -79,10 +81,12 @@ func (a *app) connect(ctx context.Context) error {
 	return err
 }
 
-// printBytes is the part of a reply after which Ctrl-C can stop the printing to a terminal.
+// printBytes is the size of the chunks in which a reply is printed. On a terminal, Ctrl-C takes
+// effect between chunks.
 const printBytes = 64 << 10
 
-// exchange sends a command on the open connection, and prints all that the server sends for it.
+// exchange sends a command on the open connection and prints everything that the server sends in
+// response. For a subscription or MONITOR, it keeps printing until it is interrupted.
 func (a *app) exchange(ctx context.Context, words []string) error {
 	r := &a.remote
 	defer context.AfterFunc(ctx, r.abort)()
@@ -91,20 +95,20 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	if a.hasTimeLimit && !waits(spec) {
 		deadline = time.Now().Add(a.timeout)
 	}
-	_ = r.conn.SetDeadline(deadline) // a closed connection fails below
+	_ = r.conn.SetDeadline(deadline) // if the connection is closed, Flush fails below
 	r.conn.Send(words...)
 	if err := r.conn.Flush(); err != nil {
 		return a.lost(ctx, spec, err)
 	}
 
-	// Inside MULTI, every command has the single reply QUEUED.
+	// Inside MULTI, the only reply to any command is QUEUED.
 	runsNow := spec != nil && !r.inMulti
 	subscribes := runsNow && spec.Has(command.Subscribes) && spec.FindChannels != nil
 	unsubscribes := runsNow && spec.Has(command.Subscribes) && !subscribes
 	endless := subscribes || (runsNow && spec.Tag == command.TagMonitor)
 	repliesLeft := 1
 	if unsubscribes {
-		repliesLeft = max(1, len(words)-1) // one for each channel
+		repliesLeft = max(1, len(words)-1) // one reply per channel
 	}
 	for first := true; repliesLeft > 0 || endless; first = false {
 		reply, err := r.conn.ReadValue()
@@ -116,13 +120,13 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 			repliesLeft--
 		}
 		if !isPush && !endless && a.track(words, &reply) != nil {
-			r.close() // the next command connects again
+			r.close() // the next command reconnects
 		}
 		if reply.Err() != nil {
 			return a.replyError(string(reply.Bulk), words)
 		}
 		if endless && first {
-			defer r.close() // the connection accepts no other commands now
+			defer r.close() // the connection cannot be used for other commands now
 			_ = r.conn.SetDeadline(time.Time{})
 			if a.OutTerminal && a.ErrTerminal {
 				a.note(a.errStyle().dim("Reading messages. Ctrl-C stops it."))
@@ -135,7 +139,7 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	return nil
 }
 
-// printReply prints a reply in parts, so that Ctrl-C can stop a long one.
+// printReply prints a reply in chunks, so that Ctrl-C can interrupt a long one.
 func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Value) error {
 	for part := range slices.Chunk(a.formatReply(spec, reply), printBytes) {
 		if _, err := a.Out.Write(part); err != nil {
@@ -148,20 +152,23 @@ func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Va
 	return nil
 }
 
-// waits reports whether a command has its own time limit.
+// isBlocking reports whether spec is a blocking command. Such a command has its own timeout
+// argument.
 func waits(spec *command.Spec) bool {
 	return spec != nil && spec.Flags&command.FlagBlocking != 0
 }
 
-// hasEffects reports whether a command can change data, settings or other clients.
+// hasEffects reports whether a command can modify data or settings, or affect other clients.
 func hasEffects(spec *command.Spec) bool {
-	if spec == nil { // a newer server may know the command
+	if spec == nil { // assume so, since a newer server may know the command
 		return true
 	}
 	return spec.Access.Changes() && spec.Tag != command.TagMonitor
 }
 
-// lost closes a connection on which a command got no reply, and returns the error for the user.
+// lost closes the connection after a command failed to get a reply, and returns the error to show
+// the user. The exit code depends on why the reply is missing and on whether the command could have
+// taken effect.
 func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 	r := &a.remote
 	is := func(tag command.Tag) bool { return spec != nil && spec.Tag == tag }
@@ -172,7 +179,7 @@ func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 	interrupted := ctx.Err() != nil
 	closedByServer := !timedOut && !interrupted
 	if is(command.TagShutdown) && !queuing && closedByServer {
-		return nil // a server that stops does not reply
+		return nil // a server that shuts down does not reply
 	}
 	e := &explanation{Exit: exitUnreachable, Status: "UNAVAILABLE", endsScript: true}
 	e.Message = fmt.Sprintf("the connection to %s was lost: %s", r.address, deepest(cause))
@@ -199,11 +206,13 @@ func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 	return e
 }
 
-// replyError returns the error for an error reply. words is the command; nil: one of the setup.
+// replyError converts an error reply from the server into an error for the user. words is the
+// command that failed, or nil if the failure occurred during connection setup.
 func (s *session) replyError(text string, words []string) error {
 	class := resp.ServerError(text).Class()
 	e := &explanation{Exit: exitError, Status: class, Message: printable(text), isReply: true}
-	// After a failed SELECT or MULTI, the next lines would have another effect than intended.
+	// If SELECT, MULTI or WATCH fails, the following lines of a script would not do what their
+	// author intended.
 	e.endsScript = words == nil || (!s.remote.inMulti &&
 		slices.Contains([]string{"select", "multi", "watch"}, strings.ToLower(words[0])))
 	switch {

@@ -71,7 +71,8 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 	})
 }
 
-// servesAllData checks that one node of a cluster serves all data, in all databases.
+// servesAllData checks that a connection to a single node can reach keys in every partition, even
+// in a database other than 0.
 func servesAllData(t *testing.T, w world) {
 	w.stdin = "select 2\nmset a 1 b 2 c 3 d 4\nmget a b c d\ndbsize\nmulti\nincr a\nexec\nflushdb\n"
 	w.run(t).want(t, exitOK, "OK\nOK\n1\n2\n3\n4\n4\nOK\nQUEUED\n2\nOK\n", "")
@@ -83,7 +84,7 @@ func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
 	tree := (&session{Env: world{}.build(nil, nil, nil), shell: true}).tree()
 	for line, want := range map[string]bool{
 		"restore k 0 payload":         true,
-		"restore k 0":                 true, // with -x
+		"restore k 0":                 true, // the value comes from -x
 		"RESTORE -k 0 payload":        true,
 		"restore":                     false,
 		"restore dir":                 false,
@@ -183,7 +184,7 @@ func TestReplies_InterruptStopsALongOneAtATerminal(t *testing.T) {
 		defer out.Close()
 		code <- Run(ctx, w.build(out, io.Discard, []string{"get", "big"}))
 	}()
-	_, _ = output.Read(make([]byte, 1)) // the printing has begun
+	_, _ = output.Read(make([]byte, 1)) // wait until printing has started
 	interrupt()
 	rest, _ := io.ReadAll(output)
 	if got := <-code; got != exitInterrupted || len(rest) > printBytes {

@@ -14,16 +14,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// The command line of redis-cli: its flags, and which words are a Redis command.
+// This file provides compatibility with the redis-cli command line. It defines redis-cli's flags
+// and decides whether a command line is a Redis command or a built-in command.
 
-// sendFlags control how the Redis command of the command line is sent.
+// sendFlags controls how a Redis command that is given on the command line is sent.
 type sendFlags struct {
 	lastFromInput   bool
-	repeat          int // negative: forever
+	repeat          int // negative means forever
 	intervalSeconds float64
 }
 
-// bindRedisFlags defines the flags that apply only to Redis commands, before the command.
+// bindRedisFlags defines the flags that apply only to Redis commands. They must precede the
+// command.
 func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
 	f := &a.sending
 	r := &a.replies
@@ -36,14 +38,15 @@ func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
 	flags.StringVarP(&r.after, "terminator", "D", "\n", "`TEXT` after a raw reply")
 	flags.BoolVarP(&r.resp2, "resp2", "2", false, "use RESP2 (default in a pipe)")
 	flags.BoolVarP(&r.resp3, "resp3", "3", false, "use RESP3 (default on a terminal and with --json)")
-	// redis-cli needs these two for what vega-client always does.
+	// These two flags are accepted and ignored. In redis-cli, they enable behavior that vega-client
+	// always has.
 	flags.BoolP("cluster-mode", "c", false, "")
 	flags.BoolP("exit-code", "e", false, "")
 	flags.Lookup("cluster-mode").Hidden = true
 	flags.Lookup("exit-code").Hidden = true
 }
 
-// bindAddressFlags defines the flags of redis-cli for the connection.
+// bindAddressFlags defines redis-cli's connection flags.
 func (c *connection) bindAddressFlags(flags *pflag.FlagSet) {
 	flags.StringVarP(&c.host, "host", "h", "", "`HOST` of the server, instead of that in --addr")
 	flags.StringVarP(&c.port, "port", "p", "", "`PORT` of the server, instead of that in --addr")
@@ -53,16 +56,18 @@ func (c *connection) bindAddressFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.noAuthWarning, "no-auth-warning", false, "do not warn of a password on the command line")
 }
 
-// redisFlagNames lets the TLS flags have the names of redis-cli, too.
+// redisFlagNames is a pflag normalization function that accepts redis-cli's names for the TLS
+// flags.
 func redisFlagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
-	if name == "key" && flags.Name() == "undo" { // it has its own --key, which must not replace --tls-key
+	// The undo command has its own --key flag, which must not be mapped to --tls-key.
+	if name == "key" && flags.Name() == "undo" {
 		return pflag.NormalizedName(name)
 	}
 	names := map[string]string{"cacert": "tls-ca", "cert": "tls-cert", "key": "tls-key", "sni": "tls-server-name"}
 	return pflag.NormalizedName(cmp.Or(names[name], name))
 }
 
-// applyURL gives the flags that the command line lacks their values from --url.
+// applyURL takes the settings that were not given explicitly on the command line from --url.
 func (c *connection) applyURL(flags *pflag.FlagSet) error {
 	c.hasPassword = flags.Changed("pass")
 	if c.url == "" {
@@ -74,7 +79,7 @@ func (c *connection) applyURL(flags *pflag.FlagSet) error {
 	}
 	for name, value := range map[string]string{"addr": strings.Join(o.Addresses, ","), "user": o.Username} {
 		if value != "" && !flags.Changed(name) {
-			_ = flags.Set(name, value) // every text is valid
+			_ = flags.Set(name, value) // a string flag accepts any value
 		}
 	}
 	if !flags.Changed("db") {
@@ -88,7 +93,8 @@ func (c *connection) applyURL(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// applyAddressFlags completes the connection when --addr has its final value.
+// applyAddressFlags validates -n, warns about a password on the command line, and applies -h and
+// -p. It must be called once --addr has its final value.
 func (s *session) applyAddressFlags() error {
 	c := &s.conn
 	if c.database < 0 || c.database >= database.Count {
@@ -99,26 +105,31 @@ func (s *session) applyAddressFlags() error {
 	}
 	if c.host != "" || c.port != "" {
 		first, _, _ := strings.Cut(c.address, ",")
-		host, port, _ := net.SplitHostPort(first) // options reports what is then missing
+		host, port, _ := net.SplitHostPort(first) // session.options reports a malformed address
 		c.address = net.JoinHostPort(cmp.Or(c.host, host), cmp.Or(c.port, port))
 	}
 	return nil
 }
 
-// flagError is the error for wrong flags.
+// flagError converts a flag parsing error into the error that is shown to the user.
 func flagError(cmd *cobra.Command, err error) error {
 	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetSpecifiedName() == "h" {
-		return pflag.ErrHelp // -h without a host
+		return pflag.ErrHelp // -h without a host is a request for help
 	}
 	if words := cmd.Flags().Args(); cmd.Name() == "cluster" && len(words) > 0 {
-		return unknownCommand(cmd, words[0]) // the first mistake: the flag may be right for the command that was meant
+		// Report the misspelled subcommand instead, since the flag may be valid for the intended
+		// one.
+		return unknownCommand(cmd, words[0])
 	}
 	return usageError{err}
 }
 
-// isRedisCommand reports whether words go to the server as they are. The others are a command of this
-// program. Some names are both: SCAN and MEMORY have an argument, RESTORE has more than one, and otherwise
-// dump, restore and cluster nodes in lower case are the program's.
+// isRedisCommand reports whether words should be sent to the server as a Redis command, as opposed
+// to running a built-in command. Names that exist as both are resolved as follows:
+//
+//   - SCAN and MEMORY are Redis commands if they are followed by an argument.
+//   - RESTORE is a Redis command if it is followed by more than one argument.
+//   - Otherwise, dump, restore and cluster nodes are built-in commands when written in lowercase.
 func isRedisCommand(root *cobra.Command, words []string) bool {
 	own := subcommand(root, words[0])
 	spec, length := specOf(words)
@@ -135,18 +146,20 @@ func isRedisCommand(root *cobra.Command, words []string) bool {
 	return length == 2 && (subcommand(own, words[1]) == nil || words[1] != strings.ToLower(words[1]))
 }
 
-// isLiteral reports whether the words after a command's name are all arguments, and never flags.
+// isLiteral reports whether all words after the command name are arguments that must not be parsed
+// as flags.
 func isLiteral(root *cobra.Command, words []string) bool {
 	return isNativeWrite(words[0]) || isRedisCommand(root, words)
 }
 
-// hasArguments reports whether n words that are no flags follow the name of a command.
+// hasArguments reports whether the command name is followed by at least n words that are not flags.
 func hasArguments(words []string, n int) bool {
 	isFlag := func(word string) bool { return strings.HasPrefix(word, "-") }
 	return len(words) > n && !slices.ContainsFunc(words[1:n+1], isFlag)
 }
 
-// subcommand finds a command by its name, in any case.
+// subcommand returns the subcommand of parent with the given name, ignoring case, or nil if there
+// is none.
 func subcommand(parent *cobra.Command, name string) *cobra.Command {
 	for _, c := range parent.Commands() {
 		if strings.EqualFold(c.Name(), name) {
@@ -156,15 +169,17 @@ func subcommand(parent *cobra.Command, name string) *cobra.Command {
 	return nil
 }
 
-// asksForHelp reports whether words are only the name of a Redis command and --help. SET k --help may
-// come from a script that wants to store this value, so it must not succeed without a write.
+// asksForHelp reports whether words consist of just a Redis command name and --help. A line such as
+// "SET k --help" does not qualify: it may come from a script that wants to store that value, so it
+// must not exit successfully without writing it.
 func asksForHelp(words []string) bool {
 	_, length := specOf(words)
 	return slices.Equal(words[length:], []string{"--help"})
 }
 
-// forCobra prepares a command line. It puts "--" before a Redis command, so that the -1 of LRANGE k 0 -1
-// is no flag, and it writes the program's own commands in lower case.
+// forCobra rewrites a command line for cobra. It inserts "--" before a Redis command, so that an
+// argument such as the -1 in "LRANGE k 0 -1" is not parsed as a flag, and it lowercases the names
+// of built-in commands. It also translates redis-cli's --scan flag into the scan command.
 func forCobra(root *cobra.Command, args []string) ([]string, error) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.Usage = func() {}
@@ -177,7 +192,7 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 		if at := slices.Index(args, "--scan"); at >= 0 && strings.HasSuffix(err.Error(), " --scan") {
 			return slices.Concat([]string{"scan", "--keys-only"}, args[:at], args[at+1:]), nil
 		}
-		return args, nil // cobra reports it
+		return args, nil // cobra reports the error
 	}
 	at := len(args) - flags.NArg()
 	before := args[:at]
@@ -197,7 +212,9 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 	case asksForHelp(words):
 		return slices.Concat(before, []string{"help"}, words[:len(words)-1]), nil
 	}
-	for _, word := range words[1:] { // DEL k --addr other:8342 must not delete three keys here
+	// Reject misplaced flags. Otherwise "DEL k --addr other:8342" would delete three keys on the
+	// wrong server.
+	for _, word := range words[1:] {
 		name, _, _ := strings.Cut(word, "=")
 		if name == "--help" || (strings.HasPrefix(name, "--") && flags.Lookup(name[2:]) != nil) {
 			return nil, usagef("write %s before the command; if it is an argument, write -- before the command", name)

@@ -15,16 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// remote is the connection for Redis commands, with the state that commands have given it. The zero
-// value is not connected.
+// remote is the connection on which Redis commands are sent, together with its transaction state.
+// The zero value is not connected.
 type remote struct {
 	conn    *redis.Conn
-	abort   context.CancelFunc // closes conn; any goroutine may call it
+	abort   context.CancelFunc // closes conn; safe to call from any goroutine
 	address string
 
 	inMulti  bool
 	watching bool
-	queued   [][]string // the commands since MULTI; only SELECT has its arguments
+	queued   [][]string // commands queued since MULTI; nil except for SELECT
 }
 
 func (r *remote) close() {
@@ -34,21 +34,28 @@ func (r *remote) close() {
 	*r = remote{address: r.address}
 }
 
-// inTransaction reports whether the next commands depend on the connection being the same.
+// inTransaction reports whether a MULTI or WATCH is pending, in which case the following commands
+// must use the same connection.
 func (r *remote) inTransaction() bool { return r.inMulti || r.watching }
 
-// closedByServer reports whether the server has closed the idle connection, for example in a restart.
+// closedByServer reports whether the server has closed the idle connection, for example because it
+// restarted.
 func (r *remote) closedByServer() bool {
-	_ = r.conn.SetReadDeadline(time.Now().Add(time.Millisecond)) // a closed connection fails below
+	_ = r.conn.SetReadDeadline(time.Now().Add(time.Millisecond)) // if the connection is closed, Await fails
 	err := r.conn.Await()
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// nextAddressAfter is how long an address may be silent before the next one is tried, too.
+// nextAddressAfter is how long dial waits for an address to respond before it also tries the next
+// one.
 const nextAddressAfter = time.Second
 
-// dial connects to the first address that serves, or else to a node that is starting: some commands work
-// there. A node of a cluster forwards commands to the others, so no command is redirected.
+// dial connects to the first address whose node is ready to serve requests. Any node will do,
+// because nodes forward commands instead of redirecting the client.
+//
+// The addresses are tried in order, and each attempt starts when the previous one fails or after
+// nextAddressAfter. If no node is ready, dial falls back to a node that is still starting up, since
+// some commands work there.
 func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, error) {
 	o, err := s.options(timeout)
 	if err != nil {
@@ -60,10 +67,11 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 		err      error
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the slower attempts
+	defer cancel() // abort the attempts that are still running
 	attempts := make(chan attempt)
 	setup := s.setupCommands()
-	mustProbe := len(o.Addresses) > 1 && o.Password == "" // a login shows that the node has started
+	// With a password, a successful login already shows that the node has started.
+	mustProbe := len(o.Addresses) > 1 && o.Password == ""
 	try := func(address string) {
 		server := redisServer(o, address)
 		r, err := dialOne(ctx, &server, setup)
@@ -74,8 +82,8 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 			r.close()
 		}
 	}
-	var spare remote  // the connection to a starting node
-	var refusal error // of a node that is out of service
+	var spare remote  // fallback connection to a node that is starting
+	var refusal error // error from a node that is out of service
 	for started, failed := 0, 0; failed < len(o.Addresses); {
 		if started < len(o.Addresses) {
 			go try(o.Addresses[started])
@@ -95,7 +103,7 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 				err = a.err
 			case isOutOfService(reply):
 				refusal = s.replyError(string(reply), nil)
-			default: // other nodes would refuse, too
+			default: // the other nodes would reject the connection too
 				spare.close()
 				return remote{}, s.replyError(string(reply), nil)
 			}
@@ -115,14 +123,14 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 	return remote{}, &client.Error{Op: "CONNECT", Status: client.Status(wire.Unavailable), Cause: err}
 }
 
-// isOutOfService reports whether an error reply to a login or to INFO comes from a node that is starting, or
-// was removed from its cluster.
+// isOutOfService reports whether an error reply to a login or to INFO indicates that the node is
+// still starting up or has been removed from its cluster.
 func isOutOfService(reply resp.ServerError) bool {
 	return reply.Class() == "LOADING" || reply.Class() == "CLUSTERDOWN"
 }
 
-// isStarting reports whether the node has not begun to serve data. PING does not show that, because a node
-// without a majority may answer it.
+// isStarting reports whether the node has yet to start serving data. It uses INFO rather than PING,
+// because a node may reply to PING even without a majority.
 func (r *remote) isStarting(ctx context.Context) bool {
 	defer context.AfterFunc(ctx, r.abort)()
 	info, err := r.conn.Do("INFO", "persistence")
@@ -132,7 +140,8 @@ func (r *remote) isStarting(ctx context.Context) bool {
 	return err != nil || strings.Contains(string(info.Bulk), "\nloading:1")
 }
 
-// redisServer returns how to reach an address in Redis's protocol, with the options of the Go client.
+// redisServer converts the Go client's options into the parameters for a RESP connection to
+// address.
 func redisServer(o client.Options, address string) redis.Server {
 	return redis.Server{
 		Address: address, Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.DialTimeout,
@@ -140,7 +149,8 @@ func redisServer(o client.Options, address string) redis.Server {
 	}
 }
 
-// dialOne connects to one server. ctx limits the dialling; the connection outlives it.
+// dialOne connects to one server and sends it the setup commands. ctx bounds only this process, not
+// the lifetime of the connection.
 func dialOne(ctx context.Context, server *redis.Server, setup [][]string) (remote, error) {
 	life, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, abort)()
@@ -155,13 +165,14 @@ func dialOne(ctx context.Context, server *redis.Server, setup [][]string) (remot
 	return remote{conn: conn, abort: abort, address: server.Address}, nil
 }
 
-// setupCommands returns the commands that give a new connection the session's state.
+// setupCommands returns the commands that restore the session's state on a new connection.
 func (s *session) setupCommands() (commands [][]string) {
 	if s.replies.version == 3 {
 		commands = append(commands, []string{"HELLO", "3"})
 	}
-	commands = append(commands, []string{"PING"}) // shows that the server answers
-	// A node that is cut off gives this library its errors, instead of closing the connection.
+	commands = append(commands, []string{"PING"}) // confirms that the server responds
+	// An isolated node recognizes this library name, and replies with errors instead of closing the
+	// connection.
 	commands = append(commands, []string{"CLIENT", "SETINFO", "LIB-NAME", "vega-client"})
 	if s.conn.database != 0 {
 		commands = append(commands, []string{"SELECT", strconv.Itoa(s.conn.database)})
@@ -169,8 +180,9 @@ func (s *session) setupCommands() (commands [][]string) {
 	return commands
 }
 
-// prepare sends setup commands. Only SELECT must succeed: the others are refused before AUTH, and by
-// servers that are older or no VegaDB. A TLS port closes the connection after its refusal.
+// prepare sends the setup commands. Only SELECT has to succeed, since the others may be rejected
+// before AUTH, or by a server that is older or is not VegaDB. Being told that the port requires TLS
+// is also fatal, because the server then closes the connection.
 func prepare(conn *redis.Conn, commands [][]string) error {
 	for _, words := range commands {
 		reply, err := conn.Do(words...)
@@ -185,8 +197,8 @@ func prepare(conn *redis.Conn, commands [][]string) error {
 	return nil
 }
 
-// track follows the state of the connection after a command was answered, so that the prompt shows it
-// and a new connection gets it again.
+// track updates the session's view of the connection state after a command has received its reply,
+// so that the prompt can display the state and a new connection can restore it.
 func (s *session) track(words []string, reply *resp.Value) error {
 	r := &s.remote
 	var tag command.Tag
@@ -217,7 +229,7 @@ func (s *session) track(words []string, reply *resp.Value) error {
 	case tag == command.TagAuth && len(words) == 3:
 		return s.loggedIn(words[1], words[2])
 	case tag == command.TagHello && len(words) > 1:
-		s.replies.version, _ = strconv.Atoi(words[1]) // the server has accepted the number
+		s.replies.version, _ = strconv.Atoi(words[1]) // valid, since the server accepted it
 		for i := 2; i+2 < len(words); i += 2 {
 			if strings.EqualFold(words[i], "auth") {
 				return s.loggedIn(words[i+1], words[i+2])
@@ -227,7 +239,8 @@ func (s *session) track(words []string, reply *resp.Value) error {
 	return nil
 }
 
-// endTransaction applies each queued SELECT that has succeeded. results are those of EXEC.
+// endTransaction clears the transaction state and applies every queued SELECT that succeeded.
+// results holds the elements of the EXEC reply.
 func (s *session) endTransaction(results []resp.Value) {
 	r := &s.remote
 	for i := range min(len(results), len(r.queued)) {
@@ -245,16 +258,17 @@ func isArityError(reply *resp.Value) bool {
 }
 
 func (s *session) selected(words []string) {
-	s.conn.database, _ = strconv.Atoi(words[1]) // the server has accepted the number
+	s.conn.database, _ = strconv.Atoi(words[1]) // valid, since the server accepted it
 }
 
-// loggedIn repeats the setup, which the server has refused to a client without a user.
+// loggedIn records the credentials of a successful login, and resends the setup commands, which the
+// server may have rejected while the client was unauthenticated.
 func (s *session) loggedIn(user, password string) error {
 	s.logInAs(user, password)
 	return prepare(s.remote.conn, s.setupCommands())
 }
 
-// logInAs sets the credentials of all later connections.
+// logInAs sets the credentials for all future connections.
 func (s *session) logInAs(user, password string) {
 	s.conn.user = user
 	s.conn.password = password

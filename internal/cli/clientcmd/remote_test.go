@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// Given several addresses, the client must prefer a node that is serving over one that is still
+// starting up. If there is no such node, it falls back to the starting node.
 func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"", "pw"} {
@@ -32,7 +34,7 @@ func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			alone, err := cluster.Restart(0) // it waits for a majority
+			alone, err := cluster.Restart(0) // stays in startup, waiting for a majority
 			if err != nil {
 				t.Fatal(err)
 			}

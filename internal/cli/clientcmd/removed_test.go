@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// A node that has been removed from its cluster must reject requests with an error that explains
+// why, even after a restart. A client that has other addresses must skip it.
 func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -39,7 +41,7 @@ func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		refuses()
 		w.run(t, "--addr", removed.Addr(), "cluster", "pause").want(t, exitBusy, "", "~use the address of another node")
 		w.run(t, "--addr", removed.Addr()+","+member, "set", "k", "v").want(t, exitOK, "OK\n", "")
-		// These use the Go client.
+		// Built-in commands use the Go client, which must skip the removed node too.
 		w.run(t, "--addr", removed.Addr()+","+member, "scan").want(t, exitOK, "~k", "")
 		w.run(t, "--addr", removed.Addr()+","+member, "cluster", "resume").want(t, exitOK, "~", "")
 	})

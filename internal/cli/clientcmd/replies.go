@@ -14,16 +14,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// replyFormat holds the flags for the replies of Redis commands.
+// replyFormat holds the flags that control how replies to Redis commands are printed.
 type replyFormat struct {
 	raw, readable  bool
-	between, after string // of raw replies
+	between, after string // delimiter and terminator for raw replies
 	resp2, resp3   bool
-	version        int // of RESP; HELLO changes it
+	version        int // RESP version; changed by HELLO
 }
 
-// choose completes the format. Scripts get RESP2, as from redis-cli. People and JSON get RESP3, in which a
-// hash is a map.
+// choose selects the output mode and the RESP version where the flags leave them open. Scripts get
+// RESP2, as they do from redis-cli. Terminals and --json get RESP3, which represents a hash as a
+// map.
 func (f *replyFormat) choose(terminal, asJSON bool) {
 	f.raw = f.raw || (!terminal && !f.readable)
 	f.version = 2
@@ -33,7 +34,7 @@ func (f *replyFormat) choose(terminal, asJSON bool) {
 	}
 }
 
-// formatReply returns a reply as it is printed. It may change v. spec may be nil.
+// formatReply formats a reply for printing, and may modify v in the process. spec may be nil.
 func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	f := &a.replies
 	ofTextCommand := spec != nil && spec.Has(command.TextReply)
@@ -57,7 +58,7 @@ func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	return appendReadable(nil, v, "", a.outStyle())
 }
 
-// textOf returns the text of a reply that is no aggregate.
+// textOf returns the text of a scalar reply.
 func textOf(v *resp.Value) []byte {
 	switch {
 	case v.Kind == ':':
@@ -67,13 +68,14 @@ func textOf(v *resp.Value) []byte {
 	case v.Kind == '#':
 		return []byte("(false)")
 	case v.Kind == '=':
-		_, text, _ := bytes.Cut(v.Bulk, []byte(":")) // after the name of its format
+		_, text, _ := bytes.Cut(v.Bulk, []byte(":")) // strip the verbatim string's format prefix
 		return text
 	}
 	return v.Bulk
 }
 
-// printable removes carriage returns, and replaces other characters that could control the terminal.
+// printable removes carriage returns and replaces any other characters that could control the
+// terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -86,7 +88,7 @@ func printable(text string) string {
 	}, text)
 }
 
-// appendRaw appends the bytes of all values, without their structure.
+// appendRaw appends the raw bytes of every value in v, flattening any nesting.
 func appendRaw(dst []byte, v *resp.Value, between string) []byte {
 	dst = append(dst, textOf(v)...)
 	if v.Err() != nil {
@@ -104,7 +106,8 @@ func appendRaw(dst []byte, v *resp.Value, between string) []byte {
 	return dst
 }
 
-// appendReadable appends a reply for people, with a line end. All lines but the first begin with indent.
+// appendReadable appends a reply in human-readable form, followed by a newline. Every line except
+// the first is prefixed with indent.
 func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
 	if len(v.Elements) == 0 {
 		return append(dst, strings.ReplaceAll(describe(v, s), "\n", "\n"+indent)+"\n"...)
@@ -139,6 +142,7 @@ func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
 	return dst
 }
 
+// spansLines reports whether the human-readable form of v takes more than one line.
 func spansLines(v *resp.Value) bool {
 	switch n := len(v.Elements); {
 	case n == 0:
@@ -149,7 +153,7 @@ func spansLines(v *resp.Value) bool {
 	return true
 }
 
-// describe returns a reply without elements, for people.
+// describe returns the human-readable form of a scalar or empty reply.
 func describe(v *resp.Value, s style) string {
 	if v.Null {
 		return s.dim("(nil)")
@@ -176,8 +180,8 @@ func describe(v *resp.Value, s style) string {
 	return text
 }
 
-// appendJSON appends a reply as JSON. Bytes that are not UTF-8 become {"base64":…}, or a quoted text
-// if they name a field.
+// appendJSON appends a reply as JSON. A string that is not valid UTF-8 is encoded as {"base64":…}
+// or, if it is a map key, as a quoted string.
 func appendJSON(dst []byte, v *resp.Value) []byte {
 	text := textOf(v)
 	switch {
@@ -185,7 +189,8 @@ func appendJSON(dst []byte, v *resp.Value) []byte {
 		return append(dst, "null"...)
 	case v.Kind == '#':
 		return strconv.AppendBool(dst, string(v.Bulk) == "t")
-	case v.Kind == ':', (v.Kind == ',' || v.Kind == '(') && json.Valid(text): // not inf and nan
+	case v.Kind == ':', (v.Kind == ',' || v.Kind == '(') && json.Valid(text):
+		// The values inf and nan are not valid JSON numbers, and are encoded as strings below.
 		return append(dst, text...)
 	case v.Err() != nil:
 		return appendMarshalled(dst, map[string]string{"error": string(text)})

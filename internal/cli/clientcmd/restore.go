@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
-// restoreFlags are the flags of restore.
+// restoreFlags holds the flags of the restore command.
 type restoreFlags struct {
 	otherCluster, overwrite bool
 	concurrency             int
@@ -104,7 +104,9 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	} else if err != nil {
 		return err
 	}
-	a.tellUsers(ctx) // before the first entry, so that an interrupted restore has said it, too
+	// Do this before writing any entries, so that the notice appears even if the restore is
+	// interrupted.
+	a.tellUsers(ctx)
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
 	var p loader.Progress
@@ -128,7 +130,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	}
 	if err != nil {
 		if bad, ok := errors.AsType[*loader.LineError](err); ok {
-			err = bad.Err // a backup has no lines to name
+			err = bad.Err // line numbers are meaningless for a backup
 		}
 		if n := p.Loaded.Load(); n > 0 {
 			a.informf("%s of %s entries were restored; repeat the command with --overwrite",
@@ -136,14 +138,16 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		}
 		return err
 	}
-	var gone int64 // the keys that the cluster has had before may hide as many
+	// gone counts restored keys that have already disappeared. It is a lower bound, because the
+	// total also includes keys that existed before the restore.
+	var gone int64
 	if count, err := db.Count(ctx); err == nil {
 		gone = max(p.Loaded.Load()-count, 0)
 	}
 	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.since(begin))
 }
 
-// storeEntries is like loader.StoreIn, but its errors name the key.
+// storeEntries is like loader.StoreIn, but includes the key in its errors.
 func storeEntries(db *client.Client) loader.Store {
 	store := loader.StoreIn(db, false)
 	return func(ctx context.Context, records []loader.Record, fail func(int, error)) error {
@@ -153,7 +157,8 @@ func storeEntries(db *client.Client) loader.Store {
 	}
 }
 
-// mayRestore checks whether the backup may be restored into this cluster. It needs only the manifest.
+// mayRestore runs the safety checks that --into-other-cluster and --overwrite disable. It uses only
+// the backup's manifest.
 func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *restoreFlags) error {
 	topology, err := db.Topology(ctx)
 	if err != nil {
@@ -193,7 +198,8 @@ func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Pr
 		fmt.Sprintf("%s: restored %s (%s)", dir, countOf(n, "entry"), byteSize(p.Bytes.Load())), tail)
 }
 
-// backupReader returns the entries of a backup as records. It puts the definitions of search indexes aside.
+// backupReader presents the entries of a backup as loader records. It collects search index
+// definitions separately, so that they can be restored after the data.
 type backupReader struct {
 	next    func() (backup.Entry, error, bool)
 	indexes putback.Indexes
@@ -205,7 +211,7 @@ func (r *backupReader) Read(rec *loader.Record) error {
 	case !ok:
 		return io.EOF
 	case errors.Is(err, backup.ErrDamaged):
-		// The file was correct when it was verified, so it has changed since.
+		// The file passed verification earlier, so it must have changed since.
 		return checkFailed(err.Error(), backupHint)
 	case err != nil:
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
-// Groups of commands in --help.
+// Command groups in the output of --help.
 const (
 	groupData   = "data"
 	groupBulk   = "bulk"
@@ -17,7 +17,7 @@ const (
 	groupServer = "server"
 )
 
-// newRoot returns the command tree for one command line.
+// newRoot builds the command tree for one command line.
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:     "vega-client",
@@ -76,7 +76,7 @@ the lines of standard input as commands.`,
 	}
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) }
 	a.bindOutput(flags)
-	flags.Bool("help", false, "describe the command") // without -h, which is the host
+	flags.Bool("help", false, "describe the command") // no -h shorthand, which sets the host
 	for group, commands := range map[string][]*cobra.Command{
 		groupData: append(a.nativeWrites(), a.scanCommand(), a.changesCommand(), a.casCommand()),
 		groupBulk: {
@@ -99,7 +99,8 @@ the lines of standard input as commands.`,
 	return root
 }
 
-// completeRoot adds the commands and flags that cobra would add only when it executes a line.
+// completeRoot adds the default commands and flags, which cobra would otherwise add only during
+// execution.
 func completeRoot(root *cobra.Command) *cobra.Command {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -107,7 +108,7 @@ func completeRoot(root *cobra.Command) *cobra.Command {
 	return root
 }
 
-// prepare completes and checks the connection's settings before a command runs.
+// prepare resolves and validates the connection settings before a command runs.
 func (s *session) prepare(cmd *cobra.Command) error {
 	if !s.shell {
 		if err := s.fillConnection(cmd.Flags()); err != nil {
@@ -123,7 +124,7 @@ func (s *session) prepare(cmd *cobra.Command) error {
 	return nil
 }
 
-// plainHelp removes "[=true|false]" from the help of boolean flags, which pflag adds.
+// plainHelp removes the "[=true|false]" that pflag adds to the help of boolean flags.
 func plainHelp(root *cobra.Command) {
 	const noise = "[=true|false]"
 	usual := root.HelpFunc()
@@ -137,7 +138,8 @@ func plainHelp(root *cobra.Command) {
 	})
 }
 
-// unknownCommand returns the error for a name that is no subcommand of parent.
+// unknownCommand returns the error for an unknown subcommand of parent, with a suggestion if there
+// is one.
 func unknownCommand(parent *cobra.Command, name string) error {
 	if own := subcommand(parent.Root(), name); own != nil && own.GroupID == groupBackup {
 		return usagef("%s is no subcommand of %s; did you mean vega-client %[1]s?", name, parent.Name())
@@ -149,8 +151,9 @@ func unknownCommand(parent *cobra.Command, name string) error {
 	return usagef("unknown command %q", name)
 }
 
-// completeCommand sets what a command and its subcommands have in common. Help lists the flags in the order of
-// their declaration. Without Args, a command takes the arguments in its Use: "drain NODE" takes exactly one.
+// completeCommand applies the common defaults to c and its subcommands. Help lists flags in
+// declaration order, and a command that does not set Args requires exactly the arguments named in
+// its Use line, such as one for "drain NODE".
 func completeCommand(c *cobra.Command) {
 	c.Flags().SortFlags = false
 	if c.Args == nil {

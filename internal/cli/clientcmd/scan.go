@@ -83,7 +83,8 @@ type entryWriter struct {
 	keys, values bool
 }
 
-// writeAll writes the entries with a wanted key. limit is their maximum number; 0: no limit.
+// writeAll writes the entries whose keys satisfy wanted. It stops after limit entries, unless limit
+// is 0.
 func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int, wanted func([]byte) bool) error {
 	written := 0
 	for e, err := range entries {
@@ -95,7 +96,7 @@ func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int
 		}
 		err = w.write(&e)
 		if err == nil && w.OutTerminal {
-			err = w.out.Flush() // a person sees each entry as it arrives
+			err = w.out.Flush() // show each entry as soon as it arrives
 		}
 		written++
 		if err != nil || written == limit {
@@ -120,7 +121,7 @@ func (w *entryWriter) write(e *client.Entry) error {
 	return w.writeEscaped(e)
 }
 
-// writeShort writes an entry for a person. It shortens the value to the width of the terminal.
+// writeShort writes an entry for display on a terminal, truncating the value to fit the line.
 func (w *entryWriter) writeShort(e *client.Entry) error {
 	var parts []string
 	width := w.Width()
@@ -136,7 +137,7 @@ func (w *entryWriter) writeShort(e *client.Entry) error {
 	return err
 }
 
-// writeEscaped writes an entry for a program: key, tab, value.
+// writeEscaped writes an entry in machine-readable form, with a tab between the key and the value.
 func (w *entryWriter) writeEscaped(e *client.Entry) error {
 	line := w.out.AvailableBuffer()
 	if w.keys {
@@ -152,7 +153,7 @@ func (w *entryWriter) writeEscaped(e *client.Entry) error {
 	return err
 }
 
-// shorten cuts s to most characters, so that an entry fits into one line.
+// shorten truncates s to maxLen characters, including a trailing ellipsis.
 func shorten(s string, most int) string {
 	runes := []rune(s)
 	if len(runes) <= most {

@@ -7,11 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// maxSearchColumns is the most columns that are still easier to read than a nested reply.
+// maxSearchColumns is the number of columns beyond which a table is harder to read than the nested
+// reply.
 const maxSearchColumns = 32
 
-// searchTable returns the RESP3 reply of FT.SEARCH, FT.AGGREGATE or FT.HYBRID as a table. It returns false
-// for any other reply, such as one with a cursor.
+// searchTable formats a RESP3 reply to FT.SEARCH, FT.AGGREGATE or FT.HYBRID as a table, with one
+// row per result and one column per field. It returns false if the reply is not suitable for a
+// table, for example because it contains a cursor or a warning.
 func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	results := reply.Field("results").Elements
 	total := reply.Field("total_results")
@@ -22,7 +24,8 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	var columns []column
 	rows := make([][]cell, len(results))
 	for i, result := range results {
-		// A document may have a field that is also named "id" or "score", and gets a second column.
+		// These columns describe the result itself. If a document also has a field named "id" or
+		// "score", that field gets a separate column.
 		var own []column
 		for _, name := range []string{"id", "score", "sortkey"} {
 			if v := result.Field(name); v.Kind != 0 && !isHybrid {

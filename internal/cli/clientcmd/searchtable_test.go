@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// Search results are printed as a table on a terminal, with control characters escaped and long
+// values truncated. In a pipe or with RESP2, the reply is printed as usual.
 func TestSearch_PrintsATableOnATerminal(t *testing.T) {
 	w := serve(t)
 	for _, command := range []string{

@@ -90,7 +90,7 @@ func write(t testing.TB, name, text string, mode os.FileMode) {
 	}
 }
 
-// selfSigned makes a certificate for 127.0.0.1.
+// selfSigned writes a self-signed certificate for 127.0.0.1 and its private key to dir.
 func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -118,6 +118,8 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 	return certFile, keyFile
 }
 
+// Users are not copied with the data, so restore, promote and --import must report which users
+// apply, and warn if the data is now accessible without a password.
 func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
 	for password, want := range map[string]string{
 		"":  "~apply: default (no password)\nwarning: clients can use this data without a password",

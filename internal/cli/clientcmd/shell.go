@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// interactive runs vega-client without a command. On a terminal it starts a shell; otherwise it runs the
-// lines of standard input.
+// interactive handles an invocation without a command. It starts the shell if standard input is a
+// terminal, and otherwise runs the input as a script.
 func (a *app) interactive(ctx context.Context) error {
 	a.shell = true
 	a.conn.timeout = a.timeout
@@ -28,7 +28,8 @@ func (a *app) interactive(ctx context.Context) error {
 	return a.prompt(ctx)
 }
 
-// splitWords splits a line by the rules of redis-cli. A line that begins with # is a comment.
+// splitWords splits a line into words using the quoting rules of redis-cli. A line that begins with
+// # is a comment and yields no words.
 func splitWords(line string) (words []string, err error) {
 	if strings.HasPrefix(strings.TrimSpace(line), "#") {
 		return nil, nil
@@ -46,12 +47,13 @@ func splitWords(line string) (words []string, err error) {
 	return words, nil
 }
 
-// runLine runs the words of a line with the flags of the shell, and returns the exit code.
+// runLine executes one input line, applying the flags that the shell was started with, and returns
+// its exit code.
 func (a *app) runLine(ctx context.Context, words []string) int {
 	a.broken = false
 	times := 1
 	if n, err := strconv.Atoi(words[0]); err == nil && n > 0 && len(words) > 1 {
-		// 3 INCR visits
+		// A leading number is a count, as in "3 INCR visits".
 		times = n
 		words = words[1:]
 	}
@@ -73,11 +75,11 @@ func (a *app) runLine(ctx context.Context, words []string) int {
 	return code
 }
 
-// maxScriptLine is the maximum length of a line in a pipe.
+// maxScriptLine is the maximum length, in bytes, of a line read from a pipe.
 const maxScriptLine = 64 << 20
 
-// script runs the lines of standard input. It continues after a failed line, unless the connection
-// has failed. The first failure sets the exit code.
+// script executes the lines of standard input. It continues after a failed command, unless the
+// failure affected the connection. The exit code is determined by the first failure.
 func (a *app) script(ctx context.Context) error {
 	lines := bufio.NewScanner(interruptible(ctx, a.In))
 	lines.Buffer(make([]byte, 64<<10), maxScriptLine)
@@ -122,18 +124,19 @@ func isQuit(word string) bool {
 // prompt runs the interactive shell.
 func (a *app) prompt(ctx context.Context) error {
 	a.prompting = true
-	// Connect first, so that a wrong address is reported before the first command.
+	// Connect first, so that a wrong address is reported before the user types a command.
 	if err := a.connect(ctx); err != nil {
 		return err
 	}
 	if err := a.printf("vega-client %s. Type a Redis command, help, or quit.\n", version.Build()); err != nil {
 		return err
 	}
-	// From now on, Ctrl-C ends a line, not the shell.
+	// From here on, Ctrl-C cancels the current line instead of exiting the shell.
 	a.release()
 	ctx = a.base
 	aids := typingAids{history: loadHistory(historyFile(a.Getenv)), complete: a.complete}
-	if !a.noColor { // without colours, a hint would look like typed text
+	// Without color, a hint would be indistinguishable from typed text.
+	if !a.noColor {
 		aids.hint = a.hint
 	}
 	readLine := a.NewLineEditor(aids)
@@ -159,7 +162,8 @@ func (a *app) prompt(ctx context.Context) error {
 	}
 }
 
-// promptText shows the server, the database and an open transaction: "127.0.0.1:8342[3](TX)> ".
+// promptText returns a prompt that shows the server, the selected database and whether a
+// transaction is open, such as "127.0.0.1:8342[3](TX)> ".
 func (s *session) promptText() string {
 	text := s.remote.address
 	if s.conn.database != 0 {
@@ -171,13 +175,14 @@ func (s *session) promptText() string {
 	return text + "> "
 }
 
-// line runs one line. It returns false if the shell must end.
+// line records one interactive line in the history and executes it. It returns false if the shell
+// should exit.
 func (a *app) line(ctx context.Context, typed *lineHistory, line string) bool {
 	words, err := splitWords(line)
 	if err == nil && len(words) == 0 {
 		return true
 	}
-	// As in other shells, a line with a leading space is not stored.
+	// As in other shells, a line that starts with a space is not saved in the history.
 	if !strings.HasPrefix(line, " ") && !mayHavePassword(line) {
 		if saveErr := typed.add(strings.TrimRight(line, " ")); saveErr != nil && err == nil {
 			a.notef("the history cannot be stored: %v", saveErr)

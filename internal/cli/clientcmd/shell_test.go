@@ -81,6 +81,8 @@ func TestShell_EachLineMaySetItsTimeout(t *testing.T) {
 	w.run(t).want(t, exitUnknown, "OK\n", "~may or may not have taken effect")
 }
 
+// After losing its connection, the shell must reconnect and select the same database. If the loss
+// happens inside MULTI, it must report that the transaction was discarded.
 func TestShell_KeepsItsStateOverALostConnection(t *testing.T) {
 	w := serve(t)
 	var disconnect func()
@@ -117,8 +119,8 @@ func TestHints_ShowTheArgumentsThatAreLeft(t *testing.T) {
 	}
 }
 
-// relayWithout returns an address that leads to a server, but drops the requests that contain a word.
-// disconnect closes the newest connection.
+// relayWithout starts a proxy for server that silently drops any data containing word, and returns
+// its address. Calling disconnect closes the most recent connection.
 func relayWithout(t *testing.T, server, word string) (address string, disconnect func()) {
 	var newest atomic.Value
 	l, err := net.Listen("tcp", "127.0.0.1:0")

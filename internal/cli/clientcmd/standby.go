@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
-// openBoth connects to the source of a standby and to the standby. The caller closes source.
+// openBoth connects to the source cluster at url and to the standby that follows it. The caller
+// must close source.
 func (a *app) openBoth(ctx context.Context, url string, flags *connection) (source, target *client.Client, err error) {
 	o, err := client.ParseURL(url)
 	if err != nil {
@@ -40,7 +41,7 @@ func (a *app) openBoth(ctx context.Context, url string, flags *connection) (sour
 	return source, target, nil
 }
 
-// standbyLine is a line of follow --json.
+// standbyLine is one line of the output of follow --json.
 type standbyLine struct {
 	Copying      bool     `json:"copying"`
 	Keys         int64    `json:"copied_keys"`
@@ -49,7 +50,7 @@ type standbyLine struct {
 	LagSeconds   *float64 `json:"lag_seconds,omitempty"`
 }
 
-// preciseTime returns "" for the zero time.
+// preciseTime formats t with millisecond precision. It returns "" for the zero time.
 func preciseTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -57,7 +58,7 @@ func preciseTime(t time.Time) string {
 	return archive.FormatTime(t.UnixMilli())
 }
 
-// followCluster keeps a standby equal to its source until the promotion.
+// followCluster replicates the source cluster to the standby until the standby is promoted.
 func (a *app) followCluster(ctx context.Context, source, target *client.Client, replace bool) error {
 	a.tellUsers(ctx)
 	line := a.statusLine()
@@ -87,7 +88,7 @@ func (a *app) showStandby(line *statusLine, s standby.Status) {
 		if !s.Complete.IsZero() {
 			out.LagSeconds = new(lag.Round(time.Millisecond).Seconds())
 		}
-		_ = a.printJSON(out) // the standby matters more than its status
+		_ = a.printJSON(out) // failing to print the status must not stop replication
 	case s.Copying:
 		line.show(fmt.Sprintf("copying: %s keys", status.Thousands(s.Keys)))
 	case s.Complete.IsZero():
@@ -98,6 +99,7 @@ func (a *app) showStandby(line *statusLine, s standby.Status) {
 	}
 }
 
+// switchClusters swaps the roles of a standby and its source, pausing writes for at most limit.
 func (a *app) switchClusters(ctx context.Context, source, target *client.Client, limit time.Duration) error {
 	paused, err := standby.Switch(ctx, source, target, limit)
 	if err != nil {

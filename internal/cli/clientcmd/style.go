@@ -4,7 +4,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// style adds colours to text, if they are on.
+// style colors text with ANSI escape sequences. If on is false, it returns text unchanged.
 type style struct{ on bool }
 
 func (a *app) outStyle() style { return style{a.OutTerminal && !a.noColor} }
@@ -24,5 +24,5 @@ func (s style) cyan(text string) string   { return s.paint("36", text) }
 func (s style) dim(text string) string    { return s.paint("2", text) }
 func (s style) bold(text string) string   { return s.paint("1", text) }
 
-// countOf returns a number with its noun: "3 nodes".
+// countOf formats a number with a correctly pluralized noun, such as "3 nodes".
 func countOf[N status.Integer](n N, noun string) string { return status.CountOf(n, noun) }

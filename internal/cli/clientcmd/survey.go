@@ -48,7 +48,8 @@ code is 4 if a report says "missing".`,
 	return cmd
 }
 
-// survey reports on each server, and on a cluster as a whole.
+// survey prints a report for each shard and, if there are several, the totals for the whole
+// cluster.
 func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Options) error {
 	var all survey.Report
 	for _, shard := range shards {
@@ -114,7 +115,7 @@ func (a *app) printSurvey(r *survey.Report) {
 	a.print("\n")
 }
 
-// roughly describes an estimated duration.
+// roughly formats an estimated duration.
 func roughly(d time.Duration) string {
 	if d < time.Second {
 		return "less than a second"

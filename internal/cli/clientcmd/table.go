@@ -5,18 +5,20 @@ import (
 	"unicode/utf8"
 )
 
-// column is one column of a table.
+// column describes one column of a table.
 type column struct {
 	head string
-	left bool // align left, for text; numbers are aligned right
-	// If the table is too wide, the cells are shortened, but not below least characters. 0: never.
+	left bool // left-aligned, for text; numbers are right-aligned
+	// minWidth is the width to which the column's cells may be truncated if the table is too wide.
+	// Zero means that they are never truncated.
 	least int
 }
 
-// cell is a text with its colour. The colour does not count for the width.
+// cell is the text of one table cell, with its color. The color is kept separate so that escape
+// sequences do not count toward the width.
 type cell struct {
 	text  string
-	paint func(style, string) string // nil: no colour
+	paint func(style, string) string // nil for no color
 }
 
 func plainCells(texts ...string) []cell {
@@ -27,10 +29,11 @@ func plainCells(texts ...string) []cell {
 	return cells
 }
 
-// tableGap is the space before each column.
+// tableGap is the number of spaces before each column.
 const tableGap = 2
 
-// table prints the header and rows. No line is longer than width, if the flexible columns allow it.
+// table formats the header and rows. It truncates flexible columns, as far as they allow, to keep
+// lines within l.width.
 func (l layout) table(columns []column, rows [][]cell) string {
 	widths := make([]int, len(columns))
 	for i := range columns {
@@ -52,7 +55,7 @@ func (l layout) table(columns []column, rows [][]cell) string {
 }
 
 func writeRow(out *strings.Builder, s style, columns []column, widths []int, row []cell) {
-	blanks := 0 // print spaces only before more text, not at the end of a line
+	blanks := 0 // pending spaces, deferred to avoid trailing whitespace
 	for i, c := range row {
 		text := shorten(c.text, widths[i])
 		pad := widths[i] - utf8.RuneCountInString(text)
@@ -75,7 +78,8 @@ func writeRow(out *strings.Builder, s style, columns []column, widths []int, row
 	out.WriteByte('\n')
 }
 
-// fit narrows the widest flexible column until the table fits or no column can be narrowed.
+// fit repeatedly narrows the widest flexible column until the table fits within width or no column
+// can shrink further.
 func fit(columns []column, widths []int, width int) {
 	total := 0
 	for _, w := range widths {
@@ -98,7 +102,7 @@ func fit(columns []column, widths []int, width int) {
 
 func leftAligned(head string) column { return column{head: head, left: true} }
 
-// flexible returns a column of text that a narrow terminal shortens, down to least characters.
+// flexible returns a text column that may be truncated to minWidth characters on a narrow terminal.
 func flexible(head string, least int) column {
 	return column{head: head, left: true, least: least}
 }

@@ -20,20 +20,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
-// undoJob is one run of undo.
+// undoJob holds the flags and the state of one run of the undo command. An event, in this context,
+// is a flush or a swap of databases.
 type undoJob struct {
 	to, before       string
 	into, archive    string
-	keys             []string // of --key
+	keys             []string // values of --key
 	only             undo.Selection
 	overwrite, exact bool
 	dryRun           bool
 	allDatabases     bool
 
-	// These are set by undoTarget.
-	event          *undo.Event // that is undone; may be nil
-	limitedToEvent bool        // event has selected the databases
-	reverted       undo.Write  // of the key; may be nil
+	// The following fields are set by undoTarget.
+	event          *undo.Event // the event being undone, if any
+	limitedToEvent bool        // the databases were selected from event
+	reverted       undo.Write  // the write to the key being reverted, if any
 }
 
 func (a *app) undoCommand() *cobra.Command {
@@ -76,7 +77,8 @@ Without --into or --key, it also writes the keys to the directory for temporary 
   vega-client undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			// A variable of the shell that is not set must not select the last change.
+			// An empty value probably comes from an unset shell variable, and must not fall back to
+			// reverting the last change.
 			for _, name := range []string{"to", "before"} {
 				if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
 					return usagef("--%s is empty", name)
@@ -109,6 +111,7 @@ Without --into or --key, it also writes the keys to the directory for temporary 
 	return cmd
 }
 
+// check rejects invalid combinations of flags. selected is the session's current database.
 func (j *undoJob) check(selected int) error {
 	switch {
 	case j.to != "" && j.before != "":
@@ -121,7 +124,7 @@ func (j *undoJob) check(selected int) error {
 		return usagef("--into does not change the cluster: leave out --overwrite, --exact and --dry-run")
 	case selected != 0 && j.only.Key == nil:
 		return usagef("use --database instead of -n")
-	case slices.Contains(j.only.Prefixes, ""): // probably a variable of the shell that is not set
+	case slices.Contains(j.only.Prefixes, ""): // probably an unset shell variable
 		return usagef("a prefix is empty")
 	}
 	return checkDatabases(j.only.Databases)
@@ -134,7 +137,8 @@ func checkDatabases(numbers []int) error {
 	return nil
 }
 
-// selectKey adds --key to the selection.
+// selectKey validates --key and adds it to the selection. selected is the session's current
+// database.
 func (j *undoJob) selectKey(selected int) error {
 	if len(j.keys) == 0 {
 		return nil
@@ -147,7 +151,8 @@ func (j *undoJob) selectKey(selected int) error {
 	return err
 }
 
-// keyInDatabase returns a key in the database of --database, or else in the one that -n or SELECT has selected.
+// keyInDatabase returns the named key in the database given by --database or, by default, in the
+// database selected with -n or SELECT.
 func keyInDatabase(name string, databases []int, selected int) (undo.Key, error) {
 	if len(databases) == 0 {
 		databases = []int{selected}
@@ -163,7 +168,8 @@ func keyInDatabase(name string, databases []int, selected int) (undo.Key, error)
 
 const timeFlagHelp = "`TIME`: 2030-01-31T04:00:00Z, or an age such as 5m"
 
-// pastTime parses the value of a flag with timeFlagHelp.
+// pastTime parses a flag value that is either an RFC 3339 time or an age such as 5m. It rejects
+// times in the future.
 func pastTime(flag, text string, now time.Time) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339, text)
 	if age, notAnAge := time.ParseDuration(text); notAnAge == nil {
@@ -176,12 +182,13 @@ func pastTime(flag, text string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// revertsLast reports whether the job reverts the last change of its key.
+// revertsLast reports whether the job has no target time, and therefore reverts the last change to
+// its key.
 func (j *undoJob) revertsLast() bool { return j.to == "" && j.before == "" }
 
 func (j *undoJob) mode() putback.Mode {
 	switch {
-	case j.exact, j.overwrite && j.revertsLast(): // that change may have created the key
+	case j.exact, j.overwrite && j.revertsLast(): // the change may have created the key
 		return putback.Exact
 	case j.overwrite:
 		return putback.Overwrite
@@ -189,19 +196,22 @@ func (j *undoJob) mode() putback.Mode {
 	return putback.KeepPresent
 }
 
-// writes reports whether the job changes any of the counted keys.
+// writes reports whether the job modifies any of the keys counted in c.
 func (j *undoJob) writes(c putback.Counts) bool {
 	replaces := c.Present > 0 && j.mode() != putback.KeepPresent
 	deletes := c.Newer > 0 && j.mode() == putback.Exact
 	return !j.dryRun && (c.Missing > 0 || replaces || deletes)
 }
 
+// undo resolves the target state, asks the nodes to retain the change log back to that point, and
+// restores it.
 func (a *app) undo(ctx context.Context, job *undoJob) error {
 	past, archived, err := a.openPast(ctx, job.archive, job.only.Key)
 	if err != nil {
 		return err
 	}
-	isComplete := job.only.All() // an event may still limit the databases
+	// Check this first, because undoTarget may narrow the selection to an event's databases.
+	isComplete := job.only.All()
 	target, err := a.undoTarget(ctx, job, past)
 	if errors.Is(err, errAlreadyReverted) {
 		text := "undo has already reverted this change, so nothing was changed:\n" + job.revertedLines()
@@ -217,14 +227,15 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 		return err
 	}
 	err = a.undoTo(ctx, job, past, archived, target.Only(job.only.Key))
-	// After a failure, or after only some keys, another run may follow.
+	// After a failed or partial run, keep retaining the change log, since the user may want to run
+	// undo again.
 	if readOnly || (err == nil && isComplete) {
 		release()
 	}
 	return err
 }
 
-// retain is Past.Retain, but refuses a target that is too old.
+// retain is like Past.Retain, but rejects a target that is older than the history setting allows.
 func (a *app) retain(
 	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
 ) (release func(), err error) {
@@ -260,6 +271,8 @@ func (a *app) undoTo(
 	return a.undoInPlace(ctx, db, past, plan, job)
 }
 
+// writePlan replays the change log according to plan, writes the selected keys to dir as a backup,
+// and opens that backup.
 func (a *app) writePlan(
 	ctx context.Context, plan *undo.Plan, dir backup.Folder, only undo.Selection,
 ) (*backup.Backup, error) {
@@ -275,7 +288,7 @@ func (a *app) writePlan(
 	return backup.Open(dir)
 }
 
-// momentOf returns the moment that Plan.Describe names.
+// momentOf returns the point in time that Plan.Describe reports.
 func momentOf(plan *undo.Plan, b *backup.Backup) time.Time {
 	if moment, limited := plan.Complete(); limited {
 		return moment
@@ -283,6 +296,8 @@ func momentOf(plan *undo.Plan, b *backup.Backup) time.Time {
 	return b.Moment
 }
 
+// undoInto implements --into, which saves the earlier state as a backup instead of changing the
+// cluster.
 func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error {
 	dir, err := a.backupFolder(ctx, job.into)
 	if err != nil {
@@ -301,7 +316,7 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	return a.printResult(words, fields)
 }
 
-// functionsNote describes which function libraries a backup of an earlier state has.
+// functionsNote explains which function libraries are included in a backup of an earlier state.
 func functionsNote(b *backup.Backup) string {
 	if b.Functions == nil {
 		return "it has no function libraries: they have no change log, and there are none now"
@@ -309,6 +324,8 @@ func functionsNote(b *backup.Backup) string {
 	return "it has the newest function libraries, because they have no change log"
 }
 
+// undoInPlace rebuilds the earlier state in a temporary backup, and then writes its keys to the
+// running cluster.
 func (a *app) undoInPlace(
 	ctx context.Context, db *client.Client, past *undo.Past, plan *undo.Plan, job *undoJob,
 ) error {
@@ -329,7 +346,8 @@ func (a *app) undoInPlace(
 		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.Now, Progress: &p,
 	})
 	end()
-	if job.reverted != nil && job.writes(result.Total()) { // a write that has failed may still have taken effect
+	// Record the revert even after an error, because a failed write may still have taken effect.
+	if job.reverted != nil && job.writes(result.Total()) {
 		if err := past.NoteReverted(context.WithoutCancel(ctx), *job.only.Key, job.reverted); err != nil {
 			a.warnf("another undo of this key may revert this one: %v", err)
 		}

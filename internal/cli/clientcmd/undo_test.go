@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
+// The test undoes a FLUSHALL with each kind of selection and mode: a dry run, a prefix, --exact and
+// --into. It then deletes one partition's change log, which undo must report as a gap.
 func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 	dir := t.TempDir()
 	w := serve(t, func(c *vegadb.Config) {
@@ -70,15 +72,17 @@ func TestUndo_FindsAFlushInAScript(t *testing.T) {
 	w.run(t, "mset", "b", "new", "c", "new")
 	w.run(t, "set", "d", "new")
 	w.run(t, "set", "e", "new")
-	w.run(t, "flushall", "nonsense") // it fails
+	w.run(t, "flushall", "nonsense") // a failed flush is not an event
 	w.run(t, "history").want(t, exitOK, "~FLUSHDB 0 (script or transaction)  default", "")
 	w.run(t, "undo", "--before", "last", "--exact").want(t, exitOK, "~made later: 4 keys, deleted", "")
 	w.run(t, "get", "a").want(t, exitOK, "old\n", "")
 }
 
-// fillScript writes 700 keys of 4 KB, which take more than half of a memory limit of 4 MiB.
+// fillScript writes 700 keys of 4 KB each, which use more than half of a 4 MiB memory limit.
 const fillScript = `for i = 1, 700 do redis.call('SET', ARGV[1] .. i, string.rep('x', 4000)) end`
 
+// Undoing a SWAPDB would need space for two copies of the data, which exceeds the memory limit.
+// With --exact, undo must delete the newer keys first. In a cache, it must report the evictions.
 func TestUndo_AtTheMemoryLimit(t *testing.T) {
 	for _, tc := range []struct{ name, eviction, flag, want string }{
 		{"exact deletes first", "noeviction", "--exact", "~made later: 700 keys, deleted\n"},

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
-// heading returns the lines that say which state an undo restores.
+// heading returns the first lines of undo's output, which identify the state being restored.
 func (j *undoJob) heading(plan *undo.Plan) string {
 	switch {
 	case len(j.reverted) > 1:
@@ -25,7 +25,7 @@ func (j *undoJob) heading(plan *undo.Plan) string {
 	return j.eventLine() + plan.Describe() + "\n"
 }
 
-// eventLine names the event that is undone, if there is one.
+// eventLine returns a line that describes the event being undone, or "" if there is none.
 func (j *undoJob) eventLine() string {
 	e := j.event
 	if e == nil {
@@ -42,7 +42,7 @@ func (j *undoJob) eventLine() string {
 	return fmt.Sprintf("event %d at %s: %s, in %s\n", e.ID, archive.FormatTime(e.Time.UnixMilli()), e.Command, affected)
 }
 
-// revertedLines lists the reverted changes as history does.
+// revertedLines lists the reverted changes in the format of the history command.
 func (j *undoJob) revertedLines() (lines string) {
 	for _, c := range j.reverted {
 		lines += fmt.Sprintf("  %s  %s\n", archive.FormatTime(c.Time), changeText(&c, *j.only.Key))
@@ -50,13 +50,14 @@ func (j *undoJob) revertedLines() (lines string) {
 	return lines
 }
 
-// databaseCounts is the result for one database.
+// databaseCounts holds the key counts for one database.
 type databaseCounts struct {
 	Database int `json:"database"`
 	putback.Counts
 }
 
-// byDatabase returns the counts of the databases that were named or have selected keys.
+// byDatabase returns the counts for every database that was named with --database or contains
+// selected keys.
 func (j *undoJob) byDatabase(r *putback.Result) []databaseCounts {
 	all := []databaseCounts{}
 	for db, c := range r.Databases {
@@ -85,7 +86,8 @@ func (j *undoJob) resultJSON(moment time.Time, r *putback.Result) map[string]any
 	return fields
 }
 
-// summary returns one line for each kind of key, with its count and the action taken, and one for each database.
+// summary formats the result of an undo. It has one line for each category of key, giving the count
+// and the action taken, followed by one line for each database.
 func (j *undoJob) summary(r *putback.Result) string {
 	var out strings.Builder
 	add := func(n int, kind string, changed bool, change, otherwise string) {
@@ -124,7 +126,7 @@ func (j *undoJob) summary(r *putback.Result) string {
 	return out.String()
 }
 
-// keptKeys returns a line for each of the first keys that have not got their old values.
+// keptKeys lists the first few existing keys that were not reset to their old values, one per line.
 func keptKeys(r *putback.Result) (lines string) {
 	const most = 20
 	for _, stored := range r.Kept[:min(len(r.Kept), most)] {

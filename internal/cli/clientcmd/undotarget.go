@@ -12,13 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// errAlreadyReverted means that an earlier run has reverted undoJob.reverted, which is the last change by a client.
+// errAlreadyReverted indicates that the last change that a client made to the key, stored in
+// undoJob.reverted, was already reverted by an earlier run.
 var errAlreadyReverted = errors.New("the change is already reverted")
 
-// revertedChanges limits how many of a key's newest changes undo examines and lists.
+// revertedChanges is the maximum number of a key's recent changes that undo examines and lists.
 const revertedChanges = 1000
 
-// undoTarget returns the state that the options name. For an event, it may limit the job to the event's databases.
+// undoTarget resolves the job's flags to the state that should be restored. If the target is an
+// event (a flush or a swap), it may also restrict the job to the databases that the event affected.
 func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
 	_, notAnID := strconv.ParseUint(job.before, 10, 64)
 	switch {
@@ -50,8 +52,9 @@ func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (un
 	return undo.Target{}, refused("the change log has no "+missing, hint)
 }
 
-// beforeEvent returns the target before an event. Unless the user has chosen databases, it selects those of the event.
-// A backup gets all databases, because it may later replace them all.
+// beforeEvent returns the target just before event e. Unless the user chose the databases
+// explicitly, it restricts the job to the databases that e affected. A backup (--into) always
+// includes all databases, because it may later be used to replace them all.
 func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
 	j.event = e
 	key := j.only.Key
@@ -67,14 +70,15 @@ func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
 	return e.Before(), nil
 }
 
-// eventsAt returns the events of one millisecond, oldest first.
+// eventsAt returns the events that occurred in the same millisecond as at, oldest first.
 func eventsAt(ctx context.Context, past *undo.Past, at time.Time) ([]undo.Event, error) {
 	events, err := past.Events(ctx)
 	return slices.DeleteFunc(events, func(e undo.Event) bool { return e.Time.UnixMilli() != at.UnixMilli() }), err
 }
 
-// atTime returns the target of --to. It rejects the exact time of an event, because the user almost certainly wants to
-// undo that event. The state after it would restore none of its keys, but would rewind the other databases.
+// atTime returns the target for --to. It rejects the exact time of an event, because the user
+// almost certainly means to undo that event. Restoring the state after the event would bring back
+// none of its keys, but would still roll back the other databases.
 func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
 	at, err := pastTime("--to", job.to, a.Now())
 	_, notAnAge := time.ParseDuration(job.to)
@@ -89,8 +93,9 @@ func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.T
 	return undo.At(at), err
 }
 
-// beforeTime returns the target of --before with a time: the state before the key's change or the event at that time.
-// If there is neither, it is the state at the end of the previous millisecond.
+// beforeTime returns the target for --before with a time. This is the state before the change to
+// the key, or before the event, that occurred at that time. If there is neither, it is the state at
+// the end of the previous millisecond.
 func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
 	at, err := pastTime("--before", job.before, a.Now())
 	if err != nil {
@@ -120,7 +125,8 @@ func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (un
 	return job.beforeEvent(&events[0])
 }
 
-// beforeLastChange returns the target before the last change of the job's key, or errAlreadyReverted.
+// beforeLastChange returns the target just before the last change to the job's key. It returns
+// errAlreadyReverted if an earlier run has reverted that change.
 func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
 	key := *job.only.Key
 	o := undo.HistoryOptions{MaxChanges: revertedChanges, MaxArgBytes: changeBytesInText}

@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// ttlVar defines the flag --ttl, a time to live: 90s, 15m, 24h, 7d, or a number of seconds.
+// ttlVar defines the --ttl flag, which accepts a time to live such as 90s, 15m, 24h, 7d or a number
+// of seconds.
 func ttlVar(flags *pflag.FlagSet, ttl *time.Duration, usage string) {
 	flags.Func("ttl", usage, func(s string) (err error) {
 		*ttl, err = parseTTL(s)
@@ -39,7 +40,7 @@ func parseTTL(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// parseTime parses a time in RFC 3339 or in unix seconds.
+// parseTime parses a time given in RFC 3339 format or as Unix seconds.
 func parseTime(s string) (time.Time, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return time.Unix(n, 0), nil
@@ -51,7 +52,7 @@ func parseTime(s string) (time.Time, error) {
 	return t, nil
 }
 
-// span formats a duration with at most two units.
+// span formats a duration using at most two units, such as "1h 5m".
 func span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
@@ -79,7 +80,7 @@ func twoUnits(d, large time.Duration, largeName string, small time.Duration, sma
 	return s
 }
 
-// byteSize formats a number of bytes.
+// byteSize formats a number of bytes using binary units, such as "1.5 MiB".
 func byteSize[N status.Integer | float64](bytes N) string {
 	n := float64(bytes)
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}

@@ -35,7 +35,9 @@ func TestWords_WhatIsShownQuotedCanBeTypedBack(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		b := rapid.OneOf(rapid.SliceOf(rapid.Byte()), rapid.Map(rapid.String(), func(s string) []byte { return []byte(s) })).Draw(t, "bytes")
 		for _, shown := range []string{resp.Quote(b), resp.OneLine(b)} {
-			if shown != string(b) { // plain text may need quotes of its own for blanks
+			// Skip text that is displayed unquoted, since typing it back may require quotes around
+			// spaces.
+			if shown != string(b) {
 				got, err := splitWords("get " + shown)
 				if err != nil || len(got) != 2 || got[1] != string(b) {
 					t.Fatalf("%q was shown as %s and read as %q, %v", b, shown, got, err)
@@ -55,7 +57,7 @@ func TestWords_BytesAreShownSoThatTheyCannotBeMistaken(t *testing.T) {
 		`"quoted"`:     `"\"quoted\""`,
 		" leading":     `" leading"`,
 		"end\n":        `"end\n"`,
-		"\x1b[31mred":  `"\x1b[31mred"`, // no escape sequence reaches the terminal
+		"\x1b[31mred":  `"\x1b[31mred"`, // must not reach the terminal unescaped
 		"a\u202eb":     `"a\xe2\x80\xaeb"`,
 	} {
 		if got := resp.Readable([]byte(in)); got != want {

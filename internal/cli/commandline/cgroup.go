@@ -7,9 +7,11 @@ import (
 	"strings"
 )
 
-// CgroupMemory returns the smallest memory limit of this process's cgroup and those above it, or 0
-// if there is none. It knows versions 1 and 2 of cgroups. In a container, the path in
-// /proc/self/cgroup may be that of the host, so missing files are skipped.
+// CgroupMemory returns the lowest memory limit, in bytes, among this process's cgroup and its
+// ancestors, or 0 if none of them has a limit. It supports both cgroup v1 and v2.
+//
+// Inside a container, /proc/self/cgroup may report a path that exists only on the host, so missing
+// files are skipped.
 func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 	groups, err := readFile("/proc/self/cgroup")
 	if err != nil {
@@ -40,14 +42,15 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 			}
 		}
 	}
-	if least > 1<<60 { // version 1 has a huge number for "no limit"
+	if least > 1<<60 { // cgroup v1 reports "no limit" as a huge number
 		return 0
 	}
 	return least
 }
 
-// cgroupSockets returns a function that reads the bytes in the cgroup's socket buffers. Only version 2 of cgroups counts
-// them against the limit. Elsewhere the result is 0.
+// cgroupSockets returns a function that reports how many bytes the cgroup's socket buffers
+// currently use. Only cgroup v2 counts socket buffers against the memory limit, so on other systems
+// the function returns 0.
 func cgroupSockets(readFile func(string) ([]byte, error)) func() int64 {
 	valueAfter := func(file, prefix string) string {
 		text, _ := readFile(file)

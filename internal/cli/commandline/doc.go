@@ -1,15 +1,22 @@
-// Package commandline holds the common code of the command lines of vega-server and vega-router.
+// Package commandline contains the command-line code that vega-server and vega-router share: flag
+// parsing and help, the config, version and licenses subcommands, signal handling, logging, and
+// detection of memory limits.
+//
+// A typical main function looks like this:
 //
 //	p := &commandline.Program[config.Router]{Table: config.RouterTable(), …}
-//	root := p.Root(run)                      // the program without a command
+//	root := p.Root(run)                      // runs when no subcommand is given
 //	root.AddCommand(p.Config(…), p.Version(…), …)
-//	return p.Execute(root, args)             // the exit code
+//	return p.Execute(root, args)             // returns the exit code
 //
-// Invariants:
+// The package guarantees the following:
 //
-//   - An error is one line on standard error that starts with the program's name, with exit code 1.
-//   - After a mistyped flag, command or setting, the error suggests the correct name.
-//   - The first signal stops the program normally, and a second one ends it immediately. A signal that only
-//     repeats the first one within a second does not count (Stop).
-//   - The package uses nothing of the process except its parameters.
+//   - An error is printed to standard error as a single line that starts with the binary's name,
+//     and the exit code is 1.
+//   - If a flag, subcommand or setting is misspelled, the error suggests the correct name.
+//   - The first signal starts a graceful shutdown, and a second signal terminates the process
+//     immediately. A signal that arrives within a second of the first is treated as a duplicate and
+//     ignored (see Stop).
+//   - Arguments, environment variables, streams and signals are passed in (see Process) rather than
+//     read from globals, so that tests can substitute them.
 package commandline

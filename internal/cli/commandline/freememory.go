@@ -6,11 +6,14 @@ import (
 	"strings"
 )
 
-// FreeMemory returns how many more bytes this process can use before its cgroup, or one above it, is nine tenths full.
-// The rest is a margin for the other processes in the cgroup, such as a server. The page cache counts as free, but
-// files in a tmpfs do not. limited is false if no cgroup has a limit.
+// FreeMemory returns how many more bytes this process can use before its cgroup, or any ancestor
+// cgroup, reaches 90% of its memory limit. The remaining 10% is headroom for other processes in the
+// cgroup, such as a server.
+//
+// The page cache counts as free memory, but files in a tmpfs do not. If no cgroup has a limit,
+// limited is false.
 func FreeMemory(readFile func(string) ([]byte, error)) (free int64, limited bool) {
-	groups, _ := readFile("/proc/self/cgroup") // it is missing on other systems than Linux
+	groups, _ := readFile("/proc/self/cgroup") // exists only on Linux
 	for line := range strings.Lines(string(groups)) {
 		var files memoryFiles
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -35,12 +38,14 @@ func FreeMemory(readFile func(string) ([]byte, error)) (free int64, limited bool
 	return free, limited
 }
 
-// memoryFiles has the names that one version of cgroups uses.
+// memoryFiles holds the mount point, file names and memory.stat key prefix, all of which differ
+// between cgroup v1 and v2.
 type memoryFiles struct{ root, limit, usage, statPrefix string }
 
-// free is FreeMemory for a single cgroup.
+// free computes the result of FreeMemory for the single cgroup dir.
 func (f memoryFiles) free(readFile func(string) ([]byte, error), dir string) (bytes int64, limited bool) {
-	// number returns the number after a prefix at the start of a line, or 0.
+	// number parses the number that follows prefix at the start of a line. It returns 0 if there is
+	// no such number.
 	number := func(text []byte, prefix string) int64 {
 		_, rest, _ := strings.Cut("\n"+string(text), "\n"+prefix)
 		value, _, _ := strings.Cut(rest, "\n")
@@ -48,11 +53,13 @@ func (f memoryFiles) free(readFile func(string) ([]byte, error), dir string) (by
 		return n
 	}
 	read := func(name string) []byte {
-		text, _ := readFile(path.Join(f.root, dir, name)) // in a container, dir may be a path of the host
+		// The file may be missing, because inside a container dir may be a path that exists only on
+		// the host.
+		text, _ := readFile(path.Join(f.root, dir, name))
 		return text
 	}
 	limit := number(read(f.limit), "")
-	if limit <= 0 || limit > 1<<60 { // version 1 has a huge number for "no limit"
+	if limit <= 0 || limit > 1<<60 { // cgroup v1 reports "no limit" as a huge number
 		return 0, false
 	}
 	stat := read("memory.stat")

@@ -8,11 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
-// assumedMemory is the size of a machine whose system does not report one.
+// assumedMemory is the amount of physical memory, in bytes, that is assumed when the operating
+// system does not report it.
 const assumedMemory = 1 << 40
 
-// ProcessMemory returns the memory that this process may use: the limit of its cgroup, or else the
-// physical memory of the machine.
+// ProcessMemory returns the amount of memory available to this process. This is the machine's
+// physical memory or, if it is lower, the cgroup's memory limit.
 func ProcessMemory(readFile func(string) ([]byte, error)) config.Memory {
 	machine := machineMemory(readFile)
 	if limit := CgroupMemory(readFile); limit > 0 {
@@ -21,8 +22,8 @@ func ProcessMemory(readFile func(string) ([]byte, error)) config.Memory {
 	return config.Memory{Bytes: machine}
 }
 
-// machineMemory returns the physical memory in bytes. On Linux it prefers /proc/meminfo to a system
-// call, because system containers such as LXC show their own size there.
+// machineMemory returns the size of physical memory in bytes. On Linux it prefers /proc/meminfo to
+// a system call, because system containers such as LXC report the container's size in that file.
 func machineMemory(readFile func(string) ([]byte, error)) int64 {
 	text, _ := readFile("/proc/meminfo")
 	_, rest, _ := strings.Cut(string(text), "MemTotal:")
@@ -36,7 +37,8 @@ func machineMemory(readFile func(string) ([]byte, error)) int64 {
 	return assumedMemory
 }
 
-// NewBudget returns the memory budget of a program that owns its process.
+// NewBudget returns a memory budget for a server or router that runs in its own process, as opposed
+// to being embedded in another program.
 func NewBudget(m config.Memory, readFile func(string) ([]byte, error)) *footprint.Budget {
 	budget := footprint.NewBudget(m.Bytes, footprint.OwnProcess())
 	if m.Dedicated { // otherwise the cgroup may be shared with other processes

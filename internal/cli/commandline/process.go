@@ -7,10 +7,11 @@ import (
 	"syscall"
 )
 
-// Process is the environment of a program: arguments, variables, streams and signals. Tests replace it.
+// Process holds everything that a command needs from the operating system: arguments, environment
+// variables, standard streams, files and signals. Tests substitute their own values.
 type Process struct {
-	Args           []string // without the name of the program
-	Environ        []string // as from os.Environ
+	Args           []string // excluding the program name
+	Environ        []string // in the format of os.Environ
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	ReadFile       func(string) ([]byte, error)
@@ -19,7 +20,8 @@ type Process struct {
 	Signals <-chan os.Signal
 }
 
-// OS returns the environment of this process. From now on, signals go to Signals and no longer end the process.
+// OS returns the Process for the current process. It also installs signal handlers, so after the
+// call SIGINT, SIGTERM and SIGHUP are delivered to Signals instead of terminating the process.
 func OS() Process {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)

@@ -13,28 +13,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
-// Program is a program with settings of type T. Its name is the name of its Table.
+// Program builds the command line of a binary whose settings are stored in a struct of type T. The
+// binary's name is Table.Program.
 type Program[T any] struct {
 	Process
 	Table *config.Table[T]
-	Short string // description in one line
+	Short string // one-line description
 	Help  Help
 
-	// Origins says where each setting comes from. The root command sets it before it runs the program.
+	// Origins records where each setting's value came from. The root command fills it in before
+	// calling the run function.
 	Origins config.Origins
 }
 
-// Help is the text of --help, without the commands and settings.
+// Help holds the handwritten parts of the --help output. The lists of subcommands and settings are
+// generated.
 type Help struct {
 	Usage    string // purpose and usage of the program
-	Examples string // shown below the heading Examples, after the forms of values
+	Examples string // printed under the "Examples" heading
 	Flags    string // flags that are not settings
 }
 
-// Execute runs the command in args and returns the exit code. args does not include the name of the
-// program.
+// Execute runs the command given by args, which must not include the program name, and returns the
+// exit code.
 func (p *Program[T]) Execute(root *cobra.Command, args []string) int {
-	root.SetArgs(append([]string{}, args...)) // nil would mean the arguments of the process
+	// The slice must not be nil, or cobra would fall back to os.Args.
+	root.SetArgs(append([]string{}, args...))
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
@@ -45,13 +49,14 @@ func (p *Program[T]) Execute(root *cobra.Command, args []string) int {
 	return 0
 }
 
-// OneLine joins the lines of an error message.
+// OneLine turns a multi-line error message into a single line by joining its lines with semicolons.
 func OneLine(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")
 }
 
-// Root returns the program without a command. Its flags are the settings, and it calls run with the
-// settings in effect.
+// Root returns the root command, which runs when no subcommand is given. It defines a flag for
+// every setting, resolves the effective settings from the flags, environment and configuration
+// file, and passes them to run.
 func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra.Command {
 	root := &cobra.Command{
 		Use:               p.Table.Program,
@@ -116,7 +121,8 @@ func (p *Program[T]) help(root *cobra.Command) string {
 	return b.String()
 }
 
-// Config returns the command that prints the settings in effect. example may be empty.
+// Config returns the config subcommand, which prints the effective settings. The arguments are its
+// help text; example may be empty.
 func (p *Program[T]) Config(long, example string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "config [settings]",
@@ -137,7 +143,8 @@ func (p *Program[T]) Config(long, example string) *cobra.Command {
 	return cmd
 }
 
-// Version returns the command that prints the version. details, such as "cluster version 2", may be "".
+// Version returns the version subcommand. If details is not empty, it is included in the output; an
+// example is "cluster version 2".
 func (p *Program[T]) Version(details string) *cobra.Command {
 	if details != "" {
 		details += ", "
@@ -154,7 +161,8 @@ func (p *Program[T]) Version(details string) *cobra.Command {
 	}
 }
 
-// Licenses returns the command that prints the licences of the program and its libraries.
+// Licenses returns the licenses subcommand, which prints the licenses of the binary and its
+// dependencies.
 func (p *Program[T]) Licenses() *cobra.Command {
 	return &cobra.Command{
 		Use:   "licenses",
@@ -167,7 +175,7 @@ func (p *Program[T]) Licenses() *cobra.Command {
 	}
 }
 
-// NoArgs returns an error if a command without arguments gets any.
+// NoArgs is a cobra argument validator that rejects all positional arguments.
 func NoArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("unexpected argument %[2]q: %[1]s takes none", cmd.Name(), args[0])

@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// run executes a program of the server's settings. The program only records its settings.
+// run executes a test program that has the server's settings, and returns its exit code, standard
+// output and standard error. The root command only passes the effective settings to ran.
 func run(args, environ []string, ran func(config.Server) error) (code int, out, complaints string) {
 	var stdout, stderr bytes.Buffer
 	p := &Program[config.Server]{
@@ -97,7 +98,8 @@ func TestProgram_PrintsItsConfigAndVersion(t *testing.T) {
 	}
 }
 
-// stopping is a Stop with its log and its signals.
+// newTestStop returns a Stop with a 3-second timeout, the buffer that it logs to, and its signal
+// channel.
 func stopping() (s *Stop, log *bytes.Buffer, signals chan os.Signal) {
 	log = &bytes.Buffer{}
 	signals = make(chan os.Signal)
@@ -134,9 +136,9 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- s.Run("", hang) }()
 		synctest.Wait()
-		signals <- syscall.SIGTERM // the first one, delivered twice
+		signals <- syscall.SIGTERM // a duplicate of the first signal
 		time.Sleep(SameStop)
-		signals <- syscall.SIGHUP // says nothing about stopping
+		signals <- syscall.SIGHUP // does not count as a second signal
 		synctest.Wait()
 		select {
 		case err := <-ended:

@@ -13,25 +13,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// closeAllowance is the extra time for a normal stop. shutdown-timeout limits the connections, and
-// closeAllowance the last write of the log.
+// closeAllowance is how long a graceful shutdown may take beyond shutdown-timeout. That setting
+// bounds the time spent draining connections, and closeAllowance leaves time for the final write to
+// the log.
 const closeAllowance = 5 * time.Second
 
-// Signals within SameStop count as one. Some tools, such as timeout(1), and some supervisors and terminals
-// send a signal twice.
+// DuplicateSignalWindow is the period after the first shutdown signal during which further signals
+// are ignored as duplicates. Some supervisors, terminals and tools, such as timeout(1), deliver a
+// signal twice.
 const SameStop = time.Second
 
-// Stop stops a running program.
+// Stop carries out the graceful shutdown of a server or router.
 type Stop struct {
-	Timeout time.Duration // shutdown-timeout
+	Timeout time.Duration // the shutdown-timeout setting
 	Signals <-chan os.Signal
 	Logger  *slog.Logger
-	// AtOnce and GivenUp are the ends of error messages. They say what this means for data and clients.
+	// SignalNote and TimeoutNote are appended to the error when the shutdown is cut short by a
+	// second signal or by the timeout, respectively. They explain the consequences for data and
+	// clients. TimeoutNote must include its own leading separator.
 	AtOnce, GivenUp string
 }
 
-// Run calls close to stop the program normally. It returns before close has ended if a second signal
-// arrives or the time is up.
+// Run logs why as the reason for the shutdown, calls close, and waits for it to return. If a second
+// signal arrives or the timeout expires first, Run returns an error while close is still running,
+// and the caller is expected to exit.
 func (s *Stop) Run(why string, close func(context.Context) error) error {
 	s.Logger.Info("stopping", "because", why, "timeout", s.Timeout.String())
 	ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)
@@ -59,7 +64,7 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 	}
 }
 
-// Reload calls reload for SIGHUP and logs the result.
+// Reload handles SIGHUP by calling reload and logging the result.
 func Reload(logger *slog.Logger, reload func() error) {
 	if err := reload(); err != nil {
 		logger.Error("reload failed; what the error names stays unchanged", "error", OneLine(err.Error()))
@@ -68,7 +73,8 @@ func Reload(logger *slog.Logger, reload func() error) {
 	logger.Info("the files were read again")
 }
 
-// NewLogger returns the log with the settings in c, and the variable that holds its level.
+// NewLogger returns a logger that writes to w in the format and at the level configured in c. The
+// returned LevelVar changes the level at run time.
 func NewLogger(w io.Writer, c *config.Server) (*slog.Logger, *slog.LevelVar) {
 	level := new(slog.LevelVar)
 	level.Set(config.SlogLevel(c.LogLevel))

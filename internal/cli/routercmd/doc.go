@@ -1,18 +1,20 @@
-// Package routercmd implements the command line of vega-router. It reads the settings and runs a router. If
-// something is wrong, it prints one clear line and exits with code 1.
+// Package routercmd implements the vega-router command. It reads the settings, starts a router, and
+// handles signals until the router is shut down.
 //
 //	vega-router --cluster HOST:PORT[,HOST:PORT]    run a router
-//	vega-router config                             print the settings in effect, as a settings file
+//	vega-router config                             print the effective settings as a configuration file
 //	vega-router version
 //
-// Invariants:
+// The command guarantees the following:
 //
-//   - An error is one line on standard error that starts with "vega-router: ", with exit code 1.
-//   - SIGTERM and SIGINT stop a running router with exit code 0, after all requests are answered or
-//     shutdown-timeout has passed. A second signal ends it immediately.
-//   - SIGHUP reads the users file and the certificates again, and never stops the router.
-//   - Standard output holds only the requested output. The log and errors go to standard error.
+//   - An error is printed to standard error as a single line that starts with "vega-router: ", and
+//     the exit code is 1.
+//   - SIGTERM and SIGINT shut the router down gracefully. It exits with code 0 once it has replied
+//     to all requests or shutdown-timeout has expired. A second signal terminates it immediately.
+//   - SIGHUP reloads the users file and the certificates. It never stops the router.
+//   - Standard output contains only the output that was requested. Logs and errors go to standard
+//     error.
 //
-// The router also runs if it cannot reach the cluster. It then waits, and reports this in its log, at
-// /readyz and to its clients.
+// The router starts even if the cluster is unreachable. In that case it waits for the cluster, and
+// reports the problem in its log, at /readyz and to its clients.
 package routercmd

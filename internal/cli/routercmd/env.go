@@ -7,11 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// Env is the environment of a command. Tests replace it.
+// Env holds the command's external dependencies, so that tests can replace them.
 type Env struct {
 	commandline.Process
 
-	// Start starts a router and returns when it listens.
+	// Start starts a router and returns once it is listening.
 	Start func(app.RouterOptions) (Router, error)
 }
 
@@ -23,14 +23,15 @@ type Router interface {
 	Close(context.Context) error
 }
 
-// Main runs the command of this process and returns the exit code.
+// Main runs vega-router with the arguments and environment of the current process, and returns the
+// exit code.
 func Main() int {
 	return Run(&Env{
 		Process: commandline.OS(),
 		Start: func(o app.RouterOptions) (Router, error) {
 			r, err := app.StartRouter(o)
 			if err != nil {
-				return nil, err // a nil *app.Router in the interface would not equal nil
+				return nil, err // avoid wrapping a nil *app.Router in a non-nil interface
 			}
 			return r, nil
 		},

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// run runs a router until a signal ends it.
+// run starts a router and blocks until a signal shuts it down. SIGHUP only reloads the router's
+// files.
 func run(env *Env, s config.Router) error {
 	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
 	budget := commandline.NewBudget(commandline.ProcessMemory(env.ReadFile), env.ReadFile)
@@ -41,7 +42,7 @@ func run(env *Env, s config.Router) error {
 	return stop.Run("no signals", r.Close)
 }
 
-// writeBanner prints the addresses of the router and of the cluster.
+// writeBanner prints the startup banner, which shows the router's and the cluster's addresses.
 func writeBanner(w io.Writer, s *config.Router, r Router) {
 	fmt.Fprintf(w, "VegaDB router %s\n", version.Build())
 	fmt.Fprintf(w, "  data     %s (native protocol and RESP%s)\n", r.Addr(), s.Front.ClientTLS())

@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// buffer is a writer that may be read while others write.
+// buffer is a bytes.Buffer that is safe for concurrent use.
 type buffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -40,7 +40,8 @@ func (b *buffer) String() string {
 	return b.text.String()
 }
 
-// world is an Env with a fake router, and captures the output.
+// world is an Env that captures the command's output. It also implements Router, and acts as the
+// fake router that the command starts.
 type world struct {
 	Env
 	out, err buffer
@@ -126,9 +127,9 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 		done := w.start()
 		w.signals <- syscall.SIGTERM
 		synctest.Wait()
-		w.signals <- syscall.SIGTERM // the same request, delivered twice
+		w.signals <- syscall.SIGTERM // a duplicate of the first signal
 		time.Sleep(commandline.SameStop)
-		w.signals <- syscall.SIGHUP // says nothing about stopping
+		w.signals <- syscall.SIGHUP // does not count as a second signal
 		synctest.Wait()
 		select {
 		case code := <-done:

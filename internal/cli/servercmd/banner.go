@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// writeBanner prints the addresses and the main settings of the server in a few lines.
+// writeBanner prints the startup banner, a short summary of the server's addresses and main
+// settings.
 func writeBanner(w io.Writer, c config.Server, node Node) {
 	fmt.Fprintf(w, "VegaDB %s\n", vegadb.Build())
 	overTLS := c.ClientTLS()
@@ -45,6 +46,8 @@ func writeBanner(w io.Writer, c config.Server, node Node) {
 	}
 }
 
+// durabilityGuarantee describes, for the banner, how durable writes are under the given fsync
+// policy.
 func promise(fsync string) string {
 	switch fsync {
 	case config.FsyncAlways:
@@ -56,7 +59,8 @@ func promise(fsync string) string {
 	}
 }
 
-// writeReady prints that the data is loaded, and a command to try.
+// writeReady announces that the node has finished loading its data. If clients can connect without
+// a password or TLS, it also suggests commands to try.
 func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	f := node.Facts()
 	inCluster := f.Cluster != nil && len(f.Cluster.Members) > 1
@@ -92,9 +96,10 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	writeExamples(w, node, inCluster)
 }
 
-// writeExamples prints commands to try, and returns the command line of vega-client for the node.
+// writeExamples prints example commands for the node. It returns the vega-client invocation that
+// connects to the node, so that the caller can print further examples.
 func writeExamples(w io.Writer, node Node, inCluster bool) (client string) {
-	host, port, _ := net.SplitHostPort(node.Addr()) // the node listens there
+	host, port, _ := net.SplitHostPort(node.Addr()) // a listening address is always valid
 	fmt.Fprint(w, " Try, and stop it with Ctrl-C:\n")
 	client = "vega-client"
 	redis := "redis-cli -p " + port

@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/authority"
 )
 
+// newCerts returns the certs subcommand, which manages a small certificate authority and the node
+// and client certificates that it issues.
 func newCerts(env *Env) *cobra.Command {
 	var clients []string
 	within := 0

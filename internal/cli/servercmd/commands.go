@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
+// newHashPassword returns the hash-password subcommand, which turns a password into an ACL rule.
 func newHashPassword(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "hash-password",
@@ -41,7 +42,8 @@ The password cannot be an argument, because every user of the machine could see 
 	}
 }
 
-// readPassword asks twice on a terminal. Otherwise it reads the first line.
+// readPassword reads a password from standard input. On a terminal, it prompts twice and checks
+// that both entries match. Otherwise it reads the first line.
 func readPassword(env *Env) (string, error) {
 	if env.ReadPassword == nil {
 		line, err := bufio.NewReader(io.LimitReader(env.Stdin, 64<<10)).ReadString('\n')

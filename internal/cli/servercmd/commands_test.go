@@ -184,7 +184,8 @@ func TestExamples_UsersFileIsAccepted(t *testing.T) {
 	}
 }
 
-// The drop-in's variables have to be settings, and together make a node that may start.
+// Every variable in the systemd drop-in must be a known setting, and together they must form a
+// valid configuration for a cluster node.
 func TestExamples_DropInForAClusterIsAccepted(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join("..", "..", "..", "packaging", "vega-server-cluster.conf"))
 	if err != nil {

@@ -17,6 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
+// newConfig returns the config subcommand. It extends the common subcommand, which prints the
+// effective settings, with a --from flag that converts a Redis configuration file.
 func newConfig(env *Env, p *commandline.Program[config.Server], redis *redisconf.CommandLine) *cobra.Command {
 	cmd := p.Config(
 		`Prints the settings that a server with the same flags, environment and file would use. The output is a
@@ -54,7 +56,9 @@ new file, which --users-file names (default: users.acl).`,
 	return cmd
 }
 
-// convertConfig executes config --from.
+// convertConfig implements config --from. It converts the Redis configuration file from, prints the
+// result to standard output and a line-by-line report to standard error, and writes any users to
+// usersFile.
 func convertConfig(env *Env, from, usersFile string) error {
 	usersFile, err := filepath.Abs(usersFile)
 	if err != nil {
@@ -91,11 +95,12 @@ func convertConfig(env *Env, from, usersFile string) error {
 	return nil
 }
 
-// createUsersFile writes a file that only its owner can read. It never replaces one.
+// createUsersFile creates a users file that only its owner can read. It fails if the file already
+// exists.
 func createUsersFile(path, text string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		// It may well be the aclfile of the running Redis.
+		// The existing file could be the aclfile of a running Redis server.
 		return fmt.Errorf("%s exists and was not changed: name a new file for the users with --users-file", path)
 	}
 	if err != nil {

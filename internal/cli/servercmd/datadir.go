@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
+// newCheck returns the check subcommand, which verifies a data directory without modifying it.
 func newCheck(env *Env) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -37,6 +38,8 @@ The exit code is 0 if everything is correct, and 1 if something is damaged.`,
 	return cmd
 }
 
+// newRepair returns the repair subcommand. It only reports what it would do unless --apply is
+// given.
 func newRepair(env *Env) *cobra.Command {
 	var asJSON, apply bool
 	cmd := &cobra.Command{
@@ -69,6 +72,7 @@ The exit code is 0 if the directory is correct or was repaired, and 1 otherwise.
 	return cmd
 }
 
+// oneDir is a cobra argument validator that requires exactly one argument, a local path.
 func oneDir(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
 		return fmt.Errorf("%s takes one argument, the data directory: vega-server %s DIR", cmd.Name(), cmd.Name())
@@ -89,7 +93,7 @@ func printReport(env *Env, r *datadir.Report, asJSON bool) error {
 	return err
 }
 
-// verdictError returns an error if the report found damage, so that the exit code is 1.
+// verdictError returns an error if the report found corruption, so that the command exits with code 1.
 func verdictError(r *datadir.Report) error {
 	if r.Verdict == datadir.OK {
 		return nil

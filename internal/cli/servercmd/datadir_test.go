@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
-// newDataDir makes an empty data directory "d", as a first start does.
+// newDataDir initializes an empty data directory named "d", as the first startup would.
 func newDataDir(t *testing.T, fs vfs.FS) {
 	t.Helper()
 	d, err := datadir.Open(fs, "d", datadir.Want{Partitions: 4, Rand: rand.Reader, Now: time.Now})

@@ -19,16 +19,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// deployment is a server that is about to start. Its methods are the checks of the table in images.go.
+// deployment describes a server that is about to start. Its check methods are referenced by the
+// conventions table in images.go. Each one receives a variable's value or a path that is meant for
+// another Redis container image, and verifies that VegaDB's own settings have the same effect. It
+// returns "" if they do, and otherwise a remedy that tells the operator what to change.
 type deployment struct {
 	env       *Env
 	settings  config.Server
 	volume    volume
 	importing string // the value of --import
 
+	// checkedMounts lists the mount points that checkVolume has already examined.
 	checkedMounts []string
 }
 
+// unless returns remedy, or "" if the convention is already in effect.
 func unless(inEffect bool, remedy string) string {
 	if inEffect {
 		return ""
@@ -40,17 +45,18 @@ func (d *deployment) checkPassword(string) string {
 	return unless(d.needsLogin(), "set the password with --requirepass or VEGA_REQUIREPASS")
 }
 
-// needsLogin reports whether the settings keep out clients that have no password.
+// needsLogin reports whether the settings require clients to authenticate.
 func (d *deployment) needsLogin() bool {
 	c := &d.settings
 	if c.RequirePass != "" {
 		return true
 	}
 	if c.UsersFile == "" && c.InlineUsers == "" {
-		return c.ExpectsPasswords() && !c.AllowNoAuth // it gets the users of its cluster
+		return c.ExpectsPasswords() && !c.AllowNoAuth // users come from the cluster
 	}
 	users, err := auth.NewManager(types.Table(), d.env.FS, c, nil)
-	return err != nil || !users.StartsOpen() // the start fails with that error
+	// If the users cannot be loaded, startup fails later with the same error.
+	return err != nil || !users.StartsOpen()
 }
 
 func (d *deployment) checkUsers(string) string {
@@ -76,7 +82,7 @@ func (d *deployment) checkClientCertificates(string) string {
 }
 
 func (d *deployment) checkLoopback(string) string {
-	host, _, _ := net.SplitHostPort(d.settings.Addr) // the settings are valid
+	host, _, _ := net.SplitHostPort(d.settings.Addr) // the settings have been validated
 	return unless(config.IsLoopback(host), "add --bind 127.0.0.1")
 }
 
@@ -95,9 +101,10 @@ func (d *deployment) checkDurable(string) string {
 	return unless(!d.settings.InMemory, "add --appendonly yes, without --in-memory")
 }
 
+// checkFlags checks a variable that holds additional command-line flags for Redis.
 func (d *deployment) checkFlags(text string) string {
 	if strings.Contains(spaced(d.env.Args), spaced(strings.Fields(text))) {
-		return "" // a shell or the entry point has passed them on
+		return "" // a shell or the entry point already passed them as arguments
 	}
 	words, valid := resp.SplitJoinedWords([]byte(text))
 	var args []string
@@ -108,12 +115,14 @@ func (d *deployment) checkFlags(text string) string {
 	return unless(valid && inEffect, "move its flags"+spaced(flags)+"to the container's command")
 }
 
-// spaced joins words, with one space on both sides of each.
+// spaced joins words with spaces and adds a space at each end, so that a substring search matches
+// only whole words.
 func spaced(words []string) string { return strings.TrimRight(" "+strings.Join(words, " "), " ") + " " }
 
-// checkFile checks a configuration file that another image reads without being told to.
+// checkFile checks a configuration file that another image would load implicitly.
 func (d *deployment) checkFile(path string) string {
-	// Bitnami's chart mounts such a file, and starts the server with an edited copy.
+	// Bitnami's Helm chart mounts such a file, but starts the server with an edited copy that has
+	// the same base name.
 	readsCopy := slices.ContainsFunc(d.volume.names.Lines, func(l *redisconf.Line) bool {
 		return filepath.Base(l.File) == filepath.Base(path)
 	})
@@ -124,8 +133,8 @@ func (d *deployment) checkFile(path string) string {
 	return unless(inEffect, "add --include "+path)
 }
 
-// hasEffectOf reports whether the server already does what some arguments of Redis ask for, or something safer.
-// It also returns the names of the flags among them.
+// hasEffectOf reports whether the server's settings are equivalent to, or safer than, the settings
+// that the given Redis arguments would produce. It also returns the names of the flags in args.
 func (d *deployment) hasEffectOf(args ...string) (inEffect bool, flags []string) {
 	var line redisconf.CommandLine
 	unknown := line.Take(args, pflag.NewFlagSet("", pflag.ContinueOnError))
@@ -133,7 +142,8 @@ func (d *deployment) hasEffectOf(args ...string) (inEffect bool, flags []string)
 	return len(unknown) == 0 && err == nil && d.satisfies(result), line.FlagNames()
 }
 
-// satisfies compares the server's settings with wanted ones, apart from differences that do no harm.
+// satisfies reports whether the server's settings match wanted, ignoring harmless differences such
+// as the log level or a stricter fsync policy.
 func (d *deployment) satisfies(wanted *redisconf.Result) bool {
 	have := d.settings
 	want := wanted.Settings
@@ -147,7 +157,9 @@ func (d *deployment) satisfies(wanted *redisconf.Result) bool {
 	}
 	want.DataDir = have.DataDir
 	want.RemovedCommands = have.RemovedCommands
-	want.InMemory = have.InMemory // Apply fails if only the arguments ask for a disk
+	// This is safe to ignore, because Apply fails if the arguments request persistence from an
+	// in-memory server.
+	want.InMemory = have.InMemory
 	want.LogLevel = have.LogLevel
 	if have.Fsync == config.FsyncAlways {
 		want.Fsync = have.Fsync
@@ -159,16 +171,19 @@ func (d *deployment) satisfies(wanted *redisconf.Result) bool {
 	return want == have
 }
 
+// checkDataDir checks a variable that names the data directory.
 func (d *deployment) checkDataDir(dir string) string {
-	// In a shared env file, the variable often names a directory of the host.
+	// When an env file is shared between containers, the variable often names a directory that
+	// exists only on the host.
 	if _, err := os.Stat(dir); !filepath.IsAbs(dir) || errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
 	return unless(d.uses(dir, dir), "add --dir "+dir)
 }
 
-// checkVolume checks the data directory of another image. An empty volume counts too, because new writes would
-// end with the container.
+// checkVolume checks whether a volume is mounted at another image's data directory without the
+// server using it. This is a problem even if the volume is empty, because new writes would be lost
+// when the container is removed.
 func (d *deployment) checkVolume(dir string) string {
 	mount := d.mountOf(dir)
 	isGeneral := mount == "/var" || mount == "/var/lib"
@@ -176,7 +191,8 @@ func (d *deployment) checkVolume(dir string) string {
 		return ""
 	}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		// The other image would create the directory. One name is enough to report the volume.
+		// The other image would create the directory, so check the volume itself. Several
+		// conventions may point into the same volume, and it should be reported only once.
 		if slices.Contains(d.checkedMounts, mount) {
 			return ""
 		}
@@ -186,7 +202,9 @@ func (d *deployment) checkVolume(dir string) string {
 	return unless(d.uses(dir, mount), "add --dir "+dir+" to keep the data on that volume")
 }
 
-// uses reports whether the server has the data that Redis has left in dir, and writes below root.
+// uses reports whether the server takes over any data that Redis left in dir, and stores its own
+// data under root. An import from under root is also accepted, and so is an in-memory server if dir
+// contains no Redis data.
 func (d *deployment) uses(dir, root string) bool {
 	if sameFile(d.volume.dir, dir) || (d.importing != "" && isInside(d.importing, root)) {
 		return true
@@ -198,30 +216,31 @@ func (d *deployment) uses(dir, root string) bool {
 	return isInside(d.settings.DataDir, root) && (hasStarted || !d.hasRedisData(dir))
 }
 
-// hasRedisData reports whether a directory has files of Redis, or cannot be read.
+// hasRedisData reports whether dir contains Redis data files. An unreadable directory is assumed to
+// contain some.
 func (d *deployment) hasRedisData(dir string) bool {
 	other := volume{dir: dir, names: d.volume.names}
 	files, err := other.files()
 	return len(files) > 0 || err != nil
 }
 
-// mountOf returns the innermost mount point that contains a path.
+// mountOf returns the innermost mount point that contains path.
 func (d *deployment) mountOf(path string) string {
-	const mountPoint = 4                               // the field in a line: see proc_pid_mountinfo(5)
-	table, _ := d.env.ReadFile("/proc/self/mountinfo") // only Linux has it
+	const mountPoint = 4                               // field index; see proc_pid_mountinfo(5)
+	table, _ := d.env.ReadFile("/proc/self/mountinfo") // exists only on Linux
 	innermost := "/"
 	for line := range strings.Lines(string(table)) {
 		fields := strings.Fields(line)
 		if len(fields) > mountPoint && strings.HasPrefix(path+"/", fields[mountPoint]+"/") {
-			innermost = max(innermost, fields[mountPoint]) // of two prefixes, the longer one sorts last
+			innermost = max(innermost, fields[mountPoint]) // the longer prefix sorts last
 		}
 	}
 	return innermost
 }
 
-// isInside reports whether a path, which need not exist, is dir or below it.
+// isInside reports whether path, which need not exist, is dir or a descendant of dir.
 func isInside(path, dir string) bool {
-	path, _ = filepath.Abs(path) // after an error, the result is false
+	path, _ = filepath.Abs(path) // on error, the function returns false
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if sameFile(path, dir) {
 			return true
@@ -230,7 +249,8 @@ func isInside(path, dir string) bool {
 	return false
 }
 
-// sameFile also recognizes a link, and a volume that is mounted twice.
+// sameFile reports whether a and b refer to the same file, even through a link or a volume that is
+// mounted twice.
 func sameFile(a, b string) bool {
 	first, errFirst := os.Stat(a)
 	second, errSecond := os.Stat(b)

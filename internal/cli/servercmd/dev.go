@@ -15,13 +15,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
-// maxDev is the maximum number of nodes for --dev. They all run in this process.
+// maxDev is the maximum number of nodes that --dev runs in one process.
 const maxDev = 9
 
-// devTimeout limits the time until the nodes have formed a cluster.
+// devTimeout is how long to wait for the nodes to form a cluster.
 const devTimeout = time.Minute
 
-// runDev runs n nodes in this process until a signal stops them.
+// runDev implements --dev. It runs a cluster of n nodes in this process until a signal shuts it
+// down. If keep is true, the nodes store their data under c.DataDir; otherwise the data is
+// temporary.
 func runDev(env *Env, c config.Server, n int, keep bool) error {
 	if n < 1 || n > maxDev {
 		return fmt.Errorf("--dev %d: a number of nodes from 1 to %d", n, maxDev)
@@ -35,9 +37,11 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	}
 	logger, level := commandline.NewLogger(env.Stderr, &c)
 	if c.LogLevel == config.Default().LogLevel {
-		level.Set(slog.LevelWarn) // the normal log of a cluster is too long for a first try
+		// A cluster's info-level log is too verbose for someone who is just trying it out.
+		level.Set(slog.LevelWarn)
 	}
-	// The nodes share the budget of the process, and each may hold a copy of all data.
+	// The nodes share the process's memory budget, and each of them may hold a full copy of the
+	// data.
 	budget := env.newBudget(&c, logger)
 	defer budget.Start(func() int64 { return int64(n) * c.HeapBytes() })()
 	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: env.fatal}}
@@ -63,13 +67,14 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 			commandline.Reload(logger, node.Reload)
 		}
 	}
-	level.Set(slog.LevelError) // each node would warn that it loses the others
+	level.Set(slog.LevelError) // otherwise each node warns as the others shut down
 	ctx, cancelStop := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancelStop()
 	return cluster.Close(ctx)
 }
 
-// devPort returns the client port of the first node.
+// devPort returns the port of addr, which becomes the first node's client port. The host must be a
+// loopback address.
 func devPort(addr string) (int, error) {
 	host, text, err := net.SplitHostPort(addr)
 	if err != nil {

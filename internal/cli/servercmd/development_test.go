@@ -13,8 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// The programs of commit 7ffee22a have written the data directory, the backup and the archive in
-// the zip file. All three have a format with the version 1, as today's have.
+// The zip file contains a data directory, a backup and an archive written by the development build
+// at commit 7ffee22a. Their formats are labeled version 1, just like the released formats. Every
+// command must recognize them as development formats, rather than report corruption, and must leave
+// them unmodified.
 func TestDevelopmentFormats_AreRefusedAndLeftUntouched(t *testing.T) {
 	original, err := zip.OpenReader("testdata/7ffee22a.zip")
 	if err != nil {

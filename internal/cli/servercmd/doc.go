@@ -1,22 +1,25 @@
-// Package servercmd implements the command line of vega-server. It reads the settings and runs a node. If
-// something is wrong, it prints one clear line and exits with code 1.
+// Package servercmd implements the vega-server command. It reads the settings, starts a node, and
+// handles signals until the node is shut down. It also provides the offline subcommands.
 //
 //	vega-server                     run a node
-//	vega-server redis.conf --hz 15  run a node in place of Redis: see redis.go, volume.go and images.go
-//	vega-server check DIR           check the files of a data directory
-//	vega-server repair DIR          list damaged files that prevent a start; --apply removes them
+//	vega-server redis.conf --hz 15  run a node in place of Redis (see redis.go, volume.go and images.go)
+//	vega-server check DIR           verify the files in a data directory
+//	vega-server repair DIR          list corrupt files that prevent startup; --apply removes them
 //	vega-server hash-password       create a password hash for the users file
-//	vega-server config              print the settings in effect, as a settings file
+//	vega-server config              print the effective settings as a configuration file
 //	vega-server version
 //
-// Invariants:
+// The command guarantees the following:
 //
-//   - An error is one line on standard error that starts with "vega-server: ", with exit code 1. Nothing
-//     was changed then.
-//   - SIGTERM and SIGINT stop a running server with exit code 0. This takes at most shutdown-timeout plus
-//     the time to write the log to disk. A second signal ends it immediately.
-//   - SIGHUP reads the users file and the TLS certificates again, and never stops the server.
-//   - Standard output holds only the requested output. The log, progress and errors go to standard error.
+//   - An error is printed to standard error as a single line that starts with "vega-server: ", and
+//     the exit code is 1. In that case, nothing has been changed.
+//   - SIGTERM and SIGINT shut the server down gracefully, with exit code 0. This takes at most
+//     shutdown-timeout plus the time needed to flush the log to disk. A second signal terminates
+//     the server immediately.
+//   - SIGHUP reloads the users file and the TLS certificates. It never stops the server.
+//   - Standard output contains only the output that was requested. Logs, progress and errors go to
+//     standard error.
 //
-// The commands use the outside world only through Env, so tests can run complete commands.
+// Commands reach their external dependencies through Env, which lets tests run a whole command
+// in-process.
 package servercmd

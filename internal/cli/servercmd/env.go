@@ -10,21 +10,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Env is the environment of a command. Tests replace it.
+// Env holds the command's external dependencies, so that tests can replace them.
 type Env struct {
 	commandline.Process
-	Name string // of the program, without its directory
+	Name string // base name of the executable
 	FS   vfs.FS
 
-	// Exit ends the process immediately. It is used when the server must not continue, for example after a
-	// failed fsync.
+	// Exit terminates the process immediately. It is called when it is unsafe for the server to
+	// continue, for example after a failed fsync.
 	Exit func(code int)
 	// Terminal reports whether w is a terminal.
 	Terminal func(w io.Writer) bool
-	// ReadPassword reads a line from the terminal without showing it. It is nil if standard input is not a
-	// terminal.
+	// ReadPassword reads a line from the terminal without echoing it. It is nil if standard input
+	// is not a terminal.
 	ReadPassword func() (string, error)
-	// Launch starts a node. It returns while the node is still loading its data.
+	// Launch starts a node. It does not wait for the node to finish loading its data.
 	Launch func(vegadb.Config) (Node, error)
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// buffer is a writer that may be read while others write.
+// buffer is a bytes.Buffer that is safe for concurrent use.
 type buffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -38,13 +38,13 @@ func (b *buffer) String() string {
 	return b.text.String()
 }
 
-// fakeNode is a Node whose fields define its behaviour.
+// fakeNode is a Node whose behavior tests control through its fields.
 type fakeNode struct {
-	loaded    chan error            // WaitReady returns the value that is sent
-	close     func() error          // nil: Close succeeds immediately
-	reload    func() error          // nil: Reload succeeds
-	reloads   chan struct{}         // one per Reload
-	progress  func() (int64, int64) // nil: 0 of 0
+	loaded    chan error            // WaitReady returns the value sent here
+	close     func() error          // if nil, Close succeeds immediately
+	reload    func() error          // if nil, Reload succeeds
+	reloads   chan struct{}         // receives one value per call to Reload
+	progress  func() (int64, int64) // if nil, Progress reports 0 of 0
 	cfg       vegadb.Config
 	cluster   *stats.Cluster
 	closeOnce sync.Once
@@ -129,7 +129,7 @@ func newWorld(args ...string) *world {
 	return w
 }
 
-// start runs the command in the background; the channel gives its exit code.
+// start runs the command in a goroutine and returns a channel that receives its exit code.
 func (w *world) start() <-chan int {
 	done := make(chan int, 1)
 	go func() { done <- Run(&w.Env) }()
@@ -138,7 +138,8 @@ func (w *world) start() <-chan int {
 
 var errBoom = errors.New("boom")
 
-// wantOneLine checks the standard error of a failing command.
+// wantOneLine checks that standard error is a single line from vega-server that contains all of
+// parts.
 func wantOneLine(t *testing.T, w *world, parts ...string) {
 	t.Helper()
 	text := w.err.String()
@@ -159,7 +160,7 @@ func (n *fakeNode) Users() (summary string, open bool) {
 	return "default (no password)", true
 }
 
-// loadSettings returns the settings of a command line without a command.
+// loadSettings resolves the server's settings from the given flags, environment and files.
 func loadSettings(args, env []string, readFile func(string) ([]byte, error)) (c config.Server, err error) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	config.ServerTable().AddFlags(flags)

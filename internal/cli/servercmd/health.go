@@ -17,12 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// healthTimeout is less than the 30 s that Docker gives a health check.
+// healthTimeout must be shorter than the 30 seconds that Docker allows for a health check.
 const healthTimeout = 5 * time.Second
 
+// newHealth returns the health subcommand, which queries the readiness endpoint of a local server.
 func newHealth(env *Env) *cobra.Command {
 	table := config.ServerTable()
-	table.SkipValidation() // in a container, it has the server's variables but not its flags
+	// In a container, the health check sees the server's environment variables but not its flags,
+	// so the settings may be incomplete.
+	table.SkipValidation()
 	cmd := &cobra.Command{
 		Use:   "health [settings]",
 		Short: "check whether a server on this machine can serve clients",
@@ -42,6 +45,8 @@ clients. This is the HEALTHCHECK of the container image.`,
 	return cmd
 }
 
+// checkHealth requests /readyz from the admin address addr. If the server is ready, it writes the
+// response to out; otherwise it returns an error.
 func checkHealth(ctx context.Context, out io.Writer, scheme, addr string) error {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -56,7 +61,8 @@ func checkHealth(ctx context.Context, out io.Writer, scheme, addr string) error 
 	if err != nil {
 		return err
 	}
-	// The request has no secret, and the certificate is for the server's public name, not for localhost.
+	// Skip certificate verification, because the certificate is issued for the server's public name
+	// rather than localhost. This is safe because the request carries no secrets.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
 	reply, err := transport.RoundTrip(req)
 	if err != nil {

@@ -46,7 +46,9 @@ func TestHealth_WorksOverHTTPS(t *testing.T) {
 	}
 }
 
-// The server has the missing password as a flag, which a health check in its container does not see.
+// The environment alone is not a valid configuration, because it exposes the server without a
+// password. The server would receive the password as a flag, which a health check in the same
+// container cannot see.
 func TestHealth_NeedsOnlyTheAdminAddress(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()

@@ -9,20 +9,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// A convention is a way to configure another container image of Redis or Valkey. VegaDB follows none of
-// them. It only checks that its own settings have the same effect. See docs/decisions/0135-other-images.md.
+// A convention is an environment variable or path through which another Redis or Valkey container
+// image is configured, such as REDIS_PASSWORD. VegaDB does not implement these conventions.
+// Ignoring them silently could leave a server without its password or its volume, so it checks at
+// startup that its own settings have the same effect. See docs/decisions/0135-other-images.md.
 type convention struct {
-	// names are variables or absolute paths, in which * stands for each of products. They must match exactly,
-	// because Kubernetes sets variables such as REDIS_PORT for each Service.
+	// names is a space-separated list of variable names or absolute paths, in which * is replaced
+	// by each word in products. Variables are matched by their exact names, because Kubernetes sets
+	// unrelated variables such as REDIS_PORT for every Service.
 	names string
-	// check gets the path, or the variable's value, which is not empty. It returns "" if that is in effect,
-	// and otherwise the remedy. A remedy never quotes a value that may be secret.
+	// check is called with the path, or with the variable's non-empty value. It returns "" if the
+	// server's settings have the same effect, and otherwise advice on how to fix them. The advice
+	// never quotes a value that might be secret.
 	check func(d *deployment, value string) (remedy string)
 }
 
 const products = "redis valkey keydb"
 
-// conventions are those of Bitnami, unless a comment names other images. Read only.
+// conventions lists all known conventions. They come from Bitnami's images unless a comment says
+// otherwise. The slice must not be modified.
 var conventions = []convention{
 	{"*_PASSWORD", (*deployment).checkPassword},                                         // also Red Hat, Ubuntu
 	{"REDIS_HOST_PASSWORD DFLY_requirepass DFLY_PASSWORD", (*deployment).checkPassword}, // Nextcloud, Dragonfly
@@ -49,13 +54,14 @@ var conventions = []convention{
 	{"/var/lib/* /var/lib/*/data /var/lib/redis-stack", (*deployment).checkVolume}, // Harbor, Red Hat, Redis Stack
 }
 
-// The spellings of a boolean variable.
+// The accepted spellings of boolean values, separated by spaces.
 const (
 	yes = "yes true 1"
 	no  = "no false 0"
 )
 
-// when limits a check to some values of a variable.
+// when returns a check that runs check only if the variable has one of the space-separated values,
+// ignoring case.
 func when(values string, check func(*deployment, string) string) func(*deployment, string) string {
 	return func(d *deployment, value string) string {
 		if !slices.Contains(strings.Fields(values), strings.ToLower(value)) {
@@ -65,7 +71,8 @@ func when(values string, check func(*deployment, string) string) func(*deploymen
 	}
 }
 
-// expand returns the names for all products. Each variable has a second form, NAME_FILE.
+// expand returns the convention's names with * replaced by each product. For every variable NAME it
+// also returns NAME_FILE, which names a file that holds the value.
 func (c convention) expand() (names []string) {
 	for pattern := range strings.FieldsSeq(c.names) {
 		for product := range strings.FieldsSeq(products) {
@@ -85,11 +92,13 @@ func (c convention) expand() (names []string) {
 
 func isPath(name string) bool { return strings.HasPrefix(name, "/") }
 
-// checkConventions returns one error for all conventions that the deployment uses and that are not in effect.
-// Outside the container image, they may be meant for another program: variables then cause only a warning,
-// and paths are not checked.
+// checkConventions returns a single error that lists every convention the deployment uses but that
+// has no effect on the server. Conventions listed in VEGA_IMAGE_IGNORE only cause a warning.
+//
+// Outside the container image, a variable or path may be meant for another program, so variables
+// only cause a warning and paths are not checked at all.
 func (d *deployment) checkConventions(table []convention, logger *slog.Logger) error {
-	// The image always sets this variable, also for a deployment that replaces the entry point.
+	// The image always sets this variable, even if the deployment overrides the entry point.
 	inImage := d.env.variable(config.EnvPrefix+"PROTECTED_MODE") != ""
 	ignored := strings.Fields(strings.ReplaceAll(d.settings.ImageIgnore, ",", " "))
 	var problems []string
@@ -116,7 +125,8 @@ func (d *deployment) checkConventions(table []convention, logger *slog.Logger) e
 		strings.Join(problems, ". "), strings.Join(ignored, ","))
 }
 
-// valueOf returns the argument for the check of a name; "": the deployment does not use that name.
+// valueOf returns the argument to pass to c.check for the given variable or path. It returns "" if
+// the variable is unset or empty. For a NAME_FILE variable, it returns the file's contents.
 func (d *deployment) valueOf(c convention, name string) string {
 	if isPath(name) {
 		return name
@@ -124,7 +134,8 @@ func (d *deployment) valueOf(c convention, name string) string {
 	value := d.env.variable(name)
 	plain, hasSuffix := strings.CutSuffix(name, "_FILE")
 	if value != "" && hasSuffix && slices.Contains(c.expand(), plain) {
-		// A file that cannot be read may still hold a password, so it does not count as empty.
+		// An unreadable file may still contain a password, so it must not be treated as empty. In
+		// that case, the file name is returned.
 		if text, err := d.env.ReadFile(value); err == nil {
 			return strings.TrimRight(string(text), "\r\n")
 		}
@@ -132,7 +143,7 @@ func (d *deployment) valueOf(c convention, name string) string {
 	return value
 }
 
-// variable returns the value of an environment variable, or "".
+// variable returns the value of the named environment variable, or "" if it is not set.
 func (env *Env) variable(name string) string {
 	for _, entry := range env.Environ {
 		if value, ok := strings.CutPrefix(entry, name+"="); ok {

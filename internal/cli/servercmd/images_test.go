@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
-// withVariables is inImage with more variables, which bars separate.
+// withVariables is like inImage, but also sets the given environment variables, which are separated
+// by "|".
 func withVariables(variables, args string) *world {
 	w := inImage(strings.TrimSuffix("--loglevel|nothing|"+args, "|"))
 	w.Environ = append(strings.Split(variables, "|"), imageDefaults...)
@@ -21,6 +22,9 @@ func withVariables(variables, args string) *world {
 	return w
 }
 
+// Each variable is tested three times. On its own, it must prevent startup with an error that
+// suggests the remedy and does not leak the password. With the remedy applied, the server must
+// start silently. With VEGA_IMAGE_IGNORE, it must start with a warning.
 func TestOtherImages_VariableStopsTheStartUntilItIsInEffectOrIgnored(t *testing.T) {
 	const tls = "--tls-cert|c|--tls-key|k"
 	for _, c := range []struct{ variable, args, remedy string }{
@@ -110,7 +114,7 @@ func TestOtherImages_CauseOnlyAWarningOutsideTheImage(t *testing.T) {
 
 func TestOtherImages_VolumeMustBeInUse(t *testing.T) {
 	for name, c := range map[string]struct {
-		mount, dataDir, importing string // the other image uses /other/data
+		mount, dataDir, importing string // the other image's data directory is /other/data
 		hasDump, inMemory, starts bool
 	}{
 		"no volume":             {mount: "/oth", dataDir: "/data", hasDump: true, starts: true},

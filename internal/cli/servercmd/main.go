@@ -13,11 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// Main runs the command of this process and returns the exit code.
+// Main runs vega-server with the arguments and environment of the current process, and returns the
+// exit code.
 func Main() int { return MainWith(vegadb.Launch) }
 
-// MainWith is Main with another function that starts the node. A server for tests uses it to replace the
-// node's disk and clock.
+// MainWith is like Main, but starts the node by calling launch. Test builds of the server use it to
+// replace the node's disk and clock.
 func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
 	env := &Env{
 		Process: commandline.OS(), Name: filepath.Base(os.Args[0]), FS: vfs.OS(), Exit: os.Exit,
@@ -31,7 +32,7 @@ func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
 			}
 			node, err := launch(c)
 			if err != nil {
-				return nil, err // a nil *vegadb.Node in the interface would not equal nil
+				return nil, err // avoid wrapping a nil *vegadb.Node in a non-nil interface
 			}
 			return node, nil
 		},

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// progressLine shows the progress of loading. On a terminal it updates one line; otherwise it writes to the
-// log every few seconds.
+// progressLine reports progress while the node loads its data. On a terminal, it redraws a single
+// line in place. Otherwise it logs a message every few seconds.
 type progressLine struct {
 	w        io.Writer
 	terminal bool
 	logger   *slog.Logger
-	tick     <-chan time.Time // delivers when show should be called; nil after end
-	width    int              // of the line on the terminal
+	tick     <-chan time.Time // fires when show should be called; nil after end
+	width    int              // length of the line currently displayed
 }
 
 const (
@@ -32,7 +32,8 @@ func newProgressLine(w io.Writer, terminal bool, logger *slog.Logger) *progressL
 	return &progressLine{w: w, terminal: terminal, logger: logger, tick: time.Tick(every)}
 }
 
-// show updates the progress: done of total bytes (0: unknown) of what are loaded.
+// show reports that done out of total bytes have been loaded. The what argument names the data
+// being loaded. A total of 0 means that the size is unknown.
 func (p *progressLine) show(what string, done, total int64) {
 	percent := -1.0
 	if total > 0 {
@@ -57,7 +58,7 @@ func (p *progressLine) show(what string, done, total int64) {
 	p.width = len(line)
 }
 
-// end removes the line. More calls have no effect.
+// end erases the progress line and stops the ticks. It may be called more than once.
 func (p *progressLine) end() {
 	if p.width > 0 {
 		fmt.Fprintf(p.w, "\r%*s\r", p.width, "")

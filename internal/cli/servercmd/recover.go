@@ -19,6 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// newRecover returns the recover subcommand, the last resort for a cluster that has permanently
+// lost its majority. It merges the data directories of the surviving nodes into a new single-node
+// cluster.
 func newRecover(env *Env) *cobra.Command {
 	var to string
 	var prefer []string
@@ -69,6 +72,7 @@ Choose a side with --prefer.`,
 	return cmd
 }
 
+// dataDirsIn applies dataDirIn to each path.
 func dataDirsIn(fs vfs.FS, paths []string) (dirs []string) {
 	for _, path := range paths {
 		dirs = append(dirs, dataDirIn(fs, filepath.Clean(path), false))
@@ -76,6 +80,8 @@ func dataDirsIn(fs vfs.FS, paths []string) (dirs []string) {
 	return dirs
 }
 
+// writeLastCopy prints the recovery report, which shows what each source directory contributed and
+// which data is, or may be, lost.
 func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 	list := func(format string, partitions []int) {
 		if len(partitions) > 0 {

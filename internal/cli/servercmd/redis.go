@@ -21,27 +21,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
-// redisStart lets the server start in place of Redis: with its command line, and in its directory.
-// Every start goes through it, in the order split, adjust, review and volume.plan.
-// See docs/decisions/0112-starting-in-place-of-redis.md.
+// redisStart lets vega-server act as a drop-in replacement for redis-server, by accepting Redis's
+// command line and running in Redis's data directory.
+//
+// Every startup goes through it, whether or not Redis arguments are present. The steps run in this
+// order: split, adjust, review and volume.plan. See
+// docs/decisions/0112-starting-in-place-of-redis.md.
 type redisStart struct {
 	env         *Env
 	commandLine redisconf.CommandLine
 
-	// adjust sets these.
+	// The following fields are set by adjust.
 	result       *redisconf.Result
 	volume       volume
-	staysDurable bool // although Redis would keep its data only in memory
-	adminMayMove bool // the arguments are those of Redis, and no admin address was set
+	staysDurable bool // data is persisted although the Redis settings disable persistence
+	adminMayMove bool // Redis arguments were given, and admin-addr was not set
 }
 
-// hasRedisName reports whether the program was started through a link with the name of Redis or Valkey.
+// hasRedisName reports whether the binary was invoked through a link named redis-server or
+// valkey-server.
 func (env *Env) hasRedisName() bool { return env.Name == "redis-server" || env.Name == "valkey-server" }
 
-// asRedis reports whether the server has the name or any arguments of Redis.
+// asRedis reports whether the server was invoked under Redis's name or with any Redis arguments.
 func (r *redisStart) asRedis() bool { return r.env.hasRedisName() || r.commandLine.Given() }
 
-// split keeps the arguments that are meant for Redis, and returns the others.
+// split stores the Redis arguments in r.commandLine, and returns the remaining arguments for cobra
+// to parse.
 func (r *redisStart) split(root *cobra.Command, args []string) []string {
 	var command []string
 	if len(args) > 0 && args[0] == "config" {
@@ -49,7 +54,7 @@ func (r *redisStart) split(root *cobra.Command, args []string) []string {
 		args = args[1:]
 	}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-		// A plain word is a command, perhaps a misspelled one.
+		// A word that does not look like a path is a subcommand, possibly a misspelled one.
 		if !strings.ContainsAny(args[0], "./") && !r.env.hasRedisName() {
 			return append(command, args...)
 		}
@@ -59,8 +64,8 @@ func (r *redisStart) split(root *cobra.Command, args []string) []string {
 	return append(command, r.commandLine.Take(args, root.Flags())...)
 }
 
-// adjust applies Redis's arguments to the settings. They override the file and the environment, but not
-// the server's own flags.
+// adjust applies the Redis arguments to c and records their origin in from. They take precedence
+// over the configuration file and the environment, but not over vega-server's own flags.
 func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	base := *c
 	if from["addr"] == config.FromDefault && (r.env.hasRedisName() || len(r.commandLine.Files) > 0) {
@@ -73,9 +78,11 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	now := r.result.Settings
 	now.DataDir = cmp.Or(r.result.Dir, c.DataDir)
 	if r.commandLine.SetsAddress() {
-		from["addr"] = config.FromRedis // --port and --bind also change their part of --addr
+		// The --port and --bind flags override their part of the address even if --addr was given.
+		from["addr"] = config.FromRedis
 	}
-	for _, line := range r.result.Lines { // a line counts as a choice also if it repeats the default
+	// A line counts as an explicit choice even if its value equals the default.
+	for _, line := range r.result.Lines {
 		s := config.Lookup(line.Name)
 		if s != nil && line.Verdict == redisconf.Taken && from[s.Name] != config.FromFlag {
 			from[s.Name] = config.FromRedis
@@ -83,7 +90,7 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	}
 	for _, s := range config.Settings() {
 		if from[s.Name] == config.FromFlag {
-			_ = s.Set(&now, s.Get(c)) // the value was accepted before
+			_ = s.Set(&now, s.Get(c)) // the value has already been validated
 		} else if s.Get(&now) != s.Get(c) {
 			from[s.Name] = config.FromRedis
 		}
@@ -95,22 +102,24 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	return nil
 }
 
-// chooseStorage decides where Redis's files are, where the data directory is, and whether the server uses it.
-// isDefault is true if no directory was set, and inMemory if the server's own setting is on.
+// chooseStorage determines where to look for Redis's files, where the data directory is, and
+// whether the server persists its data. isDefault reports whether data-dir was left unset. inMemory
+// is the value of the in-memory setting before the Redis arguments were applied.
 func (r *redisStart) chooseStorage(c *config.Server, isDefault, inMemory bool) {
 	r.volume = volume{fs: r.env.FS, names: r.result, dir: cmp.Or(r.result.Dir, c.DataDir)}
 	if !isDefault {
 		c.DataDir = r.volume.locate(c.DataDir, r.asRedis())
 	}
 	used, recorded, err := datadir.Peek(r.env.FS, c.DataDir)
-	// Redis's default is the working directory, of which ./vega-data is the subdirectory. But a dump there
-	// must not stop a node that has never had to do with Redis.
+	// By default, Redis keeps its files in the working directory, which is the parent of
+	// ./vega-data. Look for them there, unless this node has never been used in place of Redis. An
+	// unrelated dump file must not prevent such a node from starting.
 	unrelated := inMemory || (used && len(recorded) == 0)
 	if isDefault && (r.asRedis() || !unrelated) {
 		r.volume.dir = "."
 	}
 	if c.InMemory && !inMemory {
-		c.InMemory = false // for HasPeers
+		c.InMemory = false // cleared temporarily because it affects HasPeers
 		r.staysDurable = c.HasPeers() || used || err != nil
 		c.InMemory = !r.staysDurable
 	}
@@ -123,8 +132,9 @@ func (r *redisStart) readFile(path string) ([]byte, error) {
 	return r.env.ReadFile(path)
 }
 
-// launch starts a node. Redis has no admin port, so several servers with different ports can share a machine.
-// If the default admin port is taken, such a server uses any free one.
+// launch starts a node. Redis has no admin port, so users expect that several servers can share a
+// machine as long as their client ports differ. If the server was started with Redis arguments and
+// the default admin port is in use, launch therefore retries with any free port.
 func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 	node, err := r.env.Launch(c)
 	var failure *net.OpError
@@ -136,8 +146,9 @@ func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 	return node, err
 }
 
-// review logs which of Redis's settings have no effect, and checks the conventions of other container images.
-// It logs at every log level, because many start files set loglevel warning. importing is the value of --import.
+// review logs the Redis settings that have no effect, and checks the conventions of other container
+// images. It ignores the configured log level, because many startup scripts set loglevel to
+// warning. importing is the value of --import.
 func (r *redisStart) review(c *config.Server, importing string) error {
 	logger, level := commandline.NewLogger(r.env.Stderr, c)
 	level.Set(slog.LevelInfo)
@@ -146,6 +157,7 @@ func (r *redisStart) review(c *config.Server, importing string) error {
 	return d.checkConventions(conventions, logger)
 }
 
+// logNotes logs the Redis settings that were lowered, ignored or not needed.
 func (r *redisStart) logNotes(c *config.Server, logger *slog.Logger) {
 	unneeded := map[string]bool{}
 	for _, line := range r.result.Lines {
@@ -159,7 +171,7 @@ func (r *redisStart) logNotes(c *config.Server, logger *slog.Logger) {
 			logger.Warn("this setting of Redis is ignored", "setting", line.Name, "reason", line.Reason)
 			fallthrough
 		default:
-			delete(unneeded, line.Name) // this line has replaced an earlier one
+			delete(unneeded, line.Name) // this line overrides an earlier one
 		}
 	}
 	if len(unneeded) > 0 {

@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// imageDefaults is the environment of the container image.
+// imageDefaults holds the environment variables that the container image sets.
 var imageDefaults = []string{"VEGA_ADDR=0.0.0.0:6379", "VEGA_DATA_DIR=/no/data", "VEGA_PROTECTED_MODE=no"}
 
-// inImage returns a world with the image's defaults. Bars separate the arguments.
+// inImage returns a world with the container image's environment. The arguments in args are
+// separated by "|".
 func inImage(args string) *world {
 	w := newWorld(strings.Split(args, "|")...)
 	w.Environ = imageDefaults
@@ -25,7 +26,8 @@ func inImage(args string) *world {
 	return w
 }
 
-// launch runs the server until it has launched its node, and returns the exit code.
+// launch runs the server with a SIGTERM already pending, so that it shuts down right after
+// launching its node. It returns the exit code.
 func (w *world) launch() int {
 	w.signals <- syscall.SIGTERM
 	return Run(&w.Env)

@@ -8,10 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// rewriter returns the function that writes settings into the configuration file, or nil if there
-// is no file. The server was started with the settings start, which came from these origins. It
-// has computed some settings that nobody has set (see config.Server.FitMemory), and the file gets
-// these only if a client has changed them.
+// rewriter returns the function that implements CONFIG REWRITE by saving the current settings to
+// the configuration file. It returns nil if the server has no configuration file. start holds the
+// settings at startup, and from holds their origins.
+//
+// Some settings are computed at startup if they were not set explicitly (see
+// config.Server.FitMemory). These are written to the file only if a client has changed them since.
 func rewriter(file string, start config.Server, from config.Origins) func(*config.Server) error {
 	if file == "" {
 		return nil
@@ -44,7 +46,8 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 			return err
 		}
 		if from["memory-limit"] == config.FromDefault && c.MemoryLimit == start.MemoryLimit {
-			// The file may ask for the computed limit with a zero, which must stay.
+			// The file may set memory-limit to zero to request the computed limit. Preserve that
+			// zero.
 			c.MemoryLimit = 0
 			defaults.MemoryLimit = 0
 		}

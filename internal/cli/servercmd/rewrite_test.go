@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
+// The configuration file is reached through a symbolic link. The rewrite must update the link's
+// target, preserve its comments and mode, and omit computed settings that no client has changed.
 func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "real.toml")
@@ -25,10 +27,11 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	from := config.GuessOrigins(&c)
 	c.FitMemory(config.Memory{Bytes: 1 << 30, Dedicated: true}, from)
 	fitted := c
-	// the others were computed
+	// Change a few settings. The other non-default values were computed by FitMemory and must not
+	// be written.
 	c.MaxConnections = 10
 	c.Partitions = 12
-	c.OutputLimit = config.Default().OutputLimit // which is not the default in this container
+	c.OutputLimit = config.Default().OutputLimit // differs from the value computed for this container
 	if err := rewriter(link, fitted, from)(&c); err != nil {
 		t.Fatal(err)
 	}

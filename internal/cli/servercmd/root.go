@@ -26,7 +26,9 @@ func Run(env *Env) int {
 	redis := &redisStart{env: env}
 	p.Table.Adjust = func(c *config.Server, from config.Origins) error {
 		memory := commandline.ProcessMemory(env.ReadFile)
-		c.FitBuffers(memory, from) // Redis's settings raise these limits only as far as they need to
+		// This runs first, so that the Redis settings raise the buffer limits only as far as
+		// necessary.
+		c.FitBuffers(memory, from)
 		if err := redis.adjust(c, from); err != nil {
 			return err
 		}
@@ -42,11 +44,14 @@ func Run(env *Env) int {
 				return errors.New(
 					"--import and --dev: import into a single node, or load the file with vega-client load")
 			}
-			c.DataDir = redis.volume.dir // as it was given: it holds the nodes' directories, and no files of Redis
+			// Use the directory as it was given, because it holds the nodes' directories and no
+			// Redis files.
+			c.DataDir = redis.volume.dir
 			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
 		}
-		// A single Redis uses only its own port, and another server may need the one for Redis Cluster.
-		// Flags such as --port do not count, because release 0.1.0 takes them too, and opens both ports.
+		// A standalone Redis listens on only one port, and another server may need the port that we
+		// would open for Redis Cluster clients. Only the binary's name disables that port. Flags
+		// such as --port do not, because release 0.1.0 also accepts them and opens both ports.
 		if env.hasRedisName() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
 			c.RedisClusterAddr = config.RedisClusterNone
 		}

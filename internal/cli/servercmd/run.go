@@ -18,18 +18,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
-// running is a node that was launched and has not stopped yet.
+// running supervises a node from its launch until it has shut down.
 type running struct {
 	env      *Env
 	settings config.Server
 	logger   *slog.Logger
 	node     Node
-	asked    chan struct{} // a client has sent SHUTDOWN
-	early    []os.Signal   // signals that arrived before the launch was complete
+	asked    chan struct{} // signaled when a client sends SHUTDOWN
+	early    []os.Signal   // signals that arrived during the launch
 }
 
-// runServer runs a node until a signal, a client or a failure stops it. file is the configuration
-// file; "": none. cfg has the settings and the data to import.
+// runServer runs a node until a signal, a SHUTDOWN command or a failure stops it. cfg holds the
+// settings and the data to import, and from holds the settings' origins. file is the path of the
+// configuration file, or "" if there is none.
 func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
 	c := cfg.Server
 	logger, level := commandline.NewLogger(env.Stderr, &c)
@@ -45,7 +46,8 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	cfg.Logger = logger
 	cfg.OnFatal = env.fatal
 	cfg.OnShutdown = func() { timeutil.Signal(r.asked) }
-	// systemctl start must return now, because the operator may start the nodes one after another.
+	// Report readiness to systemd while the node waits for its peers. Otherwise systemctl start
+	// would block, and an operator could not start the nodes one after another.
 	cfg.OnWaitForCluster = func() {
 		commandline.NotifyReady(env.Environ, logger, "waiting for the other nodes of --join")
 	}
@@ -71,7 +73,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	return r.loop(started)
 }
 
-// newBudget returns the memory budget of the process, and logs the limits that follow from it.
+// newBudget returns the process's memory budget and logs the limits derived from it.
 func (env *Env) newBudget(c *config.Server, logger *slog.Logger) *footprint.Budget {
 	memory := commandline.ProcessMemory(env.ReadFile)
 	budget := commandline.NewBudget(memory, env.ReadFile)
@@ -86,16 +88,17 @@ func (env *Env) newBudget(c *config.Server, logger *slog.Logger) *footprint.Budg
 	return budget
 }
 
-// errStopped is the error of a start that a signal has interrupted.
+// errStopped is returned by launch if a signal interrupts startup.
 var errStopped = errors.New("stopped before it had started")
 
-// startGrace is how long a start may continue after a signal. Most starts complete in that time, and the
-// node then stops normally.
+// startGrace is how long startup may continue after a shutdown signal. Startup usually finishes
+// within this time, which allows the node to shut down gracefully.
 const startGrace = time.Second
 
-// launch starts the node. This can take long, for example if the node must wait for a member of the cluster
-// that it joins. After a signal, launch waits only for startGrace, and then the process ends. That has the
-// same effect as killing the process.
+// launch starts the node while watching for signals. Startup can take a long time, for example when
+// the node has to wait for a member of the cluster that it is joining. After a shutdown signal,
+// launch waits at most startGrace and then returns errStopped. The process then exits without
+// closing the node, just as if it had been killed.
 func (r *running) launch(c vegadb.Config) (Node, error) {
 	type outcome struct {
 		node Node
@@ -106,7 +109,7 @@ func (r *running) launch(c vegadb.Config) (Node, error) {
 		node, err := r.env.Launch(c)
 		launched <- outcome{node, err}
 	}()
-	var grace <-chan time.Time // nil: no signal yet
+	var grace <-chan time.Time // nil until a shutdown signal arrives
 	for {
 		select {
 		case o := <-launched:
@@ -123,7 +126,9 @@ func (r *running) launch(c vegadb.Config) (Node, error) {
 	}
 }
 
-// loop handles signals until a signal or a failed load ends the node.
+// loop is the server's main loop. It reports progress while the node loads its data, and handles
+// signals. It returns once the node has been shut down by a signal or a SHUTDOWN command, or has
+// failed to load.
 func (r *running) loop(started time.Time) error {
 	loaded := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -164,7 +169,7 @@ func (r *running) loop(started time.Time) error {
 	}
 }
 
-// stop stops the node normally, or immediately after a second signal.
+// stop shuts the node down gracefully. A second signal makes it return immediately.
 func (r *running) stop(why string) error {
 	s := commandline.Stop{
 		Timeout: r.settings.ShutdownTimeout, Signals: r.env.Signals, Logger: r.logger,
@@ -174,7 +179,7 @@ func (r *running) stop(why string) error {
 	return s.Run(why, r.node.Close)
 }
 
-// fatal ends the process after an error from which a node cannot recover.
+// fatal prints an unrecoverable error and terminates the process.
 func (env *Env) fatal(err error) {
 	fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
 		commandline.OneLine(err.Error()))

@@ -43,14 +43,14 @@ func TestSignals_EndTheServerInAnOrderlyWay(t *testing.T) {
 func TestSignal_EndsAStartThatHasToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--join", "127.0.0.1:8344", "--allow-no-auth")
-		seeds := make(chan struct{}) // that answer in the end
+		seeds := make(chan struct{}) // blocks the launch, like unreachable seed nodes
 		defer close(seeds)
 		w.Launch = func(vegadb.Config) (Node, error) {
 			<-seeds
 			return nil, errBoom
 		}
 		done := w.start()
-		w.signals <- syscall.SIGHUP // nothing to reload yet
+		w.signals <- syscall.SIGHUP // there is nothing to reload yet
 		synctest.Wait()
 		select {
 		case code := <-done:
@@ -71,7 +71,7 @@ func TestShutdown_ByAClientEndsTheServer(t *testing.T) {
 		done := w.start()
 		synctest.Wait()
 		for range 3 {
-			w.node.cfg.OnShutdown() // must not block, however often it is sent
+			w.node.cfg.OnShutdown() // must not block when called repeatedly
 		}
 		if code := <-done; code != 0 {
 			t.Errorf("exit code %d: %s", code, w.err.String())
@@ -89,9 +89,9 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 		done := w.start()
 		w.signals <- syscall.SIGTERM
 		synctest.Wait()
-		w.signals <- syscall.SIGTERM // the same request, delivered twice
+		w.signals <- syscall.SIGTERM // a duplicate of the first signal
 		time.Sleep(commandline.SameStop)
-		w.signals <- syscall.SIGHUP // says nothing about stopping
+		w.signals <- syscall.SIGHUP // does not count as a second signal
 		synctest.Wait()
 		select {
 		case code := <-done:

@@ -19,24 +19,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
-// volume is the directory in which Redis may have left its data. The server only reads Redis's files. It
-// either has their data, or refuses to start: see plan.
+// volume is a directory in which Redis may have left its data. The server never modifies Redis's
+// files, and it never silently ignores them: unless it has their data or the operator chose other
+// data, it fails to start. See plan for the rules.
 type volume struct {
-	fs    vfs.FS // of the data directory
+	fs    vfs.FS // file system of the data directory
 	dir   string
-	names *redisconf.Result // of Redis's files
+	names *redisconf.Result // provides the names of Redis's files
 }
 
-// locate returns the data directory for the setting dir. That is dir itself if it is empty or has VegaDB's
-// data. If it has files of Redis, or the server takes the place of Redis, it is a subdirectory. Otherwise
-// the other files suggest a mistake, and the start fails.
+// locate returns the data directory to use when data-dir is set to dir.
+//
+// If dir is empty or already holds VegaDB's data, that is dir itself. If dir contains Redis's
+// files, or the server is replacing Redis, it is a subdirectory of dir. Any other files suggest
+// that the setting is a mistake, so locate returns dir and startup fails later.
 func (v *volume) locate(dir string, asRedis bool) string {
 	files, _ := v.files() // plan reports the error
 	return dataDirIn(v.fs, dir, asRedis || len(files) > 0)
 }
 
-// dataDirIn returns the subdirectory for VegaDB's files if dir has the files of another program, and that
-// subdirectory exists or may be created. Otherwise it returns dir.
+// dataDirIn returns VegaDB's subdirectory of dir if dir contains another program's files and either
+// the subdirectory exists or mayCreate is true. Otherwise it returns dir.
 func dataDirIn(fsys vfs.FS, dir string, mayCreate bool) string {
 	if _, err := datadir.Exists(fsys, dir); !errors.Is(err, datadir.ErrForeign) {
 		return dir
@@ -51,8 +54,9 @@ func dataDirIn(fsys vfs.FS, dir string, mayCreate bool) string {
 // snapshot returns the path of the snapshot that Redis would load.
 func (v *volume) snapshot() string { return filepath.Join(v.dir, v.names.SnapshotFile) }
 
-// files returns Redis's data files by their paths. A file also counts if only its extension suggests that,
-// because the name may have been set in another way. Unfinished and empty files do not count.
+// files returns Redis's data files, keyed by path. Any file with an .rdb or .aof extension is
+// included, because Redis may have been configured with a file name that we do not know about.
+// Temporary files are skipped, and so are empty files other than the snapshot.
 func (v *volume) files() (map[string]fs.FileInfo, error) {
 	files := map[string]fs.FileInfo{}
 	for _, sub := range []string{"", v.names.AppendDir, "appendonlydir"} {
@@ -85,16 +89,18 @@ func (v *volume) isDataFile(path string) bool {
 	return isNamed || (hasExtension && !strings.HasPrefix(name, "temp-"))
 }
 
-// plan decides what to do about Redis's files. It sets c.Import and c.RedisFiles, or returns an error:
+// plan decides how to handle Redis's files at startup. It either sets c.Import and c.RedisFiles as
+// needed, or returns an error that prevents startup:
 //
-//	the data directory   Redis's files                    result
-//	is used              as at its first start, or fewer  start
-//	is used              changed or new                   refuse
-//	is new, or none      any, with --import               the operator has chosen the data
-//	is new, or none      a snapshot with the latest data  import it, unless the node has peers
-//	is new, or none      anything else                    refuse
+//	Data directory  Redis's files                          Result
+//	in use          unchanged or removed since first start start normally
+//	in use          changed or added                       fail
+//	new or none     any, and --import is given             use the operator's choice
+//	new or none     a snapshot with the latest data        import it, or fail if the node has peers
+//	new or none     anything else                          fail
 func (v *volume) plan(c *vegadb.Config) error {
-	// As in Redis, dir must exist. Otherwise a misspelled name would look like lost data.
+	// As in Redis, the directory named by the dir setting must exist. Otherwise a typo would look
+	// like data loss.
 	if _, err := os.Stat(v.names.Dir); err != nil && v.names.Dir != "" {
 		return fmt.Errorf("dir: %w: correct the name, or create the directory to start without data", err)
 	}
@@ -122,14 +128,15 @@ func (v *volume) plan(c *vegadb.Config) error {
 	return nil
 }
 
-// compareWithFirstStart returns an error if Redis's files have changed since the data directory was created. For
-// a new data directory, it stores their checksums in c instead.
+// compareWithFirstStart returns an error if any Redis file has changed or been added since the data
+// directory was created. If the data directory is new, it instead stores the files' checksums in c,
+// so that they are recorded for later comparisons.
 func (v *volume) compareWithFirstStart(c *vegadb.Config, files map[string]fs.FileInfo) (isNew bool, err error) {
 	used, recorded, err := datadir.Peek(v.fs, c.DataDir)
 	if err != nil || len(files)+len(recorded) == 0 {
 		return !used, err
 	}
-	checksums := []string{} // not nil, so that it replaces the record of a failed import
+	checksums := []string{} // non-nil, so that it overwrites the record left by a failed import
 	for path := range files {
 		sum, err := checksum(path)
 		if err != nil {
@@ -148,11 +155,13 @@ func (v *volume) compareWithFirstStart(c *vegadb.Config, files map[string]fs.Fil
 	return !used, nil
 }
 
-// clockSlack covers the coarse clock of file systems, and the time from Redis's fork to its first write.
+// clockSlack allows for the coarse granularity of file timestamps, and for the delay between
+// Redis's fork and its first write.
 const clockSlack = 100 * time.Millisecond
 
-// checkSnapshot returns an error unless the snapshot exists, and is newer than all append-only files. It uses
-// the time in the snapshot, because the file's time is that of the end of a save, or of a later copy.
+// checkSnapshot returns an error unless the snapshot exists and is newer than every append-only
+// file. It uses the timestamp stored inside the snapshot, because the file's modification time
+// shows when the save finished or when the file was last copied.
 func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	var savedAt time.Time
 	if f, err := os.Open(v.snapshot()); err == nil { // the import reports errors
@@ -178,8 +187,8 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	return nil
 }
 
-// checksum returns the name of a file with the SHA-256 of its content. Unlike the time of the file, both
-// survive a copy of the volume.
+// checksum returns the file's base name followed by the SHA-256 hash of its contents. Unlike the
+// modification time, both are preserved when the volume is copied.
 func checksum(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -14,10 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// savedAt is the time inside the snapshots of these tests.
+// savedAt is the creation time recorded in the test snapshots.
 var savedAt = time.Unix(1_700_000_000, 0)
 
-// snapshot returns a file of Redis without a checksum. It has the key k, and a library with this source.
+// snapshot returns the contents of an RDB file without a checksum. The file holds the key k with
+// the given value, and a function library with the given source.
 func snapshot(value, library string) string {
 	text := func(s string) string { return string([]byte{0x40, byte(len(s))}) + s }
 	return "REDIS0010\xfa" + text("ctime") + text(fmt.Sprint(savedAt.Unix())) +
@@ -27,7 +28,8 @@ func snapshot(value, library string) string {
 
 const library = "redis.register_function('read', function(keys) return redis.call('get', keys[1]) end)"
 
-// usedVolume is a directory on the real disk in which tests start real nodes.
+// usedVolume is a directory on the real file system, in which tests place Redis's files and start
+// real nodes.
 type usedVolume struct {
 	t   *testing.T
 	dir string
@@ -35,7 +37,7 @@ type usedVolume struct {
 
 func newVolume(t *testing.T) usedVolume { return usedVolume{t, t.TempDir()} }
 
-// write creates a file that was last changed some seconds after savedAt.
+// write creates a file whose modification time is the given number of seconds after savedAt.
 func (v usedVolume) write(name, text string, seconds time.Duration) {
 	path := filepath.Join(v.dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -49,7 +51,8 @@ func (v usedVolume) write(name, text string, seconds time.Duration) {
 	}
 }
 
-// expect starts a server, sends it a command, and stops it. The reply and the log must contain want.
+// expect starts a server with args, sends it command, and shuts it down. It checks that want
+// appears in a summary of the exit code, the reply and the log.
 func (v usedVolume) expect(args, command, want string) {
 	v.t.Helper()
 	const small = "--addr 127.0.0.1:0 --admin-addr= --log-segment-bytes 4MiB --max-value-bytes 64KiB --partitions 1 "
@@ -97,7 +100,7 @@ func TestVolume_SnapshotIsImportedOnceAndAChangeStopsTheStart(t *testing.T) {
 	v := newVolume(t)
 	v.write("dump.rdb", snapshot("old", library), 0)
 	v.expect("", "SET k new", "exit 0, reply OK")
-	v.write("dump.rdb", snapshot("old", library), 60) // as after a copy of the volume
+	v.write("dump.rdb", snapshot("old", library), 60) // only the modification time changes, as in a copy
 	v.expect("--dir DIR", "FCALL read 1 k", "exit 0, reply new")
 	v.expect("--save --appendonly no", "GET k", "stays durable")
 
@@ -131,7 +134,7 @@ func TestVolume_WorkingDirectoryCountsUnlessTheNodeIsUnrelatedToRedis(t *testing
 
 	t.Chdir(t.TempDir())
 	v.expect("", "SET k new", "exit 0, reply OK")
-	v.write("dump.rdb", snapshot("new", library), 0) // as by vega-client dump
+	v.write("dump.rdb", snapshot("new", library), 0) // as written by vega-client dump
 	v.expect("", "GET k", "exit 0, reply new")
 	v.expect("--appendonly yes", "PING", "dump.rdb is new or has changed")
 }
@@ -163,11 +166,13 @@ func TestVolume_FailedImportLeavesNothingAndIsRepeated(t *testing.T) {
 	v.expect("", "FCALL read 1 k", "exit 0, reply old")
 }
 
+// Each case places one file in the volume, with or without a snapshot. If the file might hold newer
+// data than the server would import, startup must fail with an explanation.
 func TestVolume_NeverStartsEmptyOrStaleBesideDataOfRedis(t *testing.T) {
 	const incremental = "appendonlydir/appendonly.aof.1.incr.aof"
 	for _, test := range []struct {
 		file, args  string
-		seconds     time.Duration // after the start of the snapshot
+		seconds     time.Duration // modification time relative to savedAt
 		hasSnapshot bool
 		want        string
 	}{

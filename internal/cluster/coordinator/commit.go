@@ -12,71 +12,79 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// Batch is a write to one or more partitions.
+// A TxnBatch holds the writes of one or more transactions, divided by partition. Commit applies
+// them atomically in a single round of two-phase commit.
 type Batch struct {
-	Parts   []Part // in ascending order of partitions; not empty
+	Parts   []Part // sorted by partition; must not be empty
 	AllKeys bool   // see txn.Prepare
 	PrepareHead
-	// Timeout limits the wait for earlier batches, and then again the wait for the votes. Commit adds the time
-	// that large parts need on the network.
+	// Timeout bounds the wait for earlier batches and, separately, the wait for the votes. Commit
+	// extends it by the time needed to transmit large parts.
 	Timeout time.Duration
-	// Sending is called after the wait for earlier batches, before PREPARE is sent. It may set Now, and may be nil.
+	// Sending, if not nil, is called after the wait for earlier batches and just before PREPARE is
+	// sent. It may set Now.
 	Sending func()
-	// Locked is called when the batch is committed, before FINISH is sent. It may be nil.
+	// Locked, if not nil, is called once the batch is committed but before FINISH is sent, while
+	// the keys are still locked.
 	Locked func(id txn.ID)
-	// AwaitsFinish lets Commit wait for Part.Applied, until the timeout for the votes.
+	// AwaitsFinish makes Commit wait for the replies to FINISH and fill in Part.Applied. This wait
+	// shares the timeout for the votes.
 	AwaitsFinish bool
 }
 
-// PrepareHead has the fields that a leader checks before it proposes a PREPARE. They are not written to the
-// log.
+// PrepareHead holds the fields that a partition's leader checks before it proposes a PREPARE. They
+// are sent in front of the message and are not written to the log.
 type PrepareHead struct {
-	// Owner is the number under which the leaders have reserved the keys, or Unreserved or Urgent.
+	// Owner identifies the reservation under which the leaders are holding the batch's keys. If
+	// there is no reservation, it is Unreserved or Urgent.
 	Owner uint64
-	Now   int64 // the coordinator's time, unix ms
+	Now   int64 // the coordinator's clock, in Unix milliseconds
 }
 
-// Append appends the encoding that CutPrepareHead reads.
+// Append appends the encoding of h to body. CutPrepareHead decodes it.
 func (h PrepareHead) Append(body []byte) []byte { return varint.Append(body, h.Owner, uint64(h.Now)) }
 
-// CutPrepareHead divides the body of a request exchange.Prepare. message is empty if the body is damaged, or has
-// only a head.
+// CutPrepareHead splits the body of an exchange.Prepare request into its head and the PREPARE
+// message. The message is empty if the body is corrupt or contains only a head.
 func CutPrepareHead(body []byte) (head PrepareHead, message []byte) {
 	in := exchange.NewReader(body)
 	head = PrepareHead{Owner: in.Number(), Now: int64(in.Number())}
 	return head, in.Rest()
 }
 
-// These values of PrepareHead.Owner mean that the batch has reserved no keys. A leader refuses an Unreserved
-// batch while one of its own jobs has reserved keys, so that the job is not overtaken. It accepts an Urgent
-// batch even then.
+// These values of PrepareHead.Owner indicate that the batch has not reserved any keys. A leader
+// rejects an Unreserved batch while one of its own jobs holds a reservation, so that the batch
+// cannot overtake the job. It accepts an Urgent batch regardless.
 const (
 	Unreserved = 0
 	Urgent     = math.MaxUint64
 )
 
-// Part has the checks and writes of a Batch in one partition. txn.Prepare explains the fields.
+// A Part holds the checks and writes of a TxnBatch for one partition. See txn.Prepare for the
+// meaning of the input fields.
 type Part struct {
 	Partition  int
 	LastSlot   uint16
 	AfterIndex uint64
 	Body       []byte
 
-	// Index is set by Commit to the log index of the partition's vote. It stays 0 without a vote.
+	// Index is set by Commit to the log index of the partition's vote. It remains 0 if no vote was
+	// received.
 	Index uint64
-	// Applied is set by Commit, if Batch.AwaitsFinish is set, to the log index of the partition's FINISH. It
-	// stays 0 if that answer does not arrive in time.
+	// Applied is set by Commit to the log index of the partition's FINISH, if TxnBatch.AwaitsFinish
+	// is true. It remains 0 if the reply does not arrive in time.
 	Applied uint64
 }
 
 // abortTimeout is how long Commit waits for a participant to apply an abort.
 const abortTimeout = 3 * time.Second
 
-// Commit returns nil when a batch is committed. The partitions apply it a moment later, and keep its keys
-// locked until then.
+// Commit runs two-phase commit for b and returns nil if the batch was committed. The partitions
+// apply the writes shortly afterward, and keep the keys locked until they do.
 //
-// The error is one of this package, or a *wire.Error with which a leader has refused its part, for example
-// for its memory limit. The end of ctx has the same effect as the end of Batch.Timeout.
+// Otherwise it returns one of this package's errors, or the *wire.Error with which a leader
+// rejected its part, for example because of its memory limit. Canceling ctx has the same effect as
+// the expiry of b.Timeout.
 func (c *Coordinator) Commit(ctx context.Context, b *Batch) error {
 	e := c.currentEpoch()
 	if e == nil {
@@ -120,14 +128,14 @@ func (c *Coordinator) Commit(ctx context.Context, b *Batch) error {
 	return nil
 }
 
-// finished is the answer to a FINISH.
+// finished reports that a partition applied a FINISH at the given log index.
 type finished struct {
 	partition int
 	index     uint64
 }
 
-// finishCommitted sends FINISH for a committed batch. With AwaitsFinish, it returns a channel that will receive
-// the answers.
+// finishCommitted sends FINISH to the participants of a committed batch and releases them for the
+// next batch. If b.AwaitsFinish is set, it returns a channel that receives their replies.
 func (e *epoch) finishCommitted(id txn.ID, b *Batch) (applied chan finished) {
 	if b.AwaitsFinish {
 		applied = make(chan finished, len(b.Parts))
@@ -143,7 +151,8 @@ func (e *epoch) finishCommitted(id txn.ID, b *Batch) (applied chan finished) {
 	return applied
 }
 
-// awaitFinish sets Part.Applied, until ctx ends.
+// awaitFinish records each partition's reply in Part.Applied. It returns when all partitions have
+// replied or ctx is done.
 func awaitFinish(ctx context.Context, applied <-chan finished, parts []Part) {
 	for range parts {
 		select {
@@ -156,8 +165,9 @@ func awaitFinish(ctx context.Context, applied <-chan finished, parts []Part) {
 	}
 }
 
-// prepare sends PREPARE to all participants, and returns one vote for each part (0: no vote). It stops waiting
-// at the first vote that is not yes, and returns the reason as the error.
+// prepare sends PREPARE to all participants and returns one verdict per part, which is 0 if no vote
+// was received. It stops waiting at the first participant that does not vote yes, and returns the
+// reason as failure.
 func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []txn.Verdict, failure error) {
 	participants := make([]int, len(b.Parts))
 	for i, part := range b.Parts {
@@ -184,7 +194,7 @@ func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []tx
 	return verdicts, failure
 }
 
-// awaitVote returns an error unless the vote is yes.
+// awaitVote waits for one participant's vote. It returns an error unless the vote is yes.
 func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) (txn.Verdict, error) {
 	body, err := call.Wait(ctx)
 	if errors.Is(err, exchange.ErrNoAnswer) {
@@ -195,8 +205,8 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 		answer, err = txn.DecodeAnswer(body)
 	}
 	if err != nil {
-		// A refusal without a log entry does not count as a vote of no. The request may have been sent twice,
-		// and the partition may have logged a yes for the first copy.
+		// A rejection that was not logged does not count as a no vote. The request may have been
+		// sent twice, and the partition may have logged a yes for the first copy.
 		return 0, err
 	}
 	part.Index = answer.Index
@@ -212,10 +222,12 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 	return answer.Verdict, ErrConflict
 }
 
-// abort ends a batch in which a participant has not voted yes. It returns cause as soon as the batch can never
-// be committed: a participant has logged a no, or has applied the abort. Until then, a new coordinator could
-// find a yes in all participants and commit the batch. So if neither happens in time, the result is
-// ErrUnknownOutcome.
+// abort aborts a batch for which some participant did not vote yes.
+//
+// It returns cause as soon as the batch is certain never to commit, which is the case once a
+// participant has logged a no vote or applied the abort. Until then, a new coordinator could find
+// that all participants voted yes and commit the batch. If neither happens in time, abort therefore
+// returns ErrUnknownOutcome.
 func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause error) error {
 	applied := make(chan finished, len(parts))
 	refused := false
@@ -223,7 +235,8 @@ func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause err
 	for i, part := range parts {
 		p := e.participants[part.Partition]
 		p.inBatch = false
-		p.mayFollow = verdicts[i] == txn.Yes // a yes proves that it has applied all earlier FINISH messages
+		// A yes vote proves that the partition has applied all earlier FINISH messages.
+		p.mayFollow = verdicts[i] == txn.Yes
 		if verdicts[i] > txn.Stale {
 			refused = true
 		} else {

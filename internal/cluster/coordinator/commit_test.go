@@ -17,17 +17,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// leaders are three partitions whose answers a test chooses. They implement Node.
+// leaders simulates the leaders of three partitions, whose replies are scripted by the test. It
+// implements Node.
 type leaders struct {
 	*Coordinator
 	term      atomic.Uint64
 	seen      atomic.Bool
-	elections atomic.Uint64 // of each partition
+	elections atomic.Uint64 // the term of every partition
 
 	mu sync.Mutex
-	// answers has the exceptions, by the text of a message. A nil answer is silence. The default is yes.
+	// replies overrides the reply to a message, keyed by the message's text. A nil value makes the
+	// partition unavailable for that message. All other messages get a yes.
 	answers map[string]*txn.Answer
-	log     []string // without repetitions
+	log     []string // messages received, without duplicates
 }
 
 func (l *leaders) Epoch() uint64      { return l.term.Load() }
@@ -63,7 +65,7 @@ func (l *leaders) handle(r exchange.Request, answer exchange.Answer) {
 	}
 }
 
-// start runs a coordinator in the epoch 5. Call it in a bubble of synctest.
+// start runs a coordinator in epoch 5. It must be called inside a synctest bubble.
 func start(t *testing.T, answers map[string]*txn.Answer) *leaders {
 	l := &leaders{answers: answers}
 	l.term.Store(5)
@@ -91,6 +93,8 @@ func (l *leaders) hasSent(text string) bool {
 	return slices.Contains(l.log, text)
 }
 
+// Commit may report success or a definite failure only when no later coordinator can decide
+// otherwise. In all other cases it must return ErrUnknownOutcome.
 func TestCommit_ReportsOnlyWhatIsCertain(t *testing.T) {
 	type answers = map[string]*txn.Answer
 	for _, c := range []struct {
@@ -135,10 +139,14 @@ func TestRun_WritesNothingInAClusterWithoutTransactions(t *testing.T) {
 	})
 }
 
+// An earlier coordinator left a batch pending in partitions 1 and 3, and partition 3 does not reply
+// to FENCE. Batches on other partitions must proceed, while a batch on partition 1 must wait until
+// the old batch is resolved.
 func TestRecovery_BlocksOnlyThePartitionsOfAnUndecidedBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pending := &txn.Answer{Verdict: txn.Yes, Pending: txn.ID{Epoch: 4, Counter: 9}, Participants: []int{1, 3}}
-		l := start(t, map[string]*txn.Answer{"fence 1": pending, "fence 3": nil}) // a split has made partition 3
+		// Partition 3 was created by a split that this node has not learned about yet.
+		l := start(t, map[string]*txn.Answer{"fence 1": pending, "fence 3": nil})
 		if err := l.commit(0, 2); err != nil {
 			t.Fatal(err)
 		}

@@ -11,49 +11,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 )
 
-// Node gives a Coordinator its node's view of the partitions and their leaders. The methods do not block.
+// Node provides the local node's view of the partitions and their leaders. Its methods must not
+// block.
 type Node interface {
-	// Epoch returns the term in which this node leads partition 0; 0: it does not.
+	// Epoch returns the term in which this node leads partition 0, or 0 if it is not the leader.
 	Epoch() uint64
-	// SeenEpoch reports whether this node's replica of partition 0 has applied a message of any coordinator.
+	// SeenEpoch reports whether this node's replica of partition 0 has ever applied a message from
+	// a coordinator.
 	SeenEpoch() bool
-	// Partitions returns the number of partitions, as far as this node knows.
+	// Partitions returns the number of partitions known to this node.
 	Partitions() int
-	// HasLeader reports whether this node knows a leader of a partition.
+	// HasLeader reports whether this node knows the partition's leader.
 	HasLeader(partition int) bool
 	// Term returns the term of a partition's last known leader.
 	Term(partition int) uint64
 }
 
-// After all these errors but ErrUnknownOutcome, the batch has not taken effect and never will.
+// Errors returned by Commit. All of them except ErrUnknownOutcome guarantee that the batch has not
+// taken effect and never will.
 var (
 	// ErrNotCoordinator means that this node does not lead partition 0.
 	ErrNotCoordinator = errors.New("this node is not the coordinator")
-	// ErrConflict means that a partition has voted no, mostly because a key has changed.
+	// ErrConflict means that a partition voted no, usually because a key has changed.
 	ErrConflict = errors.New("a partition has refused the batch")
-	// ErrMoved means that a split has given slots of the batch to another partition.
+	// ErrMoved means that a split has moved some of the batch's slots to another partition.
 	ErrMoved = errors.New("a partition of the batch has been split")
-	// ErrUnknownOutcome means that the next coordinator decides whether the batch takes effect.
+	// ErrUnknownOutcome means that the batch may still take effect. The next coordinator will
+	// decide.
 	ErrUnknownOutcome = errors.New("the outcome of the batch is unknown")
 )
 
-// UnavailableError means that a partition has not answered in time. The batch has not taken effect and
-// never will.
+// UnavailableError means that a partition did not respond in time. The batch has not taken effect
+// and never will.
 type UnavailableError struct{ Partition int }
 
 func (e *UnavailableError) Error() string {
 	return fmt.Sprintf("partition %d does not answer, so nothing was written: it may have no majority", e.Partition)
 }
 
-// Stats counts batches since the start of the node.
+// Stats counts transaction batches by outcome since the node started.
 type Stats struct {
 	Committed, Aborted, Unknown uint64
-	// Recovered counts the pending batches of earlier coordinators that this node has ended, once for each
-	// partition.
+	// Recovered counts the batches that earlier coordinators left pending and that this node has
+	// resolved. A batch is counted once for each partition in which it was pending.
 	Recovered uint64
 }
 
-// Coordinator is safe for concurrent use.
+// A Coordinator commits transaction batches across partitions. Every node has one, but it is active
+// only while the node leads partition 0. It is safe for concurrent use.
 type Coordinator struct {
 	node     Node
 	exchange *exchange.Exchange
@@ -61,24 +66,25 @@ type Coordinator struct {
 
 	committed, aborted, unknown, recovered atomic.Uint64
 
-	mu         sync.Mutex // is taken before epoch.mu
-	epoch      *epoch     // guarded by mu; nil: this node has not coordinated yet
+	mu         sync.Mutex // acquired before epoch.mu
+	epoch      *epoch     // guarded by mu; nil if this node has never been coordinator
 	stopped    bool       // guarded by mu
 	goroutines sync.WaitGroup
 }
 
-// New returns the Coordinator of a node.
+// New returns a Coordinator for node n that sends its messages through x.
 func New(n Node, x *exchange.Exchange) *Coordinator {
 	return &Coordinator{node: n, exchange: x, changed: make(chan struct{}, 1)}
 }
 
-// Changed must be called when a method of Node may return something new. It does not block.
+// Changed notifies the Coordinator that the result of a Node method may have changed. It must be
+// called after every such change, and does not block.
 func (c *Coordinator) Changed() {
 	timeutil.Signal(c.changed)
 }
 
-// Run recovers the batches of earlier coordinators whenever this node becomes the coordinator. It
-// returns after the end of ctx.
+// Run recovers the batches left pending by earlier coordinators whenever this node becomes the
+// coordinator. It returns after ctx is canceled and all background goroutines have exited.
 func (c *Coordinator) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if e := c.currentEpoch(); e != nil && c.node.SeenEpoch() {
@@ -97,8 +103,9 @@ func (c *Coordinator) Run(ctx context.Context) {
 	c.goroutines.Wait()
 }
 
-// currentEpoch returns the state of this node's current term as coordinator, or nil if the node is not the
-// coordinator. If the term has changed, it ends the old epoch, which cancels that epoch's calls of Commit.
+// currentEpoch returns the state for this node's current term as coordinator, or nil if the node is
+// not the coordinator. If the term has changed, it first ends the old epoch, which cancels any
+// Commit calls still running in it.
 func (c *Coordinator) currentEpoch() *epoch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +119,7 @@ func (c *Coordinator) currentEpoch() *epoch {
 	if number == 0 {
 		return nil
 	}
-	// An epoch that has ended never begins again, because its ids would repeat.
+	// An epoch that has ended is never restarted, because it would reuse batch IDs.
 	if c.epoch == nil || c.epoch.number < number {
 		c.epoch = newEpoch(c, number)
 	}
@@ -122,7 +129,7 @@ func (c *Coordinator) currentEpoch() *epoch {
 	return c.epoch
 }
 
-// Stats returns the counters.
+// Stats returns the current values of the counters.
 func (c *Coordinator) Stats() Stats {
 	return Stats{
 		Committed: c.committed.Load(),

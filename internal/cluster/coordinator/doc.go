@@ -1,32 +1,44 @@
-// Package coordinator commits a batch of writes in several partitions, or in none. The leader of
-// partition 0 is the coordinator of the whole cluster, and its Raft term is its epoch.
+// Package coordinator atomically commits writes that span several partitions. The unit of commit is
+// a TxnBatch, which holds the writes of one or more cross-partition transactions. In this package,
+// "batch" always means a TxnBatch.
+//
+// The leader of partition 0 acts as the coordinator for the whole cluster, and its Raft term is
+// called its epoch. The partitions that a batch touches are its participants.
 //
 //	c := coordinator.New(node, exchange)
-//	go c.Run(ctx) // and call c.Changed after each change of leaders or partitions
-//	err := c.Commit(ctx, &coordinator.Batch{Parts: parts, Timeout: timeout})
+//	go c.Run(ctx) // and call c.Changed whenever leaders or partitions change
+//	err := c.Commit(ctx, &coordinator.TxnBatch{Parts: parts, Timeout: timeout})
 //
-// The protocol is two-phase commit without a log of the coordinator. Package txn has the messages, and
-// docs/transactions.md describes the protocol with its failures.
+// # Protocol
 //
-//  1. Commit sends PREPARE to all participants. Each logs it, checks its keys, locks them and votes.
-//  2. The batch is committed as soon as all have logged a yes, even if the coordinator never gets the votes.
-//  3. Commit sends FINISH, and returns without its answers. A read of a locked key waits for FINISH.
+// The protocol is two-phase commit, except that the coordinator keeps no log of its own. Package
+// txn defines the messages, and docs/transactions.md describes the protocol and its failure modes.
 //
-// A new coordinator sends FENCE to every partition, which then refuses the older ones. The answers show
-// the outcome of each batch that is still pending (recovery.go). A partition with a new leader gets FENCE again,
-// because a power cut may have taken a FINISH from it.
+//  1. Commit sends PREPARE to every participant. Each participant logs the message, validates and
+//     locks its keys, and votes.
+//  2. The batch is committed as soon as every participant has logged a yes vote, even if the votes
+//     never reach the coordinator.
+//  3. Commit sends FINISH, which applies the writes and unlocks the keys, and returns without
+//     waiting for the replies. A read of a locked key waits for FINISH.
+//
+// A new coordinator sends FENCE to every partition, after which the partition rejects messages from
+// older coordinators. The replies reveal the outcome of every batch that is still pending (see
+// recovery.go). FENCE is sent again whenever a partition elects a new leader, because the partition
+// may have lost a FINISH in a power failure.
 //
 // # Invariants
 //
-//   - Only the coordinator that has made a batch aborts it for a missing vote. Such an abort is final when
-//     one participant has applied it. Before that, a successor could find a yes in all of them.
-//   - A partition gets the batches of an epoch in the order of their ids, and none before its FENCE.
-//   - No batch begins before partition 0 has its FENCE. So a cluster in which partition 0 has never seen
-//     an epoch has nothing to recover, and its coordinator sends nothing.
-//   - A partition has at most two FINISH messages without an answer.
+//   - Only the coordinator that created a batch may abort it because a vote did not arrive. The
+//     abort becomes final once one participant has applied it. Until then, a successor could still
+//     find that all participants voted yes.
+//   - A partition receives an epoch's batches in ID order, and only after that epoch's FENCE.
+//   - No batch begins until partition 0 has been fenced. If partition 0 has never seen an epoch,
+//     there is therefore nothing to recover, and the coordinator sends no messages.
+//   - At most two FINISH messages are outstanding per partition.
 //
 // # Goroutines
 //
-// Run uses the caller's goroutine. Each FENCE and each FINISH has a goroutine that repeats it until its answer
-// arrives or the epoch ends. Run waits for all of them. The lock order is Coordinator.mu, then epoch.mu.
+// Run executes on the caller's goroutine. Each FENCE and FINISH is handled by its own goroutine,
+// which retries the message until a reply arrives or the epoch ends. Run waits for these goroutines
+// before it returns. Coordinator.mu must be acquired before epoch.mu.
 package coordinator

@@ -10,45 +10,49 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// epoch is the state of the coordinator during one term. It is only in memory: the next coordinator rebuilds
-// this state from the partitions' answers to FENCE.
+// epoch holds the coordinator's state for one Raft term of partition 0. The state is never
+// persisted, because the next coordinator can rebuild it from the partitions' replies to FENCE.
 type epoch struct {
 	*Coordinator
 	number uint64
-	ctx    context.Context // ends with the epoch
+	ctx    context.Context // canceled when the epoch ends
 	cancel context.CancelFunc
 
-	mu           sync.Mutex
-	counter      uint64         // of the last batch; guarded by mu
-	participants []*participant // by partition; guarded by mu. Each has been sent its FENCE
-	// progress is closed when a participant may have become free, which wakes the calls of begin. It is nil
-	// while none waits. Guarded by mu.
+	mu      sync.Mutex
+	counter uint64 // counter of the most recent batch ID; guarded by mu
+	// participants is indexed by partition. A FENCE has been started for every element. Guarded by
+	// mu.
+	participants []*participant
+	// progress is closed when a participant may have become free, to wake the goroutines waiting in
+	// begin or recheck. It is nil while nobody is waiting. Guarded by mu.
 	progress chan struct{}
 }
 
-// participant is the coordinator's state for one partition. epoch.mu guards it.
+// participant holds the coordinator's state for one partition. All fields are guarded by epoch.mu.
 type participant struct {
-	fence *txn.Answer // nil: it has not answered its FENCE yet
-	// undecided is set while the outcome of the batch in fence.Pending is not known.
+	fence *txn.Answer // the reply to FENCE; nil until it arrives
+	// undecided is true while the outcome of the batch in fence.Pending is unknown.
 	undecided bool
-	inBatch   bool // a call of Commit uses it
-	// unanswered counts the FINISH messages that the partition has not answered. If mayFollow is set, the next
-	// PREPARE need not wait for those answers. It is sent directly behind the FINISH, so that both share one
-	// write to the disk.
+	inBatch   bool // in use by a Commit call
+	// outstanding counts the FINISH messages to which the partition has not replied yet. If
+	// mayFollow is true, the next PREPARE need not wait for those replies. It is sent right behind
+	// the FINISH, so that the partition can log both with one disk write.
 	unanswered int
 	mayFollow  bool
-	// term is the partition's last known term. rechecks counts its calls of recheck that have not ended.
+	// term is the partition's last known term, and rechecks counts the recheck calls in progress
+	// for the partition.
 	term     uint64
 	rechecks int
 }
 
+// free reports whether the partition can take part in a new batch.
 func (p *participant) free() bool {
 	recovered := p.fence != nil && !p.undecided
 	finished := p.unanswered == 0 || p.mayFollow
 	return recovered && finished && !p.inBatch && p.rechecks == 0
 }
 
-// idle reports whether the partition has confirmed the end of all its batches.
+// idle reports whether the partition has confirmed that all of its batches are finished.
 func (p *participant) idle() bool {
 	return p.fence != nil && !p.undecided && p.unanswered == 0 && !p.inBatch
 }
@@ -65,14 +69,14 @@ func (e *epoch) end() {
 	e.cancel()
 }
 
-// start runs f on a goroutine, unless the epoch has ended. e.mu is held.
+// start runs f in a new goroutine, unless the epoch has ended. e.mu must be held.
 func (e *epoch) start(f func()) {
 	if e.ctx.Err() == nil {
 		e.goroutines.Go(f)
 	}
 }
 
-// notify wakes the calls of begin. e.mu is held.
+// notify wakes all goroutines that are waiting on e.progress. e.mu must be held.
 func (e *epoch) notify() {
 	if e.progress != nil {
 		close(e.progress)
@@ -80,7 +84,7 @@ func (e *epoch) notify() {
 	}
 }
 
-// nextProgress returns the channel that the next call of notify closes. e.mu is held.
+// nextProgress returns a channel that the next call to notify will close. e.mu must be held.
 func (e *epoch) nextProgress() <-chan struct{} {
 	if e.progress == nil {
 		e.progress = make(chan struct{})
@@ -88,7 +92,8 @@ func (e *epoch) nextProgress() <-chan struct{} {
 	return e.progress
 }
 
-// begin waits until all partitions of a batch are free, and returns its id. ctx ends with the epoch.
+// begin waits until all of a batch's partitions are free, marks them as in use, and returns a new
+// batch ID. ctx must be derived from e.ctx.
 func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
 	e.fenceAll(parts[len(parts)-1].Partition + 1)
 	for {
@@ -116,7 +121,8 @@ func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
 	}
 }
 
-// firstAwaited returns a partition for which a batch must wait. e.mu is held.
+// firstAwaited returns the first partition that the batch has to wait for, if there is one. Every
+// batch waits until partition 0 has been fenced. e.mu must be held.
 func (e *epoch) firstAwaited(parts []Part) (partition int, waits bool) {
 	if e.participants[0].fence == nil {
 		return 0, true
@@ -129,15 +135,16 @@ func (e *epoch) firstAwaited(parts []Part) (partition int, waits bool) {
 	return 0, false
 }
 
-// finish sends FINISH until the partition has applied it, or the epoch has ended. If applied is not nil, it
-// receives the partition's answer, and must have buffer space for it. e.mu is held.
+// finish sends FINISH to a partition, and retries in the background until the partition has applied
+// it or the epoch ends. If applied is not nil, the reply is sent to it, so it must have room in its
+// buffer. e.mu must be held.
 func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- finished) {
 	p := e.participants[partition]
 	p.unanswered++
 	message := &txn.Finish{Epoch: e.number, ID: id, Commit: commit}
 	request := exchange.Request{Kind: exchange.Finish, Partition: partition, Body: message.Append(nil)}
 	if e.ctx.Err() != nil {
-		e.exchange.Notify(request) // perhaps it arrives before the successor's FENCE
+		e.exchange.Notify(request) // best effort: it may arrive before the successor's FENCE
 		return
 	}
 	call := e.exchange.Start(request) // sent under e.mu, so that it precedes the next PREPARE
@@ -156,8 +163,9 @@ func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- fin
 	})
 }
 
-// awaitAnswer repeats a FINISH or FENCE until the partition has accepted it. It returns false if the
-// epoch has ended.
+// awaitReply waits for the reply to a FINISH or FENCE, and retries the request until the partition
+// accepts it. It returns false if the epoch has ended. A Stale verdict shows that a newer
+// coordinator exists, and ends the epoch.
 func (e *epoch) awaitAnswer(call *exchange.Call, request exchange.Request) (answer txn.Answer, ok bool) {
 	const pause = 100 * time.Millisecond
 	for {

@@ -8,10 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// Recovery ends the batches that earlier coordinators have left pending. After its FENCE, a partition accepts
-// no PREPARE from an earlier coordinator. So a participant that has not voted yes by then never will.
+// This file implements recovery, which resolves the transaction batches that earlier coordinators
+// left pending. It relies on fencing: once a partition has applied FENCE, it rejects every PREPARE
+// from an earlier coordinator. A participant that has not voted yes by then never will, so the
+// replies to FENCE determine each batch's outcome.
 
-// outcome is the decision about a pending batch.
+// outcome is the result of resolving a pending batch.
 type outcome uint8
 
 const (
@@ -20,12 +22,15 @@ const (
 	aborted
 )
 
-// decide returns the outcome of a pending batch from its participants' answers to FENCE. An answer is nil if it
-// has not arrived yet. The batch is committed if one participant has already committed it, or if all have it
-// pending. It is aborted if one participant has neither. In any other case, decide must wait for more answers.
+// decide determines the outcome of the pending batch id from its participants' replies to FENCE. A
+// nil element stands for a reply that has not arrived yet.
+//
+// The batch is committed if any participant has already committed it, or if it is pending in all of
+// them. It is aborted if some participant has neither prepared nor committed it. Otherwise it
+// remains undecided until more replies arrive.
 func decide(id txn.ID, answers []*txn.Answer) outcome {
 	if mutant.On(mutant.SuccessorAborts) {
-		return aborted // bug: a client may have the reply of this batch
+		return aborted // injected bug: a client may already have seen the batch succeed
 	}
 	var silent, unprepared bool
 	for _, a := range answers {
@@ -39,23 +44,24 @@ func decide(id txn.ID, answers []*txn.Answer) outcome {
 		}
 	}
 	switch {
-	case mutant.On(mutant.SuccessorCommits): // bug: a partition may never have seen the batch
+	case mutant.On(mutant.SuccessorCommits): // injected bug: a partition may never have seen the batch
 	case unprepared:
 		return aborted
 	case silent:
-		return undecided // all may have voted yes, and a client may have its reply
+		return undecided // all may have voted yes, and a client may have seen the batch succeed
 	}
 	return committed
 }
 
-// fenceAll makes sure that the first n partitions get their FENCE.
+// fenceAll starts fencing each of the first n partitions, unless that has already been done in this
+// epoch.
 func (e *epoch) fenceAll(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.addParticipants(n)
 }
 
-// addParticipants is fenceAll with e.mu held.
+// addParticipants implements fenceAll. e.mu must be held.
 func (e *epoch) addParticipants(n int) {
 	for partition := len(e.participants); partition < n; partition++ {
 		e.participants = append(e.participants, &participant{term: e.node.Term(partition)})
@@ -63,7 +69,8 @@ func (e *epoch) addParticipants(n int) {
 	}
 }
 
-// fence waits for a partition's answer to FENCE, and ends the batches that can be decided then.
+// fence sends FENCE to a partition and waits for the reply. It then finishes any pending batches
+// whose outcome has become known.
 func (e *epoch) fence(partition int) {
 	answer, ok := e.sendFence(partition)
 	if !ok {
@@ -75,13 +82,15 @@ func (e *epoch) fence(partition int) {
 	p.fence = &answer
 	if !answer.Pending.IsZero() {
 		p.undecided = true
-		e.addParticipants(slices.Max(answer.Participants) + 1) // this node may not know of a split yet
+		// The batch may involve a partition that was created by a split this node has not learned
+		// about yet.
+		e.addParticipants(slices.Max(answer.Participants) + 1)
 	}
 	e.finishDecided()
 	e.notify()
 }
 
-// finishDecided sends FINISH for each pending batch whose outcome is known. e.mu is held.
+// finishDecided sends FINISH for each pending batch whose outcome is known. e.mu must be held.
 func (e *epoch) finishDecided() {
 	for partition, p := range e.participants {
 		if !p.undecided {
@@ -99,14 +108,15 @@ func (e *epoch) finishDecided() {
 	}
 }
 
-// sendFence returns a partition's answer to FENCE, or false if the epoch has ended.
+// sendFence sends FENCE to a partition and returns its reply. It returns false if the epoch has
+// ended.
 func (e *epoch) sendFence(partition int) (txn.Answer, bool) {
 	message := &txn.Fence{Epoch: e.number}
 	request := exchange.Request{Kind: exchange.Fence, Partition: partition, Body: message.Append(nil)}
 	return e.awaitAnswer(e.exchange.Start(request), request)
 }
 
-// recheckNewLeaders starts a recheck of each partition that has a new term.
+// recheckNewLeaders starts a recheck for each partition whose term has advanced.
 func (e *epoch) recheckNewLeaders() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -119,9 +129,13 @@ func (e *epoch) recheckNewLeaders() {
 	}
 }
 
-// recheck unlocks a batch that is pending although the partition has confirmed its FINISH. With a weak fsync policy,
-// that entry is lost if the partition's majority loses power. Nobody knows the outcome any more, so the partition
-// loses its share of the batch, like its other writes of that moment.
+// recheck fences a partition again after a leader change, and aborts any batch that is still
+// pending there even though the partition has confirmed its FINISH.
+//
+// This can happen with a weak fsync policy, where the FINISH entry is lost if a majority of the
+// partition's replicas lose power. The batch's outcome is no longer known at that point. The
+// partition therefore loses its part of the batch, just as it loses its other writes from that
+// moment.
 func (e *epoch) recheck(partition int, p *participant) {
 	e.mu.Lock()
 	for !p.idle() {

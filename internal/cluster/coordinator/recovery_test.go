@@ -29,6 +29,9 @@ func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 	}
 }
 
+// After an election, both partitions report the committed batch as still pending. Partition 1 had
+// confirmed its FINISH and must have lost it, so the batch is aborted there. Partition 2 never
+// confirmed its FINISH, so the coordinator must keep trying to commit there.
 func TestRun_UnlocksOnlyABatchWhoseConfirmedFinishWasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := start(t, map[string]*txn.Answer{"finish 2 5.1 true": nil})

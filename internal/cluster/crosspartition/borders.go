@@ -8,27 +8,29 @@ import (
 )
 
 const (
-	// bucketSlots is the precision of Borders.
+	// bucketSlots is the number of slots per histogram bucket, and therefore the resolution of
+	// Borders.
 	bucketSlots = 16
 	buckets     = ring.Slots / bucketSlots
 
-	// exactSamples is the number of requests in each period that are all counted, so that a nearly idle
-	// program is seen, too. After them, one in about meanSkip is.
+	// The first exactSamples requests in each period are all recorded, so that even a nearly idle
+	// application is noticed. After that, about one request in meanSkip is sampled.
 	exactSamples = 256
 	meanSkip     = 64
 
-	// maxWide is the number of requests with keys in several buckets that a period keeps apart.
+	// maxWide is the maximum number of multi-bucket requests that are stored individually in one
+	// period.
 	maxWide = 512
 
-	// bulkKeys is the number of keys that count as one further request. A large MSET shares the price of
-	// a two-phase commit among its keys, so a bulk load is no reason against a split.
+	// A request is weighted as one request per bulkKeys keys. A large MSET amortizes the cost of
+	// two-phase commit over its keys, so a bulk load should not prevent a split.
 	bulkKeys = 32
 )
 
-// Span is the lowest and the highest slot of a request. The zero value has no slot.
+// Span records the lowest and highest slot that a request uses. The zero value is an empty span.
 type Span struct{ first, end uint16 }
 
-// Add adds the slot of a key.
+// Add extends the span to include slot.
 func (s *Span) Add(slot uint16) {
 	if s.end == 0 || slot < s.first {
 		s.first = slot
@@ -36,13 +38,16 @@ func (s *Span) Add(slot uint16) {
 	s.end = max(s.end, slot+1)
 }
 
-// Weight returns how many requests one request with so many keys counts for.
+// Weight returns the number of requests that a single request with the given number of keys counts
+// as.
 func Weight(keys int) int { return max(1, keys/bulkKeys) }
 
-// Sampler chooses the requests that one goroutine reports to Borders. The zero value chooses the next one.
+// A Sampler selects which of one goroutine's requests are reported to Borders. The zero value
+// selects the next request.
 type Sampler struct{ left, skipped uint32 }
 
-// Due is called for each request, and reports whether Borders.Note must be called for it.
+// Due must be called for every request. It reports whether the request should be passed to
+// Borders.Record.
 func (s *Sampler) Due() bool {
 	if s.left == 0 {
 		return true
@@ -51,36 +56,40 @@ func (s *Sampler) Due() bool {
 	return false
 }
 
-// Borders estimates, for any range of slots, how many of a node's recent requests within it a new border would
-// divide. It remembers Minute periods, in at most 170 KiB. It is safe for concurrent use.
+// Borders estimates how many of a node's recent requests would become cross-partition requests if a
+// range of slots were split at a given border. It keeps a histogram for each period of the last
+// minute, using at most 170 KiB. It is safe for concurrent use.
 type Borders struct {
-	length time.Duration // of a period
+	length time.Duration // length of one period
 
-	mu      sync.Mutex
-	periods [Minute + 1]*histogram // guarded by mu; by number of the period, modulo; nil: no request
-	draws   uint64                 // guarded by mu
+	mu sync.Mutex
+	// periods is a ring buffer indexed by period number. An element is nil until it has recorded a
+	// request. Guarded by mu.
+	periods [Minute + 1]*histogram
+	draws   uint64 // random number generator state; guarded by mu
 }
 
-// histogram has the requests of one period, by bucket.
+// histogram counts the requests of one period by slot bucket.
 type histogram struct {
-	number  int64 // of the period
+	number  int64 // period number
 	samples int
-	narrow  [buckets]int64 // the requests whose keys are in one bucket
-	wide    []wideRequests // the others
+	narrow  [buckets]int64 // requests whose keys all fall into one bucket
+	wide    []wideRequests // requests that span several buckets
 }
 
-// wideRequests are requests with keys in several buckets. Both ends are kept, because a later split may
-// put them into different partitions.
+// wideRequests represents requests whose keys span several buckets. Both ends of the span are
+// stored, because a later split may put them into different partitions.
 type wideRequests struct {
-	first, last     uint16 // buckets
+	first, last     uint16 // bucket numbers
 	count, weighted int64
 }
 
-// NewBorders returns a Borders whose periods have this length. The times of its methods are
-// measured from any fixed moment, and never go back.
+// NewBorders returns a Borders with the given period length. The times passed to its methods may be
+// measured from any fixed starting point, but must never decrease.
 func NewBorders(period time.Duration) *Borders { return &Borders{length: period} }
 
-// Note counts a request that s has chosen, and those that s has skipped before it.
+// Record counts a request that s selected. The sample also stands for the requests that s skipped
+// before it.
 func (b *Borders) Note(now time.Duration, s *Sampler, span Span, weight int) {
 	if span.end == 0 {
 		return
@@ -105,20 +114,22 @@ func (b *Borders) Note(now time.Duration, s *Sampler, span Span, weight int) {
 	h.samples++
 	*s = Sampler{}
 	if h.samples >= exactSamples {
-		// The distances vary, so that the samples do not follow a rhythm of the client.
+		// Skip a random number of requests, so that sampling cannot fall into step with a periodic
+		// access pattern.
 		s.skipped = uint32(b.draw(2*meanSkip - 1))
 		s.left = s.skipped
 	}
 }
 
-// draw returns a random number below n. It needs mu.
+// draw returns a pseudorandom number in [0, n). b.mu must be held.
 func (b *Borders) draw(n int64) int64 {
 	b.draws = b.draws*6364136223846793005 + 1442695040888963407 // Knuth's MMIX generator
 	return int64(b.draws>>33) % n
 }
 
-// addWide adds r to h. If h is full, it joins r with a random element. The sum gets the buckets of one of the two,
-// with a probability that is its share of the count (weighted sampling), so the estimates have no bias. It needs mu.
+// addWide adds r to h. If h is full, r is merged into a randomly chosen element. The merged element
+// takes the span of one of the two, with a probability proportional to its count. This weighted
+// sampling keeps the estimates unbiased. b.mu must be held.
 func (b *Borders) addWide(h *histogram, r wideRequests) {
 	if len(h.wide) < maxWide {
 		h.wide = append(h.wide, r)
@@ -133,14 +144,15 @@ func (b *Borders) addWide(h *histogram, r wideRequests) {
 	}
 }
 
-// Window has the requests of the current period and of some before it.
+// A Window summarizes the requests of the current period and some preceding periods.
 type Window struct {
 	Length time.Duration
-	narrow []int64 // sums over the buckets below the index; nil: no request
+	narrow []int64 // prefix sums over the buckets; nil if there were no requests
 	wide   []wideRequests
 }
 
-// Window returns the requests of the current period and of so many before it, at most Minute.
+// Window returns a summary of the current period and the given number of preceding periods, which
+// must not exceed Minute.
 func (b *Borders) Window(now time.Duration, periods int) Window {
 	w := Window{Length: time.Duration(periods)*b.length + now%b.length}
 	b.mu.Lock()
@@ -162,9 +174,12 @@ func (b *Borders) Window(now time.Duration, periods int) Window {
 	return w
 }
 
-// Within counts the requests whose slots are all from first to last. upper are those with no slot below
-// the border at, and across those with slots on both sides of it. A request from before a split that
-// has keys outside the range is left out: it needs the coordinator with or without the new border.
+// Within estimates the effect of splitting the slot range [first, last] at slot at. It returns the
+// number of requests that fall entirely within the range (all), the number of those that use only
+// slots from at onward (upper), and the number that use slots on both sides of the border (across).
+//
+// Requests recorded before an earlier split may also have keys outside the range. They are
+// excluded, because they need the coordinator with or without the new border.
 func (w Window) Within(first, at, last uint16) (all, upper, across int64) {
 	if w.narrow == nil {
 		return 0, 0, 0

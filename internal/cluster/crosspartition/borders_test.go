@@ -18,6 +18,8 @@ func spanOf(slots ...uint16) (s Span) {
 	return s
 }
 
+// With fewer than exactSamples requests, nothing is skipped, so Within must agree with a
+// brute-force count for any range and border.
 func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfN(rapid.Uint16Range(0, ring.Slots-1), 0, 4)
@@ -59,6 +61,8 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 	})
 }
 
+// Every fourth request crosses the border. A sampler with a fixed stride would see all of those
+// requests or none of them.
 func TestBorders_EstimateManyRequestsFromFewWhateverTheirRhythm(t *testing.T) {
 	const requests = 1_000_000
 	b := NewBorders(Period)
@@ -104,7 +108,7 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 			t.Errorf("at %v: %d recent requests, %d in the minute", tc.now, recent, whole)
 		}
 	}
-	b.Note(70*time.Second, new(Sampler), spanOf(1), 5) // it takes the place of the first period
+	b.Note(70*time.Second, new(Sampler), spanOf(1), 5) // overwrites the first period in the ring buffer
 	if got := requests(70*time.Second, Minute); got != 5 {
 		t.Errorf("%d requests, want 5", got)
 	}

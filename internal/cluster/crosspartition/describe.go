@@ -9,19 +9,22 @@ import (
 )
 
 const (
-	// MaxKeys is the number of a request's keys that Describe needs at most.
+	// MaxKeys is the maximum number of keys that Describe examines per request.
 	MaxKeys = 16
 
 	maxPatterns  = 3
 	maxSegments  = 4
-	maxWordBytes = 24 // a longer segment counts as an id
+	maxWordBytes = 24 // longer segments are treated as IDs
 	maxNameBytes = 64
 )
 
-// Describe returns the kind of a request, without a count. keys are as clients see them.
+// Describe classifies a request by its command or script and its key patterns, and suggests a hash
+// tag that would put the keys into one partition. The keys must be given as the client sent them.
+// The count in the result is left at zero.
 //
-// A key is divided at its colons. Its pattern has * for each id, which is a segment with a digit, and for
-// its last segment. The suggested hash tag is an id that all keys have, otherwise their common beginning:
+// Each key is split into segments at its colons. Its pattern replaces the last segment with *, and
+// also every segment that looks like an ID, such as one that contains a digit. The suggested hash
+// tag is an ID shared by all keys or, failing that, their common prefix:
 //
 //	keys                          patterns          with a hash tag
 //	user:42 cart:42               cart:* user:*     cart:{*} user:{*}
@@ -50,7 +53,8 @@ func Describe(request string, keys []string) wire.CrossPartitionRequest {
 	return c
 }
 
-// patterns returns the first few patterns of the keys, sorted. tag says which segments of a key get braces.
+// patterns returns up to maxPatterns distinct patterns for the keys, in sorted order. The tag
+// function returns the range of a key's segments to enclose in braces.
 func patterns(keys [][]string, tag func(key []string) (from, to int)) (all []string) {
 	for _, key := range keys {
 		shown := make([]string, len(key))
@@ -75,7 +79,7 @@ func isID(segment string) bool {
 	return len(segment) > maxWordBytes || strings.ContainsAny(segment, "0123456789@")
 }
 
-// commonID returns an id that is a segment of all keys.
+// commonID returns an ID segment that appears in every key, if there is one.
 func commonID(keys [][]string) (id string, ok bool) {
 	for _, segment := range keys[0] {
 		lacks := func(key []string) bool { return !slices.Contains(key, segment) }
@@ -86,7 +90,7 @@ func commonID(keys [][]string) (id string, ok bool) {
 	return "", false
 }
 
-// commonStart returns the number of segments with which all keys begin.
+// commonStart returns the number of leading segments that all keys share.
 func commonStart(keys [][]string) (n int) {
 	differs := func(key []string) bool { return len(key) <= n || key[n] != keys[0][n] }
 	for !slices.ContainsFunc(keys, differs) {
@@ -95,7 +99,8 @@ func commonStart(keys [][]string) (n int) {
 	return n
 }
 
-// printable replaces the bytes that could control a terminal, or that JSON cannot carry.
+// printable replaces invalid UTF-8 and non-printable characters with '?', so that the text is safe
+// to show on a terminal and to encode as JSON.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !strconv.IsPrint(r) {

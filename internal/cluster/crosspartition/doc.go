@@ -1,12 +1,16 @@
-// Package crosspartition measures the writes that cross partitions, and the requests that would cross a new border.
-// A border is the slot at which a split would divide a partition.
+// Package crosspartition collects statistics about requests that span several partitions. Such
+// requests are slow because they need two-phase commit, so the statistics guide leader placement,
+// automatic splits and advice to users.
 //
-//   - [Meter] counts the writes of one node in the last minute, and finds the scripts and key patterns
-//     that cross most. [Describe] suggests a hash tag for their keys.
-//   - [Policy] decides whether the leaders should be on the coordinator's node, for the setting
-//     "leaders auto".
-//   - [Borders] samples the requests within partitions by their slots, for automatic splits.
+//   - [Meter] counts a node's cross-partition writes over the last minute, and finds the scripts
+//     and key patterns that cause the most. [Describe] suggests a hash tag that would keep their
+//     keys together.
+//   - [Policy] implements the setting "leaders auto". It decides whether partition leaders should
+//     be placed on the coordinator's node.
+//   - [Borders] samples the slots used by single-partition requests, to estimate how many of them
+//     would cross a new border. A border is the slot at which a split would divide a partition.
 //
-// The package has no goroutines and no clock: its user calls Meter.EndPeriod and Policy.Observe once in
-// each [Period]. Its results are estimates. No promise about data depends on them.
+// The package starts no goroutines and reads no clock. The caller must invoke Meter.EndPeriod and
+// Policy.Observe once per [Period]. All results are estimates, and no correctness guarantee depends
+// on them.
 package crosspartition

@@ -12,33 +12,40 @@ import (
 )
 
 const (
-	// Minute is the number of periods that a Meter remembers, in addition to the current one.
+	// Minute is the number of periods in a minute. A Meter retains this many periods in addition to
+	// the current one.
 	Minute = int(time.Minute / Period)
-	// MaxListed is the length of a list of kinds of requests.
+	// MaxListed is the maximum number of request kinds that Top and Merge return.
 	MaxListed = 10
-	// maxTracked is the number of kinds that are counted in one period. Each has less than 1 KiB.
+	// maxTracked is the maximum number of request kinds that are tracked per period. Each uses less
+	// than 1 KiB.
 	maxTracked = 32
 )
 
-// Meter remembers the cross-partition writes of a node in the last minute, by their kinds: the script or command,
-// and the patterns of the keys. It is safe for concurrent use. The zero value is ready.
+// Meter tracks a node's cross-partition writes over the last minute. It groups them by kind, which
+// is the combination of script or command and key patterns (see Describe). It is safe for
+// concurrent use, and the zero value is ready to use.
 type Meter struct {
 	mu      sync.Mutex
-	periods [Minute + 1]period // guarded by mu; the current one first
+	periods [Minute + 1]period // guarded by mu; newest first
 }
 
 type period struct {
-	before  stats.TransactionCounts // the totals when it began
+	before  stats.TransactionCounts // the totals at the start of the period
 	tracked []tracked
 }
 
-// tracked is a counter of the Space-Saving algorithm (Metwally et al., 2005).
+// tracked is a counter in the Space-Saving algorithm for finding frequent items (Metwally et al.,
+// 2005).
 type tracked struct {
 	wire.CrossPartitionRequest
-	inherited uint64 // the count of the kind that it has replaced; it ranks the counter, but is not reported
+	// inherited is the count of the kind that this counter evicted. It is used for ranking, but is
+	// not reported.
+	inherited uint64
 }
 
-// EndPeriod begins the next period. totals are the node's counters since its start.
+// EndPeriod ends the current period and starts a new one. totals holds the node's cumulative
+// counters since startup.
 func (m *Meter) EndPeriod(totals stats.TransactionCounts) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -46,15 +53,17 @@ func (m *Meter) EndPeriod(totals stats.TransactionCounts) {
 	m.periods[0] = period{before: totals}
 }
 
-// Recent returns the part of totals that belongs to the current period and to so many before it, at most Minute.
+// Recent returns how much the cumulative counters in totals have grown during the current period
+// and the given number of preceding periods, which must not exceed Minute.
 func (m *Meter) Recent(totals stats.TransactionCounts, periods int) stats.TransactionCounts {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return totals.Since(m.periods[periods].before)
 }
 
-// Note counts c.Writes writes of a kind. If too many kinds are counted, it replaces the rarest one. So a
-// frequent kind stays, and many rare ones cannot push it out.
+// Record adds c.Writes to the count for c's kind. If the maximum number of kinds is already being
+// tracked, a new kind replaces the least frequent one. This way, a flood of rare kinds cannot evict
+// a frequent kind.
 func (m *Meter) Note(c wire.CrossPartitionRequest) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,8 +101,8 @@ func (m *Meter) Top() []wire.CrossPartitionRequest {
 	return Merge(all)
 }
 
-// Merge adds up the counts of equal kinds, and returns at most MaxListed, the most frequent first. It
-// changes its argument.
+// Merge sums the counts of identical kinds and returns the MaxListed most frequent kinds in
+// descending order. It reorders all in place.
 func Merge(all []wire.CrossPartitionRequest) (merged []wire.CrossPartitionRequest) {
 	slices.SortFunc(all, compareKinds)
 	for _, c := range all {

@@ -15,15 +15,15 @@ func TestPolicy_ChangesOnlyAfterItsTime(t *testing.T) {
 	for i, step := range []struct {
 		periods        int
 		across, within uint64
-		want           bool // after the last of the periods; before it, nothing changes
+		want           bool // result after the last period; unchanged until then
 	}{
 		{100, 24, 76, false},
 		{5, 100, 0, false},
-		{1, 0, 0, false}, // the minute begins again
+		{1, 0, 0, false}, // resets the one-minute count
 		{6, 25, 75, true},
 		{100, 5, 95, true},
 		{59, 4, 96, true},
-		{1, 5, 95, true}, // the ten minutes begin again
+		{1, 5, 95, true}, // resets the ten-minute count
 		{60, 0, 0, false},
 		{6, 1, 0, true},
 	} {

@@ -5,7 +5,8 @@ import "time"
 // Period is the time between two observations.
 const Period = 10 * time.Second
 
-// The limits are far apart, because each change of leaders delays requests (hysteresis).
+// Moving leaders delays requests, so the thresholds for the two directions are far apart to prevent
+// flapping.
 const (
 	togetherShare   = 0.25
 	togetherPeriods = int(time.Minute / Period)
@@ -13,14 +14,20 @@ const (
 	spreadPeriods   = int(10 * time.Minute / Period)
 )
 
-// Policy decides where the leaders should be. The zero value has observed nothing.
+// Policy decides whether partition leaders should be placed together on the coordinator's node or
+// spread across the cluster. The zero value is ready to use.
 type Policy struct {
-	high, low int // periods in a row at or above togetherShare, and below spreadShare
+	// high counts consecutive periods at or above togetherShare, and low counts consecutive periods
+	// below spreadShare.
+	high, low int
 }
 
-// Observe takes the writes of all nodes in one period, and returns whether the leaders should
-// be together. That begins when a quarter of the writes have crossed partitions for a minute, and ends
-// after ten minutes below 5 %. A period without writes counts as 0 %. together is the current state.
+// Observe records one period's cluster-wide counts of cross-partition (across) and single-partition
+// (within) writes. Given the current placement in together, it reports whether the leaders should
+// be together from now on.
+//
+// Leaders are brought together once at least 25% of writes have crossed partitions for a minute.
+// They are spread out again after ten minutes below 5%. A period without writes counts as 0%.
 func (p *Policy) Observe(together bool, across, within uint64) bool {
 	switch share := float64(across) / float64(max(across+within, 1)); {
 	case share >= togetherShare:

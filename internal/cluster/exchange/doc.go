@@ -1,21 +1,22 @@
-// Package exchange sends requests to the leader of a partition, and brings their answers back. The
-// coordinator of transactions uses it for PREPARE, FINISH and FENCE, and jobs for the keys of other nodes.
+// Package exchange implements request-reply messaging with partition leaders. The transaction
+// coordinator uses it to send PREPARE, FINISH and FENCE, and jobs use it to access keys stored on
+// other nodes.
 //
 //	call := x.Start(exchange.Request{Kind: exchange.Fence, Partition: 3, Body: body})
-//	answer, err := call.Wait(ctx)
+//	reply, err := call.Wait(ctx)
 //
-// Requests travel in the frames between nodes, beside Raft's messages. So they never wait behind a client's
-// request, which might itself wait for the locks that a FINISH releases. A request for this node goes straight
-// to the Handler.
+// Requests travel over the same node-to-node transport as Raft messages. They therefore never queue
+// behind a client request, which could itself be waiting for locks that only a FINISH can release.
+// A request addressed to the local node is passed directly to the Handler.
 //
-// Start sends immediately, so requests to one node arrive in the order of their starts, unless frames are
-// lost. Wait repeats a request that has no answer, or whose receiver does not lead the partition. So
-// every request must be idempotent.
+// Start sends the request immediately, so requests to the same node arrive in the order in which
+// they were started, unless frames are lost. Wait retries a request if no reply arrives or the
+// receiver is not the partition's leader. Every request must therefore be idempotent.
 //
 // # Frames
 //
-// Numbers are unsigned varints.
+// All numbers are encoded as unsigned varints.
 //
-//	request   1 | number of the call | kind | partition | body
-//	answer    2 | number of the call | wire.Status | body, or the text of the error
+//	request   1 | call number | kind | partition | body
+//	reply     2 | call number | wire.Status | body or error text
 package exchange

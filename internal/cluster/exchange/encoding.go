@@ -8,16 +8,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Writer builds the body of a request or an answer. The zero value is empty.
+// A Writer builds the body of a request or reply. The zero value is an empty body.
 type Writer []byte
 
 // Number appends an unsigned varint.
 func (w *Writer) Number(n uint64) { *w = binary.AppendUvarint(*w, n) }
 
-// Int appends a number that is not negative.
+// Int appends a non-negative integer.
 func (w *Writer) Int(n int) { w.Number(uint64(n)) }
 
-// Bool appends 0 or 1.
+// Bool appends 1 for true and 0 for false.
 func (w *Writer) Bool(b bool) {
 	if b {
 		w.Number(1)
@@ -26,34 +26,35 @@ func (w *Writer) Bool(b bool) {
 	}
 }
 
-// Bytes appends the length of b, and b.
+// Bytes appends b, prefixed with its length.
 func (w *Writer) Bytes(b []byte) {
 	w.Int(len(b))
 	*w = append(*w, b...)
 }
 
-// String is Bytes for a string.
+// String appends s, prefixed with its length.
 func (w *Writer) String(s string) {
 	w.Int(len(s))
 	*w = append(*w, s...)
 }
 
-// Reader reads what a Writer has built. After the first error, all methods return zero values.
+// A Reader decodes a body that was built with a Writer. After the first error, all methods return
+// zero values, so callers need to check Err only once at the end.
 type Reader struct{ varint.Reader }
 
-// ErrDamaged is the error of a Reader. Never change it.
+// ErrCorrupt is returned by Reader.Err for a malformed body. It is shared and must not be modified.
 var ErrDamaged = wire.NewError(wire.Internal, "a message between nodes is damaged")
 
-// NewReader returns a Reader. The slices that it returns are views into body.
+// NewReader returns a Reader for body. Slices returned by the Reader alias body.
 func NewReader(body []byte) *Reader { return &Reader{varint.Reader{Unread: body}} }
 
-// Int reads a number below 2^31.
+// Int reads a non-negative integer less than 2^31.
 func (r *Reader) Int() int { return int(r.AtMost(math.MaxInt32)) }
 
-// Count reads the length of a list whose items have at least one byte each.
+// Count reads the length of a list whose items each occupy at least one byte.
 func (r *Reader) Count() int { return r.Reader.Count(1) }
 
-// Bool reads 0 or 1.
+// Bool reads a value written by Writer.Bool.
 func (r *Reader) Bool() bool { return r.Number() != 0 }
 
 // Rest reads all remaining bytes.
@@ -63,10 +64,11 @@ func (r *Reader) Rest() []byte {
 	return rest
 }
 
-// More reports whether bytes remain. A list at the end of a body needs no length.
+// More reports whether any unread bytes remain. This allows a list at the end of a body to omit its
+// length.
 func (r *Reader) More() bool { return len(r.Unread) > 0 }
 
-// Err returns ErrDamaged if a method has met the end of the body or an invalid number.
+// Err returns ErrCorrupt if any read ran past the end of the body or found an invalid number.
 func (r *Reader) Err() error {
 	if r.Failed {
 		return ErrDamaged

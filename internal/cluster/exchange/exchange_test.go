@@ -13,7 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// connect returns node 1 of two. Node 2 leads all partitions, and has handle. The first frames are lost.
+// connect creates two connected nodes and returns node 1. Node 2 leads every partition and serves
+// requests with handle. The network drops the given number of frames before it starts delivering
+// them.
 func connect(lost int32, handle Handler) *Exchange {
 	var nodes [3]*Exchange
 	var sent atomic.Int32

@@ -4,14 +4,15 @@ package exchange
 
 import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
-// Observer sees the frames of all nodes in a simulation: see sim/world. Its methods must not block.
+// An Observer is notified of every frame that any node sends or receives in a simulation (see
+// sim/world). Its methods must not block.
 type Observer interface {
 	Sends(to ring.NodeID, f Frame)
 	Receives(from ring.NodeID, f Frame)
 }
 
-// SimObserver gets the frames, unless it is nil. Only simulations have this variable, and set it before the
-// first node starts.
+// SimObserver, if not nil, is notified of all frames. It exists only in simulation builds, and must
+// be set before the first node starts.
 var SimObserver Observer
 
 func observeSend(to ring.NodeID, f Frame) {

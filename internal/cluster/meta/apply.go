@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// Code is the kind of a command's result.
+// Code classifies the result of a command.
 type Code uint8
 
 const (
 	OK           Code = iota
 	Invalid           // the command is never allowed
 	UnknownNode       // the node is not a member
-	RemovedNode       // the node was removed and cannot come back under its id
+	RemovedNode       // the node was removed and cannot rejoin under its ID
 	Conflict          // conflicts with another node
 	WrongCluster      // the command is for another cluster
 	NotNow            // not allowed in the current state
@@ -33,19 +33,20 @@ func (c Code) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 // UnmarshalText is the inverse of MarshalText.
 func (c *Code) UnmarshalText(text []byte) error { return parseName(c, codes, text) }
 
-// Result is the result of a command. If Code is not OK, nothing was changed, and Text contains the reason
-// and the next step.
+// Result is the outcome of a command. If Code is not OK, the state was not changed, and Text
+// explains why and what to do next.
 type Result struct {
 	Code Code   `json:"code"`
 	Text string `json:"text"`
 }
 
-// refuse is the result of Op.apply for a command that is not allowed, and so changes nothing.
+// reject builds the return values of Op.apply for a command that is not allowed and therefore
+// changes nothing.
 func refuse(code Code, format string, args ...any) (changed bool, r Result) {
 	return false, newResult(code, format, args...)
 }
 
-// newResult returns a result with a text, which it shortens to maxResultText.
+// newResult returns a Result with a formatted text, truncated to maxResultText bytes.
 func newResult(code Code, format string, args ...any) Result {
 	text := fmt.Sprintf(format, args...)
 	if len(text) > maxResultText {
@@ -54,17 +55,18 @@ func newResult(code Code, format string, args ...any) Result {
 	return Result{code, text}
 }
 
-// request is an applied command with its result.
+// request records the ID and result of an applied command, so that retries can be deduplicated.
 type request struct {
 	ID RequestID
 	Result
 }
 
-// Apply executes a command of the log. index is its log index and timestampMs its log time; neither ever
-// decreases.
+// Apply executes a command from the meta group's log. index and timestampMs are the entry's log
+// index and log time, and neither may decrease between calls.
 //
-// An error means that this version does not know the command, or that the same index was applied twice. The
-// state is then unchanged and must not be used any more.
+// Apply returns an error only if this version does not understand the command or the index has
+// already been applied. The state is then unchanged and must no longer be used. A command that is
+// merely not allowed is reported through the Result.
 func (s *State) Apply(index uint64, timestampMs int64, command []byte) (Result, error) {
 	if index <= s.Index {
 		return Result{}, fmt.Errorf("meta command at index %d: the state is already at index %d", index, s.Index)
@@ -86,9 +88,10 @@ func (s *State) Apply(index uint64, timestampMs int64, command []byte) (Result, 
 	return result, nil
 }
 
-// Lookup returns the result of a recently applied command.
+// Lookup returns the result of the command with the given ID, and reports whether it is among the
+// recently applied commands.
 func (s *State) Lookup(id RequestID) (Result, bool) {
-	// Search from the newest, because callers usually look for a recent request.
+	// Search backward, because callers usually look for a recent request.
 	for _, r := range slices.Backward(s.recentRequests()) {
 		if r.ID == id {
 			return r.Result, true
@@ -97,8 +100,9 @@ func (s *State) Lookup(id RequestID) (Result, bool) {
 	return Result{}, false
 }
 
-// Lacks reports whether s has not applied the last request of a state from an earlier log index, so that their
-// histories differ. known is false if s may have forgotten that request.
+// DivergesFrom reports whether the history of s differs from the history of earlier, a state at a
+// lower log index. It does so by checking whether s has applied the last request that earlier
+// applied. known is false if that request is so old that s may have discarded its record.
 func (s *State) Lacks(earlier *State) (lacks, known bool) {
 	if len(earlier.recent) == 0 {
 		return false, true
@@ -108,8 +112,9 @@ func (s *State) Lacks(earlier *State) (lacks, known bool) {
 	return known && !found, known
 }
 
-// recentRequests returns the valid requests, oldest first. The slice may contain older ones before them, which
-// are removed in groups of thousands, by copying to a new array, because clones share this one.
+// recentRequests returns the last maxRecent requests, oldest first. s.recent may also hold older
+// requests, because they are trimmed only once thousands have accumulated. Trimming has to copy the
+// slice, since clones share its backing array.
 func (s *State) recentRequests() []request { return s.recent[max(0, len(s.recent)-maxRecent):] }
 
 func (s *State) recordRequest(id RequestID, result Result) {

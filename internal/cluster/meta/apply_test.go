@@ -79,7 +79,7 @@ func TestJoin_IsRefused(t *testing.T) {
 		m.must(t, &MarkDown{nodeID(2), m.Member(nodeID(2)).Boot})
 	}
 
-	// What is down holds on to nothing.
+	// The address of a member that is down can be reused.
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	m.must(t, with(func(j *Join) { j.Node.PeerAddr = describe(1).PeerAddr }))
 }
@@ -137,7 +137,7 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	for _, op := range []Op{&Join{Cluster: testCluster, Node: describe(1)}, &UpdateMember{describe(1)}, &Drain{nodeID(1)}, &Undrain{nodeID(1)}} {
 		m.refused(t, RemovedNode, op)
 	}
-	m.must(t, &Remove{Node: nodeID(1)}) // asked for again
+	m.must(t, &Remove{Node: nodeID(1)}) // removing it again is not an error
 }
 
 func TestApply_RemovingByForceIsForTheDead(t *testing.T) {
@@ -168,20 +168,20 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	}
 	m.converge(t)
 	r := func(n int, id uint64) Replica { return Replica{nodeID(n), id, Voter} }
-	m.refused(t, Invalid, m.target(1, r(0, 1), r(1, 3)))                         // not the next id
-	m.refused(t, Invalid, m.target(1, r(0, 1), r(0, 2)))                         // a node twice
-	m.refused(t, Invalid, m.target(1, r(0, 1), r(1, 2), r(2, 3)))                // two more
-	m.refused(t, Invalid, m.target(1))                                           // nobody
-	m.refused(t, Invalid, m.target(1, r(0, 1), Replica{nodeID(1), 2, Learner}))  // a learner for good
+	m.refused(t, Invalid, m.target(1, r(0, 1), r(1, 3)))                         // not the next ID
+	m.refused(t, Invalid, m.target(1, r(0, 1), r(0, 2)))                         // duplicate node
+	m.refused(t, Invalid, m.target(1, r(0, 1), r(1, 2), r(2, 3)))                // adds two voters
+	m.refused(t, Invalid, m.target(1))                                           // no voters
+	m.refused(t, Invalid, m.target(1, r(0, 1), Replica{nodeID(1), 2, Learner}))  // learner in the target
 	m.refused(t, Invalid, m.target(1, r(0, 1), r(9, 2)))                         // not a member
-	m.refused(t, Invalid, m.target(1, r(0, 2)))                                  // the same node under another id
+	m.refused(t, Invalid, m.target(1, r(0, 2)))                                  // same node, different ID
 	m.refused(t, Invalid, &SetTargets{[]GroupTarget{{Group: 3, Replicas: nil}}}) // no such group
 	m.must(t, m.target(1, r(0, 1), r(1, 2)))
 	m.refused(t, Stale, &SetTargets{[]GroupTarget{{1, 0, 0, []Replica{r(0, 1), r(2, 3)}}}})
 	m.converge(t)
-	m.must(t, m.target(1, r(1, 2), r(0, 1))) // another first
-	m.must(t, m.target(1, r(1, 2), r(2, 3))) // one replaced
-	// Two groups, of which one cannot be changed: the other is.
+	m.must(t, m.target(1, r(1, 2), r(0, 1))) // changes the preferred leader
+	m.must(t, m.target(1, r(1, 2), r(2, 3))) // replaces one replica
+	// If one of two targets is stale, the other is still applied.
 	stale := m.target(1, r(1, 2))
 	stale.Groups[0].Revision--
 	both := &SetTargets{append(m.target(2, r(0, 1), r(3, 2)).Groups, stale.Groups...)}
@@ -210,8 +210,8 @@ func TestApply_ReportsThatAreOlderHaveNoEffect(t *testing.T) {
 	m.refused(t, Invalid, &Report{[]GroupReport{{1, 9, []Replica{{nodeID(0), 0, Voter}}}}})
 }
 
-// The controller takes back a move while the group has already finished it: what the group has left behind may come back,
-// but not under its old id.
+// The controller cancels a move that the group has already completed. The replica that the group
+// removed may be added again, but only under a new ID.
 func TestApply_ReplicaLeftBehindDoesNotReturnUnderItsID(t *testing.T) {
 	m := boot(1, 3)
 	m.join(t, 1)
@@ -256,6 +256,8 @@ func TestApply_ChangesSettings(t *testing.T) {
 	m.must(t, &Resume{})
 }
 
+// A retried command must return its original result without being applied again. The record of past
+// requests must stay bounded and survive a snapshot.
 func TestApply_RequestTakesEffectOnce(t *testing.T) {
 	m := boot(1, 1)
 	id := m.requestID()
@@ -277,7 +279,8 @@ func TestApply_RequestTakesEffectOnce(t *testing.T) {
 	if first, second := m.apply(t, command), m.apply(t, command); first != second || first.Code != Invalid {
 		t.Fatalf("%+v, then %+v", first, second)
 	}
-	// It is forgotten after maxRecent others, on every replica at the same command.
+	// A request is discarded after exactly maxRecent later ones, so that all replicas discard it at
+	// the same command.
 	for range maxRecent - 2 {
 		if _, err := m.Apply(m.Index+1, m.TimestampMs, mustEncode(m.requestID(), &Resume{})); err != nil {
 			t.Fatal(err)

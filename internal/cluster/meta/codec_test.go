@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// busy returns a state with something in every field.
+// busy returns a machine whose state has a non-zero value in nearly every field.
 func busy(t tb) *machine {
 	m := boot(3, 3)
 	for n := 1; n < 5; n++ {
@@ -24,7 +24,8 @@ func busy(t tb) *machine {
 	m.must(t, &MarkDown{nodeID(3), describe(3).Boot})
 	m.must(t, &Remove{Node: nodeID(4)})
 	m.must(t, &Forget{nodeID(4)})
-	m.must(t, &Report{[]GroupReport{{3, 9, []Replica{{nodeID(0), 1, Voter}, {nodeID(200), 5, Learner}}}}}) // a node nobody knows
+	// This report includes a node that is not a member.
+	m.must(t, &Report{[]GroupReport{{3, 9, []Replica{{nodeID(0), 1, Voter}, {nodeID(200), 5, Learner}}}}})
 	m.must(t, &SetSetting{"a", "1"})
 	m.must(t, &SetUsers{Document: "user default\n"})
 	m.must(t, &SetLibraries{Libraries: []Library{{"counters", []byte("#!lua name=counters\n")}, {"queues", []byte{0xff}}}})
@@ -32,7 +33,7 @@ func busy(t tb) *machine {
 	m.must(t, &Report{[]GroupReport{{1, 9, m.Placements[0].Target}}})
 	m.must(t, &Split{Partition: 0, At: 1000})
 	m.must(t, &Report{[]GroupReport{{4, 12, m.Placements[0].Actual}}})
-	m.must(t, &Split{Partition: 3, At: 2000}) // has not happened yet
+	m.must(t, &Split{Partition: 3, At: 2000}) // reserved but not completed
 	m.must(t, &RequestRebalance{})
 	m.must(t, &Pause{})
 	m.do(t, &SetReplicas{0})
@@ -54,7 +55,8 @@ func TestCodec_StateSurvivesItsEncoding(t *testing.T) {
 }
 
 func TestCodec_EncodingOfAStateIsPinned(t *testing.T) {
-	// If this has to change, StateVersion has to, and older states must stay readable.
+	// If this encoding has to change, StateVersion must be incremented, and older states must
+	// remain readable.
 	const only = `[{"node":"9e3779b97f4a7c150000000000000000","id":1,"role":"voter"}]`
 	const placement = `{"Target":` + only + `,"Revision":0,"Actual":` + only + `,"ActualIndex":0,"NextID":2,"From":null}`
 	const want = `{"Version":1,"State":{"Index":0,"StampMs":0,"Epoch":1,"Cluster":"c1000000000000000000000000000000",` +
@@ -149,7 +151,8 @@ func FuzzDecodeState(f *testing.F) {
 	f.Add(Bootstrap(testCluster, member(0), 1, 3).Encode())
 	f.Add(busy(&testing.T{}).Encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
-		// In JSON, three bytes can be a member, and the list of members grows in steps.
+		// The allocation limit is generous because three bytes of JSON can decode to a whole
+		// Member, and the slice of members grows in steps.
 		within(t, uint64(len(data))*512+(512<<10), func() {
 			s, err := Decode(data)
 			if err != nil {

@@ -2,18 +2,22 @@ package meta
 
 import "math/big"
 
-// A split cannot be undone. So the cluster marks the partitions in which many requests use keys of both halves,
-// because after a split those requests would need the coordinator. The mark is replicated. So such a partition
-// is not split just because its clients pause for a while, or because all nodes have restarted and lost their
+// This file marks partitions that should not be split because many of their requests use keys in
+// both halves. After a split, which cannot be undone, those requests would have to go through the
+// coordinator. The marks are stored in the replicated state, so that a partition is not split
+// merely because its clients pause for a while or because all nodes restarted and lost their
 // counters.
 
-// crossedSetting has a bit for each such partition, in hexadecimal. Only the controller changes it.
+// crossedSetting names the setting that stores the marks, as a hexadecimal bitmap with one bit per
+// partition. Only the controller modifies it.
 const crossedSetting = "crossed-partitions"
 
 const (
-	// markFrom is the number of cross-partition requests in a minute from which a partition is marked.
+	// markFrom is the minimum number of requests per minute that must use both halves for a
+	// partition to be marked.
 	markFrom = 100
-	// unmarkFrom is the number of requests in a minute that can remove the mark, if few of them cross.
+	// unmarkFrom is the minimum number of requests per minute needed to clear a mark. Only a small
+	// share of them may use both halves.
 	unmarkFrom = 1000
 )
 
@@ -24,7 +28,8 @@ func (s *State) crossed() *big.Int {
 	return new(big.Int)
 }
 
-// planCrossedMarks brings crossedSetting up to date with the usage.
+// planCrossedMarks proposes an update to crossedSetting if the latest usage sets or clears any
+// mark.
 func (p *planner) planCrossedMarks() {
 	before := p.s.crossed()
 	marks := new(big.Int).Set(before)

@@ -1,58 +1,66 @@
-// Package meta is the state machine of the meta group. This is a Raft group of all nodes for the data on
-// which the whole cluster must agree: the members, the placement of each partition, the settings and the
-// users. Every node has a replica, so it can read this data locally.
+// Package meta implements the state machine of the meta group. The meta group is a Raft group that
+// includes every node and stores the data that the whole cluster must agree on: the members, the
+// placement of each partition, the cluster settings and the users. Because every node has a
+// replica, it can read this data locally.
 //
-// It has four parts, without goroutines, clocks, randomness, files or sockets:
+// The package is deterministic. It uses no goroutines, clocks, randomness, files or sockets. It has
+// four parts:
 //
-//   - State with its method Apply executes the commands of the log. Encode and Decode convert it to and
-//     from a snapshot.
-//   - Plan is the controller. It compares the desired state with the current state, and returns commands
-//     that reduce the difference. The leader of the meta group calls it.
-//   - JudgeSplits is the policy of automatic splits, which Plan follows (splitpolicy.go).
-//   - Moves lists the running moves for people.
+//   - State is the replicated state. State.Apply executes commands from the log, and Encode and
+//     Decode convert the state to and from a snapshot.
+//   - Plan is the controller, which runs on the meta group's leader. It compares the desired state
+//     with the current state, and returns commands that bring them closer together.
+//   - JudgeSplits is the policy that Plan follows for automatic splits (see splitpolicy.go).
+//   - Moves describes the replica moves in progress, for display.
 //
 // # Placement
 //
-// The state contains a Placement for each group. Group 0 is the meta group, and group p+1 is partition p.
-// Target contains the desired replicas, with the preferred leader first. Actual contains the replicas in
-// the latest configuration that the group's leader has reported. Plan changes the targets. The leader of
-// each group reads its target and changes the configuration in these steps (package reconfig):
+// The state holds a Placement for each Raft group. Group 0 is the meta group, and group p+1 is
+// partition p. A placement's Target lists the desired replicas, with the preferred leader first.
+// Its Actual lists the replicas in the latest configuration that the group's leader has reported.
 //
-//  1. If ActualIndex is not the index of the group's present configuration, report the configuration, and
-//     wait until the report is in the state. So the group is never more than one step ahead of the state, and
-//     a leader with an old state cannot follow an outdated target.
-//  2. Add the missing replicas of the target as learners.
-//  3. When they have caught up and a majority of the target's voters is available, make one joint change to
-//     the target.
+// Plan changes only the targets. Each group's leader watches its target and reconfigures the group
+// in the following steps (see package reconfig):
 //
-// So a move survives any crash: the next leader continues from the target and the configuration. If a
-// target is no longer useful, for example because the new replica's node has died, Plan sets it back to the
-// present voters and plans the next step from there.
+//  1. If ActualIndex is not the index of the group's current configuration, report the
+//     configuration and wait until the report appears in the state. This keeps the group at most
+//     one step ahead of the state, and prevents a leader with a stale state from following an
+//     outdated target.
+//  2. Add the target's missing replicas as learners.
+//  3. Once the learners have caught up and a majority of the target's voters is available, switch
+//     to the target with a single joint-consensus change.
+//
+// A move survives any crash, because the next leader can resume it from the target and the
+// configuration alone. If a target becomes obsolete, for example because the new replica's node has
+// died, Plan resets it to the current voters and plans the next step from there.
 //
 // # Commands
 //
-// A command is JSON:
+// Commands are encoded as JSON:
 //
 //	{"v":1, "id":"<32 hex digits>", "type":"drain", "args":{"node":"<32 hex digits>"}}
 //
-// The proposer generates the id, which is an idempotency key. A repeated command has no second effect and
-// returns the same result, so the proposer can repeat it until Lookup finds the result.
+// The proposer generates the ID, which serves as an idempotency key. A duplicate command has no
+// further effect and returns the original result, so the proposer can safely retry until Lookup
+// finds the result.
 //
 // # Invariants
 //
-//   - Equal logs give equal states, byte for byte once encoded. A command with an unknown type, version or
-//     field is an error and changes nothing. The node must then halt, because its state would differ from the
-//     others. A known command that is not allowed is not an error: it has a Result with a code and a text.
-//   - Epoch increases with every command that changes something visible to clients or nodes, and with no
-//     other command. The progress of a verification does not count, because clients need not reload anything.
-//   - A replica id is used only once per group: it comes from NextID, which only increases. A removed
-//     replica never returns with its old id. If the target still contains it, it gets a new id.
-//   - A target differs from the reported configuration by at most one voter more and one voter less. (If a
-//     target is changed back at the moment when the group follows it, the group may see a difference of two.
-//     This is safe too, because the change is a joint change.)
-//   - No command and no plan takes a partition below MinReplicas voters (minreplicas.go).
-//   - A removed node never returns with its old id.
-//   - Slices in a State are replaced, not changed (copy-on-write), so a Clone can be read while the
-//     original changes.
-//   - Everything has a limit (limits.go).
+//   - Identical logs produce states whose encodings are identical byte for byte. A command with an
+//     unknown type, version or field is an error and changes nothing. The node must then halt,
+//     because its state would diverge from the other nodes. A known command that is not allowed is
+//     not an error, and produces a Result with a code and an explanation.
+//   - Epoch increases if and only if a command changes something that is visible to clients or
+//     nodes. The progress of a verification does not count, because it does not require clients to
+//     reload anything.
+//   - Replica IDs are never reused within a group, because they are allocated from NextID, which
+//     only increases. If a removed replica is still in the target, it is assigned a new ID.
+//   - Compared with the reported configuration, a target adds at most one voter and removes at most
+//     one. If a target is reverted just as the group adopts it, the group may see a difference of
+//     two. That is still safe, because the change uses joint consensus.
+//   - No command or plan reduces a partition to fewer than MinReplicas voters (see minreplicas.go).
+//   - A removed node can never rejoin under its old ID.
+//   - Slices in a State are copied on write, so a Clone can be read while the original is being
+//     modified.
+//   - The size of everything in the state is bounded (see limits.go).
 package meta

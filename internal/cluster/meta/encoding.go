@@ -10,36 +10,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// StateVersion is the version of the encoding of a State.
+// StateVersion is the version of the snapshot encoding of a State.
 const StateVersion = 1
 
-// encodedState is a State in the snapshots of the meta group, as JSON. It needs no checksum,
-// because the snapshot file has one.
+// encodedState is the JSON representation of a State in the meta group's snapshots. It has no
+// checksum of its own, because the snapshot file provides one.
 //
-// JSON changes bytes that are not UTF-8. The strings of a State have none, because they have
-// arrived in commands, which are JSON too. Other bytes need a []byte, as in Library.
+// JSON encoding alters strings that are not valid UTF-8. This cannot affect the strings in a State,
+// because they all came from commands, which are JSON too. Arbitrary bytes must be stored in a
+// []byte, as in Library.
 type encodedState struct {
 	Version int
 	State   *State
 	Recent  []request
 }
 
-// Encode returns the state as the snapshots of the meta group hold it. Equal states give equal bytes.
+// Encode serializes the state for a meta group snapshot. Equal states produce identical bytes.
 func (s *State) Encode() []byte {
-	b, _ := json.Marshal(encodedState{StateVersion, s, s.recentRequests()}) // no field can fail
+	b, _ := json.Marshal(encodedState{StateVersion, s, s.recentRequests()}) // cannot fail
 	return b
 }
 
-// ErrBadState is wrapped by the errors for bytes that are not an encoded state.
+// ErrBadState is wrapped by the errors that Decode returns for invalid input.
 var ErrBadState = errors.New("not a state of the meta group")
 
-// Decode is the inverse of Encode. It refuses unknown fields, and a state that violates a limit or
-// an invariant.
+// Decode is the inverse of Encode. It returns an error if the input has unknown fields or violates
+// a limit or an invariant.
 func Decode(b []byte) (*State, error) {
 	s := new(State)
 	e := encodedState{State: s}
 	err := decodeStrict(b, &e)
-	// A newer version may have fields that cause an error here, so its number counts even then.
+	// A newer format may contain unknown fields that make decoding fail. Check the version first,
+	// so that the error names the real cause.
 	if e.Version > StateVersion || (err == nil && e.Version != StateVersion) {
 		return nil, fmt.Errorf("state of the meta group: %w: its version is %d, this program knows %d",
 			ErrNotUnderstood, e.Version, StateVersion)
@@ -117,7 +119,7 @@ func (s *State) checkGroups() error {
 	return nil
 }
 
-// checkReplicas checks the target or the actual replicas of p.
+// checkReplicas validates list, which is either p.Target or p.Actual.
 func (p *Placement) checkReplicas(list []Replica) error {
 	if p.AwaitsSplit() && len(list) == 0 {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// tb is what the helpers need of testing.T and rapid.T.
+// tb is the subset of *testing.T and *rapid.T that the test helpers use.
 type tb interface {
 	Helper()
 	Fatalf(format string, args ...any)
@@ -18,7 +18,8 @@ type tb interface {
 
 var testCluster = ring.NodeID{0xc1}
 
-// nodeID gives nodes ids whose order is not that of their numbers.
+// nodeID returns the ID of test node n. The IDs are scrambled, so that they do not sort in the
+// order of n.
 func nodeID(n int) (id ring.NodeID) {
 	binary.BigEndian.PutUint64(id[:], uint64(n+1)*0x9e3779b97f4a7c15)
 	id[15] = byte(n)
@@ -36,7 +37,8 @@ func member(n int) Member {
 	return Member{Describe: describe(n)}
 }
 
-// machine applies commands as a log would.
+// machine wraps a State and applies commands to it in sequence, standing in for the meta group's
+// log.
 type machine struct {
 	*State
 	requests uint64
@@ -46,14 +48,15 @@ func boot(partitions, replicas int) *machine {
 	return &machine{State: Bootstrap(testCluster, member(0), partitions, replicas)}
 }
 
-// requestID returns an id that was not used before.
+// requestID returns a new, unique request ID.
 func (m *machine) requestID() (id RequestID) {
 	m.requests++
 	binary.BigEndian.PutUint64(id[:], m.requests)
 	return id
 }
 
-// do applies op as the next command of the log, checks what must hold after every command, and returns the result.
+// do applies op as the next command in the log, checks the invariants that must hold after every
+// command, and returns the result.
 func (m *machine) do(t tb, op Op) Result {
 	t.Helper()
 	command, err := EncodeCommand(m.requestID(), op)
@@ -83,7 +86,7 @@ func (m *machine) apply(t tb, command []byte) Result {
 	return r
 }
 
-// visiblePart encodes what Epoch is the version of.
+// visiblePart encodes the part of the state that Epoch versions.
 func visiblePart(s *State) string {
 	c := *s
 	c.Index = 0
@@ -99,7 +102,7 @@ func visiblePart(s *State) string {
 	return string(c.Encode())
 }
 
-// must is do for commands that have to be accepted.
+// must is like do, but fails the test unless the command succeeds.
 func (m *machine) must(t tb, op Op) {
 	t.Helper()
 	if r := m.do(t, op); r.Code != OK {
@@ -107,7 +110,8 @@ func (m *machine) must(t tb, op Op) {
 	}
 }
 
-// refused is do for commands that have to be refused with that code.
+// mustReject is like do, but fails the test unless the command is rejected with the given code and
+// leaves the state unchanged. It returns the result's text.
 func (m *machine) refused(t tb, code Code, op Op) (text string) {
 	t.Helper()
 	before := visiblePart(m.State)
@@ -126,7 +130,7 @@ func (m *machine) join(t tb, n int) {
 	m.must(t, &Join{Cluster: testCluster, Node: describe(n)})
 }
 
-// converge has every group reach its target and report it.
+// converge reports that every group has reached its target.
 func (m *machine) converge(t tb) {
 	t.Helper()
 	for g := range uint64(len(m.Placements) + 1) {
@@ -136,7 +140,7 @@ func (m *machine) converge(t tb) {
 	}
 }
 
-// target builds the command that sets one group's target from what it is now.
+// target returns a command that sets one group's target, based on the group's current placement.
 func (m *machine) target(group uint64, replicas ...Replica) *SetTargets {
 	pl := m.Group(group)
 	return &SetTargets{[]GroupTarget{{group, pl.Revision, pl.ActualIndex, replicas}}}

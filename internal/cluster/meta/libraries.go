@@ -2,25 +2,27 @@ package meta
 
 import "slices"
 
-// Libraries are the libraries of functions (FUNCTION LOAD). Its content never changes: a command
-// replaces all of it.
+// Libraries holds the function libraries loaded with FUNCTION LOAD. It is immutable: SetLibraries
+// replaces the whole value.
 type Libraries struct {
-	Revision uint64 // index of the command that has set them
+	Revision uint64 // log index of the command that set the libraries
 	All      []Library
 }
 
-// Library is the source code of a library. This package does not interpret it.
+// Library holds the name and source code of a function library. This package does not interpret the
+// code.
 type Library struct {
 	Name string `json:"name"`
 	Code []byte `json:"code"`
 }
 
-// SetLibraries replaces all libraries, if they are still those that the proposer has seen. The
-// proposer must check the code.
+// SetLibraries replaces all function libraries, provided that they have not changed since the
+// proposer read them (compare-and-swap). The proposer is responsible for validating the code.
 type SetLibraries struct {
-	Seen      uint64    `json:"seen"`      // revision of the current libraries; 0: there were never any
-	Libraries []Library `json:"libraries"` // ascending by name
-	// Replayed is set if they are those of a standby's source. A standby takes no others.
+	Seen      uint64    `json:"seen"`      // expected revision; 0 if libraries have never been set
+	Libraries []Library `json:"libraries"` // sorted by name
+	// Replayed is true if the libraries were copied from a standby's source cluster. A standby
+	// accepts only replayed libraries, and other clusters never accept them.
 	Replayed bool `json:"replayed,omitempty"`
 }
 
@@ -43,8 +45,8 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// ApplyAlone executes the command on a state that no group replicates, whose Index the caller has
-// raised. Lookup finds its id afterwards.
+// ApplyAlone executes the command on a state that is not replicated by a meta group. The caller
+// must advance s.Index first. Afterward, Lookup finds the result under id.
 func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 	_, r := c.apply(s)
 	s.recordRequest(id, r)
@@ -70,7 +72,8 @@ func (l *Libraries) check() Result {
 	return Result{}
 }
 
-// Clone returns the libraries as a list that the caller may change, ascending by name. l may be nil.
+// Clone returns a copy of the list of libraries, sorted by name, that the caller may modify. l may
+// be nil.
 func (l *Libraries) Clone() []Library {
 	if l == nil {
 		return nil

@@ -1,30 +1,30 @@
 package meta
 
-// Limits of the content of a State. They keep a snapshot small (at most a few MiB). They are checked when a
-// command is applied and when a state is decoded.
+// These limits bound the contents of a State, which keeps a snapshot down to a few MiB. They are
+// enforced both when a command is applied and when a state is decoded.
 const (
 	MaxPartitions = 16384 // the number of slots
-	MaxReplicas   = 9     // of one partition
+	MaxReplicas   = 9     // per partition
 	MaxMembers    = 1000
 	// MaxScriptBytes is the size of the largest script that fits into a command.
 	MaxScriptBytes = 1 << 20
 
-	maxActual         = 64 // replicas of one partition in a report, including learners
+	maxActual         = 64 // replicas per partition in a report, including learners
 	maxTombstones     = 65536
 	maxSettings       = 256
 	maxSettingKey     = 64
 	maxSettingValue   = 4 << 10
-	maxUsersBytes     = 1 << 20 // limit of package auth
+	maxUsersBytes     = 1 << 20 // matches the limit in package auth
 	maxLibraries      = 1024
 	maxLibraryName    = 256
-	maxLibrariesBytes = 1 << 20 // names and code of all function libraries
-	maxScriptsBytes   = 4 << 20 // of all scripts
-	minScriptBytes    = 1 << 10 // a shorter script counts as this much, which limits their number
+	maxLibrariesBytes = 1 << 20 // total size of all library names and code
+	maxScriptsBytes   = 4 << 20 // total size of all scripts
+	minScriptBytes    = 1 << 10 // smallest size charged per script; bounds their number
 	maxAddress        = 256     // host:port
 	maxName           = 64
 	maxZone           = 64
 	maxVersion        = 64
 	maxResultText     = 256
-	maxRecent         = 4096    // requests remembered for deduplication
-	maxCommandBytes   = 2 << 20 // a users document in JSON, escaped
+	maxRecent         = 4096    // requests retained for deduplication
+	maxCommandBytes   = 2 << 20 // large enough for a JSON-escaped users document
 )

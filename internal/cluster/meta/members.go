@@ -11,21 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Describe contains the information that a node sends when it joins and after every start.
+// Describe is a node's description of itself. The node sends it when it joins the cluster and after
+// every restart.
 type Describe struct {
 	ID        ring.NodeID `json:"id"`
 	Addr      string      `json:"addr"`       // host:port for clients
 	PeerAddr  string      `json:"peer_addr"`  // host:port for other nodes
-	AdminAddr string      `json:"admin_addr"` // host:port of the admin HTTP server; "": none
-	Zone      string      `json:"zone"`       // failure zone; "": none
+	AdminAddr string      `json:"admin_addr"` // host:port of the admin HTTP server, if any
+	Zone      string      `json:"zone"`       // failure zone, if any
 	Capacity  uint32      `json:"capacity"`   // relative to other nodes; 0 counts as 1
-	Version   string      `json:"version"`    // of its program
+	Version   string      `json:"version"`    // version of the node's binary
 	Boot      uint64      `json:"boot"`       // identifies one run of the node's process
-	// Name need not be unique; "": none. Show State.NameOf to people.
+	// Name is optional and need not be unique. Use State.NameOf for display.
 	Name string `json:"name,omitempty"`
-	// RedisClusterAddr is host:port for clients of Redis Cluster; "": that port is closed.
+	// RedisClusterAddr is the host:port for Redis Cluster clients, or "" if that port is disabled.
 	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
-	// SentinelAddr is host:port of the discovery port; "": none.
+	// SentinelAddr is the host:port for Sentinel discovery, or "" if that port is disabled.
 	SentinelAddr string `json:"sentinel_addr,omitempty"`
 }
 
@@ -54,13 +55,15 @@ func (d *Describe) check() error {
 	return nil
 }
 
-// validText reports whether s is printable and short enough.
+// validText reports whether s is valid UTF-8 of at most limit bytes, without ASCII control
+// characters.
 func validText(s string, limit int) bool {
 	return len(s) <= limit && utf8.ValidString(s) &&
 		!strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
 }
 
-// validAddress accepts HOST:PORT with a host that is not empty, [V6]:PORT included.
+// validAddress reports whether s has the form HOST:PORT or [IPv6]:PORT, with a non-empty host and a
+// non-zero port.
 func validAddress(s string) bool {
 	colon := strings.LastIndexByte(s, ':')
 	if colon < 1 || !validText(s, maxAddress) {
@@ -80,12 +83,13 @@ func validAddress(s string) bool {
 const addressInUse = "the %s address %s belongs to the node %v, which is up; " +
 	"if that node no longer exists, try again when the cluster reports it as down"
 
-// conflict returns why d conflicts with the other members, or OK.
+// conflict checks whether d's ID or addresses are in use by a running member. It returns a Conflict
+// result if so, and OK otherwise.
 func (s *State) conflict(d *Describe) Result {
 	for _, m := range s.Members {
 		switch {
 		case m.State == Removed || !m.Up():
-			// This run of the node has ended, so its address is free.
+			// This member's process is no longer running, so its addresses are free.
 		case m.ID == d.ID && m.Boot != d.Boot && m.PeerAddr != d.PeerAddr:
 			return newResult(Conflict,
 				"the node %v is up at %s: another one, at %s, must not use a copy of its data directory; "+
@@ -100,19 +104,22 @@ func (s *State) conflict(d *Describe) Result {
 	return Result{}
 }
 
-// Is reports whether m is the node described by d, so that the node may update it: the same run of its
-// process, or another run at the same address. An earlier run at another address is different. While that
-// run counts as up, conflict refuses the update. And if the node is the leader of the meta group, no other
-// node marks that run as down.
+// Is reports whether m is the node that d describes, in which case the node may update m. The IDs
+// must match, and m must be either the same run of the process or another run at the same peer
+// address.
+//
+// An earlier run at a different address does not match. As long as that run is marked as up,
+// conflict rejects the update. If the node is the meta group's leader, no other node will mark the
+// earlier run as down.
 func (d *Describe) Is(m *Member) bool {
 	return m.ID == d.ID && (m.Boot == d.Boot || m.PeerAddr == d.PeerAddr)
 }
 
-// Join makes a node a member, or updates an existing member. The node becomes a learner of the meta group:
-// its replica id is then in Meta.Target.
+// Join adds a node to the cluster, or updates it if it is already a member. A new node becomes a
+// learner in the meta group, and can find its replica ID in Meta.Target.
 type Join struct {
 	Cluster    ring.NodeID `json:"cluster"`    // the cluster that the node wants to join
-	Partitions int         `json:"partitions"` // number in its data directory; 0: it accepts the cluster's number
+	Partitions int         `json:"partitions"` // count in its data directory, or 0 to accept any
 	Node       Describe    `json:"node"`
 }
 
@@ -155,7 +162,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// UpdateMember updates the information that a member sends about itself. It also marks the member as up.
+// UpdateMember replaces a member's description of itself, and marks the member as up.
 type UpdateMember struct {
 	Node Describe `json:"node"`
 }
@@ -181,8 +188,8 @@ func (s *State) update(d *Describe) (bool, Result) {
 	return s.setMember(updated), Result{}
 }
 
-// member returns the member with that id. If the node is not a member, or not any more, it returns an
-// error.
+// member returns the member with the given ID. If the node was removed or never joined, it returns
+// nil and a Result with the code RemovedNode or UnknownNode.
 func (s *State) member(id ring.NodeID) (*Member, Result) {
 	if s.Tombstoned(id) {
 		return nil, newResult(RemovedNode, "the node %v was removed from the cluster", id)
@@ -194,7 +201,7 @@ func (s *State) member(id ring.NodeID) (*Member, Result) {
 	return m, Result{}
 }
 
-// setMember replaces the member with m's id and reports whether anything has changed.
+// setMember replaces the member that has m's ID, and reports whether anything changed.
 func (s *State) setMember(m Member) bool {
 	at, found := s.memberIndex(m.ID)
 	if !found || s.Members[at] == m {
@@ -205,10 +212,10 @@ func (s *State) setMember(m Member) bool {
 	return true
 }
 
-// MarkDown marks a node as down, because no other node hears from it.
+// MarkDown marks a node as down because the other nodes no longer hear from it.
 type MarkDown struct {
 	Node ring.NodeID `json:"node"`
-	Boot uint64      `json:"boot"` // run of the process that is down; a later run is not affected
+	Boot uint64      `json:"boot"` // the run that is down; later runs are not affected
 }
 
 func (c *MarkDown) apply(s *State) (bool, Result) { return s.mark(c.Node, c.Boot, true) }
@@ -239,7 +246,7 @@ func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 	return s.setMember(marked), Result{}
 }
 
-// Drain moves all replicas away from a node. The node stays a member.
+// Drain moves all replicas off a node. The node remains a member.
 type Drain struct {
 	Node ring.NodeID `json:"node"`
 }
@@ -258,7 +265,8 @@ func (c *Drain) apply(s *State) (bool, Result) {
 	return s.setState(*m, Draining), Result{}
 }
 
-// mayLeave refuses to empty m, which is active, if too few active nodes would remain.
+// mayLeave checks whether the active member m may be drained or removed. It rejects the change if
+// too few active nodes would remain.
 func (s *State) mayLeave(m *Member) Result {
 	remaining := s.ActiveMembers() - 1
 	switch {
@@ -273,7 +281,7 @@ func (s *State) mayLeave(m *Member) Result {
 	return Result{}
 }
 
-// Undrain cancels Drain, or Remove while the node is still a member.
+// Undrain cancels a Drain. It also cancels a Remove, as long as the node is still a member.
 type Undrain struct {
 	Node ring.NodeID `json:"node"`
 }
@@ -286,8 +294,9 @@ func (c *Undrain) apply(s *State) (bool, Result) {
 	return s.setState(*m, Active), Result{}
 }
 
-// Remove moves all replicas away from a node and then removes it for ever. Force is for a node that will
-// not come back: it is removed immediately, and its replicas are replaced by new ones.
+// Remove moves all replicas off a node and then removes the node permanently. Force is meant for a
+// node that will never come back. It removes the node immediately, and the controller then replaces
+// its replicas.
 type Remove struct {
 	Node  ring.NodeID `json:"node"`
 	Force bool        `json:"force"`
@@ -295,7 +304,7 @@ type Remove struct {
 
 func (c *Remove) apply(s *State) (bool, Result) {
 	if s.Tombstoned(c.Node) {
-		return false, Result{} // repeated request
+		return false, Result{} // already removed
 	}
 	m, r := s.member(c.Node)
 	if r.Code != OK {
@@ -317,7 +326,7 @@ func (c *Remove) apply(s *State) (bool, Result) {
 	return s.setState(*m, Leaving), Result{}
 }
 
-// setState changes the state of member m, and stores the time of the change.
+// setState changes the state of member m and records when it changed.
 func (s *State) setState(m Member, state MemberState) bool {
 	if m.State != state {
 		m.State = state
@@ -332,7 +341,8 @@ func (s *State) addTombstone(id ring.NodeID) {
 	}
 }
 
-// Forget ends the membership of an empty node that is being removed. The controller proposes it.
+// Forget completes a removal by deleting the node from the member list. The controller proposes it
+// once the node no longer holds any replicas.
 type Forget struct {
 	Node ring.NodeID `json:"node"`
 }
@@ -359,8 +369,8 @@ func (c *Forget) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// remainingRole returns the reason why a node cannot be forgotten yet, or "". A learner of the meta group is no
-// reason.
+// remainingRole describes a role that prevents the node from being forgotten, or returns "" if
+// there is none. Being a learner in the meta group does not count.
 func (s *State) remainingRole(id ring.NodeID) string {
 	for p, pl := range s.Placements {
 		if onNode(pl.Target, id) || onNode(pl.Actual, id) {

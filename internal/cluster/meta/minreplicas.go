@@ -4,26 +4,30 @@ import (
 	"strconv"
 )
 
-// This file keeps a cluster from acknowledging a write on a single disk. All rules count voters
-// whether or not they are up: Raft itself refuses writes while too many of them are down. See
+// This file implements the min-replicas safeguard, which prevents a cluster from acknowledging a
+// write that is stored on only one disk. The rules count all configured voters, whether or not they
+// are up, because Raft itself blocks writes while too many voters are down. See
 // docs/decisions/0103-min-replicas.md.
 
 const (
-	// SettingMinReplicas is the value of State.MinReplicas. Without it, the minimum is 1 until every
-	// partition has safeVoters voters.
+	// SettingMinReplicas names the setting behind State.MinReplicas. If it is unset, the minimum is
+	// 1, and the controller raises it once every partition has safeVoters voters.
 	SettingMinReplicas = "min-replicas"
-	// settingForming is the number of voters that each group of a new cluster needs before the first write.
+	// settingForming names the setting that holds how many voters each group in a new cluster needs
+	// before the cluster accepts its first write.
 	settingForming = "forming"
 )
 
 const (
-	// safeVoters is the smallest number of voters with which a group survives the loss of a node.
+	// safeVoters is the smallest number of voters that lets a group survive the loss of a node.
 	safeVoters = 3
-	// defaultMinReplicas puts every write on a second disk, and still lets a group of three replace a voter.
+	// defaultMinReplicas guarantees that every write reaches a second disk, while still allowing a
+	// group of three to replace a voter.
 	defaultMinReplicas = 2
 )
 
-// FoundingSettings returns the safeguards of a cluster that is founded from a list of that many nodes.
+// FoundingSettings returns the initial safeguard settings for a new cluster that is created from a
+// list of the given number of nodes.
 func FoundingSettings(nodes, replicas int) []Setting {
 	voters := min(nodes, replicas, safeVoters)
 	if voters < defaultMinReplicas {
@@ -37,8 +41,8 @@ func (s *State) MinReplicas() int {
 	return min(max(s.number(SettingMinReplicas), 1), s.Replicas)
 }
 
-// Forming returns the number of voters that a new cluster is waiting for in each of its groups. It
-// returns 0 if the cluster has formed, and so accepts writes.
+// Forming returns the number of voters that each group in a new cluster still has to reach. It
+// returns 0 once the cluster has formed and accepts writes.
 func (s *State) Forming() int {
 	wanted := min(s.number(settingForming), s.Replicas)
 	if wanted == 0 || min(s.fewestVoters(), len(votersOf(s.Meta.Actual))) >= wanted {
@@ -47,13 +51,15 @@ func (s *State) Forming() int {
 	return wanted
 }
 
-// DropSafeguards removes the minimum. It returns when every partition has safeVoters voters.
+// DropSafeguards removes the min-replicas and forming settings. The controller restores the minimum
+// once every partition has safeVoters voters.
 func (s *State) DropSafeguards() {
 	s.set(SettingMinReplicas, "")
 	s.set(settingForming, "")
 }
 
-// fewestVoters returns the lowest number of voters that a partition has, or is about to have.
+// fewestVoters returns the lowest number of voters in any partition's current configuration or
+// target.
 func (s *State) fewestVoters() int {
 	fewest := MaxReplicas
 	for _, pl := range s.Placements {
@@ -64,15 +70,16 @@ func (s *State) fewestVoters() int {
 	return fewest
 }
 
-// highestMinimum returns the highest MinReplicas that would not stop writes, now or after the planned moves.
+// highestMinimum returns the highest value of MinReplicas that would not block writes, either now
+// or after the planned moves.
 func (s *State) highestMinimum() int {
 	return min(s.fewestVoters(), s.Replicas, s.ActiveMembers())
 }
 
-// setMinReplicas applies a SetSetting of the minimum. A minimum of 1 also ends the wait of a new
-// cluster, so that an operator can use a cluster whose other nodes will never come.
+// setMinReplicas applies a SetSetting for min-replicas. Setting it to 1 also ends a new cluster's
+// forming phase, so that an operator can use a cluster whose remaining nodes will never join.
 func (s *State) setMinReplicas(value string) (bool, Result) {
-	minimum, _ := strconv.Atoi(value) // "" removes the setting
+	minimum, _ := strconv.Atoi(value) // an empty value removes the setting
 	if highest := max(s.highestMinimum(), s.MinReplicas()); minimum > highest {
 		return refuse(NotNow, "min-replicas can be at most %d now: raise replicas or add nodes, "+
 			"and wait until every partition has its voters", highest)
@@ -85,10 +92,11 @@ func (s *State) setMinReplicas(value string) (bool, Result) {
 	return changed || wasForming, r
 }
 
-// planMinReplicas records that a new cluster has formed, and raises the minimum when that is safe.
+// planMinReplicas records that a new cluster has formed, and raises the minimum once that is safe.
 //
-// An operator lowers the minimum to 1 in order to shrink the cluster. That choice holds until the
-// cluster has shrunk. If it grows again, the minimum rises as it does in any other cluster.
+// To shrink a cluster, an operator first lowers the minimum to 1. The controller respects that
+// choice until the cluster has shrunk, and then removes the setting. If the cluster grows again,
+// the minimum rises just as it would in any other cluster.
 func (p *planner) planMinReplicas() {
 	s := p.s
 	if s.Setting(settingForming) != "" && s.Forming() == 0 {
@@ -97,7 +105,7 @@ func (p *planner) planMinReplicas() {
 	stored := s.number(SettingMinReplicas)
 	safe := s.highestMinimum() >= safeVoters
 	switch {
-	case stored > s.Replicas: // otherwise a later rise of Replicas would stop writes
+	case stored > s.Replicas: // otherwise, raising Replicas later would block writes
 		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(s.Replicas)})
 	case stored == 0 && safe:
 		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})

@@ -86,6 +86,8 @@ func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
 	s.wantMinReplicas("after the cluster has shrunk and grown again", 2)
 }
 
+// Random failures and operator commands must never leave a partition with fewer voters than
+// min-replicas, because it would then reject writes.
 func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
 	for seed := range *seeds / 3 {
 		t := labelled{t, fmt.Sprintf("seed %d: ", seed)}
@@ -109,7 +111,8 @@ func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
 	}
 }
 
-// succeed stops node 2, and lets a new node join at its address.
+// joinSuccessor stops node 2 and joins a new node at the same address. It returns the new node's
+// description.
 func (s *sim) succeed() Describe {
 	old := describe(2)
 	successor := describe(s.next)

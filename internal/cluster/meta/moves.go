@@ -6,26 +6,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Move describes a partition that is moving to its target, for people.
+// Move describes, for display, a partition whose replicas are moving toward its target.
 type Move struct {
 	Partition int         `json:"partition"`
-	From      ring.NodeID `json:"from"` // node that loses its replica; zero: none
-	To        ring.NodeID `json:"to"`   // node that gets a replica; zero: none
+	From      ring.NodeID `json:"from"` // node that loses its replica, or zero
+	To        ring.NodeID `json:"to"`   // node that gains a replica, or zero
 	Step      Step        `json:"step"`
 }
 
-// Step is the progress of a Move.
+// Step is the stage that a Move has reached.
 type Step string
 
-// The steps, in order.
+// The steps of a move, in order.
 const (
 	Adding   Step = "adding"   // the new replica will soon become a learner
 	Copying  Step = "copying"  // the learner is catching up
 	Removing Step = "removing" // the old replica will soon be removed
 )
 
-// Moves lists the partitions whose replicas are not on their target nodes, in ascending order. If the
-// target of a move was changed back, the entry may have neither From nor To: the group will drop a learner.
+// Moves returns a Move for each partition whose replicas differ from its target, in partition
+// order. If a move was canceled, both From and To may be zero, because the group only has to remove
+// a learner.
 func Moves(s *State) []Move {
 	var moves []Move
 	for i, pl := range s.Placements {

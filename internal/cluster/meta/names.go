@@ -5,15 +5,16 @@ import (
 	"strings"
 )
 
-// NameOf returns the name by which people know a member. No other member has the same one:
+// NameOf returns a display name for m that is unique among the members. It takes one of these
+// forms:
 //
-//	db1            the name that the node has reported
-//	laptop:7012    with its client port, if a member with another port has that name too
-//	db1/3f2a       with the first digits of its id, if a member has the same name and port,
-//	               for example the replacement of a dead node
+//	db1            the name that the node reported
+//	laptop:7012    with the client port, if a member on another port has the same name
+//	db1/3f2a       with an ID prefix, if another member has the same name and port,
+//	               as happens when a dead node is replaced
 //
-// The additions come from the member itself, not from its place among the others. So they still describe
-// the member when others have come or gone.
+// The suffixes are derived from the member itself rather than from its position in the member list,
+// so they keep identifying it when other members join or leave.
 func (s *State) NameOf(m *Member) string {
 	id := m.ID.String()
 	port := ""
@@ -36,5 +37,5 @@ func (s *State) NameOf(m *Member) string {
 	return name
 }
 
-// port returns the member's client port with its colon.
+// port returns the member's client port, including the leading colon.
 func (m *Member) port() string { return m.Addr[max(strings.LastIndexByte(m.Addr, ':'), 0):] }

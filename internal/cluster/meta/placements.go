@@ -5,14 +5,15 @@ import (
 	"slices"
 )
 
-// SetTargets changes the targets of groups. Each group is checked separately: if a target cannot be
-// changed, it stays, and the result contains the number of such groups and the reason for the first.
+// SetTargets changes the targets of one or more groups. Each group is validated separately, and a
+// group whose new target is rejected keeps its old one. The result reports how many groups were
+// rejected, and the reason for the first.
 type SetTargets struct {
 	Groups []GroupTarget `json:"groups"`
 }
 
-// GroupTarget is the new target of one group. It is based on the placement with this Revision and
-// ActualIndex, and is refused if these have changed since.
+// GroupTarget is the new target for one group. Revision and ActualIndex identify the placement that
+// the target was planned from. The target is rejected if either has changed since.
 type GroupTarget struct {
 	Group       uint64    `json:"group"`
 	Revision    uint64    `json:"revision"`
@@ -64,8 +65,8 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	return true, Result{}
 }
 
-// checkTarget checks the rules for every target, whatever its origin. It returns the group's NextID
-// when the target is accepted.
+// checkTarget enforces the rules that every target must satisfy, regardless of who proposed it. For
+// a valid target, it returns the group's new NextID.
 func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err error) {
 	limit := MaxReplicas
 	if t.Group == 0 {
@@ -109,7 +110,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 	return next, nil
 }
 
-// hasReplica reports whether a list contains a replica, in any role.
+// hasReplica reports whether list contains r, regardless of its role.
 func hasReplica(list []Replica, r Replica) bool {
 	return slices.ContainsFunc(list, func(other Replica) bool { return other.Node == r.Node && other.ID == r.ID })
 }
@@ -118,7 +119,7 @@ func hasID(list []Replica, id uint64) bool {
 	return slices.ContainsFunc(list, func(r Replica) bool { return r.ID == id })
 }
 
-// votersNotIn counts the voters of a list that are not voters of the other list.
+// votersNotIn counts the voters in list that are not voters in other.
 func votersNotIn(list, other []Replica) (count int) {
 	for _, r := range list {
 		if r.Role == Voter && !slices.Contains(other, r) {
@@ -128,15 +129,15 @@ func votersNotIn(list, other []Replica) (count int) {
 	return count
 }
 
-// Report contains the replicas of groups, sent by the leaders of these groups. An outdated report has no
-// effect.
+// Report records the current configurations of one or more groups. It is proposed by the groups'
+// leaders. Outdated reports have no effect.
 type Report struct {
 	Groups []GroupReport `json:"groups"`
 }
 
-// GroupReport is the configuration of one group. Index is the log index of the entry that created it, or 0
-// for the first configuration of a group. Replicas contains all replicas, including learners. A leader does
-// not report a joint configuration.
+// GroupReport is the configuration of one group. Index is the log index of the entry that created
+// the configuration, or 0 for the group's initial configuration. Replicas lists all replicas,
+// including learners. Leaders never report joint configurations.
 type GroupReport struct {
 	Group    uint64    `json:"group"`
 	Index    uint64    `json:"index"`
@@ -163,7 +164,7 @@ func (c *Report) apply(s *State) (bool, Result) {
 			}
 		}
 	}
-	// All reports are valid, so the state may change now.
+	// Modify the state only after every report has been validated.
 	changed := false
 	for _, g := range c.Groups {
 		if s.report(g) {
@@ -173,7 +174,8 @@ func (c *Report) apply(s *State) (bool, Result) {
 	return changed, Result{}
 }
 
-// report stores the configuration of a group, and reports whether it is newer than the stored one.
+// report stores a group's configuration if it is newer than the stored one, and reports whether it
+// did so.
 func (s *State) report(g GroupReport) bool {
 	pl := s.Group(g.Group)
 	isNew := pl.AwaitsSplit()
@@ -187,10 +189,10 @@ func (s *State) report(g GroupReport) bool {
 		s.adoptIDs(pl)
 	}
 	for _, r := range pl.Actual {
-		pl.NextID = max(pl.NextID, r.ID+1) // this id is already used
+		pl.NextID = max(pl.NextID, r.ID+1) // never allocate an ID that is already in use
 	}
-	// If the group has removed a replica while its target was changed back to include it, the replica must
-	// not return with an id that has voted.
+	// The group may have removed a replica just as the target was reverted to include it. Give that
+	// replica a new ID, because it must not return under an ID that has already voted.
 	for i, r := range pl.Target {
 		if hasReplica(previous, r) && !hasReplica(pl.Actual, r) {
 			pl.Target = slices.Clone(pl.Target)

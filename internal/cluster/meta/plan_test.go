@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// leads counts for how many partitions each node is the preferred leader, and holds how many replicas it has.
+// leadsAndHolds returns, for each node, the number of partitions for which it is the preferred
+// leader and the number of replicas that the targets assign to it.
 func (s *sim) leadsAndHolds() (leads, holds map[ring.NodeID]int) {
 	leads = map[ring.NodeID]int{}
 	holds = map[ring.NodeID]int{}
@@ -140,7 +141,7 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 	if v := votersOf(s.Meta.Target); len(v) != 5 {
 		t.Fatalf("the meta group has the voters %v, want five, because no node can take the fifth vote", v)
 	}
-	// It comes back and gets its share again.
+	// When the node comes back, it receives its share of replicas again.
 	s.up[id] = true
 	s.converged()
 	if _, after := s.leadsAndHolds(); after[id] != before[id] {
@@ -148,8 +149,8 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 	}
 }
 
-// The wall clock of the node that leads is set forward, or is ahead of that of the one that led before it: nobody is taken for
-// dead who has only just gone.
+// The leader's wall clock jumps forward, or is ahead of the previous leader's clock. A node that
+// has only just gone down must not be declared dead as a result.
 func TestPlan_ClockJumpForwardMakesNoNodeDead(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 600_000
@@ -213,7 +214,8 @@ func TestPlan_PausedNothingMoves(t *testing.T) {
 	}
 }
 
-// With one node down at a time, whatever is drained, joins or leaves meanwhile, no group is ever without a majority.
+// As long as only one node is down at a time, no sequence of joins, drains and removals may leave a
+// group without a live majority.
 func TestController_NeverCostsAGroupItsMajority(t *testing.T) {
 	for seed := range suite.Size(8, 40) {
 		draw := seeded(uint64(seed))
@@ -269,7 +271,8 @@ func TestPlan_ReplicasWithoutAReplacementAreKept(t *testing.T) {
 		t.Fatalf("with one dead node of three, the meta group has the voters %v, want all three", voters)
 	}
 
-	// Five voters with two dead ones recover from the loss of any two others when these return. Three would not.
+	// With five voters of which two are dead, the group can survive losing any two others once the
+	// dead ones return. If it shrank to three voters, it could not.
 	s = grow(t, seeded(1), 5, 6, 5)
 	s.up[nodeID(1)] = false
 	s.up[nodeID(2)] = false
@@ -305,7 +308,7 @@ func TestPlan_NoMoreMovesAtATimeThanAllowed(t *testing.T) {
 		most := 0
 		for range 400 {
 			s.tick()
-			s.control() // checks the limit
+			s.control() // enforces the limit
 			most = max(most, s.moving())
 		}
 		if most != limit {
@@ -321,12 +324,12 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 		if n > 0 {
 			s.joinNext()
 		}
-		s.converged() // checks zones
+		s.converged() // also checks the spread across zones
 		if got := len(votersOf(s.Meta.Actual)); got != want || len(s.Meta.Actual) != n+1 {
 			t.Fatalf("%d nodes: %d voters of %d replicas, want %d", n+1, got, len(s.Meta.Actual), want)
 		}
 	}
-	// A voter that has not caught up is none.
+	// A learner that has not caught up must not be promoted.
 	v := s.view()
 	v.MetaCaughtUp = nil
 	voter := votersOf(s.Meta.Target)[0].Node
@@ -464,7 +467,7 @@ func TestPlan_BalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
 	}
 }
 
-// The node that a partition is being copied to dies for good, or is to be emptied itself.
+// A move must be canceled if its destination node dies or is itself drained.
 func TestPlan_MoveThatHasBecomePointlessIsTakenBack(t *testing.T) {
 	for name, happens := range map[string]func(s *sim, to ring.NodeID){
 		"dead":    func(s *sim, to ring.NodeID) { s.up[to] = false; s.nowMs += s.graceMs },
@@ -493,9 +496,9 @@ func TestPlan_DeadVoterOfTheMetaGroupIsReplacedBeforeItGrows(t *testing.T) {
 	s.up[nodeID(2)] = false
 	s.run(3)
 	for range 4 {
-		s.joinNext() // from now on there should be five voters
+		s.joinNext() // the group should now grow to five voters
 	}
-	for len(s.Meta.Actual) < 7 { // until all of them learn
+	for len(s.Meta.Actual) < 7 { // until all new nodes are learners
 		s.drive(0)
 	}
 	s.nowMs += s.graceMs
@@ -542,7 +545,7 @@ func TestPlan_PermanentlyLostReplicaIsDroppedWithoutAReplacement(t *testing.T) {
 	s.up[nodeID(2)] = false
 	s.run(3)
 	s.must(t, &Remove{Node: nodeID(2), Force: true})
-	s.up[nodeID(3)] = false // of the four two are left, and one that may come back
+	s.up[nodeID(3)] = false // two of the four nodes remain, and a third may come back
 	s.run(200)
 	for i := range s.Placements {
 		if pl := &s.Placements[i]; s.live(pl.Actual) && onNode(pl.Target, nodeID(2)) {
@@ -551,7 +554,8 @@ func TestPlan_PermanentlyLostReplicaIsDroppedWithoutAReplacement(t *testing.T) {
 	}
 }
 
-// TestPlan_MetaGroupKeepsAVoterUntilAnotherCanTakeItsPlace: with two voters, the loss of one would be that of the cluster.
+// A departing voter must stay until a learner is ready to replace it. With only two voters, the
+// loss of either would make the whole cluster unavailable.
 func TestPlan_MetaGroupKeepsAVoterUntilAnotherCanTakeItsPlace(t *testing.T) {
 	s := grow(t, seeded(1), 4, 1, 1)
 	leaving := votersOf(s.Meta.Target)[0].Node

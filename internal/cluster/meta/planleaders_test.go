@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// checkTogether: each partition with a replica on the coordinator's node prefers the nodes of partition 0,
-// in the same order.
+// checkTogether checks that every partition with a replica on the coordinator's node prefers the
+// same nodes as partition 0, in the same order. It returns the coordinator's node.
 func (s *sim) checkTogether() (coordinator ring.NodeID) {
 	s.t.Helper()
 	order := nodesOf(s.Placements[0].Target)
@@ -59,7 +59,7 @@ func TestPlan_LeadersStayTogetherWhenTheMembersChange(t *testing.T) {
 			s.converged()
 			old := s.checkTogether()
 			c.event(s, old)
-			s.run(30) // until a silent node counts as dead
+			s.run(30) // long enough for a silent node to be declared dead
 			s.converged()
 			coordinator := s.checkTogether()
 			if leads, _ := s.leadsAndHolds(); c.leaves && (coordinator == old || leads[old] > 0) {

@@ -6,15 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// The meta group has fewVoters voters. With manyVoters nodes or more it has manyVoters voters, and so
-// survives the loss of two, unless it would then depend on one zone. All other nodes are learners.
+// The meta group normally has fewVoters voters. In a cluster with at least manyVoters nodes it has
+// manyVoters, so that it survives the loss of two nodes, unless that would put a majority in a
+// single zone. All other nodes are learners.
 const (
 	fewVoters  = safeVoters
 	manyVoters = 5
 )
 
-// planMetaGroup plans the voters of the meta group: it adds, removes or replaces one voter at a time. Learners
-// need no plan: a node is a learner from joining until it is forgotten.
+// planMetaGroup plans the next change to the meta group's voters, which adds, removes or replaces
+// one voter. Learners need no planning, because every other node is a learner from the time it
+// joins until it is forgotten.
 func (p *planner) planMetaGroup() {
 	pl := &p.s.Meta
 	now := votersOf(pl.Actual)
@@ -36,11 +38,12 @@ func (p *planner) planMetaGroup() {
 		return
 	}
 	if hasOld && !hasNew && !p.mayShrink(now, demote[0], want) {
-		return // the node keeps its vote until another node can take it
+		return // keep the voter until another node can replace it
 	}
 
 	voters := slices.Clone(now)
-	// A group with too few voters grows first, unless the old voter is dead anyway.
+	// If the group has too few voters, add the new voter before removing the old one, unless the
+	// old one is dead anyway.
 	if growsFirst := hasNew && len(now) < len(desired); hasOld && (!growsFirst || p.dead(demote[0].Node)) {
 		voters = slices.DeleteFunc(voters, func(r Replica) bool { return r == demote[0] })
 	}
@@ -50,7 +53,8 @@ func (p *planner) planMetaGroup() {
 	p.setVoters(voters)
 }
 
-// setVoters plans that exactly these replicas of the meta group are voters.
+// setVoters plans a meta group target in which exactly the given replicas are voters. It does
+// nothing unless both the current and the new voters have a live majority.
 func (p *planner) setVoters(voters []Replica) {
 	pl := &p.s.Meta
 	target := slices.Clone(pl.Target)
@@ -65,9 +69,11 @@ func (p *planner) setVoters(voters []Replica) {
 	}
 }
 
-// desiredMetaVoters returns the nodes that should be voters: different zones first, then current
-// voters. A node can become a voter only if it is up and its learner has caught up. want is the
-// final number of voters. It counts dead members too, so that their death does not shrink the group.
+// desiredMetaVoters returns the nodes that should be voters. It first spreads them across zones,
+// and then prefers the current voters. A learner is eligible only if it is up and has caught up.
+//
+// want is the number of voters that the group should eventually have. It is computed from all
+// active members, including dead ones, so that a failure does not shrink the group.
 func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want int) {
 	var eligible []ring.Member
 	inZone := map[string]int{}
@@ -88,8 +94,9 @@ func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want 
 	return ring.Place(eligible, 1, want, [][]ring.NodeID{nodesOf(now)})[0], want
 }
 
-// onlyFewSurviveAZone reports whether manyVoters would have their majority in one zone, while fewVoters
-// would not. That is so with three zones of which two have a single node. inZone counts the nodes.
+// onlyFewSurviveAZone reports whether a group of manyVoters would have a majority in one zone while
+// a group of fewVoters would not. This happens when there are three zones and two of them have only
+// one node. inZone holds the number of nodes in each zone.
 func onlyFewSurviveAZone(inZone map[string]int) bool {
 	places := 0
 	for _, nodes := range inZone {

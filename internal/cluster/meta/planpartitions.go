@@ -8,18 +8,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// urgency is the priority of a move. Repairs come before rebalancing.
+// urgency is the priority of a move, with lower values first. Repairs take precedence over
+// rebalancing.
 type urgency int
 
 const (
 	purging     urgency = iota // remove a replica on a node that was removed by force
 	replacing                  // replace a dead node's replica
 	growing                    // add a missing replica
-	emptying                   // move a replica away from a node that is drained or removed
+	emptying                   // move a replica off a node that is being drained or removed
 	rebalancing                // all other moves
 	urgencies
 )
 
+// urgencyOf returns how urgent it is to move r off its node.
 func (p *planner) urgencyOf(r Replica) urgency {
 	switch {
 	case p.gone(r.Node):
@@ -32,13 +34,14 @@ func (p *planner) urgencyOf(r Replica) urgency {
 	return rebalancing
 }
 
-// move is a step for one partition.
+// move is the next target for one partition.
 type move struct {
 	partition int
 	target    []Replica
 }
 
-// planPartitions plans the next steps of partitions.
+// planPartitions plans the next step for as many partitions as the limits allow. It computes the
+// ideal placement with ring.Place, and then moves partitions toward it one replica at a time.
 func (p *planner) planPartitions() {
 	members := p.members()
 	if len(members) == 0 {
@@ -58,8 +61,9 @@ func (p *planner) planPartitions() {
 	}
 }
 
-// reviewMoves looks at the partitions that are moving or splitting already, and cancels the moves that are no
-// longer useful. It returns the nodes that each partition is going to have, and how many moves count for maxMoves.
+// reviewMoves examines the partitions that are already moving or splitting, and cancels moves that
+// have become obsolete. It returns the nodes that each partition will end up on, and the number of
+// moves that count toward maxMoves.
 func (p *planner) reviewMoves() (current [][]ring.NodeID, moving int) {
 	current = p.s.targetNodes()
 	for i, pl := range p.s.Placements {
@@ -69,22 +73,26 @@ func (p *planner) reviewMoves() (current [][]ring.NodeID, moving int) {
 			p.splitting[i] = true
 			p.splitting[pl.From.Partition] = true
 		case p.targetObsolete(&pl):
-			// Return to the current voters. The next Plan decides about the next step.
+			// Revert to the current voters. The next call to Plan chooses a new step.
 			voters := votersOf(pl.Actual)
 			current[i] = nodesOf(voters)
 			if p.majority(voters) {
 				p.setTarget(i+1, voters)
 			}
-		case !votersDiffer(pl.Actual, pl.Target): // only a learner has to be removed, which costs nothing
-		case p.majority(pl.Actual) && p.majority(pl.Target): // otherwise it waits for nodes, and blocks no other move
+		case !votersDiffer(pl.Actual, pl.Target):
+			// Only a learner remains to be removed, which is too cheap to count as a move.
+		case p.majority(pl.Actual) && p.majority(pl.Target):
+			// A move that is stalled without a live majority is not counted, so that it does not
+			// block other moves.
 			moving++
 		}
 	}
 	return current, moving
 }
 
-// possibleSteps returns the next step of each partition that can take one now: the moves of replicas, the most
-// urgent first, and the steps that only change the preferred leader.
+// possibleSteps returns the next step for every partition that can take one now. moves holds the
+// steps that move a replica, most urgent first. reorders holds the steps that only change the
+// preferred leader.
 func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move) {
 	var byUrgency [urgencies][]move
 	for i, pl := range p.s.Placements {
@@ -106,10 +114,10 @@ func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move
 	return slices.Concat(byUrgency[:]...), reorders
 }
 
-// mayReorder reports whether a partition without a move may get another preferred leader, because its
-// replicas are on the right nodes, or because the current preferred leader is on a node that should have no
-// replicas. While replicas cannot move to the desired nodes, the order of the others is not meaningful, and
-// would change with every call.
+// mayReorder reports whether a partition that is not moving may change its preferred leader. It may
+// if its replicas are already on the desired nodes, or if the current preferred leader is on a node
+// that should not hold replicas. While replicas are unable to move to the desired nodes, the order
+// of the remaining replicas is arbitrary and would change on every call.
 func (p *planner) mayReorder(from []Replica, desired []ring.NodeID) bool {
 	if !p.wanted(from[0].Node) {
 		return true
@@ -118,7 +126,8 @@ func (p *planner) mayReorder(from []Replica, desired []ring.NodeID) bool {
 		!slices.ContainsFunc(from, func(r Replica) bool { return !slices.Contains(desired, r.Node) })
 }
 
-// setTarget plans a group's new target. 0 is the meta group, p+1 is partition p.
+// setTarget plans a new target for a group. Group 0 is the meta group, and group p+1 is partition
+// p.
 func (p *planner) setTarget(group int, target []Replica) {
 	pl := p.s.Group(uint64(group))
 	p.targets = append(p.targets, GroupTarget{
@@ -126,9 +135,9 @@ func (p *planner) setTarget(group int, target []Replica) {
 	})
 }
 
-// targetObsolete reports whether a group is moving to a target that is no longer useful: the node of the new
-// replica has died or is being drained, or so many nodes have died that the target would have no majority,
-// while the current voters have one.
+// targetObsolete reports whether a group's move should be canceled. That is the case if the new
+// replica's node has died or is being drained, or if so many nodes have died that the target would
+// have no majority although the current voters still do.
 func (p *planner) targetObsolete(pl *Placement) bool {
 	losesMajority := p.majority(pl.Actual) && !p.majority(pl.Target)
 	for _, r := range votersOf(pl.Target) {
@@ -140,18 +149,20 @@ func (p *planner) targetObsolete(pl *Placement) bool {
 	return false
 }
 
-// votersDiffer reports whether the lists have different voters, in any order.
+// votersDiffer reports whether a and b contain different voters, ignoring order.
 func votersDiffer(a, b []Replica) bool { return votersNotIn(a, b)+votersNotIn(b, a) > 0 }
 
-// undesired returns the replicas of a list that are not on a desired node, the most urgent to remove first.
+// undesired returns the replicas in list that are not on a desired node, sorted by how urgently
+// they should be removed.
 func (p *planner) undesired(list []Replica, desired []ring.NodeID) []Replica {
 	drops := slices.DeleteFunc(slices.Clone(list), func(r Replica) bool { return slices.Contains(desired, r.Node) })
 	slices.SortStableFunc(drops, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
 	return drops
 }
 
-// step returns the next target of a partition that is not moving, towards the desired nodes. It returns the
-// present voters if there is nothing to do now.
+// step returns the next target that takes a stationary partition toward the desired nodes, along
+// with the urgency of that step. If no replica can move right now, the target contains the current
+// voters.
 func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, why urgency) {
 	from := pl.Target
 	adds := slices.DeleteFunc(slices.Clone(desired), func(id ring.NodeID) bool {
@@ -169,7 +180,8 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	}
 	switch {
 	case add && drop && len(from) < len(desired) && why > replacing:
-		// The partition has too few replicas, and the old one still works: it stays until the next step.
+		// The partition has too few replicas and the old replica still works, so keep it until the
+		// next step.
 		drop = false
 		why = growing
 	case add && drop && why == rebalancing && !p.allAlive(from):
@@ -177,7 +189,8 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 		add = false
 		drop = false
 	case drop && !add:
-		// The stored minimum counts, because the command that lowers it with Replicas may be lost.
+		// Use the stored minimum rather than MinReplicas, because the command that lowers it to
+		// match Replicas may be lost.
 		drop = len(from) > p.s.number(SettingMinReplicas) && p.mayShrink(from, drops[0], p.s.Replicas)
 	}
 	target = slices.Clone(from)
@@ -192,9 +205,10 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	return target, why
 }
 
-// keepZones chooses which replica is added and which is dropped next: the pair that leaves the fewest replicas
-// in one zone. With any other pair, a partition that needs several steps could depend on one zone in between.
-// The step keeps the urgency of the first drop.
+// keepZones chooses which replica to add and which to remove next, and swaps them to the front of
+// adds and drops. It picks the pair that spreads the replicas most evenly across zones. Otherwise,
+// a partition that needs several steps could temporarily depend on a single zone. Only removals
+// that are as urgent as drops[0] are considered.
 func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica) {
 	zoneOf := func(id ring.NodeID) string {
 		if m := p.s.Member(id); m != nil {
@@ -211,7 +225,8 @@ func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica)
 	best := math.MaxInt
 	for d, drop := range drops {
 		for a, add := range adds {
-			// The change of the sum of the squares of inZone, halved.
+			// The sum of squares of the per-zone counts measures how uneven the spread is. change
+			// is half the amount by which this pair would increase that sum.
 			change := inZone[zoneOf(add)] - inZone[zoneOf(drop.Node)] + 1
 			if zoneOf(add) == zoneOf(drop.Node) {
 				change = 0
@@ -231,12 +246,14 @@ func (p *planner) allAlive(list []Replica) bool {
 	return !slices.ContainsFunc(list, func(r Replica) bool { return !p.alive(r.Node) })
 }
 
-// mayShrink reports whether a group that wants so many voters can give up r without a replacement. It is the rule
-// for all groups: only if an operator has removed r's node for good, or the group has more voters than it wants.
+// mayShrink reports whether a group that should have want voters may remove r without replacing it.
+// This is allowed only if an operator has permanently removed r's node, or if the group has more
+// voters than it should. The same rule applies to partitions and to the meta group.
 //
-// A dead voter that no node can replace stays, because its node may return. Three voters of which one is dead can
-// still recover from the loss of another; two voters cannot. A drained node keeps its replica while the node that
-// should take it is down.
+// In particular, a dead voter that cannot be replaced is kept, because its node may come back. A
+// group of three voters with one dead can still recover from the loss of another, whereas a group
+// of two cannot. Similarly, a draining node keeps its replica while the node that should take it
+// over is down.
 func (p *planner) mayShrink(voters []Replica, r Replica, want int) bool {
 	tooMany := len(voters) > min(want, p.s.ActiveMembers())
 	return len(voters) > 1 && (p.gone(r.Node) || tooMany)

@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// While it waits for a node that is down, the controller changes nothing, whatever it
-// would rather have: a preferred leader that changes with every look keeps everybody busy.
+// While the controller waits for a node that is down, it must not keep changing the state, even if
+// the placement is not ideal. A preferred leader that changed on every pass would keep the whole
+// cluster busy.
 func TestController_IsAtRestWhileItWaits(t *testing.T) {
 	for nodes := 3; nodes <= suite.Size(4, 6); nodes++ {
 		for down := range nodes {

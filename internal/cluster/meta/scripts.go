@@ -4,13 +4,13 @@ import (
 	"slices"
 )
 
-// Scripts are the scripts of SCRIPT LOAD.
+// Scripts holds the Lua scripts loaded with SCRIPT LOAD.
 type Scripts struct {
-	All     []Library // named by their digests, the oldest first; replaced, never changed
-	Flushes uint64    // counts the commands FlushScripts, so that a node notices one that it has missed
+	All     []Library // named by digest, oldest first; copied on write
+	Flushes uint64    // number of FlushScripts commands; lets a node detect a missed flush
 }
 
-// Find returns the script with a digest in lower case, or nil.
+// Find returns the script with the given lowercase digest, or nil if there is none.
 func (s *Scripts) Find(digest string) *Library {
 	for i := range s.All {
 		if s.All[i].Name == digest {
@@ -20,8 +20,9 @@ func (s *Scripts) Find(digest string) *Library {
 	return nil
 }
 
-// AddScript stores a script, and drops the oldest ones that exceed the limit. The proposer must check the
-// code. It does not change the epoch, because the topology stays the same.
+// AddScript stores a script, and evicts the oldest scripts if the total size then exceeds the
+// limit. The proposer is responsible for validating the code. The command does not advance the
+// epoch, because the topology is unchanged.
 type AddScript Library
 
 func (c *AddScript) apply(s *State) (bool, Result) {
@@ -41,7 +42,7 @@ func (c *AddScript) apply(s *State) (bool, Result) {
 	return false, Result{}
 }
 
-// FlushScripts drops all scripts.
+// FlushScripts removes all scripts.
 type FlushScripts struct{}
 
 func (c *FlushScripts) apply(s *State) (bool, Result) {

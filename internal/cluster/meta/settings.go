@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// Pause stops all new moves, except those away from nodes removed by force.
+// Pause prevents the controller from starting new moves, except for moves off nodes that were
+// forcibly removed.
 type Pause struct{}
 
 func (c *Pause) apply(s *State) (bool, Result) {
@@ -16,7 +17,7 @@ func (c *Pause) apply(s *State) (bool, Result) {
 	return changed, Result{}
 }
 
-// Resume ends Pause.
+// Resume undoes Pause.
 type Resume struct{}
 
 func (c *Resume) apply(s *State) (bool, Result) {
@@ -25,8 +26,8 @@ func (c *Resume) apply(s *State) (bool, Result) {
 	return changed, Result{}
 }
 
-// SetSetting changes a setting of the whole cluster. An empty value removes it. The proposer must check key
-// and value.
+// SetSetting changes a cluster setting. An empty value removes the setting. The proposer is
+// responsible for checking that the key and value are meaningful.
 type SetSetting struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
@@ -77,7 +78,8 @@ func (s *State) Setting(key string) string {
 	return ""
 }
 
-// SettingIdleTime is "on" if the leaders must see all reads, so that they can answer OBJECT IDLETIME.
+// SettingIdleTime names a setting that is "on" if leaders must see every read, so that they can
+// serve OBJECT IDLETIME.
 const SettingIdleTime = "idle-time"
 
 // number returns the value of a numeric setting, or 0 if it is not set.
@@ -86,31 +88,35 @@ func (s *State) number(key string) int {
 	return n
 }
 
-// SettingVersion is the cluster version. Only the leader of the meta group changes it, and it only increases.
+// SettingVersion names the setting that holds the cluster version. Only the meta group's leader
+// changes it, and it never decreases.
 const SettingVersion = "peer-protocol"
 
-// SettingStandby is "on" while the cluster is a standby, and "off" when it has been one.
+// SettingStandby names a setting that is "on" while the cluster is a standby, and "off" if the
+// cluster used to be one.
 const SettingStandby = "standby"
 
-// SettingStandbyUsers is wire.StandbyStatus.DifferingUsers. It is stored, because it matters most when the source
-// is lost.
+// SettingStandbyUsers names the setting that holds wire.StandbyStatus.DifferingUsers. The value is
+// persisted because it matters most after the source cluster has been lost.
 const SettingStandbyUsers = "standby-users"
 
-// Standby reports whether the cluster refuses the writes of clients.
+// Standby reports whether the cluster is a standby, which rejects client writes.
 func (s *State) Standby() bool { return s.Setting(SettingStandby) == "on" }
 
 const settingVersionOffset = "version-offset"
 
-// VersionOffset returns what the nodes add to log indexes to make the versions of keys. s may be nil.
+// VersionOffset returns the offset that nodes add to a log index to form a key's version. s may be
+// nil.
 func (s *State) VersionOffset() uint64 {
 	if s == nil {
 		return 0
 	}
-	offset, _ := strconv.ParseUint(s.Setting(settingVersionOffset), 10, 64) // error: not set
+	offset, _ := strconv.ParseUint(s.Setting(settingVersionOffset), 10, 64) // zero if the setting is absent
 	return offset
 }
 
-// RaiseVersionOffset sets State.VersionOffset, unless that is higher already.
+// RaiseVersionOffset raises State.VersionOffset to Offset. It has no effect if the offset is
+// already higher.
 type RaiseVersionOffset struct {
 	Offset uint64 `json:"offset"`
 }
@@ -120,11 +126,11 @@ func (c *RaiseVersionOffset) apply(s *State) (bool, Result) {
 	return s.set(settingVersionOffset, offset)
 }
 
-// SetUsers replaces the users of the whole cluster, unless they have changed since the proposer has read
-// them (compare-and-swap). The proposer must check the text.
+// SetUsers replaces the cluster's users, provided that they have not changed since the proposer
+// read them (compare-and-swap). The proposer is responsible for validating the document.
 type SetUsers struct {
 	Document string `json:"document"`
-	Seen     uint64 `json:"seen"` // State.UsersRevision
+	Seen     uint64 `json:"seen"` // expected State.UsersRevision
 }
 
 func (c *SetUsers) apply(s *State) (bool, Result) {
@@ -153,9 +159,9 @@ func (c *SetReplicas) apply(s *State) (bool, Result) {
 	return changed, Result{}
 }
 
-// RequestRebalance makes the controller check the placement now, and every leader of a group transfer
-// the leadership to its preferred replica. It is not necessary for the balance, because the controller also
-// works without it.
+// RequestRebalance makes the controller check the placement immediately, and makes each group's
+// leader transfer leadership to its preferred replica. It is never required, because the controller
+// balances the cluster automatically.
 type RequestRebalance struct{}
 
 func (c *RequestRebalance) apply(s *State) (bool, Result) {

@@ -12,36 +12,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// sim runs the controller against groups that do what their leaders would: they go to their targets in steps, with
-// delays, seeing a target late, and only while majorities of them are up.
+// sim runs the controller against simulated Raft groups. Like real groups, they move toward their
+// targets one step at a time, with random delays and a possibly stale view of the state, and make
+// progress only while a majority of their voters is up.
 type sim struct {
 	*machine
 	t       tb
-	draw    func(n int) int // a number below n
+	draw    func(n int) int // returns a random number in [0, n)
 	groups  []*simGroup
 	up      map[ring.NodeID]bool
 	nowMs   int64
 	graceMs int64
-	moves   int // most partitions on the move that are allowed
-	created int // replicas that groups have added
-	next    int // number of the next node that joins
-	// together is View.LeadersTogether.
+	moves   int // limit on concurrent moves
+	created int // replicas added by partitions so far
+	next    int // number of the next node to join
+	// together is passed as View.LeadersTogether.
 	together bool
 	rules    SplitRules
 	// freeSlots is how many slots' worth of data a split can copy. Zero means that the partitions are empty.
 	freeSlots int
-	// zone returns the zone of a node that joins; nil: one of three, in turn.
+	// zone returns the zone for a joining node. If it is nil, nodes are assigned to three zones in
+	// rotation.
 	zone func(node int) string
-	// check is called after each step of a group; it may be nil.
+	// check, if not nil, is called after every configuration change.
 	check func()
 }
 
-// simGroup is a group with what its log would remember.
+// simGroup is a simulated Raft group. It holds the configuration state that a real group would keep
+// in its log.
 type simGroup struct {
 	config []Replica
 	index  uint64
-	seen   Placement       // the placement as its leader sees it, which may be late
-	used   map[uint64]bool // every id that ever was in the configuration
+	seen   Placement       // the leader's view of the placement, possibly stale
+	used   map[uint64]bool // every replica ID that has ever been in the configuration
 }
 
 func newSim(t tb, draw func(n int) int, partitions, replicas int) *sim {
@@ -84,7 +87,8 @@ func (s *sim) view() *View {
 	return v
 }
 
-// moving counts the partitions that are on the move and can get on. What only has to drop a learner is not moving.
+// moving returns the number of partitions that are moving and able to make progress. A partition
+// that only has to remove a learner is not counted.
 func (s *sim) moving() (count int) {
 	for i := range s.Placements {
 		if pl := &s.Placements[i]; !pl.AwaitsSplit() && votersDiffer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
@@ -94,11 +98,12 @@ func (s *sim) moving() (count int) {
 	return count
 }
 
-// control lets the controller act once, checks what it decides, and reports whether it wanted anything.
+// control runs the controller once, checks and applies its commands, and reports whether there were
+// any.
 func (s *sim) control() bool {
 	s.t.Helper()
 	if !s.live(s.groups[0].config) {
-		return false // nobody leads the meta group
+		return false // the meta group has no leader
 	}
 	d := Plan(s.State, s.view())
 	before := s.moving()
@@ -111,7 +116,7 @@ func (s *sim) control() bool {
 			}
 		}
 		if s.draw(20) == 0 {
-			continue // the proposal is lost
+			continue // simulate a lost proposal
 		}
 		s.TimestampMs = s.nowMs - 1000 // do adds a second
 		s.must(s.t, op)
@@ -126,7 +131,7 @@ func (s *sim) control() bool {
 	return len(d.Commands) > 0
 }
 
-// tick lets time pass: every group may take a step.
+// tick advances the clock by a second and gives every group a chance to take a step.
 func (s *sim) tick() {
 	s.t.Helper()
 	s.nowMs += 1000
@@ -137,17 +142,17 @@ func (s *sim) tick() {
 	}
 }
 
-// drive has the leader of a group do the next thing.
+// drive lets a group's leader take its next step.
 func (s *sim) drive(group uint64) {
 	g := s.groups[group]
-	// Its node has the state of the meta group as of some time.
+	// The leader's copy of the meta state is refreshed only some of the time.
 	if s.draw(3) > 0 {
 		g.seen = *s.Group(group)
 	}
 	if s.draw(4) == 0 {
 		return
 	}
-	// The rule of doc.go: no step from a configuration that the state does not know yet.
+	// As doc.go requires, do not reconfigure until the current configuration has been reported.
 	if g.seen.ActualIndex != g.index {
 		if s.live(s.groups[0].config) {
 			s.must(s.t, &Report{[]GroupReport{{group, g.index, g.config}}})
@@ -159,16 +164,17 @@ func (s *sim) drive(group uint64) {
 	}
 }
 
-// nextConfig returns the configuration that follows, nil if the target is reached or cannot be got nearer to now.
+// nextConfig returns the group's next configuration, or nil if the group has reached its target or
+// cannot make progress right now.
 func (s *sim) nextConfig(g *simGroup) []Replica {
 	target := g.seen.Target
-	// Learners first: the replicas that are missing.
+	// First, add the missing replicas as learners.
 	for _, r := range target {
 		if !hasReplica(g.config, r) {
 			return append(slices.Clone(g.config), Replica{r.Node, r.ID, Learner})
 		}
 	}
-	// Then all roles in one change, when the future voters are up and have had time to catch up.
+	// Then change all roles in one step, once the new voters are up and have had time to catch up.
 	if sameReplicas(g.config, target) || !s.live(target) {
 		return nil
 	}
@@ -205,8 +211,8 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 	if !s.live(next) {
 		s.t.Fatalf("group %d: from %v to %v, which has no live majority", group, g.config, next)
 	}
-	// A target is one step from the configuration that was reported, and the group at most one step further: so there
-	// are two when a change was taken back just as it was made.
+	// A target is at most one step from the reported configuration, and so is the group. They can
+	// therefore be two steps apart, if a move was canceled just as the group completed it.
 	if votersNotIn(next, g.config) > 2 || votersNotIn(g.config, next) > 2 {
 		s.t.Fatalf("group %d: from %v to %v at once", group, g.config, next)
 	}
@@ -217,7 +223,8 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 	g.index += 1 + uint64(s.draw(5))
 }
 
-// converged runs until the controller wants nothing and all groups are where they should be.
+// converged runs the simulation until the controller has nothing left to do and every group has
+// reached its target. It fails the test if that does not happen.
 func (s *sim) converged() {
 	s.t.Helper()
 	quiet := 0
@@ -233,7 +240,8 @@ func (s *sim) converged() {
 	s.t.Fatalf("it does not come to rest: %v\nmoves %v", Plan(s.State, s.view()), Moves(s.State))
 }
 
-// checkConverged: everything is where the ring wishes, and the meta group has its voters.
+// checkConverged checks that every partition is placed where ring.Place wants it, and that the meta
+// group has the right voters.
 func (s *sim) checkConverged() {
 	s.t.Helper()
 	var members []ring.Member
@@ -247,14 +255,14 @@ func (s *sim) checkConverged() {
 		}
 	}
 	if slices.ContainsFunc(members, func(m ring.Member) bool { return !s.up[m.ID] }) {
-		return // waiting for a node to return
+		return // the controller is still waiting for a node to return
 	}
 	present := make([][]ring.NodeID, len(s.Placements))
 	for i := range s.Placements {
 		present[i] = nodesOf(s.Placements[i].Target)
 	}
 	for i, wish := range ring.Place(members, len(present), s.Replicas, present) {
-		if s.together { // the order is for checkTogether
+		if s.together { // checkTogether verifies the order
 			slices.SortFunc(wish, func(a, b ring.NodeID) int { return rankIn(present[i], a) - rankIn(present[i], b) })
 		}
 		if !slices.Equal(wish, present[i]) {
@@ -288,13 +296,13 @@ func (s *sim) joinNext() ring.NodeID {
 	return id
 }
 
-// grow makes a cluster of n nodes in three zones that has come to rest.
+// grow returns a converged cluster of n nodes in three zones.
 func grow(t tb, draw func(int) int, n, partitions, replicas int) *sim {
 	t.Helper()
 	return newSim(t, draw, partitions, replicas).grow(n)
 }
 
-// growInOneZone does the same without zones: then all nodes' shares are equal.
+// growInOneZone is like grow, but without zones, so that all nodes receive equal shares.
 func growInOneZone(t tb, n, partitions, replicas int) *sim {
 	t.Helper()
 	s := newSim(t, seeded(1), partitions, replicas)
@@ -313,7 +321,7 @@ func (s *sim) grow(n int) *sim {
 	return s
 }
 
-// seeded is a draw that depends on the seed alone (SplitMix64).
+// seeded returns a deterministic random number generator (SplitMix64) for sim.draw.
 func seeded(seed uint64) func(n int) int {
 	return func(n int) int {
 		seed += 0x9e3779b97f4a7c15
@@ -332,7 +340,8 @@ func TestController_ClusterComesToRestAfterAnything(t *testing.T) {
 	}
 }
 
-// Nodes fail, stay away for longer than replace-after, and return. No operator acts.
+// Nodes fail, stay down for longer than replace-after, and come back, without any operator action.
+// No group may lose a voter along the way.
 func TestController_NeverTakesAVoteWithoutGivingItToAnotherNode(t *testing.T) {
 	for seed := range *seeds {
 		t := labelled{t, fmt.Sprintf("seed %d: ", seed)}
@@ -361,7 +370,7 @@ func TestController_NeverTakesAVoteWithoutGivingItToAnotherNode(t *testing.T) {
 	}
 }
 
-// labelled says which seed failed.
+// labeled prefixes fatal failure messages with a label, to show which seed failed.
 type labelled struct {
 	*testing.T
 	label string
@@ -372,6 +381,7 @@ func (l labelled) Fatalf(format string, args ...any) {
 	l.T.Fatalf(l.label+format, args...)
 }
 
+// runRandomHistory subjects a cluster to random events, and checks that it converges afterward.
 func anything(t tb, draw func(int) int) {
 	s := newSim(t, draw, 1+draw(12), 1+draw(5))
 	s.rules.Auto = draw(2) == 0
@@ -382,7 +392,7 @@ func anything(t tb, draw func(int) int) {
 			s.control()
 		}
 	}
-	// All that can come back comes back; then there is nothing to wait for.
+	// Restart every node that has not been removed, so that the controller has nothing to wait for.
 	for id := range s.up {
 		s.up[id] = !s.Tombstoned(id)
 	}
@@ -393,12 +403,13 @@ func anything(t tb, draw func(int) int) {
 	s.converged()
 }
 
-// lostGroup: a group lost its majority for good, with the nodes removed by force. That is the operator's doing.
+// lostGroup reports whether some group has no live majority. Once all nodes have been restarted,
+// that can only be the result of an operator's forced removals.
 func (s *sim) lostGroup() bool {
 	return slices.ContainsFunc(s.groups, func(g *simGroup) bool { return !s.live(g.config) })
 }
 
-// event is something that happens to the cluster or is asked of it.
+// event performs one random action, such as a node failure, a restart or an operator command.
 func (s *sim) event() {
 	id := s.Members[s.draw(len(s.Members))].ID
 	if !s.live(s.groups[0].config) {

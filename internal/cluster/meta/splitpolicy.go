@@ -6,58 +6,63 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// This file decides when and at which slot a partition is split automatically. Decisions 0069 and 0161
-// give the reasons.
+// This file decides when a partition is split automatically, and at which slot. For the rationale,
+// see decisions 0069 and 0161 in docs/decisions.
 
-// SplitRules are the settings of automatic splits. The zero value splits nothing.
+// SplitRules configures automatic splits. The zero value disables them.
 type SplitRules struct {
-	// Auto allows splits for balance, size and load.
+	// Auto enables splits for balance, size and load.
 	Auto bool
-	// Bytes and PerSecond are the size and the requests from which a partition is split; 0: never.
+	// Bytes and PerSecond are the size and the request rate at which a partition is split. Zero
+	// disables the corresponding threshold.
 	Bytes, PerSecond int64
-	// PerNode is a minimum of partitions for each node. Partitions are split until it is reached, even if their
-	// requests would then use several partitions.
+	// PerNode is the minimum number of partitions per node. Partitions are split until it is
+	// reached, even if that turns their requests into cross-partition requests.
 	PerNode int
-	// SpreadLeaders is set if the operator wants the leaders on different nodes. Only then does a split for load help
-	// a cluster in which every node stores every partition.
+	// SpreadLeaders is true if the operator wants leaders on different nodes. In a cluster where
+	// every node stores every partition, splitting for load helps only in that case.
 	SpreadLeaders bool
 }
 
-// Usage is what the nodes have measured about a partition.
+// Usage holds the nodes' measurements for one partition.
 type Usage struct {
-	// Bytes is the partition's size. Slots is a sample of its slots in which each element represents an equal share of
-	// those bytes. The leader measures Slots only when a split depends on it.
+	// Bytes is the partition's size. Slots is a sample of its slots, in which each element
+	// represents an equal share of those bytes. The leader collects Slots only when a split depends
+	// on it.
 	Bytes int64    `json:"bytes,omitempty"`
 	Slots []uint16 `json:"slots,omitempty"`
 	// Shared lists the elements of Slots that represent huge collections, which a split normally does not copy.
 	Shared []uint16 `json:"shared,omitempty"`
 	// Capacity is the number of bytes that the partition's table can address. Zero means unknown.
 	Capacity int64 `json:"capacity,omitempty"`
-	// FreeBytes is the number of bytes that each replica's node can copy within its memory limit.
+	// FreeBytes is the number of bytes that every replica's node can copy without exceeding its
+	// memory limit.
 	FreeBytes int64 `json:"room"`
-	// SpareBytes is the memory that each replica's node has left in its budget, regardless of the limit.
+	// SpareBytes is the memory that every replica's node has left in its process budget, regardless
+	// of the memory limit.
 	SpareBytes int64 `json:"spare,omitempty"`
-	// Observed is set if its leader has counted requests for long enough.
+	// Observed is true if the partition's leader has been counting requests for long enough.
 	Observed bool `json:"observed,omitempty"`
-	// Recent are the requests of the last seconds, and Minute those of the last minute.
+	// Recent counts the requests in the last few seconds, and Minute counts those in the last
+	// minute.
 	Recent Requests `json:"recent,omitzero"`
 	Minute Requests `json:"minute,omitzero"`
 }
 
-// Requests counts the requests to a partition in some time.
+// Requests counts the requests to a partition during some interval.
 type Requests struct {
 	All            int64 `json:"all"`
 	PerSecond      int64 `json:"per_second"`
-	Upper          int64 `json:"upper"`    // with keys only from its middle slot on
+	Upper          int64 `json:"upper"`    // with all keys in the upper half of the slots
 	CrossPartition int64 `json:"crossing"` // with keys in both halves
 }
 
-// Add adds the requests that another node has counted.
+// Add adds another node's counts to r.
 func (r *Requests) Add(o Requests) {
 	*r = Requests{r.All + o.All, r.PerSecond + o.PerSecond, r.Upper + o.Upper, r.CrossPartition + o.CrossPartition}
 }
 
-// cross reports whether at least a percentage of the requests has keys in both halves.
+// cross reports whether at least the given percentage of the requests have keys in both halves.
 func (r Requests) cross(percent int64) bool {
 	return r.CrossPartition > 0 && 100*r.CrossPartition >= percent*r.All
 }
@@ -65,7 +70,7 @@ func (r Requests) cross(percent int64) bool {
 // SplitReason is the reason why a partition should be split.
 type SplitReason string
 
-// The reasons, the most urgent first.
+// The reasons for a split, from most to least urgent.
 const (
 	ForSize    SplitReason = "size"
 	ForSetting SplitReason = "partitions-per-node"
@@ -73,18 +78,20 @@ const (
 	ForLoad    SplitReason = "load"
 )
 
-// SplitObstacle is what keeps a partition from being split now, although there is a SplitReason.
+// A SplitObstacle explains why a partition cannot be split right now even though it has a
+// SplitReason.
 type SplitObstacle uint8
 
-// The obstacles.
+// The possible obstacles to a split.
 const (
 	NoObstacle    SplitObstacle = iota
-	Unobserved                  // its requests or the sizes of its slots are not known yet
+	Unobserved                  // its requests or slot sizes have not been measured yet
 	RequestsCross               // too many of its requests would need the coordinator
-	NoMemory                    // a node has no memory for the copy
+	NoMemory                    // a node does not have enough memory for the copy
 )
 
-// SplitVerdict is the result of the policy for one partition. Without a Reason, it is not split.
+// SplitVerdict is the policy's decision for one partition. If Reason is empty, the partition should
+// not be split.
 type SplitVerdict struct {
 	Reason   SplitReason
 	Obstacle SplitObstacle
@@ -97,31 +104,36 @@ func (v SplitVerdict) Due() bool {
 }
 
 const (
-	// replicasPerNode keeps each node between 0.8 and 1.25 times the mean of the data: the placement gives
-	// a node its share of equal replicas, rounded up or down.
+	// replicasPerNode is the number of replicas that each node should hold. Placement gives each
+	// node its share of equally sized replicas, rounded up or down, so four per node keeps every
+	// node between 0.8 and 1.25 times the mean amount of data.
 	replicasPerNode = 4
-	// crossPartitionPercent of the requests prevent a split. It is below 50, because a request with two random
-	// keys crosses the middle in half of all cases.
+	// crossPartitionPercent is the percentage of requests with keys in both halves at which a split
+	// is blocked. It must be below 50, because a request with two random keys spans both halves 50%
+	// of the time.
 	crossPartitionPercent = 40
-	// halfPercent of the keys, or of the requests, must be in the smaller half for a split to help.
+	// halfPercent is the minimum percentage of the data or requests that must end up in the smaller
+	// half for a split to be worthwhile.
 	halfPercent = 20
-	// capacityShare is the fraction of its table's capacity at which a partition is always split. It is low because
-	// the large collections of both halves keep sharing one heap until the node restarts.
+	// A partition is split regardless of the size setting once it fills 1/capacityShare of its
+	// table's capacity. The threshold is low because the large collections of both halves keep
+	// sharing one heap until the node restarts.
 	capacityShare = 4
-	// narrowest is the fewest slots that an automatic split gives to a partition.
+	// narrowest is the minimum number of slots in a partition created by an automatic split.
 	narrowest = ring.Slots / 1024
 )
 
-// splitPolicy has the facts about the whole cluster on which a verdict depends.
+// splitPolicy holds the rules and cluster-wide figures that a verdict depends on. In its methods, a
+// partition's width is its number of slots.
 type splitPolicy struct {
 	SplitRules
 	nodes, replicas, partitions int
-	perSecond                   int64 // requests to all partitions
-	widest                      int   // the most slots of a partition
+	perSecond                   int64 // request rate across all partitions
+	widest                      int   // width of the widest partition
 }
 
-// judge decides about the partition with the slots from first to last. u is nil if nothing is known.
-// crossed is its mark in crossedSetting.
+// judge returns the verdict for the partition that owns the slots from first to last. u is nil if
+// there are no measurements. crossed reports whether the partition is marked in crossedSetting.
 func (c *splitPolicy) judge(first, last uint16, u *Usage, crossed bool) SplitVerdict {
 	width := int(last) - int(first) + 1
 	v := SplitVerdict{Reason: c.reason(first, width, u)}
@@ -142,6 +154,7 @@ func (c *splitPolicy) judge(first, last uint16, u *Usage, crossed bool) SplitVer
 	return v
 }
 
+// reason returns the most urgent reason to split a partition, or "" if there is none.
 func (c *splitPolicy) reason(first uint16, width int, u *Usage) SplitReason {
 	switch {
 	case width < 2*narrowest:
@@ -162,18 +175,19 @@ func (c *splitPolicy) reason(first uint16, width int, u *Usage) SplitReason {
 // however it is partitioned.
 func (c *splitPolicy) spreadsData() bool { return c.nodes > c.replicas }
 
-// tooWide reports whether partitions with so many slots are too few to spread evenly over the nodes. Every
-// partition of that width is halved, so the partitions stay equal.
+// tooWide reports whether partitions of the given width would be too few to spread evenly over the
+// nodes. The result depends only on the width, so all such partitions are halved and remain equal.
 func (c *splitPolicy) tooWide(width int) bool {
 	if !c.spreadsData() {
 		return false
 	}
 	wanted := max(c.nodes, (replicasPerNode*c.nodes+c.replicas-1)/c.replicas)
-	return (width-1)*wanted >= ring.Slots // the widths of equal partitions differ by one
+	return (width-1)*wanted >= ring.Slots // widths of equal partitions may differ by one
 }
 
-// tooLarge reports whether a partition should be split for its size. It returns false if nearly all bytes would stay
-// in one half, for example because of a huge key or a hash tag. Until that is known, it returns true.
+// tooLarge reports whether a partition should be split because of its size. It returns false if
+// nearly all of the data would stay in one half, for example because of a huge key or a hash tag.
+// Until the slots have been sampled, it assumes that a split would help.
 func (c *splitPolicy) tooLarge(middle uint16, u *Usage) bool {
 	aboveSetting := c.spreadsData() && c.Bytes > 0 && u.Bytes >= c.Bytes
 	nearCapacity := u.Capacity > 0 && u.Bytes >= u.Capacity/capacityShare
@@ -181,8 +195,10 @@ func (c *splitPolicy) tooLarge(middle uint16, u *Usage) bool {
 	return (aboveSetting || nearCapacity) && helps
 }
 
-// tooHot reports whether a partition has been busy for a minute, and another node could take a part of
-// its requests: it has more than one node's share of them, and they are not for one key.
+// tooHot reports whether a partition has been busy for a minute and a split would let another node
+// take over part of the load. That requires the partition to receive more than one node's share of
+// all requests, and the requests not to be concentrated in one half, as they are with a single hot
+// key.
 func (c *splitPolicy) tooHot(u *Usage) bool {
 	if !c.spreadsData() && !c.SpreadLeaders {
 		return false
@@ -192,14 +208,14 @@ func (c *splitPolicy) tooHot(u *Usage) bool {
 	return busy && aboveShare && divided(u.Minute.Upper, u.Minute.All)
 }
 
-// divided reports whether a split would leave at least halfPercent of all in each half. upper is the share of
-// the upper half.
+// divided reports whether each half would get at least halfPercent of the total, given that upper
+// out of all belongs to the upper half.
 func divided(upper, all int64) bool {
 	return all > 0 && 100*min(upper, all-upper) >= halfPercent*all
 }
 
-// obstacle returns the reason against a split that is only meant to make the cluster faster. A partition
-// that nobody has used needs no observation.
+// obstacle returns the obstacle, if any, to an optional split, which is one that is only meant to
+// improve performance. A partition that has never been used does not need to be observed first.
 func (u *Usage) obstacle() SplitObstacle {
 	switch {
 	case u.Recent.cross(crossPartitionPercent) || u.Minute.cross(crossPartitionPercent):
@@ -210,13 +226,13 @@ func (u *Usage) obstacle() SplitObstacle {
 	return NoObstacle
 }
 
-// border returns the slot at which to split. That is the middle slot, unless the nodes lack the memory to copy half
-// of the data. In that case it splits off the largest power of two of slots that fits, so that repeated splits
-// produce equal partitions.
+// border returns the slot at which to split. This is the middle slot, unless the nodes do not have
+// enough memory to copy half of the data. In that case, it splits off the largest power-of-two
+// number of slots that fits, so that successive splits produce equal partitions.
 func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitObstacle) {
 	half := (width + 1) / 2
 	if width%narrowest == 0 && !onlyForSize {
-		half = floorPowerOfTwo(half) // halving the remainder of such a split would produce odd sizes
+		half = floorPowerOfTwo(half) // otherwise, the remainder of an uneven split would yield odd sizes
 	}
 	for moving := half; moving >= narrowest; moving = floorPowerOfTwo(moving - 1) {
 		at := last + 1 - uint16(moving)
@@ -226,7 +242,8 @@ func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitO
 			bytes = u.Bytes * min(countFrom(u.Slots, at)+1, samples) / samples // rounded up
 			shared = u.Bytes * countFrom(u.Shared, at) / samples
 		}
-		// A replica that lags has to copy the huge collections too, so its budget must be able to hold them.
+		// A lagging replica has to copy the huge collections too, so discount them only if the
+		// memory budget could hold them.
 		if withMargin(bytes) > u.SpareBytes {
 			shared = 0
 		}
@@ -241,12 +258,12 @@ func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitO
 	return 0, NoMemory
 }
 
-// withMargin adds a quarter to a size, because the size is an estimate.
+// withMargin adds a 25% safety margin to an estimated size.
 func withMargin(bytes int64) int64 { return bytes + bytes/4 }
 
 func floorPowerOfTwo(n int) int { return 1 << (bits.Len(uint(n)) - 1) }
 
-// countFrom counts the slots that are at least at.
+// countFrom returns the number of elements in slots that are greater than or equal to at.
 func countFrom(slots []uint16, at uint16) (count int64) {
 	for _, slot := range slots {
 		if slot >= at {

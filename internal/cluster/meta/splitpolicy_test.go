@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// spread returns the slots of 64 keys without hash tags, in a partition that begins at slot 0.
+// spread returns the slots of 64 evenly distributed keys in a partition of the given width that
+// starts at slot 0.
 func spread(width int) (slots []uint16) {
 	for i := range 64 {
 		slots = append(slots, uint16(i*width/64))
@@ -86,6 +87,8 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	}
 }
 
+// Once a partition has been marked because its requests use both halves, idle or ambiguous periods
+// must not clear the mark. Only substantial traffic that rarely crosses may do so.
 func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *testing.T) {
 	s := growInOneZone(t, 3, 1, 3)
 	s.rules.Auto = true
@@ -121,7 +124,7 @@ func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T)
 			t.Fatalf("%d nodes have %d partitions, want %d", nodes, len(s.Placements), partitions)
 		}
 		leads, holds := s.leadsAndHolds()
-		for id, replicas := range holds { // the partitions are equal
+		for id, replicas := range holds { // all partitions have the same size
 			share := float64(replicas*nodes) / float64(3*partitions)
 			if len(holds) != nodes || share < 0.75 || share > 1.25 || (leads[id] == 0 && nodes > 3) {
 				t.Errorf("%d nodes: one of %d has %.2f of the mean, and leads %d", nodes, len(holds), share, leads[id])

@@ -7,19 +7,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// SplitFrom is the origin of a partition: it got the slots of Partition from slot At on.
+// SplitFrom records the origin of a partition that was created by a split. It took over the slots
+// of Partition from slot At onward.
 type SplitFrom struct {
 	Partition int
 	At        uint16
 }
 
-// Split is the request to split a partition. The new one gets the next number, and the slots from
-// At on. Its group begins with the replicas of the old one, under the same ids.
+// Split requests that a partition be split. The new partition is assigned the next partition number
+// and the slots from At onward. Its group starts with the same replicas and replica IDs as the
+// parent.
 //
-// The command only reserves the placement. The split itself is an entry in the log of the old
-// partition, which its leader proposes when it sees the new placement. The split is complete for
-// the cluster when the new group's leader reports its configuration. Until then, the replicas of
-// both partitions do not move.
+// The command only reserves the new placement. The split itself is an entry in the parent
+// partition's log, which the parent's leader proposes when it sees the reservation. From the
+// cluster's point of view, the split is complete when the new group's leader reports its
+// configuration. Until then, neither partition's replicas move.
 type Split struct {
 	Partition int    `json:"partition"`
 	At        uint16 `json:"at"`
@@ -56,8 +58,9 @@ func (c *Split) apply(s *State) (bool, Result) {
 	return true, newResult(OK, "partition %d gets the slots from %d on", into, c.At)
 }
 
-// adoptIDs gives the target of a new partition the ids with which its group has begun. They differ if a
-// damaged replica of the parent was replaced after the reservation. A node cannot have both replicas.
+// adoptIDs updates a new partition's target with the replica IDs that its group actually started
+// with. They differ if one of the parent's corrupt replicas was replaced after the split was
+// reserved. The target has to follow, because a node cannot hold both replicas.
 func (s *State) adoptIDs(pl *Placement) {
 	for i, wanted := range pl.Target {
 		at := indexOnNode(pl.Actual, wanted.Node)
@@ -69,23 +72,26 @@ func (s *State) adoptIDs(pl *Placement) {
 	}
 }
 
-// MaxPartitions returns the most partitions that the cluster can have.
+// MaxPartitions returns the maximum number of partitions that this cluster can have.
 func (s *State) MaxPartitions() int { return ring.MaxPartitionsFor(s.initialPartitions()) }
 
-// minSplitReplicas is 2, because the partitions of a node without peers have no Raft group that could split.
+// minSplitReplicas is the number of replicas that a partition needs in order to be split. It is 2
+// because the partitions on a node without peers have no Raft group that could carry out the split.
 const minSplitReplicas = 2
 
-// AwaitsSplit reports whether this is the placement of a new partition whose split has not happened yet.
+// AwaitsSplit reports whether p belongs to a new partition whose split has been reserved but not
+// yet completed.
 func (p *Placement) AwaitsSplit() bool { return p.From != nil && len(p.Actual) == 0 }
 
-// HasReservedSplit reports whether a split of a partition is reserved, and has not happened yet.
+// HasReservedSplit reports whether a split of the partition has been reserved but not yet
+// completed.
 func (s *State) HasReservedSplit(partition int) bool {
 	return slices.ContainsFunc(s.Placements, func(p Placement) bool {
 		return p.AwaitsSplit() && p.From.Partition == partition
 	})
 }
 
-// initialPartitions returns the number of partitions with which the cluster began.
+// initialPartitions returns the number of partitions that the cluster was created with.
 func (s *State) initialPartitions() int {
 	if n := slices.IndexFunc(s.Placements, func(p Placement) bool { return p.From != nil }); n >= 0 {
 		return n
@@ -93,9 +99,10 @@ func (s *State) initialPartitions() int {
 	return len(s.Placements)
 }
 
-// Slots returns the slots of the partitions, after all splits that have happened.
+// Slots returns the table that maps slots to partitions. It reflects completed splits only.
 func (s *State) Slots() *ring.Table { return s.slots(false) }
 
+// slots builds the slot table. If reserved is true, it also includes splits that are only reserved.
 func (s *State) slots(reserved bool) *ring.Table {
 	founding := s.initialPartitions()
 	firsts := ring.EvenFirsts(founding)
@@ -105,11 +112,11 @@ func (s *State) slots(reserved bool) *ring.Table {
 			firsts = append(firsts, pl.From.At)
 		}
 	}
-	t, _ := ring.FromFirsts(len(firsts), firsts) // checked when the command was applied or the state was read
+	t, _ := ring.FromFirsts(len(firsts), firsts) // already validated by Split.apply or Decode
 	return t
 }
 
-// checkSplits returns an error if a split is not possible.
+// checkSplits replays the recorded splits and returns an error if any of them is invalid.
 func (s *State) checkSplits() error {
 	t := ring.Even(s.initialPartitions())
 	for p := t.Len(); p < len(s.Placements); p++ {

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// replicated returns a cluster of two nodes that have replicas of all partitions.
+// replicated returns a two-node cluster in which both nodes hold a replica of every partition.
 func replicated(t tb, partitions int) *machine {
 	m := boot(partitions, 2)
 	m.join(t, 1)
@@ -43,11 +43,12 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	if slots.OfSlot(first+99) != 1 || slots.OfSlot(first+100) != 3 || slots.OfSlot(last) != 3 || slots.Len() != 4 {
 		t.Errorf("first slots after the split: %v", slots.Firsts())
 	}
-	m.must(t, &Split{3, last}) // the new partition splits like any other
+	m.must(t, &Split{3, last}) // the new partition can be split in turn
 	m.must(t, &Join{Cluster: testCluster, Partitions: 3, Node: describe(5)})
 }
 
-// A damaged replica is replaced without a new target, so that can happen while a split is reserved.
+// Replacing a corrupt replica does not require a new target, so it can happen while a split is
+// reserved. The new partition's target must then adopt the replacement's ID.
 func TestSplit_TargetTakesTheIdsWithWhichThePartitionBegins(t *testing.T) {
 	m := replicated(t, 1)
 	m.must(t, &Split{0, 8000})
@@ -66,15 +67,16 @@ func TestSplit_ThatDoesNotFitIsRefused(t *testing.T) {
 		m.refused(t, Invalid, &c)
 	}
 	m.must(t, m.target(2, m.Placements[1].Target[0]))
-	m.refused(t, NotNow, &Split{1, last}) // it moves
+	m.refused(t, NotNow, &Split{1, last}) // the partition is moving
 	m.converge(t)
-	m.refused(t, NotNow, &Split{1, last}) // it has one replica
+	m.refused(t, NotNow, &Split{1, last}) // the partition has only one replica
 	m = replicated(t, 1)
 	m.Placements = slices.Repeat(m.Placements, ring.MaxPartitions)
 	m.refused(t, LimitReached, &Split{0, 1})
 }
 
-// The controller moves no replica of a partition that is being split, and goes on afterwards.
+// The controller must not move a partition's replicas while it is being split, and must resume
+// afterward.
 func TestSplit_MovesWaitForSplits(t *testing.T) {
 	m := replicated(t, 1)
 	m.must(t, &Split{0, 8000})

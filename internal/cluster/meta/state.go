@@ -8,78 +8,79 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// State is the replicated state of the meta group after a command of its log. Only Apply changes it.
+// State is the meta group's replicated state as of some index in its log. It is modified only by
+// Apply.
 type State struct {
 	Index       uint64 // log index of the last applied command
-	TimestampMs int64  `json:"StampMs"` // log time of that command, unix ms; never goes back
+	TimestampMs int64  `json:"StampMs"` // log time of that command in Unix ms; never decreases
 
-	// Epoch is the version of the topology: it increases with every change that is visible to clients or
-	// nodes.
+	// Epoch is the version of the cluster topology. It increases with every change that is visible
+	// to clients or nodes.
 	Epoch uint64
 
-	Cluster    ring.NodeID // the cluster's id, 16 bytes like a node's
-	Replicas   int         // desired number per partition; a smaller cluster has fewer
-	Members    []Member    // ascending by ID
+	Cluster    ring.NodeID // cluster ID, in the same format as a node ID
+	Replicas   int         // desired count per partition; small clusters have fewer
+	Members    []Member    // sorted by ID
 	Meta       Placement   // placement of group 0
-	Placements []Placement // of the partitions; splits append to them
-	Paused     bool        // no moves, except away from nodes removed by force
+	Placements []Placement // indexed by partition; splits append to it
+	Paused     bool        // no moves, except off forcibly removed nodes
 
-	RebalanceMs int64         // log time of the last RequestRebalance, 0: never
-	Settings    []Setting     // ascending by key
-	Libraries   *Libraries    // nil: there were never any
-	Tombstones  []ring.NodeID // ascending; ids of removed nodes
+	RebalanceMs int64         // log time of the last RequestRebalance, or 0
+	Settings    []Setting     // sorted by key
+	Libraries   *Libraries    // nil if libraries have never been set
+	Tombstones  []ring.NodeID // sorted IDs of removed nodes
 
-	UsersDoc      string // an ACL file with all users
-	UsersRevision uint64 // 1 for the first users, and one more for each SetUsers
+	UsersDoc      string // all users, in ACL file format
+	UsersRevision uint64 // 1 for the initial users; incremented by each SetUsers
 
-	VerifyRound     uint64 `json:",omitzero"` // counts the commands StartVerification
-	VerifyStartedMs int64  `json:",omitzero"` // time of the last one, unix ms
+	VerifyRound     uint64 `json:",omitzero"` // number of StartVerification commands
+	VerifyStartedMs int64  `json:",omitzero"` // start of the latest round, in Unix ms
 
 	Scripts Scripts `json:",omitzero"`
 
-	recent []request // the latest requests, oldest first
+	recent []request // recently applied requests, oldest first
 }
 
-// MemberState is the state of a member.
+// MemberState is a member's stage in its life cycle.
 type MemberState uint8
 
 const (
-	Active   MemberState = iota // has replicas
-	Draining                    // its replicas are being moved away; it stays a member
-	Leaving                     // its replicas are being moved away; then it is removed
-	Removed                     // by force: its replicas are replaced immediately, its id is already a tombstone
+	Active   MemberState = iota // holds replicas
+	Draining                    // its replicas are being moved away, but it remains a member
+	Leaving                     // its replicas are being moved away, after which it is removed
+	Removed                     // forcibly removed and tombstoned; its replicas are replaced immediately
 )
 
 var memberStates = []string{"active", "draining", "leaving", "removed"}
 
 func (m MemberState) String() string { return nameOf(memberStates, int(m)) }
 
-// MarshalText makes JSON show the name.
+// MarshalText implements encoding.TextMarshaler, so that JSON shows the state's name.
 func (m MemberState) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.
 func (m *MemberState) UnmarshalText(text []byte) error { return parseName(m, memberStates, text) }
 
-// Member is a node of the cluster.
+// Member describes a node that belongs to the cluster.
 type Member struct {
 	Describe
 
 	// The following fields are set by the cluster, not by the node.
 
 	State       MemberState `json:"state"`
-	StateMs     int64       `json:"state_ms"`      // log time of the last change of State; 0: since joining
+	StateMs     int64       `json:"state_ms"`      // log time of the last State change, or 0
 	JoinedMs    int64       `json:"joined_ms"`     // log time
-	DownSinceMs int64       `json:"down_since_ms"` // log time; 0: up
+	DownSinceMs int64       `json:"down_since_ms"` // log time; 0 while the member is up
 }
 
 // Up reports whether the member is not marked as down.
 func (m *Member) Up() bool { return m.DownSinceMs == 0 }
 
-// Role is a replica's part in its group.
+// Role is a replica's role in its Raft group.
 type Role uint8
 
 const (
-	Voter   Role = iota // counts for majorities
+	Voter   Role = iota // counts toward majorities
 	Learner             // receives all entries but does not vote
 )
 
@@ -87,7 +88,7 @@ var roles = []string{"voter", "learner"}
 
 func (r Role) String() string { return nameOf(roles, int(r)) }
 
-// MarshalText makes JSON show the name.
+// MarshalText implements encoding.TextMarshaler, so that JSON shows the role's name.
 func (r Role) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.
@@ -110,33 +111,35 @@ func nameOf(names []string, i int) string {
 	return fmt.Sprintf("unknown (%d)", i)
 }
 
-// Replica is one replica of a group. ID is its Raft id within the group, which is used only once.
+// Replica identifies one replica of a group. ID is its Raft ID within the group, and is never
+// reused.
 type Replica struct {
 	Node ring.NodeID `json:"node"`
 	ID   uint64      `json:"id"`
 	Role Role        `json:"role"`
 }
 
-// Placement contains the desired and the current replicas of a group.
+// Placement holds the desired and the actual replicas of a Raft group.
 type Placement struct {
-	// Target contains the desired replicas, with the preferred leader first. The replicas of a partition
-	// are all voters. Those of the meta group are voters and learners, and their order has no meaning.
+	// Target lists the desired replicas. For a partition, they are all voters and the preferred
+	// leader comes first. For the meta group, they include learners and their order is irrelevant.
 	Target []Replica
-	// Revision is the index of the command that has set Target. It orders targets: a leader must never
-	// follow a target that is older than the last one it has followed.
+	// Revision is the log index of the command that set Target. A leader must never follow a target
+	// with a lower revision than one it has already followed.
 	Revision uint64
-	// Actual is the group's configuration as reported by its leader, and ActualIndex the index of that
-	// configuration in the group's own log.
+	// Actual is the group's configuration as last reported by its leader. ActualIndex is the index
+	// of that configuration in the group's own log.
 	Actual      []Replica
 	ActualIndex uint64
-	// NextID is the id that the group's next new replica gets.
+	// NextID is the ID to assign to the group's next new replica.
 	NextID uint64
-	// From is the split that makes this partition; nil: it was there at the beginning. Until the
-	// split has happened, Actual is empty, and the partition has no slots.
+	// From describes the split that created this partition, and is nil for the cluster's initial
+	// partitions. Until the split completes, Actual is empty and the partition owns no slots.
 	From *SplitFrom
-	// Verification says whether the replicas of a partition hold the same data.
+	// Verification records whether the partition's replicas were found to hold the same data.
 	Verification Verification `json:",omitzero"`
-	// Replace is the id of the replica that the last ReplaceReplica has named. It may be gone already.
+	// Replace is the ID of the replica named by the last ReplaceReplica command. That replica may
+	// already have been removed.
 	Replace uint64 `json:",omitzero"`
 }
 
@@ -149,13 +152,15 @@ func (p *Placement) Converged() bool {
 	return len(p.Target) == len(p.Actual) && !slices.ContainsFunc(p.Target, missing)
 }
 
-// Setting is a setting of the whole cluster. This package does not interpret keys and values.
+// Setting is a cluster setting. Apart from the few settings that it defines itself, this package
+// does not interpret keys or values.
 type Setting struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
 }
 
-// Member returns the member with that id, or nil. The caller must not change the result.
+// Member returns the member with the given ID, or nil if there is none. The caller must not modify
+// the result.
 func (s *State) Member(id ring.NodeID) *Member {
 	i, ok := s.memberIndex(id)
 	if !ok {
@@ -164,7 +169,7 @@ func (s *State) Member(id ring.NodeID) *Member {
 	return &s.Members[i]
 }
 
-// ActiveMembers counts the members that have replicas when they are up.
+// ActiveMembers returns the number of members in the Active state, whether they are up or down.
 func (s *State) ActiveMembers() (count int) {
 	for i := range s.Members {
 		if s.Members[i].State == Active {
@@ -178,7 +183,8 @@ func (s *State) memberIndex(id ring.NodeID) (int, bool) {
 	return slices.BinarySearchFunc(s.Members, id, func(m Member, id ring.NodeID) int { return m.ID.Compare(id) })
 }
 
-// Group returns the placement of a group, or nil if it does not exist. 0 is the meta group, p+1 is partition p.
+// Group returns the placement of a group, or nil if the group does not exist. Group 0 is the meta
+// group, and group p+1 is partition p.
 func (s *State) Group(group uint64) *Placement {
 	switch {
 	case group == 0:
@@ -189,29 +195,30 @@ func (s *State) Group(group uint64) *Placement {
 	return nil
 }
 
-// Tombstoned reports whether a node with this id was removed.
+// Tombstoned reports whether the node with the given ID has been removed.
 func (s *State) Tombstoned(id ring.NodeID) bool {
 	_, found := slices.BinarySearchFunc(s.Tombstones, id, ring.NodeID.Compare)
 	return found
 }
 
-// Clone returns a copy that does not change when s changes.
+// Clone returns a copy of s that is unaffected by later changes to s.
 func (s *State) Clone() *State {
 	c := *s
 	c.Members = slices.Clone(s.Members)
 	c.Placements = slices.Clone(s.Placements)
 	c.Settings = slices.Clone(s.Settings)
 	c.Tombstones = slices.Clone(s.Tombstones)
-	c.recent = slices.Clip(s.recent) // append must not write to memory that the clone reads
+	c.recent = slices.Clip(s.recent) // so that an append to the clone cannot write to the shared array
 	return &c
 }
 
-// Bootstrap returns the state of a new cluster with a single node: in every group, the node's replica with id 1
-// is the only voter.
+// Bootstrap returns the initial state of a new single-node cluster. In every group, the node holds
+// replica 1, which is the only voter.
 func Bootstrap(cluster ring.NodeID, node Member, partitions, replicas int) *State {
 	node.State = Active
 	node.DownSinceMs = 0
-	// These strings have not come in a command: see encodedState.
+	// These strings did not pass through a JSON command, so they may not be valid UTF-8 (see
+	// encodedState).
 	for _, text := range []*string{
 		&node.Addr, &node.PeerAddr, &node.AdminAddr, &node.RedisClusterAddr, &node.SentinelAddr, &node.Zone,
 	} {

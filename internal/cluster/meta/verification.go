@@ -6,31 +6,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// This file has the state of the consistency check (package node/verifier). Its commands need
-// cluster version 2. Its fields are left out of an encoded state until one of them is used.
+// This file holds the replicated state of the consistency check, which compares hashes of each
+// partition's replicas (see package node/verifier). Its commands require cluster version 2. Its
+// fields are omitted from the encoded state until they are first used.
 
-// SettingVerifiedBuilds names the cluster version and the builds of the members at the start of
-// the latest round of verification. Only the nodes change it.
+// SettingVerifiedBuilds names the setting that records the cluster version and the members' builds
+// as of the start of the latest verification round. It is maintained by the nodes, not by
+// operators.
 const SettingVerifiedBuilds = "verified-builds"
 
 // Verification is the result of the latest comparison of a partition's replicas.
 type Verification struct {
 	Round  uint64 // State.VerifyRound when the comparison started
-	TimeMs int64  // unix ms
-	Index  uint64 // of the partition's log; 0: no replica has hashed its data
+	TimeMs int64  // Unix time in milliseconds
+	Index  uint64 // partition log index of the hashes; 0 if no replica hashed its data
 	Hashes []ReplicaHash
 
-	// Suspects are the ids of replicas that this or an earlier comparison has found in the
-	// minority. If NoMajority is set, they differ from each other, and any of them may be right.
+	// Suspects holds the IDs of divergent replicas, whose hash was in the minority in this or an
+	// earlier comparison. If NoMajority is true, the listed replicas disagree with each other and
+	// any of them may be correct.
 	Suspects   []uint64
 	NoMajority bool
 }
 
-// ReplicaHash is the answer of one replica.
+// ReplicaHash is one replica's result in a comparison.
 type ReplicaHash struct {
 	Replica
 	Hash    uint64
-	Skipped string // why the replica was not checked; "": Hash is valid
+	Skipped string // why the replica was not checked; empty if Hash is valid
 }
 
 // Complete reports whether every replica was checked.
@@ -38,7 +41,7 @@ func (v *Verification) Complete() bool {
 	return !slices.ContainsFunc(v.Hashes, func(h ReplicaHash) bool { return h.Skipped != "" })
 }
 
-// Suspects returns the replicas that have differed, and are still part of the group.
+// Suspects returns the divergent replicas that are still part of the group.
 func (p *Placement) Suspects() (suspects []Replica) {
 	for _, r := range p.Actual {
 		if slices.Contains(p.Verification.Suspects, r.ID) {
@@ -48,10 +51,12 @@ func (p *Placement) Suspects() (suspects []Replica) {
 	return suspects
 }
 
-// StartVerification starts a round, in which the replicas of each partition are compared.
+// StartVerification starts a verification round, which compares the replicas of every partition.
 type StartVerification struct {
-	TimeMs int64  `json:"time_ms"` // by the proposer's clock, because log time cannot go back
-	Builds string `json:"builds"`  // see SettingVerifiedBuilds
+	// TimeMs is read from the proposer's clock. Log time is not used, because it cannot move
+	// backward.
+	TimeMs int64  `json:"time_ms"`
+	Builds string `json:"builds"` // see SettingVerifiedBuilds
 }
 
 func (c *StartVerification) apply(s *State) (bool, Result) {
@@ -63,7 +68,8 @@ func (c *StartVerification) apply(s *State) (bool, Result) {
 	return changed, result
 }
 
-// RecordHashes stores the answers of a partition's replicas, and updates its suspects.
+// RecordHashes stores the hashes of a partition's replicas and updates the list of divergent
+// replicas.
 type RecordHashes struct {
 	Partition int           `json:"partition"`
 	SeenMs    int64         `json:"seen_ms"` // TimeMs of the result to replace (compare-and-swap)
@@ -84,7 +90,8 @@ func (c *RecordHashes) apply(s *State) (bool, Result) {
 	v := Verification{Round: c.Round, TimeMs: c.TimeMs, Index: c.Index, Hashes: c.Hashes}
 	majority, hasMajority, differ := tally(c.Hashes)
 	for _, r := range pl.Actual {
-		// A replica that was not checked keeps its earlier verdict. So do all if nothing can be concluded.
+		// A replica that was not checked keeps its previous verdict. If the comparison is
+		// inconclusive, all replicas keep theirs.
 		suspect := slices.Contains(pl.Verification.Suspects, r.ID)
 		for _, h := range c.Hashes {
 			if checked := h.ID == r.ID && h.Skipped == ""; checked && (hasMajority || differ) {
@@ -98,16 +105,17 @@ func (c *RecordHashes) apply(s *State) (bool, Result) {
 	undecided := !hasMajority && (differ || pl.Verification.NoMajority)
 	v.NoMajority = undecided && len(v.Suspects) > 0
 	pl.Verification = v
-	return false, Result{} // no change of the topology
+	return false, Result{} // the topology is unchanged
 }
 
-// tally returns the hash that more than half of the voters have, and reports whether any two
-// replicas differ. A learner has no vote here either, because it is a fresh copy of the leader.
+// tally returns the hash shared by a majority of the voters, if there is one, and reports whether
+// any two replicas differ. Learners do not count toward the majority, because they are recent
+// copies of the leader.
 func tally(hashes []ReplicaHash) (majority uint64, hasMajority, differ bool) {
 	voters := 0
 	votes := map[uint64]int{}
 	for _, h := range hashes {
-		weight := 0 // a learner's hash still gets its entry in votes
+		weight := 0 // a learner's hash is still added to votes, to detect a difference
 		if h.Role == Voter {
 			weight = 1
 		}
@@ -125,8 +133,9 @@ func tally(hashes []ReplicaHash) (majority uint64, hasMajority, differ bool) {
 	return majority, hasMajority, len(votes) > 1
 }
 
-// ReplaceReplica makes a partition remove its replica on a node. The node then gets a new replica
-// with a copy of the leader's data: see Report. Without Force, the replica must be a suspect.
+// ReplaceReplica makes a partition discard its replica on the given node. The node then receives a
+// new replica with a fresh copy of the leader's data (see Report). Unless Force is set, the replica
+// must have diverged from the majority.
 type ReplaceReplica struct {
 	Partition int         `json:"partition"`
 	Node      ring.NodeID `json:"node"`

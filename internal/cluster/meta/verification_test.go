@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// withReplicas returns a cluster whose only partition has the voters 1, 2, …, replica i on node i-1.
+// withReplicas returns a cluster with one partition that has count voters. Replica i is on node
+// i-1.
 func withReplicas(t *testing.T, count int) *machine {
 	m := boot(1, count)
 	for i := 1; i < count; i++ {
@@ -19,8 +20,8 @@ func withReplicas(t *testing.T, count int) *machine {
 	return m
 }
 
-// answers returns the result of a comparison. Each letter is the hash of a replica; "-" is no
-// answer, and a capital letter is that of a learner.
+// hashes returns a RecordHashes command with one letter per replica, which serves as that replica's
+// hash. A "-" stands for a replica that did not respond, and a capital letter for a learner.
 func (m *machine) answers(letters string) *RecordHashes {
 	pl := &m.Placements[0]
 	c := &RecordHashes{SeenMs: pl.Verification.TimeMs, TimeMs: pl.Verification.TimeMs + 1}

@@ -15,7 +15,8 @@ import (
 )
 
 func TestNewOps_EachOpThatRelease030LacksHasAVersion(t *testing.T) {
-	// The ops of release 0.3.0. Old logs may contain them, so never remove one.
+	// These are the ops in release 0.3.0. Old logs may contain any of them, so none may ever be
+	// removed.
 	released := strings.Fields(`add-script drain flush-scripts forget join mark-down mark-up pause
 		raise-version-offset record-hashes remove replace-replica report request-rebalance resume set-libraries
 		set-replicas set-setting set-targets set-users split start-verification undrain update-member`)

@@ -7,14 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// checkZones fails if a group would have no majority without some zone.
+// checkZones fails the test if the loss of a single zone would leave any group without a majority.
 func (s *sim) checkZones() {
 	s.t.Helper()
 	for g, group := range s.groups {
 		voters := votersOf(group.config)
 		inZone := map[string]int{}
 		if g == 0 && len(voters) == fewVoters+1 {
-			continue // on its way between three and five voters
+			continue // in transition between three and five voters
 		}
 		for _, r := range voters {
 			zone := s.Member(r.Node).Zone
@@ -31,7 +31,7 @@ func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 		s.rules.Auto = true
 		s.check = s.checkZones
 		s.grow(6 + 3*(seed%2))
-		for n := range 3 { // one of each zone, so that partitions need several steps
+		for n := range 3 { // one per zone, so that partitions need several steps
 			s.must(t, &Drain{nodeID(n)})
 		}
 		s.converged()

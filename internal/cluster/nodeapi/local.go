@@ -12,11 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// CutOffAfter is the time without a working leader after which a node or router counts as cut off. It is enough
-// for several elections.
+// IsolatedAfter is how long a node or router must be without a working leader before it is
+// considered isolated. It allows enough time for several elections.
 const CutOffAfter = 5 * time.Second
 
-// Local is the node of this process. Without a node, all fields are nil. The methods work in both cases.
+// Local provides access to the node running in this process. In a process without a node, such as a
+// router, all fields are nil. Local's own methods are safe to call in either case.
 type Local struct {
 	State      State
 	Log        Log
@@ -31,13 +32,15 @@ type Local struct {
 // Exists reports whether the process has a node.
 func (l *Local) Exists() bool { return l.State != nil }
 
-// Ready is false while a node loads its data.
+// Ready reports whether the node has finished loading its data. It returns true if there is no
+// node.
 func (l *Local) Ready() bool { return l.State == nil || l.State.Ready() }
 
-// Clustered reports whether there is a node, and it runs Raft groups because it has a peer address.
+// Clustered reports whether there is a node and it runs Raft groups, which it does if it has a peer
+// address.
 func (l *Local) Clustered() bool { return l.State != nil && l.State.Clustered() }
 
-// Topology is State.Topology. It is empty without a node.
+// Topology calls State.Topology. It returns an empty topology if there is no node.
 func (l *Local) Topology() (t *wire.Topology, version uint64) {
 	if l.State == nil {
 		return &wire.Topology{}, 0
@@ -45,13 +48,14 @@ func (l *Local) Topology() (t *wire.Topology, version uint64) {
 	return l.State.Topology()
 }
 
-// Safe is Log.Safe. Without a node, no reply has to wait.
+// Safe calls Log.Safe. It returns true if there is no node, because replies then have no log to
+// wait for.
 func (l *Local) Safe(pos uint64) bool { return l.Log == nil || l.Log.Safe(pos) }
 
-// Persistent reports whether there is a node, and it writes its data to a disk.
+// Persistent reports whether there is a node and it writes its data to disk.
 func (l *Local) Persistent() bool { return l.Log != nil && l.Log.Persistent() }
 
-// DurabilityName is Log.DurabilityName. It is "" without a node.
+// DurabilityName calls Log.DurabilityName. It returns "" if there is no node.
 func (l *Local) DurabilityName() string {
 	if l.Log == nil {
 		return ""
@@ -59,7 +63,7 @@ func (l *Local) DurabilityName() string {
 	return l.Log.DurabilityName()
 }
 
-// Stats is Admin.Stats. All numbers are 0 without a node.
+// Stats calls Admin.Stats. It returns zero values if there is no node.
 func (l *Local) Stats() stats.Facts {
 	if l.Admin == nil {
 		return stats.Facts{}
@@ -67,137 +71,158 @@ func (l *Local) Stats() stats.Facts {
 	return l.Admin.Stats()
 }
 
-// State is the identity of a node and its view of the cluster.
+// State exposes a node's identity and its view of the cluster.
 type State interface {
 	Identity() (nodeID, clusterID string)
-	// Now returns the node's time in unix ms.
+	// Now returns the node's current time in Unix milliseconds.
 	Now() int64
 	Ready() bool
 	Clustered() bool
-	// Isolated reports whether the node has found no leader since its start, and so has no newer data.
+	// Isolated reports whether the node has not found a leader since startup, and has therefore not
+	// received any newer data.
 	Isolated() bool
-	// IsStandby reports whether the cluster refuses the writes of clients.
+	// IsStandby reports whether the cluster is a standby, which rejects client writes.
 	IsStandby() bool
-	// Topology returns the nodes and leaders. version changes with them. The caller must not change t.
+	// Topology returns the cluster's nodes and partition leaders, and a version that changes
+	// whenever they do. The caller must not modify t.
 	Topology() (t *wire.Topology, version uint64)
-	// OnTopology registers f, which is called when the topology may have changed. f must not block.
+	// OnTopology registers f to be called whenever the topology may have changed. f must not block.
 	OnTopology(f func())
-	// Slots returns the assignment of slots to partitions, which changes with each split.
+	// Slots returns the mapping from slots to partitions, which is replaced after each split.
 	Slots() *atomic.Pointer[ring.Table]
-	// KeyspaceEvents returns the cluster's setting keyspace-events; "": none. OnTopology reports changes.
+	// KeyspaceEvents returns the cluster setting keyspace-events, or "" if it is not set. Changes
+	// trigger the OnTopology callbacks.
 	KeyspaceEvents() string
-	// Observation reports changes of keys.
+	// Observation returns the hook through which the node reports changes to keys.
 	Observation() *store.Observation
-	// SetAnnouncer must be called before the log is replayed.
+	// SetAnnouncer registers the node's Announcer. It must be called before the log is replayed.
 	SetAnnouncer(a Announcer)
 	// VersionOffset returns the number that is added to a log index to get the version that clients see.
 	VersionOffset() wire.VersionOffset
 }
 
-// Announcer gets the pub/sub messages of the log entries that a node applies. Its methods must not block.
+// An Announcer receives the pub/sub messages carried by the log entries that a node applies. Its
+// methods must not block.
 type Announcer interface {
-	// Applied gets the encoded wire.Announcement of an entry, and must not keep it. An error means that it is invalid.
+	// Applied is called with an entry's encoded wire.Announcement, which it must not retain. It
+	// returns an error if the announcement is invalid.
 	Applied(partition int, index uint64, announcement []byte) error
-	// Split reports that later writes to some keys of parent will be in the log of child.
+	// Split is called when a partition is split. Later writes to some of the parent's keys will
+	// appear in the child's log.
 	Split(parent, child int)
 }
 
-// Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.
+// Log is the node's write-ahead log, as seen by replies that have to wait for it. A log position is
+// safe once replies that depend on it may be sent to clients.
 type Log interface {
 	Persistent() bool
-	// DurabilityName returns always, everysec, never or in-memory.
+	// DurabilityName returns "always", "everysec", "never" or "in-memory".
 	DurabilityName() string
 	Safe(pos uint64) bool
-	// FlushLog starts to write the log up to pos, without waiting for the disk. After an error, pos never
-	// becomes safe.
+	// FlushLog starts writing the log up to pos, without waiting for the disk. If it returns an
+	// error, pos will never become safe.
 	FlushLog(pos uint64) error
-	// NotifyDurable calls f, on any goroutine, when the log is on the disk up to pos.
+	// NotifyDurable arranges for f to be called, on an arbitrary goroutine, once the log is on disk
+	// up to pos.
 	NotifyDurable(pos uint64, f func())
-	// SyncHere syncs the log on the calling goroutine. It returns false if another goroutine is doing so.
+	// SyncHere syncs the log on the calling goroutine. It returns false if another goroutine is
+	// already syncing it.
 	SyncHere() bool
-	// SyncTime returns the usual duration of a sync.
+	// SyncTime returns how long a sync typically takes.
 	SyncTime() time.Duration
 }
 
-// Partitions are the partitions of a node. Their numbers must be below MaxPartitions.
+// Partitions provides information about a node's partitions. Partition numbers passed to its
+// methods must be less than MaxPartitions.
 type Partitions interface {
-	// MaxPartitions includes those that splits will make.
+	// MaxPartitions returns the maximum number of partitions, including those that future splits
+	// may create.
 	MaxPartitions() int
 	Leads(partition int) bool
 	HasReplica(partition int) bool
 	// AppliedIndex returns the index of the last entry that this node has applied. It does not block.
 	AppliedIndex(partition int) uint64
-	// LogPosition returns the log position of the write that has given a key this version.
+	// LogPosition returns the log position of the write that gave a key this version.
 	LogPosition(partition int, version uint64) uint64
-	// Latest returns the log position that a count or a listing of all keys depends on.
+	// Latest returns the log position that a reply must wait for if it counts or lists all keys.
 	Latest() uint64
 }
 
-// Memory controls the memory of a node.
+// Memory controls a node's memory usage.
 type Memory interface {
-	// ChargeTo lets the node count the replies that it keeps for retries against b.
+	// ChargeTo makes the node charge b for the replies that it retains for retries.
 	ChargeTo(b *budget.Budget)
-	// FreeReplies lets the node drop old replies. It reports whether that frees memory within seconds.
+	// FreeReplies allows the node to discard old retained replies. It reports whether this will
+	// free memory within a few seconds.
 	FreeReplies() bool
-	// Compact returns the free memory of all tables to the operating system. It may take seconds.
+	// Compact returns unused memory in all tables to the operating system. It may take several
+	// seconds.
 	Compact()
-	// SetMemoryLimit changes the setting memory-limit, in bytes.
+	// SetMemoryLimit changes the memory-limit setting.
 	SetMemoryLimit(bytes int64)
-	// SetEviction changes the policy; see the setting eviction.
+	// SetEviction changes the eviction policy. See the eviction setting for the possible values.
 	SetEviction(policy string)
 }
 
-// Scripts keeps the scripts of SCRIPT LOAD for the whole cluster. A standalone node stores none.
-// Digests are in lower case.
+// Scripts stores the scripts loaded with SCRIPT LOAD for the whole cluster. A standalone node does
+// not store scripts here. All digests are lowercase.
 type Scripts interface {
-	// Store adds a script, unless it is too large, and Flush drops all. Each node then has the change, or gets
-	// it when it catches up.
+	// Store adds a script unless it is too large, and Flush removes all scripts. When they return,
+	// every node either has the change or will receive it as it catches up.
 	Store(ctx context.Context, digest string, source []byte) (stored bool, err error)
 	Flush(ctx context.Context) error
-	// Source returns a stored script, and Flushes counts the calls of Flush in the cluster. Both are fast, but
-	// may miss a change unless Sync is called first.
+	// Source returns a stored script, and Flushes returns how many times Flush has been called in
+	// the cluster. Both are fast, but may miss recent changes unless Sync is called first.
 	Source(digest string) (source []byte, stored bool)
 	Flushes() uint64
 	Sync(ctx context.Context) error
 }
 
-// Admin is for commands of administrators.
+// Admin supports the administrative commands.
 type Admin interface {
-	// Stats is fast enough to be called every second.
+	// Stats returns the node's statistics. It is cheap enough to be called every second.
 	Stats() stats.Facts
-	// SeesAsDown reports whether a member is removed or silent, while this node hears from a majority. It does
-	// not block, and changes seconds before the topology does.
+	// SeesAsDown reports whether a member has been removed or has gone silent while this node can
+	// still reach a majority. It does not block, and it reflects a failure several seconds before
+	// the topology does.
 	SeesAsDown(nodeID string) bool
-	// Execute executes an encoded wire.AdminRequest. Errors: ErrNotClustered and others.
+	// Execute runs an encoded wire.AdminRequest. Its errors include ErrNotClustered.
 	Execute(ctx context.Context, request []byte) (reply []byte, err error)
-	// NoteFlush records the user and the client address of a flush or a swap. It does not block.
+	// RecordFlush records which user and client address issued a flush or swap command. It does not
+	// block.
 	NoteFlush(command, user, client string)
 }
 
-// Snapshots writes snapshots. An in-memory node returns ErrNotPersistent.
+// Snapshots writes snapshots of the node's data. On an in-memory node, its methods return
+// ErrNotPersistent.
 type Snapshots interface {
-	// Write returns when a snapshot is complete.
+	// Write writes a snapshot and returns when it is complete.
 	Write(ctx context.Context) error
-	// Checkpoint is Write, except that it keeps the log that absent members need, as an automatic snapshot does.
+	// Checkpoint is like Write, but retains the log entries that absent members still need, as an
+	// automatic snapshot does.
 	Checkpoint(ctx context.Context) error
-	// Start begins a snapshot. wait returns its result, or the error of ctx.
+	// Start begins a snapshot in the background. The wait function returns its result, or ctx.Err()
+	// if ctx is done first.
 	Start() (wait func(ctx context.Context) error, err error)
-	// Erase begins a snapshot that removes deleted values from the files. Status reports its result.
+	// Erase begins a snapshot that purges deleted values from the files on disk. Its result is
+	// reported by Status.
 	Erase() error
-	// Cancel ends the running snapshot, and those that wait. It reports whether there were any.
+	// Cancel cancels the running snapshot and any queued ones. It reports whether there were any.
 	Cancel() bool
 	Status() stats.Snapshot
 	// Unsaved returns the number of log entries since the last snapshot. It locks each partition.
 	Unsaved() uint64
 }
 
-// Backups makes snapshots of partitions that a client can download. Errors: ErrBackupBusy, ErrBackupGone and
-// others.
+// Backups creates partition snapshots for clients to download. Its errors include ErrBackupBusy and
+// ErrBackupGone.
 type Backups interface {
-	// BeginAll takes snapshots of all partitions at one moment. It returns the token that names them, and the
-	// number of partitions. If replaced is the token of an earlier backup, it closes that backup first.
+	// BeginAll takes a snapshot of every partition at a single point in time. It returns a token
+	// that identifies the snapshots, and the number of partitions. If replaced is the token of an
+	// earlier backup, that backup is closed first.
 	BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error)
-	// Read reads n bytes of a snapshot into buf, from the offset off.
+	// Read reads from a partition's snapshot into buf, starting at offset off, and returns the
+	// number of bytes read.
 	Read(ctx context.Context, token uint64, partition int, off int64, buf []byte) (info BackupInfo, n int, err error)
 	// Keep keeps a snapshot open for another minute.
 	Keep(ctx context.Context, token uint64, partition int) error
@@ -209,8 +234,8 @@ type Backups interface {
 type BackupInfo struct {
 	Token     uint64 // identifies the snapshot; never 0
 	Partition int
-	Size      int64  // of the file, in bytes
-	Index     uint64 // the last log entry that the file includes
-	Timeline  uint32 // of that index
+	Size      int64  // file size in bytes
+	Index     uint64 // index of the last log entry included in the file
+	Timeline  uint32 // the timeline that Index belongs to
 	Entries   uint64
 }

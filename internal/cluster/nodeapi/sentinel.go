@@ -2,33 +2,37 @@ package nodeapi
 
 import "context"
 
-// Sentinel decides which node of a cluster the clients of Redis Sentinel use as their master.
+// Sentinel decides which node in the cluster is presented to Redis Sentinel clients as the master.
 type Sentinel interface {
-	// View returns nil if the node has always been alone. Its clients then keep the address that they have.
+	// View returns the cluster as Sentinel clients should see it. It returns nil if the node has
+	// never had any peers, in which case clients keep using the address that they already have.
 	View() *SentinelView
-	// Changed is signalled when the master may have changed. It has one receiver.
+	// Changed returns a channel that is signaled when the master may have changed. It supports only
+	// one receiver.
 	Changed() <-chan struct{}
 	// Failover makes another node the master. It returns false if no node is suitable.
 	Failover(ctx context.Context) (bool, error)
-	// Resign tells the other nodes that this one is about to close its client connections. Call nameSuccessor
-	// when the clients have all replies. It is nil unless this node is the master and another one can take over.
+	// Resign notifies the other nodes that this node is about to close its client connections. The
+	// caller must call nameSuccessor once all clients have received their replies. nameSuccessor is
+	// nil unless this node is the master and another node can take over.
 	Resign(ctx context.Context) (nameSuccessor func())
 }
 
-// SentinelView is a cluster as Sentinel clients see it. It is empty until a starting node has caught up.
+// SentinelView describes the cluster as Sentinel clients see it. After startup, it is empty until
+// the node has caught up.
 type SentinelView struct {
 	Nodes  []SentinelNode // including the master
-	Master SentinelNode   // zero: unknown
-	// Resigning is set between Sentinel.Resign and the choice of a successor.
+	Master SentinelNode   // zero if unknown
+	// Resigning is true from the call to Sentinel.Resign until a successor has been chosen.
 	Resigning bool
-	// AfterFailure is set if the previous master has failed.
+	// AfterFailure is true if the previous master failed.
 	AfterFailure bool
 }
 
-// SentinelNode is a member of the cluster.
+// SentinelNode describes one member of the cluster.
 type SentinelNode struct {
 	ID            string
-	Addr          string // of the client port
-	DiscoveryAddr string // of the setting sentinel-addr; "": none
-	Down          bool   // it does not serve clients
+	Addr          string // address of the client port
+	DiscoveryAddr string // address from the sentinel-addr setting, if any
+	Down          bool   // the node is not serving clients
 }

@@ -6,17 +6,18 @@ import (
 	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// The admin is what the meta state is in earnest: which replicas are wanted, on which
-// nodes, and what the group consists of as far as its leader has reported.
+// admin plays the role of the meta group in simulations. It tracks which replicas should exist on
+// which nodes, and the membership that the group's leader last reported.
 type admin struct {
 	w        *world
-	next     uint64         // the highest id given to a replica
-	wanted   map[uint64]int // by replica: its node
+	next     uint64         // highest replica ID assigned so far
+	wanted   map[uint64]int // node index by replica ID
 	reported *Configuration
-	dropping bool // replicas that are not wanted are dropped
+	dropping bool // whether unwanted replicas are deleted
 }
 
-// look takes the leader's report.
+// poll records the leader's configuration once it is sealed, and randomly deletes unwanted
+// replicas.
 func (a *admin) look() {
 	l := a.w.leader()
 	if l == nil {
@@ -36,7 +37,7 @@ func (a *admin) look() {
 	}
 }
 
-// wants reports whether a node is to have, or keep, a replica.
+// wants reports whether the node with the given index should create or keep replica id.
 func (a *admin) wants(id uint64, index int) bool {
 	if at, ok := a.wanted[id]; ok && at == index {
 		return true
@@ -48,8 +49,8 @@ func (a *admin) wants(id uint64, index int) bool {
 	return ok && nodeIndex(at) == index
 }
 
-// leads returns the leader and its state if a change may be made: if what it has is what
-// is known.
+// leads returns the leader and its status if a membership change may start, which requires the
+// leader's configuration to match the reported one. Otherwise it returns nil.
 func (a *admin) leads() (*node, Status) {
 	l := a.w.leader()
 	if l == nil || a.reported == nil || l.paused() {
@@ -62,12 +63,13 @@ func (a *admin) leads() (*node, Status) {
 	return l, s
 }
 
-// change has the leader make a change, in its next turn.
+// change makes leader l propose c in its next iteration.
 func (a *admin) change(l *node, c Change) {
 	l.calls = append(l.calls, func() { _ = l.host.Reconfigure(testGroup, c) })
 }
 
-// addLearner adds one on a node without a replica.
+// addLearner adds a learner on n, which must not have a replica yet. It reports whether it started
+// the change.
 func (a *admin) addLearner(n *node) bool {
 	l, s := a.leads()
 	if l == nil || n.replica() != 0 || slices.ContainsFunc(s.Conf.Replicas(), func(r Replica) bool { return r.Node == nodeID(n.index) }) {
@@ -79,8 +81,8 @@ func (a *admin) addLearner(n *node) bool {
 	return true
 }
 
-// promote makes a learner that has caught up a voter, and removes another voter in the
-// same step if out is not 0.
+// promote promotes learner id to a voter if it has caught up. If out is nonzero, that voter is
+// removed in the same step.
 func (a *admin) promote(id, out uint64) bool {
 	l, _ := a.leads()
 	if l == nil {
@@ -100,7 +102,7 @@ func (a *admin) promote(id, out uint64) bool {
 	return true
 }
 
-// remove removes a replica.
+// remove removes replica id from the group, unless it is the leader.
 func (a *admin) remove(id uint64) bool {
 	l, _ := a.leads()
 	if l == nil || l.replica() == id {
@@ -111,7 +113,7 @@ func (a *admin) remove(id uint64) bool {
 	return true
 }
 
-// promoteOne gives a learner that has caught up a vote, perhaps in another's place.
+// promoteOne tries to promote a random learner, usually replacing a random voter.
 func (a *admin) promoteOne() {
 	l, s := a.leads()
 	if l == nil || len(s.Conf.Learners) == 0 {

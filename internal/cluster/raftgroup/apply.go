@@ -11,48 +11,56 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/fifo"
 )
 
-// The last step of a replicated write (after send.go): the committed entry changes the Machine, on every
-// replica, and the leader answers the client.
+// This file implements the last step of a replicated write, after send.go. Every replica applies
+// the committed entry to its Machine, and the leader replies to the client.
 //
-//	replica.applyCommitted    finds entries that are committed and not applied
-//	Loop.apply                takes them from the host as a Batch, with their waiters
-//	Batch.applyEntry          calls Machine.Apply, and then Waiter.Done
-//	Host.Applied              reports it to Raft, and completes the reads that waited for these entries
+//	replica.applyCommitted       finds entries that are committed but not yet applied
+//	Loop.apply                   fetches them from the host as a CommittedBatch, with their waiters
+//	CommittedBatch.applyEntry    calls Machine.Apply and then Waiter.Done
+//	Host.Applied                 notifies Raft and completes the reads that were waiting for these entries
 //
-// A write is acknowledged by the call of Waiter.Done in Batch.applyEntry. By then a majority of the voters has
-// stored the entry, so every later leader has it. This replica has stored it too, because Raft hands out only
-// such entries. And it is applied here, so the reply can contain its result, and the client's next read sees
-// it. The only exception is a proposal that asks for less: see early.go.
+// The call to Waiter.Done in CommittedBatch.applyEntry is the point at which a write is
+// acknowledged. By then a majority of the voters have stored the entry, so every future leader will
+// have it. This replica has stored it too, because Raft only releases locally stored entries for
+// application. The entry has also been applied locally, so the reply can include its result and the
+// client's next read will observe it. The only exception is a proposal that opts for a weaker
+// guarantee (see early.go).
 //
-// Followers apply the entry when a later message tells them the new commit index. No write waits for that.
+// Followers apply the entry when a later message brings them the new commit index. Writes never
+// wait for followers to apply.
 
-// Batch is a sequence of committed entries of one group.
+// CommittedBatch is a run of consecutive committed entries from one group that are ready to be
+// applied, together with their waiters. Obtain a batch from Host.NextBatch, call Apply, and return
+// it with Host.Applied.
 type Batch struct {
-	r       *replica // only for the host
+	r       *replica // used only by the host
 	machine Machine
 	entries []*raftpb.Entry
-	waiters []Waiter // one for each entry; nil: none
+	waiters []Waiter // parallel to entries; nil for an entry without a waiter
 
-	// The outcome of Apply.
-	applied, refused uint64 // entries with a waiter
+	// Apply stores its outcome in these fields.
+	applied, refused uint64 // only entries with a waiter are counted
 	err              error
 }
 
-// applyQueue holds the committed entries of a group that are not applied yet.
+// applyQueue holds a group's committed entries until they are applied.
 type applyQueue struct {
-	messages  fifo.Queue[*raftpb.Message] // from Raft, for its "apply thread"
-	done      int                         // entries of the first message that are applied
-	batch     Batch
-	handedOut bool // the group is in Host.batches, or the caller has its batch
+	messages fifo.Queue[*raftpb.Message] // messages that Raft addressed to its apply thread
+	done     int                         // number of applied entries in the first message
+	batch    Batch
+	// handedOut is set while the group is queued in Host.batches or the caller is applying its
+	// batch.
+	handedOut bool
 }
 
-// remaining returns the entries of the first message that are not applied.
+// remaining returns the unapplied entries in the first queued message.
 func (q *applyQueue) remaining() []*raftpb.Entry { return q.messages.Items()[0].GetEntries()[q.done:] }
 
-// applying reports whether committed entries are being applied, or wait for that.
+// applying reports whether any committed entries are being applied or are waiting to be applied.
 func (r *replica) applying() bool { return r.unapplied.messages.Len() > 0 }
 
-// applyCommitted applies committed entries until none is left, or until the caller has to apply the next ones.
+// applyCommitted applies committed entries until the queue is empty, or until it reaches entries
+// that the caller must apply as a CommittedBatch.
 func (r *replica) applyCommitted(fx *Effects) error {
 	q := &r.unapplied
 	for r.applying() && !q.handedOut {
@@ -75,7 +83,8 @@ func (r *replica) applyCommitted(fx *Effects) error {
 	return nil
 }
 
-// isExclusive reports whether an entry changes the configuration, or has the trait Exclusive.
+// isExclusive reports whether e must be applied by the host itself, because it is a configuration
+// change or has the Exclusive trait.
 func (r *replica) isExclusive(e *raftpb.Entry) bool {
 	if recordType(e) != RecordEntry {
 		return recordType(e) == RecordConf
@@ -83,7 +92,7 @@ func (r *replica) isExclusive(e *raftpb.Entry) bool {
 	return r.host.traits(r.group, e.Data).Exclusive
 }
 
-// beforeExclusive returns the number of entries before the first exclusive one.
+// beforeExclusive returns the number of entries that precede the first exclusive entry.
 func (r *replica) beforeExclusive(entries []*raftpb.Entry) int {
 	if at := slices.IndexFunc(entries, r.isExclusive); at >= 0 {
 		return at
@@ -91,30 +100,37 @@ func (r *replica) beforeExclusive(entries []*raftpb.Entry) int {
 	return len(entries)
 }
 
-// Most entries are applied in a microsecond, but a few take seconds, such as one that sorts a large list.
-// Meanwhile the node must go on sending heartbeats. Otherwise the followers of all its groups would start
-// elections.
+// Most entries apply in about a microsecond, but a few take seconds, such as a command that sorts a
+// large list. The node must keep sending heartbeats during that time, or the followers in all of
+// its groups would start elections.
 //
-// The usual remedy is a second goroutine that applies the entries. It would cost every write a wake-up, for the
-// sake of a rare case. So the loop applies a batch itself, and a watchdog looks on. If the batch takes longer
-// than maxApplyTime, the watchdog starts a new goroutine that takes the loop over. The old goroutine finishes
-// its one batch, passes it back through Loop.applied, and ends.
+// The usual solution is a separate apply goroutine, but that would add a goroutine wake-up to every
+// write in order to handle a rare case. Instead, the loop applies each batch itself under the
+// supervision of a watchdog. If a batch takes longer than maxApplyTime, the watchdog starts a new
+// goroutine that takes over the loop. The old goroutine finishes its batch, returns it through
+// Loop.applied, and exits.
 //
-// This needs no lock, because Batch.Apply uses nothing of the host: the batch has its own entries and waiters.
-// A group has at most one batch, so its entries stay in order. The group goes on appending, voting and
-// committing, and its further entries wait. Only entries that change the host itself cannot be in a batch: a
-// new configuration, or an entry with the trait Exclusive. Work applies them, when all earlier ones are done.
+// No lock is needed, because CommittedBatch.Apply touches only the batch's own entries and waiters,
+// never the host. Each group has at most one outstanding batch, so its entries are applied in
+// order. While a batch is outstanding, the group continues to append, vote and commit, and newly
+// committed entries queue up behind it. Entries that modify the host itself (configuration changes
+// and entries with the Exclusive trait) are never part of a batch. Work applies them once all
+// earlier entries are done.
 //
-// A group without RaftConfig.Batches has all its entries applied by Work, and so never concurrently.
+// If RaftConfig.Batches is not set, Work applies all of the group's entries, so they never run
+// concurrently with the host.
 
-// maxApplyTime is how long the entries of one batch may occupy the loop. It is also the time after which an iteration
-// that has applied entries begins no further batch.
+// maxApplyTime is how long one batch of committed entries may block the loop. In addition, an
+// iteration that has already applied entries does not start another batch after it has run for this
+// long.
 const maxApplyTime = 10 * time.Millisecond
 
-// errTakenOver ends the iteration of a goroutine that is no longer the loop's. It must not use the loop any more.
+// errTakenOver aborts the iteration of a goroutine that the watchdog has replaced. That goroutine
+// must not access the loop again.
 var errTakenOver = errors.New("another goroutine runs the loop")
 
-// apply applies batches until a time in ms, and reports whether there were any.
+// apply applies batches of committed entries until none are left or the deadline until (in ms) has
+// passed. It reports whether it applied any.
 func (l *Loop) apply(until int64) (applied bool, err error) {
 	for l.host.HasBatch() && !(l.hasApplied && l.NowMs() > until) {
 		b := l.host.NextBatch()
@@ -136,7 +152,8 @@ func (l *Loop) apply(until int64) (applied bool, err error) {
 	return applied, nil
 }
 
-// takeOver makes the calling goroutine the loop's. The watchdog calls it while a batch takes too long.
+// takeOver continues running the loop on the calling goroutine. The watchdog calls it when a batch
+// takes too long to apply.
 func (l *Loop) takeOver() {
 	l.detached++
 	l.host.counters.WorkerLongApplies++
@@ -144,7 +161,8 @@ func (l *Loop) takeOver() {
 	l.run()
 }
 
-// NextBatch returns entries to apply, or nil. Call Apply and then Applied.
+// NextBatch returns the next batch of committed entries, or nil if there is none. The caller must
+// call Apply on the batch and then pass it to Applied.
 func (h *Host) NextBatch() *Batch {
 	for h.HasBatch() {
 		if r := h.batches.Pop(); h.replicas[r.group] == r {
@@ -155,7 +173,7 @@ func (h *Host) NextBatch() *Batch {
 	return nil
 }
 
-// HasBatch reports whether NextBatch may have something to return.
+// HasBatch reports whether NextBatch might return a batch.
 func (h *Host) HasBatch() bool { return h.batches.Len() > 0 }
 
 func (r *replica) beginBatch(entries []*raftpb.Entry) *Batch {
@@ -167,7 +185,7 @@ func (r *replica) beginBatch(entries []*raftpb.Entry) *Batch {
 	return b
 }
 
-// Apply applies the entries to the group's Machine, and notifies their waiters.
+// Apply applies the entries to the group's Machine and notifies their waiters.
 func (b *Batch) Apply() {
 	for i, e := range b.entries {
 		if err := b.applyEntry(e, b.waiters[i]); err != nil {
@@ -199,8 +217,8 @@ func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
 	return nil
 }
 
-// abandon fails the waiters of committed entries that this replica cannot apply. The outcome is
-// unknown, because other replicas may apply them.
+// abandon fails the waiters of committed entries that this replica cannot apply. They receive
+// ErrUnknown, because other replicas may still apply the entries.
 func (b *Batch) abandon(waiters []Waiter) {
 	for _, w := range waiters {
 		if w != nil {
@@ -209,7 +227,8 @@ func (b *Batch) abandon(waiters []Waiter) {
 	}
 }
 
-// Applied completes a batch after Apply. Call Work next. After an error, stop.
+// Applied completes a batch after its Apply method has returned. The caller must call Work next, or
+// stop using the host if Applied returns an error.
 func (h *Host) Applied(b *Batch) error {
 	r := b.r
 	r.unapplied.handedOut = false
@@ -230,7 +249,9 @@ func (r *replica) endBatch() error {
 	return r.recordApplied(entries)
 }
 
-// recordApplied records that the next entries are applied.
+// recordApplied advances the applied index past entries, which must be at the front of the apply
+// queue. It notifies Raft once a whole message has been applied, and completes the reads that were
+// waiting for these entries.
 func (r *replica) recordApplied(entries []*raftpb.Entry) error {
 	q := &r.unapplied
 	last := entries[len(entries)-1]

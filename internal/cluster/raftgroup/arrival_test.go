@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// What a snapshot covers may have been committed.
+// A snapshot that covers a pending proposal's index may or may not include that proposal, so the
+// outcome must be unknown.
 func TestSnapshot_ProposalHiddenInASnapshotIsUnknown(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
@@ -46,7 +47,8 @@ func TestSnapshot_IsRecordedWithItsCommitIndex(t *testing.T) {
 	}
 }
 
-// Leaders of two terms may each send one.
+// Leaders from two different terms may each send a snapshot. The replica must accept only the
+// first, and install it with the matching configuration.
 func TestSnapshot_OfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2)
@@ -95,7 +97,8 @@ func TestSnapshot_ThatASnapshotReplacesAnotherHistoryIsRecordedFirst(t *testing.
 		if err := h.Work(&fx); err != nil {
 			t.Fatal(err)
 		}
-		// Also when the log has been shortened: it may have had no room for those.
+		// Work must emit the records even if StateRecords already returned them for a log
+		// truncation, because the log may not have had space for them then.
 		for _, recs := range [][]wal.Record{recs, fx.Records} {
 			if !shortened && recs == nil {
 				continue

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// byHand is replica 1 of a group; the others are the test.
+// harness drives a single Host one message at a time. The host runs replica 1 of a group, and the
+// test plays the other replicas. harness also serves as the replica's Machine.
 type byHand struct {
 	t       *testing.T
 	h       *Host
@@ -19,13 +20,13 @@ type byHand struct {
 	now     int64
 	fx      Effects
 	records []wal.Record
-	out     []*raftpb.Message // what it has sent since it was looked at last
+	out     []*raftpb.Message // sent messages that the test has not consumed yet
 	rounds  []sentRound
 	install *Install
 
 	applied []string
 	conf    *Configuration
-	slow    bool // records do not become durable
+	slow    bool // if set, records never become durable automatically
 }
 
 func (b *byHand) Apply(index, term uint64, e []byte, _ Waiter) error {
@@ -39,7 +40,7 @@ func (b *byHand) Advance(_, _ uint64, conf *Configuration) {
 }
 func (b *byHand) Refusal(err error) error { return err }
 
-// voters is a configuration of the first n replicas, each on the node of its number.
+// voters returns a configuration with voters 1 through n, where replica i is on node i.
 func voters(n int) *Configuration {
 	c := &Configuration{}
 	for i := 1; i <= n; i++ {
@@ -49,7 +50,8 @@ func voters(n int) *Configuration {
 	return c
 }
 
-// newByHand makes a replica of a group that has applied one entry.
+// newHarness returns a harness whose replica has applied one entry. If change is not nil, it can
+// adjust the replica's RaftConfig.
 func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byHand {
 	b := &byHand{t: t, now: 10_000}
 	b.h = NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, b.now)
@@ -69,7 +71,8 @@ func newByHand(t *testing.T, conf *Configuration, change func(*RaftConfig)) *byH
 	return b
 }
 
-// work lets the host work, with a disk that is as fast as can be.
+// work calls Host.Work and collects its effects. Unless b.slow is set, records become durable
+// immediately.
 func (b *byHand) work() {
 	b.t.Helper()
 	for again := true; again; {
@@ -109,7 +112,7 @@ func (b *byHand) work() {
 	}
 }
 
-// pass lets time pass, tick by tick.
+// runTicks advances the clock by ms milliseconds, one tick at a time.
 func (b *byHand) pass(ms int) {
 	for range ms / 50 {
 		b.now += 50
@@ -119,7 +122,7 @@ func (b *byHand) pass(ms int) {
 	}
 }
 
-// hear has a message arrive.
+// receive encodes m and delivers it to the replica.
 func (b *byHand) hear(m *raftpb.Message) {
 	b.t.Helper()
 	m.To = proto.Uint64(1)
@@ -133,7 +136,7 @@ func newMessage(t raftpb.MessageType, from, term uint64) *raftpb.Message {
 	return &raftpb.Message{Type: t.Enum(), From: &from, Term: &term}
 }
 
-// sent takes what has been sent of one kind.
+// sent removes and returns the sent messages of type t.
 func (b *byHand) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 	for _, m := range b.out {
 		if m.GetType() == t {
@@ -144,7 +147,7 @@ func (b *byHand) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 	return all
 }
 
-// lead makes it the leader, by the votes of replica 2.
+// lead makes the replica the leader, using votes from replica 2, and returns its term.
 func (b *byHand) lead() (term uint64) {
 	b.t.Helper()
 	for range 100 {
@@ -167,7 +170,7 @@ func (b *byHand) lead() (term uint64) {
 	return 0
 }
 
-// ack has replica 2 say that it has everything.
+// ack makes replica 2 acknowledge the entire log.
 func (b *byHand) ack() {
 	m := newMessage(raftpb.MsgAppResp, 2, b.status().Term)
 	m.Index = proto.Uint64(b.status().Last)
@@ -175,7 +178,7 @@ func (b *byHand) ack() {
 	b.work()
 }
 
-// acksOf has replicas say that they have everything.
+// ackFrom makes the given replicas acknowledge the entire log.
 func (b *byHand) acksOf(ids ...uint64) {
 	for _, id := range ids {
 		m := newMessage(raftpb.MsgAppResp, id, b.status().Term)
@@ -185,7 +188,7 @@ func (b *byHand) acksOf(ids ...uint64) {
 	b.work()
 }
 
-// beat has replica 2 answer heartbeats.
+// beat makes replica 2 respond to the heartbeats that were sent to it.
 func (b *byHand) beat() {
 	for _, m := range b.sent(raftpb.MsgHeartbeat) {
 		if m.GetTo() == 2 {
@@ -202,7 +205,8 @@ func (b *byHand) status() Status {
 	return s
 }
 
-// appends has a leader append entries, each "index@term", behind one.
+// appends delivers a MsgApp from replica from. The message has one entry for each element of terms,
+// starting after index prev.
 func (b *byHand) appends(from, term, prev, prevTerm, commit uint64, terms ...uint64) {
 	m := newMessage(raftpb.MsgApp, from, term)
 	m.Index = &prev
@@ -222,7 +226,7 @@ func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 
 func nodeIndex(id ring.NodeID) int { return int(id[0]) }
 
-// told is a Waiter that remembers.
+// fakeWaiter is a Waiter that records its outcome.
 type told struct {
 	done bool
 	err  error
@@ -231,5 +235,5 @@ type told struct {
 func (w *told) Done()            { w.done = true }
 func (w *told) Failed(err error) { w.err = err }
 
-// putEntry returns an entry with a header of 16 bytes, which means nothing to Raft.
+// putEntry returns an entry that sets k to v. It starts with a 16-byte header, which Raft ignores.
 func putEntry(k, v string) []byte { return append(make([]byte, 16), k+"="+v...) }

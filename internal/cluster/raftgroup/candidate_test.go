@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// candidate is a replica that stands for election in term 2, and whose disk does not answer.
+// candidate returns a replica that is campaigning in term 2 and whose disk is stalled.
 func candidate(t *testing.T) *byHand {
 	t.Helper()
 	b := newByHand(t, voters(3), nil)
@@ -24,11 +24,11 @@ func candidate(t *testing.T) *byHand {
 	return nil
 }
 
-// TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk: those of others are enough to lead by. Should
-// it crash before its own is on disk, it would not know that it had led in that term. It could
-// be elected in it once more, by a voter that has heard nothing of it since, and append other
-// entries under the same indexes and the same term; a replica with the first ones would
-// acknowledge these as the same.
+// A candidate can win with the votes of other replicas alone, so it must not request them until its
+// own vote is durable. Otherwise it could become the leader, crash, and restart with no record of
+// that term. A voter that had heard nothing in the meantime could elect it again in the same term.
+// It would then append different entries with the same indexes and term, and a replica holding the
+// original entries would acknowledge them as matching.
 func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 	b := candidate(t)
 	if asked := b.sent(raftpb.MsgVote); len(asked) > 0 {
@@ -59,7 +59,8 @@ func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 	}
 }
 
-// TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes: when the disk answers, another one leads.
+// If another replica has won the election by the time the candidate's vote is durable, the delayed
+// vote requests must be discarded.
 func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 	b := candidate(t)
 	m := newMessage(raftpb.MsgHeartbeat, 3, 2)
@@ -73,8 +74,8 @@ func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 	}
 }
 
-// TestCandidate_IsolatedReplicaKeepsItsTerm: it asks first whether it could win. With a higher term, one that
-// was cut off for a while would make a leader step down that serves everybody else.
+// Pre-vote keeps an isolated replica from increasing its term. With a higher term, it would force a
+// healthy leader to step down when it reconnected.
 func TestCandidate_IsolatedReplicaKeepsItsTerm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.status().Term

@@ -14,41 +14,46 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// A follower that has been away catches up from the leader's log on disk.
+// This file lets a lagging follower catch up from the leader's on-disk log instead of from a
+// snapshot.
 //
-// The Raft library reads its log synchronously, so it only gets to see the entries in memory. When a follower needs
-// an older entry, Raft asks for a snapshot and stops sending to that follower. The leader then sends the older entries
-// itself, in ordinary appends. Raft processes the acknowledgements as usual, and resumes as soon as one of them
-// reaches the log in memory. A real snapshot is sent only if the disk cannot supply the entries.
+// The Raft library reads its log synchronously, so it is only given the entries that are in memory.
+// When a follower needs an older entry, Raft requests a snapshot and pauses replication to that
+// follower. The leader intercepts this request and sends the older entries itself, as ordinary
+// appends. Raft processes the follower's acknowledgements as usual, and resumes replication as soon
+// as an acknowledgement reaches the in-memory log. A real snapshot is sent only if the entries
+// cannot be read from disk.
 //
-//	replica.startCatchUp    Raft has asked for a snapshot
-//	catchUp.probe           empty appends find the last entry that both logs share
-//	Host.requestRead        asks for the next entries of all such followers: see logread.go
-//	Host.LogWasRead         turns these entries into appends
-//	catchUp.receive         an acknowledgement makes room for more, and a rejection goes back to probing
+//	replica.startCatchUp    intercepts Raft's snapshot request
+//	catchUp.probe           sends empty appends to find the last entry that both logs share
+//	Host.requestRead        requests the next entries for all lagging followers (see logread.go)
+//	Host.LogWasRead         sends these entries as appends
+//	catchUp.receive         opens the window after an acknowledgement, or probes again after a rejection
 //
-// All these entries are committed, and the follower checks each append as it checks any other. So it does not matter
-// for safety when they are sent, or how often. Entries are not kept after sending: a lost append is read again.
+// All of these entries are committed, and the follower applies the usual consistency check to each
+// append, so safety does not depend on when or how often they are sent. Entries are not retained
+// after they are sent. If an append is lost, its entries are read from disk again.
 
-// catchUp is the state of one follower that receives entries from the disk.
+// catchUp tracks one follower that is being sent entries from the on-disk log.
 type catchUp struct {
 	r        *replica
 	to, term uint64
 
-	match   uint64 // highest index that the follower has acknowledged
-	sent    uint64 // the next append follows this index
-	probing bool   // it is not known yet whether the follower has the entry at sent
+	match   uint64 // highest index acknowledged by the follower
+	sent    uint64 // the next append starts after this index
+	probing bool   // set until the follower is known to have the entry at sent
 
 	inflight      fifo.Queue[sentAppend]
 	inflightBytes int64
-	sentAt        int64 // time of the last append with entries
-	// window limits inflightBytes. As in TCP's slow start, it grows with each acknowledgement and collapses after a
-	// loss. A follower that has no memory or disk space for more entries therefore costs little.
+	sentAt        int64 // when the last non-empty append was sent
+	// window limits inflightBytes. As in TCP slow start, it grows with each acknowledgement and is
+	// reset after a loss, so little work is wasted on a follower that has no memory or disk space
+	// for more entries.
 	window int64
-	readAt int64 // the next read must wait until this time
+	readAt int64 // earliest time for the next disk read
 }
 
-// sentAppend is an append that has not been acknowledged.
+// sentAppend describes an in-flight append.
 type sentAppend struct {
 	last  uint64 // index of its last entry
 	bytes int64
@@ -57,7 +62,7 @@ type sentAppend struct {
 // minWindow is the initial value of catchUp.window.
 const minWindow = 32 << 10
 
-// startCatchUp responds to Raft's request for a snapshot.
+// startCatchUp handles Raft's request to send a snapshot, by starting a catch-up from disk instead.
 func (r *replica) startCatchUp(to, term uint64) {
 	p := r.paceOf(to)
 	p.probeNext = 0
@@ -79,14 +84,15 @@ func (c *catchUp) running() bool {
 	return waits && r.rn.BasicStatus().GetTerm() == c.term
 }
 
-// end stops the catch-up.
+// end detaches the catch-up from its follower, which stops it.
 func (c *catchUp) end() {
 	if p := c.r.paces[c.to]; p != nil && p.catchUp == c {
 		p.catchUp = nil
 	}
 }
 
-// pruneCatchUps forgets the catch-ups that Raft no longer waits for, for example after a change of the leader.
+// pruneCatchUps discards the catch-ups that Raft is no longer waiting for, for example after a
+// leader change.
 func (h *Host) pruneCatchUps() {
 	h.catchUps = slices.DeleteFunc(h.catchUps, func(c *catchUp) bool {
 		if c.running() {
@@ -97,7 +103,7 @@ func (h *Host) pruneCatchUps() {
 	})
 }
 
-// sendAppend queues an append with the entries after c.sent.
+// sendAppend queues an append for entries, which must directly follow index c.sent.
 func (c *catchUp) sendAppend(entries []*raftpb.Entry) {
 	r := c.r
 	r.outgoing = append(r.outgoing, &raftpb.Message{
@@ -116,7 +122,7 @@ func (c *catchUp) probe() {
 	c.sendAppend(nil)
 }
 
-// fallBack ends the catch-up, and requests the snapshot that Raft has asked for.
+// fallBack abandons the catch-up and sends the snapshot that Raft originally requested.
 func (c *catchUp) fallBack(cause error) {
 	r := c.r
 	c.end()
@@ -132,7 +138,9 @@ func (c *catchUp) fallBack(cause error) {
 		logger.Error("cannot read the log on disk, so a replica needs a snapshot", "err", cause,
 			"do", "check this node's disk, and run BGREWRITEAOF here to replace the log before the next restart")
 		r.log.onDisk.dropBefore(c.sent + 1)
-	case c.sent > 0 && !p.explained: // a new replica always needs a snapshot, and a failed one is retried
+	case c.sent > 0 && !p.explained:
+		// Skip the message for new replicas, which always need a snapshot, and for retries of a
+		// failed snapshot.
 		logger.Info("a replica needs a snapshot, because the log on disk no longer has the entries that it needs")
 		p.explained = true
 	}
@@ -143,7 +151,8 @@ func (c *catchUp) receive(m *raftpb.Message) {
 	index := m.GetIndex()
 	switch {
 	case m.GetType() == raftpb.MsgHeartbeatResp:
-		// This probe follows the appends in flight. It reveals the loss of an append or a reply without a timeout.
+		// The probe is sent behind the in-flight appends, so it detects a lost append or reply
+		// without the need for a timeout.
 		c.probe()
 	case !m.GetReject():
 		c.match = max(c.match, index)
@@ -155,16 +164,19 @@ func (c *catchUp) receive(m *raftpb.Message) {
 			c.window += bytes
 		}
 	case index <= c.match, c.probing && index != c.sent:
-		// The rejection is outdated.
+		// Ignore a stale rejection.
 	default:
-		if c.window == minWindow { // the follower has accepted nothing, and may keep rejecting a large entry
+		// The follower has accepted nothing so far. Back off, because it may keep rejecting a large
+		// entry.
+		if c.window == minWindow {
 			c.readAt = c.r.host.now + c.inflightBytes/slowDiskBytesPerMs
 		}
 		disk := &c.r.log.onDisk
 		hint := min(m.GetRejectHint(), index-1)
 		if applied := m.GetCommit(); applied >= hint {
-			// After a restart, the log may begin with the first entry that the follower needs. The entry before
-			// it is committed, so the follower can supply its term.
+			// After a restart, the on-disk log may start exactly at the first entry that the
+			// follower needs, in which case the term of the preceding entry is unknown. That entry
+			// is committed, so the term that the follower reports for it can be trusted.
 			disk.extend(hint, m.GetLogTerm())
 		}
 		c.sent = max(c.match, disk.lastMatch(hint, m.GetLogTerm()))
@@ -176,7 +188,8 @@ func (c *catchUp) receive(m *raftpb.Message) {
 	}
 }
 
-// requestRead asks for the next entries of all followers that have room for them, unless a read is running.
+// requestRead adds a LogRead to fx that covers every lagging follower with free space in its
+// window. It does nothing while another read is in progress.
 func (h *Host) requestRead(fx *Effects) {
 	if len(h.catchUps) == 0 || h.reading {
 		return
@@ -186,7 +199,9 @@ func (h *Host) requestRead(fx *Effects) {
 		if c.r.catchUpOf(c.to) != c {
 			continue
 		}
-		if h.now-c.sentAt < StuckMs { // a large entry for a stuck follower must not block the other followers
+		// Bytes in flight to a stuck follower are not counted, so that a large entry cannot block
+		// other followers.
+		if h.now-c.sentAt < StuckMs {
 			q.maxBytes -= c.inflightBytes
 		}
 		window := max(min(c.window, h.o.CatchUpBytes/int64(len(h.catchUps))), 1)
@@ -205,7 +220,8 @@ func (h *Host) requestRead(fx *Effects) {
 	}
 }
 
-// LogWasRead completes a LogRead after its Run. Call Work next.
+// LogWasRead processes the results of a LogRead after its Run method has returned. The caller must
+// call Work next.
 func (h *Host) LogWasRead(q *LogRead) {
 	h.reading = false
 	for _, e := range q.ranges {
@@ -214,7 +230,7 @@ func (h *Host) LogWasRead(q *LogRead) {
 		case !c.running():
 			c.end()
 		case c.probing || from != c.sent+1:
-			// The follower's position has changed during the read.
+			// The follower's position changed during the read, so the result is discarded.
 		case vfs.OutOfDescriptors(e.err):
 			c.readAt = h.now + h.electionMs()
 		case e.err != nil:
@@ -227,7 +243,7 @@ func (h *Host) LogWasRead(q *LogRead) {
 	}
 }
 
-// sendEntries divides entries into appends.
+// sendEntries splits entries into appends of limited size and queues them.
 func (c *catchUp) sendEntries(entries []*raftpb.Entry) {
 	h := c.r.host
 	for len(entries) > 0 {
@@ -242,7 +258,7 @@ func (c *catchUp) sendEntries(entries []*raftpb.Entry) {
 	}
 }
 
-// catchUpOf returns the catch-up of a follower, or nil.
+// catchUpOf returns the catch-up in progress for follower id, or nil if there is none.
 func (r *replica) catchUpOf(id uint64) *catchUp {
 	if p := r.paces[id]; p != nil {
 		return p.catchUp
@@ -250,15 +266,18 @@ func (r *replica) catchUpOf(id uint64) *catchUp {
 	return nil
 }
 
-// Every replica keeps its log for the member that is furthest behind, because any replica may be the leader when that
-// member returns. Only the leader knows how far the members are, so it passes the index on in its heartbeats.
+// Every replica retains its log for the member that is furthest behind, because any replica may be
+// the leader by the time that member returns. Only the leader tracks the members' progress, so it
+// includes the index in its heartbeats.
 
-// lowestNeeded returns the index after which some member of this leader's group needs the log, or zero if that is
-// unknown. Members that are out of contact count only if withAbsent is set, and while the disk has their entries.
+// lowestNeeded returns the index after which some member of the group still needs the log, or zero
+// if that index is unknown. It must be called on the leader. Inactive members are considered only
+// if withAbsent is set and the entries that they need are still on disk.
 func (r *replica) lowestNeeded(withAbsent bool) uint64 {
 	lowest := r.commit
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		// A new leader relies on its predecessor until the follower has replied.
+		// Until the follower replies, a new leader uses the index that the previous leader
+		// reported.
 		index := cmp.Or(pr.Match, r.needed)
 		if p := r.paces[id]; p != nil {
 			index = max(index, p.snapshotFrom)
@@ -271,9 +290,9 @@ func (r *replica) lowestNeeded(withAbsent bool) uint64 {
 	return lowest
 }
 
-// LogNeeded returns the index after which other replicas may need a group's log on disk, or zero if that is unknown.
-// It returns false if they need none of it. Without withAbsent, it considers only the followers that are in contact
-// with this replica.
+// LogNeeded returns the index after which other replicas may need the group's on-disk log, or zero
+// if that index is unknown. needed is false if they do not need any part of the log. Unless
+// withAbsent is set, only followers that are in contact with this replica are considered.
 func (h *Host) LogNeeded(group uint32, withAbsent bool) (after uint64, needed bool) {
 	r := h.replicas[group]
 	switch {
@@ -292,7 +311,8 @@ func (h *Host) LogNeeded(group uint32, withAbsent bool) (after uint64, needed bo
 	return after, after < r.log.last()
 }
 
-// LogTruncated reports that a group's entries up to index are no longer kept for other replicas.
+// LogTruncated tells the host that the group's entries up to index are no longer retained for other
+// replicas.
 func (h *Host) LogTruncated(group uint32, index uint64) {
 	if r := h.replicas[group]; r != nil {
 		r.compact(index)

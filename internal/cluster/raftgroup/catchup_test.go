@@ -50,6 +50,9 @@ func TestLogRead_ServesAllGroupsInOnePassAndSkipsOverwrittenEntries(t *testing.T
 	}
 }
 
+// The leader's on-disk log starts at index 10, so the leader does not know the term at index 9. It
+// may take that term from a follower's rejection and probe at index 9, but only if the follower has
+// applied that entry.
 func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 	for applied, wantsProbe := range map[uint64]bool{9: true, 8: false} {
 		b := newByHand(t, voters(3), func(c *RaftConfig) {
@@ -59,7 +62,7 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 			}
 		})
 		term := b.lead()
-		for range 2 { // Raft's own probe, and that of the catch-up
+		for range 2 { // reject Raft's probe, then the catch-up's probe
 			b.out = nil
 			m := newMessage(raftpb.MsgAppResp, 3, term)
 			m.Reject = new(true)
@@ -109,7 +112,8 @@ func TestLoading_FollowerIsNotCaughtUpAndDoesNotLead(t *testing.T) {
 	for _, step := range []struct {
 		applied, snapshot uint64
 		loading           bool
-	}{{1, 2, true}, {1, 0, true}, {2, 2, false}} { // the second reply is an older one that was overtaken
+	}{{1, 2, true}, {1, 0, true}, {2, 2, false}} {
+		// The second reply is a stale one that arrives out of order.
 		m := newMessage(raftpb.MsgAppResp, 2, term)
 		m.Index = new(b.status().Last)
 		m.Commit = &step.applied

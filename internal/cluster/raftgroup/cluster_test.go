@@ -24,7 +24,7 @@ func TestGroup_ProposalIsAnsweredWhenItIsAppliedEverywhereItCounts(t *testing.T)
 	}
 }
 
-// Faults 1 and 14: nothing is acknowledged before a majority has it on disk.
+// A write must not be acknowledged until a majority has it on disk (faults 1 and 14).
 func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	w := newWorld(t, 3, 0, 2)
 	l := w.mustLead()
@@ -44,7 +44,7 @@ func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	}
 }
 
-// Fault 15: a leader that is cut off commits nothing and confirms no read.
+// An isolated leader must neither commit writes nor confirm reads (fault 15).
 func TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	w := newWorld(t, 3, 0, 3)
 	l := w.mustLead()
@@ -99,8 +99,8 @@ func TestGroup_LaggardGetsOnlyWhatItMissedWhileTheDiskHasIt(t *testing.T) {
 	}
 }
 
-// Fault 28: increments under a session, retried until they are answered, through crashes,
-// cuts and losses, count once each.
+// Increments that are retried within a session must each take effect exactly once, despite crashes,
+// network partitions and message loss (fault 28).
 func TestGroup_IncrementsRetriedThroughFaultsCountOnce(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
@@ -116,12 +116,13 @@ func TestGroup_IncrementsRetriedThroughFaultsCountOnce(t *testing.T) {
 	}
 }
 
-// An incrementer is a client that increments its counter, each time until it is answered.
+// incrementer is a client that repeatedly increments its own counter, retrying each increment until
+// it succeeds.
 type incrementer struct {
 	w       *world
 	session command.Session
 	key     string
-	seq     uint64 // being tried
+	seq     uint64 // sequence number of the current increment
 	op      *op
 	since   int64
 }
@@ -135,7 +136,8 @@ func newIncrementer(w *world, number int) *incrementer {
 	return c
 }
 
-// work looks what has become of the increment, and tries it again if need be.
+// work checks the outcome of the current increment, and then either retries it or starts the next
+// one.
 func (c *incrementer) work() {
 	if c.op != nil && c.op.over && c.op.err == nil {
 		if c.op.value != int64(c.seq) {
@@ -158,7 +160,7 @@ func (c *incrementer) work() {
 	c.op = c.w.witness.propose(&op{v: c.w.witness, n: n}, e)
 }
 
-// trouble does something to one node now and then.
+// injectFault randomly injects a fault, heals all faults, or does nothing.
 func (w *world) trouble() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	switch w.rng.IntN(12) {

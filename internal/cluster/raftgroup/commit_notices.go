@@ -2,27 +2,30 @@ package raftgroup
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// Optimisation: appends that tell a follower nothing new are not sent. Without this file, Raft would send each
-// follower a second message for each commit.
+// This file implements an optimization that suppresses redundant appends. Without it, Raft would
+// send every follower an extra message each time the commit index advances.
 
-// commitNotices has the commitNotice of each follower.
+// commitNotices holds one commitNotice per follower.
 type commitNotices []commitNotice
 
-// commitNotice is the newest commit index that this leader has sent to a follower.
+// commitNotice records the latest commit index that this leader has sent to a follower.
 type commitNotice struct {
 	id      uint64
-	commit  uint64 // includes the index of an append that was skipped
-	skipped bool   // the newest append was skipped
+	commit  uint64 // also updated by skipped appends
+	skipped bool   // whether the most recent append was skipped
 }
 
-// canSkip reports whether an append can be skipped, because the next one to its follower makes it
-// unnecessary. later holds the messages after m, and last is the end of the log.
+// canSkip reports whether the append m can be dropped because a later message to the same follower
+// makes it redundant. later holds the messages that follow m in the same Ready, and last is the
+// last log index.
 //
-// An append without entries only gives the follower the new commit index. With many writers, half of all
-// messages would be of this kind. It can also be skipped without a next one if some entries are not
-// committed yet: their commit is announced soon. Two messages in a row are never both skipped. A message
-// without a new commit index is not skipped either: the follower answers it with its own state. If the
-// newest entries are never committed, the next heartbeat carries the commit index.
+// An empty append only delivers a new commit index, and under a concurrent write load such appends
+// would make up half of all messages. An empty append is skipped if another append follows in
+// later. It is also skipped if the log has uncommitted entries, because committing them will soon
+// trigger another append. If those entries never commit, the next heartbeat delivers the commit
+// index. This second rule never skips two appends in a row. Nor does it skip an empty append that
+// does not advance the commit index, because such an append is a probe, to which the follower must
+// reply with its state.
 func (all *commitNotices) canSkip(m *raftpb.Message, later []*raftpb.Message, last uint64) bool {
 	if m.GetType() != raftpb.MsgApp {
 		return false
@@ -37,9 +40,10 @@ func (all *commitNotices) canSkip(m *raftpb.Message, later []*raftpb.Message, la
 	return n.skipped
 }
 
-// isSuperseded reports whether the next append to the same follower has all entries of the append m. Raft
-// repeats its probe, of up to maxMessageBytes, for each answer to a heartbeat. And a follower that was paused
-// answers all heartbeats of that time in one burst.
+// isSuperseded reports whether the next append to the same follower includes all of the entries in
+// m. Duplicates arise because Raft resends its probe, of up to maxMessageBytes, for every heartbeat
+// response, and a follower that resumes after a pause responds to all of its queued heartbeats in
+// one burst.
 func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
 	for _, next := range later {
 		if next.GetType() == raftpb.MsgApp && next.GetTo() == m.GetTo() && next.GetTerm() == m.GetTerm() {
@@ -50,7 +54,7 @@ func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
 	return false
 }
 
-// of returns the notice for replica id.
+// of returns the commitNotice for replica id, creating it if necessary.
 func (all *commitNotices) of(id uint64) *commitNotice {
 	for i := range *all {
 		if n := &(*all)[i]; n.id == id {

@@ -17,36 +17,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Role is the role of a replica in its group.
+// Role specifies whether a replica is a voting member of its group.
 type Role uint8
 
-// The roles.
+// The roles that a replica can have.
 const (
 	Voter   Role = 1
-	Learner Role = 2 // receives the log, has no vote
+	Learner Role = 2 // receives the log but does not vote
 )
 
-// Replica is one replica of a group.
+// Replica describes one member of a group.
 type Replica struct {
 	ID   uint64
 	Node ring.NodeID
 	Role Role
 }
 
-// Configuration is the membership of a group, as the group's own log records it: Raft's ConfState (voters
-// and learners), and the node of each replica. The zero Configuration belongs to a replica that has no
-// entry or snapshot yet.
+// Configuration is a group's membership, as recorded in the group's own log. It combines Raft's
+// ConfState (voters and learners) with the node that hosts each replica. A replica that has not yet
+// received any entry or snapshot has the zero Configuration.
 type Configuration struct {
-	Index        uint64 // index of the entry that made it; 0: the group was created with it
+	Index        uint64 // index of the entry that created it; 0 for the initial configuration
 	Voters       []uint64
 	Learners     []uint64
-	Outgoing     []uint64 // voters of the old configuration during a joint change; otherwise empty
-	LearnersNext []uint64 // voters that become learners when the joint change ends
+	Outgoing     []uint64 // voters in the old configuration; empty unless joint
+	LearnersNext []uint64 // voters that become learners on leaving the joint configuration
 	AutoLeave    bool
-	// Revision is the revision of the newest target that a leader applied to the group. A leader with older
-	// meta state must not undo that target.
+	// Revision identifies the newest target membership that a leader has applied to the group. It
+	// prevents a leader with a stale view of the meta group's state from reverting to an older
+	// target.
 	Revision uint64
-	nodes    []replicaNode // by replica id, ascending
+	nodes    []replicaNode // sorted by replica ID
 }
 
 type replicaNode struct {
@@ -56,12 +57,12 @@ type replicaNode struct {
 
 func (p replicaNode) compare(other replicaNode) int { return cmp.Compare(p.id, other.id) }
 
-// Alone returns the configuration of a group that was created on a single node.
+// Alone returns the initial configuration of a group whose only replica is on node.
 func Alone(node ring.NodeID) *Configuration {
 	return Among(Replica{FirstReplica, node, Voter})
 }
 
-// Among returns the configuration of a group that starts with the given replicas.
+// Among returns the initial configuration of a group that consists of the given replicas.
 func Among(replicas ...Replica) *Configuration {
 	c := &Configuration{}
 	for _, r := range replicas {
@@ -76,13 +77,14 @@ func Among(replicas ...Replica) *Configuration {
 	return c
 }
 
-// FirstReplica is the id of the first replica of a group.
+// FirstReplica is the ID of a group's first replica.
 const FirstReplica = 1
 
-// Joint reports whether the group is in a joint configuration: a change has begun and not ended.
+// Joint reports whether c is a joint configuration, which means that a membership change is in
+// progress.
 func (c *Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
-// Node returns the node that holds a replica.
+// Node returns the node that hosts replica id, and reports whether the replica was found.
 func (c *Configuration) Node(id uint64) (ring.NodeID, bool) {
 	for _, p := range c.nodes {
 		if p.id == id {
@@ -92,13 +94,13 @@ func (c *Configuration) Node(id uint64) (ring.NodeID, bool) {
 	return ring.NodeID{}, false
 }
 
-// IsAlone reports whether it is the configuration that Alone returns for the node.
+// IsAlone reports whether c has the same membership as Alone(node).
 func (c *Configuration) IsAlone(node ring.NodeID) bool {
 	return slices.Equal(c.Voters, []uint64{FirstReplica}) && !c.Joint() &&
 		len(c.Learners) == 0 && c.ReplicaOn(node) == FirstReplica
 }
 
-// ReplicaOn returns the id of a node's replica; 0: it has none.
+// ReplicaOn returns the ID of the replica on node, or 0 if the node does not host one.
 func (c *Configuration) ReplicaOn(node ring.NodeID) uint64 {
 	for _, p := range c.nodes {
 		if p.node == node {
@@ -108,13 +110,13 @@ func (c *Configuration) ReplicaOn(node ring.NodeID) uint64 {
 	return 0
 }
 
-// Has reports whether replica id belongs to the group, as voter or learner.
+// Has reports whether replica id is a voter or a learner in the group.
 func (c *Configuration) Has(id uint64) bool {
 	return c.votes(id) || slices.Contains(c.Learners, id)
 }
 
-// isQuorum reports whether the replicas for which agrees is true are a majority of the voters. During a joint
-// change, they must also be a majority of the old voters.
+// isQuorum reports whether agrees returns true for a majority of the voters. In a joint
+// configuration, it must also return true for a majority of the outgoing voters.
 func (c *Configuration) isQuorum(agrees func(id uint64) bool) bool {
 	isMajority := func(voters []uint64) bool {
 		yes := 0
@@ -128,8 +130,8 @@ func (c *Configuration) isQuorum(agrees func(id uint64) bool) bool {
 	return isMajority(c.Voters) && (!c.Joint() || isMajority(c.Outgoing))
 }
 
-// Replicas returns the replicas with their roles, sorted by id. In a joint configuration, the voters of the
-// old and of the new configuration are all listed as voters.
+// Replicas returns the replicas and their roles, sorted by ID. In a joint configuration, both
+// incoming and outgoing voters are listed as voters.
 func (c *Configuration) Replicas() []Replica {
 	all := make([]Replica, 0, len(c.nodes))
 	for _, p := range c.nodes {
@@ -151,8 +153,8 @@ func (c *Configuration) confState() *raftpb.ConfState {
 	}
 }
 
-// changed returns the configuration after the change in the entry at index. cs is Raft's new state. context
-// holds the nodes of the added replicas.
+// changed returns the configuration that results from the configuration change at index. cs is
+// Raft's state after the change, and context is the change's context, as encoded by changeContext.
 func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []byte) (*Configuration, error) {
 	next := &Configuration{
 		Index:        index,
@@ -165,7 +167,8 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 		nodes:        slices.Clone(c.nodes),
 	}
 	d := &varint.Reader{Unread: context}
-	if len(context) > 0 { // an entry that leaves a joint configuration has no context
+	// The entry that leaves a joint configuration has no context.
+	if len(context) > 0 {
 		next.Revision = max(next.Revision, d.Number())
 	}
 	for _, added := range decodeReplicaNodes(d) {
@@ -180,7 +183,7 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 	return next, nil
 }
 
-// Append encodes the configuration.
+// Append appends the encoded configuration to dst.
 func (c *Configuration) Append(dst []byte) []byte {
 	dst = varint.Append(dst, c.Index, c.Revision)
 	for _, ids := range [][]uint64{c.Voters, c.Learners, c.Outgoing, c.LearnersNext} {
@@ -203,7 +206,8 @@ func appendReplicaNodes(dst []byte, places []replicaNode) []byte {
 	return dst
 }
 
-// DecodeConfiguration reads what Append has written. An error shows in d.
+// DecodeConfiguration decodes a configuration that was encoded by Append. The caller must check
+// d.Failed for errors.
 func DecodeConfiguration(d *varint.Reader) *Configuration {
 	c := &Configuration{Index: d.Number(), Revision: d.Number()}
 	for _, ids := range []*[]uint64{&c.Voters, &c.Learners, &c.Outgoing, &c.LearnersNext} {
@@ -216,13 +220,14 @@ func DecodeConfiguration(d *varint.Reader) *Configuration {
 	return c
 }
 
-// changeContext encodes the context of a configuration change: the target's revision and the nodes of the
-// added replicas.
+// changeContext encodes the context of a configuration change, which consists of the target's
+// revision and the nodes that host the added replicas.
 func changeContext(revision uint64, added []replicaNode) []byte {
 	return appendReplicaNodes(binary.AppendUvarint(nil, revision), added)
 }
 
-// Replay returns the configuration after a RecordConf entry that was read back from the log.
+// Replay returns the configuration that results from applying the RecordConf entry e to c. It does
+// not need a running Raft instance, so it can be used during recovery.
 func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	var cc raftpb.ConfChangeV2
 	if err := proto.Unmarshal(e.Payload, &cc); err != nil {
@@ -255,14 +260,14 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	return c.changed(e.Index, t.ConfState(), cc.GetContext())
 }
 
-// changer returns the configuration in the form in which Raft computes changes.
+// changer returns a confchange.Changer that is initialized with c.
 func (c *Configuration) changer(lastIndex uint64) (changer confchange.Changer, err error) {
 	changer = confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: lastIndex}
 	changer.Tracker.Config, changer.Tracker.Progress, err = confchange.Restore(changer, c.confState())
 	return changer, err
 }
 
-// check returns an error if Raft could not accept the configuration with a snapshot.
+// check returns an error if c is not a valid configuration for Raft to restore from a snapshot.
 func (c *Configuration) check() error {
 	changer, err := c.changer(c.Index)
 	switch {

@@ -2,32 +2,34 @@ package raftgroup
 
 import "github.com/prakashpandey/vegadb/internal/storage/wal"
 
-// Damage decides whether a damaged snapshot is the only thing that a group has lost. It is used when the
-// Recovery of the group fails. If the log is complete, the votes of this node in all other groups are safe
-// too, and the group's other replicas can replace this one. If anything else is missing, votes of several
-// groups may be lost.
+// CorruptionCheck determines whether a corrupt snapshot is the only data that a group has lost. It
+// is consulted when the group's Recovery fails.
+//
+// The distinction matters because all groups share one log. If the log is intact, then this node's
+// votes in all other groups are intact too, and the group's other replicas can simply replace this
+// replica. If log records are missing as well, votes may have been lost in several groups.
 //
 //	for each record of the group: d.Add(&rec)    // the same records as for Recovery
-//	hard, only := d.Lost()
+//	hard, only := d.OnlySnapshotLost()
 type Damage struct {
 	r     *Recovery
-	index uint64 // index of the damaged snapshot
-	// reached is the highest index that the log shows for the group. Everything in a snapshot was in the
-	// log before, or the log records that the snapshot was received. So a log that does not reach the
-	// snapshot's index has lost its end.
+	index uint64 // index of the corrupt snapshot
+	// reached is the group's highest index in the log. A snapshot either covers entries that were
+	// written to the log earlier, or was received from the leader, which the log also records. If
+	// the log does not reach the snapshot's index, the log's tail must therefore be missing.
 	reached uint64
 	err     error
 }
 
-// NewDamage returns a Damage for a group. index is the highest index of its damaged snapshots. For
-// mustReach see BaseSnapshot.
+// NewCorruptionCheck returns a CorruptionCheck for group. index is the highest index among the
+// group's corrupt snapshots, and mustReach has the same meaning as BaseSnapshot.MustReach.
 func NewDamage(group uint32, index, mustReach uint64) *Damage {
 	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the damaged snapshot", MustReach: mustReach})
 	r.anyTerm = true
 	return &Damage{r: r, index: index}
 }
 
-// Add takes the group's next record.
+// Add processes the group's next log record.
 func (d *Damage) Add(rec *wal.Record) {
 	if d.err != nil {
 		return
@@ -35,14 +37,14 @@ func (d *Damage) Add(rec *wal.Record) {
 	checked := *rec
 	switch {
 	case IsEntry(rec.Type):
-		checked.Payload = nil // entries are only checked, not applied
+		checked.Payload = nil // entries are checked but not applied
 		d.reached = max(d.reached, rec.Index)
 	case rec.Type == RecordReset:
 		index, err := decodeNumber(rec)
 		d.reached = max(d.reached, index)
 		d.err = err
 	case rec.Type == RecordGone:
-		d.reached = 0 // the records before belong to a removed replica
+		d.reached = 0 // earlier records belong to a removed replica
 	}
 	if d.err == nil {
 		_, d.err = d.r.Add(&checked)
@@ -51,8 +53,8 @@ func (d *Damage) Add(rec *wal.Record) {
 	}
 }
 
-// Lost is called after the last record. It reports whether only the damaged snapshot is missing, and
-// returns the hard state (term and vote) of the lost replica.
+// OnlySnapshotLost returns the replica's hard state and reports whether the corrupt snapshot is the
+// only missing data. Call it after the last record has been added.
 func (d *Damage) Lost() (HardState, bool) {
 	hard, raft := d.r.Raft()
 	return hard, d.err == nil && raft && max(d.reached, hard.Commit) >= d.index && d.r.Finish() == nil

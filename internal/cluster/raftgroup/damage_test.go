@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestDamage_IsOnlyTheSnapshotsWhenTheLogIsWhole: every case is a group whose newest snapshot, at
-// index 20, is damaged.
+// In every case, the group's latest snapshot is at index 20 and is corrupt. CorruptionCheck must
+// report that only the snapshot is lost exactly when the log is otherwise intact.
 func TestDamage_IsOnlyTheSnapshotsWhenTheLogIsWhole(t *testing.T) {
 	reset := func(index uint64) []wal.Record { return one(ResetRecord(1, index, 3)) }
 	gone := func(id uint64) []wal.Record { return one(GoneRecord(1, id)) }
@@ -15,7 +15,7 @@ func TestDamage_IsOnlyTheSnapshotsWhenTheLogIsWhole(t *testing.T) {
 		name      string
 		recs      []wal.Record
 		mustReach uint64
-		replica   uint64 // that is lost; 0: more is missing than the snapshot
+		replica   uint64 // ID of the lost replica; 0 if more than the snapshot is missing
 	}{
 		{name: "the log goes on from it", recs: join(one(state(2, 3, 18)), run(3, 19, 20, 21, 22)), replica: 2},
 		{name: "whatever term it ends with", recs: join(run(3, 19, 20), one(state(2, 5, 18)), run(5, 21, 22)), replica: 2},

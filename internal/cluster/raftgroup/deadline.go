@@ -6,15 +6,17 @@ import (
 	"time"
 )
 
-// No request waits forever for a disk that hangs. There are two cases:
+// This file ensures that requests do not wait forever for a hung disk. There are two cases:
 //
-//   - The loop runs, but a group applies nothing. Its proposals fail after Options.RequestTimeout.
-//   - The loop itself waits for the log, as it does for each write under a weak fsync policy. It uses neither
-//     the host nor the inbox meanwhile. So after StallTimeout, a timer's goroutine borrows both, and fails all
-//     requests until the wait ends. Their senders can then try the new leaders, which the other nodes have
-//     elected by then.
+//   - The loop is running, but a group has stopped applying entries. The group's proposals fail
+//     after Options.RequestTimeout.
+//   - The loop itself is blocked on the log, which can happen on any write under a weak fsync
+//     policy. A blocked loop touches neither the host nor the inbox, so after StallTimeout a timer
+//     goroutine borrows both and fails all requests until the loop resumes. Clients can then retry
+//     on the new leaders, which the other nodes will have elected by that time.
 
-// expireStalled fails the proposals of a group that has made no progress for too long. It is called with each tick.
+// expireStalled fails the group's proposals if its applied index has not advanced for too long. It
+// is called on every tick.
 func (r *replica) expireStalled() {
 	h := r.host
 	q := &r.proposals
@@ -23,10 +25,12 @@ func (r *replica) expireStalled() {
 		q.stalledMs = 0
 		return
 	}
-	q.stalledMs += h.o.TickMs // ticks do not count a pause of the process
+	// Counting ticks excludes any time during which the process was paused.
+	q.stalledMs += h.o.TickMs
 	timeoutMs := h.o.RequestTimeout.Milliseconds()
 	bytesPerMs := int64(slowDiskBytesPerMs)
-	if len(r.conf.Voters) > 1 && r.commit == r.applied { // the entries may still be on a slow network
+	// The entries may still be in transit on a slow network.
+	if len(r.conf.Voters) > 1 && r.commit == r.applied {
 		bytesPerMs = slowestBytesPerMs
 	}
 	if timeoutMs > 0 && q.stalledMs > timeoutMs+q.bytes()/bytesPerMs {
@@ -35,7 +39,8 @@ func (r *replica) expireStalled() {
 	}
 }
 
-// abandonProposals answers all waiting proposals. Those in the log stay there, and still count as pending bytes.
+// abandonProposals fails all outstanding proposals. Proposals that are already in the log remain
+// there and still count toward PendingBytes.
 func (r *replica) abandonProposals() {
 	q := &r.proposals
 	pending := q.pending.Items()
@@ -47,7 +52,7 @@ func (r *replica) abandonProposals() {
 	q.failQueue(ErrTimeout)
 }
 
-// failEarly fails the proposals that wait for an early answer.
+// failEarly fails the replica's proposals that are waiting for an early acknowledgement.
 func (r *replica) failEarly() {
 	r.host.early = slices.DeleteFunc(r.host.early, func(e earlyWait) bool {
 		if e.r == r {
@@ -57,11 +62,12 @@ func (r *replica) failEarly() {
 	})
 }
 
-// diskWait lends the loop's state to another goroutine if a wait for the log takes too long.
+// diskWait monitors the loop's blocking calls to the log. If a call takes too long, diskWait lends
+// the loop's state to another goroutine until the call returns.
 type diskWait struct {
 	limit time.Duration
 	timer *time.Timer
-	over  chan struct{} // the borrower returns the state by receiving from it
+	over  chan struct{} // the borrower receives from over to return the state
 }
 
 func newDiskWait(o *Options, borrow func()) diskWait {
@@ -71,18 +77,24 @@ func newDiskWait(o *Options, borrow func()) diskWait {
 	return w
 }
 
-// begin starts a wait. Until end returns, the caller may use only the log.
+// begin marks the start of a blocking call. Until end returns, the caller must not access anything
+// but the log.
 func (w *diskWait) begin() { w.timer.Reset(w.limit) }
 
+// end marks the end of a blocking call. If the loop's state was borrowed, end waits for the
+// borrower to return it.
 func (w *diskWait) end() {
 	if borrowed := !w.timer.Stop(); borrowed {
 		w.over <- struct{}{}
 	}
 }
 
-// refuseRequests fails all current and new requests until the loop's wait for the log is over.
+// rejectRequests fails all pending and newly arriving requests until the loop's blocking call to
+// the log returns. It runs on the diskWait timer's goroutine.
 func (l *Loop) refuseRequests() {
-	defer l.Wake() // it has consumed the wake-ups for frames and calls
+	// This function consumes the wake-ups meant for queued frames and calls, so wake the loop again
+	// afterward.
+	defer l.Wake()
 	for _, r := range l.host.order {
 		r.abandonProposals()
 		r.reads.failAll(ErrTimeout)
@@ -107,7 +119,7 @@ func (l *Loop) refuseRequests() {
 	}
 }
 
-// failRequests fails requests that no group has seen.
+// failRequests fails requests that have not been passed to a group yet.
 func failRequests(proposals []Proposal, reads []Read, reason func(group uint32) error) {
 	for _, p := range proposals {
 		if p.Waiter != nil {

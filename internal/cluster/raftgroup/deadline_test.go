@@ -29,7 +29,7 @@ func TestDeadline_OnlyVoterAnswersAlthoughItsSyncHangs(t *testing.T) {
 	}
 }
 
-// hangingLog is a log in which one method waits until release is closed.
+// hangingLog is a Log in which the named method blocks until release is closed.
 type hangingLog struct {
 	Log
 	method  string
@@ -46,6 +46,9 @@ func (l hangingLog) waitIn(method string) error {
 	return nil
 }
 
+// While the loop is blocked on the log, both pending and new requests must fail. A write that
+// already reached the log (Flush hangs) has an unknown outcome, whereas a write that did not
+// (Prepare hangs) is rejected.
 func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 	for method, inLog := range map[string]bool{"Flush": true, "Prepare": false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -79,7 +82,7 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 	}
 }
 
-// answerCounter is a Waiter that counts its answers.
+// callCounter is a Waiter that counts how often it is notified.
 type answerCounter int
 
 func (c *answerCounter) Done()        { *c++ }
@@ -97,7 +100,7 @@ func TestDeadline_ReadGetsOneAnswerIfACallWaitsForTheLog(t *testing.T) {
 		var waiting, completed answerCounter
 		loop.Read(Read{Group: 1, Waiter: &waiting})
 		loop.Read(Read{Group: 1, At: 1, Waiter: &completed})
-		loop.Do(func() { _ = loop.prepare(1, 1) }) // as for a proposal of the meta group
+		loop.Do(func() { _ = loop.prepare(1, 1) }) // as a meta group proposal would
 		w.turn(t, loop)
 		if waiting != 1 || completed != 1 {
 			t.Errorf("the reads have got %d and %d answers, want one each", waiting, completed)

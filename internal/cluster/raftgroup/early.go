@@ -2,11 +2,12 @@ package raftgroup
 
 import "slices"
 
-// Optimisation: a proposal with Proposal.Early is answered when the leader alone has stored it. That saves the
-// round trip to a follower, and gives up a guarantee: the write is lost if the leader fails before a follower
-// has it.
+// This file implements an optimization that acknowledges a proposal as soon as the leader has
+// stored it, if the proposal sets Proposal.Early. This saves the round trip to a follower at the
+// expense of durability: the write is lost if the leader fails before any follower has received it.
 
-// earlyWait is a proposal that is answered when a batch of records is durable, before it is committed.
+// earlyWait is a proposal that will be acknowledged, without waiting for the commit, once the given
+// batch of log records is durable.
 type earlyWait struct {
 	batch uint64
 	r     *replica
@@ -14,7 +15,7 @@ type earlyWait struct {
 	Proposal
 }
 
-// answerEarly answers the early proposals whose records are durable.
+// ackEarly acknowledges the early proposals whose records are in the given batch or an earlier one.
 func (h *Host) answerEarly(batch uint64) {
 	n := 0
 	for n < len(h.early) && h.early[n].batch <= batch {

@@ -7,41 +7,44 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Effects are the actions that the caller must execute after Work. Then it calls Reset.
+// Effects describes the I/O that a Host needs its caller to perform, much like Ready in etcd/raft,
+// but for all groups together. Work fills it in. The caller performs the actions and then calls
+// Reset.
 type Effects struct {
-	// Append Records to the log in order. Batch is their number for Persisted; 0: no records. If Sync is
-	// set, they need an fsync under every policy, because they contain a term, a vote, an installed
-	// snapshot, or an entry for which replica.mustSync holds.
+	// Records must be appended to the log in order. Batch is the number to pass to Persisted once
+	// they are durable, or zero if there are no records. Sync is set if the records require an
+	// fsync regardless of the policy, because they include a new term, a vote, an installed
+	// snapshot, or an entry for which replica.mustSync is true.
 	Records []wal.Record
 	Batch   uint64
 	Sync    bool
-	// Out holds the messages for each node, in the format of DecodeMessages.
+	// Out holds the encoded messages to send to each node. DecodeMessages decodes them.
 	Out map[ring.NodeID][]byte
-	// Large are messages with large entries, in the order in which they are to be sent.
+	// Large holds the messages that contain large entries, in sending order.
 	Large []LargeMessage
-	// Snapshots are to be sent, Installs to be loaded.
+	// Snapshots lists the snapshots to send, and Installs lists the received snapshots to load.
 	Snapshots []SendSnapshot
 	Installs  []Install
-	// Read is to be run in the background, unless it is nil.
+	// Read, if not nil, is a disk read to run in the background.
 	Read *LogRead
 	// Changed lists the groups whose role, leader or configuration has changed.
 	Changed []uint32
 }
 
-// SendSnapshot asks the caller to send the group's state to a replica whose entries the log no longer has. The
-// caller reports the result with SnapshotSent.
+// SendSnapshot asks the caller to send the group's state to a replica that needs entries which are
+// no longer in the log. The caller reports the result with Host.SnapshotSent.
 type SendSnapshot struct {
 	Group      uint32
 	To         uint64
 	Node       ring.NodeID
-	Term, From uint64 // term and id of the leader
-	// First is the minimum index of the snapshot. From there on, the log is available, and the
-	// configuration includes the replica.
+	Term, From uint64 // the leader's term and replica ID
+	// First is the lowest acceptable index for the snapshot. From this index on, the log is
+	// available and the configuration includes the recipient.
 	First uint64
 }
 
-// Install asks the caller to replace a group's state with a received snapshot, and to call Installed
-// afterwards.
+// Install asks the caller to replace a group's state with a received snapshot and then call
+// Host.Installed.
 type Install struct {
 	Group       uint32
 	Index, Term uint64
@@ -53,7 +56,7 @@ func (fx *Effects) changed(group uint32) {
 	}
 }
 
-// Reset empties the effects for the next Work.
+// Reset clears fx so that it can be reused for the next call to Work.
 func (fx *Effects) Reset() {
 	fx.Records = emptied(fx.Records)
 	fx.Batch = 0
@@ -74,7 +77,7 @@ func (fx *Effects) Reset() {
 
 const maxKeptOut = 4 << 20
 
-// add appends encoded messages to those for a node.
+// add appends encoded messages to the output for node.
 func (fx *Effects) add(node ring.NodeID, messages []byte) {
 	fx.Out[node] = append(fx.Out[node], messages...)
 }

@@ -9,27 +9,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Environment is everything outside a Loop. The loop calls all of it on its own goroutine, except for LogReader,
-// so no method may wait for the loop. Only Log and Transport are required.
+// Environment holds the external dependencies of a Loop. Only Log and Transport are required.
+// Except for the LogReader methods, the loop calls all dependencies on its own goroutine, so they
+// must never wait for the loop.
 type Environment struct {
 	Log       Log
 	Transport Transport
-	// FramePrefix is sent before the messages of each frame, for a transport that also carries other
-	// kinds of frames. The receiver must remove it.
+	// FramePrefix is prepended to every frame, for transports that also carry other kinds of
+	// frames. The receiver must strip it.
 	FramePrefix []byte
 
 	Supervisor Supervisor
 	Disk       DiskMonitor
 	// Snapshots may be nil only if every replica keeps its whole log in memory, as a Member does.
 	Snapshots Snapshots
-	// AdmitEntries returns how many of a leader's entries a follower has memory for. commit is the leader's
-	// commit index, which may be outdated if the message was delayed. The leader sends the other entries again.
-	// It is not called for the meta group.
+	// AdmitEntries returns how many of the entries in an append the follower has enough memory to
+	// accept. The leader resends the rest later. commit is the leader's commit index, which may be
+	// stale if the message was delayed. AdmitEntries is not called for the meta group.
 	AdmitEntries func(group uint32, entries []*raftpb.Entry, commit uint64, delayed bool) int
 }
 
-// Log is the write-ahead log that all groups of a node share. It is a *wal.Log, except in tests. Open it with
-// LogReserve as its ReserveBytes, and with Loop.Durable as its OnDurable.
+// Log is the write-ahead log shared by all groups on a node. Outside of tests it is a *wal.Log,
+// which must be opened with ReserveBytes set to the result of LogReserve and OnDurable set to
+// Loop.Durable.
 type Log interface {
 	LogReader
 	AppendReserved(recs ...*wal.Record) (pos uint64, err error)
@@ -42,44 +44,51 @@ type Log interface {
 	Prepare(size, largest int64) error
 }
 
-// Transport sends frames to other nodes, which pass them to Inbox.Receive. It may lose, repeat and reorder
-// frames. Its methods must not block, and return false if they have dropped the frame.
-// *transport.Transport implements it.
+// Transport sends frames to other nodes, which pass them to Inbox.Receive. It may drop, duplicate
+// and reorder frames. Its methods must not block, and they return false if the frame was dropped.
+// *transport.Transport implements this interface.
 type Transport interface {
-	// SendParts sends a copy of the parts as one frame.
+	// SendParts copies the parts and sends them as one frame.
 	SendParts(to ring.NodeID, parts ...[]byte) bool
-	// SendUrgent is SendParts for a small frame that should not wait behind others, such as a heartbeat.
+	// SendUrgent is like SendParts, but for a small frame that should not queue behind other
+	// frames, such as a heartbeat.
 	SendUrgent(to ring.NodeID, parts ...[]byte) bool
-	// SendLarge is SendParts for a frame with a large entry. It need not copy data, which never changes.
+	// SendLarge is like SendParts, but for a frame that contains a large entry. data is immutable,
+	// so it does not have to be copied.
 	SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool
 }
 
-// Supervisor decides which replicas a node has. Its methods may use Loop.Host.
+// Supervisor manages the set of replicas on a node. Its methods may use Loop.Host.
 type Supervisor interface {
-	// UnknownGroup is called with a message for a group that has no replica on this node. If it adds a
-	// replica, that replica gets the message.
+	// UnknownGroup is called when a message arrives for a group that has no replica on this node.
+	// If UnknownGroup adds the replica, the message is delivered to it.
 	UnknownGroup(m *Message)
-	// Refusal returns the error for a request to a group that is not led here, or has no replica here.
+	// RoutingError returns the error for a request that this node cannot serve, because it is not
+	// the group's leader or has no replica of the group.
 	Refusal(group uint32) error
-	// Changed reports that a group has a new role, leader or configuration.
+	// Changed is called when a group's role, leader or configuration has changed.
 	Changed(group uint32)
-	// Maintain is called in each iteration, for periodic work such as reconfiguration and leader transfers.
+	// Maintain is called on every loop iteration to perform periodic work, such as membership
+	// changes and leadership transfers.
 	Maintain()
 }
 
-// DiskMonitor learns of trouble with the log's disk: see full_disk.go.
+// DiskMonitor is notified of problems with the disk that holds the log. See full_disk.go.
 type DiskMonitor interface {
-	// NoSpace is called for a proposal while the disk is full. lacks is set if the log has no space for this
-	// proposal. It returns an error to refuse the proposal: wal.ErrBusy if another node could take it.
+	// NoSpace is called for each proposal while the disk is full. The boolean argument is true if
+	// this particular proposal does not fit in the log. Returning an error rejects the proposal.
+	// The error should be wal.ErrBusy if another node could accept the proposal.
 	NoSpace(group uint32, lacks bool) error
-	// Full reports that the disk has become full, or is no longer full. freeBytes still fit into the log.
+	// Full is called when the disk becomes full and when it stops being full. freeBytes is the
+	// space that remains for the log.
 	Full(full bool, freeBytes int64)
-	// Stalled reports that the disk has not answered for StallTimeout, or that it answers again.
+	// Stalled is called when the disk has been unresponsive for StallTimeout, and again when it
+	// recovers.
 	Stalled(stalled bool)
 }
 
-// Snapshots moves the state of a group to a replica that is too far behind the log. Its methods only start
-// the work, and report its end later, through Inbox.Do.
+// Snapshots transfers a group's state to a replica that is too far behind to catch up from the log.
+// Its methods only start the work. They report completion later, through Inbox.Do.
 type Snapshots interface {
 	SendSnapshot(SendSnapshot)
 	Install(Install)

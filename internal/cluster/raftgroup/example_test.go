@@ -14,10 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// link is the transport of one node in this process. Real nodes use package transport.
+// link is an in-process Transport for one node. Real nodes use package transport.
 type link struct {
 	from    ring.NodeID
-	running *sync.Map // the *raftgroup.Member of each node
+	running *sync.Map // maps each node ID to its *raftgroup.Member
 }
 
 func (l link) SendParts(to ring.NodeID, parts ...[]byte) bool {
@@ -32,20 +32,20 @@ func (l link) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
 	return l.SendParts(to, append([][]byte{head}, data...)...)
 }
 
-// mapNode is one node's copy of the replicated map.
+// mapNode is one node's replica of the map.
 type mapNode struct {
 	*raftgroup.Member
 	data map[string]string
 }
 
-// apply is the state machine. An entry is "key=value".
+// apply is the state machine. Each entry has the form "key=value".
 func (n *mapNode) apply(entry []byte) any {
 	key, value, _ := strings.Cut(string(entry), "=")
 	n.data[key] = value
 	return nil
 }
 
-// startNodes starts three nodes, each with a log of its own in dir.
+// startNodes starts three nodes, each with its own log in dir.
 func startNodes(dir string) (nodes []*mapNode) {
 	ids := []ring.NodeID{{1}, {2}, {3}}
 	running := new(sync.Map)
@@ -65,7 +65,7 @@ func startNodes(dir string) (nodes []*mapNode) {
 	return nodes
 }
 
-// Three nodes replicate a map, and still have it after all of them have restarted.
+// This example replicates a map across three nodes, restarts all of them, and reads the map back.
 func Example() {
 	dir, err := os.MkdirTemp("", "raftgroup")
 	if err != nil {
@@ -74,20 +74,22 @@ func Example() {
 	defer os.RemoveAll(dir)
 
 	nodes := startNodes(dir)
-	for i := 0; ; i++ { // Only the leader takes the write. Repeating it is harmless.
+	// Only the leader accepts writes, so try each node in turn. This write is safe to retry.
+	for i := 0; ; i++ {
 		if _, err := nodes[i%3].Propose([]byte("colour=blue")); err == nil {
 			break
 		}
-		time.Sleep(10 * time.Millisecond) // An election may be under way.
+		time.Sleep(10 * time.Millisecond) // an election may be in progress
 	}
 	for _, n := range nodes {
 		_ = n.Close()
 	}
 
-	for i, n := range startNodes(dir) { // The maps are empty, and are filled from the logs.
+	// The maps start out empty and are rebuilt from the logs.
+	for i, n := range startNodes(dir) {
 		defer n.Close()
 		show := func() { fmt.Println("node", i+1, "has", n.data) }
-		for n.Read(show) != nil { // A read fails while there is no leader.
+		for n.Read(show) != nil { // reads fail until there is a leader
 			time.Sleep(10 * time.Millisecond)
 		}
 	}

@@ -9,18 +9,19 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// The traces and the tests with a world of several nodes run a partition's real state machine, which imports
-// this package. So they are in package raftgroup_test, and look into a Host only through this file.
+// The trace tests and the multi-node simulations run a partition's real state machine, which
+// imports this package. They must therefore be in package raftgroup_test, and this file exports the
+// Host internals that they need.
 
-// Inside is what a trace shows of a replica.
+// Inside exposes the replica state that traces display.
 type Inside struct {
 	Status
 	Role    raft.StateType
-	Offset  uint64          // index before the first entry
-	Entries []*raftpb.Entry // those in memory
+	Offset  uint64          // index just before Entries[0]
+	Entries []*raftpb.Entry // the in-memory entries
 }
 
-// Inside returns the state of a group's replica, or nil.
+// Inside returns the state of the group's local replica, or nil if there is none.
 func (h *Host) Inside(group uint32) *Inside {
 	s, ok := h.Status(group)
 	if !ok {
@@ -31,7 +32,7 @@ func (h *Host) Inside(group uint32) *Inside {
 	return &Inside{s, r.role, r.log.offset, r.log.entries}
 }
 
-// Batches returns the numbers of the newest batch of records, and of the newest durable one.
+// Batches returns the numbers of the latest batch of records and of the latest durable batch.
 func (h *Host) Batches() (newest, durable uint64) { return h.batch, h.durable }
 
 // Campaign starts an election.
@@ -41,14 +42,14 @@ func (h *Host) Campaign(group uint32) error {
 	return r.rn.Campaign()
 }
 
-// Compact removes all applied entries from memory, and from the log on disk.
+// Compact discards all applied entries, both from memory and from the on-disk log.
 func (h *Host) Compact(group uint32) {
 	r := h.replicas[group]
 	r.log.compact(r.applied)
 	h.LogTruncated(group, r.applied)
 }
 
-// Describe returns the proposals of a replica and the progress of its followers, for the report of a failure.
+// Describe formats a replica's proposals and its followers' progress for a test failure message.
 func (h *Host) Describe(group uint32) string {
 	var b strings.Builder
 	r := h.replicas[group]
@@ -68,13 +69,14 @@ var (
 	Voters           = voters
 )
 
-// WithLeases is an Options.Leases that always allows them.
+// WithLeases is a value for Options.Leases that always enables leases.
 func WithLeases() bool { return true }
 
-// SharedReads returns what a group's replica shares with its readers.
+// SharedReads returns the SharedReadState of the group's local replica.
 func (h *Host) SharedReads(group uint32) *SharedReadState { return h.replicas[group].c.Reads }
 
-// LeaseEnd returns when a group's lease ends, or 0. Unlike UseLease, it does not cause a renewal.
+// LeaseEnd returns the time at which the group's lease expires, or 0 if there is no lease. Unlike
+// UseLease, it does not cause the lease to be renewed.
 func (h *Host) LeaseEnd(group uint32) int64 {
 	if r := h.replicas[group]; r != nil && r.c.Reads.leaseStart.Monotonic() != 0 {
 		return r.c.Reads.leaseStart.Monotonic() + leaseMs

@@ -10,7 +10,7 @@ import (
 
 const leaderClock = 1_700_000_000_000
 
-// followerOf returns a replica that follows replica 2 in term 2, and has applied index 1.
+// followerOf returns a replica that follows replica 2 in term 2 and has applied index 1.
 func followerOf(t *testing.T, conf *Configuration) *byHand {
 	b := newByHand(t, conf, nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
@@ -25,7 +25,8 @@ func (b *byHand) readAtFollower() *told {
 	return w
 }
 
-// question returns the round of the only question that was sent, to the leader.
+// requestSeq checks that exactly one round request was sent, to the leader, and returns its
+// sequence number.
 func (b *byHand) question() (round uint64) {
 	b.t.Helper()
 	asked := b.asked()
@@ -35,12 +36,13 @@ func (b *byHand) question() (round uint64) {
 	return asked[0].m.Seq
 }
 
-// commitIs is the answer of the leader in followerOf.
+// commitIs returns the response in which the leader from followerOf reports the given commit index.
 func commitIs(index uint64) roundEntry {
 	return roundEntry{group: testGroup, to: 1, from: 2, term: 2, index: index, time: leaderClock + int64(index)}
 }
 
-// answerTo returns what the replica answers to a follower with this term and end of the log.
+// respondTo delivers a read request from a follower with the given term and last index, and returns
+// the replica's response.
 func (b *byHand) answerTo(from, term, last uint64) roundEntry {
 	b.t.Helper()
 	b.r.c.Reads.Now = func() int64 { return leaderClock }
@@ -128,9 +130,11 @@ func TestFollowerRead_SpareGetsItsEntriesWithTheAnswer(t *testing.T) {
 	b.expectEntries("with the answer", 0, 1)
 }
 
-// The five tests below belong to the traps of the Raft library in docs/decisions/0091.
+// The next five tests cover the pitfalls in the Raft library that docs/decisions/0091 lists as
+// traps.
 
-// Trap 1: Raft's follower takes a MsgReadIndexResp without a term, which may come from a deposed leader.
+// Trap 1: a Raft follower accepts a MsgReadIndexResp that has no term, although it may come from a
+// deposed leader.
 func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
 	for name, change := range map[string]func(*roundEntry){
 		"no term":         func(e *roundEntry) { e.term = 0 },
@@ -165,7 +169,8 @@ func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
 	}
 }
 
-// Trap 2: Raft's follower drops the answer of a leader that its configuration lacks, and the read hangs.
+// Trap 2: a Raft follower drops the response from a leader that is not in its configuration, so the
+// read hangs.
 func TestFollowerRead_ReadWithoutAnAnswerIsRefused(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 9, 2))
@@ -185,7 +190,7 @@ func TestFollowerRead_ReadWithoutAnAnswerIsRefused(t *testing.T) {
 	}
 }
 
-// Trap 3: Raft gives a follower an index that it cannot apply soon.
+// Trap 3: Raft returns a read index to a follower that is too far behind to apply it soon.
 func TestFollowerRead_FollowerThatLagsIsRefused(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	for range 3 {
@@ -211,7 +216,7 @@ func TestFollowerRead_FollowerThatLagsIsRefused(t *testing.T) {
 	}
 }
 
-// Trap 4: with ReadOnlyLeaseBased, Raft's leader answers without a majority.
+// Trap 4: with ReadOnlyLeaseBased, a Raft leader responds without confirmation from a quorum.
 func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 	nodes := voters(5).nodes
 	for name, conf := range map[string]*Configuration{
@@ -239,8 +244,9 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 	}
 }
 
-// Trap 5: Raft's only voter answers with the commit index from before a power cut. And an answer to an earlier
-// process must not count. See also TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm.
+// Trap 5: a sole Raft voter responds with its commit index from before a power failure. In
+// addition, responses to requests from before a restart must be ignored. See also
+// TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm.
 func TestFollowerRead_NothingFromBeforeARestartCounts(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	if e := b.answerTo(3, b.lead(), 1); e.index != 0 {

@@ -13,35 +13,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A full disk stops only writes. Everything else continues for these reasons:
+// This file handles a full disk. The goal is to stop only client writes and keep everything else
+// running, which works as follows:
 //
-//   - The log has a reserve. When only the reserve is left, the node counts as full. It refuses writes for
-//     its partitions before they are proposed, and transfers its leaderships to other nodes.
-//   - The first half of the reserve is for writes that other leaders send. The second half is for
-//     records of the groups themselves: terms, votes, configurations, commands of the meta group.
-//     Truncation needs it too. It appends the hard states again, and may need an entry of the meta
-//     group. So a node that gave this half to writes could never truncate its log, and would stay
-//     full for ever.
-//   - A write is accepted only when the log has space for its record. It is too late to check this
-//     when the record is appended, because the group already counts on it. One iteration may accept many
-//     writes, so each one claims its space.
-//   - Nodes tell each other when they are full. If most voters of a group are full, its leader refuses
-//     writes, because they could not be committed.
-//   - If even the reserve is used up, records wait in memory, in order, and the loop continues: heartbeats
-//     and ReadIndex rounds need no space. Messages that need a record as an answer are dropped, as if the
-//     network had lost them.
-//   - The log never uses the space that the next snapshots need (wal.Options.SpareBytes). A log without
-//     space triggers a snapshot, after which it can be truncated.
+//   - The log sets aside a reserve. When only the reserve is left, the node is considered full. It
+//     rejects writes to its partitions before they are proposed, and transfers leadership of its
+//     groups to other nodes.
+//   - The first half of the reserve is for writes replicated from other leaders. The second half is
+//     for the records that keep the groups running: terms, votes, configuration changes and meta
+//     group commands. Log truncation also depends on the second half, because it rewrites the hard
+//     states and may need a meta group entry. A node that spent this half on writes could never
+//     truncate its log, and would remain full forever.
+//   - A write is accepted only if the log has space for its record. Checking at append time would
+//     be too late, because Raft already depends on the record by then. One iteration can accept
+//     many writes, so each write claims its space up front.
+//   - Nodes notify each other when they are full. If a majority of a group's voters are full, the
+//     leader rejects writes, since they could not be committed.
+//   - If the reserve is exhausted too, records queue up in an in-memory backlog and the loop keeps
+//     running, because heartbeats and ReadIndex rounds need no disk space. Messages that cannot be
+//     handled without writing a record are dropped, as if the network had lost them.
+//   - The log never uses the space that is needed for the next snapshots (wal.Options.SpareBytes).
+//     Running out of log space triggers a snapshot, after which the log can be truncated.
 
-// backlogged is a batch of records for which the log has no space yet.
+// backlogBatch is a batch of records that is waiting for space in the log.
 type backlogged struct {
 	recs  []wal.Record
 	batch uint64
 	sync  bool
 }
 
-// LogReserve returns the size of the log's reserve. It has space for the state of all groups several times,
-// and for the records in progress when the disk becomes full.
+// LogReserve returns the size of the log's reserve in bytes. The reserve is large enough for
+// several copies of every group's hard state, plus the records that are in flight when the disk
+// fills up.
 func LogReserve(segmentBytes int64, partitions int) int64 {
 	const most, perGroup, usual = 4 << 20, 256, 64 << 20
 	if segmentBytes <= 0 {
@@ -50,13 +53,14 @@ func LogReserve(segmentBytes int64, partitions int) int64 {
 	return min(segmentBytes/4, max(min(segmentBytes/8, most), int64(partitions+1)*perGroup))
 }
 
-// checkSpace checks how much space the log has, and reports when the disk becomes full or is no longer
-// full. It runs once per iteration.
+// checkSpace refreshes the amount of free log space, and notifies the DiskMonitor when the disk
+// becomes full or stops being full. It runs once per iteration.
 func (w *logWriter) checkSpace() {
 	free, left, limited := w.log.FreeBytes()
 	w.freeBytes = free + left
 	w.claimed = 0
-	// A full log needs more free space before it accepts writes again (hysteresis).
+	// Once the log is full, require more free space before accepting writes again, to avoid
+	// flapping.
 	needed := w.reserve / 4
 	if w.full {
 		needed = w.reserve
@@ -68,9 +72,9 @@ func (w *logWriter) checkSpace() {
 	}
 }
 
-// claim claims space in the log for entries, so that their records can be appended later in this iteration and keep
-// bytes are still free then. It waits while the log prepares another segment. sizes are those of the payloads.
-// Without space it returns wal.ErrNoSpace.
+// claim reserves log space for entries with the given payload sizes, so that their records can be
+// appended later in this iteration and still leave keep bytes free. It blocks while the log
+// prepares another segment. It returns wal.ErrNoSpace if there is not enough space.
 func (w *logWriter) claim(keep int64, sizes ...int) error {
 	need := w.claimed + keep + overheadPerMessage
 	largest := int64(0)
@@ -78,7 +82,8 @@ func (w *logWriter) claim(keep int64, sizes ...int) error {
 		size := int64(n) + recordOverhead
 		largest = max(largest, size)
 		need += size + size/8
-		if size > w.batchBytes() { // the ends of segments stay unused
+		// A large record may leave the end of a segment unused.
+		if size > w.batchBytes() {
 			need += size
 		}
 	}
@@ -92,7 +97,7 @@ func (w *logWriter) claim(keep int64, sizes ...int) error {
 	return nil
 }
 
-// prepare is Log.Prepare, but waits while the log is busy.
+// prepare calls Log.Prepare, retrying for as long as the log is busy.
 func (w *logWriter) prepare(size, largest int64) error {
 	w.wait.begin()
 	defer w.wait.end()
@@ -107,17 +112,18 @@ func (w *logWriter) prepare(size, largest int64) error {
 	}
 }
 
-// Disks describes which nodes of a cluster have full disks.
+// Disks describes which nodes in the cluster have full disks.
 type Disks struct {
 	Self       ring.NodeID
-	Full       bool  // this node's disk is full
+	Full       bool  // whether this node's disk is full
 	FullMs     int64 // how long it has been full
-	TransferMs int64 // time in which another node may take over a group from a full node
+	TransferMs int64 // time allowed for another node to take over leadership
 	PeerFull   func(ring.NodeID) bool
 }
 
-// Refusal returns the error for a write to a group if disks are full. It returns wal.ErrBusy while a node
-// with space may take over the group, and then wal.ErrNoSpace.
+// WriteError returns the error for a write to a group with configuration conf, or nil if this node
+// and a quorum have free space. It returns wal.ErrBusy while a node with free space may still take
+// over leadership, and wal.ErrNoSpace otherwise.
 func (k *Disks) Refusal(conf *Configuration) error {
 	most := conf.isQuorum(func(id uint64) (hasSpace bool) {
 		node, _ := conf.Node(id)
@@ -135,7 +141,7 @@ func (k *Disks) Refusal(conf *Configuration) error {
 	return wal.ErrNoSpace
 }
 
-// admit refuses a proposal for which this node's log has no space.
+// admit claims log space for a proposal. It returns an error if the proposal must be rejected.
 func (w *logWriter) admit(p *Proposal) error {
 	if w.host.traits(p.Group, p.Entry).Essential {
 		return nil
@@ -150,26 +156,29 @@ func (w *logWriter) admit(p *Proposal) error {
 	}
 	err = w.disk.NoSpace(p.Group, lacks)
 	if lacks && errors.Is(err, wal.ErrBusy) {
-		// Smaller entries may still fit. But only a node that counts as full gives up its leaderships.
+		// Smaller entries may still fit, but a node gives up leadership only while it is considered
+		// full, so mark it as full for a while.
 		w.fullUntil = w.NowMs() + yieldMs
 	}
 	return err
 }
 
-// yieldMs is how long a node counts as full after a write for which only other nodes had space.
+// yieldMs is how long a node is considered full after it rejects a write that would fit on other
+// nodes.
 const yieldMs = 30_000
 
-// ProposeMeta proposes a command of the meta group. It may use the reserve. Call it only on the loop.
-// The command is dropped if ctx ends while it waits for a leader.
+// ProposeMeta proposes a command to the meta group, which may use the log's reserve. The command is
+// dropped if ctx is canceled while it waits for a leader. ProposeMeta must be called on the loop
+// goroutine.
 func (w *logWriter) ProposeMeta(ctx context.Context, entry []byte) {
 	if st, ok := w.host.Status(MetaGroup); ok && st.Leads && w.HasBacklog() {
-		return // the proposer will try again
+		return // the proposer will retry
 	}
 	w.host.Propose(Proposal{Group: MetaGroup, Entry: entry, Waiter: cancelable{ctx}})
 }
 
-// mustDrop reports whether a message must be dropped, because the answer needs a record and other
-// records already wait for space. Raft repeats important messages.
+// mustDrop reports whether m must be dropped because handling it would write a record while there
+// is already a backlog. Dropping is safe, since Raft retransmits the messages that matter.
 func (w *logWriter) mustDrop(m *Message) bool {
 	if len(w.backlog) == 0 {
 		return false
@@ -181,8 +190,9 @@ func (w *logWriter) mustDrop(m *Message) bool {
 	return false
 }
 
-// limitEntries removes the writes in a message from a partition's leader if they would use the
-// second half of the reserve. Without that half, the log could never be truncated (see above).
+// limitEntries truncates an append from a partition leader at its first write if the entries would
+// use the second half of the reserve. The log could never be truncated without that half, as
+// explained at the top of this file.
 func (w *logWriter) limitEntries(m *Message) {
 	entries := m.Raft.GetEntries()
 	write := slices.IndexFunc(entries, func(e *raftpb.Entry) bool {
@@ -200,7 +210,7 @@ func (w *logWriter) limitEntries(m *Message) {
 	}
 }
 
-// appendBacklog appends the records of the backlog for which there is space now.
+// appendBacklog appends as many backlogged records as now fit in the log.
 func (w *logWriter) appendBacklog() error {
 	for w.HasBacklog() {
 		b := &w.backlog[0]
@@ -220,17 +230,19 @@ func (w *logWriter) appendBacklog() error {
 	return nil
 }
 
-// HasBacklog reports whether records wait for space in the log. Call it only on the loop.
+// HasBacklog reports whether any records are waiting for log space. It must be called on the loop
+// goroutine.
 func (w *logWriter) HasBacklog() bool { return len(w.backlog) > 0 }
 
-// segmentPauses are those while the log prepares a segment. They are short: large values need that
-// often, and no heartbeat leaves meanwhile. Read only.
+// segmentPauses bounds the backoff while the log prepares a segment. The pauses are short because
+// large values need new segments frequently, and no heartbeats are sent during a pause. It must not
+// be modified.
 var segmentPauses = backoff.Bounds{First: time.Millisecond, Last: 16 * time.Millisecond}
 
-// StallTimeout is how long a disk may not answer before DiskMonitor.Stalled is called.
+// StallTimeout is how long the disk may be unresponsive before DiskMonitor.Stalled is called.
 const StallTimeout = stallTimeoutMs * time.Millisecond
 
-// checkStall detects that the disk hangs, and that it answers again.
+// checkStall detects when the disk hangs and when it recovers.
 func (w *logWriter) checkStall() {
 	stalled := len(w.unsynced) > 0 &&
 		w.NowMs()-w.unsynced[0].since > stallTimeoutMs+w.unsynced[0].bytes/slowDiskBytesPerMs

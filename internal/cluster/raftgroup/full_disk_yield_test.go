@@ -6,6 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// When a large write does not fit, the node marks itself as full, and thereby gives up leadership,
+// only if another node has space for the write, which the DiskMonitor signals with wal.ErrBusy.
 func TestFullDisk_LargeWriteMakesANodeFullOnlyIfAnotherCanTakeIt(t *testing.T) {
 	for refusal, wantFull := range map[error]bool{wal.ErrBusy: true, wal.ErrNoSpace: false} {
 		w := &surroundings{limited: true, free: 256 << 10, refuse: refusal}

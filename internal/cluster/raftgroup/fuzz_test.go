@@ -21,10 +21,10 @@ func within(t *testing.T, ceiling int, fn func()) {
 	}
 }
 
-// noise is what the runtime and the fuzzer may allocate in between.
+// noise is the allowance for background allocations by the runtime and the fuzzer.
 const noise = 256 << 10
 
-// someMessages is one message of each kind that travels.
+// someMessages returns encoded samples of the message types that nodes exchange.
 func someMessages() (frames [][]byte) {
 	kind := func(k raftpb.MessageType) *raftpb.Message {
 		m := &raftpb.Message{}
@@ -65,7 +65,8 @@ func someMessages() (frames [][]byte) {
 	return append(frames, appendRound(nil, 300, false, e.append(e.append(nil))), appendRound(nil, 300, true, e.append(nil)))
 }
 
-// FuzzMessages: frames from peers. What is taken for messages is what AppendMessage makes of them again.
+// FuzzMessages decodes arbitrary frames from peers. It checks that allocations are bounded, and
+// that every accepted message is valid and survives an encoding round trip.
 func FuzzMessages(f *testing.F) {
 	all := []byte{}
 	for _, frame := range someMessages() {
@@ -77,7 +78,8 @@ func FuzzMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		var messages []*Message
 		var err error
-		// A field of one byte becomes a structure: an entry of four bytes one of about 200.
+		// Decoding expands the input. For example, a 4-byte entry becomes a struct of about 200
+		// bytes.
 		within(t, noise+256*len(frame), func() {
 			err = DecodeMessages(frame, func(m *Message) { messages = append(messages, m) })
 		})
@@ -113,7 +115,8 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// TestDecode_EveryKindOfMessageThatTravelsIsTaken keeps FuzzMessages from fuzzing nothing but refusals.
+// The seed corpus must decode successfully. Otherwise FuzzMessages would exercise only the error
+// paths.
 func TestDecode_EveryKindOfMessageThatTravelsIsTaken(t *testing.T) {
 	for _, frame := range someMessages() {
 		n := 0

@@ -1,34 +1,39 @@
 package raftgroup
 
-// Optimisation: under load, proposals stay in the inbox until the running fsync has ended. Without this file,
-// each iteration would take all of them.
+// This file implements group commit. Under load, proposals are held in the inbox until the current
+// fsync completes, instead of being processed on every iteration.
 
-// groupCommit decides whether new proposals wait until the running sync of the node's own log has ended.
+// groupCommit decides whether new proposals should wait for the local log's current fsync to
+// complete.
 //
-// Records that are appended now cannot become durable before the next sync anyway. If the node proposes all
-// of them together after the current sync, each group sends one message to each follower, and each follower
-// does one append. Otherwise there would be several messages and appends. With many writers this is most of
-// the cost of a write. The price is that the followers get the proposals slightly later. A few writers
-// would notice this delay, so they do not wait.
+// Records that are appended during an fsync cannot become durable until the next fsync anyway.
+// Proposing them together afterward means that each group sends one message to each follower and
+// each follower performs one append, instead of several. With many writers, these messages and
+// appends account for most of the cost of a write.
+//
+// The drawback is that followers receive the proposals slightly later. That extra latency would be
+// noticeable with only a few writers, so proposals are not delayed under light load.
 type groupCommit struct {
-	threshold int // minimum of perSync; fewer proposals never wait
-	sinceSync int // proposals since the end of the last sync
-	perSync   int // proposals between the ends of two syncs: a peak that decays
+	threshold int // proposals wait only if perSync is at least this
+	sinceSync int // proposals since the last fsync completed
+	perSync   int // decaying peak of the number of proposals per fsync
 }
 
-// perSyncDecay is the part of its excess by which perSync decays with each sync.
+// perSyncDecay controls how quickly perSync decays. Each fsync removes 1/perSyncDecay of its excess
+// over the latest count.
 const perSyncDecay = 8
 
-// shouldDelay reports whether proposals should wait. syncing means that a sync is running. ticked
-// means that the iteration was started by a tick: it releases the proposals even if the sync takes longer.
+// shouldDelay reports whether proposals should stay in the inbox. syncing indicates that an fsync
+// is in progress. ticked indicates that a tick is due, which releases the proposals so that a slow
+// fsync cannot hold them indefinitely.
 func (c *groupCommit) shouldDelay(syncing, ticked bool) bool {
 	return syncing && !ticked && c.perSync >= c.threshold
 }
 
-// proposed adds n proposals.
+// proposed records the arrival of n proposals.
 func (c *groupCommit) proposed(n int) { c.sinceSync += n }
 
-// synced records the end of a sync.
+// synced records that an fsync has completed.
 func (c *groupCommit) synced() {
 	if c.sinceSync >= c.perSync {
 		c.perSync = c.sinceSync

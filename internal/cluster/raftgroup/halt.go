@@ -2,44 +2,54 @@ package raftgroup
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// Raft guarantees that a leader has every committed entry, but only if no voter forgets anything. After a node
-// was started from an old copy of its disk, a leader may lack entries that a follower has committed. That follower
-// may have the only copy of acknowledged writes. Raft does not check committed entries again, so it would append
-// the leader's entries to the follower's own history, or replace that history with a snapshot.
+// This file detects a leader whose log conflicts with a follower's committed entries.
 //
-// So a follower first compares the leader's log with its committed entries, and halts if they differ: it sends
-// and receives nothing more, and keeps its state. For the rest of the group, it is a replica that is down.
+// Raft's Leader Completeness property holds only if no voter ever loses its persistent state. If a
+// node is started from an old copy of its disk, a leader can be elected that is missing entries
+// which a follower has already committed. That follower may hold the only copy of acknowledged
+// writes. Raft never rechecks committed entries, so it would either append the leader's entries to
+// the follower's different history or overwrite that history with a snapshot.
 //
-// Terms show most differences. But a voter that has forgotten a term can elect a second leader in it. So a leader
-// also sends a summary of its History, until a follower has accepted an append in this term.
+// To prevent this, a follower compares the leader's log with its own committed entries and halts if
+// they conflict. A halted replica stops sending and receiving messages and preserves its state. To
+// the rest of the group, it appears to be down.
+//
+// Comparing terms reveals most conflicts. However, a voter that has lost its record of a term can
+// elect a second leader in the same term. The leader therefore also attaches a summary of its
+// History to its appends, until the follower has accepted an append in the current term.
 
-// History tells two logs apart although their entries have the same terms. Only the host's goroutine calls it.
+// History distinguishes two logs whose entries differ despite having the same terms. Its methods
+// are called only on the host's goroutine.
 type History interface {
-	// Refresh is called after entries were applied. The other methods must not wait for a later Batch.
+	// Refresh is called after entries have been applied. The other methods must not block on a
+	// CommittedBatch that is applied later.
 	Refresh()
-	// Summary describes the applied entries.
+	// Summary returns a compact description of the applied entries.
 	Summary() []byte
-	// Contradicts reports whether the Summary of another replica proves a difference in the entries up to applied.
+	// Contradicts reports whether another replica's Summary proves that the two logs differ at or
+	// before index applied.
 	Contradicts(summary []byte, applied uint64) bool
 }
 
-// Halt halts the replica of a group, for example because it was halted before a restart.
+// Halt halts the group's local replica, for example because it had already halted before a restart.
 func (h *Host) Halt(group uint32) {
 	if r := h.replicas[group]; r != nil {
 		r.halted = true
 	}
 }
 
-// CheckSnapshot halts the replica of a group if its committed entries contradict a snapshot. leaderTerm is the
-// term of the sender, and the other arguments describe the snapshot. Call it before the file is put in place.
+// CheckSnapshot halts the group's local replica if its committed entries conflict with a received
+// snapshot. leaderTerm is the sender's term, and index, term and summary describe the snapshot.
+// Call it before the snapshot file is put in place.
 func (h *Host) CheckSnapshot(group uint32, leaderTerm, index, term uint64, summary []byte) {
 	if r := h.replicas[group]; r != nil && leaderTerm >= r.term {
 		r.halted = r.halted || r.contradicts(index, term) || r.hasOtherHistory(summary)
 	}
 }
 
-// checkAppend halts the replica if its committed entries contradict an append. A leader of an earlier term may
-// rightly lack them.
+// checkAppend halts the replica if its committed entries conflict with the append m. Appends from
+// earlier terms are ignored, because a deposed leader may legitimately be missing committed
+// entries.
 func (r *replica) checkAppend(m *raftpb.Message) {
 	if m.GetTerm() < r.term {
 		return
@@ -56,8 +66,9 @@ func (r *replica) checkAppend(m *raftpb.Message) {
 	}
 }
 
-// contradicts reports whether a log with an entry of this index and term cannot have this replica's committed
-// entries. It uses the nearest committed entry that is in memory, because terms never decrease along a log.
+// contradicts reports whether a log that contains an entry with the given index and term must
+// conflict with this replica's committed entries. Because terms never decrease along a log, it is
+// sufficient to compare against the nearest committed entry in memory.
 func (r *replica) contradicts(index, term uint64) bool {
 	nearest := min(max(index, r.log.offset), r.commit)
 	own, err := r.log.Term(nearest)
@@ -66,9 +77,10 @@ func (r *replica) contradicts(index, term uint64) bool {
 	return err == nil && (tooNew || tooOld)
 }
 
-// hasOutdatedSummary reports whether the summary of an append is too old to cover this replica's committed entries.
-// A new leader's first append is like that if it has waited in a queue. Raft would acknowledge those entries
-// without a check, and the leader would send no further summary. If the append is dropped, the leader sends another.
+// hasOutdatedSummary reports whether the summary in the append m is too old to cover this replica's
+// committed entries. This can happen when a new leader's first append is delayed in a queue. Raft
+// would acknowledge the committed entries without checking them, and the leader would then stop
+// sending summaries. Dropping the append makes the leader send a fresh summary instead.
 func (r *replica) hasOutdatedSummary(m *raftpb.Message) bool {
 	return m.Context != nil && m.GetIndex() < r.commit && m.GetCommit() < r.commit
 }

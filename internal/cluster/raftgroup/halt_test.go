@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// fixedHistory is the History of a log whose lineage does not change.
+// fixedHistory is a History whose timeline history never changes.
 type fixedHistory changelog.Lineage
 
 func (fixedHistory) Refresh()          {}
@@ -18,8 +18,8 @@ func (h fixedHistory) Contradicts(summary []byte, applied uint64) bool {
 	return changelog.Lineage(h).Contradicts(changelog.DecodeLineage(summary), applied)
 }
 
-// followerWithHistory returns a follower that has committed the indexes 2 to 4 of term 2, and has the
-// uncommitted index 5. Its timeline 7 starts at index 2.
+// followerWithHistory returns a follower that has committed indexes 2 through 4 in term 2 and has
+// an uncommitted entry at index 5. It is on timeline 7, which starts at index 2.
 func followerWithHistory(t *testing.T) *byHand {
 	b := newByHand(t, voters(3), func(c *RaftConfig) {
 		c.History = fixedHistory{{Timeline: 1}, {Timeline: 7, From: 2}}
@@ -87,7 +87,9 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 	}
 }
 
-// The first append of a second leader in term 2 was sent before that leader applied anything of its own timeline.
+// A second leader in term 2 sends its first append before it has applied anything on its own
+// timeline, so the summary cannot reveal the conflict. The follower must not acknowledge that
+// append.
 func TestHalt_AppendWithAnOutdatedSummaryIsNotAcknowledged(t *testing.T) {
 	for commit, wantAnswers := range map[uint64]int{1: 0, 4: 1} {
 		b := followerWithHistory(t)
@@ -123,7 +125,7 @@ func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 func TestLeader_SendsItsLineageUntilAFollowerHasAcceptedAnAppend(t *testing.T) {
 	b := followerWithHistory(t)
 	b.lead()
-	b.ack() // of replica 2
+	b.ack() // from replica 2
 	b.out = nil
 	b.propose("value")
 	b.hear(newMessage(raftpb.MsgHeartbeatResp, 3, b.status().Term))

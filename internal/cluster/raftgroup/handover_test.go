@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// handedOver is a leader that has handed over to replica 2, which stands for election, with
-// a read and a proposal under way.
+// deposedLeader returns a former leader that has just voted for replica 2, with one read and one
+// write in flight. If transfer is set, the leader itself started the leadership transfer.
 func handedOver(t *testing.T, transfer bool) (b *byHand, term uint64, read, write *told) {
 	t.Helper()
 	b = newByHand(t, voters(3), nil)

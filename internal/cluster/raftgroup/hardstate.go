@@ -2,17 +2,20 @@ package raftgroup
 
 import "github.com/prakashpandey/vegadb/internal/storage/wal"
 
-// StateRecords returns the hard state of every group. Append these records again before the beginning of
-// the log is deleted.
+// StateRecords returns a record of every group's hard state. The caller must append these records
+// before it truncates the front of the log, so that the hard states are not lost.
 func (h *Host) StateRecords() []wal.Record {
 	recs := make([]wal.Record, 0, len(h.order))
 	for _, r := range h.order {
 		if !r.recorded {
-			recs = r.firstRecords(recs) // its first Work returns them anyway, because there may be no space for these
+			// The replica's first Work emits these records again, because the caller may not have
+			// space for them now.
+			recs = r.firstRecords(recs)
 			continue
 		}
-		// Use the hard state that was returned last. A newer one follows in its own record, and its commit
-		// index may refer to entries that are not in the log yet. Applied entries are always in the log.
+		// Use the most recently emitted hard state. A newer hard state will be written in its own
+		// record, and its commit index may refer to entries that are not in the log yet. Applied
+		// entries are always in the log.
 		hard := r.written
 		hard.Commit = max(hard.Commit, r.applied)
 		recs = append(recs, StateRecord(r.group, hard))
@@ -20,10 +23,12 @@ func (h *Host) StateRecords() []wal.Record {
 	return recs
 }
 
-// firstRecords appends the records that must come before all others of this replica or this start.
+// firstRecords appends to recs the records that must precede all other records of a new or
+// restarted replica.
 func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
 	if parent := r.host.replicas[r.c.Parent]; r.c.Parent != 0 {
-		// Recovery must apply the split before it reads the records of this replica.
+		// Record the parent's commit index first, so that recovery applies the split before it
+		// reads this replica's records.
 		hard := parent.written
 		hard.Commit = max(hard.Commit, r.c.Applied)
 		origin := Origin{Parent: r.c.Parent, Term: r.c.AppliedTerm, Index: r.c.Applied, Replica: r.id}
@@ -36,10 +41,10 @@ func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
 	return recs
 }
 
-// Record appends the node's own records: all of them, or none with wal.ErrNoSpace. Call it only on the
-// loop.
+// Record appends records that originate from the node itself rather than from Raft. It appends
+// either all of them or, returning wal.ErrNoSpace, none. It must be called on the loop goroutine.
 func (w *logWriter) Record(recs ...wal.Record) error {
-	if len(w.backlog) > 0 { // they must not overtake it
+	if len(w.backlog) > 0 { // records must not overtake the backlog
 		return wal.ErrNoSpace
 	}
 	_, _, err := w.append(recs)

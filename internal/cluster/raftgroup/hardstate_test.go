@@ -2,8 +2,9 @@ package raftgroup
 
 import "testing"
 
-// A group that begins with a snapshot is in the snapshot's term, whatever its hard state says. When the log is shortened
-// before the replica's first work, the term is recorded twice, and must not go back in between.
+// A group that starts from a snapshot is in the snapshot's term, even if its hard state has a lower
+// one. If the log is truncated before the replica's first Work, the hard state is recorded twice,
+// and neither record may have the lower term.
 func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *testing.T) {
 	h := NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)
 	const snapshotTerm = 3
@@ -30,10 +31,10 @@ func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *
 	}
 }
 
-// TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended: a founder takes others in
-// one step after the other, each of which has been committed when the next is made. Should
-// it come up with the configuration before, it could elect itself without those who have a
-// majority by then.
+// The first replica of a group adds the others one at a time, committing each change before it
+// makes the next. Every entry must be persisted with the commit index at the time that it was
+// appended. Otherwise the replica could restart with an older configuration and elect itself, even
+// though the other replicas form a quorum by then.
 func TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended(t *testing.T) {
 	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
 	propose := func() {
@@ -58,7 +59,7 @@ func TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended(t *tes
 			}
 			last = max(last, b.records[i].Index)
 		}
-		// What was applied when the newest entry was appended.
+		// Everything before the last entry had been applied when that entry was appended.
 		if hard, _ := rec.Raft(); hard.Commit != last-1 {
 			t.Errorf("round %d: the log reaches index %d and says that %d is committed", round, last, hard.Commit)
 		}

@@ -6,39 +6,42 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Optimisation: the heartbeats of all groups share one frame for each node. Without this file, each would be
-// sent when Raft makes it.
+// This file implements heartbeat coalescing, an optimization that sends the heartbeats of all
+// groups in one frame per node rather than as soon as Raft produces them.
 
-// heartbeatBatch collects the heartbeats of all groups, and the answers to those of other nodes.
-// Each group counts its heartbeats from its own election. Without batching, an idle node would send
-// a frame to each peer with every tick, and one more for each answer. With it, all messages leave
-// together, every HeartbeatTicks ticks. This changes neither the rate of heartbeats nor the
-// election timeout.
+// heartbeatBatch collects the heartbeats and heartbeat responses of all groups.
 //
-// Heartbeats that confirm reads do not wait.
+// Each group's heartbeat timer starts at its own election, so the groups are out of phase. Without
+// batching, an idle node would send a frame to every peer on every tick, plus another frame for
+// each response. With batching, all of these messages are sent together every HeartbeatTicks ticks,
+// which changes neither the heartbeat rate nor the election timeout.
+//
+// Heartbeats that confirm reads are not batched.
 type heartbeatBatch struct {
 	fewer bool // see Host.SetFewerHeartbeats
 	ticks int
-	due   bool                   // send them with the next Work
-	out   map[ring.NodeID][]byte // in the format of Effects.Out
+	due   bool                   // whether the next Work sends the batch
+	out   map[ring.NodeID][]byte // same format as Effects.Out
 }
 
-// isPlainHeartbeat reports whether a message may wait for the next common heartbeat.
+// isPlainHeartbeat reports whether m is a heartbeat or heartbeat response that may wait for the
+// next batch.
 func isPlainHeartbeat(m *raftpb.Message) bool {
 	beats := m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp
 	return beats && m.Context == nil && !m.GetReject()
 }
 
-// learnerBatches is the number of batches of which a learner that lacks nothing gets one heartbeat, with
-// SetFewerHeartbeats.
+// learnerBatches is the heartbeat interval, in batches, for an up-to-date learner when
+// SetFewerHeartbeats is on.
 const learnerBatches = 5
 
-// SetFewerHeartbeats halves the rate of heartbeats and of their answers. It is for large clusters, in
-// which few groups share a frame. The election timeout stays, so a dead leader is replaced as fast as
-// before. Learners that lack nothing get still fewer, because they never start an election.
+// SetFewerHeartbeats halves the rate of heartbeats and heartbeat responses. It is intended for
+// large clusters, where only a few groups share each frame. The election timeout is unchanged, so a
+// failed leader is replaced just as quickly. Up-to-date learners receive even fewer heartbeats,
+// because they never start elections.
 func (h *Host) SetFewerHeartbeats(fewer bool) { h.heartbeats.fewer = fewer }
 
-// batchTicks returns the number of ticks between two batches of heartbeats.
+// batchTicks returns the number of ticks between heartbeat batches.
 func (h *Host) batchTicks() int {
 	if h.heartbeats.fewer {
 		return 2 * h.o.HeartbeatTicks
@@ -46,8 +49,8 @@ func (h *Host) batchTicks() int {
 	return h.o.HeartbeatTicks
 }
 
-// skipsHeartbeat reports whether a plain heartbeat is dropped. Raft makes one every HeartbeatTicks, and
-// only the last one before a batch is needed.
+// skipsHeartbeat reports whether the plain heartbeat m should be dropped. Raft produces a heartbeat
+// every HeartbeatTicks, but only the last one before each batch is needed.
 func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 	h := r.host
 	b := &h.heartbeats
@@ -63,7 +66,8 @@ func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 	return idleLearner && (uint64(ahead/every)+m.GetTo())%learnerBatches != 0
 }
 
-// activeMs returns how long a replica counts as active after Raft has last reported it as active.
+// activeMs returns how long replica id is considered active after Raft last reported it as recently
+// active.
 func (r *replica) activeMs(id uint64) int64 {
 	h := r.host
 	if h.heartbeats.fewer && !r.conf.votes(id) {
@@ -81,14 +85,15 @@ func (b *heartbeatBatch) add(node ring.NodeID, group uint32, m *raftpb.Message) 
 	b.out[node] = AppendMessage(b.out[node], group, m)
 }
 
-// send passes the messages on if they are due.
+// send adds the batched messages to fx if the batch is due.
 func (b *heartbeatBatch) send(fx *Effects) {
 	if !b.due {
 		return
 	}
 	b.due = false
 	for node, messages := range b.out {
-		if len(messages) == 0 { // none since the last time: the node may be gone
+		// Nothing was queued since the last batch, so the node may have left.
+		if len(messages) == 0 {
 			delete(b.out, node)
 			continue
 		}

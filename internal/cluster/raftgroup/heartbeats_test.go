@@ -8,7 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A leader's heartbeats and the answers to those of other leaders leave with the same ticks, and none is left out.
+// A node's own heartbeats and its responses to other leaders are sent on the same ticks, and none
+// are dropped.
 func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -20,13 +21,14 @@ func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		b.pass(50) // so that their clocks differ
+		b.pass(50) // put the groups out of phase
 	}
 	b.sent(raftpb.MsgHeartbeat)
 	beats := 0
 	var at []int
 	for tick := range 20 {
-		for group := uint32(testGroup + 1); group <= testGroup+others; group++ { // replica 2 leads these
+		// Replica 2 is the leader of these groups.
+		for group := uint32(testGroup + 1); group <= testGroup+others; group++ {
 			m := newMessage(raftpb.MsgHeartbeat, 2, 5)
 			to := uint64(1)
 			m.To = &to
@@ -34,7 +36,7 @@ func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		b.acksOf(2, 3) // or it would not lead for long
+		b.acksOf(2, 3) // keep the leader from stepping down
 		b.pass(50)
 		sent := len(b.sent(raftpb.MsgHeartbeat))
 		answers := len(b.sent(raftpb.MsgHeartbeatResp))
@@ -83,8 +85,8 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 	}
 }
 
-// heartbeatTicks returns the ticks, of 100, with which a leader with fewer heartbeats sends one to each
-// replica. All answer. check is called after each tick.
+// heartbeatTicks runs a leader with SetFewerHeartbeats for 100 ticks, and returns the ticks on
+// which each replica was sent a heartbeat. All replicas respond. check is called after each tick.
 func heartbeatTicks(b *byHand, check func()) map[uint64][]int {
 	b.h.SetFewerHeartbeats(true)
 	b.pass(200)
@@ -102,14 +104,15 @@ func heartbeatTicks(b *byHand, check func()) map[uint64][]int {
 	return at
 }
 
-// isEvery reports whether there is one tick in each period, of 100 ticks.
+// isEvery reports whether ticks contains exactly every period-th tick out of 100.
 func isEvery(period int, ticks []int) bool {
 	return len(ticks) == 100/period &&
 		!slices.ContainsFunc(ticks, func(tick int) bool { return tick%period != ticks[0]%period })
 }
 
 func TestHeartbeats_FewerAreRegularAndKeepReplicasActive(t *testing.T) {
-	for phase := range 4 { // of the group's heartbeats, against the batches
+	// Try each offset between the group's heartbeats and the batches.
+	for phase := range 4 {
 		conf := voters(3)
 		conf.Learners = []uint64{4}
 		conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})

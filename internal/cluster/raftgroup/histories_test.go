@@ -17,10 +17,12 @@ var (
 	firstSeed = flag.Uint64("seed", 0, "the first of them")
 )
 
-// TestGroup_KeepsItsPromisesInRandomHistories: faults 1 to 3, 9, 11 to 16, 18 to 20, 22 to 24, 26 to 28.
-// Whatever the network, the disks, the clocks and the operators do, a witness of all nodes
-// sees nothing that it must not, and when the trouble is over the group goes on. A failure
-// names its seed; -seed S -seeds 1 runs it alone.
+// TestGroup_KeepsItsPromisesInRandomHistories runs a group under random network, disk and clock
+// faults and random operator actions. A witness checks the safety invariants throughout, and the
+// group must make progress once the faults stop. The test covers faults 1 to 3, 9, 11 to 16, 18 to
+// 20, 22 to 24, and 26 to 28.
+//
+// Every failure reports its seed S, which can be rerun alone with -seed S -seeds 1.
 func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 	var sum witness
 	changes := 0
@@ -50,19 +52,19 @@ func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 	}
 }
 
-// A history is one random one.
+// randomHistory is one randomized simulation run.
 type randomHistory struct {
 	w       *world
 	clients []*incrementer
-	weights []int // of the events
-	pace    int   // steps between two events, on average
+	weights []int // relative probability of each element of events
+	pace    int   // average number of steps between events
 }
 
-// events are what may happen, other than that clients read and write.
+// events lists the faults and operator actions that can occur in a history.
 var events = []func(w *world, n *node){
 	func(w *world, n *node) { w.blink(n, w.rng.IntN(1500)) },
 	func(w *world, n *node) { w.blink(n, 0) },
-	func(w *world, n *node) { // all crash at the same time
+	func(w *world, n *node) { // crash all nodes simultaneously
 		if w.rng.IntN(4) == 0 {
 			for _, n := range w.nodes {
 				w.blink(n, 0)
@@ -70,12 +72,12 @@ var events = []func(w *world, n *node){
 		}
 	},
 	func(w *world, n *node) { w.isolate(n, true) },
-	func(w *world, n *node) { // for a while
+	func(w *world, n *node) { // isolate the node temporarily
 		w.isolate(n, true)
 		w.after(w.rng.IntN(1500), func() { w.isolate(n, false) })
 	},
 	func(w *world, n *node) { w.cut[[2]int{n.index, w.anyNode().index}] = true },
-	func(w *world, n *node) { // in two parts
+	func(w *world, n *node) { // partition the network in two
 		for _, o := range w.nodes {
 			for _, p := range w.nodes {
 				w.cut[[2]int{o.index, p.index}] = (o.index-n.index+5)%5 < 2 != ((p.index-n.index+5)%5 < 2)
@@ -95,7 +97,9 @@ var events = []func(w *world, n *node){
 	func(w *world, n *node) { n.pausedUntil = w.now + int64(w.rng.IntN(2500)) },
 	func(w *world, n *node) { n.pausedUntil = w.now + int64(w.rng.IntN(200)) },
 	func(w *world, n *node) { w.transfer(n) },
-	func(w *world, n *node) { // what tells it to stand for election is late, and nobody tells the leader that it does
+	// Start a transfer whose MsgTimeoutNow is delayed, and hide the resulting campaign from the
+	// leader.
+	func(w *world, n *node) {
 		if l := w.leader(); l != nil && l != n {
 			until := w.now + 500 + int64(w.rng.IntN(1500))
 			w.transfer(n)
@@ -103,7 +107,8 @@ var events = []func(w *world, n *node){
 			w.stored[[2]int{n.index, l.index}] = until + 500
 		}
 	},
-	func(w *world, n *node) { // the leader is cut off, and a voter forgets that it has heard of it
+	// Isolate the leader, and restart a voter so that it forgets having heard from the leader.
+	func(w *world, n *node) {
 		if l := w.leader(); l != nil && l != n {
 			w.isolate(l, true)
 			w.after(w.rng.IntN(200), func() { w.blink(n, 0) })
@@ -127,7 +132,7 @@ var events = []func(w *world, n *node){
 			}
 		}
 	},
-	func(w *world, _ *node) { // a voter becomes a learner
+	func(w *world, _ *node) { // demote a voter to a learner
 		l, s := w.admin.leads()
 		if l != nil && len(s.Conf.Voters) > 2 {
 			if id := s.Conf.Voters[w.rng.IntN(len(s.Conf.Voters))]; id != l.replica() {
@@ -139,7 +144,7 @@ var events = []func(w *world, n *node){
 
 func (w *world) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
-// blink crashes a node and brings it back.
+// bounce crashes a node and restarts it after afterMs.
 func (w *world) blink(n *node, afterMs int) {
 	n.crash()
 	life := n.life
@@ -155,7 +160,7 @@ func (w *world) blink(n *node, afterMs int) {
 	w.after(afterMs, up)
 }
 
-// transfer has leadership handed to a node.
+// transfer starts a leadership transfer to n.
 func (w *world) transfer(n *node) {
 	if l := w.leader(); l != nil && n.replica() != 0 {
 		to := n.replica()
@@ -170,7 +175,8 @@ func newHistory(t *testing.T, seed uint64) *randomHistory {
 	ticks := one(5, 6, 8, 12, 12, 12)
 	w := newWorldOf(t, voters, 5-voters+draw.IntN(2), seed, ticks, one(1, 2))
 	h := &randomHistory{w: w, weights: make([]int, len(events)), pace: one(4, 8, 15, 30)}
-	for i := range h.weights { // some histories are full of one thing
+	// Skew the weights, so that some histories are dominated by one kind of event.
+	for i := range h.weights {
 		h.weights[i] = one(0, 1, 1, 1, 3, 10)
 	}
 	for i := range 2 {
@@ -178,7 +184,7 @@ func newHistory(t *testing.T, seed uint64) *randomHistory {
 	}
 	recording := float64(one(0, 0, 1, 10)) / 100
 	slowMs := one(0, 10, 30)
-	for _, n := range w.nodes { // clocks go at different speeds
+	for _, n := range w.nodes { // give each clock a different rate
 		n.crash()
 		n.rate = 0.95 + w.rng.Float64()*0.1
 		n.recording = recording
@@ -189,7 +195,7 @@ func newHistory(t *testing.T, seed uint64) *randomHistory {
 	return h
 }
 
-// event makes something happen, drawn by weight.
+// event triggers a random event, chosen according to the weights.
 func (h *randomHistory) event() {
 	w := h.w
 	sum := 0
@@ -221,13 +227,13 @@ func (h *randomHistory) run() {
 	}
 	w.admin.dropping = true
 	w.quiesce()
-	for _, c := range h.clients { // and it goes on
+	for _, c := range h.clients { // check liveness
 		seq := c.seq
 		w.until("a client is answered", func() bool { c.work(); return c.seq > seq })
 	}
 }
 
-// load has clients write and read.
+// load issues random client reads and writes.
 func (h *randomHistory) load() {
 	w := h.w
 	for _, c := range h.clients {
@@ -255,7 +261,7 @@ func (h *randomHistory) load() {
 	}
 }
 
-// installed counts the snapshots that were installed.
+// installed returns the number of snapshot installations recorded in the nodes' logs.
 func (h *randomHistory) installed() (count int) {
 	for _, n := range h.w.nodes {
 		count += len(slices.DeleteFunc(slices.Clone(n.disk.records), func(r wal.Record) bool { return r.Type != RecordReset }))

@@ -12,51 +12,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Host runs all Raft groups of a node as one state machine: events go in, effects come out. It is not
-// safe for concurrent use, and has no clock: Now sets the time.
+// Host runs all of a node's Raft groups as a single state machine that consumes events and produces
+// Effects. It performs no I/O and does not read a clock, so the caller must supply the time with
+// Now. A Host is not safe for concurrent use.
+//
+// The caller drives it in a cycle:
 //
 //	h.Now(ms); h.Tick() / h.Receive(…) / h.Propose(…) / h.Read(…) / h.Persisted(…) …
-//	err := h.Work(&fx)    // after an error, stop
-//	append fx.Records to the log, in order; once durable: h.Persisted(fx.Batch)
-//	send fx.Out, by node; carry out fx.Snapshots, fx.Installs and fx.Read
-//	apply each h.NextBatch()
+//	err := h.Work(&fx)    // any error is fatal
+//	append fx.Records to the log in order, and call h.Persisted(fx.Batch) once they are durable
+//	send fx.Out to each node, and execute fx.Snapshots, fx.Installs and fx.Read
+//	apply each batch returned by h.NextBatch()
 //	call Work again at h.WakeAt()
 type Host struct {
 	o            Options
 	logger       raftLogger
-	now          int64 // ms, from a clock that never goes back
-	wall         int64 // unix ms, read together with now
+	now          int64 // monotonic time in ms
+	wall         int64 // Unix time in ms, sampled together with now
 	startedAt    int64
-	noVotesUntil int64 // after a start, the node gives no vote until this time
+	noVotesUntil int64 // after startup, vote requests are ignored until this time
 	abstains     bool  // see SetAbstaining
 	replicas     map[uint32]*replica
-	order        []*replica // sorted by group
+	order        []*replica // the replicas, sorted by group
 	dirty        []*replica
 
 	onLoss          func() // see AfterCrash
 	syncsEverything bool   // see SyncEverything
 
 	rounds       rounds
-	logsAreLarge bool // the entries that are kept in memory for followers exceed Options.CatchUpBytes
+	logsAreLarge bool // whether the entries kept in memory for followers exceed Options.CatchUpBytes
 	impediment   impediment
 	heartbeats   heartbeatBatch
 	spare        spareAppends
 	wakeAt       int64
 
-	batch    uint64 // number of the newest batch of records
-	durable  uint64 // number of the newest durable batch
+	batch    uint64 // number of the latest batch of records
+	durable  uint64 // number of the latest durable batch of records
 	unsynced []batchResponses
 	early    []earlyWait          // oldest first
-	batches  fifo.Queue[*replica] // groups with entries for NextBatch
+	batches  fifo.Queue[*replica] // groups that have committed entries for NextBatch
 
-	catchUps []*catchUp // may include some that have ended
-	reading  bool       // a LogRead is running
+	catchUps []*catchUp // may include finished catch-ups
+	reading  bool       // whether a LogRead is in progress
 
 	counters stats.Raft
-	failed   error // error that every later Work returns
+	failed   error // if set, returned by every later call to Work
 }
 
-// NewHost returns a host without groups. nowMs is the current time.
+// NewHost returns a Host that has no groups. nowMs is the current monotonic time.
 func NewHost(o Options, nowMs int64) *Host {
 	o.setDefaults()
 	h := &Host{
@@ -72,10 +75,10 @@ func NewHost(o Options, nowMs int64) *Host {
 
 func (h *Host) electionMs() int64 { return int64(h.o.ElectionTicks) * h.o.TickMs }
 
-// MaxTicks is the maximum number of consecutive calls of Tick after a pause.
+// MaxTicks is the maximum number of times that Tick may be called in a row to make up for a pause.
 const MaxTicks = 3
 
-// Limits for the traffic of a group.
+// Per-group flow control limits. See raft.Config for their meaning.
 const (
 	maxMessageBytes     = 1 << 20
 	maxInflightMessages = 256
@@ -106,7 +109,7 @@ func (h *Host) raftConfig(r *replica) *raft.Config {
 	}
 }
 
-// Add adds a replica, either a new one or one that was restored after a restart.
+// Add adds a replica to the host. The replica may be new or recovered after a restart.
 func (h *Host) Add(c RaftConfig) error {
 	if h.replicas[c.Group] != nil {
 		return fmt.Errorf("group %d has a replica here already", c.Group)
@@ -121,7 +124,7 @@ func (h *Host) Add(c RaftConfig) error {
 	return nil
 }
 
-// Remove removes a group's replica and fails its waiting requests.
+// Remove removes the group's local replica and fails its pending requests.
 func (h *Host) Remove(group uint32) {
 	r := h.replicas[group]
 	if r == nil {
@@ -134,7 +137,7 @@ func (h *Host) Remove(group uint32) {
 	r.failEarly()
 }
 
-// Now sets the time in ms. The clock must never go back.
+// Now sets the host's monotonic time in milliseconds. The time must never decrease.
 func (h *Host) Now(ms int64) { h.now = max(h.now, ms) }
 
 // SetClocks is like Now, but also sets the wall clock.
@@ -145,7 +148,7 @@ func (h *Host) SetClocks(now Instant) {
 
 func (h *Host) instant() Instant { return Instant{h.now, h.wall} }
 
-// Tick advances the time of every group by one tick. Call it at most MaxTicks times in a row.
+// Tick advances every group's logical clock by one tick. Call it at most MaxTicks times in a row.
 func (h *Host) Tick() {
 	h.heartbeats.tick(h.batchTicks())
 	keptPerGroup := (h.LogBytes() - h.PendingBytes() - h.o.CatchUpBytes) / int64(max(len(h.order), 1))
@@ -156,7 +159,7 @@ func (h *Host) Tick() {
 	h.pruneCatchUps()
 }
 
-// LogBytes returns the memory of all log entries, including waiting ones.
+// LogBytes returns the memory used by all log entries and queued proposals.
 func (h *Host) LogBytes() (bytes int64) {
 	for _, r := range h.order {
 		bytes += int64(r.proposals.queueBytes) + r.log.bytes
@@ -164,7 +167,7 @@ func (h *Host) LogBytes() (bytes int64) {
 	return bytes
 }
 
-// PendingBytes returns the size of the entries that were proposed here and have no outcome yet.
+// PendingBytes returns the total size of the local proposals that do not have an outcome yet.
 func (h *Host) PendingBytes() (bytes int64) {
 	for _, r := range h.order {
 		bytes += r.proposals.bytes()
@@ -172,7 +175,7 @@ func (h *Host) PendingBytes() (bytes int64) {
 	return bytes
 }
 
-// Has reports whether this node has a replica of the group, and returns its id.
+// Has returns the ID of the group's local replica, and reports whether there is one.
 func (h *Host) Has(group uint32) (replica uint64, ok bool) {
 	if r := h.replicas[group]; r != nil {
 		return r.id, true
@@ -180,7 +183,8 @@ func (h *Host) Has(group uint32) (replica uint64, ok bool) {
 	return 0, false
 }
 
-// activeReplica returns the replica of a group if it has this id and has not halted. Otherwise it returns nil.
+// activeReplica returns the group's local replica if it has the given ID and has not halted, and
+// nil otherwise.
 func (h *Host) activeReplica(group uint32, id uint64) *replica {
 	if r := h.replicas[group]; r != nil && r.id == id && !r.halted {
 		return r
@@ -188,7 +192,7 @@ func (h *Host) activeReplica(group uint32, id uint64) *replica {
 	return nil
 }
 
-// Unreachable reports that a node cannot be reached at the moment.
+// Unreachable tells the leaders on this host that node is currently unreachable.
 func (h *Host) Unreachable(node ring.NodeID) {
 	for _, r := range h.order {
 		if r.role != raft.StateLeader {

@@ -9,42 +9,48 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
 )
 
-// A leader may be unable to commit although its heartbeats reach the followers, for example when a
-// network drops large packets. Raft sees only the heartbeats. So a leader whose oldest entry makes
-// no progress steps down, and no replica of its node starts an election until a pause is over. Each
-// further failure doubles the pause (exponential backoff).
+// This file handles a leader that cannot commit even though its heartbeats reach the followers, for
+// example because the network drops large packets. Raft's CheckQuorum does not detect this, since
+// the heartbeats succeed. A leader therefore steps down when its commit index stops advancing, and
+// its node enters a pause during which none of its replicas campaign. The pause doubles with each
+// further failure.
 //
-// The fault may have been with a follower, such as a stalled disk. Then all nodes of a majority can be in a
-// pause at the same time. So a replica does stand for election if its group has found no other leader for a while.
-// That time begins again with each term: another replica has then won its pre-vote, so it can be elected, and
-// only split votes have prevented that.
+// The real cause may have been on a follower, such as a stalled disk, in which case a majority of
+// the nodes can end up pausing at the same time. To stay live, a replica does campaign during a
+// pause once its group has been leaderless for leaderlessMs. This timer restarts with each new
+// term, because a new term shows that another replica won its pre-vote and is electable, and was
+// held up only by a split vote.
 
 const (
-	impededMs    = 3000 // without progress, and more for large entries: see slowestBytesPerMs
-	leaderlessMs = 3000 // how long the other replicas have for an election during a pause
+	// impededMs is how long a leader may fail to commit before it steps down. Large entries are
+	// allowed extra time, based on slowestBytesPerMs.
+	impededMs    = 3000
+	leaderlessMs = 3000 // time for other replicas to elect a leader during a pause
 	firstPauseMs = 10_000
 	lastPauseMs  = 300_000
 )
 
-// impediment is the state of the pause after such a failure.
+// impediment tracks the pause that follows a leader's failure to commit.
 type impediment struct {
 	until int64 // end of the pause, on the host's clock
 	pause backoff.Pause
 }
 
-// commitProgress is what one replica has observed in its last ticks. Times are on the host's clock.
+// commitProgress records a replica's commit and leadership state as of its last tick. Times are on
+// the host's clock.
 type commitProgress struct {
 	commit          uint64
-	changedAt       int64 // when commit has last changed, or there was nothing to commit
+	changedAt       int64 // when commit last changed or there was nothing to commit
 	term            uint64
-	leaderlessSince int64 // first tick in that term without a known leader; 0: there is one
+	leaderlessSince int64 // first leaderless tick in term; 0 if a leader is known
 }
 
-// Impeded reports whether a leader here has recently failed to commit. This node should lead no
-// group meanwhile.
+// Impeded reports whether a leader on this node has recently failed to commit. The node should not
+// lead any group while it is impeded.
 func (h *Host) Impeded() bool { return h.now < h.impediment.until }
 
-// checkCommitProgress makes a leader step down if it cannot commit. It is called with each tick.
+// checkCommitProgress makes the leader step down if it has been unable to commit for too long. It
+// is called on every tick.
 func (r *replica) checkCommitProgress() {
 	h := r.host
 	if r.lead != 0 {
@@ -73,20 +79,22 @@ func (r *replica) checkCommitProgress() {
 	}
 }
 
-// beginPause begins a pause, unless one is running.
+// beginPause starts a pause unless one is already in progress.
 func (h *Host) beginPause() {
 	i := &h.impediment
 	if h.now < i.until {
 		return
 	}
-	if h.now > i.until+lastPauseMs { // the last one was long ago
+	// Reset the backoff if the previous pause ended long ago.
+	if h.now > i.until+lastPauseMs {
 		i.pause.Reset()
 	}
 	pauses := backoff.Bounds{First: firstPauseMs * time.Millisecond, Last: lastPauseMs * time.Millisecond}
 	i.until = h.now + i.pause.Next(pauses).Milliseconds()
 }
 
-// abstains reports whether a message would make this replica the leader during the pause.
+// abstains reports whether m is a pre-vote request that must be suppressed because the node is
+// pausing.
 func (r *replica) abstains(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgPreVote || !r.host.Impeded() {
 		return false

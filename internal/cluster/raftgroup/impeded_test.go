@@ -7,7 +7,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// deafen lets time pass in which replica 2 answers heartbeats and nothing else, as when a network drops large packets.
+// runHeartbeatsOnly advances the clock while replica 2 responds to heartbeats but to nothing else,
+// as if the network dropped large packets.
 func (b *byHand) deafen(ms int64) {
 	for end := b.now + ms; b.now < end; {
 		b.pass(50)

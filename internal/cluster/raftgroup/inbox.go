@@ -8,31 +8,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Inbox is the side of a Loop that other goroutines use. All its methods are safe for concurrent use.
+// Inbox is the queue through which other goroutines submit work to a Loop. All of its methods are
+// safe for concurrent use.
 //
-// A method that queues a request returns false if the loop has ended. The request's waiter is not called
-// then. After true, the waiter is called exactly once.
+// Methods that queue a request return false if the loop has stopped, in which case the request's
+// waiter is never called. If they return true, the waiter is called exactly once.
 type Inbox struct {
 	maxFrameBytes int
 	wake          chan struct{}
-	done          chan struct{} // closed when the loop has ended
+	done          chan struct{} // closed when the loop has stopped
 
-	// flushed is set if the loop was woken for the waiting proposals.
+	// flushed is set if the loop has already been woken for the queued proposals.
 	flushed atomic.Bool
-	// logBytes and pendingBytes are the host's values after the last iteration, plus the proposals since.
+	// logBytes and pendingBytes hold the host's values as of the last iteration, plus the size of
+	// the proposals queued since then.
 	logBytes, pendingBytes atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
-	emptied sync.Cond  // signalled when the loop has taken the waiting frames
+	emptied sync.Cond  // signaled when the loop takes the queued frames
 	waiting requests
-	chunk   []byte // the memory into which proposals are copied
+	chunk   []byte // buffer into which proposals are copied
 	closed  bool
-	// roundPending is set while a read round waits for answers. New reads belong to the next round, so they
-	// need not wake the loop.
+	// roundPending is set while a read round is waiting for responses. New reads have to wait for
+	// the next round anyway, so they do not wake the loop.
 	roundPending bool
 }
 
-// requests are the events that have arrived for one iteration of the loop.
+// requests holds the input for one loop iteration.
 type requests struct {
 	frames      []Frame
 	proposals   []Proposal
@@ -44,9 +46,9 @@ type requests struct {
 	wokenForReads             bool
 }
 
-// Read is a request to wait until the state of a group may be read. By default, that is a linearizable read:
-// see Host.Read. If At is not 0, it only waits until that index is applied. For AtFollower,
-// see Host.ReadAtFollower.
+// Read is a request to be notified when it is safe to read a group's state. By default the read is
+// linearizable (see Host.Read). If At is nonzero, the request only waits until that index has been
+// applied. If AtFollower is set, the request is handled by Host.ReadAtFollower.
 type Read struct {
 	Group      uint32
 	At         uint64
@@ -54,19 +56,20 @@ type Read struct {
 	Waiter     Waiter
 }
 
-// Wake makes the loop begin an iteration soon.
+// Wake makes the loop start an iteration soon.
 func (in *Inbox) Wake() { timeutil.Signal(in.wake) }
 
-// Done returns a channel that is closed when the loop has ended, and all waiters have their answers.
+// Done returns a channel that is closed once the loop has stopped and all waiters have been
+// notified.
 func (in *Inbox) Done() <-chan struct{} { return in.done }
 
 // LogBytes returns the approximate size of all log entries in memory, including proposals.
 func (in *Inbox) LogBytes() int64 { return in.logBytes.Load() }
 
-// PendingBytes returns the size of the proposals that have no outcome yet.
+// PendingBytes returns the total size of the proposals that do not have an outcome yet.
 func (in *Inbox) PendingBytes() int64 { return in.pendingBytes.Load() }
 
-// HasProposal reports whether a proposal for the group waits in the inbox.
+// HasProposal reports whether the inbox contains a proposal for group.
 func (in *Inbox) HasProposal(group uint32) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -85,7 +88,8 @@ func (in *Inbox) Read(r Read) bool {
 	return true
 }
 
-// unlockAndWakeForReads unlocks mu. If the waiting reads are due, it wakes the loop, once for all of them.
+// unlockAndWakeForReads unlocks mu and, if due is set, wakes the loop to process the queued reads.
+// It wakes the loop at most once per iteration.
 func (in *Inbox) unlockAndWakeForReads(due bool) {
 	wake := due && !in.waiting.wokenForReads
 	in.waiting.wokenForReads = in.waiting.wokenForReads || due
@@ -95,10 +99,11 @@ func (in *Inbox) unlockAndWakeForReads(due bool) {
 	}
 }
 
-// Do calls f on the loop's goroutine, where it may use Loop.Host. If the loop ends first, f is not called.
+// Do schedules f to run on the loop goroutine, where it may use Loop.Host. If the loop stops first,
+// f is never called.
 func (in *Inbox) Do(f func()) bool { return in.enqueue(&in.waiting.calls, f) }
 
-// enqueue appends f to one of the lists in waiting.
+// enqueue appends f to list, which must point to a field of in.waiting, and wakes the loop.
 func (in *Inbox) enqueue(list *[]func(), f func()) bool {
 	in.mu.Lock()
 	if in.closed {
@@ -111,10 +116,11 @@ func (in *Inbox) enqueue(list *[]func(), f func()) bool {
 	return true
 }
 
-// DoAndWait is like Do, but waits until f has returned. It returns false if the loop has ended.
+// DoAndWait is like Do, but waits for f to return. It returns false if the loop has stopped.
 func (in *Inbox) DoAndWait(f func()) bool { return in.enqueueAndWait(&in.waiting.calls, f) }
 
-// Inspect is DoAndWait for a function that changes nothing. It also returns while the loop's disk hangs.
+// Inspect is like DoAndWait, but f must be read-only. Unlike DoAndWait, it completes even while the
+// loop is blocked on a hung disk.
 func (in *Inbox) Inspect(f func()) bool { return in.enqueueAndWait(&in.waiting.inspections, f) }
 
 func (in *Inbox) enqueueAndWait(list *[]func(), f func()) bool {
@@ -134,8 +140,8 @@ func (in *Inbox) enqueueAndWait(list *[]func(), f func()) bool {
 	}
 }
 
-// take exchanges the waiting requests for the empty ones in taken. With keepProposals, the proposals stay, and
-// further ones do not wake the loop: see group_commit.go.
+// take swaps the queued requests with taken, which must be empty. If keepProposals is set, the
+// proposals remain queued and new proposals do not wake the loop (see group_commit.go).
 func (in *Inbox) take(taken *requests, keepProposals bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -149,7 +155,8 @@ func (in *Inbox) take(taken *requests, keepProposals bool) {
 	in.emptied.Broadcast()
 }
 
-// takeRefusable takes the waiting requests, except for frames and calls.
+// takeRejectable removes and returns the queued proposals, reads and inspections. Frames and calls
+// remain queued.
 func (in *Inbox) takeRefusable() requests {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -159,8 +166,8 @@ func (in *Inbox) takeRefusable() requests {
 	return requests{proposals: all.proposals, reads: all.reads, inspections: all.inspections}
 }
 
-// endIteration publishes the state of the host. If reads have arrived during the iteration and no read round waits for
-// answers, it asks for another iteration.
+// endIteration publishes the host's state to other goroutines. It schedules another iteration if
+// reads arrived during this one and no read round is pending.
 func (in *Inbox) endIteration(h *Host) {
 	logBytes := h.LogBytes()
 	pendingBytes := h.PendingBytes()
@@ -171,7 +178,7 @@ func (in *Inbox) endIteration(h *Host) {
 	in.unlockAndWakeForReads(!in.roundPending && len(in.waiting.reads) > 0)
 }
 
-// close makes the inbox refuse all further requests.
+// close makes the inbox reject all further requests.
 func (in *Inbox) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -179,7 +186,7 @@ func (in *Inbox) close() {
 	in.emptied.Broadcast()
 }
 
-// reset empties the requests, and keeps their memory for the next iteration.
+// reset empties r but retains its slices for the next iteration.
 func (r *requests) reset() {
 	*r = requests{
 		frames:      emptied(r.frames),
@@ -190,7 +197,8 @@ func (r *requests) reset() {
 	}
 }
 
-// emptied returns s without elements. Its memory no longer keeps them alive.
+// emptied returns s truncated to zero length. It clears the elements first so that they can be
+// garbage collected.
 func emptied[T any](s []T) []T {
 	clear(s)
 	return s[:0]

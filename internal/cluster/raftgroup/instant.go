@@ -5,18 +5,19 @@ import (
 	"sync/atomic"
 )
 
-// Instant is a reading of both clocks of a node, in ms. Neither clock alone can prove that an event was recent: the
-// monotonic clock stops while the machine is suspended, and the wall clock can be set back.
+// Instant is a reading of a node's monotonic and wall clocks, in milliseconds. Both are needed to
+// prove that an event was recent, because the monotonic clock stops while the machine is suspended
+// and the wall clock can jump backward.
 type Instant struct{ Monotonic, Wall int64 }
 
-// SharedInstant is the time of an event. One goroutine sets it, and any goroutine may read it. The zero value
-// means that the event has never happened.
+// SharedInstant holds the time of an event. One goroutine writes it, and any goroutine may read it.
+// The zero value means that the event has never happened.
 //
-// A concurrent reader may combine the clock readings of two consecutive events. That is harmless, because each
-// reading is valid on its own.
+// A concurrent reader may see the monotonic time of one event and the wall time of the next. This
+// is harmless, because each reading is valid on its own.
 type SharedInstant struct{ monotonic, wall atomic.Int64 }
 
-// Advance sets the time, unless it is already later.
+// Advance sets s to the given time, unless s is already later.
 func (s *SharedInstant) Advance(to Instant) {
 	if to.Monotonic >= s.monotonic.Load() {
 		s.wall.Store(to.Wall)
@@ -26,11 +27,12 @@ func (s *SharedInstant) Advance(to Instant) {
 
 func (s *SharedInstant) clear() { s.monotonic.Store(0) }
 
-// Monotonic returns the time of the event on the monotonic clock, or 0.
+// Monotonic returns the monotonic time of the event, or 0 if it has never happened.
 func (s *SharedInstant) Monotonic() int64 { return s.monotonic.Load() }
 
-// AgeMs returns how long before now the event happened, according to the clock that has moved further. A step of
-// the wall clock in either direction counts as elapsed time. The result is math.MaxUint64 if there was no event.
+// AgeMs returns the time elapsed between the event and now, according to whichever clock has moved
+// further. A wall clock jump in either direction counts as elapsed time. AgeMs returns
+// math.MaxUint64 if the event has never happened.
 func (s *SharedInstant) AgeMs(now Instant) uint64 {
 	monotonic := s.monotonic.Load()
 	if monotonic == 0 {

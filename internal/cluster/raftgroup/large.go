@@ -8,26 +8,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Optimisation: a large entry is not copied, and a very large one is not sent again while it is on its way.
+// This file implements two optimizations for large entries: they are sent without being copied, and
+// very large entries are not retransmitted while they are still in flight.
 //
-// While Raft probes how much of the log another replica has, it repeats an append with every answer
-// to a heartbeat, ten times per second. An entry of 64 MiB takes five seconds at 100 Mbit/s: the
-// copies would fill the connection for minutes. So a large append is sent once, until the other
-// replica answers it, the connection is lost, or it must have failed.
+// While Raft is probing a follower's log, it resends the append for every heartbeat response, which
+// is ten times per second. A 64 MiB entry takes five seconds to send at 100 Mbit/s, so the
+// duplicates would saturate the connection for minutes. A large append is therefore not resent
+// until the follower responds to it, the connection is lost, or a timeout expires.
 
 const (
-	// UncopiedBytes is the size from which data goes to Transport.SendLarge. That saves two copies,
-	// and costs a frame of its own and a system call.
+	// UncopiedBytes is the minimum entry size that is sent with Transport.SendLarge. Doing so
+	// avoids two copies, but requires a separate frame and an extra system call.
 	UncopiedBytes = 32 << 10
 
-	largeEntry = 1 << 20 // bytes; Raft sends an entry of this size in a message of its own
-	// largeTimeoutMs and slowestBytesPerMs bound how long a large append may take. After that it
-	// counts as lost.
+	largeEntry = 1 << 20 // in bytes; Raft sends such an entry in its own message
+	// largeTimeoutMs and slowestBytesPerMs determine how long a large append may be in flight
+	// before it is presumed lost.
 	largeTimeoutMs    = 5000
 	slowestBytesPerMs = 1 << 10
 )
 
-// largeAppends are those of one leader.
+// largeAppends tracks a leader's in-flight large appends.
 type largeAppends []largeAppend
 
 // largeAppend is a large entry in flight to another replica.
@@ -35,16 +36,16 @@ type largeAppend struct {
 	node        ring.NodeID
 	to          uint64
 	index, term uint64
-	until       int64 // on the host's clock: it counts as lost then
+	until       int64 // when it is presumed lost, on the host's clock
 }
 
-// LargeMessage is a message with at least one entry of UncopiedBytes. Such entries are not copied,
-// because that would take longer than all other work of the loop.
+// LargeMessage is a message that contains at least one entry of UncopiedBytes or more. Such entries
+// are sent by reference, because copying them would take longer than all of the loop's other work.
 type LargeMessage struct {
 	Node  ring.NodeID
-	After int // its position among the bytes of Effects.Out for the node
-	// Parts are the message as AppendMessage would encode it. Some belong to the log, so they must
-	// not be changed.
+	After int // offset in Effects.Out[Node] at which to send it
+	// Parts, when concatenated, are the message as AppendMessage would encode it. Some parts alias
+	// log entries, so they must not be modified.
 	Parts [][]byte
 }
 
@@ -72,12 +73,14 @@ func (fx *Effects) addLarge(node ring.NodeID, group uint32, m *raftpb.Message) {
 
 func isUncopied(e *raftpb.Entry) bool { return len(e.Data) >= UncopiedBytes }
 
-// isLarge reports whether m is an append with one entry of largeEntry bytes.
+// isLarge reports whether m is an append that consists of a single entry of at least largeEntry
+// bytes.
 func isLarge(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 1 && len(m.GetEntries()[0].GetData()) >= largeEntry
 }
 
-// begin records the large append m, and returns false if it repeats one that is still in flight.
+// begin records that the large append m is being sent. It returns false if the same entry is
+// already in flight to that follower.
 func (all *largeAppends) begin(node ring.NodeID, m *raftpb.Message, now int64) bool {
 	e := m.GetEntries()[0]
 	same := func(l largeAppend) bool { return l.to == m.GetTo() && l.index == e.GetIndex() }
@@ -98,7 +101,7 @@ func (all *largeAppends) acknowledge(m *raftpb.Message) {
 	}
 }
 
-// drop removes the large appends to a node whose connection is lost.
+// drop discards the large appends to node after its connection is lost.
 func (all *largeAppends) drop(node ring.NodeID) {
 	*all = slices.DeleteFunc(*all, func(l largeAppend) bool { return l.node == node })
 }

@@ -15,7 +15,7 @@ func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 	b.pass(1000)
 	b.lead()
 	b.ack()
-	b.h.Unreachable(nodeID(2)) // Raft probes it from now on
+	b.h.Unreachable(nodeID(2)) // makes Raft probe replica 2
 	b.out = nil
 	entry := make([]byte, 2*largeEntry)
 	if !b.h.Propose(Proposal{Group: 1, Entry: entry}) {
@@ -37,7 +37,7 @@ func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 	if n := appends(); n != 1 {
 		t.Errorf("sent %d times while it was under way", n)
 	}
-	b.h.Unreachable(nodeID(2)) // the connection is lost, and the append with it
+	b.h.Unreachable(nodeID(2)) // the append is lost with the connection
 	answer()
 	if n := appends(); n != 2 {
 		t.Errorf("sent %d times after it was lost once", n)
@@ -53,7 +53,7 @@ func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
 	want := bytes.Repeat([]byte("entry"), buffers.Small)
 	entry := buffers.Clone(want)
 	b.h.Propose(Proposal{Group: 1, Entry: entry, Owned: true})
-	_ = append(buffers.Get(len(want)), make([]byte, len(want))...) // the next request
+	_ = append(buffers.Get(len(want)), make([]byte, len(want))...) // simulate the next request
 	b.work()
 	sent := slices.ContainsFunc(b.out, func(m *raftpb.Message) bool {
 		return len(m.GetEntries()) == 1 && bytes.Equal(m.GetEntries()[0].GetData(), want)

@@ -6,31 +6,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// The leader lease lets a leader serve reads without a read round.
+// This file implements leader leases, which let a leader serve linearizable reads without a read
+// round.
 //
-// A follower that confirms its leader in a read round (rounds.go) also makes a promise: for promiseMs, it sends
-// neither a vote nor a request for votes. The leader and the followers that confirmed a round are a majority, so
-// no other leader can be elected during that time. The leader relies on this for leaseMs, counted from before it
-// sent the question:
+// When a follower confirms its leader in a read round (see rounds.go), it also promises not to
+// grant or request any votes for promiseMs. The leader and the confirming followers form a quorum,
+// so no other leader can be elected during that time. The leader relies on the promises for the
+// shorter leaseMs, measured from before it sent the request:
 //
-//	leader     question ├────────── lease, 200 ms ──────────┤
-//	follower        answer ├────────────── promise, 250 ms ──────────────┤
+//	leader      request ├────────── lease, 200 ms ──────────┤
+//	follower      response ├────────────── promise, 250 ms ──────────────┤
 //
-// Raft itself is unchanged, because a delayed vote looks like a slow network. A failover is not delayed either:
-// the promises to a dead leader expire long before the election timeout. These rules make the lease safe:
+// Raft itself needs no changes, because a delayed vote is indistinguishable from a slow network.
+// Failover is not slowed down either, since promises to a failed leader expire long before the
+// election timeout. The following rules make the lease safe:
 //
-//   - A process assumes that it has made a promise just before it started.
-//   - The leader makes no promise. Instead, it drops its lease and its unanswered rounds when its term ends.
-//   - A leadership transfer releases the followers from their promises. So the leader drops its lease before it tells
-//     its successor to campaign. That message may arrive at any later time, even if the transfer has timed out, so
-//     the leader takes no further lease in that term.
-//   - The leader has no lease while the members change, because the promises may not come from a majority afterwards.
-//   - The lease also expires by the wall clock, which keeps running while a machine is suspended: see Instant.
+//   - A process assumes that it made a promise just before it started.
+//   - The leader does not make a promise itself. Instead, it drops its lease and its outstanding
+//     rounds when its term ends.
+//   - A leadership transfer releases the followers from their promises, so the leader drops its
+//     lease before it tells its successor to campaign. That message can arrive arbitrarily late,
+//     even after the transfer has timed out, so the leader does not take another lease in the same
+//     term.
+//   - The leader holds no lease during a membership change, because the promises might not form a
+//     quorum in the new configuration.
+//   - The lease also expires by the wall clock, which keeps running while a machine is suspended
+//     (see Instant).
 //
-// docs/decisions/0164 has the full argument.
+// See docs/decisions/0164 for the full correctness argument.
 
-// These durations are part of the protocol: a leader relies on the promiseMs of other nodes. The difference allows
-// a follower's clock to run 25 % faster than the leader's.
+// These durations are part of the protocol, because a leader relies on other nodes using the same
+// promiseMs. The difference between them tolerates a follower clock that runs 25% faster than the
+// leader's.
 const (
 	promiseMs = 250
 	leaseMs   = 200
@@ -42,20 +49,22 @@ const renewForMs = 10_000
 // transferContext is the context with which Raft marks the vote requests of a leadership transfer.
 const transferContext = "CampaignTransfer"
 
-// leaseState is a replica's part in the leases of its group.
+// leaseState holds a replica's lease state, both as a leader and as a follower.
 type leaseState struct {
-	promisedTerm  uint64 // the term of the leader that received the latest promise
+	promisedTerm  uint64 // term of the leader that received the latest promise
 	promisedUntil int64
-	releasedTerm  uint64            // the latest term whose leader has given up its lease for a transfer
-	delayedVotes  []*raftpb.Message // retried at each tick
+	releasedTerm  uint64            // latest term whose leader gave up its lease for a transfer
+	delayedVotes  []*raftpb.Message // retried on every tick
 	renewUntil    int64             // the leader renews its lease until this time
-	renewalDue    bool              // the next round includes the group even if no read is waiting
+	renewalDue    bool              // include the group in the next round even without reads
 }
 
-// UseLease reports whether the replica holds the leader lease at now. If so, a read that arrived before now may
-// be executed once Commit is applied. Load Commit after this call. The call also keeps the lease renewed.
+// UseLease reports whether the replica holds the leader lease at time now. If it does, a read that
+// arrived before now may execute once the Commit index has been applied. The caller must load
+// Commit after this call. Calling UseLease also causes the leader to keep renewing its lease.
 func (s *SharedReadState) UseLease(now Instant) bool {
-	if !s.leaseWanted.Load() { // most calls avoid the store, which would contend for the cache line
+	// Avoid the store when possible, because it causes cache line contention.
+	if !s.leaseWanted.Load() {
 		s.leaseWanted.Store(true)
 	}
 	age := s.leaseStart.AgeMs(now)
@@ -65,7 +74,7 @@ func (s *SharedReadState) UseLease(now Instant) bool {
 	return age < leaseMs
 }
 
-// takeLease starts or extends the lease after a majority has confirmed a round.
+// takeLease starts or extends the lease after a quorum has confirmed a round.
 func (r *replica) takeLease(roundBegan Instant) {
 	transferred := r.lease.releasedTerm >= r.term
 	membersChange := r.applied < r.lastConfIndex
@@ -77,14 +86,15 @@ func (r *replica) takeLease(roundBegan Instant) {
 // dropLease ends the lease immediately.
 func (r *replica) dropLease() { r.c.Reads.leaseStart.clear() }
 
-// promise records that this follower has confirmed its leader in a round.
+// promise records that this follower has confirmed its leader and must not vote for the next
+// promiseMs.
 func (r *replica) promise() {
 	r.lease.promisedTerm = r.term
 	r.lease.promisedUntil = r.host.now + promiseMs
 }
 
-// observeTransfer ends the lease and the promises of a term if a sent or received message shows that the leader of
-// that term is transferring its leadership.
+// observeTransfer inspects a sent or received message for signs of a leadership transfer. A
+// transfer invalidates the lease and the promises for the outgoing leader's term.
 func (r *replica) observeTransfer(m *raftpb.Message) {
 	switch {
 	case m.GetType() == raftpb.MsgTimeoutNow:
@@ -95,7 +105,8 @@ func (r *replica) observeTransfer(m *raftpb.Message) {
 	}
 }
 
-// delayVote holds back an outgoing message that would break a promise, and reports whether it did.
+// delayVote holds back the outgoing message m if sending it would break a promise, and reports
+// whether it did so.
 func (r *replica) delayVote(m *raftpb.Message) bool {
 	requests := m.GetType() == raftpb.MsgVote && string(m.Context) != powerCutContext
 	grants := m.GetType() == raftpb.MsgVoteResp && !m.GetReject()
@@ -113,8 +124,8 @@ func (r *replica) delayVote(m *raftpb.Message) bool {
 	return true
 }
 
-// tickLease retries the delayed votes, and renews a lease that has been used recently. The renewals of all groups
-// share one round, and its question shares a frame with the heartbeats.
+// tickLease retries the delayed votes and renews the lease if it was used recently. All groups
+// renew their leases in the same round, whose request shares a frame with the heartbeats.
 func (r *replica) tickLease() {
 	h := r.host
 	l := &r.lease

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// advance lets time pass without a tick.
+// advanceClock advances the clock by ms milliseconds without ticking.
 func (b *byHand) advance(ms int64) {
 	b.now += ms
 	b.h.Now(b.now)
@@ -16,7 +16,7 @@ func (b *byHand) advance(ms int64) {
 
 func (b *byHand) hasLease() bool { return b.r.c.Reads.UseLease(Instant{Monotonic: b.now}) }
 
-// startRound starts a read round, and returns the question for replica 2.
+// startRound starts a read round and returns the request sent to replica 2.
 func (b *byHand) startRound() sentRound {
 	b.rounds = nil
 	b.read()
@@ -43,7 +43,7 @@ func promiser(t *testing.T) *byHand {
 	return b
 }
 
-// campaign makes the replica a candidate, as if its election timeout had passed.
+// campaign makes the replica a candidate, as if its election timeout had expired.
 func (b *byHand) campaign() {
 	_ = b.r.rn.Campaign()
 	b.r.markDirty()
@@ -52,7 +52,7 @@ func (b *byHand) campaign() {
 	b.work()
 }
 
-// requestVote delivers a vote request of replica 3 for term 3.
+// requestVote delivers a vote request for term 3 from replica 3.
 func (b *byHand) requestVote(context string) {
 	m := newMessage(raftpb.MsgVote, 3, 3)
 	m.Index = proto.Uint64(9)
@@ -62,7 +62,8 @@ func (b *byHand) requestVote(context string) {
 	b.work()
 }
 
-// msUntilSent returns how long it takes until the replica sends a message of this kind.
+// msUntilSent advances the clock until the replica sends a message of the given type, and returns
+// the elapsed time.
 func (b *byHand) msUntilSent(kind raftpb.MessageType) (ms int64) {
 	for ; len(b.sent(kind)) == 0; ms++ {
 		if ms > 1000 {
@@ -75,13 +76,14 @@ func (b *byHand) msUntilSent(kind raftpb.MessageType) (ms int64) {
 	return ms
 }
 
-// Raft alone may vote at any time, because a follower can forget its leader right after it has confirmed it.
+// Raft alone does not prevent an early vote, because a follower can forget its leader right after
+// confirming it. The promise must delay votes and vote requests until the lease has expired.
 func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 	var lease int64
 	for leader := leaseHolder(t); leader.hasLease(); lease++ {
 		leader.advance(1)
 	}
-	atLeast := lease * 125 / 100 // the voter's clock may be this much faster
+	atLeast := lease * 125 / 100 // allow for a 25% faster clock on the voter
 
 	voter := promiser(t)
 	_ = voter.r.rn.ForgetLeader()
@@ -134,7 +136,8 @@ func TestLease_IsLostWhenAnotherLeaderBecomesPossible(t *testing.T) {
 	}
 }
 
-// Fault 27: the target of a leader transfer gets votes regardless of any lease, and may be told late.
+// The target of a leadership transfer receives votes regardless of any lease, and its MsgTimeoutNow
+// may arrive late. The leader must therefore not take another lease in the same term (fault 27).
 func TestLease_IsNotTakenAgainAfterAFailedTransfer(t *testing.T) {
 	b := leaseHolder(t)
 	b.h.Transfer(testGroup, 2)
@@ -156,7 +159,7 @@ func TestLease_IsNotTakenAgainAfterAFailedTransfer(t *testing.T) {
 func TestLease_CountsFromTheQuestionOnBothClocks(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		elapsed Instant // between the question and the answer
+		elapsed Instant // between the request and the response
 		want    bool
 	}{
 		{"a slow answer", Instant{leaseMs - 1, leaseMs - 1}, true},
@@ -191,7 +194,7 @@ func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
 		b.beat()
 		b.pass(50)
 		for _, q := range b.asked() {
-			if q.to == 3 { // one follower is enough
+			if q.to == 3 { // one follower completes the quorum
 				b.yes(q)
 			}
 		}
@@ -225,8 +228,8 @@ func TestLease_ReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
 	}
 }
 
-// A response of a higher term would have a follower forget its leader, and so support other candidates
-// too early.
+// A response with a higher term would make a follower forget its leader, and it could then vote for
+// another candidate too early.
 func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
@@ -242,8 +245,8 @@ func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 	}
 }
 
-// Raft answers reads of a group with one voter immediately: before it is known what was
-// committed in an earlier life.
+// In a group with a single voter, Raft serves ReadIndex requests immediately, even before the
+// leader knows what was committed before its restart. The host must hold such reads back.
 func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) {
 	conf := &Configuration{Voters: []uint64{1}, Learners: []uint64{2}, nodes: voters(2).nodes}
 	b := newByHand(t, conf, func(c *RaftConfig) {
@@ -276,7 +279,7 @@ func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) 
 	}
 }
 
-// A follower's round is confirmed by a message, which may come twice.
+// A duplicated MsgReadIndexResp must not confirm a follower's later round.
 func TestLease_ConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))

@@ -5,22 +5,26 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A follower acknowledges a snapshot as soon as the file is on its disk, and then accepts further entries. But it can
-// neither read nor lead until it has loaded the file, which may take minutes. So a follower reports its state in each
-// acknowledgement and each reply to a heartbeat, in two fields that Raft ignores in these messages:
+// This file lets a leader find out whether a follower is still loading a snapshot.
 //
-//	Commit        its applied index
-//	RejectHint    the index of the last snapshot that it has accepted, except in a rejection
+// A follower acknowledges a snapshot as soon as the file is on its disk, and then accepts further
+// entries. However, it cannot serve reads or become the leader until it has loaded the file, which
+// can take minutes. It therefore reports its state in every append response and heartbeat response,
+// using two fields that Raft ignores in these messages:
 //
-// The replica is loading while the first is lower than the second. The leader keeps the maximum of each, so lost and
-// reordered replies do no harm. Release 0.3.0 ignores both fields, and sends zeros.
+//	Commit        the follower's applied index
+//	RejectHint    the index of the last snapshot that it accepted (except in a rejection)
+//
+// The follower is loading as long as its applied index is below the snapshot index. The leader
+// tracks the maximum of each value, so lost or reordered responses are harmless. Release 0.3.0
+// ignores both fields and sends zeros.
 
 // isReply reports whether a message is a follower's reply to an append or to a heartbeat.
 func isReply(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgAppResp || m.GetType() == raftpb.MsgHeartbeatResp
 }
 
-// annotate fills the unused fields of a message that is about to be encoded.
+// annotate piggybacks replica state on the unused fields of an outgoing message.
 func (r *replica) annotate(m *raftpb.Message) {
 	switch {
 	case m.GetType() == raftpb.MsgHeartbeat:
@@ -33,7 +37,8 @@ func (r *replica) annotate(m *raftpb.Message) {
 	}
 }
 
-// observe takes what Raft ignores from a message of this term, after Raft has processed it.
+// observe reads the state that the sender's annotate added to m, and passes replies on to a running
+// catch-up. It is called after Raft has processed m, and ignores messages from earlier terms.
 func (r *replica) observe(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= r.term {
 		r.needed = m.GetIndex()
@@ -59,11 +64,13 @@ func (r *replica) isLoading(id uint64) bool {
 	return p != nil && p.applied < p.snapshotIndex
 }
 
-// Entries stay in memory until they are applied, and a leader can send its log on disk faster than that. So a follower
-// with a large backlog delays its acknowledgements, and the leader's flow control then stops the appends.
+// Entries stay in memory until they are applied, and a leader can send its on-disk log faster than
+// a follower can apply it. To bound its memory use, a follower with a large backlog delays its
+// acknowledgements, which makes the leader's flow control pause the appends.
 
-// mustDelay reports whether an acknowledgement must wait until more entries are applied. Unless a snapshot is being
-// loaded, only committed entries are affected, so no client waits for it.
+// mustDelay reports whether ack must be held back until more entries have been applied. Unless a
+// snapshot is being loaded, only acknowledgements of committed entries are delayed, so clients are
+// not affected.
 func (r *replica) mustDelay(ack *raftpb.Message) bool {
 	o := &r.host.o
 	switch index := ack.GetIndex(); {
@@ -75,8 +82,8 @@ func (r *replica) mustDelay(ack *raftpb.Message) bool {
 	return r.log.bytes-o.KeepBytes > o.CatchUpBytes/int64(len(r.host.order))
 }
 
-// delayAck reports whether a message is an acknowledgement that must not be sent yet. If so, it keeps the message,
-// unless it already has one that acknowledges more.
+// delayAck reports whether m is an acknowledgement that must be held back. If so, it saves m for
+// releaseAck, unless a newer acknowledgement is already saved.
 func (r *replica) delayAck(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgAppResp || m.GetReject() || !r.mustDelay(m) {
 		return false
@@ -87,7 +94,8 @@ func (r *replica) delayAck(m *raftpb.Message) bool {
 	return true
 }
 
-// releaseAck sends the delayed acknowledgement when its time has come.
+// releaseAck tries to send the delayed acknowledgement. If it is still too early, send delays it
+// again.
 func (r *replica) releaseAck(fx *Effects) {
 	if ack := r.delayedAck; ack != nil {
 		r.delayedAck = nil

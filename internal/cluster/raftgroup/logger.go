@@ -7,11 +7,11 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// LevelTrace is for Raft's information about each election and change of members. The node logs
-// what matters of that by itself.
+// LevelTrace is the log level for Raft's informational messages about elections and membership
+// changes. It is below slog.LevelDebug because the node logs the important events itself.
 const LevelTrace = slog.LevelDebug - 4
 
-// raftLogger passes the messages of package raft to the node's log, at lower levels.
+// raftLogger forwards the Raft library's log messages to the node's logger at reduced severity.
 type raftLogger struct {
 	*raft.DefaultLogger
 	l *slog.Logger
@@ -32,7 +32,8 @@ func (r raftLogger) Error(v ...any) { r.l.Warn("raft: " + fmt.Sprint(v...)) }
 // Errorf implements raft.Logger.
 func (r raftLogger) Errorf(f string, v ...any) { r.Error(fmt.Sprintf(f, v...)) }
 
-// Fatal panics, because the default would end the process without a visible message.
+// Fatal panics, because the default implementation would exit the process without a visible
+// message.
 func (r raftLogger) Fatal(v ...any) { r.Panic(v...) }
 
 // Fatalf panics like Fatal.

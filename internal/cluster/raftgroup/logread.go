@@ -12,26 +12,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// LogReader reads the write-ahead log. *wal.Log implements it, and documents the methods.
+// LogReader reads the write-ahead log. It is implemented by *wal.Log, which documents the methods.
 type LogReader interface {
 	Locate(group uint32, index uint64) (wal.Position, bool)
 	Scan(from wal.Position, visit func(wal.Position, wal.Record) bool) error
 }
 
-// LogRead is a request to read entries from the log on disk for followers that are catching up: see catchup.go. Call
-// Run on any goroutine, and then pass it to Host.LogWasRead. A host has one such request at a time.
+// LogRead is a request to read entries from the on-disk log for followers that are catching up (see
+// catchup.go). The caller invokes Run on any goroutine and then passes the LogRead to
+// Host.LogWasRead. A host has at most one LogRead outstanding.
 //
-// The records of all groups are interleaved in one log. A node that was away lacks the same part of it in each group,
-// so one sequential pass serves all its replicas.
+// The records of all groups are interleaved in one log. A node that was offline is missing the same
+// region of that log in every group, so one sequential scan can serve all of its replicas.
 type LogRead struct {
 	ranges []*entryRange
-	// bytes is the memory of the entries read so far. It exceeds maxBytes by at most one entry.
+	// bytes is the memory used by the entries read so far. It exceeds maxBytes by at most one
+	// entry.
 	bytes, maxBytes int64
 }
 
 // entryRange is the part of a LogRead for one follower.
 type entryRange struct {
-	catchUp *catchUp // only the host may use it
+	catchUp *catchUp // used only by the host
 
 	group     uint32
 	terms     Terms  // the range ends at terms.last
@@ -40,16 +42,17 @@ type entryRange struct {
 	start     wal.Position
 
 	entries []*raftpb.Entry
-	err     error // why there are no entries; nil if the range must simply be requested again
+	err     error // why entries is empty; nil if the read should just be retried
 }
 
-// maxScanBytes limits how far a scan goes beyond the start of its ranges. Otherwise a group with few writes would
-// delay the entries of the other groups while the scan searches gigabytes for it.
+// maxScanBytes limits how far a scan continues past the start of its most recent range. Without the
+// limit, searching gigabytes of log for a rarely written group would delay the entries of all other
+// groups.
 const maxScanBytes = 16 << 20
 
 var errEntryMissing = errors.New("the log ends before this entry")
 
-// Run reads the entries. It blocks for as long as the disk does.
+// Run reads the entries from log. It blocks on disk I/O.
 func (q *LogRead) Run(log LogReader) {
 	var waiting []*entryRange
 	for _, e := range q.ranges {
@@ -66,8 +69,9 @@ func (q *LogRead) Run(log LogReader) {
 	}
 }
 
-// scan reads the log from the start of the first range, and also serves every range whose start it passes. It returns
-// the ranges that it has not reached. Only the first range is certain to get either entries or an error.
+// scan reads the log from the start of the first range, and also fills any other range whose start
+// it passes. It returns the ranges that it did not reach. Only the first range is guaranteed to
+// receive either entries or an error.
 func (q *LogRead) scan(log LogReader, ranges []*entryRange) (waiting []*entryRange) {
 	first := ranges[0]
 	waiting = ranges[1:]
@@ -99,8 +103,9 @@ func (q *LogRead) scan(log LogReader, ranges []*entryRange) (waiting []*entryRan
 
 func (e *entryRange) wantsMore() bool { return e.bytesLeft > 0 && e.next <= e.terms.last }
 
-// offer adds a record to the range if it is the next entry, and returns the memory that it takes. The log also contains
-// entries that a later leader has overwritten. They have a different term.
+// offer adds rec to the range if it is the next entry, and returns the memory that the entry uses.
+// The log also contains entries that a later leader has overwritten, which offer recognizes by
+// their term and skips.
 func (e *entryRange) offer(rec *wal.Record) (size int64) {
 	if !e.wantsMore() || rec.Index != e.next || rec.Term != e.terms.at(e.next) {
 		return 0

@@ -14,49 +14,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Loop is the event loop that runs all Raft groups of a node on one goroutine (the "Ready loop" of etcd's
-// Raft). It passes events to its Host, and carries out the resulting Effects: see Loop.iterate in propose.go.
+// Loop is the event loop that runs all of a node's Raft groups on one goroutine. It corresponds to
+// the Ready loop of an etcd/raft application: it feeds events to its Host and executes the
+// resulting Effects. See Loop.iterate in propose.go.
 //
-// Other goroutines use the methods of its Inbox, and NowMs, Now, Stats, ReadBytes and Durable. Host, Record,
-// HasBacklog and ProposeMeta are only for the loop's goroutine: see Inbox.Do.
+// Any goroutine may call the Inbox methods, as well as NowMs, Now, Stats, ReadBytes and Durable.
+// Host, Record, HasBacklog and ProposeMeta may be called only on the loop goroutine, for example
+// through Inbox.Do.
 type Loop struct {
 	Inbox
 	logWriter
 	env  Environment
 	stop <-chan struct{}
 
-	taken       requests   // of the current iteration
-	unadmitted  []Proposal // the rest of taken.proposals, which no group has seen yet
+	taken       requests   // input for the current iteration
+	unadmitted  []Proposal // suffix of taken.proposals not yet passed to a group
 	fx          Effects
 	groupCommit groupCommit
-	ticks       int64 // the time up to which the host has had its ticks, in ticks
+	ticks       int64 // time of the host's last tick, in units of ticks
 
-	// alarm wakes the loop at alarmAt, the last result of Host.WakeAt.
+	// alarm wakes the loop at alarmAt, which is the latest result of Host.WakeAt.
 	alarm   *time.Timer
 	alarmAt int64
 
-	lost  []ring.NodeID // nodes that did not get a frame
-	to    []ring.NodeID // reused memory
-	frame [][]byte      // reused memory
+	lost  []ring.NodeID // nodes to which a frame could not be sent
+	to    []ring.NodeID // scratch space
+	frame [][]byte      // scratch space
 
-	// The state for long applies: see apply.go.
+	// These fields handle entries that are slow to apply. See apply.go.
 	watchdog   *watchdog.Watchdog
-	hasApplied bool        // in the current iteration
-	detached   int         // batches that former goroutines of the loop still apply
-	applied    chan *Batch // receives these batches when they are done
+	hasApplied bool        // whether this iteration has applied a batch
+	detached   int         // number of batches still being applied by replaced goroutines
+	applied    chan *Batch // receives those batches as they finish
 
-	// The state of the running LogRead: see logread.go.
+	// These fields track the LogRead in progress. See logread.go.
 	reader    sync.WaitGroup
 	readBytes atomic.Int64
 
-	published time.Time // of stats
+	published time.Time // when stats was last updated
 	stats     atomic.Pointer[stats.Raft]
 
 	arrivals map[ring.NodeID]*arrivals // see stuck.go
 }
 
-// NewLoop returns a loop without groups. Add the recovered ones to its Host, and call Run. Requests wait in
-// the inbox until then.
+// NewLoop returns a Loop that has no groups. Add the recovered groups to its Host and then call
+// Run. Requests that are submitted earlier wait in the inbox.
 func NewLoop(o Options) *Loop {
 	if o.Clock == nil {
 		began := time.Now()
@@ -83,11 +85,12 @@ func NewLoop(o Options) *Loop {
 	return l
 }
 
-// Host returns the groups. Use it only on the loop's goroutine, or before Run.
+// Host returns the loop's Host, which may be used only on the loop goroutine or before Run is
+// called.
 func (l *Loop) Host() *Host { return l.host }
 
-// Run runs the loop until stop or the log is closed, or until a fatal error. When it returns, all waiters have
-// their answers, and no Machine is in use.
+// Run runs the loop until stop is closed, the log is closed, or a fatal error occurs. By the time
+// it returns, all waiters have been notified and no Machine is in use.
 func (l *Loop) Run(stop <-chan struct{}, env Environment) {
 	l.stop = stop
 	l.attach(env)
@@ -100,10 +103,11 @@ func (l *Loop) attach(env Environment) {
 	l.env = env
 	l.log = env.Log
 	l.disk = cmp.Or[DiskMonitor](env.Disk, unsupervised{})
-	l.ticks = l.NowMs() / l.o.TickMs // the time in which the node has loaded its data is no pause
+	// Do not count the time spent loading data at startup as missed ticks.
+	l.ticks = l.NowMs() / l.o.TickMs
 }
 
-// run executes iterations until the loop ends, or until another goroutine has taken it over.
+// run executes iterations until the loop stops or another goroutine takes it over.
 func (l *Loop) run() {
 	switch err := l.serve(); {
 	case errors.Is(err, errTakenOver):
@@ -117,7 +121,7 @@ func (l *Loop) run() {
 	l.end()
 }
 
-// serve executes an iteration for each wake-up and each tick. After stop is closed, the error is wal.ErrClosed.
+// serve runs one iteration for each wake-up or tick. It returns wal.ErrClosed once stop is closed.
 func (l *Loop) serve() error {
 	for tick := l.nextTick(); ; {
 		select {
@@ -142,12 +146,13 @@ func (l *Loop) serve() error {
 	}
 }
 
-// nextTick returns a channel that delivers at the next tick, but not sooner than in a millisecond.
+// nextTick returns a channel that fires at the next tick, but no sooner than one millisecond from
+// now.
 func (l *Loop) nextTick() <-chan time.Time {
 	return timeutil.AlignedClock(l.o.Clock).Next(time.Duration(l.o.TickMs) * time.Millisecond)
 }
 
-// scheduleWakeUp wakes the loop for work that needs no new event.
+// scheduleWakeUp arranges for the loop to wake up for pending work that no new event would trigger.
 func (l *Loop) scheduleWakeUp() {
 	if l.host.HasBatch() {
 		l.Wake()
@@ -158,7 +163,8 @@ func (l *Loop) scheduleWakeUp() {
 	}
 }
 
-// sleep waits in the middle of an iteration. It returns wal.ErrClosed if the loop must stop.
+// sleep pauses in the middle of an iteration. It returns wal.ErrClosed if the loop is stopped
+// during the pause.
 func (l *Loop) sleep(d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -168,11 +174,11 @@ func (l *Loop) sleep(d time.Duration) error {
 	}
 }
 
-// end fails all waiting requests. Later requests are refused.
+// shutdown closes the inbox, waits for background work, and fails all pending requests.
 func (l *Loop) end() {
 	l.close()
 	for ; l.detached > 0; l.detached-- {
-		<-l.applied // the batches use their machines
+		<-l.applied // the batch is still using its Machine
 	}
 	l.reader.Wait()
 	l.take(&l.taken, false)
@@ -199,8 +205,9 @@ func (l *Loop) read(r Read) {
 	}
 }
 
-// tick advances the host's time. After a pause of the process or the disk, it advances by only a few ticks.
-// Otherwise every group would start an election before the messages of its leader have arrived.
+// tick delivers the ticks that are due to the host. After a process pause or a disk stall, it
+// delivers at most MaxTicks and skips the rest. Otherwise every group would start an election
+// before the leader's messages had a chance to arrive.
 func (l *Loop) tick() {
 	due := l.NowMs()/l.o.TickMs - l.ticks
 	for range min(due, MaxTicks) {
@@ -213,7 +220,8 @@ func (l *Loop) tick() {
 // publishEvery is the maximum age of the published statistics.
 const publishEvery = 200 * time.Millisecond
 
-// countIteration counts an iteration that started at began, including its waits for space in the log.
+// countIteration updates the statistics for an iteration that started at began, and publishes them
+// periodically. Time spent waiting for log space counts as busy time.
 func (l *Loop) countIteration(began time.Time) {
 	now := time.Now()
 	l.host.counters.WorkerTurns++
@@ -225,11 +233,12 @@ func (l *Loop) countIteration(began time.Time) {
 	}
 }
 
-// Stats returns the last published statistics. So it never waits for a loop that waits for the disk.
+// Stats returns the most recently published statistics. It never blocks, even if the loop is
+// waiting for the disk.
 func (l *Loop) Stats() stats.Raft { return *l.stats.Load() }
 
 // NowMs returns the time of Options.Clock in ms. It is safe for concurrent use.
 func (w *logWriter) NowMs() int64 { return w.o.Clock().Milliseconds() }
 
-// Now reads both clocks. It is safe for concurrent use.
+// Now returns the current monotonic and wall clock times. It is safe for concurrent use.
 func (l *Loop) Now() Instant { return Instant{l.NowMs(), l.o.Wall().UnixMilli()} }

@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// surroundings is the Environment of a loop. It writes down what happens to it.
+// fakeEnv implements all of a Loop's external dependencies, and records the calls that it receives
+// in events.
 type surroundings struct {
 	LogReader // never called
 
@@ -26,7 +27,7 @@ type surroundings struct {
 	appends []wal.Record
 
 	pos, durable  uint64
-	busy, noSpace int // so many of the next appends are refused
+	busy, noSpace int // number of upcoming appends that fail with each error
 	free, left    int64
 	limited       bool
 	paused        func() error
@@ -96,7 +97,7 @@ func (w *surroundings) Pause(time.Duration) error {
 	return nil
 }
 
-// indexMachine is a group's state of which nothing is wanted.
+// indexMachine is a Machine that only records the indexes of the applied entries.
 type indexMachine struct{ applied []uint64 }
 
 func (m *indexMachine) Apply(index, _ uint64, _ []byte, _ Waiter) error {
@@ -114,7 +115,8 @@ type waiter struct {
 func (w *waiter) Done()            { w.done = true }
 func (w *waiter) Failed(err error) { w.failed = err }
 
-// drive returns a loop that has one group with so many voters, of which it is the first. The test executes its turns.
+// drive returns a loop that hosts replica 1 of a group with count voters. The loop is not running,
+// so the test must execute each iteration itself.
 func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMachine) {
 	t.Helper()
 	o.Partitions = 1
@@ -134,7 +136,7 @@ func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMa
 	return d, m
 }
 
-// anEntry is a write that can be applied.
+// anEntry returns an arbitrary valid entry.
 func anEntry() []byte { return []byte("a write") }
 
 func (w *surroundings) turn(t testing.TB, d *Loop) {
@@ -144,7 +146,7 @@ func (w *surroundings) turn(t testing.TB, d *Loop) {
 	}
 }
 
-// takeTurnsUntilItLeads takes turns until the group of one voter takes writes.
+// iterateUntilLeader runs iterations until the sole voter has become the leader and accepts writes.
 func takeTurnsUntilItLeads(t testing.TB, w *surroundings, d *Loop) {
 	t.Helper()
 	for range 20 {
@@ -194,7 +196,8 @@ func TestLoop_NothingIsAcknowledgedBeforeItIsDurable(t *testing.T) {
 func TestLoop_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
 	w := &surroundings{}
 	d, _ := drive(t, w, 5, Options{Policy: wal.Always})
-	for range 40 { // an election begins, once the vote for itself is durable
+	// Run long enough for the replica to start an election.
+	for range 40 {
 		w.now += 50
 		w.turn(t, d)
 		w.durable = w.pos
@@ -248,7 +251,8 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	before := len(m.applied)
 	logged := len(w.appends)
 	w.noSpace = 2
-	for range 2 { // the second finds the first waiting, and must not overtake it
+	// The second write arrives while the first is in the backlog, and must not overtake it.
+	for range 2 {
 		w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 		w.turn(t, d)
 		if !d.HasBacklog() {
@@ -297,7 +301,8 @@ func TestDisk_FullDiskRefusesProposalsAndReportsItsRecovery(t *testing.T) {
 	if !errors.Is(lacks.failed, wal.ErrNoSpace) {
 		t.Errorf("taken: %v", lacks.failed)
 	}
-	w.free = d.reserve / 2 // more than when it became full: not enough to say that it is not
+	// This is more free space than before, but not enough to leave the full state.
+	w.free = d.reserve / 2
 	w.turn(t, d)
 	w.limited = false
 	w.turn(t, d)
@@ -351,7 +356,7 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 	}
 	conf := Among(all...)
 	for _, c := range []struct {
-		full   []byte // nodes
+		full   []byte // nodes whose disks are full
 		fullMs int64
 		want   error
 	}{
@@ -370,7 +375,8 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 	}
 }
 
-// TestTurn_AllocatesNothing of its own: what the host does for a write is not counted here.
+// The loop itself must not allocate during an iteration. The host's allocations for a write are not
+// measured here.
 func TestTurn_AllocatesNothing(t *testing.T) {
 	w := &surroundings{quietLog: true}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
@@ -383,7 +389,8 @@ func TestTurn_AllocatesNothing(t *testing.T) {
 	}
 }
 
-// appendFrom is a frame with one message of leader 2 to replica 1: these entries come after index.
+// appendFrom returns a frame with one MsgApp from leader 2 to replica 1, whose entries follow
+// index.
 func appendFrom(term, index uint64, entries ...[]byte) Frame {
 	m := &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: proto.Uint64(2), To: proto.Uint64(1), Term: &term, Index: &index, LogTerm: proto.Uint64(1), Commit: proto.Uint64(1),
@@ -401,7 +408,7 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 	w.limited = true
 	w.left = d.reserve
 	const size = 64 << 10
-	for i := range uint64(2 * d.reserve / size) { // all of them arrive in one turn
+	for i := range uint64(2 * d.reserve / size) { // all arrive in one iteration
 		w.in.frames = append(w.in.frames, appendFrom(1, 1+i, bytes.Repeat([]byte{1}, size)))
 	}
 	before := len(w.appends)
@@ -415,7 +422,8 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 	}
 }
 
-// TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered: the log can be truncated up to where it is the same as the leader's.
+// A follower that has no space for the writes in an append must still respond, so that its log can
+// be truncated up to the index at which it matches the leader's log.
 func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	w := &surroundings{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
@@ -423,7 +431,7 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	w.limited = true
 	w.left = d.reserve / 2
 	before := len(w.appends)
-	w.in.frames = []Frame{appendFrom(2, 1, nil, anEntry())} // a new leader begins its term, and goes on with a write
+	w.in.frames = []Frame{appendFrom(2, 1, nil, anEntry())} // a new leader's empty entry, then a write
 	w.turn(t, d)
 	var types []uint8
 	for _, r := range w.appends[before:] {

@@ -6,89 +6,103 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Machine is the replicated state machine of a group: the state that its committed entries change. Apply and
-// Advance are called once for each index, in the order of the log, and must be deterministic.
+// Machine is a group's replicated state machine. For each committed index, in log order, exactly
+// one call is made to either Apply or Advance. Both methods must be deterministic.
 //
-// With RaftConfig.Batches, Apply, Advance and Refusal may run on another goroutine while the host calls
-// Refusal: see apply.go.
+// If RaftConfig.Batches is set, Apply, Advance and ClientError may run on another goroutine,
+// concurrently with the host's own calls to ClientError. See apply.go.
 type Machine interface {
-	// Apply applies a proposed entry. w is the waiter of the proposal if it was made at this replica, and
-	// otherwise nil. Apply may pass results to w, by methods that the two agree on. The host calls w.Done
-	// afterwards.
+	// Apply applies a proposed entry. w is the proposal's waiter if the entry was proposed on this
+	// replica, and nil otherwise. Apply may pass results to w through additional methods that the
+	// two agree on. The host calls w.Done after Apply returns.
 	//
-	// A RefusedError means that the entry counts as applied, but was not executed. Any other error means that
-	// this version does not understand the entry, and stops the host.
+	// Returning a RejectedError means that the entry was not executed but still counts as applied.
+	// Any other error means that this version cannot understand the entry, and stops the host.
 	Apply(index, term uint64, entry []byte, w Waiter) error
-	// Advance is called for an entry of Raft itself, which changes no data. conf is the new configuration if
-	// the entry has changed it, otherwise nil.
+	// Advance is called for Raft's internal entries, which do not change any data. conf is the new
+	// configuration if the entry is a configuration change, and nil otherwise.
 	Advance(index, term uint64, conf *Configuration)
-	// Refusal converts the reason of a failure into the error for a waiter, for example by adding the address
-	// of the leader. The reason is ErrNotLeader, ErrUnknown, ErrTimeout, or an error of Apply or of the Gate.
+	// ClientError converts the reason for a failure into the error that is passed to the waiter,
+	// for example by adding the leader's address. reason is ErrNotLeader, ErrUnknown, ErrTimeout,
+	// or an error returned by Apply or by the Gate.
 	Refusal(reason error) error
 }
 
-// RefusedError is an error of Machine.Apply that only the entry's waiter learns of. All replicas must refuse
-// the same entries. Do not wrap it.
+// RejectedError is returned by Machine.Apply to reject an entry. It is reported only to the entry's
+// waiter and does not stop the host. All replicas must reject the same entries. A RejectedError
+// must not be wrapped.
 type RefusedError string
 
 func (e RefusedError) Error() string { return string(e) }
 
-// The rest of this file is optional. A group without it appends each proposal as it is, in the order of arrival.
+// The remaining interfaces in this file are optional. A group that does not use them appends
+// proposals unchanged, in arrival order.
 
-// Gate lets a leader delay proposals that the Machine would refuse now but accept later, for example a write to a
-// key that a transaction has locked. To foresee that, it follows the entries that are not applied yet.
+// Gate lets a leader delay proposals that the Machine would reject now but accept later, such as a
+// write to a key that is locked by a transaction. To predict rejections, the Gate tracks the
+// entries that have been appended but not yet applied.
 type Gate interface {
-	// Admit takes the proposals that have arrived at a leader since the last call; there may be none. It returns
-	// those to append now, which may include earlier ones, and those that fail for a reason because they have
-	// waited too long. The gate keeps the rest. It is called at least once per tick.
+	// Admit is called on the leader with the proposals that have arrived since the previous call,
+	// if any. It returns the proposals to append now, which may include previously delayed ones,
+	// and the proposals that have waited too long and must fail with reason. The gate holds on to
+	// the rest. Admit is called at least once per tick.
 	Admit(arrived []Proposal, nowMs int64) (admitted, expired []Proposal, reason error)
-	// Reset returns the delayed proposals. The term is over, and the admitted proposals that Appended has not
-	// reported may never be appended.
+	// Reset removes and returns the delayed proposals. It is called when the term ends, so admitted
+	// proposals that Appended has not reported may never be appended.
 	Reset() (delayed []Proposal)
-	// HasReleased reports whether delayed proposals only wait for the next call of Admit.
+	// HasReleased reports whether any delayed proposals are ready to be returned by the next call
+	// to Admit.
 	HasReleased() bool
-	// MayRefuse reports whether the Machine might refuse an entry that is appended now. Such an entry gets no
-	// early answer.
+	// MayReject reports whether the Machine might reject an entry that is appended now. Such an
+	// entry is never acknowledged early.
 	MayRefuse() bool
-	// Appended reports an entry of the log, at any replica. It replaces all entries from its index on.
-	// entry is nil for an entry of Raft itself.
+	// Appended is called on every replica when an entry is appended to the log. The entry replaces
+	// any existing entries at or after index. entry is nil for Raft's internal entries.
 	Appended(index uint64, entry []byte)
-	// Applied reports that all entries up to index are applied, or replaced by a snapshot.
+	// Applied is called when all entries up to index have been applied or replaced by a snapshot.
 	Applied(index uint64)
 }
 
-// Packer gives entries their last form before Raft gets them. It may write into them, for example a timestamp
-// that never goes back, and may combine several proposals into one.
+// Packer transforms proposals just before they are passed to Raft. It may modify entries, for
+// example to add a monotonic timestamp, and it may combine several proposals into one entry.
 type Packer interface {
-	// Pack returns the proposals to append in place of these, and leaves the slice unchanged. If Raft does not
-	// take the result, Pack gets the same proposals again later.
+	// Pack returns the proposals to append in place of the given ones. It must not modify the
+	// slice, because if Raft does not accept the result, Pack is called again later with the same
+	// proposals.
 	Pack(proposals []Proposal) []Proposal
-	// FirstEntry returns an entry that a new leader appends before all proposals, or nil.
+	// FirstEntry returns an entry for a new leader to append before any proposals, or nil if there
+	// is none.
 	FirstEntry() []byte
-	// Appended reports a proposed entry of the log, at any replica, because any replica may lead later.
+	// Appended is called when a proposed entry is appended to the log. It is called on every
+	// replica, because any replica may become the leader.
 	Appended(entry []byte)
-	// Restored reports that the Machine has a new state: when the replica is added, and after a snapshot.
+	// Restored is called when the Machine's state has been replaced, which happens when the replica
+	// is added and after a snapshot is installed.
 	Restored()
 }
 
-// Traits are the properties of an entry that change how it is replicated: see Options.Classify.
+// Traits are properties of an entry that affect how it is replicated. See Options.Classify.
 type Traits struct {
-	// Exclusive entries change the set of groups, as a split does. The host applies them itself, never in a
-	// Batch, and so never concurrently with its other work.
+	// Exclusive marks entries that change the set of groups, such as a split. The host applies them
+	// itself rather than in a CommittedBatch, so they never run concurrently with its other work.
 	Exclusive bool
-	// Essential entries may use the log's reserve on a full disk (full_disk.go). They must be few and small.
+	// Essential marks entries that may use the log's reserve when the disk is full (see
+	// full_disk.go). They must be rare and small.
 	Essential bool
-	// Urgent entries, and those that follow within a second, go to all followers without delay (spare.go).
+	// Urgent marks entries that are sent to all followers without delay, as are all entries during
+	// the following second (see spare.go).
 	Urgent bool
-	// Durable entries are synced under every policy, because other groups rely on them. They must be rare.
+	// Durable marks entries that are synced regardless of the fsync policy, because other groups
+	// rely on them. They must be rare.
 	Durable bool
 }
 
-// MetaGroup is the number of the group for the user's own metadata, such as the members of the cluster. Its
-// records are synced under every policy, it may use the log's reserve, and its entries have no Traits.
+// MetaGroup is the ID of the group that stores the application's metadata, such as cluster
+// membership. Its records are synced regardless of the fsync policy, it may use the log's reserve,
+// and its entries have no Traits.
 const MetaGroup = 0
 
-// traits classifies an entry of a group.
+// traits returns the Traits of an entry in the given group.
 func (h *Host) traits(group uint32, entry []byte) Traits {
 	if group == MetaGroup || h.o.Classify == nil {
 		return Traits{}
@@ -96,7 +110,8 @@ func (h *Host) traits(group uint32, entry []byte) Traits {
 	return h.o.Classify(entry)
 }
 
-// announceAppended shows a new entry of the log to the Gate, the Packer and mustSync.
+// announceAppended reports a newly appended entry to the Gate and the Packer. If the entry is a
+// configuration change, it also records its index for mustSync and drops the lease.
 func (r *replica) announceAppended(e *raftpb.Entry) {
 	if recordType(e) == RecordConf {
 		r.lastConfIndex = e.GetIndex()
@@ -114,7 +129,8 @@ func (r *replica) announceAppended(e *raftpb.Entry) {
 	}
 }
 
-// addFirst puts an entry without a waiter before all proposals of a new leader. entry may be nil.
+// addFirst queues entry, without a waiter, ahead of all of a new leader's proposals. It does
+// nothing if entry is nil.
 func (q *proposals) addFirst(entry []byte) {
 	if entry != nil {
 		q.queue = slices.Insert(q.queue, 0, Proposal{Entry: entry})

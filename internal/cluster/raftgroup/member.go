@@ -12,11 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Member is one node of a group with fixed members: a Loop with one replica, and its log. Its methods are safe
-// for concurrent use. They need no context, because they fail after a few election timeouts without a majority.
+// Member is one node of a Raft group with fixed membership. It bundles a single-replica Loop with
+// its log. Its methods are safe for concurrent use. They do not take a context, because they fail
+// after a few election timeouts if no quorum is available.
 //
-// A Member takes no snapshots. It keeps its whole log, on disk and in memory, and applies all of it again after
-// a restart. So it suits small data and teaching.
+// A Member never takes snapshots. It keeps its entire log both on disk and in memory, and replays
+// all of it after a restart, so it is suitable only for small data sets and for teaching.
 type Member struct {
 	loop *Loop
 	log  *wal.Log
@@ -25,28 +26,28 @@ type Member struct {
 
 // MemberConfig configures a Member.
 type MemberConfig struct {
-	Dir string // for the log; no other process may use it
-	FS  vfs.FS // default: that of the operating system
-	// Members lists the nodes of the group, including Self. It must be the same list, in the same order, on all
-	// nodes and at every start.
+	Dir string // log directory; must not be used by another process
+	FS  vfs.FS // defaults to the operating system's file system
+	// Self is the local node. Members lists all nodes in the group, including Self. The list and
+	// its order must be identical on all nodes and across restarts.
 	Self    ring.NodeID
 	Members []ring.NodeID
-	// Apply is the state machine. It gets each committed entry, in order, and must not change it. It starts
-	// from an empty state after each Open. Apply and the functions of Read never run at the same time, so the
-	// state needs no lock.
+	// Apply is the state machine. It is called with each committed entry in order, and must not
+	// modify the entry. It must start from an empty state after each Open. Apply never runs
+	// concurrently with the functions passed to Read, so the state does not need a lock.
 	Apply     func(entry []byte) (result any)
 	Transport Transport
-	// FramePrefix is sent before each frame, so that several groups can share a Transport. The receiver finds
-	// the Member by it, and removes it before Receive.
+	// FramePrefix is prepended to every frame, so that several groups can share a Transport. The
+	// receiver uses the prefix to find the right Member, and strips it before calling Receive.
 	FramePrefix []byte
-	// Options may be empty. Open sets KeepBytes and Seed itself.
+	// Options may be left as the zero value. Open overrides KeepBytes and Seed.
 	Options Options
 }
 
-// memberGroup is the number of a Member's group.
+// memberGroup is the group ID that every Member uses.
 const memberGroup = 1
 
-// Open recovers a member from its directory, or creates it there, and starts it.
+// Open starts a Member. It recovers the member's state from c.Dir, or creates a new log there.
 func Open(c MemberConfig) (*Member, error) {
 	var voters []Replica
 	for i, node := range c.Members {
@@ -62,7 +63,8 @@ func Open(c MemberConfig) (*Member, error) {
 	o.Seed = uint64(time.Now().UnixNano())
 	loop := NewLoop(o)
 
-	// Recovery only checks the records, and drops entries that were overwritten. Raft applies the rest.
+	// Recovery is used only to validate the records and discard overwritten entries. Raft applies
+	// the remaining entries once the loop is running.
 	recovery := NewRecovery(memberGroup, BaseSnapshot{})
 	log, err := wal.Open(wal.Options{
 		FS:           cmp.Or(c.FS, vfs.OS()),
@@ -91,9 +93,9 @@ func Open(c MemberConfig) (*Member, error) {
 	return m, nil
 }
 
-// Propose replicates an entry, which must not be empty, and returns the result of Apply. Only the leader takes
-// entries; the others return ErrNotLeader. After ErrUnknown, the entry may be applied or not. After any other
-// error, it will not be.
+// Propose replicates entry, which must not be empty, and returns the result of Apply. Only the
+// leader accepts proposals, and other members return ErrNotLeader. If the error is ErrUnknown, the
+// entry may or may not be applied. Any other error means that it will never be applied.
 func (m *Member) Propose(entry []byte) (result any, err error) {
 	if len(entry) == 0 {
 		return nil, errors.New("an entry must not be empty")
@@ -107,8 +109,9 @@ func (m *Member) Propose(entry []byte) (result any, err error) {
 	return c.result, err
 }
 
-// Read calls read when the state includes every write that was acknowledged before, by any member (a
-// linearizable read). read runs on the loop, so it must be short. After an error, it was not called.
+// Read performs a linearizable read. It calls read once the local state reflects every write that
+// any member acknowledged before the call. read runs on the loop goroutine, so it must return
+// quickly. If Read returns an error, read was not called.
 func (m *Member) Read(read func()) error {
 	c := &call{read: read, outcome: make(chan error, 1)}
 	if !m.loop.Read(Read{Group: memberGroup, Waiter: c}) {
@@ -117,18 +120,19 @@ func (m *Member) Read(read func()) error {
 	return <-c.outcome
 }
 
-// Leader returns the node that leads, as far as this member knows; zero: none.
+// Leader returns the node that this member believes to be the leader, or the zero NodeID if no
+// leader is known.
 func (m *Member) Leader() ring.NodeID {
 	var s Status
 	m.loop.DoAndWait(func() { s, _ = m.loop.host.Status(memberGroup) })
 	return s.LeaderNode
 }
 
-// Receive takes a frame that another member has sent through its Transport: see Inbox.Receive. It copies the
-// frame, because package transport reuses its memory.
+// Receive delivers a frame that another member sent through its Transport (see Inbox.Receive). It
+// copies the frame, because package transport reuses its buffers.
 func (m *Member) Receive(from ring.NodeID, frame []byte) { m.loop.Receive(from, bytes.Clone(frame)) }
 
-// Close fails the waiting calls, and closes the log. Call it once.
+// Close fails any pending calls and closes the log. It must be called only once.
 func (m *Member) Close() error {
 	close(m.stop)
 	err := m.log.Close()
@@ -136,7 +140,7 @@ func (m *Member) Close() error {
 	return err
 }
 
-// call is the Waiter of Propose or Read.
+// call is the Waiter used by Propose and Read.
 type call struct {
 	read    func()
 	result  any
@@ -152,7 +156,7 @@ func (c *call) Done() {
 
 func (c *call) Failed(err error) { c.outcome <- err }
 
-// applyFunc is the Machine of a Member.
+// applyFunc adapts MemberConfig.Apply to the Machine interface.
 type applyFunc func(entry []byte) any
 
 func (f applyFunc) Apply(_, _ uint64, entry []byte, w Waiter) error {

@@ -18,7 +18,8 @@ import (
 
 var _ Transport = (*transport.Transport)(nil)
 
-// counter is a member whose state is the number of applied entries. It is its own transport.
+// counter is a Member whose state is the number of applied entries. It also acts as its own
+// Transport.
 type counter struct {
 	*Member
 	id     ring.NodeID
@@ -37,7 +38,7 @@ func (c *counter) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	if ok && !c.cutOff.Load() && !peer.(*counter).cutOff.Load() {
 		frame := slices.Concat(parts...)
 		peer.(*counter).Receive(c.id, frame)
-		clear(frame) // as package transport reuses it
+		clear(frame) // mimic package transport, which reuses its buffers
 	}
 	return ok
 }
@@ -57,7 +58,8 @@ func openCounter(t *testing.T, i int, fs *vfs.Mem, peers *sync.Map) *counter {
 	return c
 }
 
-// threeCounters returns a group that has a leader. The members that are in the slice at the end are closed.
+// threeCounters starts a group of three and waits for a leader. When the test ends, it closes
+// whichever members are in the returned slice at that time.
 func threeCounters(t *testing.T) (all []*counter, leader *counter) {
 	peers := new(sync.Map)
 	for i := range 3 {
@@ -72,7 +74,7 @@ func threeCounters(t *testing.T) (all []*counter, leader *counter) {
 }
 
 func leaderAmong(all []*counter) *counter {
-	time.Sleep(10 * time.Second) // of the bubble's clock
+	time.Sleep(10 * time.Second) // synctest's fake time
 	return all[slices.IndexFunc(all, func(c *counter) bool { return c.Leader() == c.id })]
 }
 
@@ -143,7 +145,7 @@ func TestMember_RefusesANonMemberAndAnEmptyEntry(t *testing.T) {
 	})
 }
 
-// slowMachine blocks in Apply until its channel is closed.
+// slowMachine blocks in Apply until release is closed.
 type slowMachine struct {
 	applyFunc
 	release chan struct{}

@@ -7,21 +7,23 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// memLog is the part of a group's log that is kept in memory: all entries that are not applied yet, and
-// a few older ones. Raft reads only this log. A follower that needs more gets it from the log on disk: see
-// catchup.go.
+// memLog implements raft.Storage. It holds the in-memory suffix of a group's log, which consists of
+// all unapplied entries and some recently applied ones. Raft never reads any other log. Followers
+// that need older entries are served from the on-disk log (see catchup.go).
 //
-// An entry is added when Raft requests its append to the disk. Raft reads it from here only after
-// the node has reported it as durable.
+// An entry is added as soon as Raft asks for it to be persisted. Raft does not read it from here
+// until the node has reported it as durable.
 type memLog struct {
 	hard    raftpb.HardState
-	offset  uint64 // index of the entry before the first one that is kept
+	offset  uint64 // index just before entries[0]
 	entries []*raftpb.Entry
-	bytes   int64 // size of the payloads
-	// onDisk has the terms up to offset. The entries after its first one can be read from disk.
+	bytes   int64 // sum of entryBytes over entries
+	// onDisk holds the terms of the entries up to offset. All entries in this range except the
+	// first can be read from disk.
 	onDisk Terms
-	// newest is the term of the newest entry. newestFrom is the first index of that term. Raft asks for
-	// terms very often, mostly of the last entries; this saves a memory access to the entry.
+	// newest is the term of the last entry, and newestFrom is the first index in that term. Raft
+	// looks up terms very frequently, mostly for recent entries, and caching them here avoids
+	// dereferencing the entry.
 	newest, newestFrom uint64
 	// applied returns the index, term and configuration that a snapshot taken now would have.
 	applied func() (index, term uint64, conf *raftpb.ConfState)
@@ -29,7 +31,7 @@ type memLog struct {
 
 var _ raft.Storage = (*memLog)(nil)
 
-// entryOverhead is the approximate memory of an entry without its payload.
+// entryOverhead is the approximate memory used by an entry, excluding its payload.
 const entryOverhead = 150
 
 func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.Data)) + entryOverhead }
@@ -42,7 +44,7 @@ func (l *memLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 func (l *memLog) last() uint64 { return l.offset + uint64(len(l.entries)) }
 
 func (l *memLog) lastTerm() uint64 {
-	term, _ := l.Term(l.last()) // that index is always available
+	term, _ := l.Term(l.last()) // cannot fail for the last index
 	return term
 }
 
@@ -52,7 +54,8 @@ func (l *memLog) LastIndex() (uint64, error) { return l.last(), nil }
 // FirstIndex returns the index of the oldest entry in memory.
 func (l *memLog) FirstIndex() (uint64, error) { return l.offset + 1, nil }
 
-// Term returns the term of an entry, or of the entry before the first.
+// Term returns the term of the entry at index, which must be in the range [FirstIndex()-1,
+// LastIndex()].
 func (l *memLog) Term(index uint64) (uint64, error) {
 	switch {
 	case index < l.offset:
@@ -67,7 +70,8 @@ func (l *memLog) Term(index uint64) (uint64, error) {
 	return l.entries[index-l.offset-1].GetTerm(), nil
 }
 
-// Entries returns the entries from lo to hi-1, limited to maxBytes, but at least one.
+// Entries returns the entries in the range [lo, hi). It limits their total size to maxBytes, but
+// always returns at least one entry.
 func (l *memLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	switch {
 	case lo <= l.offset:
@@ -79,7 +83,8 @@ func (l *memLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	return entries, nil
 }
 
-// limitSize returns as many of the first entries as fit into maxBytes, but at least one, and their size.
+// limitSize returns the longest prefix of entries that fits in maxBytes, along with its size. The
+// first entry is always included.
 func limitSize(entries []*raftpb.Entry, maxBytes uint64) (first []*raftpb.Entry, bytes int64) {
 	for i, e := range entries {
 		if i > 0 && uint64(bytes+entryBytes(e)) > maxBytes {
@@ -90,8 +95,8 @@ func limitSize(entries []*raftpb.Entry, maxBytes uint64) (first []*raftpb.Entry,
 	return slices.Clip(entries), bytes
 }
 
-// Snapshot returns the metadata of a snapshot that the node can make now. The contents are sent separately,
-// not in Raft's messages.
+// Snapshot returns the metadata for a snapshot of the current applied state. The snapshot's
+// contents are transferred separately, outside of Raft messages.
 func (l *memLog) Snapshot() (*raftpb.Snapshot, error) {
 	index, term, conf := l.applied()
 	if index == 0 {
@@ -100,9 +105,9 @@ func (l *memLog) Snapshot() (*raftpb.Snapshot, error) {
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf}}, nil
 }
 
-// append adds entries. They replace existing entries with the same or a higher index.
+// append adds entries to the log, replacing any existing entries at or after the first new index.
 func (l *memLog) append(entries []*raftpb.Entry) {
-	// Entries that compact has removed are committed, so they are the same.
+	// Skip entries that were already compacted. They are committed, so they cannot have changed.
 	for len(entries) > 0 && entries[0].GetIndex() <= l.offset {
 		entries = entries[1:]
 	}
@@ -113,7 +118,8 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	for _, e := range l.entries[keep:] {
 		l.bytes -= entryBytes(e)
 	}
-	// Use a new slice when entries are replaced: Raft may still hold the old one.
+	// Force a reallocation when overwriting entries, because Raft may still reference the old
+	// slice.
 	if keep < len(l.entries) {
 		l.entries = l.entries[:keep:keep]
 	}
@@ -127,8 +133,9 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	}
 }
 
-// keepNewest lowers an index for compact, so that about half of keepBytes stay in memory. A large entry is
-// not kept for that, because one in each group would use the memory of all groups.
+// keepNewest lowers the compaction index upTo so that about half of keepBytes remains in memory. It
+// never retains a large entry to reach that amount, because one large entry per group would add up
+// to too much memory.
 func (l *memLog) keepNewest(upTo uint64, keepBytes int64) uint64 {
 	kept := int64(0)
 	for at := l.last(); at > upTo && kept < keepBytes; at-- {
@@ -143,7 +150,7 @@ func (l *memLog) keepNewest(upTo uint64, keepBytes int64) uint64 {
 	return upTo
 }
 
-// compact removes the entries up to index.
+// compact discards the entries up to and including index.
 func (l *memLog) compact(index uint64) {
 	if index <= l.offset {
 		return
@@ -154,14 +161,15 @@ func (l *memLog) compact(index uint64) {
 		l.bytes -= entryBytes(e)
 	}
 	rest := l.entries[n:]
-	if n >= len(rest) { // more is removed than kept: free the old memory
+	// Most entries are being discarded, so copy the rest to release the old array.
+	if n >= len(rest) {
 		rest = append(make([]*raftpb.Entry, 0, len(rest)+16), rest...)
 	}
 	l.entries = rest
 	l.offset = index
 }
 
-// reset empties the log after a snapshot at index and term was installed.
+// reset empties the log after a snapshot with the given index and term has been installed.
 func (l *memLog) reset(index, term uint64) {
 	l.entries = nil
 	l.bytes = 0

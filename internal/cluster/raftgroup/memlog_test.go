@@ -10,8 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A leader without a majority steps down; what it may hold until then is bounded, and so is
-// what one keeps for laggards.
+// The in-memory log must stay bounded even if one follower never acknowledges anything.
 func TestMemoryLog_IsBounded(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -28,7 +27,7 @@ func TestMemoryLog_IsBounded(t *testing.T) {
 	}
 }
 
-// A large entry stays as long as an active replica lacks it, and no longer.
+// A large entry must stay in memory until every active replica has acknowledged it, and no longer.
 func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -47,7 +46,8 @@ func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T)
 	}
 }
 
-// raft.Storage's contract at the edges, which Raft relies on.
+// memLog must honor the raft.Storage contract at the boundaries of its index range, after every
+// kind of modification.
 func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
 	var l memLog
 	entries := func(term uint64, indexes ...uint64) (all []*raftpb.Entry) {
@@ -109,7 +109,7 @@ func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
 	check("compacted", 14, 15, 4, 4, 4)
 	l.compact(12)
 	check("compacted to before that", 14, 15, 4, 4, 4)
-	l.append(entries(4, 13, 14, 15, 16)) // the first is given up already
+	l.append(entries(4, 13, 14, 15, 16)) // index 13 is already compacted
 	check("reaching before the first", 14, 16, 4, 4, 4, 4)
 	l.append(entries(4, 12, 13))
 	check("before the first alone", 14, 16, 4, 4, 4, 4)
@@ -123,7 +123,7 @@ func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
 	l.append(entries(7, 41))
 	l.append(entries(9, 42, 43))
 	check("two terms", 41, 43, 6, 7, 9, 9)
-	l.append(entries(8, 42)) // of a leader that had not heard of the later term's
+	l.append(entries(8, 42)) // from a leader that never saw the later term's entries
 	check("overwritten by an older term", 41, 42, 6, 7, 8)
 	l.append(entries(8, 41, 42, 43))
 	check("overwritten from earlier on by the newest term", 41, 43, 6, 8, 8, 8)

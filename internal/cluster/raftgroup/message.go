@@ -13,24 +13,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// Message is a Raft message between two replicas of a group, or a Round between two nodes.
+// Message is either a Raft message between two replicas of a group, or a Round between two nodes.
 type Message struct {
 	Group uint32
 	Raft  *raftpb.Message
-	Round *Round // if not nil, there is no Raft message
+	Round *Round // if set, Raft is nil
 }
 
-// Clone returns a copy of a message of Raft that shares no memory with it.
+// Clone returns a deep copy of m, which must be a Raft message rather than a Round.
 func (m *Message) Clone() *Message { return &Message{Group: m.Group, Raft: proto.CloneOf(m.Raft)} }
 
-// A frame between nodes holds several messages, each encoded as
+// A frame is the unit of transmission between nodes. It contains a sequence of messages, each
+// encoded as follows:
 //
 //	length u32, little-endian | group uvarint | type u8 | flags u8 | to | from | term
 //	| log term | index | commit | reject hint | [context: length uvarint, bytes]
 //	| [entries: count uvarint, then each: type u8 | term | index | length uvarint, bytes]
 //
-// Numbers are uvarints. Flags: 1 reject, 2 context, 4 entries. The message that announces a snapshot is
-// sent with the snapshot, not here. A frame may also hold rounds, see rounds.go.
+// Numbers are uvarints unless noted otherwise, and the flag bits are defined below. A MsgSnap is
+// never encoded this way, because it is transferred together with the snapshot. A frame may also
+// contain read rounds (see rounds.go).
 const (
 	msgReject  = 1
 	msgContext = 2
@@ -48,7 +50,8 @@ func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
 	return dst
 }
 
-// appendMessageHead appends a message up to its first entry. The caller fills in its length.
+// appendMessageHead appends everything that precedes m's first entry. The caller must fill in the
+// length prefix.
 func appendMessageHead(dst []byte, group uint32, m *raftpb.Message) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.AppendUvarint(dst, uint64(group))
@@ -75,19 +78,21 @@ func appendMessageHead(dst []byte, group uint32, m *raftpb.Message) []byte {
 	return dst
 }
 
-// appendEntryHead appends an entry up to its data.
+// appendEntryHead appends everything that precedes e's data.
 func appendEntryHead(dst []byte, e *raftpb.Entry) []byte {
 	dst = append(dst, byte(e.GetType()))
 	return varint.Append(dst, e.GetTerm(), e.GetIndex(), uint64(len(e.Data)))
 }
 
-// ErrMessage is matched by the errors of frames that cannot be decoded.
+// ErrMessage is wrapped by the errors returned for frames that cannot be decoded.
 var ErrMessage = errors.New("not a frame of messages between replicas")
 
-// DecodeMessages calls f with each message of a frame. Contexts point into frame. So do the entries of a
-// message that fills most of the frame. The caller must not change frame while these messages are in use.
-// Other entries are copied, so that one entry does not keep a frame full of other groups' entries in
-// memory.
+// DecodeMessages calls f for each message in frame.
+//
+// Message contexts alias frame, as do the entries of a message that takes up at least half of the
+// frame, so the caller must not modify frame while the messages are in use. The entries of smaller
+// messages are copied, so that a single entry cannot pin a frame that is full of other groups'
+// entries.
 func DecodeMessages(frame []byte, f func(*Message)) error {
 	whole := len(frame)
 	for len(frame) > 0 {
@@ -111,7 +116,7 @@ func DecodeMessages(frame []byte, f func(*Message)) error {
 	return nil
 }
 
-// copyEntries copies the data of entries into new memory.
+// copyEntries moves the entries' data into a single new allocation.
 func copyEntries(entries []*raftpb.Entry) {
 	size := 0
 	for _, e := range entries {
@@ -128,12 +133,13 @@ func copyEntries(entries []*raftpb.Entry) {
 	}
 }
 
-// decoder reads messages.
+// decoder decodes the fields of a message.
 type decoder struct{ varint.Reader }
 
 func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
-// message is a Message with the memory for its numeric fields, to save allocations.
+// message bundles a Message with the storage for its pointer fields, so that decoding needs only
+// one allocation.
 type message struct {
 	m      Message
 	raft   raftpb.Message
@@ -171,7 +177,7 @@ func decodeMessage(b []byte) (*Message, error) {
 	v.reject = flags&msgReject != 0
 	r.Reject = &v.reject
 	if flags&msgContext != 0 {
-		r.Context = d.Bytes() // not nil, even if it is empty
+		r.Context = d.Bytes() // non-nil even if empty
 	}
 	if flags&msgEntries != 0 {
 		r.Entries = d.entries()
@@ -185,8 +191,9 @@ func decodeMessage(b []byte) (*Message, error) {
 	return &v.m, nil
 }
 
-// isPeerMessage reports whether other nodes send messages of this kind. They do not send MsgTransferLeader: a
-// leader begins a transfer itself, after it has given up its lease.
+// isPeerMessage reports whether messages of this type may arrive from other nodes.
+// MsgTransferLeader is excluded, because only the leader itself may start a transfer, after it has
+// given up its lease.
 func isPeerMessage(kind raftpb.MessageType) bool {
 	switch kind {
 	case raftpb.MsgProp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote,
@@ -197,14 +204,16 @@ func isPeerMessage(kind raftpb.MessageType) bool {
 	return false
 }
 
-// isValid reports whether Raft can process the message. Raft panics on messages that it considers impossible.
+// isValid reports whether m is well formed. The check is needed because Raft panics on messages
+// that it considers impossible.
 func isValid(m *raftpb.Message) bool {
 	if m.GetTerm() > maxTerm {
 		return false
 	}
 	entries := m.GetEntries()
 	switch m.GetType() {
-	case raftpb.MsgProp: // only leaders propose configuration changes
+	case raftpb.MsgProp:
+		// Configuration changes are never forwarded, because only leaders propose them.
 		changesMembers := func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
 		return m.GetTerm() == 0 && len(entries) > 0 && !slices.ContainsFunc(entries, changesMembers)
 	case raftpb.MsgReadIndex:
@@ -220,14 +229,14 @@ func isValid(m *raftpb.Message) bool {
 			term = e.GetTerm()
 		}
 	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
-		if n := len(m.GetContext()); n != 0 && n != 8 { // Raft's own contexts have 8 bytes
+		if n := len(m.GetContext()); n != 0 && n != 8 { // Raft's contexts are 8 bytes long
 			return false
 		}
 	}
 	return m.GetTerm() > 0
 }
 
-// wireEntry is an entry with the memory for its numeric fields, to save allocations.
+// wireEntry bundles an entry with the storage for its pointer fields, to reduce allocations.
 type wireEntry struct {
 	e           raftpb.Entry
 	kind        raftpb.EntryType
@@ -260,8 +269,9 @@ func (d *decoder) entries() []*raftpb.Entry {
 	return entries
 }
 
-// CutMessages returns the length of the whole messages at the front of b that fit into limit bytes
-// and are all urgent or all not, but at least one message. b was made by AppendMessage.
+// CutMessages returns the length of the next frame to send from b, which holds messages encoded by
+// AppendMessage. The frame is the longest prefix of whole messages that fits in limit bytes and
+// does not mix urgent and non-urgent messages. It always includes at least one message.
 func CutMessages(b []byte, limit int) (n int, urgent bool) {
 	for n < len(b) {
 		size := 4 + int(le.Uint32(b[n:]))
@@ -275,11 +285,12 @@ func CutMessages(b []byte, limit int) (n int, urgent bool) {
 	return n, urgent
 }
 
-// isUrgent reports whether an encoded message is a heartbeat, belongs to an election, or confirms
-// reads. Such messages are small, and do not wait behind entries. Answers to appends are not
-// urgent, because each iteration under load would then send two frames to a node.
+// isUrgent reports whether the encoded message b is a heartbeat, an election message or a read
+// confirmation. These messages are small and should not queue behind entries. Append responses are
+// not urgent, because otherwise every iteration under load would send two frames to each node.
 func isUrgent(b []byte) bool {
-	_, n := binary.Uvarint(b) // the group; a round has 0 here, and then its own type
+	// Skip the group ID. A round has a zero here, followed by its own type.
+	_, n := binary.Uvarint(b)
 	switch raftpb.MessageType(b[n]) {
 	case raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgProp:
 		return false
@@ -287,8 +298,8 @@ func isUrgent(b []byte) bool {
 	return true
 }
 
-// onlyHeartbeats reports whether a frame has nothing but heartbeats and answers to them, and none
-// that confirms reads.
+// onlyHeartbeats reports whether frame consists entirely of heartbeats and heartbeat responses that
+// do not confirm reads.
 func onlyHeartbeats(frame []byte) bool {
 	for len(frame) > 4 {
 		size := uint64(le.Uint32(frame))
@@ -301,8 +312,8 @@ func onlyHeartbeats(frame []byte) bool {
 }
 
 func isHeartbeat(b []byte) bool {
-	_, n := binary.Uvarint(b)                  // the group
-	if n <= 0 || len(b) < n+2 || b[n+1] != 0 { // flags
+	_, n := binary.Uvarint(b)                  // skip the group ID
+	if n <= 0 || len(b) < n+2 || b[n+1] != 0 { // b[n+1] holds the flags
 		return false
 	}
 	kind := raftpb.MessageType(b[n])

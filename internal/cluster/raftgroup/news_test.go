@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// ackOf has a replica say that it has everything up to index.
+// ackUpTo makes replica id acknowledge the log up to index.
 func (b *byHand) ackOf(id, index uint64) {
 	b.t.Helper()
 	m := newMessage(raftpb.MsgAppResp, id, b.status().Term)
@@ -16,7 +16,7 @@ func (b *byHand) ackOf(id, index uint64) {
 	b.work()
 }
 
-// propose has the leader append an entry and returns its index.
+// propose makes the leader append an entry, and returns the entry's index.
 func (b *byHand) propose(value string) uint64 {
 	b.t.Helper()
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", value)})
@@ -24,7 +24,8 @@ func (b *byHand) propose(value string) uint64 {
 	return b.status().Last
 }
 
-// newsTo takes what has been sent to each replica of the commit index alone: the indexes.
+// sentNotices consumes the sent appends. It returns the commit indexes in the empty ones, by
+// recipient.
 func (b *byHand) newsTo() map[uint64][]uint64 {
 	news := map[uint64][]uint64{}
 	for _, m := range b.sent(raftpb.MsgApp) {
@@ -35,7 +36,7 @@ func (b *byHand) newsTo() map[uint64][]uint64 {
 	return news
 }
 
-// leading is the leader of three replicas that have everything and know it.
+// leading returns the leader of a group of three in which all replicas are up to date.
 func leading(t *testing.T) *byHand {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -69,8 +70,8 @@ func TestCommitNotice_NewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T
 	}
 }
 
-// The entries behind may never be committed, and news of commits may be all that there is
-// to say for long: when the window of appends under way is full.
+// Later entries may never commit, and when the in-flight window is full, commit notices may be the
+// only appends for a long time. They must not be skipped indefinitely.
 func TestCommitNotice_TwoInARowAreNeverBothSkipped(t *testing.T) {
 	b := leading(t)
 	first := b.propose("a")
@@ -84,8 +85,8 @@ func TestCommitNotice_TwoInARowAreNeverBothSkipped(t *testing.T) {
 	}
 }
 
-// An append without entries and without news has a follower repeat an acknowledgement that
-// has got lost.
+// An empty append that does not advance the commit index must still be sent, because it makes the
+// follower resend a lost acknowledgement.
 func TestCommitNotice_FollowerIsAskedForALostAcknowledgement(t *testing.T) {
 	b := leading(t)
 	b.propose("a")

@@ -15,39 +15,41 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// A node is the shell around a Host, as package node is in earnest.
+// node is a simulated node. It drives a Host as package node does in production.
 type node struct {
 	w       *world
 	index   int
-	life    int // counts its starts
+	life    int // incremented on every start and crash
 	rate    float64
-	host    *Host // nil: it does not run
+	host    *Host // nil while the node is down
 	fx      Effects
 	machine *machine
 	disk    disk
-	gone    uint64 // the highest id of a replica that was removed here
+	gone    uint64 // highest ID of a replica removed from this node
 
 	ticks       int64
-	pausedUntil int64 // it stands still
+	pausedUntil int64 // the process is frozen until this time
 	inbox       []packet
-	calls       []func() // done in the next turn, after what has arrived is heard
-	arrived     *image   // a snapshot that was received
-	recording   float64  // how likely a turn is one in which the log is about to be shortened
-	leads       bool
-	term        uint64
+	calls       []func() // run in the next iteration, after the received messages
+	arrived     *image   // the most recently received snapshot
+	// recording is the probability that an iteration rewrites the hard states, as a node does
+	// before it truncates the log.
+	recording float64
+	leads     bool
+	term      uint64
 }
 
-// A disk is a log, of which a crash keeps what is synced and any part of the rest, and
-// snapshots.
+// disk is a simulated disk that holds a log and snapshots. A crash preserves the synced records and
+// a random prefix of the unsynced records.
 type disk struct {
 	records []wal.Record
 	synced  int
 	syncs   []pendingSync
-	files   []image // by index, ascending
+	files   []image // in ascending index order
 	floor   uint64
-	// While it is stalled no sync ends.
+	// No fsync completes before stalledUntil.
 	stalledUntil int64
-	slowMs       int // what a sync takes at most
+	slowMs       int // maximum extra fsync latency
 }
 
 type pendingSync struct {
@@ -56,7 +58,7 @@ type pendingSync struct {
 	due   int64
 }
 
-// An image is a snapshot.
+// image is a snapshot of a machine.
 type image struct {
 	state      statemachine.State
 	conf       *Configuration
@@ -64,7 +66,7 @@ type image struct {
 	entries    []store.Entry
 }
 
-// clock is the node's own.
+// clock returns the node's local time, which runs at its own rate.
 func (n *node) clock() int64 { return int64(float64(n.w.now) * n.rate) }
 
 func (n *node) status() (Status, bool) {
@@ -74,7 +76,7 @@ func (n *node) status() (Status, bool) {
 	return n.host.Status(testGroup)
 }
 
-// replica is the id of the replica here; 0: there is none.
+// replica returns the ID of the node's replica, or 0 if it has none.
 func (n *node) replica() uint64 {
 	if n.host == nil {
 		return 0
@@ -85,7 +87,7 @@ func (n *node) replica() uint64 {
 
 func (n *node) paused() bool { return n.w.now < n.pausedUntil }
 
-// turn does what package node does in one.
+// turn simulates one iteration of the event loop.
 func (n *node) turn() {
 	if n.host == nil || n.paused() {
 		return
@@ -171,7 +173,7 @@ func (n *node) append(recs ...wal.Record) {
 	}
 }
 
-// Locate returns the earliest valid position, so that a read also meets the entries that were overwritten.
+// Locate returns the earliest valid position, so that reads also encounter overwritten entries.
 func (d *disk) Locate(_ uint32, index uint64) (wal.Position, bool) {
 	at := slices.IndexFunc(d.records, func(r wal.Record) bool { return r.Index != 0 && r.Index <= index })
 	return wal.Position(at), at >= 0
@@ -183,7 +185,7 @@ func (d *disk) Scan(from wal.Position, visit func(wal.Position, wal.Record) bool
 	return nil
 }
 
-// endSyncs tells the host what has become durable.
+// endSyncs completes the fsyncs that are due, and reports them to the host.
 func (n *node) endSyncs() {
 	d := &n.disk
 	for len(d.syncs) > 0 && d.syncs[0].due <= n.w.now && n.w.now >= d.stalledUntil {
@@ -193,7 +195,7 @@ func (n *node) endSyncs() {
 	}
 }
 
-// sync waits for the disk, as if no time passed meanwhile.
+// sync makes all records durable without advancing the clock.
 func (n *node) sync() {
 	d := &n.disk
 	for _, s := range d.syncs {
@@ -203,7 +205,7 @@ func (n *node) sync() {
 	d.synced = len(d.records)
 }
 
-// crash ends the node. Of what is not synced any part may be left.
+// crash stops the node and discards a random suffix of its unsynced records.
 func (n *node) crash() {
 	if n.host == nil {
 		return
@@ -223,7 +225,7 @@ func (n *node) crash() {
 	n.w.witness.forget(n)
 }
 
-// start brings the node up from its disk.
+// start recovers the node from its disk.
 func (n *node) start() {
 	w := n.w
 	m := n.machine
@@ -281,7 +283,7 @@ func (n *node) add(c RaftConfig) {
 	}
 }
 
-// drop gives up the replica here, which its group has removed.
+// drop deletes the node's replica after it has been removed from the group.
 func (n *node) drop() {
 	id := n.replica()
 	n.host.Remove(testGroup)
@@ -295,7 +297,7 @@ func (n *node) drop() {
 	n.machine.reset()
 }
 
-// writeSnapshot makes one of what is applied, and publishes it somewhat later.
+// writeSnapshot captures the applied state, and publishes it as a snapshot after a random delay.
 func (n *node) writeSnapshot() {
 	id := n.replica()
 	if id == 0 || n.machine.installing || n.machine.group.State().Index == 0 {
@@ -321,7 +323,8 @@ const keepFiles = 2
 
 func (d *disk) prune() { d.files = d.files[max(0, len(d.files)-keepFiles):] }
 
-// shorten gives up as much of the log as may be, or less, as package node does.
+// truncateLog truncates the log as package node does, but to a random point within the allowed
+// range.
 func (n *node) shorten() {
 	if n.w.now < n.disk.stalledUntil {
 		return
@@ -340,7 +343,7 @@ func (n *node) shorten() {
 		give := 0
 		for i, rec := range d.records[:before] {
 			if rec.Type == RecordGone {
-				give = i + 1 // nothing before it keeps anything
+				give = i + 1 // no earlier record is needed
 			}
 		}
 		for give < before && (!IsEntry(d.records[give].Type) || d.records[give].Index <= d.floor) {
@@ -352,8 +355,8 @@ func (n *node) shorten() {
 	})
 }
 
-// sendSnapshot sends a suitable file, and writes a new one if necessary. It takes a while, and
-// may fail.
+// sendSnapshot sends a recent enough snapshot, writing a new one if necessary. The transfer takes a
+// random amount of time and may fail.
 func (n *node) sendSnapshot(s SendSnapshot) {
 	w := n.w
 	to := n.w.at(nodeIndex(s.Node))
@@ -365,7 +368,7 @@ func (n *node) sendSnapshot(s SendSnapshot) {
 			n.calls = append(n.calls, func() { n.host.SnapshotSent(testGroup, s.To, ok) })
 		}
 	}
-	w.later(n, 2000, func() { sent(false) }) // the receiver has gone
+	w.later(n, 2000, func() { sent(false) }) // time out if the receiver has crashed
 	w.later(n, int64(20+w.rng.IntN(300)), func() {
 		if len(n.disk.files) == 0 || n.disk.files[len(n.disk.files)-1].state.Index < s.First {
 			if n.machine.installing || n.replica() != s.From || n.w.now < n.disk.stalledUntil {
@@ -385,7 +388,7 @@ func (n *node) sendSnapshot(s SendSnapshot) {
 			return
 		}
 		to.disk.publish(img)
-		w.later(to, int64(w.rng.IntN(3)*stepMs), func() { // a crash in between is possible
+		w.later(to, int64(w.rng.IntN(3)*stepMs), func() { // the receiver may crash before this runs
 			to.calls = append(to.calls, func() {
 				ok := to.host.SnapshotArrived(nodeID(n.index), testGroup, s.To, s.From, s.Term, img.state.Index, img.state.Term, img.conf)
 				if ok {
@@ -397,7 +400,7 @@ func (n *node) sendSnapshot(s SendSnapshot) {
 	})
 }
 
-// install loads what has arrived. It takes a while.
+// install loads the received snapshot after a random delay.
 func (n *node) install(in Install) {
 	img := n.arrived
 	if img == nil || img.state.Index != in.Index || img.state.Term != in.Term {
@@ -415,7 +418,8 @@ func (n *node) install(in Install) {
 	})
 }
 
-// welcome makes an empty replica for a group that writes to this node for the first time.
+// welcome creates an empty replica when the node first receives a message from a group that it
+// should join.
 func (n *node) welcome(m *Message) {
 	to := m.Raft.GetTo()
 	if n.replica() != 0 || to <= n.gone || !n.w.admin.wants(to, n.index) || asksForVote(m) {
@@ -424,12 +428,12 @@ func (n *node) welcome(m *Message) {
 	n.add(RaftConfig{Hard: HardState{Replica: to}})
 }
 
-// A machine is what a replica's committed entries change.
+// machine is the Machine of a simulated node. It wraps a real partition state machine.
 type machine struct {
 	n          *node
 	group      *statemachine.Group
 	table      *store.Table
-	installing bool // a snapshot is being loaded: there is nothing to be read
+	installing bool // set while a snapshot is loading, when reads are impossible
 }
 
 func (m *machine) reset() {
@@ -471,7 +475,7 @@ func (m *machine) load(img *image) {
 	m.n.w.witness.reached(m)
 }
 
-// digest stands for all that is replicated.
+// digest returns a hash of all replicated state.
 func (m *machine) digest() uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(m.group.AppendState(nil))
@@ -483,7 +487,7 @@ func (m *machine) digest() uint64 {
 	return h.Sum64()
 }
 
-// replay applies an entry at the start.
+// replay applies an entry during recovery.
 func (m *machine) replay(e *Entry) {
 	var err error
 	switch e.Type {

@@ -4,7 +4,8 @@ package raftgroup
 
 import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
-// Only a simulation sees what a Loop does. The compiler removes these calls.
+// These hooks let the simulator observe a Loop (see observer_simulated.go). In normal builds they
+// are empty, and the compiler removes the calls.
 
 func observeSend(ring.NodeID, []byte) {}
 func observeReceive(Frame)            {}

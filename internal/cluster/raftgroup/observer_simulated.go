@@ -7,17 +7,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Observer sees the loops of all nodes in a simulation: see sim/world. It must not
-// change anything, and must not wait.
+// Observer receives events from the loops of all nodes in a simulation (see sim/world). Its methods
+// must not modify anything or block.
 type Observer interface {
 	Sends(to ring.NodeID, messages []byte)
 	Receives(f Frame)
-	// Worked is called after each Work of a host, before its records are appended to the log.
+	// Worked is called after each call to Host.Work, before the resulting records are appended to
+	// the log.
 	Worked(h *Host, records []wal.Record, log Log)
 }
 
-// SimObserver gets the events, unless it is nil. Only simulations have this variable, and set it before the
-// first node starts.
+// SimObserver, if not nil, receives the events. It exists only in simulation builds, and must be
+// set before the first node starts.
 var SimObserver Observer
 
 func observeSend(to ring.NodeID, messages []byte) {

@@ -8,55 +8,60 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Options configure a Host and its Loop. Every field has a default.
+// Options configures a Host and its Loop. Every field has a default.
 type Options struct {
-	TickMs         int64 // time between two ticks; default TickMs
-	ElectionTicks  int   // ticks without a message from the leader until an election; default ElectionTicks
-	HeartbeatTicks int   // default 2
-	// KeepBytes is how much of its applied log each group keeps in memory; default 256 KiB.
+	TickMs         int64 // tick interval; defaults to TickMs
+	ElectionTicks  int   // election timeout in ticks; defaults to ElectionTicks
+	HeartbeatTicks int   // heartbeat interval in ticks; defaults to 2
+	// KeepBytes is how much of the applied log each group keeps in memory. The default is 256 KiB.
 	KeepBytes int64
-	// CatchUpBytes limits the entries that all groups together read from disk and have in flight to lagging
-	// followers. It also limits the entries that wait in memory for a follower, or for a snapshot to load.
-	// Default 16 MiB.
+	// CatchUpBytes limits the total size, across all groups, of the entries that are being read
+	// from disk or are in flight to lagging followers. It also limits the entries that are held in
+	// memory for a follower or while a snapshot loads. The default is 16 MiB.
 	CatchUpBytes int64
-	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
-	// By default, no frame is delayed.
+	// SpareDelayMs is the minimum interval between frames to a follower that is not needed for the
+	// commit quorum (see spare.go). Zero means that frames are never delayed.
 	SpareDelayMs int64
-	// RequestTimeout is how long proposals wait for a group that makes no progress, but at least an election
-	// timeout: see deadline.go. By default, they wait for as long as their replica leads.
+	// RequestTimeout is how long proposals wait when their group is making no progress (see
+	// deadline.go). It is raised to at least one election timeout. Zero means that proposals wait
+	// for as long as their replica remains the leader.
 	RequestTimeout time.Duration
-	// Classify returns the traits of a proposed entry. By default, no entry has any.
+	// Classify returns the traits of a proposed entry. If it is nil, entries have no traits.
 	Classify func(entry []byte) Traits
-	// Leases reports whether leaders may take leases (lease.go). It must not return true before all nodes keep
-	// the promises that a lease relies on. By default, there are no leases.
+	// Leases reports whether leaders may take leases (see lease.go). It must not return true until
+	// all nodes honor the promises on which leases rely. If it is nil, leases are disabled.
 	Leases func() bool
-	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
-	// process. It must be far below the highest uint64.
+	// Seed is the initial sequence number for read rounds and ReadIndex contexts. It keeps them
+	// distinct from the numbers used before a restart. It must be far below math.MaxUint64.
 	Seed   uint64
-	Logger *slog.Logger // default: nothing is logged
+	Logger *slog.Logger // if nil, nothing is logged
 
-	// Only a Loop uses the other fields.
+	// The remaining fields are used only by Loop.
 
-	// Clock returns the time of a monotonic clock. Ticks fall on its multiples of TickMs, so that they share
-	// a wake-up with other periodic work on the same clock. Default: the time since NewLoop.
+	// Clock returns the monotonic time. Ticks are aligned to multiples of TickMs on this clock, so
+	// that they share wake-ups with other periodic work. The default is the time since NewLoop was
+	// called.
 	Clock func() time.Duration
-	// Wall is the wall clock. It reveals that the machine was suspended: see Instant. Default: time.Now.
+	// Wall returns the wall clock time, which is used to detect that the machine was suspended (see
+	// Instant). The default is time.Now.
 	Wall func() time.Time
-	// InboxBytes limits the received frames that wait for the loop; default 4 MiB.
+	// InboxBytes limits the total size of the received frames that are queued for the loop. The
+	// default is 4 MiB.
 	InboxBytes int
-	// Policy and SegmentBytes are those of the log. Partitions is the argument of LogReserve.
+	// Policy and SegmentBytes must match the log's options. Partitions is passed to LogReserve.
 	Policy       wal.SyncPolicy
 	SegmentBytes int64
 	Partitions   int
-	// GroupCommitFrom is the number of proposals per fsync from which they wait for its end: see
-	// group_commit.go. Default 16.
+	// GroupCommitFrom is the number of proposals per fsync at which group commit takes effect (see
+	// group_commit.go). The default is 16.
 	GroupCommitFrom int
-	// Fatal is called with the error that ends the loop, before any waiter learns of it. Default: the error
-	// is logged.
+	// Fatal is called with the error that stops the loop, before any waiter is notified. If it is
+	// nil, the error is logged.
 	Fatal func(error)
 }
 
-// Defaults of Options. With them, an election begins after 600 ms to 1.2 s without a message from the leader.
+// Default values for Options. With these values, a follower starts an election after 600 ms to 1.2
+// s without a message from the leader.
 const (
 	TickMs        = 50
 	ElectionTicks = 12

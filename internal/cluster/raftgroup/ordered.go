@@ -1,20 +1,24 @@
 package raftgroup
 
-// A client may propose an entry that depends on an earlier one which is not committed yet, for example the next
-// batch of a pipeline of scripts. The second entry must then not be committed without the first. Raft
-// guarantees that for two entries that one leader appends in one term.
+// A client may propose an entry that depends on an earlier entry that is not committed yet, such as
+// the next batch in a pipeline of scripts. The second entry must never be committed without the
+// first. Raft guarantees this as long as both entries are appended by the same leader in the same
+// term, so OrderedWaiter lets a proposal require a specific term.
 
-// OrderedWaiter is a Waiter whose entry depends on the index of an earlier entry, or the other way round.
+// OrderedWaiter is a Waiter for an entry that depends on an earlier entry, or on which a later
+// entry depends.
 type OrderedWaiter interface {
 	Waiter
-	// Appended is called when the entry has its place in this leader's log. It can still be lost.
+	// Appended is called when the entry has been assigned an index in the leader's log. The entry
+	// can still be lost after that.
 	Appended(index, term uint64)
-	// OnlyInTerm returns the term in which this replica must still lead; 0: any. Otherwise the proposal
-	// is refused. So if the entry is committed, so are all that were appended before it in that term.
+	// OnlyInTerm returns the term in which the entry must be appended, or 0 for any term. The
+	// proposal is rejected unless this replica is still the leader in that term. Consequently, if
+	// the entry commits, so do all entries appended before it in that term.
 	OnlyInTerm() uint64
 }
 
-// onlyTerm returns the only term in which the entry of w may be appended; 0: any.
+// onlyTerm returns the term in which w's entry must be appended, or 0 if any term is allowed.
 func onlyTerm(w Waiter) uint64 {
 	if ordered, ok := w.(OrderedWaiter); ok {
 		return ordered.OnlyInTerm()

@@ -7,46 +7,56 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// With a weak fsync policy, a power cut takes away entries that the replica has acknowledged. Raft relies on
-// those in two places, and each needs a remedy. The *lost term* is the replica's term at the cut. The replica
-// knows it, because terms and votes are synced under every policy.
+// This file lets a replica rejoin its group safely after a power failure.
 //
-// First, the leader of the lost term never sends acknowledged entries again. So the replica moves on to the next
-// term. That forces a new leader, which starts without any knowledge of its followers.
+// Under a weak fsync policy, a power failure can destroy entries that the replica has already
+// acknowledged. We call the replica's term at the time of the failure the lost term. The replica
+// still knows this term, because terms and votes are synced under every policy. Raft relies on
+// acknowledged entries in two places, and each needs a fix.
 //
-// Second, a vote promises that the candidate has everything that the voter has acknowledged. Suppose that A and B
-// commit a write, and B loses it. B and C could then elect C, which would overwrite A's copy. So B is *in doubt*,
-// and supports no candidate, not even itself. The doubt ends when B's log has an entry of a later term. The leader
-// of that term had all earlier commits, and B now has that leader's log up to there. This is the idea of recovery
-// in Viewstamped Replication (Liskov and Cowling, 2012, section 4.3).
+// First, the leader of the lost term never resends entries that were acknowledged. The replica
+// therefore advances to the next term. This forces the election of a new leader, which starts with
+// no assumptions about its followers' logs.
 //
-// If a majority is in doubt, nobody could be elected. So a replica in doubt asks all voters where their logs end,
-// and does support a candidate that is behind none of them. That candidate has every committed entry that has
-// survived on any voter. An answer counts only if the voter has left the lost term, because until then it could
-// still acknowledge more of that term's entries.
+// Second, a vote asserts that the candidate has every entry that the voter has acknowledged.
+// Suppose that A and B commit a write and B then loses it. B and C could elect C, which would
+// overwrite A's copy. To prevent this, B is marked as recovering and does not support any
+// candidate, including itself. B stops recovering once its log contains an entry from a later term,
+// because the leader of that term had all previously committed entries, and B's log now matches
+// that leader's log up to that entry. This follows the recovery protocol of Viewstamped Replication
+// (Liskov and Cowling, 2012, section 4.3).
 //
-// The question is a request for a vote with an empty log, which Raft refuses.
+// With that rule alone, no leader could be elected if a majority were recovering. A recovering
+// replica therefore asks all voters for their last log entry, and does support a candidate whose
+// log is at least as up to date as all of theirs. Such a candidate has every committed entry that
+// survived on any voter. A response counts only if the voter has moved past the lost term, because
+// until then the voter could still acknowledge more entries from that term.
+//
+// The query is encoded as a MsgVote from a candidate with an empty log, which Raft always rejects.
 
-// powerCutContext marks the question, its answer, and the refusal of the lost term's leader.
+// powerLossContext is the message context that marks the query for a voter's last entry, the
+// response to that query, and a recovering replica's rejection of the lost term's leader.
 const powerCutContext = "power cut"
 
-// doubt is what a replica knows about entries that it may have lost.
+// lossRecovery holds the state of a replica that may have lost acknowledged entries.
 type doubt struct {
-	lostTerm  uint64            // 0: there was no power cut
-	crashTerm uint64            // see Host.AfterCrash; 0: none
-	logEnds   map[uint64]logEnd // of the other replicas
+	lostTerm  uint64            // 0 if there was no power failure
+	crashTerm uint64            // see Host.AfterCrash; 0 if there was no crash
+	logEnds   map[uint64]logEnd // by replica ID
 	excused   []uint64          // see Host.StopWaiting
-	askAt     int64             // time of the next question
+	askAt     int64             // when to send the next query
 }
 
-// logEnd is the last entry in the log of another replica.
+// logEnd identifies the last entry in another replica's log.
 type logEnd struct {
 	term, index uint64
-	expires     int64 // so that a voter which has answered and then died is awaited again
+	// expires ensures that a voter that responds and then fails is awaited again.
+	expires int64
 }
 
-// AfterPowerCut reports that a replica may have lost entries which it had acknowledged up to a term. Call it before
-// the first event, and again with the same term at all later starts. It does nothing once the replica has caught up.
+// AfterPowerLoss tells the host that the group's replica may have lost entries that it acknowledged
+// in term or earlier. Call it before the first event, and call it again with the same term on every
+// later startup. It has no effect once the replica has caught up.
 func (h *Host) AfterPowerCut(group uint32, term uint64) {
 	r := h.replicas[group]
 	if r == nil {
@@ -58,9 +68,10 @@ func (h *Host) AfterPowerCut(group uint32, term uint64) {
 	}
 }
 
-// AfterCrash reports that the last process has left unsynced entries, which should have survived in the page cache.
-// terms has the term of each group at that time. If a leader proves that entries are missing, the host calls onLoss
-// and treats the crash as a power cut, instead of ending with ErrAmnesia. Call it after AfterPowerCut.
+// AfterCrash tells the host that the previous process left unsynced entries behind, which should
+// have survived in the page cache. terms holds each group's term at the time of the crash. If a
+// leader later proves that entries are missing, the host calls onLoss and treats the crash as a
+// power failure instead of failing with ErrAmnesia. Call AfterCrash after AfterPowerLoss.
 func (h *Host) AfterCrash(terms map[uint32]uint64, onLoss func()) {
 	h.onLoss = onLoss
 	for _, r := range h.order {
@@ -68,14 +79,15 @@ func (h *Host) AfterCrash(terms map[uint32]uint64, onLoss func()) {
 	}
 }
 
-// explainLoss reports whether a power cut explains that entries are missing which this replica has acknowledged
-// in a term. If so, the replica has left that term.
+// explainLoss reports whether a power failure accounts for the loss of entries that this replica
+// acknowledged in term. If it returns true, the replica has moved past that term.
 func (r *replica) explainLoss(term uint64) bool {
 	h := r.host
 	if term <= r.doubt.crashTerm && term > r.doubt.lostTerm {
 		h.onLoss()
-		h.noVotesUntil = h.now + h.electionMs() // the replicas forget their leaders, as in a restart
-		for _, other := range h.order {         // all groups share the log
+		// The replicas forget their leaders, so delay voting as after a restart.
+		h.noVotesUntil = h.now + h.electionMs()
+		for _, other := range h.order { // all groups share the log
 			if other.doubt.crashTerm != 0 {
 				h.AfterPowerCut(other.group, other.doubt.crashTerm)
 			}
@@ -84,19 +96,22 @@ func (r *replica) explainLoss(term uint64) bool {
 	return term <= r.doubt.lostTerm
 }
 
-// StopWaiting lets a replica in doubt do without the log of a voter. Entries that only that voter has are given up.
+// StopWaiting lets a recovering replica proceed without hearing from voter. Any entries that exist
+// only on that voter may be lost as a result.
 func (h *Host) StopWaiting(group uint32, voter uint64) {
 	if r := h.replicas[group]; r != nil {
 		r.doubt.excused = append(r.doubt.excused, voter)
 	}
 }
 
-// inDoubt reports whether the replica may lack entries that it has acknowledged.
+// recovering reports whether the replica may still be missing entries that it acknowledged before a
+// power failure.
 func (r *replica) inDoubt() bool {
 	return r.doubt.lostTerm != 0 && r.log.lastTerm() <= r.doubt.lostTerm
 }
 
-// votersToCompare returns the voters whose logs must be known before this replica supports a candidate.
+// votersToCompare returns the voters whose last entries this replica must know before it supports a
+// candidate.
 func (r *replica) votersToCompare() []Replica {
 	if !r.inDoubt() {
 		return nil
@@ -106,15 +121,15 @@ func (r *replica) votersToCompare() []Replica {
 	})
 }
 
-// awaitedVoters returns those of votersToCompare that have not answered lately.
+// awaitedVoters returns the subset of votersToCompare that has not responded recently.
 func (r *replica) awaitedVoters() []Replica {
 	return slices.DeleteFunc(r.votersToCompare(), func(v Replica) bool {
 		return r.doubt.logEnds[v.ID].expires > r.host.now
 	})
 }
 
-// maySupport reports whether the replica may help to elect a candidate whose log ends with this entry. Raft still
-// compares that with the replica's own log.
+// maySupport reports whether the replica may help elect a candidate whose last entry has the given
+// term and index. Raft additionally compares that entry with the replica's own log.
 func (r *replica) maySupport(term, index uint64) bool {
 	isAhead := func(v Replica) bool {
 		end := r.doubt.logEnds[v.ID]
@@ -123,9 +138,11 @@ func (r *replica) maySupport(term, index uint64) bool {
 	return len(r.awaitedVoters()) == 0 && !slices.ContainsFunc(r.votersToCompare(), isAhead)
 }
 
-// askForLogEnds is called with each tick. It also asks voters that have answered, because they may lose power too.
+// queryLogEnds periodically asks the voters for their last entries. It is called on every tick.
+// Voters that have already responded are asked again, because they may lose power too.
 func (r *replica) askForLogEnds() {
-	if r.host.now < r.doubt.askAt || r.role == raft.StateCandidate { // a refusal would count as a lost vote
+	// A candidate does not send queries, because Raft would count the responses as rejected votes.
+	if r.host.now < r.doubt.askAt || r.role == raft.StateCandidate {
 		return
 	}
 	for _, v := range r.votersToCompare() {
@@ -138,12 +155,14 @@ func (r *replica) powerCutMessage(kind raftpb.MessageType, to uint64) *raftpb.Me
 	return &raftpb.Message{Type: &kind, To: &to, From: new(r.id), Term: new(r.term), Context: []byte(powerCutContext)}
 }
 
-// answerWithLogEnd answers the question of a replica in doubt, when this replica's term is durable.
+// replyWithLogEnd responds to a recovering replica's query. The response is held back until this
+// replica's term is durable.
 func (r *replica) answerWithLogEnd(to uint64) {
 	answer := r.powerCutMessage(raftpb.MsgVoteResp, to)
 	answer.Reject = new(true)
-	// A replica that knows of no vote of its own cannot be elected, so its log must not block the others. They have
-	// its committed entries: see mustSync.
+	// A replica that does not consider itself a voter cannot be elected, so it reports an empty log
+	// to avoid blocking the other candidates. They already have its committed entries (see
+	// mustSync).
 	if r.conf.votes(r.id) || r.applied < r.commit {
 		answer.LogTerm = new(r.log.lastTerm())
 		answer.Index = new(r.log.last())
@@ -151,40 +170,45 @@ func (r *replica) answerWithLogEnd(to uint64) {
 	r.host.respond(r, []*raftpb.Message{answer}, new(Effects))
 }
 
-// recordLogEnd keeps the end of the sender's log. senderTerm is the term in which it has sent the message.
+// recordLogEnd records the sender's last entry. senderTerm is the sender's term at the time that it
+// sent m.
 func (r *replica) recordLogEnd(m *raftpb.Message, senderTerm uint64) {
 	if r.inDoubt() && senderTerm > r.doubt.lostTerm && r.conf.votes(m.GetFrom()) {
-		expires := r.host.now + 4*r.host.electionMs() // pre-votes are up to two timeouts apart
+		expires := r.host.now + 4*r.host.electionMs() // pre-votes can be two timeouts apart
 		r.doubt.logEnds[m.GetFrom()] = logEnd{m.GetLogTerm(), m.GetIndex(), expires}
 	}
 }
 
-// interceptForPowerCut applies the rules above to a received message. It returns true if Raft must not get it.
+// interceptForRecovery applies the rules described at the top of this file to a received message.
+// It reports whether the message must be withheld from Raft.
 func (r *replica) interceptForPowerCut(m *raftpb.Message) bool {
 	marked := string(m.Context) == powerCutContext
 	switch kind := m.GetType(); {
 	case marked && kind == raftpb.MsgVote:
 		r.answerWithLogEnd(m.GetFrom())
-		return m.GetTerm() <= r.term // Raft takes a higher term, unless it has a leader
+		// Let Raft see a higher term, which it adopts unless it has a leader.
+		return m.GetTerm() <= r.term
 	case marked && kind == raftpb.MsgVoteResp:
 		r.recordLogEnd(m, m.GetTerm())
 		return true
 	case marked && kind == raftpb.MsgAppResp:
 		return m.GetTerm() == r.term+1 && r.endTermByTransfer(m.GetFrom())
 	case kind == raftpb.MsgPreVote:
-		r.recordLogEnd(m, m.GetTerm()-1) // it names the term that the sender would begin
+		r.recordLogEnd(m, m.GetTerm()-1) // a pre-vote carries the sender's next term
 		return !r.maySupport(m.GetLogTerm(), m.GetIndex())
 	case kind == raftpb.MsgVote:
 		return !r.maySupport(m.GetLogTerm(), m.GetIndex())
 	case kind == raftpb.MsgTimeoutNow, kind == raftpb.MsgPreVoteResp && !m.GetReject():
-		return !r.maySupport(r.log.lastTerm(), r.log.last()) // these would make it a candidate
+		// These messages would make this replica a candidate.
+		return !r.maySupport(r.log.lastTerm(), r.log.last())
 	}
 	return false
 }
 
-// endTermByTransfer reports whether this leader is passing its group to a voter other than the one in doubt. That
-// starts the next term within milliseconds. Stepping down would stop the group for an election timeout, so the
-// leader does that only if no transfer is possible, or one has failed.
+// endTermByTransfer tries to end the leader's term by transferring leadership to a voter other than
+// the recovering replica, and reports whether a transfer is in progress. A transfer starts the next
+// term within milliseconds, whereas stepping down would leave the group unavailable for an election
+// timeout. The leader therefore steps down only if a transfer is impossible or has already failed.
 func (r *replica) endTermByTransfer(inDoubt uint64) bool {
 	var best Progress
 	r.host.Progress(r.group, func(p Progress) {
@@ -198,12 +222,16 @@ func (r *replica) endTermByTransfer(inDoubt uint64) bool {
 	return r.transferring != 0
 }
 
-// mustSync reports whether an entry needs an fsync under every policy. Comparing the voters' logs relies on two cases:
+// mustSync reports whether e must be synced regardless of the fsync policy. Besides meta group
+// entries and entries with the Durable trait, this covers two cases on which the comparison of the
+// voters' logs depends:
 //
-//   - The empty entry that begins a term. Without it, a log with uncommitted entries of an earlier term could seem
-//     newer than one with committed entries (figure 8 of the Raft paper).
-//   - All entries while the members change, until the commit of the last change is on disk. Otherwise a committed
-//     entry could survive only on a learner, or on a voter that this replica no longer knows.
+//   - The empty entry that starts a term. If it were lost, a log with uncommitted entries from an
+//     earlier term could appear more up to date than a log with committed entries (Figure 8 in the
+//     Raft paper).
+//   - All entries during a membership change, until the commit of the last change is on disk.
+//     Otherwise a committed entry could survive only on a learner, or on a voter that this replica
+//     no longer knows about.
 func (r *replica) mustSync(e *raftpb.Entry) bool {
 	changePending := min(r.applied, r.written.Commit) < r.lastConfIndex || r.installing
 	membersChange := changePending || r.conf.Joint() || len(r.conf.Learners) > 0
@@ -211,6 +239,6 @@ func (r *replica) mustSync(e *raftpb.Entry) bool {
 		r.host.traits(r.group, e.Data).Durable
 }
 
-// SyncEverything lets all records wait for an fsync under every policy. Call it if the next start could not
-// recognize a power cut.
+// SyncEverything makes all records wait for an fsync regardless of the policy. Call it if the next
+// startup would be unable to detect a power failure.
 func (h *Host) SyncEverything() { h.syncsEverything = true }

@@ -4,7 +4,8 @@ import (
 	"testing"
 )
 
-// excuseVoters does what package replicas does for a replica that has missed a change of members.
+// excuseVoters stops waiting for voters if the replica has missed a membership change, as package
+// replicas does.
 func (n *node) excuseVoters() {
 	s, _ := n.status()
 	for _, voter := range s.Awaited {
@@ -25,7 +26,8 @@ func TestPowerCut_OneForgetfulNodeLosesNothingInRandomHistories(t *testing.T) {
 	}
 }
 
-// weakWorld returns three voters and a spare node, which all lose their unsynced records in cutPower.
+// weakWorld returns a world with three voters and a spare node, all of which use a weak fsync
+// policy and so lose their unsynced records in losePower.
 func weakWorld(t *testing.T) *world {
 	w := newWorld(t, 3, 1, 1)
 	w.weakFsync = true
@@ -39,7 +41,7 @@ func (n *node) cutPower() {
 	n.crash()
 }
 
-// mustPut writes twice, so that the logs also record the commit of the first write.
+// mustPut performs two writes, so that the logs also record the commit of the first.
 func (w *world) mustPut() {
 	for range 2 {
 		o := w.witness.put(w.mustLead(), "k", 10)
@@ -47,6 +49,8 @@ func (w *world) mustPut() {
 	}
 }
 
+// Two replicas commit a write, and one of them loses it in a power failure. While the replica with
+// the only remaining copy is isolated, the other two must not elect a leader.
 func TestPowerCut_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		w := weakWorld(t)
@@ -104,7 +108,8 @@ func TestPowerCut_OfAllKeepsAWriteThatOneReplicaHasSynced(t *testing.T) {
 		}
 		w.isolate(keeper, true)
 		w.run(5000)
-		w.quiesce() // the witness notices if another entry gets the index of a write
+		// The witness fails the test if a different entry takes the index of an acknowledged write.
+		w.quiesce()
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// restored puts what was recorded together again, as a start does.
+// restored runs recovery on recs, as at startup, and returns the payloads of the committed entries.
 func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (handed []string, r *Recovery) {
 	t.Helper()
 	r = NewRecovery(testGroup, base)
@@ -30,13 +30,14 @@ func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (handed []stri
 	return handed, r
 }
 
-// The commit index that Raft has may be one of entries that overwrite those in the log and
-// are not recorded yet.
+// Raft's commit index may refer to entries that overwrite existing log entries but have not been
+// recorded yet. StateRecords must not use that index, or recovery would apply the overwritten
+// entries.
 func TestRaft_RewrittenHardStateCommitsNoOverwrittenEntry(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2, 2)
 	b.work()
-	b.appends(3, 3, 1, 1, 3, 3, 3) // in other words: 2 and 3 are others, and committed
+	b.appends(3, 3, 1, 1, 3, 3, 3) // overwrites and commits indexes 2 and 3
 	b.records = append(b.records, b.h.StateRecords()...)
 	b.work()
 	handed, r := restored(t, BaseSnapshot{Index: 1, Term: 1, Raft: true}, b.records)
@@ -50,8 +51,9 @@ func TestRaft_RewrittenHardStateCommitsNoOverwrittenEntry(t *testing.T) {
 	}
 }
 
-// A write whose entry another leader has overwritten here may be held by a third, be
-// elected with it, and commit it.
+// After another leader overwrites a proposal's entry locally, a third replica may still have the
+// entry, win an election and commit it. The proposal can be rejected only once a different entry is
+// committed at its index.
 func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *testing.T) {
 	for name, c := range map[string]struct {
 		commits bool
@@ -70,7 +72,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "another")})
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
 			b.work()
-			b.appends(3, term+1, first-1, term, 0, term+1) // another leader
+			b.appends(3, term+1, first-1, term, 0, term+1) // replica 3 is the new leader
 			b.work()
 			if w.done || w.err != nil {
 				t.Fatalf("answered too early: %+v", w)
@@ -79,7 +81,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 				b.appends(3, term+1, first, term+1, first+2, term+1, term+1)
 				b.work()
 			} else {
-				b.lead() // by an entry without content
+				b.lead() // appends an empty entry
 				b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "in its place")})
 				b.work()
 			}
@@ -90,8 +92,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 	}
 }
 
-// A leader's first entry has no content; that it is committed ends the wait of a proposal
-// that it has replaced all the same.
+// A new leader's first entry is empty. Committing it must still reject a proposal that it replaced.
 func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
@@ -113,8 +114,8 @@ func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 	}
 }
 
-// Who leads again has none of the waiting entries, if another has overwritten them, and
-// may have nothing new to put in their place.
+// A replica that regains leadership may have had its pending entries overwritten in the meantime,
+// and may never append anything at their indexes. Their proposals must fail anyway.
 func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
@@ -139,7 +140,8 @@ func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 	}
 }
 
-// A change that cannot be made would end every replica that applies it.
+// An invalid configuration change must not be proposed, because it would stop every replica that
+// applies it.
 func TestRaft_ChangeThatCannotBeMadeIsRefused(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -154,7 +156,8 @@ func TestRaft_ChangeThatCannotBeMadeIsRefused(t *testing.T) {
 	}
 }
 
-// Raft would send on to a new leader what its old one asks of it.
+// A leader that has just been deposed must reject transfers and configuration changes, which Raft
+// would otherwise forward to the new leader.
 func TestRaft_WhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
@@ -173,7 +176,7 @@ func TestRaft_WhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
 	}
 }
 
-// Fault 11: a disk that was put back as it was earlier.
+// A replica whose disk was restored from an older copy must stop (fault 11).
 func TestRaft_ReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	m := newMessage(raftpb.MsgHeartbeat, 2, 2)
@@ -185,7 +188,8 @@ func TestRaft_ReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
 	}
 }
 
-// Terms and votes outlive a power cut whatever the log's policy is.
+// Terms, votes, configuration changes and snapshot resets must survive a power failure under every
+// fsync policy.
 func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(700)
@@ -222,8 +226,8 @@ func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 	}
 }
 
-// Once in an election time-out Raft asks whether it has heard from a majority, and forgets
-// from whom.
+// Raft's quorum check clears the RecentActive flags once per election timeout. A responsive
+// follower must not appear inactive as a result.
 func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -245,8 +249,8 @@ func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 	})
 }
 
-// Proposals that are sent on are repeated by who makes them: those for which there is no
-// leader must not gather.
+// Forwarded proposals are retried by their proposers, so they must not accumulate while there is no
+// leader.
 func TestRaft_ForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
 	b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = true, 16 })
 	for range 100 {
@@ -272,8 +276,8 @@ func TestRaft_CanceledProposalIsNotForwardedToALaterLeader(t *testing.T) {
 	}
 }
 
-// Before a replica may be dropped for not being in it any more, the configuration must
-// outlive a crash of everybody.
+// A removed replica may be deleted only once the new configuration would survive a crash of all
+// nodes, which requires a later entry to be committed.
 func TestRaft_ConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -305,7 +309,7 @@ func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(700)
 	ask := newMessage(raftpb.MsgVote, 3, 3)
-	b.hear(ask) // lacks what this one has
+	b.hear(ask) // rejected, because the candidate's log is behind
 	b.work()
 	b.sent(raftpb.MsgVoteResp)
 	b.slow = true
@@ -328,8 +332,9 @@ func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
 	}
 }
 
-// While voters are replaced, those who do not know of it yet may elect a leader by a majority of the old ones. What the
-// new ones alone have committed would be lost.
+// During a joint configuration, replicas that have not heard of the change can still elect a leader
+// with a majority of the old voters. An entry that only the new voters had committed would then be
+// lost.
 func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	conf := voters(4)
 	conf.Learners = conf.Voters[3:]
@@ -341,7 +346,7 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.work()
-	b.ack() // the change is committed by the old voters 1 and 2, and begins
+	b.ack() // old voters 1 and 2 commit the change
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 	b.work()
 	before := len(b.applied)
@@ -355,7 +360,7 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	}
 }
 
-// ordered is an OrderedWaiter.
+// ordered is an OrderedWaiter that records its position and error.
 type ordered struct {
 	only, index, term uint64
 	err               error
@@ -378,7 +383,7 @@ func TestPropose_EntryThatFollowsAnotherIsAppendedOnlyInItsTerm(t *testing.T) {
 		t.Error("an entry for another term is accepted")
 	}
 
-	b.h.Transfer(testGroup, 2) // so that the next one stays in the queue
+	b.h.Transfer(testGroup, 2) // keeps the next proposal in the queue
 	queued := &ordered{only: first.term}
 	if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "3"), Waiter: queued}) {
 		t.Fatal("an entry for this term is refused")

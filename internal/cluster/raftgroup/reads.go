@@ -9,26 +9,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// readQueue holds the waiting reads of a group.
+// readQueue holds a group's pending reads.
 //
-// A read round asks a majority whether the leader still leads. All reads that have arrived before it share
-// the round. After the confirmation, they may be executed when everything up to the round's commit index is
-// applied. There are two kinds of rounds. The host's rounds are for all groups that are led here
-// (rounds.go), and for followers that could also forward their reads (follower_reads.go). Raft's own
-// ReadIndex rounds are for other followers; each has its own context.
+// Linearizable reads use the ReadIndex protocol. A read round asks a quorum to confirm that the
+// leader is still the leader, and is shared by all reads that arrived before the round started.
+// Once the round is confirmed, these reads may execute as soon as the round's commit index has been
+// applied.
+//
+// There are two kinds of rounds. Host rounds are shared by all groups that this node leads (see
+// rounds.go), and by followers whose callers can fall back to forwarding the read (see
+// follower_reads.go). All other reads on followers use Raft's own ReadIndex rounds, each of which
+// is identified by a context.
 type readQueue struct {
 	machine  Machine
 	shared   *SharedReadState
 	counters *stats.Raft
 
-	unassigned []Waiter    // in no round yet
-	since      int64       // arrival of the first of them
-	rounds     []raftRound // in progress, oldest first
-	next       uint64      // context of the next round
+	unassigned []Waiter    // reads not yet assigned to a round
+	since      int64       // arrival time of the oldest unassigned read
+	rounds     []raftRound // Raft rounds in progress, oldest first
+	next       uint64      // counter for Raft round contexts
 	waiting    []waitingRead
 
-	asking  bool      // takes part in the host's next round
-	asked   []inRound // in the host's rounds, oldest first
+	asking  bool      // whether the group has joined the next host round
+	asked   []inRound // host rounds in progress, oldest first
 	answers []roundAnswer
 	spare   []Waiter // empty slice for reuse
 
@@ -37,33 +41,33 @@ type readQueue struct {
 
 type raftRound struct {
 	context uint64
-	began   Instant // start time on the host's clock, before the first message
+	began   Instant // when the round started, before any message was sent
 	readers []Waiter
 }
 
-// waitingRead may be executed when index is applied.
+// waitingRead is a read that may execute once index has been applied.
 type waitingRead struct {
 	index   uint64
 	expires int64
 	w       Waiter
-	began   Instant // start time of its round; zero: no round
-	// leaderTime is that in the answer to a follower; otherwise 0.
+	began   Instant // when its round started; zero if it had no round
+	// leaderTime is the time reported by the leader for a follower read, and zero for other reads.
 	leaderTime int64
 }
 
-// maxRaftRounds is the maximum number of Raft's rounds that a group may have in progress.
+// maxRaftRounds is the maximum number of Raft ReadIndex rounds that a group may have in progress.
 const maxRaftRounds = 4
 
-// Read starts a linearizable read (ReadIndex). It calls w.Done when two conditions are met: a majority has
-// confirmed after this call that the leader still leads, and everything committed by then is applied here.
-// It never relies on a lease.
+// Read starts a linearizable read using the ReadIndex protocol, and never relies on a lease. It
+// calls w.Done once a quorum has confirmed the leader after this call, and all entries committed by
+// then have been applied locally. Read returns false if this node has no replica of the group.
 func (h *Host) Read(group uint32, w Waiter) bool {
 	r := h.replicas[group]
 	if r == nil {
 		return false
 	}
 	if mutant.On(mutant.LocalRead) && r.role == raft.StateLeader {
-		// bug: the leader answers without asking
+		// bug: the leader serves the read without confirming its leadership
 		w.Done()
 		return true
 	}
@@ -75,7 +79,8 @@ func (h *Host) Read(group uint32, w Waiter) bool {
 	return true
 }
 
-// ReadAt calls w.Done when index is applied here.
+// ReadAt calls w.Done once index has been applied locally. It returns false if this node has no
+// replica of the group.
 func (h *Host) ReadAt(group uint32, index uint64, w Waiter) bool {
 	r := h.replicas[group]
 	if r == nil {
@@ -89,7 +94,7 @@ func (h *Host) ReadAt(group uint32, index uint64, w Waiter) bool {
 	return true
 }
 
-// startReads starts a round for the waiting reads.
+// startReads starts or joins a round for the unassigned reads.
 func (r *replica) startReads() {
 	q := &r.reads
 	if len(q.unassigned) == 0 || r.lead == 0 || r.commitUnknown() {
@@ -109,11 +114,13 @@ func (r *replica) startReads() {
 	r.rn.ReadIndex(le.AppendUint64(nil, q.next))
 }
 
-// commitUnknown reports whether this replica leads but does not know the commit index yet. It knows it when an
-// entry of its own term is committed. Raft checks this too, but not if the leader is the only voter.
+// commitUnknown reports whether this replica is a new leader that does not know the group's commit
+// index yet. A leader learns the index only by committing an entry from its own term. Raft makes
+// the same check, but skips it if the leader is the only voter.
 func (r *replica) commitUnknown() bool { return r.role == raft.StateLeader && r.appliedTerm != r.term }
 
-// raftConfirmed completes a ReadIndex round of Raft, and all earlier ones whose confirmation was lost.
+// raftConfirmed completes a Raft ReadIndex round. Reads from earlier rounds, whose confirmations
+// must have been lost, are requeued.
 func (r *replica) raftConfirmed(s *raft.ReadState) {
 	q := &r.reads
 	if len(s.RequestCtx) != 8 {
@@ -133,7 +140,8 @@ func (r *replica) raftConfirmed(s *raft.ReadState) {
 	r.confirmed(s.Index, done.began, done.readers)
 }
 
-// confirmed completes the reads of a round as soon as its index is applied.
+// confirmed completes the reads in a confirmed round, either immediately or once index has been
+// applied.
 func (r *replica) confirmed(index uint64, began Instant, readers []Waiter) {
 	if r.applied >= index {
 		r.c.Reads.FreshAt.Advance(began)
@@ -148,14 +156,16 @@ func (r *replica) confirmed(index uint64, began Instant, readers []Waiter) {
 	}
 }
 
-// applied completes the reads whose index has been reached.
+// applied completes the reads that were waiting for index or an earlier index.
 func (q *readQueue) applied(index uint64) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(w waitingRead) (completed bool) {
 		if w.index > index {
 			return false
 		}
 		q.shared.FreshAt.Advance(w.began)
-		if w.leaderTime != 0 { // not earlier: an entry before the index may extend the life of a key
+		// Publish the leader's time only now, because an entry before the read index may extend a
+		// key's TTL.
+		if w.leaderTime != 0 {
 			q.shared.LeaderTime.Store(w.leaderTime)
 		}
 		w.w.Done()
@@ -163,8 +173,8 @@ func (q *readQueue) applied(index uint64) {
 	})
 }
 
-// expireReads fails the reads that have waited for an election timeout. Those that have waited for the answer
-// to a round for one tick take part in a new round, because messages may be lost.
+// expireReads fails the reads that have waited for an election timeout. If a host round has been
+// unconfirmed for a tick, the group also joins a new round, in case messages were lost.
 func (r *replica) expireReads() {
 	q := &r.reads
 	old := r.host.now - r.host.electionMs()
@@ -189,7 +199,9 @@ func (r *replica) expireReads() {
 	}
 	kept := q.waiting[:0]
 	for _, w := range q.waiting {
-		if r.applying() && w.index <= r.commit { // a long entry is no failure of the group
+		// Extend the deadline while entries are being applied, because a slow entry does not mean
+		// that the group is unavailable.
+		if r.applying() && w.index <= r.commit {
 			w.expires = r.host.now + r.host.electionMs()
 		}
 		if w.expires < r.host.now {
@@ -212,7 +224,7 @@ func (q *readQueue) fail(reason error, readers ...Waiter) {
 	}
 }
 
-// restartRounds moves the reads of rounds that cannot succeed to a new round.
+// restartRounds abandons all rounds in progress and requeues their reads for a new round.
 func (q *readQueue) restartRounds() {
 	for _, round := range q.rounds {
 		q.requeue(round.readers, round.began.Monotonic)
@@ -225,7 +237,7 @@ func (q *readQueue) restartRounds() {
 	q.answers = nil
 }
 
-// requeue moves the reads of a round to the next one. since is when the oldest of them arrived.
+// requeue moves readers to the next round. since is the arrival time of the oldest of these reads.
 func (q *readQueue) requeue(readers []Waiter, since int64) {
 	if len(readers) == 0 {
 		return
@@ -236,7 +248,7 @@ func (q *readQueue) requeue(readers []Waiter, since int64) {
 	q.unassigned = append(q.unassigned, readers...)
 }
 
-// failAll fails all reads.
+// failAll fails all pending reads.
 func (q *readQueue) failAll(err error) {
 	q.failFollowing()
 	q.restartRounds()

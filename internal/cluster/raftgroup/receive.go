@@ -11,16 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// maxTerm is higher than the term of any real group. Raft adds to terms without an overflow check.
+// maxTerm is higher than any term that a real group can reach. Messages with higher terms are
+// rejected, because Raft increments terms without checking for overflow.
 const maxTerm = 1 << 62
 
-// isPeer reports whether id can be the id of another replica. A message with this replica's own id would
-// make Raft answer itself. Raft also reserves some ids for its internal threads.
+// isPeer reports whether id is a valid ID for another replica. A message from this replica's own ID
+// would make Raft respond to itself, and Raft reserves some IDs for its local storage threads.
 func (r *replica) isPeer(id uint64) bool {
 	return id != 0 && id != r.id && !raft.IsLocalMsgTarget(id)
 }
 
-// acceptable reports whether a message of another replica may be passed to Raft.
+// acceptable reports whether it is safe to pass m, a message from another replica, to Raft.
 func (r *replica) acceptable(m *raftpb.Message) bool {
 	h := r.host
 	switch m.GetType() {
@@ -28,12 +29,13 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 		r.checkAppend(m)
 		return !r.halted && !r.hasOutdatedSummary(m)
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		// After a restart, this replica does not know whether it has a healthy leader, so it waits for one before
-		// it helps to replace it. The lease of a leader that runs release 0.3.0 relies on this.
+		// A replica that has just restarted cannot tell whether the group has a healthy leader, so
+		// it waits to hear from the leader before it helps elect a new one. Leaders running release
+		// 0.3.0 rely on this delay for their leases.
 		return h.now >= h.noVotesUntil
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
-		// A follower does not need these answers. With a higher term, they would make it forget its leader,
-		// and so support other candidates too early.
+		// A follower has no use for these responses. If one carried a higher term, the follower
+		// would forget its leader and could vote for another candidate too early.
 		if r.role == raft.StateFollower {
 			return false
 		}
@@ -47,22 +49,26 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 			}
 			return false
 		}
-		// This log was truncated after the leader last checked it. The leader will send the commit index
-		// again.
+		// Drop the heartbeat if the log was truncated below its commit index after the leader last
+		// checked the log. The leader will send the commit index again.
 		return m.GetCommit() <= r.mayEndAt
 	case raftpb.MsgReadIndex:
 		return len(r.conf.Voters) != 1 || !r.commitUnknown()
 	case raftpb.MsgProp:
-		// No replica could apply an entry that is too short.
+		// Drop forwarded entries that are too short for any replica to apply.
 		tooShort := func(e *raftpb.Entry) bool { return len(e.GetData()) < r.c.MinEntryBytes }
 		return r.c.Forward && !slices.ContainsFunc(m.GetEntries(), tooShort)
 	}
 	return true
 }
 
-// acceptAcknowledgement records that a follower has accepted an append. It stops the host instead if the follower
-// has committed more than this leader has in its log: this leader has then lost entries that it had acknowledged
-// before its election. Raft would count the follower as having entries that it does not have.
+// acceptAcknowledgement records that a follower has accepted an append, and reports whether m may
+// be passed to Raft.
+//
+// If the follower has committed entries beyond the end of the leader's log, the leader must have
+// lost entries that it acknowledged before its election. In that case acceptAcknowledgement stops
+// the host, because Raft would otherwise assume that the follower has entries that it does not
+// have.
 func (r *replica) acceptAcknowledgement(m *raftpb.Message) bool {
 	beyondLog := m.GetTerm() == r.term && m.GetIndex() > r.log.last()
 	if beyondLog && r.leads() && r.conf.Has(m.GetFrom()) {
@@ -73,10 +79,11 @@ func (r *replica) acceptAcknowledgement(m *raftpb.Message) bool {
 	return true
 }
 
-// readContexts is the newest read that a leader has asked other replicas to confirm.
+// readContexts tracks the latest ReadIndex context that a leader has asked its followers to
+// confirm.
 type readContexts struct{ term, upTo uint64 }
 
-// record records the read that a heartbeat asks about, if any.
+// record records the ReadIndex context in the outgoing heartbeat m, if it has one.
 func (c *readContexts) record(m *raftpb.Message) {
 	if len(m.GetContext()) != 8 {
 		return
@@ -87,14 +94,16 @@ func (c *readContexts) record(m *raftpb.Message) {
 	c.upTo = max(c.upTo, le.Uint64(m.GetContext()))
 }
 
-// includes reports whether an answer confirms only reads that this leader has asked about.
-// Before a restart, the same replica may have asked about more reads, or in another order.
+// includes reports whether the heartbeat response m confirms only contexts that this leader has
+// sent. A response could also refer to a context from before a restart, when the same replica may
+// have issued more contexts or issued them in a different order.
 func (c *readContexts) includes(m *raftpb.Message) bool {
 	return len(m.GetContext()) != 8 ||
 		(m.GetTerm() == c.term && le.Uint64(m.GetContext()) <= c.upTo)
 }
 
-// overwrites reports whether the message would replace entries of this log with other ones.
+// overwrites reports whether the append m conflicts with entries in the local log and would replace
+// them.
 func (r *replica) overwrites(m *raftpb.Message) bool {
 	for _, e := range m.GetEntries() {
 		if term, err := r.log.Term(e.GetIndex()); err == nil && term != e.GetTerm() {
@@ -104,15 +113,17 @@ func (r *replica) overwrites(m *raftpb.Message) bool {
 	return false
 }
 
-// ErrImpossible is matched by the error of a replica that received a message which contradicts its own
-// state.
+// ErrImpossible is wrapped by the error that stops a replica when it receives a message that
+// contradicts its own state.
 var ErrImpossible = errors.New("another replica's message contradicts this replica's state")
 
-// ErrAmnesia is matched by the error of a replica that has lost log entries which it had acknowledged.
+// ErrAmnesia is wrapped by the error that stops a replica when it turns out to have lost log
+// entries that it had acknowledged.
 var ErrAmnesia = errors.New("the replica has lost writes that it had acknowledged")
 
-// failLostLog stops the host. The leader has proof that this log once reached index, and now it is
-// shorter. Raft relies on acknowledged entries.
+// failLostLog stops the host because another replica's message proves that r's log once reached
+// index, although it is now shorter. Continuing would be unsafe, since Raft assumes that
+// acknowledged entries are never lost.
 func (h *Host) failLostLog(r *replica, index uint64) {
 	if h.failed == nil {
 		h.failed = fmt.Errorf(
@@ -121,13 +132,13 @@ func (h *Host) failLostLog(r *replica, index uint64) {
 	}
 }
 
-// recordSender stores the node of a replica that this configuration does not contain (yet), so that
-// the replica can get an answer.
+// recordSender records the node of a sender that is not in the local configuration, possibly
+// because the configuration is out of date, so that responses can be routed to it.
 func (r *replica) recordSender(id uint64, node ring.NodeID) {
 	if _, known := r.conf.Node(id); !known && len(r.unknownReplicas) < maxUnknownReplicas {
 		r.unknownReplicas[id] = node
 	}
 }
 
-// maxUnknownReplicas limits how many replicas outside its configuration a replica answers.
+// maxUnknownReplicas limits the number of senders that recordSender tracks per group.
 const maxUnknownReplicas = 64

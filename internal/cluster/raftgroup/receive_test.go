@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// stranger makes messages as only somebody can send them who has forgotten, or makes them
-// up: every number may be one that matters here, or one too many.
+// stranger generates random messages such as a buggy peer, or a peer that has lost its state, might
+// send. It favors values at or just beyond the boundaries of the receiver's state.
 type stranger struct{ *rand.Rand }
 
 func (s stranger) pick(of ...uint64) uint64 { return of[s.IntN(len(of))] }
@@ -26,7 +26,7 @@ func (s stranger) message(b *byHand) *raftpb.Message {
 		raftpb.MsgTimeoutNow, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
 	}
 	kind := kinds[s.IntN(len(kinds))]
-	number := func() uint64 { // of an index; not above it, unless that is not to be acceptable anyhow
+	number := func() uint64 { // returns an index near a boundary
 		return s.pick(0, 1, st.Applied, st.Commit, st.Last, st.Last-1, uint64(s.IntN(int(st.Last)+2)), st.Last+1, st.Last+5, math.MaxUint64)
 	}
 	term := s.pick(0, st.Term, st.Term, st.Term, st.Term, st.Term+1, st.Term-1, math.MaxUint64)
@@ -44,7 +44,7 @@ func (s stranger) message(b *byHand) *raftpb.Message {
 		for i := range s.IntN(4) {
 			data := [][]byte{nil, putEntry("k", "v"), {1, 2, 3}}[s.IntN(3)]
 			if kind == raftpb.MsgApp && len(data) == 3 {
-				data = nil // a leader would have refused it
+				data = nil // a leader would have rejected this entry
 			}
 			m.Entries = append(m.Entries, &raftpb.Entry{
 				Term: proto.Uint64(s.pick(st.Term, st.Term, 1, 0)), Index: proto.Uint64(m.GetIndex() + 1 + uint64(i)), Data: data,
@@ -57,9 +57,8 @@ func (s stranger) message(b *byHand) *raftpb.Message {
 	return m
 }
 
-// TestReceive_NoMessageEndsTheProcess gives a replica in every role all sorts of messages. It may
-// halt, with the reason, if one shows that a replica has lost its state; nothing else may come of
-// it.
+// TestReceive_NoMessageCausesAPanic sends random messages to a replica in each role. The only
+// acceptable failure is ErrAmnesia, for a message that shows that a replica has lost its state.
 func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 	seed := suite.Seed(t)
 	for round := range 3000 {
@@ -74,12 +73,12 @@ func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 				b.ack()
 			}
 		case 1:
-			b.pass(2000) // a candidate
+			b.pass(2000) // become a candidate
 		}
 		for range 30 {
 			m := s.message(b)
 			from := nodeID(int(m.GetFrom() % 8))
-			// As it would come from the wire.
+			// Encode and decode the message, as the transport would.
 			err := DecodeMessages(AppendMessage(nil, testGroup, m), func(m *Message) { b.h.Receive(from, m) })
 			if err != nil && !errors.Is(err, ErrMessage) {
 				t.Fatal(err)
@@ -90,15 +89,15 @@ func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 				}
 				break
 			}
-			if s.IntN(2) == 0 { // or several in one turn
+			if s.IntN(2) == 0 { // otherwise several messages share one Work
 				b.work()
 			}
 		}
 	}
 }
 
-// TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts: it would count them for entries that
-// they do not have.
+// A leader that is missing entries which a follower has committed must stop. Otherwise it would
+// credit the follower with entries that the follower does not have.
 func TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -111,8 +110,8 @@ func TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
 	}
 }
 
-// TestReceive_UnrequestedConfirmationsAreDropped: an earlier life of the leader may have
-// asked for them, in the same term. Raft would look for reads that are not there.
+// A heartbeat response may confirm a read that the leader requested in the same term before a
+// restart. It must be dropped, because Raft would look up a read that does not exist.
 func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -139,8 +138,8 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 	}
 }
 
-// TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost: what is not foreseen must not end the
-// process, which may have other things to do.
+// An unforeseen Raft panic must stop the host with an error rather than crash the process, which
+// may have other work to do.
 func TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.r.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(9), Commit: proto.Uint64(1 << 40)})
@@ -149,8 +148,7 @@ func TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
 	}
 }
 
-// TestReceive_SnapshotThatRaftCouldNotTakeIsRefused: of a configuration that cannot be, of no
-// term, or from nobody.
+// A snapshot must be rejected if its configuration, term or sender is invalid.
 func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 	good := func(b *byHand) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
 	for what, bad := range map[string]func(from, term *uint64, conf *Configuration){
@@ -173,8 +171,9 @@ func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 	}
 }
 
-// TestReceive_HeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic: the leader of a new term cuts
-// the log, and says that more is committed, because an earlier life of this replica had it.
+// A new leader truncates the log and, before the next Work, sends a heartbeat whose commit index is
+// beyond the new end, because this replica had those entries before it lost its state. Raft must
+// not panic, and the next such heartbeat must report the loss.
 func TestReceive_HeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	app := func(term, prevTerm, prev uint64, count int) *raftpb.Message {

@@ -10,19 +10,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// Change is one step of a configuration change: replicas to add as learners, to promote to voters, to
-// demote to learners, and to remove.
+// Change is one step in a membership change. It lists the replicas to add as learners, promote to
+// voters, demote to learners, and remove.
 type Change struct {
-	Add     []Replica // as learners
+	Add     []Replica // added as learners
 	Promote []uint64
 	Demote  []uint64
 	Remove  []uint64
-	// Revision is the revision of the target to which the step leads.
+	// Revision identifies the target membership that this step works toward. See
+	// Configuration.Revision.
 	Revision uint64
 }
 
-// Reconfigure proposes a change. If it changes several voters, Raft uses a joint configuration and leaves
-// it automatically.
+// Reconfigure proposes a configuration change. If the change affects more than one voter, Raft
+// enters a joint configuration and leaves it automatically. Reconfigure returns ErrNotLeader unless
+// the local replica is the leader.
 func (h *Host) Reconfigure(group uint32, c Change) error {
 	r := h.replicas[group]
 	if r == nil || !r.leads() {
@@ -43,7 +45,8 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 	add(raftpb.ConfChangeAddLearnerNode, c.Demote...)
 	add(raftpb.ConfChangeRemoveNode, c.Remove...)
 	cc.Context = changeContext(c.Revision, places)
-	// An invalid change would stop every replica that applies it, so check it here.
+	// Validate the change before proposing it, because an invalid change would stop every replica
+	// that applies it.
 	b, err := proto.Marshal(cc)
 	if err != nil {
 		return err
@@ -55,8 +58,8 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 	return r.rn.ProposeConfChange(cc)
 }
 
-// Transfer transfers the leadership to another voter. It does nothing if that voter is loading a snapshot,
-// because writes would stop for an election timeout in vain.
+// Transfer starts a leadership transfer to another voter. It does nothing if that voter is loading
+// a snapshot, because the transfer would fail after blocking writes for an election timeout.
 func (h *Host) Transfer(group uint32, to uint64) {
 	r := h.replicas[group]
 	if r == nil || !r.leads() || r.transferring != 0 || to == r.id || r.isLoading(to) {
@@ -69,14 +72,16 @@ func (h *Host) Transfer(group uint32, to uint64) {
 	r.markDirty()
 }
 
-// leads reports whether the replica leads and has not heard of a newer leader since its last Work. Raft
-// would forward some requests to the new leader.
+// leads reports whether the replica is the leader, taking into account the messages stepped since
+// the last Work. Checking r.role alone is not enough, because Raft would forward some requests to a
+// newer leader.
 func (r *replica) leads() bool {
 	return r.role == raft.StateLeader && r.rn.BasicStatus().RaftState == raft.StateLeader
 }
 
 func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
-	r.proposals.take(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
+	// Reject any local proposal that had this index.
+	r.proposals.take(e.GetIndex(), e.GetTerm())
 	var cc raftpb.ConfChangeV2
 	var next *Configuration
 	err := proto.Unmarshal(e.Data, &cc)
@@ -98,7 +103,7 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 // applyConfChange applies a configuration change to Raft.
 func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
 	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
-		// bug: single changes without a joint configuration
+		// bug: applies the changes one by one, without a joint configuration
 		for _, one := range cc.Changes {
 			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{one}})
 		}
@@ -107,9 +112,11 @@ func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfSta
 	return r.rn.ApplyConfChange(cc)
 }
 
-// proposeSeal proposes an empty entry after a configuration change. A commit index alone is not synced, so after a
-// crash the replicas might not know that the change was committed. When the empty entry is committed, a majority
-// has that knowledge on disk, and the configuration is called sealed: see Status.Sealed.
+// proposeSeal proposes an empty entry after a configuration change.
+//
+// A change to only the commit index is not synced, so after a crash the replicas might not know
+// that the configuration change was committed. Once the empty entry commits, a majority has durably
+// recorded that it was, and the configuration is said to be sealed. See Status.Sealed.
 func (r *replica) proposeSeal() {
 	if !r.seal || r.role != raft.StateLeader || r.transferring != 0 {
 		return

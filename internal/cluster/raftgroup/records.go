@@ -11,38 +11,43 @@ import (
 
 var le = binary.LittleEndian
 
-// The types of log records. They are part of the log's format: a number never changes its meaning. The
-// first three are entries of a group's log and have an index. The others describe the replica and have
-// index 0, except RecordReset.
+// Log record types. These values are part of the on-disk format and must never change their
+// meaning. The first three types are entries in a group's Raft log and have an index. The remaining
+// types that describe the replica's state have index 0, except for RecordReset.
 const (
-	// RecordEntry is an entry with a command: encoded by package command, or by package meta for group 0.
+	// RecordEntry is an entry that contains a command. The payload is encoded by package command,
+	// or by package meta for the meta group.
 	RecordEntry uint8 = 1
 	// RecordConf is an entry that changes the group's configuration. The payload is a raftpb.ConfChangeV2.
 	RecordConf uint8 = 2
-	// RecordEmpty is the empty entry with which a leader begins its term.
+	// RecordEmpty is an empty entry, such as the no-op that a leader appends at the start of its
+	// term.
 	RecordEmpty uint8 = 3
-	// RecordState is the replica's hard state. Only groups that use Raft have this record; the groups of a
-	// standalone node do not.
+	// RecordState stores the replica's hard state. It is written only by groups that use Raft, and
+	// not by the groups on a standalone node.
 	RecordState uint8 = 4
-	// RecordReset records that a snapshot from the leader has replaced the replica's state. Entries before
-	// it no longer count.
+	// RecordReset records that a snapshot from the leader has replaced the replica's state. It
+	// invalidates all earlier entries.
 	RecordReset uint8 = 5
-	// RecordGone records that the replica was removed from its group and its data deleted. A replica with
-	// this id or a lower one must not come back.
+	// RecordGone is a tombstone, which records that the replica was removed from its group and its
+	// data deleted. No replica with the same or a lower ID may be created again.
 	RecordGone uint8 = 6
-	// RecordFork is the first record of a replica that begins without a snapshot, after a split. It stands for
-	// its first hard state, and names the group from whose log recovery gets its first data.
+	// RecordFork is the first record of a replica that was created by a split and has no snapshot.
+	// It serves as the replica's first hard state, and identifies the parent group from whose log
+	// recovery rebuilds the initial data.
 	RecordFork uint8 = 7
-	// StandaloneRecordJoined is a RecordEntry of a single node whose write goes on in the next record, of another
-	// partition. The change log needs that link. Peers never see it: see Unjoin.
+	// StandaloneRecordJoined is a RecordEntry on a standalone node whose write continues in the
+	// next record, which belongs to another partition. The change log uses this link. The type is
+	// never sent to peers (see Unjoin).
 	StandaloneRecordJoined uint8 = 8
-	// RecordStandalone records that the only replica that a group ever had no longer uses Raft. It follows a hard
-	// state that commits all entries, and later entries need none. Peers never see it.
+	// RecordStandalone records that a group that has only ever had one replica no longer uses Raft.
+	// It follows a hard state that commits all entries, and later entries are committed without a
+	// hard state. The type is never sent to peers.
 	RecordStandalone uint8 = 9
 )
 
-// Unjoin changes a StandaloneRecordJoined from the log to a RecordEntry, and reports whether it was one. All other
-// functions expect that.
+// Unjoin converts a StandaloneRecordJoined into a RecordEntry in place, and reports whether it did
+// so. Records read from the log must be passed to Unjoin before any other function in this package.
 func Unjoin(rec *wal.Record) (joined bool) {
 	joined = rec.Type == StandaloneRecordJoined
 	if joined {
@@ -51,23 +56,23 @@ func Unjoin(rec *wal.Record) (joined bool) {
 	return joined
 }
 
-// IsEntry reports whether records of this type are entries of a group's log.
+// IsEntry reports whether records of the given type are entries in a group's Raft log.
 func IsEntry(recordType uint8) bool { return recordType >= RecordEntry && recordType <= RecordEmpty }
 
-// HardState is the state that a replica must have on disk before it answers a message: its term, its vote
-// in that term, and the commit index.
+// HardState is the state that a replica must persist before it responds to a message: its current
+// term, its vote in that term, and the commit index.
 type HardState struct {
-	Replica uint64 // id of the replica
+	Replica uint64 // the replica's own ID
 	Term    uint64
-	Vote    uint64 // replica that got the vote; 0: none
+	Vote    uint64 // ID of the replica voted for, or 0
 	Commit  uint64
 }
 
-// hardStateBytes is the payload size of RecordState: replica, vote and commit index. The term is the term
-// of the record.
+// hardStateBytes is the payload size of a RecordState, which holds the replica ID, the vote and the
+// commit index. The term is stored in the record's Term field.
 const hardStateBytes = 24
 
-// StateRecord returns the record of a hard state.
+// StateRecord returns a RecordState that stores h.
 func StateRecord(group uint32, h HardState) wal.Record {
 	b := le.AppendUint64(make([]byte, 0, hardStateBytes), h.Replica)
 	b = le.AppendUint64(b, h.Vote)
@@ -88,12 +93,13 @@ func decodeHardState(rec *wal.Record) (HardState, error) {
 	}, nil
 }
 
-// resetBytes is the payload size of RecordReset, which holds the snapshot's index. The snapshot's term is
-// the term of the record.
+// resetBytes is the payload size of a RecordReset, which holds the snapshot's index. The snapshot's
+// term is stored in the record's Term field.
 const resetBytes = 8
 
-// ResetRecord returns the record of an installed snapshot with this index and term. The record has the
-// snapshot's index, so that the log knows that it replaces the entries from there on.
+// ResetRecord returns a RecordReset for an installed snapshot with the given index and term. The
+// record's Index is set to the snapshot's index, which tells the log that the entries from that
+// index on are replaced.
 func ResetRecord(group uint32, index, term uint64) wal.Record {
 	return wal.Record{
 		Group:   group,
@@ -104,7 +110,7 @@ func ResetRecord(group uint32, index, term uint64) wal.Record {
 	}
 }
 
-// GoneRecord returns the record of a removed replica.
+// GoneRecord returns a RecordGone for a removed replica.
 func GoneRecord(group uint32, replica uint64) wal.Record {
 	return wal.Record{Group: group, Type: RecordGone, Payload: le.AppendUint64(nil, replica)}
 }
@@ -121,18 +127,19 @@ func wrongSize(rec *wal.Record, want int) error {
 		rec.Group, rec.Type, len(rec.Payload), want)
 }
 
-// Origin is the content of a RecordFork.
+// Origin is the content of a RecordFork. It describes the split that created a replica.
 type Origin struct {
 	Parent      uint32 // the group that was split
-	Term, Index uint64 // of the split
+	Term, Index uint64 // position of the split in the parent's log
 	Replica     uint64
 }
 
-// originBytes is the payload size of RecordFork: parent u32, index u64, replica u64. The term is that of
-// the record.
+// originBytes is the payload size of a RecordFork, which holds the parent (uint32), the index
+// (uint64) and the replica ID (uint64). The term is stored in the record's Term field.
 const originBytes = 20
 
-// ForkRecord returns the first record of a replica that begins without a snapshot.
+// ForkRecord returns a RecordFork, the first record of a replica that a split creates without a
+// snapshot.
 func ForkRecord(group uint32, o Origin) wal.Record {
 	b := le.AppendUint32(make([]byte, 0, originBytes), o.Parent)
 	b = le.AppendUint64(b, o.Index)
@@ -140,7 +147,7 @@ func ForkRecord(group uint32, o Origin) wal.Record {
 	return wal.Record{Group: group, Type: RecordFork, Term: o.Term, Payload: b}
 }
 
-// DecodeOrigin reads a RecordFork.
+// DecodeOrigin decodes a RecordFork.
 func DecodeOrigin(rec *wal.Record) (Origin, error) {
 	if len(rec.Payload) != originBytes {
 		return Origin{}, wrongSize(rec, originBytes)

@@ -8,83 +8,90 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// ErrGap is matched by the error of a group whose snapshot and log do not fit together: a part is missing
-// or in the wrong place.
+// ErrGap is wrapped by the errors that report an inconsistency between a group's snapshot and its
+// log, such as missing or misplaced records.
 var ErrGap = errors.New("the snapshot and the log do not fit together")
 
-// ErrStateLost is matched by the error of a replica whose hard state is lost. The replica does not know its
-// vote, so it must not take part in elections again. It must not become a single node's group either.
+// ErrStateLost is wrapped by the error for a replica whose hard state is missing. Such a replica no
+// longer knows how it voted, so it must never take part in an election again. It must not continue
+// as a standalone group either.
 var ErrStateLost = errors.New("a replica's term and vote are lost")
 
 // BaseSnapshot describes the snapshot from which a group's recovery starts.
 type BaseSnapshot struct {
-	Index, Term uint64 // 0: no snapshot
-	// Raft is set if the group used Raft when the snapshot was taken. Then every entry waits until a hard
-	// state shows that it is committed. The log may no longer contain the first hard state, because the
-	// snapshot covers that part of the log.
+	Index, Term uint64 // zero if there is no snapshot
+	// Raft is set if the group was using Raft when the snapshot was taken, in which case each entry
+	// is held back until a hard state shows that it is committed. The log alone cannot establish
+	// this, because the group's first hard state may have been truncated after the snapshot.
 	Raft bool
-	// Alone is set if no other replica has ever relied on this one. Then it may have no hard state: the
-	// snapshot with which a cluster begins is older than the first hard state, and a repair may cut the log.
+	// Alone is set if no other replica has ever relied on this replica. The hard state may then
+	// legitimately be missing, because a cluster's initial snapshot predates the first hard state,
+	// and because a repair may truncate the log.
 	Alone  bool
-	Source string // path of the snapshot, for error messages; "": none
-	// MustReach is an index that the group had certainly reached: an earlier part of the log was deleted up
-	// to there, or a damaged snapshot had that index. If recovery ends below it, writes are missing.
+	Source string // snapshot path for error messages; empty if there is none
+	// MustReach is an index that the group is known to have reached, either because the log was
+	// truncated up to that index or because a corrupt snapshot had that index. If recovery ends
+	// below MustReach, writes have been lost.
 	MustReach uint64
 }
 
-// Recovery restores one group from its snapshot and the records of the log, in log order. It holds entries
-// back until they are known to be committed.
+// Recovery rebuilds one group's state at startup from its snapshot and its log records, which must
+// be added in log order.
 //
 //	for each record of the group:
-//	    apply, err := r.Add(&rec)         // apply: apply this record now
-//	    for e := r.Next(); e != nil; …    // earlier entries that are committed now
+//	    apply, err := r.Add(&rec)         // if apply is true, apply this record now
+//	    for e := r.Next(); e != nil; …    // apply earlier entries that are now committed
 //	err := r.Finish()
 //
-// Missing records are reported only by Finish. A later record may show that the replica was removed; then
-// its snapshots and a part of its log were deleted on purpose. After a gap, Recovery returns no more
-// entries.
+// On a standalone node, every entry in the log is committed and can be applied immediately. In a
+// Raft group, an entry may still be overwritten, so Recovery holds it back until a hard state shows
+// that it is committed. The entries that remain at the end form the uncommitted tail, which is
+// passed to Raft.
 //
-// In the group of a standalone node, every entry in the log is committed. In a Raft group, an
-// entry may be overwritten until a hard state shows that it is committed. The entries that are left at the
-// end are the uncommitted tail, with which Raft continues.
+// After a gap in the log, Recovery stops returning entries, but only Finish reports the error. The
+// gap may turn out to be harmless, because a later record can show that the replica was removed,
+// and that its snapshots and part of its log were deleted on purpose.
 type Recovery struct {
 	group uint32
 	base  BaseSnapshot
 
-	raft bool      // there was a hard state
-	hard HardState // the newest one
-	gone uint64    // highest id of a removed replica
+	raft bool      // whether the group is known to use Raft
+	hard HardState // the latest hard state
+	gone uint64    // highest ID of a removed replica
 
-	// termAtBase is the term of the newest record with the snapshot's index; 0: no such record. If
-	// it differs from the snapshot's term, the snapshot came from the leader, and the log belongs
-	// to a different history. Then diverged is set, and the log's entries after the snapshot are ignored.
+	// termAtBase is the term of the latest record at the snapshot's index, or zero if there is no
+	// such record. If it differs from the snapshot's term, the snapshot came from the leader and
+	// the log belongs to a different history. In that case diverged is set, and the entries after
+	// the snapshot are ignored.
 	termAtBase uint64
 	diverged   bool
 
-	forked  bool // base comes from a RecordFork
-	anyTerm bool // the term of the snapshot's last entry is unknown: see Damage
+	forked  bool // whether base comes from a RecordFork
+	anyTerm bool // set if the snapshot's term is unknown; see CorruptionCheck
 
-	returned uint64 // entries up to this index were returned, or are in the snapshot
-	last     uint64 // index of the newest entry
-	seen     uint64 // highest index since the base, for MustReach
-	gap      error  // error of the first record that does not fit; matches ErrGap
-	// lateStart is the gap of a Raft log that begins after the snapshot's index. It ends if a later record
-	// replaces those entries: the log may be truncated in the middle of replaced entries.
+	returned uint64 // last index that was returned or is covered by the snapshot
+	last     uint64 // index of the last entry
+	seen     uint64 // highest index seen, to compare with MustReach
+	gap      error  // first inconsistency found; wraps ErrGap
+	// lateStart is a tentative gap error for a Raft log that starts after the snapshot's index. It
+	// is cleared if a later record overwrites those entries, because the log may have been
+	// truncated in the middle of a run of overwritten entries.
 	lateStart error
-	// tail has the entries from returned+1 to last.
+	// tail holds the entries from returned+1 through last.
 	tail []Entry
-	// onDisk has the terms of the last consecutive entries of the log, including those that the snapshot covers.
+	// onDisk holds the terms of the last contiguous run of entries in the log, including entries
+	// covered by the snapshot.
 	onDisk Terms
 }
 
-// Entry is one entry of a group's log.
+// Entry is an entry in a group's Raft log.
 type Entry struct {
 	Type        uint8 // RecordEntry, RecordConf or RecordEmpty
 	Term, Index uint64
 	Payload     []byte
 }
 
-// NewRecovery returns the Recovery of a group.
+// NewRecovery returns a Recovery that restores group, starting from base.
 func NewRecovery(group uint32, base BaseSnapshot) *Recovery {
 	return &Recovery{
 		group:    group,
@@ -96,10 +103,12 @@ func NewRecovery(group uint32, base BaseSnapshot) *Recovery {
 	}
 }
 
-// Add processes the group's next record. If apply is true, the record is an entry that the caller must
-// apply now; Next returns nothing before it. Recovery copies the payload if it keeps the record.
+// Add processes the group's next record. If apply is true, rec is an entry that the caller must
+// apply now, and no earlier entries are waiting in Next. Add copies the payload if it needs to
+// retain the record.
 //
-// The error is for records that this version cannot read.
+// Add returns an error only for records that this version cannot decode. Gaps are reported by
+// Finish.
 func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 	switch {
 	case rec.Type == RecordGone:
@@ -181,8 +190,8 @@ func (r *Recovery) missingBefore(index uint64) error {
 	return err
 }
 
-// covered handles an entry that the snapshot includes. Such an entry overwrote all entries after it when it
-// was written.
+// covered handles an entry that is covered by the snapshot. When the entry was written, it
+// overwrote all entries with a higher index, so the tail is discarded.
 func (r *Recovery) covered(rec *wal.Record) {
 	r.dropTail()
 	if rec.Index == r.base.Index {
@@ -190,7 +199,8 @@ func (r *Recovery) covered(rec *wal.Record) {
 	}
 }
 
-// dropTail forgets the entries that were held back, and any conflict or gap between them and the snapshot.
+// dropTail discards the held-back entries, along with any conflict or gap between them and the
+// snapshot.
 func (r *Recovery) dropTail() {
 	r.tail = r.tail[:0]
 	r.last = r.returned
@@ -199,10 +209,10 @@ func (r *Recovery) dropTail() {
 	r.lateStart = nil
 }
 
-// otherHistory reports whether an entry after the snapshot's index belongs to a different history than the
-// snapshot. This happens if the node stopped between two steps: a snapshot from the leader was already in
-// place, but the log had no RecordReset yet. Such entries can never be committed. If the log lacks the
-// entry before this one, its term must decide.
+// otherHistory reports whether rec, an entry after the snapshot's index, belongs to a different
+// history than the snapshot. This happens if the node stopped after putting a snapshot from the
+// leader in place, but before writing the RecordReset. Such entries can never be committed. If the
+// log does not contain the preceding entry, the decision is based on rec's own term.
 func (r *Recovery) otherHistory(rec *wal.Record) bool {
 	if !r.raft || r.base.Index == 0 || r.returned != r.base.Index || r.anyTerm {
 		return false
@@ -229,19 +239,22 @@ func (r *Recovery) state(rec *wal.Record) error {
 	return nil
 }
 
-// NeedsParent reports whether the group begins with rec, a RecordFork. Then the caller must give the
-// replica the parent's state at the split before it calls Add, or call SetMissingParent.
+// NeedsParent reports whether rec is a RecordFork from which the group's recovery must start. If
+// so, the caller must either initialize the replica with the parent's state as of the split before
+// calling Add, or call SetMissingParent.
 func (r *Recovery) NeedsParent(rec *wal.Record) bool {
 	return rec.Type == RecordFork && r.Gap() == nil && r.last == 0 && r.hard.Replica == 0
 }
 
-// SetMissingParent records that the parent's snapshot and log do not lead to the split. That is a gap.
+// SetMissingParent records a gap because the parent's snapshot and log cannot reproduce its state
+// as of the split.
 func (r *Recovery) SetMissingParent(o Origin) {
 	r.gap = r.gapError("it has no snapshot, and the log of group %d does not lead to its split at index %d; %s",
 		o.Parent, o.Index, advice)
 }
 
-// fork lets a group without a snapshot begin at the split that has made it.
+// fork handles a RecordFork. If the group has no snapshot, the split that created it becomes the
+// base for recovery.
 func (r *Recovery) fork(rec *wal.Record) error {
 	o, err := DecodeOrigin(rec)
 	if err != nil || !r.NeedsParent(rec) {
@@ -259,8 +272,9 @@ func (r *Recovery) fork(rec *wal.Record) error {
 	return nil
 }
 
-// reset drops the entries that were recorded before a snapshot was installed. The snapshot was in place
-// before this record was written, so it or a later one must exist.
+// reset handles a RecordReset by discarding the entries that were logged before the snapshot was
+// installed. The snapshot file was in place before the record was written, so that snapshot or a
+// later one must exist.
 func (r *Recovery) reset(rec *wal.Record) error {
 	index, err := decodeNumber(rec)
 	if err != nil {
@@ -275,7 +289,8 @@ func (r *Recovery) reset(rec *wal.Record) error {
 	return nil
 }
 
-// remove drops the state of a removed replica. The records that follow belong to a later replica.
+// remove handles a RecordGone by discarding the removed replica's state. Any later records belong
+// to a new replica of the same group.
 func (r *Recovery) remove(rec *wal.Record) error {
 	id, err := decodeNumber(rec)
 	if err != nil {
@@ -287,7 +302,7 @@ func (r *Recovery) remove(rec *wal.Record) error {
 	if r.Invalidates(rec) {
 		base = BaseSnapshot{}
 	}
-	base.MustReach = base.Index // a higher value may belong to the removed replica
+	base.MustReach = base.Index // a higher index may refer to the removed replica
 	*r = *NewRecovery(r.group, base)
 	r.gone = gone
 	r.anyTerm = anyTerm
@@ -295,14 +310,15 @@ func (r *Recovery) remove(rec *wal.Record) error {
 	return nil
 }
 
-// Invalidates reports whether rec makes everything that was applied so far invalid, because the replica was
-// removed. A snapshot after which no entry was applied belongs to a later replica, so it stays valid.
+// Invalidates reports whether rec marks the removal of the replica and thereby invalidates
+// everything applied so far. If no entry has been applied on top of the snapshot, the snapshot
+// belongs to a later replica and remains valid.
 func (r *Recovery) Invalidates(rec *wal.Record) bool {
 	onlySnapshot := r.base.Index != 0 && !r.forked && r.returned <= r.base.Index
 	return rec.Type == RecordGone && !onlySnapshot
 }
 
-// Next returns the next entry that was held back and is now committed, or nil.
+// Next returns the next held-back entry that is now known to be committed, or nil if there is none.
 func (r *Recovery) Next() *Entry {
 	if !r.raft || r.returned >= min(r.hard.Commit, r.last) {
 		return nil
@@ -313,13 +329,15 @@ func (r *Recovery) Next() *Entry {
 	return e
 }
 
-// Finish is called after the last record. The error matches ErrGap or ErrStateLost.
+// Finish checks that the recovered state is complete. Call it after adding the last record. Any
+// error wraps ErrGap or ErrStateLost.
 func (r *Recovery) Finish() error {
 	if err := r.Gap(); err != nil {
 		return err
 	}
-	// The snapshot may belong to a removed replica. Any other snapshot is newer than the replica's first
-	// hard state, and the log keeps a hard state as long as the replica exists.
+	// Unless the snapshot belongs to a removed replica, there must be a hard state. Every snapshot
+	// is newer than the replica's first hard state, and the log retains a hard state for as long as
+	// the replica exists.
 	if r.base.Raft && !r.base.Alone && r.hard.Replica == 0 && r.gone == 0 {
 		return StateLost(r.group,
 			fmt.Sprintf(
@@ -332,7 +350,8 @@ func (r *Recovery) Finish() error {
 			r.source(), r.seen, r.base.MustReach, advice)
 	}
 	if r.base.Alone {
-		r.hard.Commit = min(r.hard.Commit, r.last) // a repair has given up the entries beyond MustReach
+		// A repair may have discarded the entries beyond MustReach.
+		r.hard.Commit = min(r.hard.Commit, r.last)
 	}
 	if r.raft && r.hard.Replica != 0 && r.hard.Commit > max(r.last, r.base.Index) {
 		return r.gapError(
@@ -342,46 +361,49 @@ func (r *Recovery) Finish() error {
 	return nil
 }
 
-// Group is the group's number.
+// Group returns the ID of the group being recovered.
 func (r *Recovery) Group() uint32 { return r.group }
 
-// Gap returns the error of the first record that does not fit, or nil. Finish returns the same error.
+// Gap returns the first inconsistency found so far, or nil. Finish returns the same error.
 func (r *Recovery) Gap() error { return cmp.Or(r.lateStart, r.gap) }
 
-// SetMissingFile records that the entry which Add has just returned cannot be applied, because its data is
-// in a file that cannot be read. That is a gap.
+// SetMissingFile records a gap because the entry that Add just returned cannot be applied: its data
+// is stored in a file that cannot be read.
 func (r *Recovery) SetMissingFile(err error) {
 	r.gap = r.gapError("index %d needs a file: %v; %s", r.last, err, advice)
 }
 
-// Raft returns the hard state of the group's replica, and whether there is one.
+// Raft returns the replica's hard state and reports whether one was found.
 func (r *Recovery) Raft() (HardState, bool) { return r.hard, r.raft && r.hard.Replica != 0 }
 
-// RaftConfig returns the part of the replica's initial state that comes from the log.
+// RaftConfig returns a RaftConfig in which the fields that come from the log are filled in.
 func (r *Recovery) RaftConfig() RaftConfig {
 	return RaftConfig{Hard: r.hard, Entries: r.tail, Diverged: r.Diverged(), OnDisk: r.onDisk}
 }
 
-// NeedsCommits reports whether the group uses Raft, so that its entries wait for a hard state that commits them.
-// Unlike the result of Raft, it is also true if the log has no hard state.
+// NeedsCommits reports whether the group uses Raft, so that its entries are held back until a hard
+// state commits them. Unlike the Raft method, it can return true even if the log contains no hard
+// state.
 func (r *Recovery) NeedsCommits() bool { return r.raft }
 
-// Diverged reports whether the log belongs to a different history than the snapshot. Then the caller must
-// write a RecordReset before any other record.
+// Diverged reports whether the log belongs to a different history than the snapshot. If so, the
+// caller must write a RecordReset before any other record.
 func (r *Recovery) Diverged() bool {
 	return r.diverged || (r.raft && r.differsAtBase())
 }
 
-// differsAtBase reports whether the log has another term than the snapshot at the snapshot's index.
+// differsAtBase reports whether the log and the snapshot disagree about the term at the snapshot's
+// index.
 func (r *Recovery) differsAtBase() bool { return r.termAtBase != 0 && r.termAtBase != r.base.Term }
 
-// Gone returns the highest id of a removed replica; 0: none.
+// Gone returns the highest ID of a removed replica, or 0 if no replica was removed.
 func (r *Recovery) Gone() uint64 { return r.gone }
 
-// Last returns the index of the newest entry.
+// Last returns the index of the last entry.
 func (r *Recovery) Last() uint64 { return r.last }
 
-// Applied returns the index up to which entries were returned, or the snapshot's index.
+// Applied returns the index of the last entry returned for application, or the snapshot's index if
+// there was none.
 func (r *Recovery) Applied() uint64 { return r.returned }
 
 // Tail returns the entries that are not known to be committed.
@@ -390,8 +412,8 @@ func (r *Recovery) Tail() []Entry { return r.tail }
 const advice = "run 'vega-server check' on the data directory to see what is damaged, " +
 	"or restore a copy of the missing files"
 
-// StateLost returns the error of a group whose replica has lost its hard state. why describes the
-// evidence. The error matches ErrStateLost.
+// StateLost returns an error that wraps ErrStateLost, for a group whose replica has lost its hard
+// state. why describes the evidence.
 func StateLost(group uint32, why string) error {
 	return fmt.Errorf(
 		"group %d: %w: %s: a part of the log is gone; "+

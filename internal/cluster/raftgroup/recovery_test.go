@@ -12,10 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// took is what a recovery handed out, in order.
+// entryList lists the entries that a Recovery returned, in order, each formatted as "index@term".
 type took []string
 
-// feed gives records to a recovery as a shell does.
+// feed passes recs to r as a node does at startup, and collects the entries to apply.
 func (k *took) feed(r *Recovery, recs ...wal.Record) error {
 	for i := range recs {
 		rec := &recs[i]
@@ -38,7 +38,7 @@ func (k *took) feed(r *Recovery, recs ...wal.Record) error {
 
 func (k took) String() string { return strings.Join(k, " ") }
 
-// run makes records of one term from a list of indexes.
+// run returns an entry record in the given term for each index.
 func run(term uint64, indexes ...uint64) (recs []wal.Record) {
 	for _, i := range indexes {
 		recs = append(recs, wal.Record{Group: 1, Type: RecordEntry, Term: term, Index: i, Payload: fmt.Appendf(nil, "%d@%d", i, term)})
@@ -64,7 +64,7 @@ func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 		snapshot, mustReach uint64
 		log                 []uint64
 		applied             int
-		gap                 string // in the error; empty: none
+		gap                 string // substring of the expected error; empty if none
 	}{
 		"nothing at all":                        {},
 		"log alone":                             {log: []uint64{1, 2, 3}, applied: 3},
@@ -244,7 +244,8 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			recs: join(one(state(5, 1, 0)), one(GoneRecord(1, 5)), one(state(5, 2, 0))), gap: "replica 5, which was removed before",
 		},
 		"another came after it as a snapshot": {
-			base: BaseSnapshot{Index: 70, Term: 6, Raft: true, MustReach: 900}, // as the one that was removed had
+			// MustReach is from the removed replica
+			base: BaseSnapshot{Index: 70, Term: 6, Raft: true, MustReach: 900},
 			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
 				one(state(6, 6, 0)), one(ResetRecord(1, 70, 6)), run(6, 71), one(state(6, 6, 71))),
 			applied: "71@6", hard: HardState{Replica: 6, Term: 6, Commit: 71},
@@ -302,9 +303,8 @@ func TestRecovery_RecordsThatCannotBeReadAreNoGap(t *testing.T) {
 	}
 }
 
-// TestRecovery_OfALoneNodesGroupNeverLosesSilently compares with what was written:
-// whichever snapshot is used and whichever records the log still has, either every
-// index up to the last acknowledged one is restored exactly once, or there is an error.
+// Whichever snapshot a standalone group recovers from, and whichever records have been truncated,
+// recovery must either restore every acknowledged index exactly once or return an error.
 func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		last := rapid.Uint64Range(1, 30).Draw(t, "last")
@@ -314,7 +314,8 @@ func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 		restored := used
 		r := NewRecovery(1, BaseSnapshot{Index: used, Term: 1, MustReach: max(published, floor)})
 		for i := uint64(1); i <= last; i++ {
-			// Truncation takes whole segments: any record up to the floor may be gone.
+			// Truncation removes whole segments, so any record up to the low watermark may be
+			// missing.
 			if i <= floor && rapid.Bool().Draw(t, "truncated") {
 				continue
 			}
@@ -340,18 +341,17 @@ func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 	})
 }
 
-// TestRecovery_OfARaftGroupFindsWhatWasRecorded compares with a replica that records as
-// Raft has it do, from any snapshot it took on its way, with as much of the log before
-// that given up as may be: what is committed is handed out once, in order, and what is
-// not comes back as it was.
+// This test generates the records that a Raft replica would write, and then recovers from a random
+// snapshot with a random amount of the log truncated. Recovery must return each committed entry
+// once and in order, and restore the uncommitted tail unchanged.
 func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		h := HardState{Replica: 2, Term: 1}
-		terms := []uint64{0} // of each entry; the log is terms[1:]
+		terms := []uint64{0} // term by index; the log is terms[1:]
 		recs := []wal.Record{StateRecord(1, h)}
 		type image struct {
 			base BaseSnapshot
-			from int // records before it that may be given up
+			from int // number of leading records that may be truncated
 		}
 		images := []image{{}}
 		for range rapid.IntRange(1, 25).Draw(t, "steps") {
@@ -374,7 +374,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 				h.Commit = rapid.Uint64Range(h.Commit, last).Draw(t, "commit")
 				recs = append(recs, StateRecord(1, h))
 			case "snapshot":
-				// What the segments before hold is recorded again before they go.
+				// The hard state is rewritten before earlier segments are deleted.
 				images = append(images, image{BaseSnapshot{Index: h.Commit, Term: terms[h.Commit], Raft: true, MustReach: h.Commit}, len(recs)})
 				recs = append(recs, StateRecord(1, h))
 			case "install":
@@ -388,7 +388,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 			}
 		}
 		used := rapid.SampledFrom(images).Draw(t, "used")
-		// An entry that is needed keeps its segment, and so all records behind it.
+		// An entry that is still needed retains its segment, and therefore all later records.
 		give := rapid.IntRange(0, used.from).Draw(t, "given up")
 		for i, rec := range recs[:give] {
 			if IsEntry(rec.Type) && rec.Index > used.base.Index {
@@ -426,8 +426,8 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 	})
 }
 
-// FuzzRecovery feeds arbitrary records: nothing panics, entries are handed out one by
-// one, and of a lone node's group none twice.
+// FuzzRecovery feeds arbitrary records to a Recovery. It must not panic, and must return entries
+// with consecutive indexes and no duplicates.
 func FuzzRecovery(f *testing.F) {
 	f.Add([]byte{1, 1, 1, 1, 1, 2, 4, 1, 1, 1, 2, 3, 4, 2, 1}, uint8(0), false)
 	f.Add([]byte{4, 1, 0, 1, 1, 1, 5, 1, 9, 6, 1, 2, 4, 3, 0}, uint8(3), true)

@@ -7,9 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// BenchmarkReplicate is what consensus costs: three hosts that lead a third of the groups each, callers who wait
-// for their write before they make the next, disks and a network that take one step each. An op is one write,
-// the work of all three hosts included; that of applying it is not.
+// BenchmarkReplicate measures the CPU cost of consensus. Three hosts each lead a third of the
+// groups, each caller waits for one write before it issues the next, and the disks and the network
+// have a latency of one step. One operation is one write, including the work on all three hosts but
+// excluding the state machine.
 func BenchmarkReplicate(b *testing.B) {
 	for _, callers := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
@@ -36,10 +37,10 @@ func BenchmarkReplicate(b *testing.B) {
 	}
 }
 
-// replicated are three hosts in one goroutine.
+// replicated is a cluster of three hosts that run on one goroutine.
 type replicated struct {
 	nodes    [3]*replicatedNode
-	leaders  []int // by group-1
+	leaders  []int // node index of each group's leader, indexed by group-1
 	callers  []*benchCaller
 	ready    []*benchCaller
 	writes   int
@@ -49,7 +50,7 @@ type replicated struct {
 type replicatedNode struct {
 	host          *Host
 	fx            Effects
-	batch         uint64 // being synced
+	batch         uint64 // the batch of records being synced
 	inbox, coming []benchFrame
 }
 
@@ -58,7 +59,7 @@ type benchFrame struct {
 	frame []byte
 }
 
-// benchCaller makes one write after another.
+// benchCaller is a client that issues writes sequentially.
 type benchCaller struct {
 	c     *replicated
 	group uint32
@@ -70,7 +71,7 @@ func (w *benchCaller) Done() {
 	w.c.ready = append(w.c.ready, w)
 }
 
-// benchMachine applies nothing.
+// benchMachine is a Machine that does nothing.
 type benchMachine struct{}
 
 func (benchMachine) Apply(uint64, uint64, []byte, Waiter) error { return nil }
@@ -99,7 +100,7 @@ func newReplicated(b *testing.B, groups int) *replicated {
 	return c
 }
 
-// settle has every group elect the leader it is to have.
+// settle makes each group elect its designated leader.
 func (c *replicated) settle(b *testing.B) {
 	for g, leader := range c.leaders {
 		if err := c.nodes[leader].host.replicas[uint32(g+1)].rn.Campaign(); err != nil {
@@ -117,7 +118,8 @@ func (c *replicated) settle(b *testing.B) {
 	}
 }
 
-// step lets every node have a turn: what was sent and written in the last one has arrived and is durable.
+// step runs one iteration on every node. Messages and records from the previous step have been
+// delivered and are durable by then.
 func (c *replicated) step(b *testing.B) {
 	for _, w := range c.ready {
 		entry := make([]byte, 160)

@@ -13,49 +13,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// One message to each node confirms the reads of all groups.
+// This file implements read rounds, which confirm the leadership of all of a node's groups with one
+// message per peer node.
 //
-// Read rounds confirm that a leader still leads, for ReadIndex. A leader may answer a linearizable read
-// only if it was still the leader after the read arrived. Raft checks this with a heartbeat to each voter,
-// separately for each group. But a node leads many groups, and their voters are on the same few nodes. So a
-// Host sends one question per node and round, for all groups with waiting reads: is your replica in this
-// term, and does it follow this leader? One message answers for all groups for which this is true.
+// Under the ReadIndex protocol, a leader may serve a linearizable read only if it was still the
+// leader after the read arrived. Raft verifies this by sending a heartbeat to each voter,
+// separately for each group. However, a node leads many groups, whose voters are on the same few
+// nodes. A Host therefore sends each node one request per round, which covers all groups with
+// pending reads. For each group, the request asks whether the node's replica is in the given term
+// and follows this leader. A single response lists all groups for which that is true.
 //
-// The answers prove the same as Raft's heartbeats. A voter that says yes after the round began has not sent
-// a vote for a later term. (A vote that it cast a moment ago is not on disk yet, so nobody has received
-// it.) Each later leader needs the vote of at least one member of this majority. So when the round began,
-// nothing was committed in a later term, and the leader's commit index included everything that was
-// committed.
+// These responses prove the same thing as Raft's heartbeat responses. A voter that confirms after
+// the round began has not sent a vote for a later term. (It may have just cast such a vote, but the
+// vote is not durable yet, so it has not been sent.) Any later leader needs a vote from at least
+// one member of the confirming quorum. It follows that nothing had been committed in a later term
+// when the round began, so the leader's commit index covered all committed entries.
 //
-// This argument uses no clock. A confirmed round also gives the leader a lease, which does (lease.go).
+// This argument does not depend on clocks. A confirmed round also grants the leader a lease, which
+// does depend on them (see lease.go).
 //
-// docs/decisions/0020 has the full argument. The same rounds carry the questions of followers to their
-// leaders (follower_reads.go).
+// See docs/decisions/0020 for the full correctness argument. Rounds also carry followers' read
+// requests to their leaders (see follower_reads.go).
 
-// Round is a question to another node, or the answer.
+// Round is the request that a read round sends to another node, or that node's response.
 type Round struct {
 	Seq    uint64
 	Answer bool
-	body   []byte // several roundEntry, one after the other
+	body   []byte // a sequence of encoded roundEntry values
 }
 
-// roundEntry is about one group. In a question it means: "you, replica To, are in this term and follow me,
-// replica From?" In an answer: "yes, I, replica From, do."
+// roundEntry is the part of a Round that concerns one group. In a request, it asks replica to
+// whether it is in the given term and follows replica from. In a response, it states that replica
+// from does follow replica to.
 type roundEntry struct {
 	group          uint32
 	to, from, term uint64
-	// These are 0 unless a follower asks. In its question, index is the end of its log. In the answer, they
-	// are the leader's commit index and its clock, or 0 for a refusal.
+	// index and time are used only for follower reads. In the request, index is the follower's last
+	// log index. In the response, they are the leader's commit index and current time, or zero if
+	// the leader rejects the request.
 	index uint64
 	time  int64
 }
 
-// A frame between nodes may hold rounds among the messages of groups:
+// Rounds are interleaved with Raft messages in a frame, and are encoded as follows:
 //
-//	length u32, little-endian | 0 | type u8: 252 question, 253 answer | sequence
+//	length u32, little-endian | 0 | type u8: 252 request, 253 response | sequence
 //	| entries: group | to | from | term | index | time
 //
-// Numbers are uvarints.
+// Numbers are uvarints unless noted otherwise.
 const (
 	typeQuestion = 252
 	typeAnswer   = 253
@@ -84,7 +89,7 @@ func isRound(b []byte) bool {
 	return len(b) >= roundHead && b[0] == 0 && (b[1] == typeQuestion || b[1] == typeAnswer)
 }
 
-// decodeRound decodes a round. The result points into b.
+// decodeRound decodes a round. The result aliases b.
 func decodeRound(b []byte) (*Round, error) {
 	d := decoderOf(b[roundHead:])
 	q := &Round{Answer: b[1] == typeAnswer, Seq: d.Number()}
@@ -105,41 +110,43 @@ func (d *decoder) roundEntry() roundEntry {
 	}
 }
 
-// rounds is the state of a host's read rounds.
+// rounds holds the state of a host's read rounds.
 type rounds struct {
 	newest        uint64
-	began         int64 // start time of the newest round
-	answered      bool  // at least one node has answered the newest round, or no node was asked
+	began         int64 // start time of the latest round
+	answered      bool  // whether any node has responded to the latest round, or none was asked
 	asking        []*replica
 	peers         []peer
-	askedAll      uint64 // newest round in which all voters were asked
+	askedAll      uint64 // latest round that was sent to all voters
 	allAt         int64  // start time of that round
-	ranked        int    // how many nodes have answered that round
-	confirmations []byte // buffer for an answer
+	ranked        int    // number of nodes that have responded to that round
+	confirmations []byte // scratch space for building a response
 
-	overlap   bool  // the network is slow, so a round does not wait for the previous one
-	fastUntil int64 // the network counts as fast until this time
-	inSameMs  int   // the number of rounds that started at the time began
+	overlap   bool  // set on a slow network, where rounds do not wait for each other
+	fastUntil int64 // the network is considered fast until this time
+	inSameMs  int   // number of rounds started in the millisecond began
 }
 
 // Limits for overlapping rounds.
 const (
 	maxRoundsPerMs = 4
-	// maxRounds is the number of unanswered rounds that a group keeps track of.
+	// maxRounds is the maximum number of unconfirmed rounds that a group tracks.
 	maxRounds = 64
-	// fastForMs is how long the network counts as fast after a round was answered within the millisecond in which
-	// it started. It is long because a busy node often delays the answers on a fast network.
+	// fastForMs is how long the network is considered fast after a round receives a response within
+	// the millisecond in which it started. The period is long because a busy node often responds
+	// late even on a fast network.
 	fastForMs = 5000
 )
 
-// peer is another node that gets questions or answers.
+// peer holds the read round state for another node.
 type peer struct {
 	node    ring.NodeID
-	entries []byte // entries of the question in the new round
-	rank    int    // position among the answers to round askedAll; 0: no answer
-	answers []byte // to send in the next Work
-	// waits is set if the node has asked as a follower. Its reads wait for entries, so it gets them with
-	// the answers, even if it is the spare.
+	entries []byte // request entries for the round being built
+	rank    int    // order of its response to fullRound; 0 if it has not responded
+	answers []byte // responses to send in the next Work
+	// waits is set if the node has sent a follower read request. Its reads may be waiting for
+	// entries, so any appends that were delayed for it as a spare (see spare.go) are sent along
+	// with the responses.
 	waits bool
 }
 
@@ -151,15 +158,18 @@ func (r *replica) joinNextRound() {
 	}
 }
 
-// beginRound starts a round for the groups with waiting reads. A round is cheaper if more reads share it.
-// So the next round starts when the first node has answered the last one: the fastest node sets the pace,
-// and a slow or dead node delays nothing. If no node answers, the next round starts after one tick.
+// beginRound starts a round for the groups that have pending reads.
 //
-// On a slow network, that wait would add half a round trip to the average read. There, rounds overlap instead,
-// and only their rate is limited.
+// The more reads share a round, the lower the cost per read. A new round therefore starts only when
+// the first node has responded to the previous round. The fastest node thus determines the rate of
+// rounds, and a slow or failed node causes no delay. If no node responds, the next round starts
+// after one tick.
 //
-// Once per tick, a round asks all voters. The rounds until the next tick ask only the voters that answered
-// fastest, just enough for a majority.
+// On a slow network, waiting would add half a round trip to the average read, so rounds are allowed
+// to overlap instead, subject to a rate limit.
+//
+// Once per tick, a round is sent to all voters. The other rounds in that tick are sent only to the
+// voters that responded fastest, and only to as many as are needed for a quorum.
 func (h *Host) beginRound(fx *Effects) {
 	q := &h.rounds
 	if len(q.asking) == 0 || h.RoundPending() {
@@ -204,8 +214,8 @@ func (h *Host) beginRound(fx *Effects) {
 	}
 }
 
-// RoundPending reports whether the next round must wait, either for an answer or until Host.WakeAt. More reads can
-// arrive in the meantime and share that round.
+// RoundPending reports whether the next round must wait, either for a response or until
+// Host.WakeAt. Reads that arrive in the meantime will share that round.
 func (h *Host) RoundPending() bool {
 	q := &h.rounds
 	if q.overlap {
@@ -214,7 +224,7 @@ func (h *Host) RoundPending() bool {
 	return !q.answered && h.now < q.began+h.o.TickMs
 }
 
-// addQuestions adds a question for each voter of the group to the new round.
+// addRequests adds the group's requests for leadership confirmation to the round being built.
 func (r *replica) addQuestions() {
 	invariants.Check(r.commit == r.rn.BasicStatus().GetCommit(),
 		"a round begins only after all of Raft's messages were processed")
@@ -231,11 +241,11 @@ func (r *replica) addQuestions() {
 			p.entries = e.append(p.entries)
 		}
 	}
-	r.completeRounds() // a group with one voter needs no answer
+	r.completeRounds() // a sole voter needs no responses
 }
 
-// lastRank selects the voters to ask: those that answered in this position or earlier are just enough for
-// a majority. 0 selects all voters.
+// lastRank selects the voters to include in the round. It returns the lowest rank such that the
+// voters with that rank or better complete a quorum, or 0 to select all voters.
 func (q *rounds) lastRank(r *replica) int {
 	if r.conf.Joint() || q.newest == q.askedAll {
 		return 0
@@ -257,7 +267,8 @@ func (q *rounds) lastRank(r *replica) int {
 	return ranks[need-1]
 }
 
-// peer returns the state of a node. The search is linear because there are few nodes.
+// peer returns the state for node, creating it if necessary. A linear search is sufficient because
+// there are few nodes.
 func (q *rounds) peer(node ring.NodeID) *peer {
 	for i := range q.peers {
 		if q.peers[i].node == node {
@@ -268,19 +279,19 @@ func (q *rounds) peer(node ring.NodeID) *peer {
 	return &q.peers[len(q.peers)-1]
 }
 
-// votes reports whether replica id is a voter, in the old or the new configuration.
+// votes reports whether replica id is a voter in either the incoming or the outgoing configuration.
 func (c *Configuration) votes(id uint64) bool {
 	return slices.Contains(c.Voters, id) || slices.Contains(c.Outgoing, id)
 }
 
-// maxAnswers limits the answers to a node that wait for the next Work. keepAnswers is how much of their
-// memory is kept for later.
+// maxResponseBytes limits the size of the responses that are queued for a node until the next Work.
+// keepResponseBytes is the largest response buffer that is retained for reuse.
 const (
 	maxAnswers  = 4 << 20
 	keepAnswers = 64 << 10
 )
 
-// receiveRound processes a question or an answer from another node.
+// receiveRound processes a round request or response from another node.
 func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 	if m.Answer {
 		h.receiveAnswer(from, m)
@@ -312,10 +323,10 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 	p.answers = appendRound(p.answers, m.Seq, true, yes)
 }
 
-// receiveAnswer counts the answer of a node for each group in it.
+// receiveResponse credits a node's response to each of the groups listed in it.
 func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	q := &h.rounds
-	if m.Seq > q.newest { // not a round of this process
+	if m.Seq > q.newest { // this process never sent that round
 		return
 	}
 	if m.Seq == q.newest {
@@ -342,7 +353,7 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	}
 }
 
-// sendAnswers adds the waiting answers to the outgoing messages.
+// sendResponses adds the queued responses to the outgoing messages.
 func (h *Host) sendAnswers(fx *Effects) {
 	q := &h.rounds
 	for i := range q.peers {
@@ -363,21 +374,23 @@ func (h *Host) sendAnswers(fx *Effects) {
 	}
 }
 
-// inRound is a set of reads of one group that wait for the answers to a round.
+// inRound holds the reads from one group that are waiting for a host round to be confirmed.
 type inRound struct {
 	seq     uint64
 	index   uint64 // commit index when the round began
 	began   Instant
-	since   int64 // arrival of the oldest read
+	since   int64 // arrival time of the oldest read
 	readers []Waiter
 }
 
+// roundAck records the latest round that a voter has confirmed.
 type roundAnswer struct {
 	id, seq uint64
 }
 
-// assignToRound adds the new reads to the round that begins. If too many rounds are unanswered, the
-// reads of the last one move to the new round: a later round confirms them too.
+// assignToRound assigns the unassigned reads to the round that is starting. If too many rounds are
+// outstanding, the previous round is merged into the new one, which is safe because a later round
+// also confirms earlier reads.
 func (q *readQueue) assignToRound(r *replica) {
 	h := r.host
 	in := inRound{seq: h.rounds.newest, index: r.commit, began: h.instant(), since: h.now, readers: q.unassigned}
@@ -396,7 +409,7 @@ func (q *readQueue) assignToRound(r *replica) {
 	q.asked = append(q.asked, in)
 }
 
-// answer records that voter id has answered round seq with yes.
+// recordAck records that voter id has confirmed round seq.
 func (q *readQueue) answer(id, seq uint64) {
 	for i := range q.answers {
 		if a := &q.answers[i]; a.id == id {
@@ -407,12 +420,13 @@ func (q *readQueue) answer(id, seq uint64) {
 	q.answers = append(q.answers, roundAnswer{id, seq})
 }
 
-// completeRounds completes the newest round that a majority has confirmed, and all rounds before
-// it: a leader that still led after a later round began also led after the earlier ones.
+// completeRounds completes the latest round that a quorum has confirmed, along with all earlier
+// rounds. A replica that was still the leader after a later round began was also the leader after
+// the earlier rounds began.
 func (r *replica) completeRounds() {
 	q := &r.reads
 	for n := len(q.asked); n > 0; n-- {
-		confirms := func(id uint64) bool { // the answer to a later round counts, too
+		confirms := func(id uint64) bool { // confirming a later round also counts
 			return id == r.id ||
 				slices.ContainsFunc(q.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= q.asked[n-1].seq })
 		}
@@ -430,10 +444,10 @@ func (r *replica) completeRounds() {
 	}
 }
 
-// keepReaders limits the slice that recycle keeps for reuse.
+// keepReaders is the maximum capacity of a slice that recycle retains.
 const keepReaders = 1024
 
-// recycle stores the slice of completed reads for reuse.
+// recycle saves a slice of completed reads for reuse.
 func (q *readQueue) recycle(done []Waiter) {
 	clear(done)
 	if q.spare == nil && cap(done) <= keepReaders {

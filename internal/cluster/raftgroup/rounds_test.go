@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// sentRound is a question or an answer that was sent to a node.
+// sentRound is a round request or response that was sent to a node.
 type sentRound struct {
 	to int
 	m  *Round
@@ -23,7 +23,8 @@ func (q sentRound) entries() (all []roundEntry) {
 	return all
 }
 
-// asked takes what was asked since it was looked at last, by node.
+// takeRounds removes and returns the rounds sent since the previous call, sorted by destination
+// node.
 func (b *byHand) asked() []sentRound {
 	all := b.rounds
 	b.rounds = nil
@@ -31,7 +32,7 @@ func (b *byHand) asked() []sentRound {
 	return all
 }
 
-// nodes are whom questions went to.
+// nodesOf returns the destination nodes of the given rounds.
 func nodesOf(asked []sentRound) (nodes []int) {
 	for _, q := range asked {
 		nodes = append(nodes, q.to)
@@ -39,7 +40,7 @@ func nodesOf(asked []sentRound) (nodes []int) {
 	return nodes
 }
 
-// hearRound has a round arrive from a node.
+// receiveRound delivers a round request or response from a node.
 func (b *byHand) hearRound(from int, seq uint64, answer bool, entries ...roundEntry) {
 	b.t.Helper()
 	var body []byte
@@ -52,7 +53,7 @@ func (b *byHand) hearRound(from int, seq uint64, answer bool, entries ...roundEn
 	b.work()
 }
 
-// yes has the node that was asked say yes to all of it.
+// confirm makes the recipient of q confirm every entry in it.
 func (b *byHand) yes(q sentRound) {
 	b.t.Helper()
 	entries := q.entries()
@@ -62,7 +63,7 @@ func (b *byHand) yes(q sentRound) {
 	b.hearRound(q.to, q.m.Seq, true, entries...)
 }
 
-// read begins a linearizable read.
+// read starts a linearizable read.
 func (b *byHand) read() *told {
 	b.t.Helper()
 	w := new(told)
@@ -71,7 +72,7 @@ func (b *byHand) read() *told {
 	return w
 }
 
-// leaderOf is a replica that leads a group, and knows what is committed.
+// leaderOf returns a leader that has committed an entry in its term.
 func leaderOf(t *testing.T, conf *Configuration) *byHand {
 	b := newByHand(t, conf, nil)
 	b.lead()
@@ -94,7 +95,7 @@ func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 	if w.done {
 		t.Error("leave by two of five")
 	}
-	b.yes(asked[0]) // the same answer twice
+	b.yes(asked[0]) // a duplicate response
 	if w.done {
 		t.Error("leave by one that has answered twice")
 	}
@@ -104,7 +105,8 @@ func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 	}
 }
 
-// Each answer is one that proves nothing.
+// None of the responses in this test proves that the leader is still the leader, so none may
+// complete the read.
 func TestReadRound_DoubtfulAnswersGiveNoLeave(t *testing.T) {
 	conf := voters(3)
 	conf.Learners = []uint64{4}
@@ -129,7 +131,7 @@ func TestReadRound_DoubtfulAnswersGiveNoLeave(t *testing.T) {
 				t.Fatalf("asked: %v", nodesOf(asked))
 			}
 			b.yes(asked[1])
-			w := b.read() // in a round of its own
+			w := b.read() // starts a new round
 			q := b.asked()
 			if !before.done || len(q) != 1 || q[0].to != 3 {
 				t.Fatalf("the round before: %+v, asked %v", before, nodesOf(q))
@@ -200,11 +202,11 @@ func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 	}
 }
 
-// Who has given its vote in a later term says no to the leader of the earlier one.
+// A replica that has voted in a later term must not confirm the leader of an earlier term.
 func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
-	b.pass(2000) // it does not hear of its leader any more
+	b.pass(2000) // lose contact with the leader
 	ask := newMessage(raftpb.MsgVote, 3, b.status().Term+1)
 	ask.Index = proto.Uint64(9)
 	ask.LogTerm = proto.Uint64(9)
@@ -220,7 +222,9 @@ func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
 	}
 }
 
-// What former leaders have acknowledged must be known, and applied.
+// A read must observe all writes that previous leaders acknowledged. A new leader therefore starts
+// a round only after it has committed an entry in its term, and completes the read only after the
+// round's commit index has been applied.
 func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
@@ -233,7 +237,8 @@ func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied
 	if len(asked) != 2 {
 		t.Fatalf("asked when one is: %v", nodesOf(asked))
 	}
-	b.slow = true // what others have on disk is committed, and not applied here yet
+	// With a slow local disk, the followers commit the next entry before the leader can apply it.
+	b.slow = true
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v2")})
 	b.work()
 	b.acksOf(2, 3)
@@ -251,7 +256,8 @@ func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied
 	}
 }
 
-// Leadership may be lost and won again while a group waits for the next round.
+// A replica may lose and regain leadership while its group is waiting for the next round, so the
+// check must be made when the round starts.
 func TestReadRound_GroupTakesNoPartBeforeItsLeaderKnowsWhatIsCommitted(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.read()
@@ -274,10 +280,11 @@ func TestReadRound_SingleVoterSendsNoQuestion(t *testing.T) {
 	}
 }
 
-// Reads of all groups share a round, and those that come meanwhile the next one.
+// Reads from all groups share one round, and reads that arrive during that round share the next
+// one.
 func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	b := leaderOf(t, voters(3))
-	other := newByHand(t, voters(3), nil) // lends its machine
+	other := newByHand(t, voters(3), nil) // used only as a Machine
 	c := RaftConfig{Group: testGroup + 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: other, Applied: 1, AppliedTerm: 1}
 	if err := b.h.Add(c); err != nil {
 		t.Fatal(err)
@@ -336,7 +343,7 @@ func TestReadRound_ThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.
 	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{3}) {
 		t.Fatalf("asked: %v", nodesOf(asked))
 	}
-	b.pass(50) // no answer
+	b.pass(50) // node 3 does not respond
 	if asked = b.asked(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
 		t.Fatalf("after a tick without an answer, asked: %v", nodesOf(asked))
 	}
@@ -358,10 +365,11 @@ func TestReadRound_ThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.
 	}
 }
 
-// Answers get lost. Reads wait for an election time-out at most.
+// Responses can be lost, so a pending read is retried in later rounds. It fails after an election
+// timeout.
 func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	b := leaderOf(t, voters(3))
-	beats := func() { // or it would stop to lead
+	beats := func() { // keeps the leader from stepping down
 		b.beat()
 		b.pass(50)
 	}
@@ -376,7 +384,7 @@ func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 		t.Errorf("the last of %d questions is answered: %v, %v", len(asked), reads[0].done, reads[8].done)
 	}
 	w := b.read()
-	for range 14 { // others are asked for meanwhile
+	for range 14 { // other reads keep starting rounds
 		b.read()
 		beats()
 	}
@@ -389,7 +397,7 @@ func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 }
 
 func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
-	// start returns a leader whose last round has taken rttMs.
+	// start returns a leader whose last round took rttMs.
 	start := func(rttMs int64) *byHand {
 		b := leaderOf(t, voters(3))
 		b.read()
@@ -477,7 +485,8 @@ func TestReadRound_RoundThatIsDamagedIsRefused(t *testing.T) {
 	}
 }
 
-// BenchmarkRound is what asking and answering costs a leader, per group.
+// BenchmarkRound measures the leader's cost of sending a round and processing the response, for
+// different numbers of groups.
 func BenchmarkRound(b *testing.B) {
 	for _, groups := range []int{1, 21, 64} {
 		b.Run(fmt.Sprint(groups), func(b *testing.B) {
@@ -493,7 +502,7 @@ func BenchmarkRound(b *testing.B) {
 				b.Fatal(err)
 			}
 			for _, r := range h.order {
-				// leads
+				// Make the replica act as the leader (raft.StateLeader).
 				r.role = 2
 				r.lead = 1
 			}

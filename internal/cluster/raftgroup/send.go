@@ -9,28 +9,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// The third step of a replicated write (after persist.go): messages travel between the replicas.
+// This file implements the third step of a replicated write, after persist.go: the exchange of
+// messages between replicas.
 //
-//	leader      replica.send      encodes Raft's append (MsgApp) into the bytes for the follower's node
-//	            Loop.send         cuts these bytes into frames for the Transport
+//	leader      replica.send      encodes Raft's append (MsgApp) into the buffer for the follower's node
+//	            Loop.send         splits the buffer into frames for the Transport
 //	follower    Inbox.Receive     queues the frame
-//	            Host.Receive      passes each message to Raft, which asks to store the entry: persist.go
-//	            replica.send      after the fsync: the acknowledgement (MsgAppResp)
-//	leader      Host.Receive      with a majority of acknowledgements, Raft commits the entry: apply.go
+//	            Host.Receive      passes each message to Raft, which asks to persist the entry (persist.go)
+//	            replica.send      encodes the acknowledgement (MsgAppResp) after the fsync
+//	leader      Host.Receive      passes it to Raft, which commits the entry once a quorum has it (apply.go)
 //
-// The unit of sending is the node, not the group. A node has many groups and few peers, so one frame carries
-// the messages of all groups that have something for that peer. message.go has its format.
+// Messages are sent per node rather than per group. A node has many groups but few peers, so a
+// single frame carries the messages from all groups to one peer. See message.go for the frame
+// format.
 //
-// Nothing here waits, and nothing is sent again. If the transport drops a frame, the loop only tells Raft that
-// the node is unreachable. Raft then finds out what the follower has, and continues from there.
+// This layer never blocks and never retransmits. If the transport drops a frame, the loop just
+// reports the node as unreachable. Raft then probes the follower's log and resumes from there.
 //
-// The plain path is the call of AppendMessage near the end of replica.send. Three of the other branches are needed:
-// a follower that is behind the log on disk gets a snapshot (catchup.go), a node whose leader could not
-// commit stays out of elections for a while (impeded.go), and votes wait for the leader's lease to expire (lease.go).
-// The rest are optimisations: heartbeats.go, spare.go and large.go. They only delay a message or drop a repeated
-// one, as a network may do at any time, so none of them matters for safety.
+// The common path through replica.send is the call to AppendMessage near its end. Three of the
+// other branches are required for correctness or liveness: a follower that is behind the on-disk
+// log is sent a snapshot (catchup.go), a node whose leader failed to commit temporarily stays out
+// of elections (impeded.go), and votes are held until the leader's lease expires (lease.go). The
+// remaining branches are optimizations (heartbeats.go, spare.go and large.go). They only delay
+// messages or drop duplicates, which the network may do anyway, so they cannot affect safety.
 
-// send encodes a message to another replica, or requests that a snapshot be sent.
+// send encodes a message for another replica into fx. For a MsgSnap, it adds a SendSnapshot request
+// instead.
 func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	if r.halted || r.abstains(m) || r.delayAck(m) || r.delayVote(m) {
 		return
@@ -44,7 +48,9 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 		r.readContexts.record(m)
 	}
 	if m.GetType() == raftpb.MsgAppResp && m.GetIndex() == 0 && r.inDoubt() {
-		m.Context = []byte(powerCutContext) // Raft's answer to the leader of an earlier term
+		// This is Raft's response to a leader from an earlier term. Mark it so that the leader
+		// knows why its term is ending.
+		m.Context = []byte(powerCutContext)
 	}
 	node, ok := r.nodeOf(m.GetTo())
 	if !ok {
@@ -84,7 +90,7 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 // SendBytes is the approximate maximum size of a frame of messages.
 const SendBytes = 4 << 20
 
-// send sends the messages of each node, divided into frames.
+// send splits each node's outgoing messages into frames and passes them to the transport.
 func (l *Loop) send() {
 	l.to = l.to[:0]
 	for node, messages := range l.fx.Out {
@@ -103,7 +109,8 @@ func (l *Loop) send() {
 	}
 }
 
-// sendTo sends the messages of one node in their order. It returns false at the first that cannot be sent.
+// sendTo sends the messages for node in order. It stops and returns false as soon as a frame cannot
+// be sent.
 func (l *Loop) sendTo(node ring.NodeID) bool {
 	messages := l.fx.Out[node]
 	at := 0
@@ -138,17 +145,19 @@ func (l *Loop) sendFrames(node ring.NodeID, messages []byte) bool {
 	return true
 }
 
-// Frame is a sequence of messages from another node.
+// Frame is a sequence of encoded messages received from another node.
 type Frame struct {
 	From ring.NodeID
 	Data []byte
 }
 
-// Receive queues a frame from another node. The loop keeps frame. Receive blocks while the waiting frames
-// exceed Options.InboxBytes, so that the transport stops reading from the other nodes (backpressure).
+// Receive queues a frame from another node, and takes ownership of the slice. It blocks while the
+// queued frames exceed Options.InboxBytes, which applies backpressure by stopping the transport
+// from reading.
 //
-// A frame of heartbeats waits for the next tick. So an idle node wakes less often, and its answers share a
-// frame with its own heartbeats. That delays no election, because elections count ticks.
+// A frame that contains only heartbeats does not wake the loop, and is processed on the next tick.
+// An idle node therefore wakes up less often, and its responses share a frame with its own
+// heartbeats. Elections are unaffected, because election timeouts are counted in ticks.
 func (in *Inbox) Receive(from ring.NodeID, frame []byte) {
 	in.mu.Lock()
 	for in.waiting.frameBytes > in.maxFrameBytes && !in.closed {
@@ -166,7 +175,7 @@ func (in *Inbox) Receive(from ring.NodeID, frame []byte) {
 	}
 }
 
-// receive passes the messages of a frame to the host.
+// receive decodes a frame and passes its messages to the host.
 func (l *Loop) receive(f Frame) {
 	observeReceive(f)
 	l.recordArrival(f.From)
@@ -186,11 +195,12 @@ func (l *Loop) receive(f Frame) {
 	}
 }
 
-// Receive processes a message from another node. It drops messages that do not fit the current state; that
-// is safe, because Raft repeats important messages.
+// Receive processes a message from another node. Messages that are inconsistent with the replica's
+// state are dropped, which is safe because Raft retransmits the messages that matter.
 //
-// Raft panics if a message contradicts its state, for example after another node has lost data. acceptable
-// refuses most of these messages, and step handles the rest.
+// Raft panics if a message contradicts its state, for example because another node has lost data.
+// replica.acceptable filters out most such messages, and replica.step recovers from the panics
+// caused by the rest.
 func (h *Host) Receive(from ring.NodeID, m *Message) {
 	if m.Round != nil {
 		h.receiveRound(from, m.Round)
@@ -218,13 +228,14 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 	r.observe(m.Raft)
 }
 
-// SetAbstaining decides whether the replicas stay out of the pre-vote, so that they neither win an election
-// nor help to start one. They still follow a leader, and vote for the target of a leader transfer.
+// SetAbstaining controls whether this node's replicas ignore pre-vote messages. An abstaining
+// replica can neither win an election nor help start one. It still follows a leader, and still
+// votes for the target of a leadership transfer.
 func (h *Host) SetAbstaining(abstains bool) { h.abstains = abstains }
 
-// step passes a message of another replica to Raft. Raft returns an error for a message from a replica
-// outside the group; that is ignored. Raft panics if the message contradicts its own state. Then the host
-// stops, because this replica's state can no longer be trusted.
+// step passes a message from another replica to Raft. It ignores the error that Raft returns for a
+// sender outside the group. If Raft panics because the message contradicts its state, step recovers
+// and stops the host, because the replica's state can no longer be trusted.
 func (r *replica) step(m *raftpb.Message) {
 	defer func() {
 		if p := recover(); p != nil && r.host.failed == nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// SnapshotSent reports whether a snapshot was sent successfully.
+// SnapshotSent tells the host that a SendSnapshot request has finished. ok indicates whether it
+// succeeded.
 func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
 	r := h.replicas[group]
 	if r == nil {
@@ -21,9 +22,10 @@ func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
 	r.markDirty()
 }
 
-// SnapshotArrived processes the message of a received snapshot, after the file is in place. If the snapshot
-// must be installed, the next Work returns an Install. It returns false if that is not possible now, or if
-// the sender no longer leads.
+// SnapshotArrived passes a received snapshot to Raft as a MsgSnap. Call it after the snapshot file
+// is in place. If the snapshot needs to be installed, the next Work emits an Install.
+// SnapshotArrived returns false if the replica cannot accept a snapshot right now, or if the sender
+// is no longer the leader.
 func (h *Host) SnapshotArrived(
 	from ring.NodeID,
 	group uint32,
@@ -50,7 +52,7 @@ func (h *Host) SnapshotArrived(
 	return r.rn.BasicStatus().GetCommit() >= index
 }
 
-// Installed reports that the snapshot of an Install is loaded.
+// Installed tells the host that the snapshot requested by an Install has been loaded.
 func (h *Host) Installed(group uint32, index, term uint64) {
 	r := h.replicas[group]
 	if r == nil || !r.installing {

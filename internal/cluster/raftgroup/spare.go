@@ -8,35 +8,42 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Optimisation: fewer frames to the follower that no commit waits for. Without this file, every follower would
-// get each append immediately.
+// This file implements an optimization that sends fewer frames to a follower that is not needed for
+// the commit quorum. Without it, every follower would receive each append immediately.
 //
-// A group of three commits with the leader and one follower. The other follower is the spare: it gets
-// the same messages, but at most one frame in Options.SpareDelayMs. So it wakes up, syncs its log and answers
-// once for several commits. The idea is that of "thrifty" Paxos (Moraru et al., EPaxos, section 6.2).
+// A group of three needs only the leader and one follower to commit. We call the other follower the
+// spare. The spare receives the same messages, but at most one frame per Options.SpareDelayMs, so
+// it wakes up, syncs its log and responds only once for several commits. The idea comes from
+// "thrifty" Paxos (Moraru et al., EPaxos, section 6.2).
 //
-// The spare is the follower that was not the first to acknowledge the newest entry. If the other one stalls
-// or dies, the spare is first after that delay, and the roles change. For Raft, the delay is that of a network.
+// The spare is whichever follower was not the first to acknowledge the latest entry. If the faster
+// follower stalls or fails, the spare's acknowledgement arrives first after the delay, and the two
+// swap roles. To Raft, the delay is indistinguishable from network latency.
 
 const (
-	// maxSpareBytes ends the delay. The cost of larger frames is that of their bytes.
+	// maxSpareBytes is the frame size at which delayed appends are sent without further waiting.
+	// The cost of a larger frame is dominated by its size, so batching would gain little.
 	maxSpareBytes = 64 << 10
-	// maxKeptSpareBytes limits the buffer that is kept for the next frame, after a follower has caught up.
+	// maxKeptSpareBytes is the largest buffer that is retained for the next frame. Larger buffers,
+	// left over from a follower catching up, are released.
 	maxKeptSpareBytes = 4 * maxSpareBytes
-	// noSpareMs is how long a group has no spare after an entry with the trait Urgent.
+	// noSpareMs is how long the optimization is disabled for a group after an entry with the Urgent
+	// trait.
 	noSpareMs = 1000
 )
 
-// spareChoice decides which follower of one group is the spare.
+// spareChoice tracks which of a group's followers is the spare.
 type spareChoice struct {
 	first     firstAck
-	noneUntil int64 // on the host's clock: see noSpareMs
+	noneUntil int64 // on the host's clock; see noSpareMs
 }
 
-// firstAck is the first acknowledgement of the highest index that a follower has acknowledged in this term.
+// firstAck records the highest index acknowledged in this term, and the follower that acknowledged
+// it first.
 type firstAck struct{ replica, index uint64 }
 
-// recordAck lets the sender of a message stop being the spare if it is ahead of the other follower.
+// recordAck processes a received message. If it acknowledges a new highest index, its sender stops
+// being the spare.
 func (s *spareChoice) recordAck(m *raftpb.Message, term uint64, voters []uint64) {
 	isAck := m.GetType() == raftpb.MsgAppResp && !m.GetReject() && m.GetTerm() == term
 	if isAck && m.GetIndex() > s.first.index && slices.Contains(voters, m.GetFrom()) {
@@ -44,7 +51,7 @@ func (s *spareChoice) recordAck(m *raftpb.Message, term uint64, voters []uint64)
 	}
 }
 
-// isForSpare reports whether a message is an append that no commit is waiting for.
+// isForSpare reports whether m is an append to the spare, and can therefore be delayed.
 func (r *replica) isForSpare(m *raftpb.Message) bool {
 	voters := r.conf.Voters
 	if m.GetType() != raftpb.MsgApp || r.host.o.SpareDelayMs == 0 || r.host.now < r.spare.noneUntil {
@@ -57,12 +64,12 @@ func (r *replica) isForSpare(m *raftpb.Message) bool {
 		slices.Contains(voters, r.spare.first.replica) && slices.Contains(voters, m.GetTo())
 }
 
-// spareAppends has the appends of all groups that wait for their frame, by node.
+// spareAppends holds the delayed appends of all groups, by destination node.
 type spareAppends map[ring.NodeID]*spareFrame
 
 type spareFrame struct {
-	messages []byte // in the format of Effects.Out
-	sentAt   int64  // of the frame before it
+	messages []byte // same format as Effects.Out
+	sentAt   int64  // when the previous frame was sent
 }
 
 func (s spareAppends) add(node ring.NodeID, group uint32, m *raftpb.Message) {
@@ -72,7 +79,8 @@ func (s spareAppends) add(node ring.NodeID, group uint32, m *raftpb.Message) {
 	s[node].messages = AppendMessage(s[node].messages, group, m)
 }
 
-// release sends the waiting appends of a node. Call it before other messages, which must not overtake them.
+// release sends the delayed appends for node. Call it before sending any other message to the node,
+// to preserve message order.
 func (s spareAppends) release(node ring.NodeID, now int64, fx *Effects) {
 	if f := s[node]; f != nil && len(f.messages) > 0 {
 		fx.add(node, f.messages)
@@ -84,7 +92,8 @@ func (s spareAppends) release(node ring.NodeID, now int64, fx *Effects) {
 	}
 }
 
-// releaseSpareAppends sends the appends that have waited long enough, or whose node gets a frame anyway.
+// releaseSpareAppends sends the delayed appends that are due, as well as any for nodes that are
+// being sent a frame anyway.
 func (h *Host) releaseSpareAppends(fx *Effects) {
 	const forgetAfterMs = 10_000
 	h.wakeAt = 0
@@ -103,5 +112,6 @@ func (h *Host) releaseSpareAppends(fx *Effects) {
 	}
 }
 
-// WakeAt returns the time in ms at which Work has messages to send without a new event; 0: none.
+// WakeAt returns the time, in ms, at which Work must be called to send delayed messages even if no
+// new event arrives. It returns 0 if there are no such messages.
 func (h *Host) WakeAt() int64 { return h.wakeAt }

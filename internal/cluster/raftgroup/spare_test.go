@@ -10,7 +10,8 @@ import (
 
 const testSpareDelayMs = 5
 
-// leadWithSpare makes replica 3 the spare, which has just got a frame.
+// leadWithSpare makes the replica the leader, with replica 3 as a spare that has just been sent a
+// frame.
 func (b *byHand) leadWithSpare() {
 	b.h.o.SpareDelayMs = testSpareDelayMs
 	b.lead()
@@ -32,7 +33,7 @@ func (b *byHand) write(value string) {
 	b.work()
 }
 
-// expectEntries checks how many entries replicas 2 and 3 were sent since the last call.
+// expectEntries checks how many entries were sent to replicas 2 and 3 since the previous call.
 func (b *byHand) expectEntries(when string, want ...int) {
 	b.t.Helper()
 	got := make([]int, 2)
@@ -114,7 +115,8 @@ func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
 	}
 }
 
-// A follower that was paused answers all heartbeats of that time in one burst.
+// A follower that resumes after a pause responds to all of its queued heartbeats in one burst. The
+// leader must send only one probe in return.
 func TestLeader_ProbesOnceForManyAnswersToHeartbeats(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()

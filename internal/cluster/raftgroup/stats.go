@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// countRole counts a change of a replica's role. If the role changed several times between two calls, only the
-// result is counted.
+// countRole updates the election counters for a change of role. If the role changed several times
+// between two calls, only the net change is counted.
 func countRole(c *stats.Raft, was, is raft.StateType) {
 	if was == raft.StateFollower && is != raft.StateFollower {
 		c.Elections++
@@ -24,7 +24,7 @@ func countRole(c *stats.Raft, was, is raft.StateType) {
 	}
 }
 
-// Stats returns the current values. It visits every group, so do not call it on the hot path.
+// Stats returns the current statistics. It visits every group, so do not call it on a hot path.
 func (h *Host) Stats() stats.Raft {
 	s := h.counters
 	for _, r := range h.order {
@@ -63,13 +63,14 @@ func (r *replica) addStats(s *stats.Raft) {
 	s.ApplyLag += commit - min(r.applied, commit)
 }
 
-// addProgress adds the other replicas of a group that is led here.
+// addProgress adds the replication progress of this leader's followers to s.
 func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id == r.id {
 			return
 		}
-		// RecentActive cannot be used: Raft clears it after each check.
+		// Laggards does not depend on RecentActive, because Raft clears that flag after each quorum
+		// check.
 		if r.lags(id, &pr, commit) {
 			s.Laggards++
 		}
@@ -79,5 +80,5 @@ func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 	})
 }
 
-// bytes returns the size of all entries that have no outcome yet.
+// bytes returns the total size of the proposals that do not have an outcome yet.
 func (q *proposals) bytes() int64 { return int64(q.queueBytes + q.waitingBytes) }

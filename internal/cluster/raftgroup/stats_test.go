@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// What an operator is told of a failover is what has happened.
+// The statistics must accurately reflect each stage of a failover: the initial election, the
+// leader's isolation, the new election, recovery, and a transfer.
 func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	c := newWorld(t, 3, 0, 7)
 	l := c.mustLead()
@@ -64,7 +65,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	}
 }
 
-// told is a Waiter that remembers.
+// fakeWaiter is a Waiter that records its results and outcome.
 type told struct {
 	results []command.Result
 	done    bool
@@ -81,8 +82,8 @@ func putEntry(k, v string) []byte {
 	return command.AppendPut(command.Begin(nil), []byte(k), []byte(v), command.PutOp{})
 }
 
-// A put that is content with the leader's word is answered without the majority, and
-// says so; anything else waits for it.
+// A write with Proposal.Early is acknowledged without a quorum and is marked as such. An ordinary
+// write waits for the quorum.
 func TestStats_PutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testing.T) {
 	c := newWorld(t, 3, 0, 5)
 	l := c.mustLead()

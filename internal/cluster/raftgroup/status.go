@@ -9,11 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Status describes a group as its replica on this node sees it.
+// Status describes a group from the point of view of its local replica.
 type Status struct {
 	Group        uint32
 	Replica      uint64
-	Leader       uint64 // 0: unknown
+	Leader       uint64 // 0 if unknown
 	LeaderNode   ring.NodeID
 	Leads        bool
 	Term         uint64
@@ -22,44 +22,47 @@ type Status struct {
 	Last         uint64
 	Transferring bool
 	Installing   bool
-	Halted       bool // its committed entries contradict those of a leader: see halt.go
-	Applying     bool // committed entries are being applied: see Batch
-	Queued       bool // proposals have no index yet, except those that the Gate delays
+	Halted       bool // committed entries conflict with a leader's log; see halt.go
+	Applying     bool // committed entries are being applied; see CommittedBatch
+	Queued       bool // proposals are waiting for an index, not counting those delayed by the Gate
 	Conf         *Configuration
-	// Sealed is set at a leader if Conf would survive a crash of all replicas. That is so when an entry is
-	// committed that was appended after Conf was applied here, because a majority then has both on disk. Before
-	// that, all replicas could restart with the previous configuration, and would need a majority of it,
-	// including replicas that have already left the group.
+	// Sealed is set on the leader once Conf would survive a crash of all replicas. This is the case
+	// when an entry that was appended after Conf was applied locally has been committed, because a
+	// majority then has both on disk. Until then, all replicas could restart with the previous
+	// configuration and would need a quorum in it, which may include replicas that have already
+	// left the group.
 	Sealed bool
-	// InDoubt is set from a power cut until the replica has caught up: see power_cut.go. Meanwhile it takes part in
-	// no election while any voters are Awaited.
+	// Recovering is set after a power failure, until the replica has caught up (see power_cut.go).
+	// Awaited lists the voters that a recovering replica has yet to hear from. The replica does not
+	// take part in elections until Awaited is empty.
 	InDoubt bool
 	Awaited []Replica
 }
 
-// Progress describes another replica as the leader sees it.
+// Progress describes a follower from the leader's point of view.
 type Progress struct {
 	ID       uint64
 	Match    uint64
-	Active   bool // the leader has heard from it within an election timeout
+	Active   bool // the leader heard from it within an election timeout
 	Learner  bool
-	Snapshot bool // it needs a snapshot and waits for it
-	Probing  bool // the leader is finding out which entries it has
-	Loading  bool // it has received a snapshot, and cannot read or lead until that is loaded
-	// CaughtUp is set if the replica has loaded its data, receives entries normally and lacks only a few. This is the
-	// condition for a promotion, a leader transfer and a healthy cluster.
+	Snapshot bool // it is waiting for a snapshot
+	Probing  bool // the leader is probing for its last matching entry
+	Loading  bool // it is loading a snapshot, and cannot serve reads or lead yet
+	// CaughtUp is set if the replica has loaded its data, is replicating normally, and is only a
+	// few entries behind. A replica must be caught up before it is promoted or given leadership,
+	// and for the cluster to be considered healthy.
 	CaughtUp bool
 	Stuck    bool // see StuckMs
 }
 
-// Groups calls f with the number of each group that has a replica on this node, in ascending order.
+// Groups calls f with the ID of each group that has a replica on this node, in ascending order.
 func (h *Host) Groups(f func(group uint32)) {
 	for _, r := range h.order {
 		f(r.group)
 	}
 }
 
-// Status returns the status of a group, and false if this node has no replica of it.
+// Status returns the status of group. It returns false if this node has no replica of the group.
 func (h *Host) Status(group uint32) (Status, bool) {
 	r := h.replicas[group]
 	if r == nil {
@@ -87,7 +90,9 @@ func (h *Host) Status(group uint32) (Status, bool) {
 	q := &r.proposals
 	s.Queued = len(q.queue)+q.stepped.Len() > 0 || (q.gate != nil && q.gate.HasReleased())
 	if s.Leads {
-		s.Term = r.term // the term of its leadership: Raft may have seen a later one since the last Work
+		// Report the term in which this replica was the leader. Raft may have seen a later term
+		// since the last Work.
+		s.Term = r.term
 	}
 	if r.lead != 0 {
 		s.LeaderNode, _ = r.nodeOf(r.lead)
@@ -95,10 +100,12 @@ func (h *Host) Status(group uint32) (Status, bool) {
 	return s, true
 }
 
-// caughtUpWithin is the number of entries that a replica may lack and still count as caught up.
+// caughtUpWithin is the number of entries by which a replica may lag and still be considered caught
+// up.
 const caughtUpWithin = 1024
 
-// Progress calls f for every other replica of the group, if this replica is the leader.
+// Progress calls f for each of the group's other replicas. It does nothing unless the local replica
+// is the leader.
 func (h *Host) Progress(group uint32, f func(Progress)) {
 	r := h.replicas[group]
 	if r == nil || r.role != raft.StateLeader {
@@ -121,12 +128,14 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 	})
 }
 
-// lags reports whether a follower of this leader is not caught up, even if it is in contact.
+// lags reports whether a follower is not caught up, regardless of whether it is active.
 func (r *replica) lags(id uint64, pr *tracker.Progress, commit uint64) bool {
 	return pr.State != tracker.StateReplicate || pr.Match+caughtUpWithin < commit || r.isLoading(id)
 }
 
-// recordActive records which replicas are active. Raft clears this information once per election timeout.
+// recordActive updates the leader's record of which followers are active and how far they have
+// progressed. Raft's RecentActive flag is not sufficient, because Raft clears it once per election
+// timeout.
 func (r *replica) recordActive() {
 	if r.role != raft.StateLeader {
 		clear(r.lastActive)

@@ -6,13 +6,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// peers.Gossip asks for the status between Receive and Work, when Raft may know of a later term already.
+// peers.Gossip calls Status between Receive and Work, when Raft may already have seen a later term.
+// Status must not combine that term with the old leader role.
 func TestStatus_NeverReportsLeadershipInAnotherLeadersTerm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(1000)
 	term := b.lead()
 	b.ack()
-	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 leads by now
+	b.hear(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 is now the leader
 	if s := b.status(); s.Leads && s.Term != term {
 		t.Errorf("led in term %d, and says that it leads in term %d", term, s.Term)
 	}

@@ -10,33 +10,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A follower can answer heartbeats and still take no entries, because its disk hangs or is full, or because
-// it has no memory left. Raft treats it as a slow follower. This file lets a leader tell the two apart, and
-// makes a stuck follower cheap for its leader.
+// This file handles stuck followers. A follower can respond to heartbeats yet accept no entries,
+// because its disk is hung or full, or because it is out of memory. Raft treats it like any slow
+// follower. The code here lets the leader distinguish the two cases, and limits the resources that
+// the leader spends on a stuck follower.
 
-// StuckMs is the time after which a replica is stuck, if it is out of contact, or behind and not advancing.
+// StuckMs is how long a replica must be out of contact, or behind without making progress, to be
+// considered stuck.
 const StuckMs = 2000
 
-// pace is a leader's record of how one follower keeps up. Times are on the host's clock.
+// followerState is the leader's record of how well one follower is keeping up. It supplements
+// Raft's tracker.Progress. Times are on the host's clock.
 type pace struct {
 	match     uint64
-	keptUpAt  int64  // when the follower was last in contact, and up to date or advancing
-	probeNext uint64 // the first index of the leader's next probe; 0: it is not probing
+	keptUpAt  int64  // when it was last in contact and either up to date or advancing
+	probeNext uint64 // first index in the next probe; 0 if not probing
 
-	// The follower has all entries that were committed at syncedAt. When it reaches the index
-	// target, the same holds for targetAt.
+	// The follower has all entries that were committed as of time syncedAt. Once it reaches index
+	// target, syncedAt advances to targetAt.
 	syncedAt int64
 	target   uint64
 	targetAt int64
 
-	applied, snapshotIndex uint64 // as the follower has reported them: see loading.go
+	applied, snapshotIndex uint64 // as reported by the follower; see loading.go
 
-	catchUp      *catchUp // nil unless the follower is receiving entries from the disk
-	snapshotFrom uint64   // the last snapshot for the follower has at least this index
-	explained    bool     // the reason for that snapshot has been logged
+	catchUp      *catchUp // nil unless the follower is catching up from disk
+	snapshotFrom uint64   // lower bound on the index of its last snapshot
+	explained    bool     // whether the reason for that snapshot was logged
 }
 
-// paceOf returns the record of a follower, and creates it if necessary.
+// followerOf returns the state of follower id, creating it if necessary.
 func (r *replica) paceOf(id uint64) *pace {
 	p := r.paces[id]
 	if p == nil {
@@ -48,7 +51,8 @@ func (r *replica) paceOf(id uint64) *pace {
 	return p
 }
 
-// recordPace is called for each follower with each tick of a leader.
+// updateFollower refreshes a follower's state from Raft's progress. The leader calls it for each
+// follower on every tick.
 func (r *replica) recordPace(id uint64, pr *tracker.Progress) {
 	now := r.host.now
 	p := r.paceOf(id)
@@ -57,14 +61,16 @@ func (r *replica) recordPace(id uint64, pr *tracker.Progress) {
 		p.probeNext = pr.Next
 	}
 	if !r.active(id, pr) {
-		if p.catchUp != nil { // Raft asks again when the follower is back
+		// Cancel the catch-up. Raft will request a snapshot again when the follower returns.
+		if p.catchUp != nil {
 			p.catchUp = nil
 			r.rn.ReportSnapshot(id, raft.SnapshotFailure)
 		}
 		return
 	}
 	p.explained = p.explained && pr.State != tracker.StateReplicate
-	// A new replica has no outdated data while it waits for its first snapshot.
+	// A new replica that is waiting for its first snapshot has no stale data, so it does not count
+	// as lagging.
 	isNew := pr.IsLearner && pr.Match == 0 && pr.State == tracker.StateSnapshot
 	if isNew || pr.Match != p.match || pr.Match >= r.commit {
 		p.match = pr.Match
@@ -83,13 +89,14 @@ func (r *replica) isStuck(id uint64) bool {
 	return p != nil && r.host.now-p.keptUpAt >= StuckMs
 }
 
-// Lag describes the slowest replica of a node.
+// Lag describes how far behind the slowest replica on a node is.
 type Lag struct {
-	Ms    int64 // the node has all entries that were committed this long ago
+	Ms    int64 // the node has all entries committed at least this long ago
 	Stuck bool  // see StuckMs
 }
 
-// Lags returns the lag of each node that follows a group that is led here, except for the meta group.
+// Lags returns the lag of each node that has a follower in a group led by this node. The meta group
+// is excluded.
 func (h *Host) Lags() map[ring.NodeID]Lag {
 	lags := map[ring.NodeID]Lag{}
 	for _, r := range h.order {
@@ -105,8 +112,9 @@ func (h *Host) Lags() map[ring.NodeID]Lag {
 	return lags
 }
 
-// Stuck reports whether a replica on this node has halted, or none of its voters has had a leader for StuckMs.
-// A learner never forgets its leader, so it cannot tell.
+// Stuck reports whether any replica on this node has halted, or whether all of the node's voters
+// have been without a leader for StuckMs. Learners are ignored, because a learner never forgets its
+// leader and so cannot detect its absence.
 func (h *Host) Stuck() bool {
 	voters := 0
 	leaderless := 0
@@ -125,7 +133,8 @@ func (h *Host) Stuck() bool {
 	return voters > 0 && leaderless == voters
 }
 
-// shortenProbe leaves one entry in a probe for a stuck follower. Raft repeats the probe with each heartbeat.
+// shortenProbe trims a probe for a stuck follower to a single entry, because Raft resends the probe
+// after every heartbeat.
 func (r *replica) shortenProbe(m *raftpb.Message) {
 	isBatch := m.GetType() == raftpb.MsgApp && len(m.Entries) > 1
 	if isBatch && r.isStuck(m.GetTo()) && r.paces[m.GetTo()].probeNext == m.GetIndex()+1 {
@@ -133,19 +142,20 @@ func (r *replica) shortenProbe(m *raftpb.Message) {
 	}
 }
 
-// delayedAfterMs is the silence after which a leader's next messages may have waited in a queue, for example
-// because this process was frozen.
+// delayedAfterMs is how long a peer must be silent before its next messages are suspected of having
+// been delayed in a queue, for example because this process was frozen.
 const delayedAfterMs = 500
 
-// arrivals describes the frames of one peer.
+// arrivals tracks when frames arrive from one peer, in order to detect delayed appends.
 type arrivals struct {
 	lastAt int64
-	// delayed has each group's term at the end of the last silence, until the group's next append. An append
-	// of a later term is from a new leader, which had no reason to send anything before.
+	// delayed maps each group to its term at the end of the peer's last silence. The group is
+	// removed when its next append arrives. An append from a later term does not count as delayed,
+	// because it comes from a new leader, which had no reason to send anything earlier.
 	delayed map[uint32]uint64
 }
 
-// recordArrival is called for each frame.
+// recordArrival records that a frame has arrived from a peer.
 func (l *Loop) recordArrival(from ring.NodeID) {
 	a := l.arrivals[from]
 	if a == nil {
@@ -159,21 +169,24 @@ func (l *Loop) recordArrival(from ring.NodeID) {
 	a.lastAt = l.host.now
 }
 
-// answerRefusalMs is how often a follower answers an append that it refuses again and again.
+// rejectIntervalMs is the minimum interval between responses when a follower keeps rejecting the
+// same append.
 const answerRefusalMs = 10_000
 
-// refusedAppend is the last append that a follower has answered without taking an entry.
+// rejectedAppend identifies the last append to which a follower responded without accepting any
+// entries.
 type refusedAppend struct {
 	term, index uint64
 	at          int64
 }
 
-// limitAppend removes the entries of an append for which this node has no memory or disk space. It
-// returns false if the message should be dropped.
+// limitAppend trims an append to the entries for which this node has memory and disk space. It
+// returns false if the message should be dropped entirely.
 //
-// An append without entries is still useful. The answer shows the leader up to which index both logs are
-// the same, so the committed entries up to there can be applied here, and the log can be truncated. But
-// each answer makes the leader send a full window of entries, so the follower rarely repeats it.
+// An append is still useful with all of its entries removed. It establishes the index up to which
+// the two logs match, so that the follower can apply the committed entries up to that index and the
+// log can be truncated. However, every response makes the leader send a full window of entries, so
+// the follower responds to retransmissions only occasionally.
 func (l *Loop) limitAppend(from ring.NodeID, m *Message) bool {
 	if m.Group == MetaGroup || m.Raft.GetType() != raftpb.MsgApp || len(m.Raft.Entries) == 0 {
 		return true
@@ -185,7 +198,8 @@ func (l *Loop) limitAppend(from ring.NodeID, m *Message) bool {
 	if admit := l.env.AdmitEntries; admit != nil {
 		terms := l.arrivals[from].delayed
 		delayed := false
-		// A delay matters only for entries that look uncommitted, so it does not interrupt a catch-up.
+		// A delay matters only for entries that appear to be uncommitted, so it never interrupts a
+		// catch-up.
 		if last := m.Raft.GetIndex() + uint64(len(m.Raft.Entries)); last > m.Raft.GetCommit() {
 			delayed = terms[m.Group] == m.Raft.GetTerm()
 			delete(terms, m.Group)

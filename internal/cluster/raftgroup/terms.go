@@ -5,19 +5,22 @@ import (
 	"sort"
 )
 
-// Terms stores the terms of a range of consecutive log entries. A term changes only with an election, so a few runs
-// describe gigabytes of log. The zero value is an empty range.
+// Terms stores the terms of a range of consecutive log entries, using run-length encoding. The term
+// changes only with an election, so a few runs can describe gigabytes of log. The zero value is an
+// empty range.
 type Terms struct {
-	runs []termRun // ascending
+	runs []termRun // in ascending order
 	last uint64    // index of the last entry
-	// open is set if the range begins where a truncated log begins. The entry before it is gone, and so is its term.
+	// open is set if the range starts at the beginning of a truncated log, so that the term of the
+	// preceding entry is unknown.
 	open bool
 }
 
 // termRun is a sequence of entries with the same term. It ends where the next run begins.
 type termRun struct{ index, term uint64 }
 
-// maxTermRuns bounds the memory of Terms. A follower that has missed more leaders than this needs a snapshot.
+// maxTermRuns bounds the memory used by Terms. A follower that has missed more terms than this
+// needs a snapshot.
 const maxTermRuns = 1024
 
 // first returns the index of the first entry. The range must not be empty.
@@ -36,8 +39,8 @@ func (t *Terms) at(index uint64) uint64 {
 	return 0
 }
 
-// add makes an entry the last one. As in a log, it replaces the entries with the same or a higher index. If it would
-// leave a gap, it replaces all entries.
+// add appends an entry to the range. As in a Raft log, it replaces any entries with the same or a
+// higher index. If the entry would leave a gap, it replaces the entire range.
 func (t *Terms) add(index, term uint64) {
 	if index > t.last+1 {
 		t.runs = nil
@@ -54,7 +57,7 @@ func (t *Terms) add(index, term uint64) {
 	}
 }
 
-// reset leaves a single entry.
+// reset replaces the range with a single entry.
 func (t *Terms) reset(index, term uint64) { *t = Terms{runs: []termRun{{index, term}}, last: index} }
 
 // dropBefore removes the entries before index, but never the last entry.
@@ -67,7 +70,8 @@ func (t *Terms) dropBefore(index uint64) {
 	}
 }
 
-// extend adds the entry just before an open range. It ignores any other entry.
+// extend prepends an entry to an open range. It does nothing unless the entry immediately precedes
+// the range.
 func (t *Terms) extend(index, term uint64) {
 	if t.open && index > 0 && index+1 == t.first() && term <= t.runs[0].term {
 		t.runs = slices.Insert(t.runs, 0, termRun{index, term})
@@ -75,8 +79,9 @@ func (t *Terms) extend(index, term uint64) {
 	}
 }
 
-// lastMatch returns the highest index at which this log can match another log whose entry at index has the given
-// term. Terms never decrease along a log, so all entries of a later term differ. The result may precede the range.
+// lastMatch returns the highest index at which this log could match another log whose entry at
+// index has the given term. Terms never decrease along a log, so no local entry with a later term
+// can match. The result may be lower than the start of the range.
 func (t *Terms) lastMatch(index, term uint64) uint64 {
 	for _, run := range t.runs {
 		if run.term > term {

@@ -22,8 +22,9 @@ import (
 
 var update = flag.Bool("update", false, "write the output in testdata/traces anew")
 
-// Each file in testdata/traces is a story of a small cluster: commands, and what happens. The README.md there explains both. -update writes the output
-// anew.
+// TestTraces_AreTrue runs the data-driven tests in testdata/traces. Each file contains commands for
+// a small cluster, together with their expected output. The README.md in that directory describes
+// the format. Run with -update to regenerate the output.
 func TestTraces_AreTrue(t *testing.T) {
 	if *update {
 		if err := flag.Set("rewrite", "true"); err != nil {
@@ -45,14 +46,15 @@ func TestTraces_AreTrue(t *testing.T) {
 	}
 }
 
-// As in the product (package node): an election timeout is 600 ms to 1.2 s.
+// These match the production settings in package node, which result in an election timeout of 600
+// ms to 1.2 s.
 const (
 	traceTickMs         = 50
 	traceElectionTicks  = 12
 	traceHeartbeatTicks = 2
 )
 
-// run executes a command of a file, and returns what happens.
+// run executes one command from a trace file and returns its output.
 func (tr *trace) run(d *datadriven.TestData) string {
 	tr.out.Reset()
 	clear(tr.missed)
@@ -123,19 +125,20 @@ func (tr *trace) run(d *datadriven.TestData) string {
 	return tr.out.String()
 }
 
-// A trace is a small cluster in one goroutine. Nothing happens by itself: the commands of a file let nodes act, messages arrive and time pass.
-// Disks are as fast as can be, unless they stall.
+// trace is a small simulated cluster that runs on one goroutine. Nodes act, messages are delivered
+// and time passes only in response to commands in the trace file. Disks sync instantly unless they
+// are stalled.
 type trace struct {
 	t     *testing.T
 	now   int64
 	nodes []*traced
-	mail  []letter // on its way, oldest first
+	mail  []letter // messages in flight, oldest first
 	out   strings.Builder
-	// names are the values of entries as a person reads them, by their bytes.
+	// names maps each entry's payload to the text that is displayed for it.
 	names  map[string]string
-	missed map[string]bool // lost messages that this command has shown
-	acks   map[way]string  // the newest answer to an append that was shown
-	turn   *traced         // the node that works now
+	missed map[string]bool // lost messages already shown for this command
+	acks   map[way]string  // the last append response shown
+	turn   *traced         // the node that is currently running
 }
 
 type way struct {
@@ -151,7 +154,8 @@ func newTrace(t *testing.T) *trace {
 	return tr
 }
 
-// Read gives Raft the random number for an election timeout. Here it depends on the node: 600 ms for node 1, 700 ms for node 2, and so on.
+// Read replaces the random source from which Raft picks election timeouts, to make them
+// deterministic: 600 ms for node 1, 700 ms for node 2, and so on.
 func (tr *trace) Read(b []byte) (int, error) {
 	for i := range b {
 		b[i] = byte(2 * (tr.turn.id - 1))
@@ -175,14 +179,16 @@ func (tr *trace) node(s string) *traced {
 	return tr.nodes[id-1]
 }
 
-// pair returns the nodes of an argument as 1->2.
+// pair parses an argument of the form "1->2".
 func (tr *trace) pair(s string) (from, to *traced) {
 	a, b, _ := strings.Cut(s, "->")
 	to = tr.node(b)
 	return tr.node(a), to
 }
 
-// addNodes adds nodes. The first ones have a replica each of the same group, and the last of these are learners. The others have no replica.
+// addNodes adds count nodes. On the first call, each node is given a replica of the test group, and
+// the last few of them, as specified by learners, are learners. Nodes that are added by later calls
+// start without a replica.
 func (tr *trace) addNodes(count, learners int) {
 	first := len(tr.nodes) == 0
 	var replicas []Replica
@@ -197,14 +203,15 @@ func (tr *trace) addNodes(count, learners int) {
 	}
 	for _, v := range replicas {
 		n := tr.nodes[v.ID-1]
-		// It started an election timeout ago. Before that it would give no vote.
+		// Backdate the host's startup by an election timeout, because it would not vote before
+		// then.
 		n.h = NewHost(Options{
 			TickMs: traceTickMs, ElectionTicks: traceElectionTicks, HeartbeatTicks: traceHeartbeatTicks, KeepBytes: 1 << 20, CatchUpBytes: 1 << 20,
 			Classify: statemachine.Classify, Leases: WithLeases,
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {
-			// As all groups, it begins with a snapshot: see package node, startRaft.
+			// Like every group, this group starts from a snapshot (see package node).
 			g := statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Timestamp: tr.now})
 			g.SetConfiguration(Among(replicas...))
 			n.add(g, table(tr.t), HardState{Replica: v.ID, Term: 1, Commit: 1}, false)
@@ -213,7 +220,7 @@ func (tr *trace) addNodes(count, learners int) {
 	}
 }
 
-// deliver lets the messages arrive that are on their way now and fit.
+// deliver delivers the messages currently in flight for which fits returns true.
 func (tr *trace) deliver(fits func(*letter) bool) {
 	var now []letter
 	tr.mail = slices.DeleteFunc(tr.mail, func(l letter) bool {
@@ -228,7 +235,8 @@ func (tr *trace) deliver(fits func(*letter) bool) {
 	}
 }
 
-// arrive shows a message and what follows from it at the receiver. Heartbeats and repeated acknowledgements are shown only if something follows.
+// arrive delivers a message, and prints it along with its effects on the receiver. Heartbeats and
+// duplicate acknowledgements are printed only if they have an effect.
 func (tr *trace) arrive(l *letter) {
 	n := tr.nodes[l.to-1]
 	sent := len(tr.mail)
@@ -255,7 +263,7 @@ func (tr *trace) arrive(l *letter) {
 	fmt.Fprintf(&tr.out, "%d->%d  %s\n%s", l.from, l.to, text, effects)
 }
 
-// during returns what f would add to the output.
+// during runs f and returns its output instead of adding it to the trace.
 func (tr *trace) during(f func()) string {
 	before := tr.out.String()
 	tr.out.Reset()
@@ -272,7 +280,7 @@ func (tr *trace) stabilize() {
 	}
 }
 
-// elect makes a node the leader, and shows only the result.
+// elect makes n the leader and prints only the resulting status.
 func (tr *trace) elect(n *traced) {
 	tr.during(func() {
 		n.campaign()
@@ -293,7 +301,8 @@ func (tr *trace) drop(fits func(*letter) bool) {
 
 func (tr *trace) unreachable(l *letter) bool { return tr.nodes[l.from-1].cut || tr.nodes[l.to-1].cut }
 
-// lost shows a lost message, if the same one was not lost before.
+// lost prints a lost message, unless it is a heartbeat or the same message was already printed for
+// this command.
 func (tr *trace) lost(l *letter) {
 	line := fmt.Sprintf("%d->%d  LOST: %s\n", l.from, l.to, tr.text(l))
 	if !l.routine() && !tr.missed[line] {
@@ -302,7 +311,7 @@ func (tr *trace) lost(l *letter) {
 	}
 }
 
-// wait lets time pass, and all messages arrive.
+// wait advances the clock by ms milliseconds, delivering all messages after each tick.
 func (tr *trace) wait(ms int64) {
 	for began := tr.now; tr.now < began+ms; {
 		tr.now += traceTickMs
@@ -320,7 +329,7 @@ func (tr *trace) wait(ms int64) {
 	}
 }
 
-// propose writes key=value.
+// propose submits a write of the form "key=value".
 func (n *traced) propose(text string) {
 	key, value, _ := strings.Cut(text, "=")
 	group := uint32(testGroup)
@@ -330,7 +339,8 @@ func (n *traced) propose(text string) {
 	n.submit(group, text, putEntry(key, value))
 }
 
-// The command split gives the slots from splitSlot on to newGroup. The key "zoe" is there, "ada" is not.
+// The split command moves the slots from splitSlot onward to newGroup. The key "zoe" moves, and
+// "ada" does not.
 const (
 	splitSlot = ring.Slots / 2
 	newGroup  = testGroup + 1

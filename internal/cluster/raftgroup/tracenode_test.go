@@ -16,39 +16,40 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// traced is a node of a trace.
+// traced is one node in a trace.
 type traced struct {
 	*trace
 	id       int
-	cut      bool // it reaches no other node, and no other node reaches it
-	stalled  bool // its disk makes nothing durable
+	cut      bool // whether it is isolated from all other nodes
+	stalled  bool // whether its disk has stopped syncing
 	h        *Host
 	parts    map[uint32]*tracedPart
 	fx       Effects
-	leaseEnd int64    // as last reported
-	said     []string // lines about this turn
+	leaseEnd int64    // as last printed
+	said     []string // buffered output lines
 }
 
-// A tracedPart is a node's replica of a partition: what the committed entries change.
+// tracedPart is the Machine for a node's replica of one partition.
 type tracedPart struct {
-	machine // for its image
+	machine // embedded for its snapshot support
 	n       *traced
 	fork    *statemachine.Group
-	arrived *image // a snapshot that is to be installed
+	arrived *image // a received snapshot that awaits installation
 	seen    seen
 }
 
-// A letter is a message between two nodes. Exactly one of m, round and snapshot is set.
+// envelope is a message between two nodes. Exactly one of m, round and snapshot is set.
 type letter struct {
 	from, to int
 	group    uint32
 	m        *raftpb.Message
 	round    *Round
 	snapshot *image
-	order    SendSnapshot // for a snapshot
+	order    SendSnapshot // set only for a snapshot
 }
 
-// routine reports whether it is a heartbeat, or the answer to one, that only keeps a leader in office.
+// routine reports whether the message is a heartbeat or heartbeat response that does not confirm a
+// read.
 func (l *letter) routine() bool { return l.m != nil && IsPlainHeartbeat(l.m) }
 
 func (l *letter) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
@@ -57,7 +58,7 @@ func (l *letter) asksForVote() bool {
 	return l.m != nil && (l.m.GetType() == raftpb.MsgVote || l.m.GetType() == raftpb.MsgPreVote)
 }
 
-// host returns the node's host, which is going to work.
+// host returns the node's Host and marks the node as the one that is currently running.
 func (n *traced) host() *Host {
 	n.turn = n
 	return n.h
@@ -75,13 +76,14 @@ func (n *traced) add(g *statemachine.Group, t *store.Table, hard HardState, camp
 	}
 }
 
-// work does what package node does, turn by turn, until there is nothing left to do.
+// work runs iterations, as package node would, until there is nothing left to do.
 func (n *traced) work() {
 	for again := true; again; {
 		if err := n.host().Work(&n.fx); err != nil {
 			n.t.Fatalf("node %d: %v", n.id, err)
 		}
-		results := n.said // of entries that are committed, which is told first
+		// Print the results of committed entries after the commit itself.
+		results := n.said
 		n.said = nil
 		n.tellRecords()
 		n.tellChanges()
@@ -107,7 +109,7 @@ func (n *traced) work() {
 	n.tell()
 }
 
-// post puts the messages of a turn on their way.
+// post sends the messages that the last Work produced.
 func (n *traced) post() {
 	var sent []letter
 	for _, node := range slices.SortedFunc(maps.Keys(n.fx.Out), func(a, b ring.NodeID) int { return nodeIndex(a) - nodeIndex(b) }) {
@@ -170,7 +172,7 @@ func (n *traced) install(in Install) {
 	n.say("has the state at index %d: %s", in.Index, p.contents())
 }
 
-// begin starts the replicas of partitions that a split has made.
+// begin starts the replica of a partition that a split has just created.
 func (n *traced) begin() {
 	for _, p := range n.parts {
 		if p.fork == nil {
@@ -221,7 +223,7 @@ func (n *traced) read(lease bool) {
 
 func (n *traced) compact() { n.h.Compact(testGroup) }
 
-// reconfigure changes the members: add=4 promote=4 remove=1.
+// reconfigure proposes a membership change, given arguments such as add=4 promote=4 remove=1.
 func (n *traced) reconfigure(args []datadriven.CmdArg) {
 	var c Change
 	for _, a := range args {
@@ -261,7 +263,7 @@ func (p *tracedPart) Advance(index, term uint64, conf *Configuration) {
 	}
 }
 
-// tellLease reports a change of the node's lease.
+// printLease prints any change to the node's lease.
 func (n *traced) tellLease() {
 	end := n.h.LeaseEnd(testGroup)
 	switch {
@@ -285,7 +287,7 @@ func (p *tracedPart) contents() string {
 	return strings.Join(all, " ")
 }
 
-// client waits for the answer to a request.
+// client is a Waiter that prints the outcome of a request.
 type client struct {
 	n    *traced
 	what string

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// seen is what the output has told of a replica.
+// seen is a replica's state as it was last printed.
 type seen struct {
 	role       raft.StateType
 	term, lead uint64
@@ -21,7 +21,7 @@ type seen struct {
 	committed  uint64
 }
 
-// say adds a line about the node to the next ones that tell writes.
+// say buffers a line of output about the node, until the next call to flush.
 func (n *traced) say(format string, args ...any) {
 	n.said = append(n.said, fmt.Sprintf("      %d %s\n", n.id, fmt.Sprintf(format, args...)))
 }
@@ -33,7 +33,7 @@ func (n *traced) tell() {
 	n.said = n.said[:0]
 }
 
-// tellRecords tells of entries that replace others.
+// printRecords prints any log entries that were overwritten.
 func (n *traced) tellRecords() {
 	first := map[uint32]uint64{}
 	for i := range n.fx.Records {
@@ -57,7 +57,7 @@ func span(first, last uint64) string {
 	return fmt.Sprintf("%d-%d", first, last)
 }
 
-// tellChanges tells of new roles and of entries that a leader has committed.
+// printChanges prints role changes and the entries that a leader has newly committed.
 func (n *traced) tellChanges() {
 	for _, group := range slices.Sorted(maps.Keys(n.parts)) {
 		p := n.parts[group]
@@ -93,7 +93,7 @@ func partition(group uint32) string {
 	return fmt.Sprintf(" of partition %d", group)
 }
 
-// text describes a message.
+// text returns the description of a message.
 func (tr *trace) text(l *letter) string {
 	switch {
 	case l.round != nil && l.round.Answer:
@@ -135,7 +135,7 @@ func (tr *trace) raftText(m *raftpb.Message) string {
 		switch {
 		case m.GetReject():
 			return fmt.Sprintf("refused: its log differs at %d; it may be equal up to %s", m.GetIndex(), position(m.GetRejectHint(), m.GetLogTerm()))
-		case m.GetIndex() == 0: // the answer to a leader of the past
+		case m.GetIndex() == 0: // a response to a deposed leader
 			return fmt.Sprintf("term %d has begun", m.GetTerm())
 		}
 		return fmt.Sprintf("has the log up to %d", m.GetIndex())
@@ -165,7 +165,7 @@ func (tr *trace) entries(all []*raftpb.Entry) string {
 	return strings.Join(texts, ", ")
 }
 
-// entry describes an entry: its term and its content.
+// entry returns a description of an entry's term and content.
 func (tr *trace) entry(e *raftpb.Entry) string {
 	text := "-"
 	switch RecordType(e) {
@@ -206,7 +206,7 @@ func members(c *Configuration) string {
 	return text
 }
 
-// status draws the logs of all replicas, one column for each index.
+// status prints the logs of all replicas as a table with one column per index.
 func (tr *trace) status() {
 	var groups []uint32
 	for _, n := range tr.nodes {

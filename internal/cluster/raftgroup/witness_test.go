@@ -16,24 +16,27 @@ func asksForVote(m *Message) bool {
 	return m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote
 }
 
-// A witness observes all nodes, and detects violations of the invariants:
+// witness observes all nodes in a simulation, and fails the test if it sees any of the following:
 //
-//   - two leaders in one term, or one in two lives;
-//   - two nodes with different entries at one index, or different states after it;
-//   - an acknowledged write that is not what was committed;
-//   - a write that was refused as surely not executed, and was;
-//   - a read, linearizable or under a lease, that does not show what was acknowledged or
-//     read before it began;
-//   - a waiter that is told twice, or never.
+//   - Two leaders in one term, or one replica that leads the same term both before and after a
+//     restart.
+//   - Two nodes with different entries at the same index, or with different states after applying
+//     it.
+//   - An acknowledged write that does not match the committed entry.
+//   - A write that was committed although it was rejected as certainly not executed.
+//   - A linearizable read or lease read that misses a write which was acknowledged or read before
+//     the read started.
+//   - A waiter that is notified twice, or never.
 type witness struct {
 	t       *testing.T
 	seed    uint64
 	leaders map[uint64]reign // by term
 	entries map[uint64]committed
 	digests map[uint64]uint64
-	// known is the highest index of which a client knows: it was acknowledged, or read.
+	// known is the highest index that any client has observed, through an acknowledged write or a
+	// read.
 	known uint64
-	from  string // how
+	from  string // describes how known was observed
 	ops   []*op
 
 	reads, leaseReads, acknowledged, unknown int
@@ -41,7 +44,7 @@ type witness struct {
 
 type reign struct {
 	replica uint64
-	life    int // of its node
+	life    int // the node's life counter
 }
 
 type committed struct {
@@ -59,7 +62,7 @@ func (v *witness) fatalf(format string, args ...any) {
 	v.t.Fatalf("seed %d: %s", v.seed, fmt.Sprintf(format, args...))
 }
 
-// look looks at all nodes after a step.
+// check looks for two leaders in one term. It is called after each step.
 func (v *witness) look(w *world) {
 	for _, n := range w.nodes {
 		s, ok := n.status()
@@ -75,7 +78,8 @@ func (v *witness) look(w *world) {
 	w.admin.look()
 }
 
-// applied sees a node apply an entry.
+// applied records that n has applied an entry, and checks that no node applied a different entry at
+// that index.
 func (v *witness) applied(n *node, index, term uint64, payload []byte) {
 	e, seen := v.entries[index]
 	if !seen {
@@ -87,7 +91,8 @@ func (v *witness) applied(n *node, index, term uint64, payload []byte) {
 	}
 }
 
-// reached sees a node's state after an entry or a snapshot.
+// reached checks a node's state against the other nodes' states at the same index. It is called
+// after each entry or snapshot.
 func (v *witness) reached(m *machine) {
 	index := m.group.State().Index
 	digest := m.digest()
@@ -97,13 +102,13 @@ func (v *witness) reached(m *machine) {
 	v.digests[index] = digest
 }
 
-// An op is a client's request.
+// op is a client request and its Waiter.
 type op struct {
 	v     *witness
 	n     *node
-	tag   string // in the entry of a write, and in no other
+	tag   string // uniquely identifies a write's entry
 	read  bool
-	floor uint64 // of a read: what it must show
+	floor uint64 // lowest index that a read may observe
 	since int64
 	over  bool
 	err   error
@@ -113,11 +118,12 @@ type op struct {
 
 func (o *op) Result(_ int, r *command.Result) { o.value = r.Int }
 
-// Done is told of a write that is applied, or a read that may be executed.
+// Done is called when a write has been applied or a read may execute.
 func (o *op) Done() {
 	o.end(nil)
 	if o.read && o.n.machine.installing {
-		return // it would be refused: see node.EndRead
+		// A real node would reject this read (see partition.Reader.EndRead).
+		return
 	}
 	o.index = o.n.machine.group.State().Index
 	if o.read {
@@ -129,7 +135,7 @@ func (o *op) Done() {
 	o.v.know(o.index, o.n, "an acknowledged write")
 }
 
-// know notes what a client knows of.
+// know records that a client has observed index.
 func (v *witness) know(index uint64, n *node, from string) {
 	if index > v.known {
 		v.known = index
@@ -137,13 +143,13 @@ func (v *witness) know(index uint64, n *node, from string) {
 	}
 }
 
-// saw sees a read shown to a client.
+// saw checks that a read observed at least index floor.
 func (v *witness) saw(n *node, index, floor uint64, what string) {
 	if index < floor {
 		v.fatalf("at %d %s on node %d shows index %d, %d was known when it began, and now is %d by %s\n%s", n.w.now, what, n.index, index, floor, v.known, v.from, n.w.describe())
 	}
-	// A follower may have applied what the leader, whose disk is slower, has not. Only leaders
-	// are asked for linearizable reads by package node.
+	// A follower may have applied entries that a leader with a slower disk has not. Only reads on
+	// the leader are recorded, because package node sends linearizable reads only to leaders.
 	if n.leads {
 		v.know(index, n, what)
 	}
@@ -164,7 +170,7 @@ func (o *op) end(err error) {
 	o.err = err
 }
 
-// forget ends the requests to a node that has crashed: their clients know nothing.
+// forget fails the pending requests on a crashed node. Their outcome is unknown.
 func (v *witness) forget(n *node) {
 	for _, o := range v.ops {
 		if o.n == n && !o.over {
@@ -182,7 +188,7 @@ func (v *witness) waiting() (count int) {
 	return count
 }
 
-// verdict compares what clients were told with what was committed.
+// verdict checks the outcomes reported to clients against the committed log.
 func (v *witness) verdict() {
 	v.t.Helper()
 	at := map[string]uint64{}
@@ -206,7 +212,8 @@ func (v *witness) verdict() {
 	}
 }
 
-// tagOf returns the tag of a write in an entry.
+// tagOf extracts the write's tag from an entry or value. It returns an empty string if there is no
+// tag.
 func tagOf(payload string) string {
 	_, rest, found := strings.Cut(payload, "<write ")
 	number, _, ends := strings.Cut(rest, ">")
@@ -216,14 +223,14 @@ func tagOf(payload string) string {
 	return "<write " + number + ">"
 }
 
-// put writes a value that no other write writes.
+// put writes a unique value to key.
 func (v *witness) put(n *node, key string, size int) *op {
 	o := &op{v: v, n: n, tag: fmt.Sprintf("<write %d>", len(v.ops))}
 	e := command.AppendPut(command.Begin(nil), []byte(key), append([]byte(o.tag), make([]byte, size)...), command.PutOp{})
 	return v.propose(o, e)
 }
 
-// propose has a node write an entry.
+// propose submits the entry e on o's node.
 func (v *witness) propose(o *op, e []byte) *op {
 	n := o.n
 	o.since = n.w.now
@@ -237,7 +244,7 @@ func (v *witness) propose(o *op, e []byte) *op {
 	return o
 }
 
-// read reads linearizably.
+// read starts a linearizable read on n.
 func (v *witness) read(n *node) *op {
 	o := &op{v: v, n: n, read: true, floor: v.known}
 	o.since = n.w.now
@@ -250,7 +257,8 @@ func (v *witness) read(n *node) *op {
 	return o
 }
 
-// readUnderLease reads immediately if the replica has a lease and has applied its commit index, as package node does.
+// readUnderLease performs an immediate read, as package node does, if the replica holds a lease and
+// has applied its commit index.
 func (v *witness) readUnderLease(n *node) {
 	if n.replica() == 0 {
 		return

@@ -15,32 +15,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// A world is one group on several nodes in one goroutine: networks, disks and clocks are
-// the test's. One seed makes one history.
+// A world simulates one Raft group on several nodes in a single goroutine. The test controls the
+// network, the disks and the clocks, so the same seed always produces the same history.
 //
-// Time goes on in steps of 10 ms. In each, every node that runs takes what has arrived,
-// works, and has what it wants carried out: see (*node).turn. What may go wrong is set by
-// the test: see the fields of world and node. What must never go wrong is watched by a
-// witness.
+// Time advances in steps of 10 ms. In each step, every running node receives the packets that have
+// arrived, processes them, and executes the resulting effects (see (*node).turn). Tests inject
+// faults by setting the fields of world and node, while a witness checks the safety properties that
+// must hold despite those faults.
 type world struct {
 	t       *testing.T
 	rng     *rand.Rand
-	now     int64 // true time, ms
+	now     int64 // true time, in milliseconds
 	nodes   []*node
 	witness *witness
 	admin   admin
 
-	mail []packet // under way
-	// What the network does, as probabilities per packet.
+	mail []packet // sent but not yet delivered
+	// These are the probabilities that a packet is lost, duplicated or delayed.
 	loss, twice, late float64
-	cut               map[[2]int]bool  // from node, to node: nothing passes
-	stored            map[[2]int]int64 // nor until then, but it is not lost
-	errands           []errand         // delayed events
+	// cut marks the links, keyed by sender and receiver, that drop all packets.
+	cut map[[2]int]bool
+	// heldUntil delays the packets on a link until the given time, without dropping them.
+	stored  map[[2]int]int64
+	errands []errand // scheduled by after
 
 	electionTicks, heartbeatTicks int
 
-	// With weakFsync, records count as stored immediately, and each crash is a power cut. Only the disks of
-	// forgetful nodes lose anything in it.
+	// If weakFsync is set, records count as stored before they are synced, and every crash is a
+	// power failure. Only the nodes listed in lossy actually lose unsynced records.
 	weakFsync bool
 	forgetful []*node
 }
@@ -65,14 +67,14 @@ func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 
 func nodeIndex(id ring.NodeID) int { return int(id[0]) }
 
-// newWorld makes a group of voters on the first nodes, and further nodes without a
-// replica.
+// newWorld creates a world whose first nodes are the voters of the group, followed by spare nodes
+// that have no replica.
 func newWorld(t *testing.T, voters, spare int, seed uint64) *world {
 	return newWorldOf(t, voters, spare, seed, 12, 2)
 }
 
 func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, heartbeatTicks int) *world {
-	cryptotest.SetGlobalRandom(t, seed) // Raft's election time-outs
+	cryptotest.SetGlobalRandom(t, seed) // seeds Raft's election timeouts
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, stored: map[[2]int]int64{},
 		witness: newWitness(t, seed), electionTicks: electionTicks, heartbeatTicks: heartbeatTicks,
@@ -88,7 +90,8 @@ func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, hea
 			continue
 		}
 		w.admin.wanted[uint64(i)] = i
-		// The group begins with what it was on a lone node: one entry, as a snapshot.
+		// The group starts from the state that it had on a standalone node, which is a snapshot
+		// that covers one entry.
 		n.machine.group = statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Timestamp: w.now})
 		n.machine.group.SetConfiguration(conf)
 		n.disk.files = []image{n.machine.image()}
@@ -99,14 +102,15 @@ func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, hea
 	return w
 }
 
-// run lets ms pass.
+// run advances the simulation by ms milliseconds.
 func (w *world) run(ms int) {
 	for range ms / stepMs {
 		w.step()
 	}
 }
 
-// until lets time pass, but not for ever, until something is true.
+// until advances the simulation until ok returns true. It fails the test after one simulated
+// minute.
 func (w *world) until(what string, ok func() bool) {
 	w.t.Helper()
 	for range 60_000 / stepMs {
@@ -118,7 +122,7 @@ func (w *world) until(what string, ok func() bool) {
 	w.witness.fatalf("not within a minute: %s\n%s", what, w.describe())
 }
 
-// describe helps to find the cause of a failure.
+// describe returns the pending operations and the state of every node, for use in failure messages.
 func (w *world) describe() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "wanted %v, waiting %d\n", w.admin.wanted, w.witness.waiting())
@@ -158,12 +162,13 @@ func (w *world) step() {
 	w.witness.look(w)
 }
 
-// after has f run after some time, whatever happens.
+// after schedules f to run in ms milliseconds, regardless of the state of any node.
 func (w *world) after(ms int, f func()) {
 	w.errands = append(w.errands, errand{w.now + int64(ms), f})
 }
 
-// later has f run after some time, if the node has not ended by then.
+// later schedules f to run on node n in ms milliseconds. The call is postponed while the node is
+// paused, and is canceled if the node stops first.
 func (w *world) later(n *node, ms int64, f func()) {
 	life := n.life
 	var run func()
@@ -179,7 +184,7 @@ func (w *world) later(n *node, ms int64, f func()) {
 	w.after(int(ms), run)
 }
 
-// post puts a frame on its way.
+// post sends a frame through the simulated network, which may drop, duplicate or delay it.
 func (w *world) post(from, to int, frame []byte) {
 	if w.cut[[2]int{from, to}] || w.rng.Float64() < w.loss {
 		return
@@ -198,7 +203,8 @@ func (w *world) post(from, to int, frame []byte) {
 	}
 }
 
-// takeMail queues what has arrived for a node.
+// receivePackets moves the packets that are due into the node's inbox, or discards them if the node
+// is down.
 func (n *node) takeMail() {
 	if n.host == nil {
 		n.inbox = nil
@@ -215,10 +221,10 @@ func (n *node) takeMail() {
 	})
 }
 
-// at returns the node of an index.
+// at returns the node with the given index, which starts at 1.
 func (w *world) at(index int) *node { return w.nodes[index-1] }
 
-// isolate cuts a node off, or joins it again.
+// isolate disconnects n from all other nodes if off is true, and reconnects it otherwise.
 func (w *world) isolate(n *node, off bool) {
 	for _, o := range w.nodes {
 		if o != n {
@@ -228,7 +234,7 @@ func (w *world) isolate(n *node, off bool) {
 	}
 }
 
-// leader returns the node whose replica leads in the highest term; nil if none does.
+// leader returns the node that is leader in the highest term, or nil if there is no leader.
 func (w *world) leader() (best *node) {
 	term := uint64(0)
 	for _, n := range w.nodes {
@@ -240,14 +246,14 @@ func (w *world) leader() (best *node) {
 	return best
 }
 
-// mustLead waits for a leader.
+// mustLead waits until the group has a leader and returns it.
 func (w *world) mustLead() *node {
 	w.t.Helper()
 	w.until("a leader", func() bool { return w.leader() != nil })
 	return w.leader()
 }
 
-// follower returns a node with a voter that does not lead.
+// follower returns a node whose replica is a voter but not the leader.
 func (w *world) follower() *node {
 	l := w.mustLead()
 	s, _ := l.status()
@@ -260,7 +266,7 @@ func (w *world) follower() *node {
 	return nil
 }
 
-// heal ends all trouble.
+// heal removes all injected faults and restarts the nodes that are down.
 func (w *world) heal() {
 	w.loss = 0
 	w.twice = 0
@@ -276,8 +282,8 @@ func (w *world) heal() {
 	}
 }
 
-// quiesce heals, and waits until all replicas of the group have applied all there is, and
-// all who wait have been answered.
+// quiesce heals the world, and then waits until every replica has applied the whole log and every
+// pending operation has completed.
 func (w *world) quiesce() {
 	w.t.Helper()
 	w.heal()

@@ -7,13 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// damaged returns the id of a replica that its own node has reported as damaged, if the group can work
-// without it, or 0. Such a replica neither votes nor acknowledges writes. So it can be removed before there
-// is a replacement: the number of other voters needed for a commit stays the same or becomes smaller. It
-// must also be removed first, because its node keeps all its files until the group has removed it. Until
-// then an operator can restore the files.
+// corruptReplica returns the ID of a replica that its node has reported as corrupt, provided that
+// the group can operate without it. It returns 0 if there is no such replica.
 //
-// If most voters of a group are damaged or unavailable, the group has no leader, so no replica is removed.
+// A corrupt replica neither votes nor acknowledges writes, so it is safe to remove before a
+// replacement exists: the number of other voters needed for a commit stays the same or decreases.
+// The removal also has to come first, because the node keeps all of the replica's files until the
+// group has removed it, so that an operator can still restore them.
+//
+// If a majority of the voters are corrupt or unavailable, the group has no leader and no replica is
+// removed.
 func (d *driver) damaged() (id uint64) {
 	if d.v.Damaged == nil || d.st.Group == metaGroup {
 		return 0
@@ -32,8 +35,8 @@ func (d *driver) damaged() (id uint64) {
 	return id
 }
 
-// mayReplace reports whether the group can now remove the replica that meta.ReplaceReplica has named.
-// That replica still votes, so all other voters must be available.
+// mayReplace reports whether the replica named by meta.ReplaceReplica can be removed now. Unlike a
+// corrupt replica, it still votes, so it is removed only while all other voters are available.
 func (d *driver) mayReplace(id uint64) bool {
 	voters := d.st.Conf.Voters
 	return slices.Contains(voters, id) && len(voters) > 1 && d.votersAreActive(id) && !d.voterIsLoading(id)

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// hurt has the nodes of these replicas say that they are damaged.
+// corrupt marks the given replicas as inactive and makes their nodes report them as corrupt.
 func (s *scene) hurt(ids ...uint64) {
 	for _, id := range ids {
 		for i := range s.all {
@@ -45,7 +45,8 @@ func TestDamagedReplica_IsRemovedBeforeAnotherIsMade(t *testing.T) {
 	s.wants(t, "before the next move", gives(2, 4))
 }
 
-// TestDamagedReplica_ReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID: what the meta group makes of the report.
+// After a corrupt replica has been removed, the meta group gives it a new ID in the target. The
+// leader must add that replica on the same node.
 func TestDamagedReplica_ReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID(t *testing.T) {
 	s := newScene([]int{1, 2})
 	s.hurt(3)

@@ -1,34 +1,41 @@
-// Package reconfig moves the replicas of a group to their target nodes, step by step. The target is part of
-// the meta state, and the leader of the group does the steps. First it adds the new replicas as learners.
-// When they have caught up, one joint change makes them voters and removes the old replicas. Then the
-// leader reports the new configuration. The package also decides about leader transfers to the preferred
-// replica.
+// Package reconfig decides how to move the replicas of a Raft group to the nodes on which they
+// belong.
 //
-// A replica that its own node reports as damaged is removed immediately (damaged.go). The meta group then gives
-// the replica in the target a new id, and it is added like any other. The same happens to a replica that an
-// administrator wants replaced (meta.ReplaceReplica). While a split is reserved, a silent node
-// gets no learner, because the split would wait for it.
+// The meta state records two replica lists for each group: the target, which says where the
+// replicas should be, and the configuration that the group last reported. The group's leader works
+// toward the target one step at a time. It first adds the new replicas as learners. Once they have
+// caught up, a single joint configuration change promotes them to voters and removes the old
+// replicas. The leader reports each new configuration to the meta group. Finally, it transfers
+// leadership to the preferred replica, which is the one listed first in the target.
 //
-// All state that must survive a crash is in the group's configuration and in the meta state, so the next
-// leader can continue. The state of a Mover only prevents repeated requests, and too many moves at the same
-// time.
+// A replica whose node reports it as corrupt is removed immediately, without waiting for a
+// replacement (see corrupt.go). The meta group then assigns a new ID to that replica in the target,
+// and the leader adds it like any other new replica. A replica that an administrator asks to
+// replace (meta.ReplaceReplica) is handled in the same way. While a split is reserved, no learner
+// is placed on an unresponsive node, because the split would have to wait for that node.
 //
-// The package has no goroutine, clock, randomness, file or socket. The caller calls Drive with the current
-// time and executes the returned Action. Package node does this in a goroutine.
+// All state that must survive a crash is stored in the group's configuration or in the meta state,
+// so a new leader can resume a move that its predecessor started. A [Mover] keeps state only to
+// avoid duplicate requests and to limit how many moves run at the same time.
 //
-//	a := m.Drive(&status, placement, &view, now)     // of a group that this node leads
-//	// a.Change: propose it; a.Transfer: transfer the leadership; a.Report: send it to the meta group
+// The package starts no goroutines, performs no I/O, and uses neither a clock nor randomness. The
+// caller (a goroutine in package node) passes the current time to [Mover.Drive] and executes the
+// [Action] that it returns:
+//
+//	a := m.Drive(&status, placement, &view, now) // for a group that this node leads
+//	// Then propose a.Change, transfer leadership to a.Transfer,
+//	// or send a.Report to the meta group.
 //
 // # Invariants
 //
-//   - There is no change before the meta state contains the current configuration. There is none during a
-//     joint configuration, none while a crash of all nodes could lose the current configuration, and none for
-//     a target that is older than the last one.
-//   - A replica becomes a voter only after it has caught up as a learner, and only while most of the
-//     target's voters are available.
-//   - A damaged replica is removed only while most of the voters are available and undamaged.
-//   - A replica is dropped only if neither the target nor the reported configuration contains it: see
-//     Unwanted.
+//   - No change is proposed until the meta state contains the current configuration. Nor is one
+//     proposed during a joint configuration, while a crash of all nodes could still lose the
+//     current configuration, or for a target that is older than the one last acted on.
+//   - A replica becomes a voter only after it has caught up as a learner, and only while a majority
+//     of the target's voters are available.
+//   - A corrupt replica is removed only while a majority of the voters are available and intact.
+//   - A node deletes a replica only if it appears in neither the target nor the reported
+//     configuration (see [Unwanted]).
 //
-// Not safe for concurrent use.
+// A Mover is not safe for concurrent use.
 package reconfig

@@ -7,18 +7,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// defaultLearnerTimeout is usually long enough for a restarted node to load its data. If a learner
-// is removed too early, its data must be sent again.
+// defaultLearnerTimeout is the default for Mover.LearnerTimeout. It is usually long enough for a
+// restarted node to load its data. Removing a learner too early means that its data has to be sent
+// again.
 const defaultLearnerTimeout = 15 * time.Second
 
-// lostLearner returns the id of a learner that cannot become a voter, because its node is alive but no
-// longer has the replica. 0 means that there is none.
+// lostLearner returns the ID of a learner that can never become a voter, because its node is alive
+// but no longer holds the replica. It returns 0 if there is no such learner. A learner counts as
+// lost once it has been inactive for LearnerTimeout while its node was responsive.
 //
-// How this happens: a target was changed back and forth. It can then contain a replica that its node has
-// dropped, because the meta group did not yet know that the replica was in the configuration. A node never
-// reuses the id of a dropped replica, because it may have acknowledged entries with it. When the learner
-// has been removed from the configuration, the meta group gives the replica in the target a new id
-// (meta.Report), and the move starts again.
+// This can happen when a target is changed and then changed back. In between, the node may have
+// deleted the replica, because the meta group did not yet know that the replica was part of the
+// configuration. A node never reuses the ID of a deleted replica, since it may have acknowledged
+// entries under that ID. Once the learner has been removed from the configuration, the meta group
+// assigns a new ID to the replica in the target (see meta.Report) and the move starts over.
 func (d *driver) lostLearner() uint64 {
 	var silent uint64
 	for _, r := range d.st.Conf.Replicas() {
@@ -38,7 +40,7 @@ func (d *driver) lostLearner() uint64 {
 	return silent
 }
 
-// find returns the replica with an id, or nil.
+// find returns the replica in list that has the given ID, or nil if there is none.
 func find(list []meta.Replica, id uint64) *meta.Replica {
 	for i := range list {
 		if list[i].ID == id {

@@ -9,49 +9,58 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Mover manages the configurations of the groups of which one node is the leader.
+// Mover chooses the configuration changes and leader transfers for all groups that one node leads.
 type Mover struct {
-	// LearnerTimeout is how long a learner may be silent while its node is alive.
+	// LearnerTimeout is how long a learner on a live node may be inactive before it is removed.
 	LearnerTimeout time.Duration
-	// KeepLeaders is like PinLeader for all groups, without an end.
+	// KeepLeaders pins the leader of every group indefinitely. See PinLeader.
 	KeepLeaders bool
 
 	groups           map[uint32]*history
-	moves, transfers spacing // spacing of rebalancing moves and of leader transfers
+	moves, transfers spacing // rate limits for rebalancing moves and leader transfers
 }
 
-// history records what this node has last done to a group, so that it does not repeat a step too soon.
+// history records the last steps that this node took for a group, so that it does not retry them
+// too soon.
 type history struct {
-	proposedFrom uint64 // index of the configuration that the last proposed change started from
+	// proposedFrom is the index of the configuration on which the last proposed change was based.
+	proposedFrom uint64
 	proposedAt   time.Time
 	reported     uint64 // index of the last reported configuration
 	reportedAt   time.Time
-	// transferredAt is the time of the last leader transfer. While it is in the future, the leader is pinned.
+	// transferredAt is the time of the last leader transfer. PinLeader sets it to a future time,
+	// until which the leader is pinned.
 	transferredAt time.Time
 
-	silentLearner uint64 // see lostLearner; 0: none
+	// silentLearner is the learner that lostLearner is timing, or 0 if there is none.
+	silentLearner uint64
 	silentSince   time.Time
 }
 
 const (
-	// Every is how often the caller should call Drive for a group without changes.
+	// Every is the interval at which the caller should call Drive for a group whose state has not
+	// changed.
 	Every = 100 * time.Millisecond
-	// stepTimeout is how long a change of the configuration may take before it is tried again.
+	// stepTimeout is how long to wait for a proposed configuration change before proposing it
+	// again.
 	stepTimeout = 2 * time.Second
-	// TransferInterval is the time between two attempts to transfer the leadership to the preferred leader.
+	// TransferInterval is the minimum time between two attempts to transfer leadership to the
+	// preferred replica.
 	TransferInterval = 3 * time.Second
-	// transferDelay is how long a group keeps its configuration before the leadership goes to the
-	// preferred leader. A group often gets several new replicas one after the other, and a new
-	// leader would begin with an election.
+	// transferDelay is how long a group's configuration must be stable before leadership moves to
+	// the preferred replica. A group often receives several new replicas in succession, and each
+	// change of leader would cost an election.
 	transferDelay = time.Second
-	// emptyTransferDelay replaces it for a partition without keys, so that a new cluster converges soon.
+	// emptyTransferDelay replaces transferDelay for a partition that has no keys, so that a new
+	// cluster converges quickly.
 	emptyTransferDelay = Every
 )
 
-// metaGroup is the number of the group of all nodes. It is small, and a new node waits for its replica of it.
+// metaGroup is the group number of the meta group, which includes every node. Its moves are never
+// rate limited, because its state is small and a joining node has to wait for its replica.
 const metaGroup = 0
 
-// New returns a Mover for a node in a cluster with that many partitions.
+// New returns a Mover for a node in a cluster with the given number of partitions.
 func New(partitions int) *Mover {
 	return &Mover{
 		LearnerTimeout: defaultLearnerTimeout,
@@ -61,7 +70,7 @@ func New(partitions int) *Mover {
 	}
 }
 
-// historyOf returns the history of a group, which is empty at first.
+// historyOf returns the history of a group, creating it if necessary.
 func (m *Mover) historyOf(group uint32) *history {
 	if m.groups[group] == nil {
 		m.groups[group] = new(history)
@@ -69,38 +78,49 @@ func (m *Mover) historyOf(group uint32) *history {
 	return m.groups[group]
 }
 
-// View is the node's information in addition to a group's status and placement.
+// View supplies the information that Drive needs from the node, beyond a group's status and
+// placement.
 type View struct {
-	// Progress calls f for every other replica of a group of which this node is the leader; see
+	// Progress calls f for each of the other replicas of a group that this node leads. See
 	// raftgroup.Host.
 	Progress func(group uint32, f func(raftgroup.Progress))
-	// Declines is set if this node should lead no group. PeerDeclines reports the same for another node.
+	// Declines is set if this node should not lead any group. PeerDeclines reports the same about
+	// another node.
 	Declines     bool
 	PeerDeclines func(node ring.NodeID) bool
-	// CanReconfigure is set if a node that declines may still move the replicas of a group that no
-	// other node can lead instead.
+	// CanReconfigure allows a node that declines leadership to keep moving a group's replicas when
+	// no other node can take over as leader.
 	CanReconfigure bool
-	// Heard reports whether a message from a node has arrived within the last few seconds.
+	// Heard reports whether a message from the node has arrived within the last few seconds.
 	Heard func(node ring.NodeID) bool
-	// Damaged reports whether the node of a replica has reported this replica as damaged. nil: there is
-	// none.
+	// Corrupt reports whether the node that holds r has reported the replica as corrupt. If the
+	// function is nil, no replica is considered corrupt.
 	Damaged func(group uint32, r raftgroup.Replica) bool
-	// Empty reports whether a group is a partition without keys. nil: none is.
+	// Empty reports whether a group is a partition that has no keys. It may be nil.
 	Empty func(group uint32) bool
-	// HasReservedSplit reports whether a group is a partition with a reserved split. nil: none is.
+	// HasReservedSplit reports whether a group is a partition for which a split is reserved. It may
+	// be nil.
 	HasReservedSplit func(group uint32) bool
 }
 
-// Action is the next step. The zero Action means that there is nothing to do.
+// Action is the step that the caller of Drive should execute next. The zero Action means that there
+// is nothing to do.
 type Action struct {
-	Report   *meta.GroupReport // send it to the meta group, which does not have this configuration yet
-	Change   *raftgroup.Change // propose it
-	Transfer uint64            // transfer the leadership to the replica with this id
-	Lost     uint64            // learner that Change removes although its node is alive
-	Damaged  uint64            // replica that Change removes because its node has reported it as damaged
+	// Report is a configuration that the meta state does not contain yet. The caller sends it to
+	// the meta group.
+	Report *meta.GroupReport
+	// Change is a configuration change for the caller to propose.
+	Change *raftgroup.Change
+	// Transfer is the ID of the replica to which the caller should transfer leadership.
+	Transfer uint64
+	// Lost is the ID of a learner that Change removes even though its node is alive.
+	Lost uint64
+	// Corrupt is the ID of a replica that Change removes because its node has reported it as
+	// corrupt.
+	Damaged uint64
 }
 
-// driver has the facts from which one call of Drive chooses the next step of a group.
+// driver holds the inputs from which a single call to Drive chooses a group's next step.
 type driver struct {
 	*Mover
 	*history
@@ -108,11 +128,12 @@ type driver struct {
 	pl  *meta.Placement
 	v   *View
 	now time.Time
-	// progress has the state of the group's replicas by their id. The leader's own replica is only Active.
+	// progress maps replica IDs to their replication state. In the leader's own entry, only Active
+	// is set.
 	progress map[uint64]raftgroup.Progress
 }
 
-// Drive returns the next step for a group of which this node is the leader.
+// Drive returns the next step for a group that this node leads.
 func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
 	progress := map[uint64]raftgroup.Progress{st.Replica: {Active: true}}
 	v.Progress(st.Group, func(p raftgroup.Progress) { progress[p.ID] = p })
@@ -124,11 +145,11 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 		}
 	}
 	if st.Transferring || st.Conf.Joint() || !st.Sealed {
-		return Action{} // the last step has not ended yet
+		return Action{} // the previous step is still in progress
 	}
 	if st.Conf.Index != pl.ActualIndex {
-		// Wait until the meta state on this node contains the last step. Otherwise the target may be older
-		// than that step.
+		// Wait until this node's meta state reflects the previous step, because the target could
+		// otherwise predate that step.
 		return d.report()
 	}
 	changeInFlight := st.Conf.Index == d.proposedFrom && now.Sub(d.proposedAt) < stepTimeout
@@ -139,17 +160,20 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 	return d.nextStep()
 }
 
-// NotReported records that a report may not have reached the meta group. Drive will return it again.
+// NotReported records that a group's report may not have reached the meta group, so that Drive
+// returns the report again.
 func (m *Mover) NotReported(group uint32) {
 	m.historyOf(group).reported = 0
 }
 
-// PinLeader prevents a transfer to the preferred leader until the given time.
+// PinLeader prevents the group's leadership from moving to the preferred replica until the given
+// time.
 func (m *Mover) PinLeader(group uint32, until time.Time) {
 	m.historyOf(group).transferredAt = until
 }
 
-// report reports the group's configuration, once, if it is newer than the one in the meta state.
+// report returns an Action that reports the group's configuration if it is newer than the one in
+// the meta state. Each configuration is reported only once.
 func (d *driver) report() Action {
 	conf := d.st.Conf
 	if conf.Index < d.pl.ActualIndex || conf.Index == d.reported {
@@ -169,9 +193,9 @@ func (d *driver) report() Action {
 	return Action{Report: report}
 }
 
-// nextStep returns the most urgent step from the group's configuration towards its target.
+// nextStep returns the most urgent step that brings the group's configuration closer to its target.
 func (d *driver) nextStep() Action {
-	// Replicas that must go are removed first, without waiting for their replacements.
+	// First remove any replica that has to leave without waiting for its replacement.
 	if id := d.damaged(); id != 0 {
 		return Action{Change: d.remove(id), Damaged: id}
 	}
@@ -198,7 +222,8 @@ func (d *driver) nextStep() Action {
 		return Action{Change: d.remove(id), Lost: id}
 	}
 
-	// When the learners have caught up, one change gives all replicas their roles. The leadership moves last.
+	// Once the learners have caught up, a single change gives every replica its target role.
+	// Leadership is transferred last.
 	change, ready := d.changeOfRoles()
 	switch {
 	case !ready:
@@ -209,7 +234,8 @@ func (d *driver) nextStep() Action {
 	return d.transferToPreferred()
 }
 
-// propose records that a change is about to be proposed, and completes it.
+// propose records that c is about to be proposed, and returns it stamped with the target's
+// revision.
 func (d *driver) propose(c raftgroup.Change) *raftgroup.Change {
 	d.proposedFrom = d.st.Conf.Index
 	d.proposedAt = d.now
@@ -221,7 +247,8 @@ func (d *driver) remove(id uint64) *raftgroup.Change {
 	return d.propose(raftgroup.Change{Remove: []uint64{id}})
 }
 
-// missingReplicas returns the replicas of the target that the group should add now.
+// missingReplicas returns the target replicas that are not in the configuration yet and can be
+// added now.
 func (d *driver) missingReplicas() (missing []raftgroup.Replica) {
 	for _, t := range d.pl.Target {
 		if !d.st.Conf.Has(t.ID) && !d.blocksSplit(t.Node) {
@@ -231,11 +258,12 @@ func (d *driver) missingReplicas() (missing []raftgroup.Replica) {
 	return missing
 }
 
-// changeOfRoles returns the change that promotes, demotes and removes replicas as the target requires. It leaves
-// the leader's own replica to the next leader. ready is false while the group must wait for some replicas.
+// roleChange returns the change that promotes, demotes and removes replicas to match the target. It
+// never demotes or removes the leader's own replica, which is left to the next leader. ready is
+// false if the group must first wait for replicas to become active or to catch up.
 func (d *driver) changeOfRoles() (c raftgroup.Change, ready bool) {
 	if voters, active := d.targetVoters(); active <= voters/2 {
-		return c, false // the change could not be committed
+		return c, false // the change could not commit without a majority
 	}
 	for _, r := range d.st.Conf.Replicas() {
 		switch wanted := find(d.pl.Target, r.ID); {
@@ -254,8 +282,8 @@ func (d *driver) changeOfRoles() (c raftgroup.Change, ready bool) {
 	return c, len(c.Remove)+len(c.Demote) == 0 || !d.voterIsLoading(0)
 }
 
-// voterIsLoading reports whether a voter of the target, other than except, is loading a snapshot. It cannot take the
-// place of another voter yet.
+// voterIsLoading reports whether any of the target's voters, other than except, is loading a
+// snapshot. Such a voter cannot take the place of another voter yet.
 func (d *driver) voterIsLoading(except uint64) bool {
 	return slices.ContainsFunc(d.pl.Target, func(t meta.Replica) bool {
 		p := d.progress[t.ID]
@@ -263,7 +291,7 @@ func (d *driver) voterIsLoading(except uint64) bool {
 	})
 }
 
-// targetVoters counts the voters of the target, and the active ones among them.
+// targetVoters returns the number of voters in the target and how many of them are active.
 func (d *driver) targetVoters() (voters, active int) {
 	for _, t := range d.pl.Target {
 		if t.Role != meta.Voter {
@@ -277,32 +305,34 @@ func (d *driver) targetVoters() (voters, active int) {
 	return voters, active
 }
 
-// votersAreActive reports whether all current voters are active, apart from the replica except (0: none).
+// votersAreActive reports whether all current voters other than except are active. Pass 0 to check
+// every voter.
 func (d *driver) votersAreActive(except uint64) bool {
 	return !slices.ContainsFunc(d.st.Conf.Voters, func(id uint64) bool {
 		return id != except && !d.progress[id].Active
 	})
 }
 
-// blocksSplit reports whether a learner on a node would stop a split for as long as the node is away.
-// A group with a learner does not split, and its target does not change before the split has ended.
-// Such a learner replaces a damaged replica.
+// blocksSplit reports whether a learner on the given node would hold up a reserved split for as
+// long as the node is unreachable. A group cannot split while it has a learner, and its target
+// cannot change until the split has finished. This situation arises when the learner replaces a
+// corrupt replica.
 func (d *driver) blocksSplit(node ring.NodeID) bool {
 	return d.v.HasReservedSplit != nil && !d.v.Heard(node) && d.v.HasReservedSplit(d.st.Group)
 }
 
-// isRebalancing reports whether a move can wait without a risk: the group is a partition with the desired number
-// of voters, and all are active.
+// isRebalancing reports whether a move can safely be postponed. That is the case if the group is a
+// partition that already has the desired number of voters, all of them active.
 func (d *driver) isRebalancing() bool {
 	wanted, _ := d.targetVoters()
 	return d.st.Group != metaGroup && len(d.st.Conf.Voters) >= wanted && d.votersAreActive(0)
 }
 
-// giveUpLeadership transfers the leadership to any replica that can take it, without a delay.
+// giveUpLeadership immediately transfers leadership to any replica that is able to lead.
 func (d *driver) giveUpLeadership() Action { return d.transferTo(d.firstAbleToLead(d.pl.Target)) }
 
-// transferToPreferred transfers the leadership to a replica that comes before this one in the target. If this
-// replica will lose its vote, any replica of the target is preferred.
+// transferToPreferred transfers leadership to a replica that precedes the current leader in the
+// target. If the leader is not a voter in the target, any target replica qualifies.
 func (d *driver) transferToPreferred() Action {
 	pinned := d.transferredAt.After(d.now)
 	if justTried := !pinned && d.now.Sub(d.transferredAt) < TransferInterval; justTried {
@@ -315,7 +345,7 @@ func (d *driver) transferToPreferred() Action {
 		return r.ID == d.st.Replica && r.Role == meta.Voter
 	})
 	if staysVoter := rank >= 0; staysVoter {
-		hasBetter := rank > 0 && d.st.Group != metaGroup // the order of the meta group's target means nothing
+		hasBetter := rank > 0 && d.st.Group != metaGroup // the meta group has no preferred leader
 		if !hasBetter || pinned || d.KeepLeaders {
 			return Action{}
 		}
@@ -330,7 +360,7 @@ func (d *driver) transferToPreferred() Action {
 		}
 	}
 
-	// The transfer of an empty partition delays no request, so it needs no spacing.
+	// Transferring an empty partition does not delay any requests, so it is not rate limited.
 	to := d.firstAbleToLead(preferred)
 	if to != 0 && !empty && !d.transfers.take(d.now) {
 		return Action{}
@@ -338,7 +368,8 @@ func (d *driver) transferToPreferred() Action {
 	return d.transferTo(to)
 }
 
-// firstAbleToLead returns the id of the first candidate that can take the leadership now, or 0.
+// firstAbleToLead returns the ID of the first candidate that can become leader now, or 0 if none
+// can.
 func (d *driver) firstAbleToLead(candidates []meta.Replica) uint64 {
 	for _, r := range candidates {
 		if p := d.progress[r.ID]; p.CaughtUp && !p.Learner && !d.v.PeerDeclines(r.Node) {
@@ -348,7 +379,8 @@ func (d *driver) firstAbleToLead(candidates []meta.Replica) uint64 {
 	return 0
 }
 
-// transferTo returns a leader transfer to a replica, and records its time. It does nothing for the id 0.
+// transferTo returns an Action that transfers leadership to the given replica, and records the
+// time. If id is 0, it returns the zero Action.
 func (d *driver) transferTo(id uint64) Action {
 	if id != 0 {
 		d.transferredAt = d.now
@@ -356,17 +388,20 @@ func (d *driver) transferTo(id uint64) Action {
 	return Action{Transfer: id}
 }
 
-// Unwanted reports whether node self should drop its replica with status st, because the group has
-// removed it. The meta state decides this, because the group may never inform the removed replica.
-// The meta state must be newer than the node's start; an older one may not contain a replica that
-// was added since.
+// Unwanted reports whether node self should delete its replica, whose status is st, because the
+// group has removed it. The decision is based on the meta state, since the group may never notify a
+// removed replica.
+//
+// pl must come from a meta state that is newer than the node's startup. An older state could be
+// missing a replica that has been added since.
 func Unwanted(st *raftgroup.Status, pl *meta.Placement, self ring.NodeID) bool {
 	mine := func(r meta.Replica) bool { return r.Node == self && r.ID == st.Replica }
 	return !slices.ContainsFunc(pl.Target, mine) && !slices.ContainsFunc(pl.Actual, mine) && !st.Installing
 }
 
-// ShouldCreate reports whether node self should create an empty replica with this id when its group sends the
-// first message. gone is the highest id of a dropped replica of the group on this node.
+// ShouldCreate reports whether node self should create an empty replica with the given ID when the
+// first message from its group arrives. gone is the highest replica ID that this node has deleted
+// for the group.
 func ShouldCreate(pl *meta.Placement, self ring.NodeID, id, gone uint64) bool {
 	return id > gone &&
 		slices.ContainsFunc(pl.Target, func(r meta.Replica) bool { return r.Node == self && r.ID == id })

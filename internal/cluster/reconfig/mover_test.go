@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// scene is a group led by replica 1, and a mover that looks at it.
+// scene is a test fixture that holds a Mover and its inputs for a group led by replica 1.
 type scene struct {
 	m    *Mover
 	st   raftgroup.Status
@@ -20,12 +20,12 @@ type scene struct {
 	v    View
 	now  time.Time
 	rest map[ring.NodeID]bool
-	deaf map[ring.NodeID]bool // not heard of
+	deaf map[ring.NodeID]bool // nodes for which View.Heard returns false
 }
 
 func node(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 
-// target is replicas 1, 2, … as voters: replica i on node i.
+// target returns a list of voters with the given IDs, placing replica i on node i.
 func target(ids ...int) (list []meta.Replica) {
 	for _, id := range ids {
 		list = append(list, meta.Replica{Node: node(id), ID: uint64(id)})
@@ -33,7 +33,8 @@ func target(ids ...int) (list []meta.Replica) {
 	return list
 }
 
-// newScene returns a group that has the voters and learners given, and is where it should be.
+// newScene returns a fixture for a group with the given voters and learners. Its target consists of
+// the voters.
 func newScene(voters []int, learners ...int) *scene {
 	s := &scene{m: New(4), now: time.Unix(1_000_000, 0), rest: map[ring.NodeID]bool{}, deaf: map[ring.NodeID]bool{}}
 	var list []raftgroup.Replica
@@ -70,6 +71,7 @@ func (s *scene) progress(id uint64) *raftgroup.Progress {
 	return &s.all[i]
 }
 
+// wants calls Drive and fails the test unless it returns want. what describes the situation.
 func (s *scene) wants(t *testing.T, what string, want Action) {
 	t.Helper()
 	if got := s.drive(); !reflect.DeepEqual(got, want) {
@@ -82,7 +84,7 @@ func change(c raftgroup.Change) Action {
 	return Action{Change: &c}
 }
 
-// retarget gives the group another target.
+// retarget replaces the group's target and advances its revision.
 func (s *scene) retarget(ids ...int) { s.pl.Target, s.pl.Revision = target(ids...), 4 }
 
 func TestMover_ConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {

@@ -2,24 +2,28 @@ package reconfig
 
 import "time"
 
-// spacing limits how often an operation that briefly blocks a partition may start. Example: a leader
-// transfer blocks one of n partitions for a moment, and so one of n requests. If all transfers happened at
-// the same time, all requests would be delayed together. With spacing, only a few requests are delayed at
-// any time. Used by one goroutine.
+// spacing is a rate limiter for operations that briefly block a partition. For example, a leader
+// transfer blocks one of n partitions, and therefore one in n requests. If all transfers ran at the
+// same time, every request would be delayed. Spreading them out means that only a small fraction of
+// requests is affected at any moment.
+//
+// It is not safe for concurrent use.
 type spacing struct {
 	interval time.Duration
-	next     time.Time // earliest start of the next operation
+	next     time.Time // earliest time at which the next operation may start
 }
 
 const (
-	// movesSpread is the minimum time in which a node starts one rebalancing move for every partition, if
-	// it is the leader of all. A move costs a snapshot, three changes of the configuration, and a dozen
-	// syncs on several nodes.
+	// movesSpread is the minimum time that a node leading every partition needs to start one
+	// rebalancing move for each of them. A move costs a snapshot, three configuration changes, and
+	// a dozen fsyncs across several nodes.
 	movesSpread = 32 * time.Second
-	// transfersSpread is the same for leader transfers. The partition is unavailable until the next leader is
-	// elected and has committed an entry, which takes some tens of milliseconds.
+	// transfersSpread is the equivalent of movesSpread for leader transfers. A transfer makes the
+	// partition unavailable until the new leader has been elected and has committed an entry, which
+	// takes tens of milliseconds.
 	transfersSpread = 8 * time.Second
-	// These are upper limits for clusters with few partitions, where the times above would be very long.
+	// These constants cap the interval between operations, which would otherwise be very long in a
+	// cluster with few partitions.
 	maxMoveInterval     = 500 * time.Millisecond
 	maxTransferInterval = 250 * time.Millisecond
 )
@@ -28,8 +32,9 @@ func newSpacing(spread time.Duration, partitions int, maxInterval time.Duration)
 	return spacing{interval: min(spread/time.Duration(partitions), maxInterval)}
 }
 
-// take reports whether an operation may start now, and counts it if so. Callers check only once per Every,
-// so take allows for that delay, but not for more.
+// take reports whether an operation may start now, and if so, charges it to the limiter. Because
+// callers poll at the interval Every, take lets them catch up on that much lost time. A longer
+// pause does not earn a larger burst.
 func (s *spacing) take(now time.Time) bool {
 	if now.Before(s.next) {
 		return false
@@ -41,9 +46,9 @@ func (s *spacing) take(now time.Time) bool {
 	return true
 }
 
-// ScalePause lengthens a pause between two passes over all partitions by its own length for each 100 partitions.
-// Each pass takes longer with many partitions, and more changes then share an entry of the meta group, which
-// every node must apply.
+// ScalePause scales the pause between two passes over all partitions, adding its original length
+// once for every 100 partitions. A pass takes longer when there are many partitions, and a longer
+// pause lets more changes share one meta group entry, which every node has to apply.
 func ScalePause(pause time.Duration, partitions int) time.Duration {
 	return pause * time.Duration(1+partitions/100)
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// begun lets everybody who wants to begin do so at irregular looks during a minute.
+// startTimes polls s at random intervals for one minute, starting as many operations as it allows,
+// and returns their start times.
 func begun(s spacing, rng *rand.Rand) (at []time.Time) {
 	start := time.Unix(1_000_000, 0)
 	for now := start; now.Sub(start) < time.Minute; now = now.Add(time.Duration(rng.Int64N(int64(Every)))) {

@@ -9,7 +9,7 @@ import (
 
 var le = binary.LittleEndian
 
-// Sizes of the fixed parts, in bytes.
+// These are the sizes, in bytes, of the fixed-length parts of a message.
 const (
 	idBytes     = len(ring.NodeID{})
 	reportBytes = 16
@@ -17,17 +17,17 @@ const (
 	entryBytes  = idBytes + 12
 )
 
-// ErrCutOff is the error for a message that is shorter than its lengths require.
+// ErrTruncated is returned when a message is shorter than its header or length fields require.
 var ErrCutOff = errors.New("a message of the relay is cut off")
 
-// Append appends the encoding of r.
+// Append appends the encoding of r to dst and returns the extended slice.
 func (r *Report) Append(dst []byte) []byte {
 	dst = le.AppendUint64(dst, r.Cursor.Source)
 	dst = le.AppendUint64(dst, r.Cursor.Version)
 	return append(dst, r.State...)
 }
 
-// DecodeReport decodes a report. Its state points into b.
+// DecodeReport decodes a report. The State of the result aliases b.
 func DecodeReport(b []byte) (Report, error) {
 	if len(b) < reportBytes {
 		return Report{}, ErrCutOff
@@ -35,7 +35,7 @@ func DecodeReport(b []byte) (Report, error) {
 	return Report{Cursor{le.Uint64(b), le.Uint64(b[8:])}, b[reportBytes:]}, nil
 }
 
-// Append appends the encoding of u.
+// Append appends the encoding of u to dst and returns the extended slice.
 func (u *Update) Append(dst []byte) []byte {
 	for _, number := range [...]uint64{u.Source, u.From, u.To} {
 		dst = le.AppendUint64(dst, number)
@@ -53,7 +53,7 @@ func (u *Update) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeUpdate decodes an update. The states of its entries point into b.
+// DecodeUpdate decodes an update. The State of each entry aliases b.
 func DecodeUpdate(b []byte) (Update, error) {
 	if len(b) < updateBytes {
 		return Update{}, ErrCutOff

@@ -11,7 +11,7 @@ import (
 
 func everyNode(ring.NodeID) bool { return true }
 
-// receiver is a node that applies updates.
+// receiver simulates a node that applies the relay's updates.
 type receiver struct {
 	cursor Cursor
 	states map[ring.NodeID]string
@@ -32,6 +32,8 @@ func (r *receiver) take(t *testing.T, sent Update) (complete bool) {
 	return complete
 }
 
+// The test loses, duplicates and reorders updates at random, and occasionally replaces the relay. A
+// single reply from the current relay must then bring the receiver up to date.
 func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -41,7 +43,7 @@ func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
 		var onTheWay []Update
 		for range 100 {
 			switch rng.IntN(20) {
-			case 0: // another node relays, and all report to it
+			case 0: // a new relay takes over, and every node reports to it
 				table = NewTable(table.source + 1)
 				for node, state := range want {
 					table.Set(Entry{node, 1, []byte(state)})

@@ -7,32 +7,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Entry is the state that one process of a node has reported.
+// Entry is the state that a node has reported. Boot identifies the process that reported it, so
+// that a restart can be detected.
 type Entry struct {
 	Node  ring.NodeID
 	Boot  uint64
 	State []byte
 }
 
-// Cursor names the changes that a node has received: those of the table Source, up to Version. A new relay has
-// a new table with another Source, so nodes then get all entries again.
+// Cursor records how much of the relay's table a node has received: all changes to the table
+// identified by Source, up to and including Version. A new relay creates a table with a different
+// Source, which causes every node to receive all entries again.
 type Cursor struct{ Source, Version uint64 }
 
-// Report is a node's message to the relay.
+// Report is the message in which a node sends its state to the relay.
 type Report struct {
 	Cursor Cursor
 	State  []byte
 }
 
-// Update has the changes of the table Source after the version From, up to the version To.
+// Update carries the changes made to the table identified by Source after version From, up to and
+// including version To.
 type Update struct {
 	Source, From, To uint64
-	Silent           []ring.NodeID // all members from which the relay gets no reports, in every update
-	Entries          []Entry
+	// Silent lists all members from which the relay is not receiving reports. Every update carries
+	// the full list.
+	Silent  []ring.NodeID
+	Entries []Entry
 }
 
-// After returns the cursor after an update. complete is false if the node has missed an earlier update, or
-// already has a later one. The cursor then stays, so that the answer to the node's next report fills the gap.
+// After returns the cursor that results from applying u. complete is false if the node has missed
+// an earlier update or has already received a later one. In that case the cursor does not advance,
+// so the reply to the node's next report fills any gap.
 func (c Cursor) After(u *Update) (next Cursor, complete bool) {
 	if c.Source != u.Source {
 		c = Cursor{Source: u.Source}
@@ -43,11 +49,12 @@ func (c Cursor) After(u *Update) (next Cursor, complete bool) {
 	return Cursor{u.Source, u.To}, true
 }
 
-// Table has the newest state of each node. It is not safe for concurrent use.
+// Table holds the latest state that each node has reported to the relay. It is not safe for
+// concurrent use.
 type Table struct {
 	source    uint64
-	version   uint64 // increases with each change
-	published uint64 // version at the last call of News
+	version   uint64 // incremented on every change
+	published uint64 // version at the last call to Publish
 	entries   []versioned
 	silent    []ring.NodeID
 }
@@ -57,13 +64,14 @@ type versioned struct {
 	version uint64
 }
 
-// NewTable returns an empty table. No other table may have the same source.
+// NewTable returns an empty table. source must be different for every table.
 func NewTable(source uint64) *Table { return &Table{source: source} }
 
-// Source returns the argument of [NewTable].
+// Source returns the source that was passed to [NewTable].
 func (t *Table) Source() uint64 { return t.source }
 
-// Set stores a copy of an entry.
+// Set stores a copy of e, replacing the node's previous entry. The version advances only if the
+// entry has changed.
 func (t *Table) Set(e Entry) {
 	i, found := slices.BinarySearchFunc(t.entries, e.Node, func(v versioned, node ring.NodeID) int {
 		return v.Node.Compare(node)
@@ -78,8 +86,8 @@ func (t *Table) Set(e Entry) {
 	t.entries[i] = versioned{e, t.version}
 }
 
-// SetMembers records which members are silent, and keeps that slice. It removes the entries of these
-// members, which may be outdated, and those of nodes that are no members.
+// SetMembers records which members are silent. It removes their entries, which may be stale, along
+// with the entries of nodes that are no longer members. The table retains the silent slice.
 func (t *Table) SetMembers(isMember func(ring.NodeID) bool, silent []ring.NodeID) {
 	if !slices.Equal(silent, t.silent) {
 		t.silent = silent
@@ -90,15 +98,17 @@ func (t *Table) SetMembers(isMember func(ring.NodeID) bool, silent []ring.NodeID
 	})
 }
 
-// Heard removes a node from the silent members.
+// Heard removes a node from the list of silent members.
 func (t *Table) Heard(node ring.NodeID) {
 	if i := slices.Index(t.silent, node); i >= 0 {
-		t.silent = slices.Concat(t.silent[:i], t.silent[i+1:]) // earlier updates use the old slice
+		// Copy the list, because earlier updates still refer to the old slice.
+		t.silent = slices.Concat(t.silent[:i], t.silent[i+1:])
 		t.version++
 	}
 }
 
-// Since returns the changes that a node with this cursor lacks. The caller must not change them.
+// Since returns the changes that a node with cursor c has not received yet. The update shares
+// memory with the table, so the caller must not modify it.
 func (t *Table) Since(c Cursor) Update {
 	u := Update{Source: t.source, To: t.version, Silent: t.silent}
 	if c.Source == t.source {
@@ -112,7 +122,8 @@ func (t *Table) Since(c Cursor) Update {
 	return u
 }
 
-// News returns the changes since the last call, and false if there are none.
+// Publish returns the changes made since the previous call, for broadcasting to all nodes. It
+// returns false if nothing has changed.
 func (t *Table) News() (Update, bool) {
 	if t.published == t.version {
 		return Update{}, false

@@ -2,20 +2,24 @@ package ring
 
 import "slices"
 
-// balance moves replicas until every node has a number of replicas between the floor and the ceiling of its
-// share. It moves along one path at a time.
+// balance moves replicas until every node's replica count is between the floor and the ceiling of
+// its share.
 //
-// A path leads from a node with too many replicas, by steps "move a replica from a to b", to a node that
-// can take one more. The load of the nodes in between does not change. This is an augmenting path of a flow
-// (Ford and Fulkerson), with partitions and zones as inner nodes. The shares are a flow that satisfies all
-// rules. Therefore a valid integral flow exists between their floors and ceilings, and as long as it is not
-// reached, there is an augmenting path. Shortest paths have no conflicting steps: two steps in the same
-// zone of a partition could be combined into one.
+// It works on one path at a time. A path is a sequence of steps of the form "move a replica from
+// node a to node b" that starts at a node with too many replicas and ends at a node that can accept
+// one more. Each intermediate node gains one replica and loses another, so its load does not
+// change.
 //
-// Almost all paths have one step. Each path reduces the excess or the deficit by one, so no more replicas
-// move than necessary.
+// Such a path is an augmenting path (Ford and Fulkerson) in a flow network whose inner vertices are
+// the partitions and zones. The fractional shares form a flow that satisfies all the rules, so
+// there is also a valid integral flow between their floors and ceilings. Until that flow is
+// reached, an augmenting path always exists. The steps of a shortest path cannot conflict, because
+// two steps in the same zone of a partition could be combined into one.
+//
+// Almost all paths consist of a single step. Each path reduces the total excess or deficit by one,
+// so no more replicas move than necessary.
 func (pl *placement) balance() {
-	lists := make([][]int, len(pl.nodes)) // for each node, its partitions
+	lists := make([][]int, len(pl.nodes)) // partitions held by each node
 	for p, set := range pl.sets {
 		for _, n := range set {
 			lists[n] = append(lists[n], p)
@@ -36,8 +40,9 @@ func (pl *placement) balance() {
 	b.run()
 }
 
-// rank orders the replicas that a step could move. A replica that was placed only now moves at no cost. A
-// replica that is not the first of its partition does not affect the leader. Otherwise the hash decides.
+// rank orders the replicas that a step could move. The best choice is a replica that was placed
+// during this call to Place, since moving it transfers no data. The next best is a replica that is
+// not the preferred leader. The hash breaks ties.
 type rank struct {
 	costs, leads bool
 	hash         uint64
@@ -53,12 +58,13 @@ func (r rank) before(o rank) bool {
 	return r.hash < o.hash
 }
 
-// balanceFirsts does the same for preferred leaders: a step makes another replica of a partition its first.
+// balanceLeaders is the equivalent of balance for preferred leaders. Each step moves a different
+// replica to the front of a partition's list.
 func (pl *placement) balanceFirsts() {
 	if pl.replicas == 0 {
 		return
 	}
-	lists := make([][]int, len(pl.nodes)) // for each node, the partitions of which it is the first
+	lists := make([][]int, len(pl.nodes)) // partitions for which each node is the preferred leader
 	for p, set := range pl.sets {
 		lists[set[0]] = append(lists[set[0]], p)
 		pl.nodes[set[0]].first.have++
@@ -81,18 +87,20 @@ func (pl *placement) balanceFirsts() {
 	b.run()
 }
 
-// balancer moves items between nodes until every account is within its bounds.
+// balancer moves items (replicas or preferred leaderships) between nodes until every node's account
+// is within its bounds.
 type balancer struct {
-	lists [][]int // for each node, the partitions of its items
+	lists [][]int // the partitions of the items on each node
 	acct  func(n int) *account
-	// rank returns the rank of the step that moves the item of partition p, and false if it is not allowed.
+	// rank rates the step that moves partition p's item between two nodes. It returns false if the
+	// step is not allowed.
 	rank func(p, from, to int) (rank, bool)
-	move func(p, from, to int) // executes the step, and updates the accounts
+	move func(p, from, to int) // executes a step and updates the accounts
 }
 
-// run moves items along paths as long as there are paths. It ends because each path reduces the total
-// excess or deficit. If the shares cannot be reached, it gets as close as possible; this happens only for
-// preferred leaders, which depend on the places of the replicas.
+// run moves items along paths until no path is left. It terminates because each path reduces the
+// total excess or deficit. If the shares are unattainable, it gets as close to them as possible.
+// That can happen only for preferred leaders, which are constrained by where the replicas are.
 func (b *balancer) run() {
 	stuck := make([]bool, len(b.lists))
 	for {
@@ -110,8 +118,8 @@ func (b *balancer) run() {
 	}
 }
 
-// extremes returns the node furthest above its share and the node furthest below, without those that are
-// stuck.
+// extremes returns the node that is furthest above its share and the node that is furthest below
+// it, ignoring stuck nodes. Both results are -1 if all nodes are stuck.
 func (b *balancer) extremes(stuck []bool) (source, sink int) {
 	source = -1
 	sink = -1
@@ -129,7 +137,8 @@ func (b *balancer) extremes(stuck []bool) (source, sink int) {
 	return source, sink
 }
 
-// find returns the partition of the best step between two nodes; -1: none is allowed.
+// find returns the partition whose item is the best one to move between two nodes, or -1 if no move
+// is allowed.
 func (b *balancer) find(from, to int) int {
 	best := -1
 	bestRank := rank{}
@@ -142,7 +151,7 @@ func (b *balancer) find(from, to int) int {
 	return best
 }
 
-// step executes the best step between two nodes, and reports whether there was one.
+// step executes the best move between two nodes, and reports whether any move was allowed.
 func (b *balancer) step(from, to int) bool {
 	p := b.find(from, to)
 	if p < 0 {
@@ -155,8 +164,9 @@ func (b *balancer) step(from, to int) bool {
 	return true
 }
 
-// path moves along a shortest path from start to a node that end accepts; with backwards, along a path from
-// such a node to start. It reports whether there was a path.
+// path uses a breadth-first search to find a shortest path from start to a node whose account
+// satisfies end, and moves items along it. If backwards is set, the items move from that node
+// toward start instead. It reports whether it found a path.
 func (b *balancer) path(start int, end func(*account) bool, backwards bool) bool {
 	const unseen, root = -2, -1
 	previous := slices.Repeat([]int{unseen}, len(b.lists))
@@ -179,7 +189,8 @@ func (b *balancer) path(start int, end func(*account) bool, backwards bool) bool
 	return false
 }
 
-// ordered returns the two nodes of a step of a search in the direction in which the item moves.
+// ordered converts an edge of the search, which leads from near to far, into the direction in which
+// the item moves.
 func ordered(near, far int, backwards bool) (from, to int) {
 	if backwards {
 		return far, near
@@ -187,8 +198,8 @@ func ordered(near, far int, backwards bool) (from, to int) {
 	return near, far
 }
 
-// take moves along the path that previous describes, from last back to the start. It reports whether every
-// step was possible.
+// movePath executes the steps of the path recorded in previous, working from last back to the
+// start. It reports whether every step succeeded.
 func (b *balancer) take(last int, previous []int, backwards bool) bool {
 	for at := last; previous[at] >= 0; at = previous[at] {
 		if !b.step(ordered(previous[at], at, backwards)) {

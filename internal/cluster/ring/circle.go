@@ -7,10 +7,10 @@ import (
 	"sort"
 )
 
-// virtualNodes is the number of virtual nodes of a node with average capacity.
+// virtualNodes is the number of virtual nodes assigned to a node of average capacity.
 const virtualNodes = 64
 
-// circle is the circle of consistent hashing: virtual nodes in the order of their positions.
+// circle is the consistent hashing ring. It lists the virtual nodes, sorted by position.
 type circle []virtual
 
 type virtual struct {
@@ -18,7 +18,8 @@ type virtual struct {
 	node int
 }
 
-// makeCircle gives each node virtual nodes in proportion to its weight, at least one.
+// makeCircle builds a circle on which each node has at least one virtual node, and otherwise a
+// number proportional to its weight.
 func makeCircle(nodes []node) circle {
 	var total uint64
 	for i := range nodes {
@@ -35,11 +36,11 @@ func makeCircle(nodes []node) circle {
 	return c
 }
 
-// walk visits each node once, in the order in which their first virtual nodes follow clockwise after the
-// position of p.
+// walk returns an iterator that goes clockwise around the circle from partition p's position,
+// yielding each node the first time that it encounters one of the node's virtual nodes.
 func (pl *placement) walk(p int) iter.Seq[int] {
 	if pl.circle == nil {
-		pl.circle = makeCircle(pl.nodes) // computed only when a partition lacks a replica
+		pl.circle = makeCircle(pl.nodes) // built lazily, when a partition is missing a replica
 	}
 	return func(yield func(int) bool) {
 		c := pl.circle

@@ -1,8 +1,8 @@
 package ring
 
-// crc16 is CRC-16/XMODEM (polynomial 0x1021, initial value 0), the checksum of the Redis Cluster
-// specification. With eight tables it processes eight bytes per step ("slicing by 8"), because
-// every request needs it.
+// crc16 computes CRC-16/XMODEM (polynomial 0x1021, initial value 0), the checksum that the Redis
+// Cluster specification prescribes. Because it runs for every request, it uses eight lookup tables
+// to process eight bytes per iteration ("slicing by 8").
 func crc16(p []byte) uint16 {
 	var crc uint16
 	for t := &crcTable; len(p) >= 8; p = p[8:] {
@@ -20,8 +20,8 @@ func crc16(p []byte) uint16 {
 	return crc
 }
 
-// crcTable[0][b] is the CRC of the byte b; crcTable[n][b] is the CRC of b followed by n zero bytes. Computed
-// once at program start and never changed.
+// crcTable holds the lookup tables for crc16. crcTable[n][b] is the CRC of the byte b followed by n
+// zero bytes. The tables are read-only after initialization.
 var crcTable = makeCRCTable()
 
 func makeCRCTable() (t [8][256]uint16) {

@@ -1,57 +1,61 @@
-// Package ring maps keys to slots, slots to partitions and partitions to nodes.
+// Package ring maps keys to slots, slots to partitions, and partitions to nodes.
 //
-// A slot is crc16(hash tag of key) mod 16384, as in Redis Cluster, so Redis Cluster clients compute
-// the same slot for a key. A partition is a contiguous range of slots; a Table says which. The
-// number of partitions is chosen when the data directory (or the cluster) is created.
+// A key's slot is the CRC-16 of its hash tag modulo 16384. This is the formula of Redis Cluster, so
+// Redis Cluster clients compute the same slot. A partition is a contiguous range of slots, and a
+// [Table] records which range belongs to which partition. The initial number of partitions is
+// chosen when the data directory or the cluster is created.
 //
-// Example with 64 partitions: the key "user:{42}:name" has the hash tag "42", so
+// For example, the key "user:{42}:name" has the hash tag "42". With 64 partitions:
 //
 //	ring.Slot([]byte("user:{42}:name")) == ring.Slot([]byte("42")) // 8000
 //	ring.Even(64).OfSlot(8000)                                     // 31
 //
-// Invariants:
+// The mapping has two invariants:
 //
-//   - Slot depends only on the bytes of the key.
+//   - [Slot] depends only on the bytes of the key.
 //   - Every slot belongs to exactly one partition.
 //
 // # Placement
 //
-// Place decides which nodes store each partition. Its rules, in descending priority:
+// [Place] decides which nodes store each partition. It applies the following rules, in order of
+// priority:
 //
-//  1. R = min(replicas, nodes) replicas per partition, on distinct nodes.
-//  2. Different zones first: the replicas of a partition are distributed over the zones round by round, one
-//     per zone. So no zone has two replicas more than another zone that still has unused nodes.
-//  3. Bounded load: no node has more than ceil(1.15 × its fair share) of the replicas, and no node is the
-//     first replica (the preferred leader) of more than ceil(1.15 × its fair share) of the partitions. The
-//     share is proportional to the node's capacity, as far as rules 1 and 2 allow. For example, with 3
-//     replicas in 3 zones, a node that is alone in its zone has a replica of every partition, whatever its
-//     capacity.
-//  4. Minimal movement: a change of members moves only the replicas that the other rules require. A node
-//     that joins N equal nodes gets 1/(N+1) of all replicas, and no replica moves between the other nodes.
-//     When a node leaves, only its replicas move.
-//  5. Consistent hashing chooses the node for a replica that must move. Nodes have virtual nodes on a
-//     circle, in proportion to their capacities. The replica goes to the next node clockwise from the
-//     partition's position that is below its bound.
+//  1. Each partition has R = min(replicas, nodes) replicas, all on different nodes.
+//  2. Replicas are spread across zones. A partition's replicas are dealt out to the zones in
+//     rounds, one per zone, so no zone holds two more replicas than another zone that still has
+//     unused nodes.
+//  3. Load is bounded. No node holds more than ceil(1.15 × its fair share) of the replicas, and no
+//     node is the first replica (the preferred leader) of more than ceil(1.15 × its fair share) of
+//     the partitions. A node's share is proportional to its capacity, as far as rules 1 and 2
+//     allow. For example, with 3 replicas and 3 zones, a node that is alone in its zone holds a
+//     replica of every partition regardless of its capacity.
+//  4. Movement is minimal. A membership change moves only the replicas that the other rules require
+//     it to move. A node that joins N equal nodes receives 1/(N+1) of all replicas, and no replica
+//     moves between the existing nodes. When a node leaves, only its own replicas move.
+//  5. Consistent hashing chooses the destination of a replica that has to move. Each node owns a
+//     number of virtual nodes on a circle, in proportion to its capacity. The replica goes to the
+//     first node that is below its bound, searching clockwise from the partition's position.
 //
-// Rules 1 and 2 always hold. For replicas the result is better than rule 3 promises: every node has exactly
-// its share, rounded up or down. The numbers of preferred leaders are as close to the shares as the places
-// of the replicas allow.
+// Rules 1 and 2 always hold. Replica counts are in fact more even than rule 3 promises, since every
+// node holds exactly its share, rounded up or down. The numbers of preferred leaders are as close
+// to the shares as the locations of the replicas allow.
 //
-// # Why the current placement is an argument
+// # Why Place takes the current placement
 //
-// Pure consistent hashing with bounded loads needs only the circle, not the current placement. But it has
-// two disadvantages. Its balance is only as good as its bound: nodes have half to 1.15 times their share.
-// And when a node is at its bound, replicas move on to the next node below its bound, so a change of members also
-// moves replicas between old nodes. With 20 nodes, up to 1.5 times as many replicas move as a new node
-// needs; with 50 nodes, more than twice as many (docs/decisions has the figures).
+// Plain consistent hashing with bounded loads needs only the circle, but it has two disadvantages.
+// First, its balance is only as good as its bound, so nodes end up with anywhere from half to 1.15
+// times their share. Second, a replica that hashes to a full node spills over to the next node,
+// which means that a membership change also moves replicas between existing nodes. With 20 nodes,
+// it moves up to 1.5 times as many replicas as a new node needs, and with 50 nodes more than twice
+// as many (see docs/decisions/0009-placement.md).
 //
-// With the current placement as an argument, the movement is minimal. Also, a controller that moves
-// replicas one by one gets the same target after each step. The price is that a placement depends on its
-// history. This history is part of the replicated state anyway.
+// Starting from the current placement keeps movement minimal. It also means that a controller that
+// moves replicas one at a time computes the same target after each step. The cost is that a
+// placement depends on its history, but that history is already part of the replicated state.
 //
-// The balance is computed as a flow (see balance.go): a placement is not balanced exactly as long as there
-// is a path from a node with too many replicas to a node with too few.
+// Balancing is solved as a flow problem (see balance.go). A placement is unbalanced if and only if
+// a chain of moves leads from a node with too many replicas to a node with too few.
 //
-// The package uses no floating point, map order, time or randomness, so all nodes compute the same result.
-// It has no state.
+// The package is stateless and does not depend on floating-point arithmetic, map iteration order,
+// time or randomness, so every node computes the same result.
 package ring

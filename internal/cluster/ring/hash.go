@@ -1,7 +1,7 @@
 package ring
 
-// The hashes of this package decide which node stores a key, so they must never change between versions.
-// Therefore they are implemented here and fixed by golden tests.
+// The hash functions in this file determine which node stores a key, so their results must never
+// change between versions. That is why they are implemented here and pinned by golden tests.
 
 const (
 	fnvOffset = 0xcbf29ce484222325
@@ -18,7 +18,7 @@ func mix64(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// hashNode is FNV-1a over the id, finalized.
+// hashNode returns the FNV-1a hash of id, finalized with mix64.
 func hashNode(id NodeID) uint64 {
 	h := uint64(fnvOffset)
 	for _, b := range id {
@@ -30,9 +30,9 @@ func hashNode(id NodeID) uint64 {
 // hashVirtual returns the position on the circle of a node's i-th virtual node.
 func hashVirtual(node uint64, i int) uint64 { return mix64(node + uint64(i)*0x9e3779b97f4a7c15) }
 
-// hashPartition returns the position on the circle of partition p.
+// hashPartition returns the position of partition p on the circle.
 func hashPartition(p int) uint64 { return mix64(fnvOffset ^ (uint64(p) + 1)) }
 
-// hashPair ranks nodes for a partition and partitions for a node (highest random weight) when the circle
-// does not decide.
+// hashPair hashes a node together with a partition. It breaks ties among nodes or among partitions
+// wherever the circle is not used (highest random weight hashing).
 func hashPair(node uint64, p int) uint64 { return mix64(node ^ hashPartition(p)) }

@@ -1,10 +1,12 @@
 package ring
 
-// Keeps reports whether partition p may still answer a read. before is the table of slots from
-// before the partition was chosen, and now that from after the value was read.
+// Keeps reports whether partition p owns the same slots in both tables, in which case a value read
+// from it may be returned to the client. before must be the table that was loaded before the
+// partition was chosen, and now the table that was loaded after the value was read.
 //
-// A read barrier is for a partition, not for a slot. If the partition has given the key's slot
-// away since, the new one may have newer values, and the parent may have deleted its entry.
+// The check is needed because a read barrier covers a partition rather than a slot. If a split has
+// moved the key's slot in the meantime, the new partition may hold a newer value, and the parent
+// may have deleted its entry.
 func Keeps(before, now *Table, p int) bool {
 	return before == now || (p < before.Len() && before.ranges[p] == now.ranges[p])
 }

@@ -6,20 +6,20 @@ import (
 	"fmt"
 )
 
-// NodeID identifies a node: 128 random bits, generated with its data directory, never changed and never
-// reused.
+// NodeID identifies a node. It consists of 128 random bits that are generated when the node's data
+// directory is created, and it is never changed or reused.
 type NodeID [16]byte
 
-// String returns 32 hexadecimal digits.
+// String returns the ID as 32 hexadecimal digits.
 func (id NodeID) String() string { return hex.EncodeToString(id[:]) }
 
-// IsZero reports whether id is the zero NodeID, which no node has.
+// IsZero reports whether id is the zero NodeID, which does not identify any node.
 func (id NodeID) IsZero() bool { return id == NodeID{} }
 
-// Compare orders ids by their bytes.
+// Compare compares two IDs lexicographically, like bytes.Compare.
 func (id NodeID) Compare(other NodeID) int { return bytes.Compare(id[:], other[:]) }
 
-// ParseNodeID is the inverse of String.
+// ParseNodeID parses an ID in the format produced by String.
 func ParseNodeID(s string) (NodeID, error) {
 	var id NodeID
 	b, err := hex.DecodeString(s)
@@ -29,7 +29,7 @@ func ParseNodeID(s string) (NodeID, error) {
 	return NodeID(b), nil
 }
 
-// MarshalText returns the hexadecimal digits, for JSON and TOML.
+// MarshalText encodes the ID in hexadecimal, for use in JSON and TOML.
 func (id NodeID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.

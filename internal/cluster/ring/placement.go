@@ -8,17 +8,22 @@ import (
 // Member is a node that may store replicas.
 type Member struct {
 	ID       NodeID
-	Capacity uint32 // relative to the other nodes; 0 counts as 1
-	Zone     string // failure zone; all nodes without a zone form one zone
+	Capacity uint32 // relative to the other nodes; 0 is treated as 1
+	// Zone is the node's failure zone. All nodes with an empty Zone are considered to be in the
+	// same zone.
+	Zone string
 }
 
-// Place decides which nodes store each partition. Each partition gets min(replicas, number of members)
-// different nodes; the first is the preferred leader. present is the current placement; it may be nil,
-// shorter or outdated. Replicas stay where they are if the rules allow it. The package comment lists the
-// rules.
+// Place decides which nodes store each partition, following the rules in the package comment. For
+// each partition it returns min(replicas, number of members) distinct nodes, the first of which is
+// the preferred leader.
 //
-// The result depends only on the arguments, and not on the order of members. A duplicate member counts
-// once. If present is already the result of Place, it returns present unchanged.
+// present is the current placement. It may be nil, cover fewer partitions, or be out of date.
+// Replicas stay where they are whenever the rules allow, so passing the result of Place back in as
+// present returns the same placement.
+//
+// The result depends only on the arguments. The order of members does not matter, and duplicate
+// members count once.
 func Place(members []Member, partitions, replicas int, present [][]NodeID) [][]NodeID {
 	pl := newPlacement(members, partitions, replicas)
 	pl.keep(present)
@@ -35,7 +40,7 @@ func Place(members []Member, partitions, replicas int, present [][]NodeID) [][]N
 	return out
 }
 
-// node is a member during the computation.
+// node is the working state of a member during a call to Place.
 type node struct {
 	id       NodeID
 	hash     uint64
@@ -46,13 +51,14 @@ type node struct {
 	first    account
 }
 
-// account compares a node's number of replicas with its fair share.
+// account compares the number of replicas or preferred leaderships that a node holds with its fair
+// share.
 type account struct {
-	share uint64 // fixed point
+	share uint64 // fixed-point; see shareBits
 	have  int
 }
 
-// The goal is that every account is between the floor and the ceiling of its share.
+// floor and ceil return the bounds within which a balanced account must stay.
 func (a *account) floor() int         { return int(a.share >> shareBits) }
 func (a *account) ceil() int          { return shareCeil(a.share) }
 func (a *account) over() bool         { return a.have > a.ceil() }
@@ -61,15 +67,17 @@ func (a *account) belowCeiling() bool { return a.have < a.ceil() }
 func (a *account) spare() bool        { return a.have > a.floor() }
 func (a *account) excess() int64      { return int64(a.have)<<shareBits - int64(a.share) }
 
-// placement is the state of one call of Place. A node is identified by its index in nodes, which is sorted
-// by id.
+// placement is the working state of one call to Place. It refers to nodes by their index in nodes,
+// which is sorted by ID.
 type placement struct {
 	partitions, replicas int
 	nodes                []node
 	zones                []zone
 	circle               circle
-	sets                 [][]int // for each partition its nodes, in order
-	kept                 []int   // for each partition, how many replicas at the start of its set already existed
+	sets                 [][]int // each partition's nodes, preferred leader first
+	// kept counts, for each partition, how many replicas at the front of its set were carried over
+	// from the current placement.
+	kept []int
 }
 
 func newPlacement(members []Member, partitions, replicas int) *placement {
@@ -93,13 +101,13 @@ func newPlacement(members []Member, partitions, replicas int) *placement {
 	return pl
 }
 
-// add adds a replica of p on n, at the end of the order.
+// add appends a replica on node n to partition p's set.
 func (pl *placement) add(p, n int) {
 	pl.sets[p] = append(pl.sets[p], n)
 	pl.nodes[n].held.have++
 }
 
-// inZone returns the number of p's replicas in a zone.
+// inZone returns the number of replicas that partition p has in the given zone.
 func (pl *placement) inZone(p, zone int) int {
 	count := 0
 	for _, n := range pl.sets[p] {
@@ -110,8 +118,9 @@ func (pl *placement) inZone(p, zone int) int {
 	return count
 }
 
-// keep takes over the valid part of the current placement: only members, each once, and not too many
-// replicas per zone. It removes excess replicas from the nodes that are furthest above their share.
+// keep carries over the valid part of the current placement. It skips nodes that are not members or
+// are listed twice. If a partition or a zone is left with too many replicas, it removes them from
+// the nodes that are furthest above their share.
 func (pl *placement) keep(present [][]NodeID) {
 	index := make(map[NodeID]int, len(pl.nodes))
 	for n := range pl.nodes {
@@ -133,16 +142,16 @@ func (pl *placement) keep(present [][]NodeID) {
 	}
 }
 
-// surplus returns the position of a replica of p that must be removed, or -1 if there is none. From a zone
-// with too many replicas it chooses the one on the node furthest above its share. If several are equal, it
-// chooses the last, because the first is the leader.
+// surplus returns the position in p's set of a replica that must be removed, or -1 if there is
+// none. Among the replicas in overfull zones, it chooses the one whose node is furthest above its
+// share. Ties go to the last replica, to avoid removing the preferred leader.
 func (pl *placement) surplus(p int) int {
 	counts := make([]int, len(pl.zones))
 	for _, n := range pl.sets[p] {
 		counts[pl.nodes[n].zone]++
 	}
-	// A zone with more than lo replicas uses some of the extra places. There are replicas − Σ lo extra
-	// places.
+	// After every zone has received its minimum lo, there are replicas − Σ lo places left over.
+	// Count how many of them the zones above their minimum are using.
 	used := 0
 	places := pl.replicas
 	for z, zone := range pl.zones {
@@ -160,10 +169,11 @@ func (pl *placement) surplus(p int) int {
 	return worst
 }
 
-// fill adds the missing replicas of every partition. Each goes to the first node clockwise from the
-// partition's position that is allowed and below its bound (consistent hashing with bounded loads: Mirrokni,
-// Thorup, Zadimoghaddam, 2016). If no allowed node is below its bound, the first allowed node gets the replica, and
-// balance corrects that later.
+// fill adds every partition's missing replicas, using consistent hashing with bounded loads
+// (Mirrokni, Thorup and Zadimoghaddam, 2016). Each replica goes to the first eligible node that is
+// below its bound, searching clockwise from the partition's position. If all eligible nodes have
+// reached their bounds, the first of them receives the replica, and balance corrects the overload
+// later.
 func (pl *placement) fill() {
 	for p := range pl.sets {
 		for len(pl.sets[p]) < pl.replicas {
@@ -172,6 +182,7 @@ func (pl *placement) fill() {
 	}
 }
 
+// successor returns the node on which fill should place partition p's next replica.
 func (pl *placement) successor(p int) int {
 	fallback := -1
 	for n := range pl.walk(p) {
@@ -188,8 +199,9 @@ func (pl *placement) successor(p int) int {
 	return fallback
 }
 
-// mayAdd reports whether n can get a replica of p: n has none yet, and its zone is not full. Zones that do
-// not have their minimum yet come first.
+// mayAdd reports whether node n may receive a replica of p. The node must not hold one already, and
+// its zone must not be full. A zone may exceed its minimum only after all zones have reached
+// theirs.
 func (pl *placement) mayAdd(p, n int) bool {
 	if slices.Contains(pl.sets[p], n) {
 		return false
@@ -206,7 +218,7 @@ func (pl *placement) mayAdd(p, n int) bool {
 	return count < pl.zones[z].hi && missing == 0
 }
 
-// mayReplace reports whether p's replica on a may be replaced by a replica on b.
+// mayReplace reports whether p's replica may move from node a to node b.
 func (pl *placement) mayReplace(p, a, b int) bool {
 	if slices.Contains(pl.sets[p], b) {
 		return false
@@ -216,8 +228,8 @@ func (pl *placement) mayReplace(p, a, b int) bool {
 	return za == zb || (pl.inZone(p, za) > pl.zones[za].lo && pl.inZone(p, zb) < pl.zones[zb].hi)
 }
 
-// replace moves p's replica from a to b. b becomes the last in the order, because a new replica should not
-// be the leader unless necessary.
+// replace moves p's replica from node a to node b. It puts b at the end of the set, because a new
+// replica should not become the preferred leader unless that is necessary.
 func (pl *placement) replace(p, a, b int) {
 	at := slices.Index(pl.sets[p], a)
 	if at < pl.kept[p] {

@@ -13,14 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// testID is a node id that looks like a random one and depends on n alone.
+// testID returns a pseudorandom node ID that is derived from n.
 func testID(n int) (id NodeID) {
 	sum := sha256.Sum256(fmt.Append(nil, "node ", n))
 	copy(id[:], sum[:])
 	return id
 }
 
-// equals returns n members of the same capacity, dealt to the given number of zones.
+// equalMembers returns n members of equal capacity, assigned round-robin to the given number of
+// zones.
 func equals(n, zones int) []Member {
 	members := make([]Member, n)
 	for i := range members {
@@ -43,7 +44,7 @@ func drawMembers(t *rapid.T, label string) []Member {
 	return members
 }
 
-// counts returns how many replicas and how many firsts each node has.
+// counts returns the number of replicas and the number of preferred leaderships on each node.
 func counts(placed [][]NodeID) (held, firsts map[NodeID]int) {
 	held = map[NodeID]int{}
 	firsts = map[NodeID]int{}
@@ -58,7 +59,7 @@ func counts(placed [][]NodeID) (held, firsts map[NodeID]int) {
 	return held, firsts
 }
 
-// moved counts the replicas of after that before has not.
+// moved returns the number of replicas that are in after but not in before.
 func moved(before, after [][]NodeID) int {
 	count := 0
 	for p := range after {
@@ -81,7 +82,7 @@ func firstsMoved(before, after [][]NodeID) int {
 	return count
 }
 
-// checkRules fails unless placed keeps every rule that doc.go promises.
+// checkRules fails the test unless placed satisfies the rules in the package comment.
 func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [][]NodeID) {
 	t.Helper()
 	if len(placed) != partitions {
@@ -110,7 +111,8 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 		if len(set) != want {
 			t.Fatalf("partition %d has %d replicas, want %d", p, len(set), want)
 		}
-		// As even as it can be: no zone could take a replica from one that has two more.
+		// Zones must be as even as possible: no zone with an unused node may have two replicas
+		// fewer than another zone.
 		for a := range zoneSize {
 			for b, size := range zoneSize {
 				if inZone[b] < size && inZone[a] > inZone[b]+1 {
@@ -134,7 +136,7 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 	}
 }
 
-// boundedCeil is ceil(1.15 × s), the most that a node whose fair share is s may have.
+// boundedCeil returns ceil(1.15 × s), the maximum load of a node whose fair share is s.
 func boundedCeil(s uint64) int { return shareCeil(mulDiv(s, 115, 100)) }
 
 func float(share uint64) float64 { return float64(share) / float64(shareOne) }
@@ -193,7 +195,8 @@ func TestPlacement_DoesNotDependOnTheOrderOfMembers(t *testing.T) {
 	})
 }
 
-// One node more among N equal ones has to move its share, 1/(N+1) of all replicas; one less moves what it had.
+// When a node joins N equal nodes, little more than its share of 1/(N+1) of all replicas should
+// move. When a node leaves, little more than the replicas that it held should move.
 func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 	for _, zones := range []int{1, 3} {
 		for n := 1; n <= 40; n++ {
@@ -209,7 +212,7 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 					t.Errorf("%d zones, %d partitions: the node that joins %d moves %d of %d replicas, %.2f of 1/%d",
 						zones, partitions, n, got, all, float64(got*(n+1))/float64(all), n+1)
 				}
-				// One by one, whichever it is, it leaves.
+				// Now remove an arbitrary node.
 				held, _ := counts(after)
 				gone := members[n/2]
 				left := Place(slices.Delete(slices.Clone(members), n/2, n/2+1), partitions, replicas, after)
@@ -221,8 +224,10 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 	}
 }
 
-// The same holds after any history of joins and leaves, not only for a placement that was made in one step. In 120,000
-// histories at most 4 replicas more than necessary moved, and 5 more partitions than a node's share got another first.
+// Movement must also stay small after any sequence of joins and departures, and not only for a
+// placement that was computed from scratch. The tolerances come from a run of 120,000 histories, in
+// which at most 4 replicas moved unnecessarily, and the number of changed preferred leaders
+// exceeded a node's share by at most 5.
 func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		const replicas = 3
@@ -290,8 +295,9 @@ func TestPlacement_IsTheSameInEveryVersion(t *testing.T) {
 	}
 }
 
-// placeWithoutPresent is consistent hashing with bounded loads as it is published: partitions come in order, and each
-// replica goes to the next node clockwise that is below ceil(1.15 × its share). It is what Place is compared with.
+// placeWithoutPresent implements consistent hashing with bounded loads as published, as a baseline
+// for Place. It processes the partitions in order, and puts each replica on the next node clockwise
+// that is below ceil(1.15 × its share).
 func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID {
 	pl := newPlacement(members, partitions, replicas)
 	out := make([][]NodeID, partitions)
@@ -306,7 +312,9 @@ func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID 
 	return out
 }
 
-// What taking the current placement as an argument buys. Run with -v for the figures of docs/decisions.
+// This test measures the benefit of passing the current placement to Place, compared with plain
+// consistent hashing. Run it with -v to print the figures quoted in
+// docs/decisions/0009-placement.md.
 func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T) {
 	const partitions, replicas, tries = 256, 3, 20
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {
@@ -342,7 +350,7 @@ func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T
 	}
 }
 
-// The figures for 20 nodes are those of docs/decisions/0009-placement.md.
+// The expected figures for 20 nodes are quoted in docs/decisions/0009-placement.md.
 func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 	const partitions, replicas = 256, 3
 	for _, c := range []struct{ nodes, least, most int }{

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Shares are fixed-point numbers with 32 fractional bits. This is precise enough that rounding has no
-// effect, and gives the same result on every machine.
+// Shares are fixed-point numbers with 32 fractional bits. That is precise enough for rounding
+// errors not to matter, and it produces the same result on every machine.
 const (
 	shareBits = 32
 	shareOne  = uint64(1) << shareBits
@@ -15,26 +15,29 @@ const (
 
 func shareCeil(s uint64) int { return int((s + shareOne - 1) >> shareBits) }
 
-// mulDiv returns a×b/c, rounded down. The result must fit into 64 bits: b ≤ c, or a is small.
+// mulDiv returns a×b/c, rounded down. The result must fit in 64 bits, which is the case if b ≤ c or
+// if a is small.
 func mulDiv(a, b, c uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	q, _ := bits.Div64(hi, lo, c)
 	return q
 }
 
-// quota is one claim in divide: it gets a part of the total in proportion to weight, but at least lo and at
-// most hi.
+// quota is one claim on the total that divide distributes. It receives a part proportional to
+// weight, but no less than lo and no more than hi. divide stores the result in got.
 type quota struct {
 	weight, lo, hi uint64
 	got            uint64
 }
 
-// divide distributes total over the claims in proportion to their weights, within their limits: got =
-// clamp(λ × weight, lo, hi), with λ chosen so that the sum is total. The sum of all lo must be at most
-// total, and the sum of all hi at least total.
+// divide distributes total among the claims in proportion to their weights, subject to their
+// limits. Each claim receives got = clamp(λ × weight, lo, hi), where λ is chosen so that the parts
+// add up to total. The lo values must sum to at most total, and the hi values to at least total.
 //
-// To find λ, each round fixes all claims that exceed a limit on the side with the larger sum; it can be
-// proved that these stay at their limit. There is at most one round per claim.
+// Each round divides the remaining total among the claims that are still free, and compares the sum
+// of the amounts above hi with the sum of the amounts below lo. The claims on the side with the
+// larger sum can be proven to stay at their limit, so they are fixed there. There is therefore at
+// most one round per claim.
 func divide(total uint64, claims []quota) {
 	free := make([]*quota, len(claims))
 	for i := range claims {
@@ -73,18 +76,18 @@ func divide(total uint64, claims []quota) {
 	}
 }
 
-// zone is a failure zone, with its share of each partition.
+// zone describes a failure zone and how many replicas of each partition it may hold.
 type zone struct {
 	name  string
 	nodes []int // indexes into placement.nodes
-	// lo and hi are the minimum and maximum number of replicas of one partition in this zone. The replicas
-	// are distributed round by round, one per zone, until all R are distributed; a zone without unused
-	// nodes is skipped. lo is the number after the last full round. hi is the number in the zones that also
-	// get a replica in the last, incomplete round.
+	// lo and hi are the minimum and maximum number of replicas of one partition in this zone. The
+	// replicas are dealt out in rounds, one per zone, skipping zones that have no unused nodes. lo
+	// is the zone's count after the last complete round. hi is its count if it also receives a
+	// replica in the final, incomplete round.
 	lo, hi int
 }
 
-// makeZones groups the nodes by zone and distributes r replicas over the zones.
+// makeZones groups the nodes by zone and computes each zone's limits for r replicas per partition.
 func makeZones(nodes []node, r int) []zone {
 	var zones []zone
 	for i := range nodes {
@@ -97,7 +100,7 @@ func makeZones(nodes []node, r int) []zone {
 	}
 	slices.SortFunc(zones, func(a, b zone) int { return cmp.Compare(a.name, b.name) })
 	for left := r; left > 0; {
-		var open []*zone // those with a node for one more replica
+		var open []*zone // zones that still have an unused node
 		for z := range zones {
 			if zones[z].hi < len(zones[z].nodes) {
 				open = append(open, &zones[z])
@@ -120,11 +123,12 @@ func makeZones(nodes []node, r int) []zone {
 	return zones
 }
 
-// setShares computes each node's fair share of all replicas and of the preferred leaders.
+// setShares computes each node's fair share of the replicas and of the preferred leaderships.
 //
-// The share is proportional to the node's capacity as far as the rules allow: a node has at most one
-// replica of a partition, and a zone has lo to hi replicas. So a node that is alone in its zone, or has
-// half of the total capacity, may have a different share than its capacity suggests.
+// A share is proportional to the node's capacity, subject to two constraints: a node holds at most
+// one replica of a partition, and a zone holds between lo and hi. As a result, the share may differ
+// from what the capacity suggests, for example if a node is alone in its zone or has half of the
+// total capacity.
 func (pl *placement) setShares() {
 	perZone := make([]quota, len(pl.zones))
 	all := uint64(pl.partitions) << shareBits

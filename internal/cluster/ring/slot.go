@@ -9,11 +9,12 @@ import (
 // Slots is the number of hash slots, fixed by the Redis Cluster specification.
 const Slots = 16384
 
-// Slot returns the slot of a key, 0 ≤ slot < Slots. If the key has a hash tag, only the tag counts: the
-// bytes between the first '{' and the next '}', if there is at least one byte between them. Example:
-// "{user42}:name" and "{user42}:mail" have the same slot.
+// Slot returns the slot of a key, in the range [0, Slots). If the key contains a hash tag, only the
+// tag is hashed. The tag consists of the bytes between the first '{' and the next '}', and must not
+// be empty. For example, "{user42}:name" and "{user42}:mail" map to the same slot.
 //
-// key is a stored key (package database). Its database has no influence on the slot.
+// key is in its stored form (see package database). The database that it belongs to does not affect
+// the slot.
 func Slot(key []byte) uint16 {
 	return crc16(hashTag(key)) & (Slots - 1)
 }
@@ -33,5 +34,5 @@ func hashTag(key []byte) []byte {
 	return key[open+1 : open+1+length]
 }
 
-// HasTag reports whether a part of the key in braces decides about its slot.
+// HasTag reports whether the key contains a hash tag, which then determines its slot.
 func HasTag(key []byte) bool { return len(hashTag(key)) < len(key) }

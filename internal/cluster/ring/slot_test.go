@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// The values are Redis's own: CLUSTER KEYSLOT of each key, and the CRC's check
-// value from the Redis Cluster specification.
+// The expected slots are the output of CLUSTER KEYSLOT in Redis, and the CRC check value comes from
+// the Redis Cluster specification.
 func TestSlot_AgreesWithRedisCluster(t *testing.T) {
 	for key, want := range map[string]uint16{
 		"":                     0,
@@ -34,7 +34,8 @@ func TestSlot_AgreesWithRedisCluster(t *testing.T) {
 	}
 }
 
-// crc16Bitwise is the definition, against which the table-driven code is checked.
+// crc16Bitwise computes the CRC directly from its definition, as a reference for the table-driven
+// implementation.
 func crc16Bitwise(p []byte) (crc uint16) {
 	for _, b := range p {
 		crc ^= uint16(b) << 8

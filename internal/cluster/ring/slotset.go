@@ -1,7 +1,8 @@
 package ring
 
-// SlotSet is a superset of some slots. Each bit stands for 256 consecutive slots. Unlike a set of
-// partitions, it keeps its meaning after a split.
+// SlotSet is a coarse set of slots in which each bit represents 256 consecutive slots, so it may
+// include more slots than were added to it. Unlike a set of partitions, it keeps its meaning after
+// a split.
 type SlotSet uint64
 
 const (
@@ -10,10 +11,10 @@ const (
 	slotsPerBit = Slots / 64
 )
 
-// Has reports whether the set contains a slot.
+// Has reports whether the set contains the slot.
 func (s SlotSet) Has(slot int) bool { return s>>(slot/slotsPerBit)&1 != 0 }
 
-// SlotSet returns the smallest set with all slots of a partition.
+// SlotSet returns the smallest set that contains all slots of partition p.
 func (t *Table) SlotSet(p int) SlotSet {
 	first, last := t.Range(p)
 	return AllSlots << (first / slotsPerBit) &^ (AllSlots << (last/slotsPerBit + 1))

@@ -8,38 +8,43 @@ import (
 	"slices"
 )
 
-// Table maps each slot to its partition. It never changes: a split makes a new one.
+// Table maps each slot to its partition. A Table is immutable, so a split creates a new one.
 //
-// Every partition is one range of slots, and keeps its first slot for ever, because a split gives
-// the upper part of a partition to a new one. So a table is described by the first slots, and it
-// does not matter in which order a node hears of splits.
+// Each partition is a contiguous range of slots. Its first slot never changes, because a split
+// assigns the upper part of the range to the new partition. A table is therefore fully described by
+// the first slots of its partitions, and the order in which a node learns about splits does not
+// matter.
 type Table struct {
-	// blocks has the partition of each blockSlots slots, or mixed. Unlike of, it stays in the
-	// processor's first cache while a server works.
+	// blocks holds the partition of each block of blockSlots slots, or mixed if the block spans
+	// several partitions. Unlike the per-slot array of, it is small enough to stay in the L1 cache
+	// of a busy server.
 	blocks [Slots / blockSlots]uint16
 	of     [Slots]uint16
-	ranges []slotRange // index: partition; empty ones have first > last
+	ranges []slotRange // indexed by partition; first > last if it has no slots
 }
 
 const (
 	blockSlots = 64
-	mixed      = 1<<16 - 1 // a block with a border between partitions
+	mixed      = 1<<16 - 1 // marks a block that contains a partition boundary
 )
 
 type slotRange struct{ first, last uint16 }
 
-// NoSlots is the first slot of a partition that has none, because this node has not heard of its split yet.
+// NoSlots is a placeholder for the first slot of a partition that has no slots, because this node
+// has not yet learned about the split that created it.
 const NoSlots = 1<<16 - 1
 
-// MaxPartitions is the number of partitions to which splits can bring any cluster.
+// MaxPartitions is the number of partitions that any cluster can reach by splitting.
 const MaxPartitions = 1024
 
-// MaxPartitionsFor returns the most partitions that a cluster can ever have if it began with founding ones:
-// MaxPartitions, or the next power of two.
+// MaxPartitionsFor returns the maximum number of partitions for a cluster that was created with
+// founding partitions. That is founding rounded up to a power of two, or MaxPartitions if that is
+// larger.
 func MaxPartitionsFor(founding int) int { return max(MaxPartitions, 1<<bits.Len(uint(founding-1))) }
 
-// Even returns the table of n partitions of the same size in ascending order, 1 ≤ n ≤ Slots. Their
-// sizes differ by at most one. Every cluster begins with it.
+// Even returns a table that divides the slots among n partitions in ascending order, with sizes
+// that differ by at most one. Every cluster starts with such a table. n must be in the range [1,
+// Slots].
 func Even(n int) *Table {
 	t, err := tableOf(EvenFirsts(n))
 	if err != nil {
@@ -48,7 +53,8 @@ func Even(n int) *Table {
 	return t
 }
 
-// EvenFirsts returns the first slots of Even(n). Partition p begins at the first slot s with s·n/Slots = p.
+// EvenFirsts returns the first slot of each partition in Even(n). Partition p starts at the lowest
+// slot s for which s·n/Slots = p.
 func EvenFirsts(n int) []uint16 {
 	firsts := make([]uint16, n)
 	for p := range firsts {
@@ -57,8 +63,8 @@ func EvenFirsts(n int) []uint16 {
 	return firsts
 }
 
-// FromFirsts returns the table of n partitions of which p begins at slot firsts[p], in any order.
-// Without firsts it is Even(n).
+// FromFirsts returns a table of n partitions in which partition p starts at slot firsts[p]. The
+// slots need not be in ascending order. If firsts is empty, the result is Even(n).
 func FromFirsts(n int, firsts []uint16) (*Table, error) {
 	switch {
 	case n < 1 || n > Slots:
@@ -73,7 +79,7 @@ func FromFirsts(n int, firsts []uint16) (*Table, error) {
 
 func tableOf(firsts []uint16) (*Table, error) {
 	t := &Table{ranges: make([]slotRange, len(firsts))}
-	var order []int // of the partitions with slots
+	var order []int // partitions that have slots, to be sorted by first slot
 	for p, first := range firsts {
 		switch {
 		case first < Slots:
@@ -113,33 +119,34 @@ func tableOf(firsts []uint16) (*Table, error) {
 // Len returns the number of partitions.
 func (t *Table) Len() int { return len(t.ranges) }
 
-// Of returns the partition of a stored key (package database).
+// Of returns the partition of a key, which must be in its stored form (see package database).
 func (t *Table) Of(key []byte) int {
-	if len(t.ranges) == 1 { // saves the checksum
+	if len(t.ranges) == 1 { // no need to compute the checksum
 		return 0
 	}
 	return t.OfSlot(Slot(key))
 }
 
-// OfSlot returns the partition of a slot, slot < Slots.
+// OfSlot returns the partition that owns slot, which must be less than Slots.
 func (t *Table) OfSlot(slot uint16) int {
-	slot &= Slots - 1 // saves the checks of the indexes
+	slot &= Slots - 1 // eliminates the bounds checks below
 	if p := t.blocks[slot/blockSlots]; p != mixed {
 		return int(p)
 	}
 	return int(t.of[slot])
 }
 
-// Range returns the first and the last slot of a partition; first is greater than last if it has none.
+// Range returns the first and last slots of partition p. If the partition has no slots, first is
+// greater than last.
 func (t *Table) Range(p int) (first, last uint16) { return t.ranges[p].first, t.ranges[p].last }
 
-// Middle returns the slot at which a partition splits into halves.
+// Middle returns the slot at which to split partition p into two halves.
 func (t *Table) Middle(p int) uint16 {
 	first, last := t.Range(p)
 	return uint16((int(first) + int(last) + 1) / 2)
 }
 
-// Firsts returns the first slot of each partition, or nil if the table is Even.
+// Firsts returns the first slot of each partition, or nil if the table is equal to Even(t.Len()).
 func (t *Table) Firsts() []uint16 {
 	if firsts := t.firsts(); !slices.Equal(firsts, EvenFirsts(len(firsts))) {
 		return firsts
@@ -158,8 +165,9 @@ func (t *Table) firsts() []uint16 {
 	return firsts
 }
 
-// Split returns the table after partition into was split off at slot at: it has the slots from
-// there to the end of the partition that had them. A table that has this split already is returned itself.
+// Split returns the table that results from splitting at slot at. The new partition, into, takes
+// over the slots from at to the end of the partition that previously owned them. If t already
+// contains this split, Split returns t.
 func (t *Table) Split(at uint16, into int) (*Table, error) {
 	if into < t.Len() && t.ranges[into].first == at && at <= t.ranges[into].last {
 		return t, nil

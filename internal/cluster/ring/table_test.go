@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// Whatever the first slots, every slot belongs to the partition with the highest first slot that is not above it.
+// For any choice of first slots, each slot must belong to the partition with the highest first slot
+// that does not exceed it.
 func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		firsts := rapid.SliceOfNDistinct(rapid.Uint16Range(1, Slots-1), 0, 40, rapid.ID).Draw(t, "firsts")
@@ -56,7 +57,8 @@ func TestTable_WithoutAPlaceForEverySlotIsRefused(t *testing.T) {
 	}
 }
 
-// BenchmarkPartitionOf compares the table with computing the partition, for keys whose slots are spread over the whole table.
+// BenchmarkPartitionOf compares a table lookup with computing the partition arithmetically, for
+// keys that are spread over all slots.
 func BenchmarkPartitionOf(b *testing.B) {
 	keys := make([][]byte, 4096)
 	for i := range keys {

@@ -9,24 +9,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Refused reports whether an error of Group.Apply means that the entry counts as applied, but was not
-// executed.
+// IsRejected reports whether an error from Group.Apply means that the entry was rejected. A
+// rejected entry counts as applied, but was not executed.
 func Refused(err error) bool { return err == ErrMoved || err == ErrLocked }
 
-// ErrMoved refuses an entry with a key that a split has moved to another group. Nothing of the
-// entry was executed.
+// ErrMoved is returned for an entry that uses a key that a split has moved to another group. No
+// part of the entry was executed.
 var ErrMoved error = raftgroup.RefusedError("the key belongs to another partition now")
 
-// ErrLocked refuses an entry that uses a key or a session of the pending batch of transactions. Nothing of
-// the entry was executed. The leader normally delays such an entry until the transactions end: see gate.go.
+// ErrLocked is returned for an entry that uses a key or an idempotency key that the prepared
+// transaction has locked. No part of the entry was executed. This is rare, because the leader
+// normally delays such an entry until the transaction finishes (see gate.go).
 var ErrLocked error = raftgroup.RefusedError("a transaction across partitions has locked the key")
 
-// Apply applies the next entry to t. If a session has already sent the same write, the table does
-// not change, and sink gets the earlier results. ErrMoved and ErrLocked mean that the entry has no
-// effect, because another group has its keys now or a transaction has locked them. After any other error
-// nothing has changed, and the node must stop. A shared entry is never refused as a whole.
+// Apply applies the next log entry to t and passes its results to sink. If the entry is a retry of
+// a write that was already executed, the table is left unchanged and sink receives the stored
+// results. See applyWrite for the steps involved.
 //
-// The four steps of a write are in applyWrite. After an entry with command.AppendSplit, call Fork.
+// If Apply returns ErrMoved or ErrLocked, the entry has consumed its index but has had no other
+// effect. A shared entry is never rejected as a whole, because its members are rejected
+// individually. Any other error is fatal: nothing has changed, and the node must stop.
+//
+// After applying an entry built with command.AppendSplit, the caller must call Fork.
 func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) (err error) {
 	waiters, _ := sink.(*sharedWaiter)
 	if simulated {
@@ -39,7 +43,8 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.branch(changelog.Timeline(timeline), index)
 		return nil
 	}
-	g.applier.Prefetches = len(g.conf.Voters) > 1 // a single node prefetches before it submits an entry
+	// A standalone node has already prefetched the keys before submitting the entry.
+	g.applier.Prefetches = len(g.conf.Voters) > 1
 	if command.IsShared(entry) {
 		err = g.applyMembers(t, index, term, entry, sink, waiters)
 	} else {
@@ -51,7 +56,8 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	if err != nil {
 		return err
 	}
-	// The group keeps the time of the entry only now, because a refused entry must not move its clock.
+	// The entry's timestamp is recorded only now, because a rejected entry must not advance the
+	// group's clock.
 	g.logSummary.Changed = max(g.logSummary.Changed, g.applier.Changed())
 	g.appliedTime = max(g.appliedTime, command.Timestamp(entry))
 	t.SetTime(g.tableTime())
@@ -64,11 +70,11 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	return nil
 }
 
-// TakeAnnouncement returns the pub/sub messages that the last call of Apply has committed, or nil. See
-// command.Applier.TakeAnnouncement.
+// TakeAnnouncement returns the pub/sub messages committed by the last call to Apply, or nil if
+// there are none. See command.Applier.TakeAnnouncement.
 func (g *Group) TakeAnnouncement() []byte { return g.applier.TakeAnnouncement() }
 
-// write is one write on its way through the four steps of applyWrite.
+// write carries the state of a single write through the four steps of applyWrite.
 type write struct {
 	table       *store.Table
 	index, term uint64
@@ -76,11 +82,12 @@ type write struct {
 	sink        command.Sink
 
 	logTime    int64           // set by advanceClock
-	session    command.Session // set by deduplicate, if hasSession
+	session    command.Session // set by deduplicate; valid if hasSession
 	hasSession bool
 }
 
-// applyWrite applies an entry that is not shared, or one of the writes in a shared entry (shared.go).
+// applyWrite applies a single write, which is either a whole entry or one member of a shared entry
+// (see shared.go).
 func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
 	if err := g.refuse(entry); err != nil {
 		return err
@@ -95,18 +102,21 @@ func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sin
 	return g.execute(&w)
 }
 
-// refuse is step 1. It returns an error if the group must not execute a write now, although the write is in its
-// log. The leader could not know that when it admitted the write, because the reason is an earlier entry that was
-// not applied yet. A refused write changes nothing, not even its session, so the client can send it again.
+// checkConflicts is step 1. It returns an error if a write that is already in the log must not be
+// executed. The leader could not detect this when it admitted the write, because the cause is an
+// earlier entry that had not been applied yet. A rejected write changes nothing, not even its
+// session, so the client can safely retry it.
 //
-// A new refusal goes here, and into Refused. It may depend only on the entry and the replicated state, because all
-// replicas must decide alike. Any other limit belongs to admit in package partition, which comes before the log.
+// To add a new reason for rejecting a write, check it here and add its error to IsRejected. The
+// check may depend only on the entry and the replicated state, because all replicas must reach the
+// same decision. Any other limit belongs in the admit methods of package partition, which run
+// before the write is logged.
 func (g *Group) refuse(entry []byte) error {
 	if g.movedSlots.end != 0 && g.applier.Uses(entry, g.movedSlots.beyond) {
 		return ErrMoved
 	}
 	if locks := g.Locks(); locks != nil {
-		// The messages of transactions pass, because only they can release the locks.
+		// Two-phase commit messages are exempt, since only they can release the locks.
 		if _, isMessage := command.TransactionOf(entry); !isMessage && locks.blocks(g.applier, entry) {
 			return ErrLocked
 		}
@@ -114,12 +124,13 @@ func (g *Group) refuse(entry []byte) error {
 	return nil
 }
 
-// advanceClock is step 2. It finds the log time of a write, and lets the sessions expire by that time. Replicas
-// never read a clock here: they use the timestamp that the leader has put into the entry.
+// advanceClock is step 2. It determines the write's log time and expires sessions as of that time.
+// It uses the timestamp that the leader put in the entry, so replicas never consult their own
+// clocks.
 func (g *Group) advanceClock(w *write) error {
 	entry := w.entry
 	if len(entry) < command.HeaderBytes {
-		return nil // it has no timestamp, and execute reports that it is damaged
+		return nil // execute reports the truncated entry as corrupt
 	}
 	timestamp := command.Timestamp(entry)
 	if command.StepsBack(entry) && timestamp < g.appliedTime && g.Locks() == nil {
@@ -136,29 +147,32 @@ func (g *Group) advanceClock(w *write) error {
 	return nil
 }
 
-// stepBack sets the log time back, after a wrong clock has moved it far ahead.
+// stepBack moves the log time backward after a wrong clock has pushed it far into the future.
 func (g *Group) stepBack(t *store.Table, index uint64, to int64) {
-	t.SetTime(g.appliedTime) // so that every replica removes the same expired keys
+	// First catch up with the old log time, so that every replica removes the same expired keys.
+	t.SetTime(g.appliedTime)
 	g.appliedTime = to
 	t.SetTime(to)
 	g.sessions.stepBack(to)
 	g.logSummary.Changed = index
-	if g.watches != nil { // keys have disappeared without an entry of their own
+	// Keys have disappeared without an entry of their own, so the watches have missed changes.
+	if g.watches != nil {
 		g.watches.end()
 		g.watches = nil
 	}
 }
 
-// deduplicate is step 3. It reports whether a write is new, and its result can be stored for a retry. If so, it
-// puts the session between the write and its sink. If not, the sink has got the session's answer:
+// deduplicate is step 3. It reports whether the write should be executed, which requires that it is
+// new and that there is space to store its results. If so, it wraps the write's sink so that the
+// session records the results. Otherwise it has already sent one of these replies to the sink:
 //
-//	the stored results   the write was executed before
-//	SessionExpired       the group can no longer tell whether it was
-//	Busy                 its predecessor was not executed, or the budget for replies is currently used up
-//	TooLarge             it has several ops, whose replies together are too large to be stored
+//	the stored results   the write has been executed before
+//	SessionExpired       the group can no longer determine whether it has
+//	Busy                 its predecessor was not executed, or the reply budget is exhausted
+//	TooLarge             the combined replies of its ops are too large to store
 //
-// The budget is checked here and not in refuse, because a retry must get its stored results even if the budget
-// is used up.
+// The budget is checked here rather than in checkConflicts, because a retry must receive its stored
+// results even when the budget is exhausted.
 func (g *Group) deduplicate(w *write) (isNew bool) {
 	s := g.sessions
 	w.session, w.hasSession = command.EntrySession(w.entry)
@@ -168,10 +182,12 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 		if !isNew {
 			return false
 		}
-		// begin has added an empty outcome to the session s.last. That is s.recording, and the new sink fills it
-		// with the results. Its time decides how long the reply is protected from being dropped (ProtectedMs).
+		// begin has added an empty outcome, s.recording, to the session s.last, and the new sink
+		// will fill it with the results. The outcome's time determines how long the reply is
+		// protected from eviction (see ProtectedMs).
 		s.recording.at = w.logTime
-		if count != 1 || !s.canStoreAny(s.last) { // otherwise the reply need not be measured, which is expensive
+		// Measuring the reply is expensive, so skip it for a single op if any reply would fit.
+		if count != 1 || !s.canStoreAny(s.last) {
 			replyBytes := g.applier.ReturnedBytes(w.table, w.index, w.entry)
 			if status := s.replyStatus(w.session, count, replyBytes); status != wire.OK {
 				s.refuseBegun(w.session, count, status)
@@ -180,15 +196,15 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 		}
 	}
 	if command.HasOnce(w.entry) {
-		// The entry has the writes of several sessions (once.go). If one is repeated, the applier executes none,
-		// and reports that like a failed check.
+		// The entry combines writes from several sessions (see once.go). If any of them is a retry,
+		// the applier executes none of them and reports the entry as having failed a check.
 		s.purge(w.logTime)
 		g.applier.SetRefused(!s.allNew(w.entry, w.logTime))
 	}
 	return true
 }
 
-// execute is step 4. It changes the table, and stores the results for retries.
+// execute is step 4. It modifies the table and stores the results for use by retries.
 func (g *Group) execute(w *write) error {
 	if message, ok := command.TransactionOf(w.entry); ok {
 		return g.applyTransaction(w.table, w.index, w.term, w.logTime, message, w.sink)
@@ -201,9 +217,10 @@ func (g *Group) execute(w *write) error {
 		s.recordAll(w.entry, w.logTime)
 	}
 	if w.hasSession {
-		// deduplicate has measured only the values that the write returns. But many results without values, such
-		// as those of 1,000 puts, need memory too (o.extra; nil for one result without a value). If they exceed the
-		// budget, only the fact that the write was executed is kept, and a retry gets UnknownOutcome.
+		// deduplicate measured only the values that the write returns, but a large number of
+		// results without values (from 1,000 puts, say) also takes up memory. That memory is in
+		// o.extra, which is nil for a single result without a value. If it exceeds the budget,
+		// record only that the write was executed, so that a retry receives UnknownOutcome.
 		if o := s.recording; o.at != 0 && o.extra != nil && !s.canStore(s.last, w.session, o.size()) {
 			o.dropResults()
 		}
@@ -212,15 +229,16 @@ func (g *Group) execute(w *write) error {
 	return nil
 }
 
-// applyWatched changes the table, by command.Applier.Apply. If clients watch keys of this group, it also compares
-// these keys before and after the entry, and records their changes (watches.go).
+// applyWatched applies the entry to the table using command.Applier.Apply. If clients are watching
+// keys in this group, it also compares those keys before and after the entry and records the
+// changes (see watches.go).
 func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink command.Sink) error {
 	if upTo, ok := command.ForgetOf(entry); ok {
 		g.forget(upTo)
 	}
 	o, begins := command.WatchOf(entry)
 	if (!begins && g.watches == nil) || g.inShared {
-		return g.applier.Apply(t, index, entry, sink) // nearly always
+		return g.applier.Apply(t, index, entry, sink) // the common case
 	}
 	g.saveWatched(t, entry)
 	if err := g.applier.Apply(t, index, entry, sink); err != nil {

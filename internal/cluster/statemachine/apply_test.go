@@ -7,10 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// counter is a group in which one session increments keys.
+// counter is a test group in which a single session increments keys.
 type counter struct{ *divided }
 
-// incr applies the session's write with this sequence number, and returns its result.
+// incr applies an increment of key with the given sequence number, and returns its result.
 func (c counter) incr(key string, seq uint64) (r command.Result, err error) {
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: seq}
 	entry := command.AppendIncr(command.BeginSession(nil, id), []byte(key), 1, 0)
@@ -32,7 +32,7 @@ func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
 
 func TestApply_RefusedWriteUsesItsIndexButNeitherTheClockNorItsSession(t *testing.T) {
 	c := counter{newDivided(t)}
-	if err := c.apply(split(1, 5), nil); err != nil { // all keys of this test move
+	if err := c.apply(split(1, 5), nil); err != nil { // moves every key that this test uses
 		t.Fatal(err)
 	}
 	before := c.State()

@@ -8,12 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// BenchmarkApply is a put of one small entry, without a session and with one that has
-// some writes in flight.
+// BenchmarkApply measures applying a small put, both without a session and with a session that has
+// several writes in flight.
 func BenchmarkApply(b *testing.B) {
 	for _, c := range []struct {
 		name     string
-		inFlight uint64 // 0: no session
+		inFlight uint64 // 0 means no session
 	}{{"plain", 0}, {"session/1", 1}, {"session/16", 16}, {"session/256", 256}} {
 		b.Run(c.name, func(b *testing.B) {
 			g := NewGroup(types.Table(), 1, State{})

@@ -13,17 +13,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// byHand is replica 1 of a Raft group, with a real host; the others are the test.
+// harness runs replica 1 of a Raft group on a real raftgroup.Host. The test plays the part of the
+// other replicas.
 type byHand struct {
 	t       *testing.T
 	h       *raftgroup.Host
 	now     int64
 	fx      raftgroup.Effects
 	records []wal.Record
-	out     []*raftpb.Message // what it has sent since it was looked at last
+	out     []*raftpb.Message // messages that the replica has sent and the test has not consumed
 }
 
-// voters is a configuration of the first n replicas, each on the node of its number.
+// voters returns a configuration of n voters, in which replica i is on node i.
 func voters(n int) *raftgroup.Configuration {
 	var all []raftgroup.Replica
 	for i := 1; i <= n; i++ {
@@ -36,7 +37,7 @@ const testGroup = 1
 
 func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 
-// newByHand makes a replica of a group that has applied one entry.
+// newHarness creates a replica that has applied one entry. change may adjust its configuration.
 func newByHand(t *testing.T, conf *raftgroup.Configuration, change func(*raftgroup.RaftConfig)) *byHand {
 	b := &byHand{t: t, now: 10_000}
 	b.h = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
@@ -52,7 +53,7 @@ func newByHand(t *testing.T, conf *raftgroup.Configuration, change func(*raftgro
 	return b
 }
 
-// work lets the host work, with a disk that is as fast as can be.
+// work runs the host until it is idle, treating every log write as durable immediately.
 func (b *byHand) work() {
 	b.t.Helper()
 	for again := true; again; {
@@ -76,7 +77,7 @@ func (b *byHand) work() {
 	}
 }
 
-// pass lets time pass, tick by tick.
+// runTicks advances the clock by ms milliseconds, one tick at a time.
 func (b *byHand) pass(ms int) {
 	for range ms / 50 {
 		b.now += 50
@@ -86,7 +87,7 @@ func (b *byHand) pass(ms int) {
 	}
 }
 
-// hear has a message arrive.
+// receive delivers a message to the replica.
 func (b *byHand) hear(m *raftpb.Message) {
 	b.t.Helper()
 	m.To = proto.Uint64(1)
@@ -100,7 +101,7 @@ func newMessage(t raftpb.MessageType, from, term uint64) *raftpb.Message {
 	return &raftpb.Message{Type: t.Enum(), From: &from, Term: &term}
 }
 
-// sent takes what has been sent of one kind.
+// sent removes and returns the sent messages of the given type.
 func (b *byHand) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 	for _, m := range b.out {
 		if m.GetType() == t {
@@ -111,7 +112,7 @@ func (b *byHand) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 	return all
 }
 
-// lead makes it the leader, by the votes of replica 2.
+// lead makes the replica the leader by granting it replica 2's vote, and returns its term.
 func (b *byHand) lead() (term uint64) {
 	b.t.Helper()
 	for range 100 {
@@ -134,7 +135,7 @@ func (b *byHand) lead() (term uint64) {
 	return 0
 }
 
-// ack has replica 2 say that it has everything.
+// ack makes replica 2 acknowledge the leader's whole log.
 func (b *byHand) ack() {
 	m := newMessage(raftpb.MsgAppResp, 2, b.status().Term)
 	m.Index = proto.Uint64(b.status().Last)
@@ -142,7 +143,7 @@ func (b *byHand) ack() {
 	b.work()
 }
 
-// beat has replica 2 answer heartbeats.
+// ackHeartbeats makes replica 2 respond to the heartbeats sent to it.
 func (b *byHand) beat() {
 	for _, m := range b.sent(raftpb.MsgHeartbeat) {
 		if m.GetTo() == 2 {
@@ -159,7 +160,7 @@ func (b *byHand) status() raftgroup.Status {
 	return s
 }
 
-// told is a Waiter that remembers.
+// fakeWaiter is a waiter that records the calls made to it.
 type told struct {
 	results []command.Result
 	done    bool

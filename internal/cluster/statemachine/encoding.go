@@ -16,31 +16,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// stateFormat is the first byte of a group's encoded state: version 1, and a high bit. Builds without timelines
-// did not set that bit, so their states are refused.
+// stateFormat is the first byte of a group's encoded state: version 1, with the high bit set.
+// Builds that predate timelines did not set that bit, so the states that they wrote are rejected.
 const stateFormat = 0x81
 
 var errState = errors.New("not a group's state")
 
-// groupState is the replicated state of a group besides the table.
+// groupState is the replicated state of a group, apart from its table.
 type groupState struct {
 	conf       *raftgroup.Configuration
 	sessions   *Sessions
-	watches    *watches // nil: no key is watched
+	watches    *watches // nil if no key is watched
 	movedSlots movedSlots
-	// logSummary is a page with only the splits of the group. Its field Changed is for the last applied entry.
+	// logSummary summarizes the group's change log (see timeline.go). Its only records are the
+	// group's splits, and its Changed field is current as of the last applied entry.
 	logSummary changelog.Page
 
 	participant participant
-	logTime     int64 // only in an encoding with a pending batch; see participant.append
+	// logTime is encoded only if a transaction is prepared. See participant.append.
+	logTime int64
 }
 
 // append encodes the part of a group's snapshot that is not keys and values:
 //
 //	format u8 | logSummary | conf index uvarint | configuration | sessions | watches | movedSlots |
-//	participant, after the first message of package txn
+//	participant (only once the group has applied a two-phase commit message)
 //
-// Equal states have equal encodings.
+// Equal states produce identical encodings.
 func (s *groupState) append(dst []byte) []byte {
 	dst = command.AppendBytes(append(dst, stateFormat), s.logSummary.Append(nil))
 	dst = s.conf.Append(dst)
@@ -53,8 +55,10 @@ func (s *groupState) append(dst []byte) []byte {
 	return dst
 }
 
+// decodeState decodes the output of groupState.append. An empty input yields the state of a new
+// group.
 func decodeState(b []byte) (s groupState, err error) {
-	if len(b) == 0 { // no snapshot, or one with only keys
+	if len(b) == 0 { // no snapshot, or a snapshot that contains only keys
 		return groupState{conf: &raftgroup.Configuration{}, sessions: NewSessions()}, nil
 	}
 	if b[0] != stateFormat {
@@ -79,11 +83,11 @@ func decodeState(b []byte) (s groupState, err error) {
 	return s, nil
 }
 
-// append appends each watch:
+// append encodes the number of watches, followed by each watch:
 //
 //	prefix u8 | key | began varint | until varint | from | number of changes uvarint | changes
 //
-// A change is its time as a varint, and a wire.Change.
+// Each change is encoded as its log time (a varint) followed by a wire.Change.
 func (s *watches) append(dst []byte) []byte {
 	all := s.sorted()
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
@@ -129,7 +133,9 @@ func (d *decoder) watches() *watches {
 		}
 		all[i] = w
 	}
-	// Restore the order of record: all is in the order of watchIndex.each.
+	// Rebuild the queue in the order in which watches.record filled it. A stable sort is
+	// sufficient, because the watches that share a change are already in the order in which
+	// watchIndex.each visits them.
 	slices.SortStableFunc(queue, func(a, b queued) int {
 		return cmp.Or(cmp.Compare(a.at.Index, b.at.Index), cmp.Compare(a.at.Seen, b.at.Seen))
 	})
@@ -173,7 +179,7 @@ func (o *outcome) append(dst []byte) []byte {
 	return dst
 }
 
-// decoder reads what the append methods write.
+// decoder decodes the output of the append methods in this package.
 type decoder struct{ varint.Reader }
 
 func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }

@@ -25,10 +25,10 @@ func within(t *testing.T, ceiling int, fn func()) {
 	}
 }
 
-// noise is what the runtime and the fuzzer may allocate in between.
+// noise is an allowance for unrelated allocations by the runtime and the fuzzer.
 const noise = 256 << 10
 
-// someState is a state with a configuration and sessions.
+// someState returns an encoded state that has a configuration, sessions, watches and splits.
 func someState() []byte {
 	c := voters(4)
 	c.Index = 9
@@ -58,7 +58,8 @@ func someState() []byte {
 	return state.append(nil)
 }
 
-// FuzzState: what a snapshot holds beside its entries. What is taken for a state has one encoding.
+// FuzzState checks that decoding a snapshot's group state allocates a bounded amount of memory, and
+// that any state that decodes successfully has a stable encoding.
 func FuzzState(f *testing.F) {
 	f.Add(someState())
 	empty := groupState{conf: &raftgroup.Configuration{}, sessions: NewSessions()}

@@ -6,10 +6,12 @@ import (
 	"slices"
 )
 
-// Stored replies and the changes of watched keys have copies of values, which snapshots contain even
-// after the keys are deleted. An entry with command.AppendForget drops the old ones on all replicas.
+// Stored replies and the recorded changes of watched keys hold copies of values, and those copies
+// end up in snapshots even after the keys have been deleted. An entry built with
+// command.AppendForget discards the old copies on all replicas.
 
-// OldestCopy returns the log time of the oldest copy, or math.MaxInt64 if there is none.
+// OldestCopy returns the log time of the oldest value copy that the group holds, or math.MaxInt64
+// if it holds none.
 func (g *Group) OldestCopy() int64 {
 	oldest := int64(math.MaxInt64)
 	g.sessions.eachWithValue(func(_ *session, o *outcome) { oldest = min(oldest, o.at) })
@@ -19,8 +21,9 @@ func (g *Group) OldestCopy() int64 {
 	return oldest
 }
 
-// forget drops the copies up to a log time. A retry then gets UnknownOutcome, and a watcher that
-// lacks these changes reads the keys again.
+// forget discards the copies made at or before the log time upTo. A retry of an affected write then
+// receives UnknownOutcome, and a watcher that has not seen the discarded changes has to read its
+// keys again.
 func (g *Group) forget(upTo int64) {
 	g.sessions.eachWithValue(func(ses *session, o *outcome) {
 		if o.at <= upTo {
@@ -43,10 +46,11 @@ func (s *Sessions) eachWithValue(f func(*session, *outcome)) {
 	}
 }
 
-// mayHaveValue is false for the most common replies, such as +OK, :1 and $-1.
+// mayHaveValue reports whether a reply might contain a copy of a value. It returns false for the
+// most common replies, such as +OK, :1 and $-1.
 func mayHaveValue(reply []byte) bool {
 	return len(reply) > len("+OK\r\n") || (len(reply) > 0 && !bytes.HasSuffix(reply, []byte("\r\n")))
 }
 
-// oldestTime returns the log time of the first change in the queue, which is not empty.
+// oldestTime returns the log time of the oldest recorded change. The queue must not be empty.
 func (s *watches) oldestTime() int64 { return s.queue.Items()[0].changes.Items()[0].time }

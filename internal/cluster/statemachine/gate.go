@@ -9,74 +9,85 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// A group refuses an entry that meets a lock when it is applied (ErrLocked). So that no client sees
-// that, the leader delays such a proposal, and appends it directly after the batch's Finish:
+// An entry that conflicts with a prepared transaction is rejected with ErrLocked when it is
+// applied. To spare clients that error, the leader holds back such a proposal and appends it right
+// after the transaction's Finish:
 //
 //	proposed   Prepare(a)  SET a  SET b  Finish  Prepare(a)
 //	log        Prepare(a)  SET b  Finish  SET a  Prepare(a)
 //
-// So batches cannot starve a write. The leader must know which batches can be pending at the end of its
-// log. It computes that from the applied state and the messages in the rest of the log, which may come from
-// earlier leaders. It counts a Prepare as a yes until it is applied.
+// Because the delayed write goes ahead of the next Prepare, a series of transactions cannot starve
+// it.
+//
+// To do this, the leader must know which transactions are open, meaning that they may still be
+// prepared at the end of its log. It derives them from the applied state and from the two-phase
+// commit messages in the unapplied part of the log, which may have been appended by earlier
+// leaders. Until a Prepare has been applied, the leader assumes that its vote will be yes.
 
-// MaxLockWaitMs is how long a proposal waits for a batch. It is longer than a change of the coordinator, and
-// shorter than monoclock.Tolerance, because the entry keeps its timestamp. It is also shorter than the default
-// timeout of clients and proxies, so that they learn that nothing was written.
+// MaxLockWaitMs is how long a proposal may be delayed by a transaction's locks. It is longer than a
+// coordinator failover. It is shorter than monoclock.Tolerance, because a delayed entry keeps its
+// original timestamp. It is also shorter than the default timeout of clients and proxies, so that
+// they find out that nothing was written.
 const MaxLockWaitMs = 4000
 
-// noIndex is the index of a message that has passed the gate, and is not in the log yet.
+// noIndex is the placeholder index of a message that has been admitted but not yet appended to the
+// log.
 const noIndex = math.MaxUint64
 
-// LockGate is the raftgroup.Gate of a partition: it decides which proposals of a leader must wait. Only the loop of
-// the Raft groups uses it.
+// LockGate implements raftgroup.Gate for a partition. It delays the leader's proposals that
+// conflict with a cross-partition transaction. It must be used only from the Raft loop.
 type LockGate struct {
 	locks   *PublishedLocks
-	applier *command.Applier // finds the keys of proposals
+	applier *command.Applier // used to extract the keys of proposals
 
-	tail []loggedMessage // the messages that are not applied yet, in the order of the log
-	// splitAt is the index of the newest split that is not applied yet; 0: none. The writes after it may be
-	// refused when it is applied.
+	tail []loggedMessage // unapplied two-phase commit messages, in log order
+	// splitAt is the index of the latest split that has not been applied yet, or 0 if there is
+	// none. Writes that follow it in the log may be rejected.
 	splitAt uint64
 
-	admitted []raftgroup.Proposal // the result of the running call of Admit
-	delayed  []delayedProposal    // in the order of their arrival
-	// The streams and idempotency keys of delayed. Their later entries wait, too.
+	admitted []raftgroup.Proposal // result of the current call to Admit
+	delayed  []delayedProposal    // in arrival order
+	// streams and sessions hold the streams and idempotency keys of the delayed proposals. Later
+	// proposals that depend on them are delayed too, which preserves their order.
 	streams  map[any]struct{}
 	sessions map[sessionWrite]struct{}
-	awaited  []txn.ID // the open batches when delayed was last examined
+	// awaited lists the transactions that were open when delayed was last examined.
+	awaited []txn.ID
 }
 
 type loggedMessage struct {
 	index   uint64
 	message txn.Message
-	locks   *Locks // of a Prepare; computed when needed
+	locks   *Locks // for a Prepare; computed lazily
 }
 
 type delayedProposal struct {
 	raftgroup.Proposal
-	since int64 // on the host's clock
+	since int64 // arrival time in milliseconds, on the host's clock
 }
 
-// NewGate returns the gate of the group that publishes its locks in locks.
+// NewGate returns a gate for the group whose locks are published in locks.
 func NewGate(commands *command.Table, locks *PublishedLocks) *LockGate {
 	return &LockGate{locks: locks, applier: command.NewApplier(commands)}
 }
 
-// mayBeLocked reports whether a batch can be pending at the end of the log.
+// mayBeLocked reports whether a transaction may be prepared at the end of the log.
 func (g *LockGate) mayBeLocked() bool { return len(g.tail) > 0 || g.locks.Pending() != nil }
 
-// MayRefuse reports whether a write at the end of the log can meet a lock or a split.
+// MayReject reports whether a write appended now could be rejected because of a lock or a split.
 func (g *LockGate) MayRefuse() bool { return g.splitAt != 0 || g.mayBeLocked() }
 
-// HasReleased reports whether proposals are delayed although no batch is open any more.
+// HasReleased reports whether proposals are still delayed even though no transaction is open
+// anymore.
 func (g *LockGate) HasReleased() bool { return len(g.delayed) > 0 && len(g.openBatches()) == 0 }
 
-// Admit delays the proposals that must wait, and releases those that need no longer wait. Those that have waited
-// for MaxLockWaitMs fail with ErrLocked.
+// Admit delays the arriving proposals that conflict with an open transaction. It returns the
+// others, along with any delayed proposals that no longer have to wait. Proposals that have waited
+// for MaxLockWaitMs are returned in expired, and fail with ErrLocked.
 func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, expired []raftgroup.Proposal, reason error) {
 	allPass := len(arrived) == 0 || (!g.mayBeLocked() && !slices.ContainsFunc(arrived, isMessage))
 	if allPass && len(g.delayed) == 0 {
-		return arrived, nil, nil // nearly always
+		return arrived, nil, nil // the common case
 	}
 	open := g.openBatches()
 	expired = g.expire(open, nowMs)
@@ -88,7 +99,7 @@ func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, e
 			continue
 		}
 		g.tail = append(g.tail, loggedMessage{index: noIndex, message: m})
-		p.Owned = false // m points into the entry, so the host must not reuse it
+		p.Owned = false // m aliases the entry, so the host must not reuse its buffer
 		g.admitted = append(g.admitted, p)
 		open = g.openBatches()
 		g.release(open)
@@ -112,9 +123,11 @@ func messageOf(entry []byte) txn.Message {
 	return m
 }
 
-// openBatches returns the locks of the batches that can be pending at the end of the log.
+// openTransactions returns the locks of the transactions that may be prepared at the end of the
+// log.
 func (g *LockGate) openBatches() (open []*Locks) {
-	// The published state can be newer than the last call of Applied. That can only keep a batch open for longer.
+	// The published locks may be ahead of the last call to Applied. That is safe, because at worst
+	// it keeps a transaction open for longer.
 	if l := g.locks.Pending(); l != nil {
 		open = append(open, l)
 	}
@@ -138,7 +151,7 @@ func (g *LockGate) openBatches() (open []*Locks) {
 	return open
 }
 
-// release examines the delayed proposals again if a batch has ended.
+// release reconsiders the delayed proposals if any transaction has finished since the last call.
 func (g *LockGate) release(open []*Locks) {
 	ended := slices.ContainsFunc(g.awaited, func(id txn.ID) bool {
 		return !slices.ContainsFunc(open, func(l *Locks) bool { return l.ID == id })
@@ -154,7 +167,8 @@ func (g *LockGate) release(open []*Locks) {
 	}
 }
 
-// admit lets a proposal pass, or delays it.
+// admit adds p to the admitted proposals, unless it conflicts with an open transaction or must
+// follow a proposal that is already delayed. In that case it delays p.
 func (g *LockGate) admit(p delayedProposal, open []*Locks) {
 	if g.streams == nil {
 		g.streams = map[any]struct{}{}
@@ -185,7 +199,8 @@ func (g *LockGate) takeDelayed() []delayedProposal {
 	return delayed
 }
 
-// expire takes out the proposals that have waited for too long. The later ones of their streams may pass then.
+// expire removes and returns the proposals that have waited too long. It reconsiders the remaining
+// ones, which may have been waiting only for an expired proposal in their stream.
 func (g *LockGate) expire(open []*Locks, nowMs int64) (expired []raftgroup.Proposal) {
 	oldest := nowMs - MaxLockWaitMs
 	if len(g.delayed) == 0 || g.delayed[0].since > oldest {
@@ -201,7 +216,8 @@ func (g *LockGate) expire(open []*Locks, nowMs int64) (expired []raftgroup.Propo
 	return expired
 }
 
-// Reset returns the delayed proposals, and forgets the messages that have not reached the log.
+// Reset removes and returns the delayed proposals, and discards the admitted messages that never
+// reached the log.
 func (g *LockGate) Reset() (delayed []raftgroup.Proposal) {
 	for _, p := range g.takeDelayed() {
 		delayed = append(delayed, p.Proposal)
@@ -210,7 +226,7 @@ func (g *LockGate) Reset() (delayed []raftgroup.Proposal) {
 	return delayed
 }
 
-// Appended records an entry of the log, which replaces all from its index on.
+// Appended records that an entry was appended to the log, replacing any entries at or after index.
 func (g *LockGate) Appended(index uint64, entry []byte) {
 	g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool { return m.index >= index && m.index != noIndex })
 	if _, ok := command.SplitOf(entry); ok {
@@ -226,7 +242,7 @@ func (g *LockGate) Appended(index uint64, entry []byte) {
 	}
 }
 
-// Applied drops the messages up to an index.
+// Applied discards the tracked messages up to and including index.
 func (g *LockGate) Applied(index uint64) {
 	g.tail = slices.DeleteFunc(g.tail, func(m loggedMessage) bool { return m.index <= index })
 	if index >= g.splitAt {

@@ -15,14 +15,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// gated is a replica with a partition's real state. Its entries are lines as in testdata/participant.
+// gated is a replica that runs a real Group behind a LockGate. Tests describe its entries with
+// lines in the syntax of testdata/participant.
 type gated struct {
 	*byHand
 	group   *Group
 	table   *store.Table
 	packer  *EntryPacker
 	locks   PublishedLocks
-	lines   map[string]string // by the entry without its header
+	lines   map[string]string // maps an entry, without its header, to its line
 	log     []string
 	refused int
 }
@@ -71,7 +72,7 @@ func (g *gated) entry(line string) (entry []byte) {
 	return entry
 }
 
-// streamed is a write of a client with an order.
+// streamed is a fake StreamWaiter.
 type streamed struct {
 	told
 	stream         any
@@ -82,7 +83,8 @@ type streamed struct {
 func (s *streamed) Stream() any                     { return s.stream }
 func (s *streamed) MayShare() (entry, version bool) { return !s.alone, !s.watched }
 
-// propose proposes entries. A line that ends with "!" belongs to the stream of one connection.
+// propose proposes one entry per line and returns the last waiter. Lines that end in "!" all belong
+// to the same stream.
 func (g *gated) propose(lines ...string) (last *streamed) {
 	for _, line := range lines {
 		last = &streamed{}
@@ -96,11 +98,12 @@ func (g *gated) propose(lines ...string) (last *streamed) {
 	return last
 }
 
-// expect commits everything, and compares what was applied since the last call.
+// expect commits all proposals, and checks that exactly the wanted entries have been applied since
+// the last call and that none was rejected.
 func (g *gated) expect(want ...string) {
 	g.t.Helper()
 	g.ack()
-	g.ack() // what the first commit has released
+	g.ack() // commits the proposals that the first commit released
 	if !slices.Equal(g.log, want) || g.refused != 0 {
 		g.t.Errorf("%d entries are refused, and the log is\n%q, want\n%q", g.refused, g.log, want)
 	}
@@ -212,7 +215,8 @@ func TestGate_StreamKeepsItsOrderWhenItsFirstWriteIsRefused(t *testing.T) {
 		g.beat()
 	}
 	g.pass(50)
-	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamed{stream: g}}) // the tick finds it in the queue
+	// This write is still queued during the tick in which the first write expires.
+	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamed{stream: g}})
 	g.pass(50)
 	if !errors.Is(first.err, ErrLocked) {
 		t.Fatalf("after the time limit: %v", first.err)

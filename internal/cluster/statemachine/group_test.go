@@ -55,8 +55,9 @@ func TestGroup_RefusedRecordLeavesNoTrace(t *testing.T) {
 	}
 }
 
-// After a clock that was ahead is corrected, the next entry sets log time back. Replicas that have swept what expired meanwhile
-// and replicas that have not are equal from then on, and a retry of an earlier write has no second effect.
+// When a clock that was running ahead is corrected, the next entry moves the log time back. From
+// then on, a replica that has swept its expired keys must match one that has not, and a retry of an
+// earlier write must not be executed again.
 func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	var states []string
@@ -88,7 +89,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		}
 		other := session
 		other.ID[9]++
-		// refused; the session is forgotten
+		// This write is rejected, and the first session has been purged by now.
 		apply(now+hour, command.AppendIncr(command.BeginSession(nil, other), []byte("other"), 1, 0))
 		if swept {
 			tab.Sweep(now+hour, 1000)
@@ -111,7 +112,8 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 	}
 }
 
-// incrementAt applies the first write of a session that was created at a time.
+// incrementAt applies, with the clock set to at, the first write of a session with the given
+// creation time.
 func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r command.Result) {
 	t.Helper()
 	session := command.Session{Seq: 1}

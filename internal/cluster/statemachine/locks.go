@@ -7,26 +7,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Locks are the keys and sessions that a prepared batch protects in one partition. They never change, so
-// all methods are safe for concurrent use.
+// Locks describes the keys and idempotency keys that a prepared transaction has locked in one
+// partition. It is immutable once published, so its methods are safe for concurrent use.
 type Locks struct {
 	ID           txn.ID
 	Participants []int
-	AllKeys      bool // all keys are locked
+	AllKeys      bool // whether every key in the partition is locked
 
-	// keys has the locked keys. The value is true for a written key: the batch changes it, or it expires.
+	// keys is the set of locked keys. A key maps to true if it counts as written, either because
+	// the transaction modifies it or because it has an expiration time.
 	keys       map[string]bool
 	allWritten bool
 	sessions   map[sessionWrite]struct{}
 }
 
-// sessionWrite is an idempotency key.
+// sessionWrite is an idempotency key, which identifies a write by its session ID and sequence
+// number.
 type sessionWrite struct {
 	id  [16]byte
 	seq uint64
 }
 
-// newLocks returns the locks of a batch. Keys that expire are not marked as written yet.
+// newLocks returns the locks that a Prepare acquires. Keys that have an expiration time are marked
+// as written later, by Group.vote.
 func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks {
 	l := &Locks{
 		ID:           m.ID,
@@ -34,7 +37,8 @@ func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks 
 		AllKeys:      m.AllKeys || body.AllKeys,
 		keys:         make(map[string]bool, len(body.Checks)),
 	}
-	// A key that the batch has only listed may expire, too.
+	// A transaction that locks all keys may have listed keys without checking them, and any of
+	// those may expire.
 	l.allWritten = l.AllKeys && len(m.Body) > 0
 	for _, check := range body.Checks {
 		l.keys[string(check.Key)] = false
@@ -54,7 +58,7 @@ func (l *Locks) lockSessions(replies []byte) {
 	eachSession(replies, func(s command.Session) { l.sessions[sessionWrite{s.ID, s.Seq}] = struct{}{} })
 }
 
-// eachSession calls each with all idempotency keys of an entry.
+// eachSession calls each for every idempotency key in an entry.
 func eachSession(entry []byte, each func(command.Session)) {
 	if s, ok := command.EntrySession(entry); ok {
 		each(s)
@@ -64,7 +68,7 @@ func eachSession(entry []byte, each func(command.Session)) {
 	}
 }
 
-// HasKey reports whether a key is locked: a write that uses it must wait.
+// HasKey reports whether a key is locked, in which case any write that uses it must wait.
 func (l *Locks) HasKey(key []byte) bool {
 	if l.AllKeys {
 		return true
@@ -73,12 +77,13 @@ func (l *Locks) HasKey(key []byte) bool {
 	return locked
 }
 
-// Writes reports whether a read of a key must wait, because the batch changes it or it may expire.
+// Writes reports whether reads of a key must wait, because the transaction modifies the key or the
+// key may expire.
 func (l *Locks) Writes(key []byte) bool {
 	return l.allWritten || l.keys[string(key)]
 }
 
-// WritesAny reports whether Writes is true for any key.
+// WritesAny reports whether Writes returns true for at least one key.
 func (l *Locks) WritesAny() bool {
 	for _, written := range l.keys {
 		if written {
@@ -88,7 +93,8 @@ func (l *Locks) WritesAny() bool {
 	return l.allWritten
 }
 
-// HasSession reports whether the batch stores the reply of this write, or of its predecessor.
+// HasSession reports whether the transaction includes the write identified by s, or the predecessor
+// of that write.
 func (l *Locks) HasSession(s command.Session) bool { return hasSession(l.sessions, s) }
 
 func hasSession(set map[sessionWrite]struct{}, s command.Session) bool {
@@ -97,7 +103,8 @@ func hasSession(set map[sessionWrite]struct{}, s command.Session) bool {
 	return same || follows
 }
 
-// usesSession reports whether hasSession is true for an idempotency key of an entry.
+// usesSession reports whether set contains any write in entry, or the predecessor of any such
+// write.
 func usesSession(set map[sessionWrite]struct{}, entry []byte) (uses bool) {
 	if len(set) > 0 {
 		eachSession(entry, func(s command.Session) { uses = uses || hasSession(set, s) })
@@ -105,21 +112,22 @@ func usesSession(set map[sessionWrite]struct{}, entry []byte) (uses bool) {
 	return uses
 }
 
-// blocks reports whether an ordinary entry must wait for the end of the batch.
+// blocks reports whether an ordinary entry must wait for the transaction to finish.
 func (l *Locks) blocks(a *command.Applier, entry []byte) bool {
 	return command.StepsBack(entry) || a.Touches(entry, l.HasKey) || usesSession(l.sessions, entry)
 }
 
-// PublishedLocks shows the locks of a Group to goroutines that do not hold the group's lock.
+// PublishedLocks makes a Group's transaction locks available to goroutines that do not hold the
+// group's mutex.
 type PublishedLocks struct {
 	pending atomic.Pointer[Locks]
 	high    atomic.Pointer[txn.ID]
 }
 
-// Pending returns the locks of the pending batch; nil: none.
+// Pending returns the locks of the prepared transaction, or nil if there is none.
 func (p *PublishedLocks) Pending() *Locks { return p.pending.Load() }
 
-// High returns the highest id that the group has seen: see txn.Answer.Before.
+// High returns the highest transaction ID that the group has seen. See txn.Reply.Before.
 func (p *PublishedLocks) High() (id txn.ID) {
 	if high := p.high.Load(); high != nil {
 		id = *high
@@ -127,8 +135,9 @@ func (p *PublishedLocks) High() (id txn.ID) {
 	return id
 }
 
-// Update copies the state of g. Call it with the group's lock, after each entry with
-// command.AppendTransaction and before its waiter is done, and when the group is replaced.
+// Update publishes the current state of g. The caller must hold the group's mutex. It must call
+// Update whenever the group is replaced, and after each entry built with command.AppendTransaction,
+// before it completes that entry's waiter.
 func (p *PublishedLocks) Update(g *Group) {
 	high := g.participant.high
 	p.high.Store(&high)

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// simulated reports whether a simulation sees what groups apply. The compiler removes everything behind it.
+// simulated reports whether this is a simulation build, in which an observer sees every applied
+// entry. In ordinary builds, the compiler eliminates the code that it guards.
 const simulated = false
 
 func applies(*Group, *store.Table, uint64, uint64, []byte, command.Sink) command.Sink { return nil }

@@ -8,20 +8,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Observer sees what the groups of all nodes in a simulation apply: see sim/world.
+// Observer is notified of every entry that any group in a simulation applies. See sim/world.
 type Observer interface {
-	// Applies is called before a group applies an entry to t. The result gets the results of the
-	// entry, and passes them on to sink if that is not nil.
+	// Applies is called before a group applies an entry to t. It returns a sink that receives the
+	// entry's results and must forward them to sink, unless sink is nil.
 	Applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink
-	// Advances is called when a group has applied an entry, also one without data. conf is its new
-	// configuration, or nil.
+	// Advances is called whenever a group marks an entry as applied, including entries that carry
+	// no data. conf is the group's new configuration, or nil if it has not changed.
 	Advances(g *Group, index, term uint64, conf *raftgroup.Configuration)
 }
 
 const simulated = true
 
-// SimObserver gets the events, unless it is nil. Only simulations have this variable, and set it before the
-// first node starts.
+// SimObserver, if not nil, observes all groups. It exists only in simulation builds, and must be
+// set before the first node starts.
 var SimObserver Observer
 
 func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {

@@ -5,20 +5,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// An entry can hold the writes of several sessions (command.AppendOnce): scripts and transactions
-// that were executed one after the other before the entry was written. If one of them repeats an
-// earlier write, the results of those after it are wrong, so nothing of the entry is executed. The
-// leader then asks for the result of the earlier write (OutcomeAt), and writes a new entry without it.
+// This file deduplicates entries that combine writes from several sessions (see
+// command.AppendOnce). Those writes are scripts and transactions that the leader executed in
+// sequence before it wrote the entry. If one of them turns out to be a retry, the ones after it
+// computed their results from the wrong state, so no part of the entry is executed. The leader then
+// looks up the retry's stored result with OutcomeAt and writes a new entry that omits it.
 
-// OutcomeAt returns the result of a session's write if the group has executed it, or SessionExpired if the result
-// is no longer stored, or Busy if it has not executed the predecessor. isNew is true if the write may be executed.
-// now is the time of the entry that would have the write, in unix ms, or 0 for the current log time. The session
-// may expire in between.
+// OutcomeAt looks up a session's write without executing it. isNew is true if the write may be
+// executed. Otherwise r is the stored result if the write has already been executed, SessionExpired
+// if that result is no longer available, or Busy if the write's predecessor has not been executed.
+//
+// now is the timestamp, in Unix milliseconds, of the entry that would contain the write, or 0 to
+// use the current log time. It matters because the session may expire between those two times.
 func (g *Group) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
 	return g.sessions.lookup(id, max(now, g.appliedTime))
 }
 
-// lookup returns the same decision as begin, and changes nothing.
+// lookup makes the same decision as begin, but does not modify any state.
 func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result, isNew bool) {
 	expired := command.Result{Status: wire.SessionExpired}
 	created := id.CreatedAt()
@@ -40,8 +43,9 @@ func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result
 	return expired, isNew
 }
 
-// allNew reports whether no write of an entry with AppendOnce is a repetition or lacks its predecessor.
-// It changes nothing, because Group.Lock also asks for entries that never reach the log.
+// allNew reports whether every write in an entry built with command.AppendOnce is new and has had
+// its predecessor executed. It must not modify any state, because Group.Lock also calls it for
+// entries that never reach the log.
 func (s *Sessions) allNew(entry []byte, timestamp int64) bool {
 	all := true
 	var buffer [16]command.Session
@@ -61,8 +65,9 @@ func (s *Sessions) allNew(entry []byte, timestamp int64) bool {
 	return all
 }
 
-// checkedByLock reports whether Group.Lock checks the sessions of an entry. Nothing may change the
-// answer before the entry is applied, because the entries of other groups are applied in any case.
+// checkedByLock reports whether Group.Lock checks the sessions of an entry. The result of that
+// check must stay valid until the entry is applied, because the corresponding entries in other
+// groups are applied regardless.
 func checkedByLock(entry []byte) bool {
 	if command.HasOnce(entry) {
 		return true
@@ -76,18 +81,19 @@ func checkedByLock(entry []byte) bool {
 func (s *Sessions) executes(id command.Session, timestamp int64) bool {
 	_, isNew := s.lookup(id, timestamp)
 	ses := s.byID[id.ID]
-	// At the limit, begin drops the oldest outcome. That refuses a write that is even older.
+	// At the limit, begin discards the oldest outcome, which causes any write that is even older to
+	// be rejected.
 	tooOld := ses != nil && s.atOutcomeLimit(ses) && id.Seq <= ses.outcomes[ses.head].seq
 	return isNew && !tooOld
 }
 
-// recordAll stores the results of an entry with AppendOnce that was executed.
+// recordAll stores the results of an executed entry that was built with command.AppendOnce.
 func (s *Sessions) recordAll(entry []byte, timestamp int64) {
 	s.purge(timestamp)
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) {
-		id.After = 0 // allNew has checked it
-		// A session can expire while its batch is pending. If that was the effect of a wrong clock, the
-		// session becomes valid again, and must then know of this write.
+		id.After = 0 // already checked by allNew
+		// A session can expire while its transaction is prepared. If a wrong clock caused that, the
+		// session will become valid again, so the write has to be recorded anyway.
 		alive := timestamp
 		if s.find(id.ID) != nil {
 			alive = min(timestamp, id.CreatedAt()+lifetimeMs-1)

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Two scripts in one entry, of which the first is repeated with another one after it.
+// Each entry in this test combines the writes of two scripts. An entry that mixes a new write with
+// a retry must not be executed, and must not record the new write.
 func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
@@ -64,7 +65,7 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 	const now, noScript = 1_800_000_000_000, "-NOSCRIPT No matching script.\r\n"
 	type write struct {
 		seq, after, acked uint64
-		reply             string // of a script; "": a command
+		reply             string // the script's reply, or "" for a plain command
 	}
 	table := store.New(store.Options{})
 	defer table.Close()

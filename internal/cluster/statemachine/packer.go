@@ -11,41 +11,45 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// EntryPacker is the raftgroup.Packer of a group. It keeps the timestamps of a leader's entries from going back,
-// begins the leader's timeline, and lets writes share an entry (shared.go). Only the loop of the Raft groups
-// uses it.
+// EntryPacker implements raftgroup.Packer, which prepares a leader's proposals for the log. It
+// keeps their timestamps from decreasing, starts the leader's timeline, and combines small writes
+// into shared entries (see shared.go). It must be used only from the Raft loop.
 type EntryPacker struct {
 	c       PackerConfig
-	applier *command.Applier // finds the keys of proposals
-	logTime int64            // of the newest entry in the log, or on its way there
+	applier *command.Applier // used to extract the keys of proposals
+	logTime int64            // of the latest entry that is in the log or about to be appended
 }
 
 // PackerConfig configures an EntryPacker. The meta group needs only the first two fields.
 type PackerConfig struct {
-	// LogTime returns the log time of the applied state, in unix ms. It is called when the state was loaded.
+	// LogTime returns the log time of the applied state, in Unix milliseconds. It is called each
+	// time the state has been loaded.
 	LogTime func() int64
-	// TimestampAt is the position of the timestamp in an entry: 8 bytes, little-endian.
+	// TimestampAt is the offset of the 8-byte, little-endian timestamp within an entry.
 	TimestampAt int
-	// Timeline is the timeline that the replica begins whenever it becomes the leader; 0: none.
+	// Timeline is the timeline that the replica starts whenever it becomes leader. If it is zero,
+	// no timeline is started.
 	Timeline changelog.Timeline
-	// SharedBytes is the largest size of an entry that several writes share. Commands finds their keys, and
-	// Refusal is raftgroup.Machine.Refusal, for a write that is refused alone.
+	// SharedBytes is the maximum size of a shared entry. Commands is used to extract the keys of
+	// its members. ClientError has the same role as raftgroup.Machine.ClientError, for members that
+	// are rejected individually.
 	SharedBytes int
 	Commands    *command.Table
 	Refusal     func(reason error) error
 }
 
-// NewPacker returns the packer of a group.
+// NewPacker returns a packer for one group.
 func NewPacker(c PackerConfig) *EntryPacker {
 	return &EntryPacker{c: c, applier: command.NewApplier(c.Commands)}
 }
 
-// Restored takes the log time from the state.
+// Restored reloads the log time after the group's state has been replaced.
 func (k *EntryPacker) Restored() { k.logTime = k.c.LogTime() }
 
-// Appended advances the log time. Timestamps that differ by less than the tolerance may arrive in any order,
-// from the clocks of two leaders or from concurrent requests, and log time does not go back for them. A
-// timestamp that is far behind means that a wrong clock was corrected.
+// Appended updates the log time from an entry's timestamp. Timestamps within monoclock.Tolerance of
+// each other can arrive in any order, because they come from concurrent requests or from the clocks
+// of two leaders, so they never move the log time back. A timestamp that is further behind means
+// that a wrong clock has been corrected, and it does move the log time back.
 func (k *EntryPacker) Appended(entry []byte) {
 	if len(entry) < k.c.TimestampAt+8 {
 		return
@@ -56,7 +60,8 @@ func (k *EntryPacker) Appended(entry []byte) {
 	}
 }
 
-// Pack raises the timestamps of proposals to the log time, and combines those that may share an entry.
+// Pack raises the timestamp of each proposal to at least the log time, and combines the proposals
+// that can share an entry.
 func (k *EntryPacker) Pack(proposals []raftgroup.Proposal) []raftgroup.Proposal {
 	for _, p := range proposals {
 		k.Appended(p.Entry)
@@ -65,7 +70,8 @@ func (k *EntryPacker) Pack(proposals []raftgroup.Proposal) []raftgroup.Proposal 
 	return k.share(proposals)
 }
 
-// FirstEntry returns the entry that begins a new leader's timeline.
+// FirstEntry returns the entry that starts a new leader's timeline, or nil if no timeline is
+// configured.
 func (k *EntryPacker) FirstEntry() []byte {
 	if k.c.Timeline == 0 {
 		return nil
@@ -75,23 +81,26 @@ func (k *EntryPacker) FirstEntry() []byte {
 	return entry
 }
 
-// Classify is raftgroup.Options.Classify for the entries of partitions.
+// Classify implements raftgroup.Options.Classify for the entries of a partition.
 func Classify(entry []byte) raftgroup.Traits {
 	_, splits := command.SplitOf(entry)
 	message, isMessage := command.TransactionOf(entry)
 	return raftgroup.Traits{
 		Exclusive: splits,
-		// Locks stop reads, too, so a Finish or a Fence must not wait for space. They are few, because no batch
-		// is prepared on a full disk.
+		// Locks also block reads, so a Finish or Fence must not wait for disk space. There can be
+		// only a few of them, because no new transaction is prepared while the disk is full.
 		Essential: isMessage && !txn.IsPrepare(message),
-		// The coordinator reads the keys of its next batch from its own replica, which may be a follower.
+		// The coordinator reads the keys for its next transaction from its local replica, which may
+		// be a follower.
 		Urgent: isMessage,
-		// The meta group records a split. Without its Fence, partition 0 would not start the recovery of batches.
+		// A split must survive a crash because the meta group records it. A Fence must survive
+		// because partition 0 would otherwise not start transaction recovery.
 		Durable: splits || (isMessage && txn.IsFence(message)),
 	}
 }
 
-// Sideloads returns the ops of a record that lend or take sideloaded values.
+// Sideloads returns the ops in a log record that lend or take sideloaded values. See
+// command.Sideload.
 func Sideloads(rec *wal.Record) []command.Sideload {
 	if rec.Group == 0 || rec.Type != raftgroup.RecordEntry {
 		return nil

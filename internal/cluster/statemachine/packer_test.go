@@ -11,6 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// A follower learns of a log time that is ahead of its own clock, and then becomes leader. It must
+// raise the timestamps of its own proposals to that time.
 func TestPacker_LeadersTimestampsAreNotBehindThoseOfOthers(t *testing.T) {
 	const ahead = 1 << 40
 	for name, learn := range map[string]func(g *gated){

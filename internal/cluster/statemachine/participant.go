@@ -10,29 +10,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A group as a participant of transactions across partitions: it applies the messages of package txn.
-// testdata/participant has traces.
+// This file implements a group's role as a participant in two-phase commit, by applying the
+// messages defined in package txn. See testdata/participant for example traces.
 
-// participant is the replicated state for these transactions.
+// participant is a group's replicated two-phase commit state.
 type participant struct {
-	// high is the highest id that the group has seen. A Fence raises it to (epoch, 0).
+	// high is the highest transaction ID that the group has seen. A Fence raises it to (epoch, 0).
 	high    txn.ID
-	pending *pendingBatch // nil: none
-	// shared has, for each other partition, the last committed batch that both took part in. No later
-	// batch can replace that id while it is pending there. So recovery finds each outcome that it needs.
+	pending *pendingBatch // nil if no transaction is prepared
+	// shared maps each other partition to the last committed transaction in which both partitions
+	// took part. While that transaction is still prepared in the other partition, no later one can
+	// commit there and overwrite the ID. Recovery can therefore always find the outcomes that it
+	// needs.
 	shared map[int]txn.ID
 }
 
-// pendingBatch is a batch between its Prepare and its Finish.
+// preparedTransaction is a cross-partition transaction that the group has voted to commit and whose
+// Finish it has not applied yet. It represents one of the coordinator's batches, which may combine
+// many client transactions.
 type pendingBatch struct {
 	locks           *Locks
 	writes, replies []byte // see command.CommitParts
-	// tableTime is the log time of the Prepare. The table's time stays there, so that no replica removes a
-	// locked key that expires, and the writes find what their jobs have seen.
+	// tableTime is the log time of the Prepare. The table's clock is frozen at this time until the
+	// Finish, so that no replica expires a locked key, and the writes are applied to the same state
+	// that their jobs read.
 	tableTime int64
 }
 
-// Locks returns the locks of the pending batch; nil: none.
+// Locks returns the locks of the prepared transaction, or nil if there is none.
 func (g *Group) Locks() *Locks {
 	if b := g.participant.pending; b != nil {
 		return b.locks
@@ -40,7 +45,8 @@ func (g *Group) Locks() *Locks {
 	return nil
 }
 
-// tableTime returns the argument for store.Table.SetTime.
+// tableTime returns the time to which the table's clock should be set. That is the log time, unless
+// a prepared transaction has frozen the clock.
 func (g *Group) tableTime() int64 {
 	if b := g.participant.pending; b != nil {
 		return b.tableTime
@@ -48,7 +54,8 @@ func (g *Group) tableTime() int64 {
 	return g.appliedTime
 }
 
-// applyTransaction applies a message. sink gets one result, with the encoded txn.Answer.
+// applyTransaction applies a two-phase commit message. sink receives a single result that contains
+// the encoded txn.Reply.
 func (g *Group) applyTransaction(
 	t *store.Table, index, term uint64, timestamp int64, message []byte, sink command.Sink,
 ) error {
@@ -90,7 +97,7 @@ func (s *participant) raise(id txn.ID) {
 
 func (s *participant) isPending(id txn.ID) bool { return s.pending != nil && s.pending.locks.ID == id }
 
-// splitBody is command.Table.SplitCommit for a body that may be empty.
+// splitBody wraps command.Table.SplitCommit to accept a Prepare with an empty body.
 func splitBody(commands *command.Table, m *txn.Prepare) (command.CommitParts, error) {
 	if len(m.Body) == 0 {
 		return command.CommitParts{}, nil
@@ -98,6 +105,8 @@ func splitBody(commands *command.Table, m *txn.Prepare) (command.CommitParts, er
 	return commands.SplitCommit(m.Body)
 }
 
+// prepare applies a Prepare and returns the group's vote. A duplicate of the Prepare for the
+// currently prepared transaction receives Yes again.
 func (g *Group) prepare(t *store.Table, index uint64, timestamp int64, m *txn.Prepare) (txn.Verdict, error) {
 	s := &g.participant
 	body, err := splitBody(g.applier.Commands(), m)
@@ -116,13 +125,15 @@ func (g *Group) prepare(t *store.Table, index uint64, timestamp int64, m *txn.Pr
 		b.writes = body.Writes()
 		s.pending = b
 	}
-	// A no is final too: a copy of this message must not get a yes after the coordinator has given up.
+	// A no vote is final too. A duplicate of this message must not receive a yes after the
+	// coordinator has aborted.
 	s.high = m.ID
 	return verdict, nil
 }
 
-// vote decides on a new batch. It also marks the checked keys that expire as written: a client that has
-// seen such a key expire must see the effects of the batch, which has found it alive.
+// vote decides whether a new transaction can be prepared. As a side effect, it marks checked keys
+// that have an expiration time as written, which makes readers wait. The transaction found those
+// keys alive, so a client that sees one of them expire must also see the transaction's effects.
 func (g *Group) vote(
 	t *store.Table, index uint64, m *txn.Prepare, checks []command.KeyVersion, b *pendingBatch,
 ) txn.Verdict {
@@ -148,7 +159,7 @@ func (g *Group) vote(
 	return txn.Yes
 }
 
-// hasMoved reports whether a split has taken a slot of a batch away.
+// hasMoved reports whether a split has moved any of the transaction's slots to another group.
 func (g *Group) hasMoved(m *txn.Prepare, l *Locks) bool {
 	for key := range l.keys {
 		if g.movedSlots.beyond([]byte(key)) {
@@ -158,6 +169,8 @@ func (g *Group) hasMoved(m *txn.Prepare, l *Locks) bool {
 	return m.LastSlot >= g.movedSlots.end
 }
 
+// finish applies a Finish. If it names the prepared transaction, that transaction is committed or
+// aborted and its locks are released.
 func (g *Group) finish(t *store.Table, index, term uint64, timestamp int64, m *txn.Finish) error {
 	s := &g.participant
 	if b := s.pending; s.isPending(m.ID) {
@@ -168,12 +181,12 @@ func (g *Group) finish(t *store.Table, index, term uint64, timestamp int64, m *t
 		}
 		s.pending = nil
 	}
-	s.raise(m.ID) // so that a late Prepare gets no
+	s.raise(m.ID) // so that a late Prepare is rejected
 	s.raise(txn.ID{Epoch: m.Epoch})
 	return nil
 }
 
-// commit applies the pending batch.
+// commit applies the writes of the prepared transaction and stores its replies.
 func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, b *pendingBatch) error {
 	if b.writes != nil {
 		if err := g.applyWatched(t, index, b.writes, nil); err != nil {
@@ -199,11 +212,14 @@ func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, b *p
 	return nil
 }
 
-// Barrier returns the id of the barrier that the last message has committed; zero: none.
+// Barrier returns the ID of the barrier committed by the last two-phase commit message, or the zero
+// ID if that message did not commit one. A barrier is a transaction that locks all keys but writes
+// nothing.
 func (g *Group) Barrier() txn.ID { return g.barrier }
 
-// Passed returns an id that divides the group's batches: those that it has committed are up to this id, and
-// those that it will commit are above.
+// Passed returns an ID that separates the group's past from its future. Every transaction that the
+// group has committed has an ID less than or equal to it, and every transaction that the group will
+// commit has a higher one.
 func (g *Group) Passed() txn.ID {
 	if l := g.Locks(); l != nil {
 		return txn.ID{Epoch: l.ID.Epoch, Counter: l.ID.Counter - 1}
@@ -211,14 +227,16 @@ func (g *Group) Passed() txn.ID {
 	return g.participant.high
 }
 
-// Shared returns, for each other partition, the last committed batch that both took part in. Do not change it.
+// Shared maps each other partition to the last committed transaction in which both partitions took
+// part. The caller must not modify the map.
 func (g *Group) Shared() map[int]txn.ID { return g.participant.shared }
 
-// LeaveTransactions ends the pending batch without a log entry, and forgets all ids. It is for the data of a
-// new cluster, whose epochs begin again.
+// LeaveTransactions commits or aborts the prepared transaction without a log entry, and discards
+// all transaction IDs. It is used when the data is carried over into a new cluster, where epochs
+// start over.
 func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {
 	if b := g.participant.pending; b != nil && commit {
-		g.Advance(g.applied+1, g.appliedTerm, nil) // the keys get a new version
+		g.Advance(g.applied+1, g.appliedTerm, nil) // give the written keys a new version
 		if err := g.commit(t, g.applied, g.appliedTerm, g.appliedTime, b); err != nil {
 			return err
 		}
@@ -229,6 +247,8 @@ func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {
 	return nil
 }
 
+// fence applies a Fence. It shuts out older coordinators, and fills in the state that the new
+// coordinator needs for recovery.
 func (s *participant) fence(m *txn.Fence, answer *txn.Answer) {
 	s.raise(txn.ID{Epoch: m.Epoch})
 	if s.pending != nil {

@@ -12,19 +12,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Flags of an encoded pending batch.
+// These flags describe the prepared transaction in an encoded participant.
 const (
 	batchPending    = 1
 	batchAllKeys    = 2
 	batchAllWritten = 4
 )
 
-// append encodes the state. Numbers are uvarints, lists begin with their length, and so do bytes.
+// append encodes the participant state. Numbers are uvarints, and lists and byte strings are
+// prefixed with their length.
 //
-//	high | shared: partition, id | flags u8, 0 without a pending batch |
-//	id | participants | keys: key, written u8 | writes | replies | log time varint
+//	high | shared: partition, ID | flags u8 (0 if no transaction is prepared, which ends the encoding) |
+//	ID | participants | keys: key, written u8 | writes | replies | log time varint
 //
-// The snapshot's own time is that of the table, so a pending batch has the log time of the group.
+// A snapshot's own timestamp is the table's time, which is frozen while a transaction is prepared.
+// The group's log time is therefore stored with the transaction.
 func (s *participant) append(dst []byte, logTime int64) []byte {
 	dst = binary.AppendUvarint(appendID(dst, s.high), uint64(len(s.shared)))
 	for _, other := range slices.Sorted(maps.Keys(s.shared)) {
@@ -56,7 +58,7 @@ func flagIf(set bool, flag byte) byte {
 	return 0
 }
 
-// participant reads what participant.append writes. logTime is 0 without a pending batch.
+// participant decodes the output of participant.append. logTime is 0 if no transaction is prepared.
 func (d *decoder) participant() (s participant, logTime int64) {
 	s.high = d.id()
 	if s.high.IsZero() {
@@ -91,10 +93,11 @@ func (d *decoder) participant() (s participant, logTime int64) {
 
 func (d *decoder) id() txn.ID { return txn.ID{Epoch: d.Number(), Counter: d.Number()} }
 
-// slot reads a slot or the number of a partition.
+// slot decodes a slot or a partition number.
 func (d *decoder) slot() uint16 { return uint16(d.AtMost(ring.Slots - 1)) }
 
-// entry returns a copy of an entry of package command, or nil.
+// entry decodes an entry in the format of package command and returns a copy, or nil if it is empty
+// or invalid.
 func (d *decoder) entry() []byte {
 	b := d.Bytes()
 	if len(b) == 0 {

@@ -23,8 +23,8 @@ import (
 
 var update = flag.Bool("update", false, "write the output in testdata/participant anew")
 
-// Each file in testdata/participant applies entries to partition 0, one by one. The README.md there explains the commands.
-// -update rewrites the output.
+// Each file in testdata/participant applies a sequence of entries to partition 0. The README.md in
+// that directory explains the commands. Run with -update to regenerate the expected output.
 func TestParticipant_TracesAreTrue(t *testing.T) {
 	if *update {
 		if err := flag.Set("rewrite", "true"); err != nil {
@@ -49,7 +49,7 @@ func TestParticipant_TracesAreTrue(t *testing.T) {
 	})
 }
 
-// traceStart is the log time 0 of a trace, in unix ms.
+// traceStart is the time, in Unix milliseconds, that a trace calls log time 0.
 const traceStart = 1_700_000_000_000
 
 type tracedReplica struct {
@@ -57,8 +57,9 @@ type tracedReplica struct {
 	table *store.Table
 }
 
-// participantTrace has a leader and a follower. The follower sweeps its table, and restarts from a snapshot, after each
-// entry. Both must always have the same state.
+// participantTrace runs a trace on a leader and a follower. After each entry, the follower restarts
+// from a snapshot, which removes its expired keys. The two replicas must always have the same
+// state.
 type participantTrace struct {
 	t        *testing.T
 	replicas [2]tracedReplica
@@ -109,7 +110,7 @@ func messageEntry(m txn.Message) []byte {
 	return command.AppendTransaction(command.Begin(nil), m.Append(nil))
 }
 
-// parseSession reads "5", or "6>5" for a write with a predecessor.
+// parseSession parses a sequence number such as "5", or "6>5" for write 6 with predecessor 5.
 func parseSession(s string) (id command.Session) {
 	binary.BigEndian.PutUint64(id.ID[:], traceStart)
 	seq, after, follows := strings.Cut(s, ">")
@@ -120,7 +121,7 @@ func parseSession(s string) (id command.Session) {
 	return id
 }
 
-// appendOp appends a command whose arguments are divided by colons, such as "set:a:1".
+// appendOp appends a command whose arguments are separated by colons, such as "set:a:1".
 func appendOp(dst []byte, text string, now int64) []byte {
 	args := bytes.Split([]byte(text), []byte(":"))
 	switch string(args[0]) {
@@ -139,7 +140,7 @@ func appendOp(dst []byte, text string, now int64) []byte {
 	return dst
 }
 
-// parseWrite reads an ordinary entry.
+// parseWrite parses an ordinary write and returns its entry.
 func parseWrite(words []string, now int64) []byte {
 	entry := appendOp(command.Begin(nil), words[0], now)
 	if len(words) > 1 {
@@ -195,7 +196,7 @@ func parseMessage(words []string, now int64) txn.Message {
 	return m
 }
 
-// apply applies an entry to both replicas, and describes the result.
+// apply applies an entry to both replicas and returns a description of the result.
 func (p *participantTrace) apply(entry []byte) string {
 	command.SetTimestamp(entry, p.now)
 	if p.stepBack {
@@ -237,7 +238,8 @@ func (p *participantTrace) apply(entry []byte) string {
 	return fmt.Sprintf("%2d  %s", index, text)
 }
 
-// restart replaces a replica as a snapshot does, which leaves out the keys that have expired by its time.
+// restart replaces a replica with one that is restored from its snapshot. Like a real snapshot, it
+// omits the keys that have expired by the snapshot's time.
 func (p *participantTrace) restart(r *tracedReplica) {
 	state := r.group.State()
 	group, err := RestoreGroup(types.Table(), 1, state, r.group.AppendState(nil))
@@ -272,7 +274,7 @@ func describeAnswer(t *testing.T, encoded []byte) string {
 	return text
 }
 
-// show lists the keys with their versions, and the locks.
+// show lists a replica's keys, their versions, and the locks.
 func (p *participantTrace) show(r tracedReplica) string {
 	var items []string
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
@@ -305,7 +307,7 @@ func (p *participantTrace) show(r tracedReplica) string {
 	return text
 }
 
-// changes lists the changes of a watched key from an index on.
+// changes lists the changes to a watched key, starting at index from.
 func (p *participantTrace) changes(key string, from uint64) string {
 	found, ok := p.replicas[0].group.Changes(key, false, wire.WatchPosition{Index: from}, 1<<20)
 	if !ok {

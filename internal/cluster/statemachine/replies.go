@@ -10,46 +10,56 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The memory of stored replies (docs/decisions/0048). A reply may hold the only copy of a popped
-// job, so a write is refused unexecuted if there is no space for its reply. These rules depend
-// only on the log, so all replicas decide alike. A
-// change of any number here needs a new version of the peer protocol. The limits for a whole node
-// come with each entry (command.ReplyBudget).
+// This file limits the memory used by the replies that a group stores for retries (see
+// docs/decisions/0048). A reply may hold the only copy of a popped element, so a write whose reply
+// would not fit is rejected without being executed.
+//
+// The rules depend only on the log, so that all replicas make the same decisions. For the same
+// reason, changing any constant in this file requires a new version of the peer protocol. Node-wide
+// limits are carried in each entry (see command.ReplyBudget).
 
-// sizeClass separates replies by size, so that large ones cannot use up the budget of small ones.
+// sizeClass groups replies by size. Each class has its own budget, so that large replies cannot
+// crowd out small ones.
 type sizeClass uint8
 
 const (
-	tinyReply  sizeClass = iota // there is always space, because the number of replies has a limit
-	smallReply                  // up to command.SmallReplyBytes
+	// A tinyReply is always stored, because the limit on the number of replies already bounds the
+	// memory of this class.
+	tinyReply  sizeClass = iota
+	smallReply           // up to command.SmallReplyBytes
 	largeReply
 	sizeClasses
 )
 
 const (
 	tinyReplyBytes = 64
-	// smallBudget is the budget for small replies in a group. One session may use half of it.
+	// smallBudget is a group's budget for small replies, in bytes. A single session may use half of
+	// it.
 	smallBudget = 8 << 20
-	// minLargeBudget is the budget for large replies in a group if max-value-bytes is smaller. One
-	// session may use a quarter of the budget.
+	// minLargeBudget is the lower bound on a group's budget for large replies, which is otherwise
+	// max-value-bytes. A single session may use a quarter of that budget.
 	minLargeBudget = 4 << 20
-	// resultBytes is the memory of one result of a batch, without its value.
+	// resultBytes is the memory used by one result of a multi-op write, excluding its value.
 	resultBytes = 32
-	// ProtectedMs is how long a reply stays although other clients need its budget, in log time. A
-	// client repeats a write immediately, and a waiting write has 5 s by default.
+	// ProtectedMs is how long, in log time, a reply is protected from eviction when other clients
+	// need the space. Clients retry immediately, while a write that is waiting for space has 5
+	// seconds by default.
 	ProtectedMs = 4000
-	// reclaimEveryMs limits how often a full group searches for replies that it may drop.
+	// reclaimEveryMs is the minimum interval at which a group whose budget is exhausted scans for
+	// replies to evict.
 	reclaimEveryMs = 100
 )
 
-// replyBudget is the part of Sessions that limits the stored replies. All fields except stored and
-// node are replicated.
+// replyBudget is the part of Sessions that limits the memory of stored replies. All of its fields
+// except stored and node are replicated.
 type replyBudget struct {
-	node     command.ReplyBudget // of the current entry
-	stored   [sizeClasses]int64  // bytes, in all sessions
-	maxValue int64               // max-value-bytes of the latest write; 0: no entry had a session
-	// since is the log time of the first entry in term. Replies are protected from then on again,
-	// because clients could not repeat their writes while there was no leader.
+	node   command.ReplyBudget // node-wide limits carried by the current entry
+	stored [sizeClasses]int64  // bytes stored across all sessions
+	// maxValue is the max-value-bytes setting carried by the latest write, or 0 if no entry has had
+	// a session yet.
+	maxValue int64
+	// since is the log time of the first entry in term. The protection period of every reply
+	// restarts at that time, because clients could not retry while there was no leader.
 	term        uint64
 	since       int64
 	reclaimedAt int64
@@ -65,7 +75,8 @@ func classOf(bytes int64) sizeClass {
 	return largeReply
 }
 
-// limits returns the budget of a class in bytes. The last reply that is admitted may exceed it.
+// limits returns the per-session and per-group budgets of a size class, in bytes. The last reply to
+// be admitted may overshoot them.
 func (r *replyBudget) limits(class sizeClass) (perSession, total int64) {
 	if class == smallReply {
 		return smallBudget / 2, smallBudget
@@ -74,7 +85,8 @@ func (r *replyBudget) limits(class sizeClass) (perSession, total int64) {
 	return total / 4, total
 }
 
-// nodeLimit returns the limit of the current entry for a class, in bytes. It can be command.NoReplyBudget.
+// nodeLimit returns the node-wide limit, in bytes, that the current entry sets for a size class.
+// The result may be command.NoReplyBudget.
 func (r *replyBudget) nodeLimit(class sizeClass) int64 {
 	limit := r.node.Large
 	if class == smallReply {
@@ -83,14 +95,15 @@ func (r *replyBudget) nodeLimit(class sizeClass) int64 {
 	return cmp.Or(limit, math.MaxInt64)
 }
 
-// batchLimit returns the most bytes that the ops of one entry may return together.
+// entryReplyLimit returns the maximum number of bytes that the ops in one entry may return in
+// total.
 func (r *replyBudget) batchLimit() int64 {
 	const framing = 1 << 20
 	_, total := r.limits(largeReply)
 	return total + framing
 }
 
-// account adds the size of a reply to the counters (sign 1), or subtracts it (sign -1).
+// account adds the size of a reply to the counters if sign is 1, or subtracts it if sign is -1.
 func (s *Sessions) account(ses *session, o *outcome, sign int64) {
 	if o.extra == nil {
 		return
@@ -101,17 +114,19 @@ func (s *Sessions) account(ses *session, o *outcome, sign int64) {
 	s.extras += sign
 }
 
-// size returns the memory of a reply beyond that of an outcome without values.
+// size returns the memory that a reply uses in addition to the outcome struct itself.
 func (o *outcome) size() int64 { return o.bytes() + resultBytes*int64(max(o.n-1, 0)) }
 
-// dropResults drops the results of a write. A retry is still recognized, and gets UnknownOutcome.
+// dropResults discards the results of a write but keeps its outcome, so that a retry is still
+// recognized and receives UnknownOutcome.
 func (o *outcome) dropResults() {
 	o.one = result{cut: true}
 	o.n = 1
 	o.extra = nil
 }
 
-// canStoreAny reports whether there is space for every reply of a session. It is cheaper than canStore.
+// canStoreAny reports whether a reply of any size could be stored for ses. It is a cheaper and more
+// conservative check than canStore.
 func (s *Sessions) canStoreAny(ses *session) bool {
 	for class := smallReply; class < sizeClasses; class++ {
 		perSession, total := s.limits(class)
@@ -122,7 +137,8 @@ func (s *Sessions) canStoreAny(ses *session) bool {
 	return true
 }
 
-// canStore reports whether there is space for a reply of this size to the write id of ses.
+// canStore reports whether there is space to store a reply of the given size for the write id in
+// session ses. Replies that the write acknowledges count as free space.
 func (s *Sessions) canStore(ses *session, id command.Session, bytes int64) bool {
 	class := classOf(bytes)
 	if class == tinyReply {
@@ -135,21 +151,23 @@ func (s *Sessions) canStore(ses *session, id command.Session, bytes int64) bool 
 			own -= size
 		}
 	}
-	// The client cannot acknowledge later writes before its oldest one, so that one must not wait for them.
+	// The session's oldest outstanding write is exempt from the per-session limit. The client
+	// cannot acknowledge later writes until that one has completed, so it would wait forever.
 	if oldest := id.Seq == max(ses.acked, id.Acked)+1; own >= perSession && !oldest {
 		return false
 	}
 	used := s.stored[class] - ses.stored[class] + own
-	// A reply that replaces as many acknowledged bytes needs no more memory.
+	// At the node's limit, still admit a reply that is no larger than the replies that its write
+	// acknowledges.
 	if used >= s.nodeLimit(class) && used+bytes > s.stored[class] {
 		return false
 	}
 	return used < total || (class == largeReply && used-s.largestShare(ses, own) < total)
 }
 
-// largestShare returns the most bytes of large replies in one session, if ses has own bytes. One
-// reply can fill the whole budget of a group. This share does not count, so that a dead client cannot
-// block the others.
+// largestShare returns the largest number of bytes that any one session uses for large replies,
+// assuming that ses uses own bytes. Callers exclude this share from the group's total. A single
+// reply can fill the whole budget, so one dead client could otherwise block all the others.
 func (s *Sessions) largestShare(ses *session, own int64) int64 {
 	largest := own
 	for _, other := range s.byID {
@@ -160,12 +178,13 @@ func (s *Sessions) largestShare(ses *session, own int64) int64 {
 	return largest
 }
 
-// CanStoreReply reports whether the group can store a reply of this size for a write with
-// command.AppendOnce. The leader asks before it proposes the entry, which is then always stored. It
-// is true for a write that is not new. After false, the next entries may make space.
+// CanStoreReply reports whether the group can store a reply of the given size for a write that will
+// be added with command.AppendOnce. The leader must check before proposing the entry, because the
+// replies in such an entry are stored unconditionally. The result is always true for a write that
+// is not new. A false result is temporary, since later entries may free up space.
 func (g *Group) CanStoreReply(id command.Session, bytes int, node command.ReplyBudget) bool {
 	s := g.sessions
-	s.node = node // the next entry sets its own
+	s.node = node // the next entry overwrites this
 	id.After = 0  // the predecessor may be in the same entry
 	if _, isNew := s.lookup(id, g.appliedTime); !isNew {
 		return true
@@ -177,8 +196,9 @@ func (g *Group) CanStoreReply(id command.Session, bytes int, node command.ReplyB
 	return s.canStore(ses, id, int64(bytes))
 }
 
-// Acknowledgements returns those of acked (command.Session.Acked by ID) that would free a large reply.
-// An entry with such a session only acknowledges: its own sequence number counts as used.
+// Acknowledgements selects the acknowledgments that would free a large reply. acked maps session
+// IDs to their command.Session.Acked values. Each returned session acknowledges its own sequence
+// number, so an entry that carries it frees replies without executing anything.
 func (g *Group) Acknowledgements(acked map[[16]byte]uint64) (useful []command.Session) {
 	for id, seq := range acked {
 		ses := g.sessions.byID[id]
@@ -191,14 +211,16 @@ func (g *Group) Acknowledgements(acked map[[16]byte]uint64) (useful []command.Se
 	return useful
 }
 
-// NeedsPurge reports whether the group has large replies, and has been idle for so long that only
-// an entry without effect would free those of expired sessions. now is in unix ms.
+// NeedsPurge reports whether the group holds large replies and has been idle for a full purge
+// interval. Expired sessions are purged only when an entry is applied, so the caller should then
+// propose a no-op entry. now is in Unix milliseconds.
 func (g *Group) NeedsPurge(now int64) bool {
 	return g.sessions.stored[largeReply] > 0 && now-g.timestamp >= purgeEveryMs
 }
 
-// replyStatus returns OK if the reply to the write that begin has started can be stored. The write has count
-// operations, whose values have this many bytes together.
+// replyStatus returns OK if the reply to the write started by begin can be stored, and otherwise
+// the status with which to reject the write. The write consists of count ops, which return the
+// given number of bytes in total.
 func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.Status {
 	switch {
 	case bytes == 0:
@@ -211,7 +233,8 @@ func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.
 	return wire.OK
 }
 
-// tick is called before each entry with data. timestamp is its log time.
+// tick updates the limits from an entry and performs any cleanup that is due. It is called before
+// each entry that carries data, with the entry's log time.
 func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
 	s.node = command.ReplyBudgetOf(entry)
 	if command.HasSessions(entry) || command.HasReplyBudget(entry) {
@@ -223,7 +246,8 @@ func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
 	if s.maxValue == 0 {
 		return
 	}
-	// since is also reset if a wrong clock has moved log time, in either direction.
+	// Restart the protection period in a new term, and also when a wrong clock has moved the log
+	// time in either direction.
 	if term != s.term || command.HasClockJump(entry) || command.StepsBack(entry) {
 		s.term = term
 		s.since = timestamp
@@ -233,7 +257,7 @@ func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
 	if timestamp-s.since < ProtectedMs {
 		return
 	}
-	// Entries without a session are rare, and must not be skipped.
+	// Entries without a session are rare, so shrink on each of them rather than on an interval.
 	if s.node.FewerSessions && !command.HasSessions(entry) {
 		s.shrink(timestamp)
 	}
@@ -242,7 +266,7 @@ func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
 	}
 }
 
-// reclaim drops the replies that are no longer protected, of each class that is full.
+// reclaim evicts the unprotected replies in every size class whose budget is exhausted.
 func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 	var full [sizeClasses]bool
 	for class := smallReply; class < sizeClasses; class++ {
@@ -271,26 +295,28 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 	}
 }
 
-// admitsLarge reports whether large replies are still admitted, so that none has to be dropped.
+// admitsLarge reports whether new large replies can still be admitted, in which case there is no
+// need to evict any.
 func (s *Sessions) admitsLarge() bool {
 	_, total := s.limits(largeReply)
 	return s.node.Large != command.NoReplyBudget && s.stored[largeReply]-s.largestShare(nil, 0) < total
 }
 
-// unprotected reports whether a reply is no longer protected at this log time.
+// unprotected reports whether the reply may be evicted at the given log time.
 func (o *outcome) unprotected(timestamp int64) bool {
 	return timestamp-o.at >= ProtectedMs || o.at > timestamp
 }
 
-// dropOldOutcomes removes the writes of a session that are no longer protected, except its last one.
+// dropOldOutcomes removes a session's unprotected outcomes, oldest first, but always retains the
+// latest one.
 func (s *Sessions) dropOldOutcomes(ses *session, timestamp int64) {
 	for ses.count() > 1 && ses.outcomes[ses.head].unprotected(timestamp) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 	}
 }
 
-// shrink frees memory of the sessions themselves. If there are many, it drops the idle ones among the
-// oldest eighth. Their clients begin new sessions.
+// shrink reduces the memory used by the sessions themselves. If there are many sessions, it also
+// evicts the idle ones among the oldest eighth, whose clients will then have to start new sessions.
 func (s *Sessions) shrink(timestamp int64) {
 	const manySessions = 64
 	for _, ses := range s.byID {
@@ -312,21 +338,22 @@ func (s *Sessions) shrink(timestamp int64) {
 	}
 }
 
-// Kept is the memory that a replica keeps for clients, in bytes for each kind.
+// Kept is the memory that a replica retains on behalf of clients, in bytes, broken down by kind.
 type Kept [4]int64
 
-// The indexes of Kept.
+// These constants are the indexes into a Kept.
 const (
-	KeptLarge    = iota // replies above command.SmallReplyBytes
+	KeptLarge    = iota // replies larger than command.SmallReplyBytes
 	KeptSmall           // smaller replies
-	KeptSessions        // the sessions themselves, and replies of a few bytes
+	KeptSessions        // the sessions themselves, and tiny replies
 	KeptChanges         // watches and their changes
 )
 
-// Kept returns the memory that the group keeps for clients. It can differ between replicas.
+// Kept returns the memory that the group retains on behalf of clients. The result may differ
+// between replicas.
 func (g *Group) Kept() (k Kept) {
 	const sessionBytes, outcomeBytes, extraBytes = 160, 64, 80
-	const step = 4 << 10 // so that most writes do not change the number
+	const step = 4 << 10 // round down, so that most writes do not change the result
 	s := g.sessions
 	k[KeptLarge], k[KeptSmall] = s.stored[largeReply], s.stored[smallReply]
 	own := int64(len(s.byID)*sessionBytes+s.capacity*outcomeBytes) + s.extras*extraBytes + s.stored[tinyReply]

@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// replyGroup applies each entry to two replicas. The second one is restored from its snapshot
-// before each entry, and builds no replies. Both must keep the same state.
+// replyGroup applies each entry to two replicas and checks that their states stay identical. The
+// second replica is restored from its own snapshot before each entry, and applies entries without a
+// sink, as a follower does.
 type replyGroup struct {
 	t      *testing.T
 	groups [2]*Group
@@ -47,7 +48,8 @@ func writeOf(client byte, seq, acked uint64) command.Session {
 	return id
 }
 
-// do applies commands as one entry, and returns the status of the last one and all values.
+// do applies the commands as a single entry. It returns the status of the last command and the
+// concatenation of all returned values.
 func (r *replyGroup) do(id *command.Session, commands ...string) (status wire.Status, values string) {
 	r.t.Helper()
 	entry := command.Begin(nil)
@@ -96,7 +98,8 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	}
 }
 
-// pop pushes a job of this size to a queue of the client, and pops it with the write seq.
+// pop pushes an element of the given size onto the client's list, and then pops it using the write
+// seq. It checks that the element was removed if and only if the pop succeeded.
 func (r *replyGroup) pop(client byte, seq, acked uint64, size int) wire.Status {
 	r.t.Helper()
 	key := "q" + string('a'+client)
@@ -110,7 +113,7 @@ func (r *replyGroup) pop(client byte, seq, acked uint64, size int) wire.Status {
 	return status
 }
 
-// stored reports whether a retry of the write would get its reply.
+// stored reports whether a retry of the write would receive its original reply.
 func (r *replyGroup) stored(client byte, seq uint64) bool {
 	result, isNew := r.groups[0].OutcomeAt(writeOf(client, seq, 0), 0)
 	return !isNew && result.Status == wire.OK
@@ -123,7 +126,8 @@ func (r *replyGroup) want(what string, got, want wire.Status) {
 	}
 }
 
-// dataWrites has every write that returns stored values. It follows the command that stores JOB.
+// dataWrites lists every write command that returns stored values. Each one is paired with the
+// setup commands that store JOB, which is a placeholder for a large value.
 var dataWrites = [][2]string{
 	{"SET k JOB", "GETDEL k"}, {"SET k JOB", "GETSET k v"}, {"SET k JOB", "SET k v GET"},
 	{"SET k JOB", "GETEX k EX 100"}, {"SET k JOB EX 100", "GETEX k PERSIST"},

@@ -12,60 +12,65 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Sessions stores the results of client writes, so that a repeated write takes effect only once. A session
-// id and a sequence number identify a write (an idempotency key). Sessions keeps all results that the
-// client has not acknowledged yet. It is part of the group's replicated state, so all replicas have the
-// same contents.
+// Sessions stores the results of client writes, so that a retried write takes effect only once. A
+// write is identified by its idempotency key, which is a session ID and a sequence number. Its
+// result is retained until the client acknowledges it. Sessions is part of the group's replicated
+// state, so its contents are the same on all replicas.
 //
-// A session lives for command.SessionLifetime of log time. Its id contains the time of its
-// creation. After that, its writes are refused. Writes that the client had acknowledged are refused
-// too, because the group can no longer detect whether they are repeated.
+// A session ID includes the session's creation time, and the session expires
+// command.SessionLifetime later, as measured in log time. Writes in an expired session are
+// rejected. So are writes that the client has already acknowledged, because the group can no longer
+// determine whether they are retries.
 //
-// Limits: maxSessions sessions, maxOutcomes results per session and maxOutcomesTotal in total, and the
-// bytes of replies.go. If a result was dropped because of a limit, a repeated write is refused and not
-// executed again.
+// Memory is bounded by maxSessions, by maxOutcomes per session, by maxOutcomesTotal, and by the
+// byte budgets in replies.go. If a result has been evicted because of one of these limits, a retry
+// of that write is rejected rather than executed again.
 type Sessions struct {
 	byID map[[16]byte]*session
-	last *session // last used session; nil: none
-	// lowWatermark is the newest creation time of all sessions that were dropped because of the limit. An unknown
-	// session that is not newer may be one of them.
+	last *session // most recently used session, or nil
+	// lowWatermark is the latest creation time of any session that has been evicted. An unknown
+	// session that was created at or before this time may have been evicted, so its writes are
+	// rejected.
 	lowWatermark int64
-	// purgedAt is the log time of the last removal of expired sessions. After a clock jump it is in the future.
+	// purgedAt is the log time at which expired sessions were last removed. After a clock jump, it
+	// is set to a future time to postpone the next purge.
 	purgedAt int64
-	outcomes int   // number in all sessions
-	extras   int64 // number of outcomes with an extra
-	capacity int   // of all lists of outcomes
+	outcomes int   // number of outcomes across all sessions
+	extras   int64 // number of outcomes with a non-nil extra
+	capacity int   // total capacity of all outcomes slices
 	replyBudget
-	// recording is the result that is being recorded, between begin and end. It belongs to the
+	// recording is the outcome that is being recorded between begin and end. It belongs to the
 	// session last.
 	recording *outcome
 	sink      command.Sink
 }
 
+// session holds the unacknowledged outcomes of one client session.
 type session struct {
 	id      [16]byte
 	created int64
 	acked   uint64
-	// outcomes[head:] are the results above acked, sorted by seq. The part before head is free. Most writes
-	// arrive and are acknowledged in order, so the list works like a queue.
+	// outcomes[head:] holds the outcomes with sequence numbers above acked, sorted by seq. The
+	// elements before head are unused. Most writes arrive and are acknowledged in order, so the
+	// slice behaves like a queue.
 	outcomes []outcome
 	head     int
-	stored   [sizeClasses]int64 // bytes of the replies in outcomes
+	stored   [sizeClasses]int64 // total size of the replies in outcomes, in bytes
 }
 
-// outcome is the result of one write. A batch has one result per operation.
+// outcome holds the results of one write, which has one result per op.
 type outcome struct {
 	seq   uint64
 	at    int64 // log time of the write
 	one   result
 	n     int    // number of results
-	extra *extra // nil: at most one result, without a value
+	extra *extra // nil if there is at most one result and it has no value
 }
 
-// extra holds the parts that most results do not need.
+// extra holds the parts of an outcome that most writes do not need.
 type extra struct {
-	more   []result // results of the second and further operations
-	values [][]byte // by operation; there may be fewer values than operations
+	more   []result // results of the ops after the first
+	values [][]byte // indexed by op; may be shorter than the number of ops
 }
 
 // result is a command.Result without its value.
@@ -75,16 +80,18 @@ type result struct {
 	expireAt int64
 	status   wire.Status
 	kind     command.ResultKind
-	cut      bool // the value is not stored
+	cut      bool // set if the value has been discarded
 }
 
 const (
-	maxSessions       = 1 << 16
-	maxOutcomes       = 4096
-	maxOutcomesTotal  = 1 << 17
-	reservedResults   = 1024 // memory that a batch gets in advance, because its count is not checked yet
+	maxSessions      = 1 << 16
+	maxOutcomes      = 4096
+	maxOutcomesTotal = 1 << 17
+	// reservedResults caps the number of results preallocated for a write, whose op count has not
+	// been validated yet.
+	reservedResults   = 1024
 	purgeEveryMs      = 60_000
-	clockJumpMs       = 120_000 // a larger step of the log time is a clock jump
+	clockJumpMs       = 120_000 // a larger advance of the log time counts as a clock jump
 	clockJumpSessions = 1024    // see clockJump
 )
 
@@ -96,9 +103,10 @@ func NewSessions() *Sessions { return &Sessions{byID: make(map[[16]byte]*session
 // Len returns the number of sessions.
 func (s *Sessions) Len() int { return len(s.byID) }
 
-// begin checks a write of a session. timestamp is the log time of its entry. If execute is true, the write is
-// new: apply it with the returned sink, then call end. Otherwise sink (which may be nil) has got the
-// earlier results, SessionExpired, or Busy if its predecessor was not executed.
+// begin starts a write of count ops whose entry has the given log time. If the write is new,
+// execute is true, and the caller must apply it with the returned sink and then call end. Otherwise
+// begin has already replied to sink, which may be nil. That reply is the stored results,
+// SessionExpired, or Busy if the write's predecessor was not executed.
 func (s *Sessions) begin(
 	id command.Session, timestamp int64, count int, sink command.Sink,
 ) (record command.Sink, execute bool) {
@@ -149,17 +157,19 @@ func (s *Sessions) begin(
 	return s, true
 }
 
-// isValid reports whether a session that was created at one time accepts writes at a log time.
+// isValid reports whether a session with the given creation time accepts writes at the given log
+// time.
 func isValid(created, timestamp int64) bool {
 	return timestamp < created+lifetimeMs && created <= timestamp+lifetimeMs
 }
 
-// atOutcomeLimit reports whether a new write of ses replaces its oldest outcome.
+// atOutcomeLimit reports whether a new write in ses would have to evict the session's oldest
+// outcome.
 func (s *Sessions) atOutcomeLimit(ses *session) bool {
 	return ses.count() >= maxOutcomes || (s.outcomes >= maxOutcomesTotal && ses.count() > 0)
 }
 
-// find returns a session, or nil.
+// find returns the session with the given ID, or nil if there is none.
 func (s *Sessions) find(id [16]byte) *session {
 	if s.last != nil && s.last.id == id {
 		return s.last
@@ -171,22 +181,24 @@ func (s *Sessions) find(id [16]byte) *session {
 	return ses
 }
 
-// count returns the number of stored results.
+// count returns the number of stored outcomes.
 func (ses *session) count() int { return len(ses.outcomes) - ses.head }
 
-// search returns the position of seq in outcomes, or the position where it belongs.
+// search returns the position of seq in outcomes, or the position at which to insert it if known is
+// false.
 func (ses *session) search(seq uint64) (at int, known bool) {
 	n := len(ses.outcomes)
 	if ses.head == n || ses.outcomes[n-1].seq < seq {
-		return n, false // the normal case: writes arrive in order
+		return n, false // the common case, since writes usually arrive in order
 	}
 	at, known = slices.BinarySearchFunc(ses.outcomes[ses.head:], seq,
 		func(o outcome, seq uint64) int { return cmp.Compare(o.seq, seq) })
 	return ses.head + at, known
 }
 
-// mayFollow reports whether the write seq was executed. An acknowledged write does not count, because
-// its client may have given it up. ses may be nil.
+// mayFollow reports whether the write seq is known to have been executed, so that a write naming it
+// as its predecessor may run. An acknowledged write does not qualify, because the client may have
+// abandoned it. ses may be nil.
 func (ses *session) mayFollow(seq uint64) bool {
 	if ses == nil {
 		return false
@@ -199,7 +211,7 @@ func (ses *session) mayFollow(seq uint64) bool {
 	return !kept.cut && command.MayBeFollowed(&command.Result{Status: kept.status, Bytes: value})
 }
 
-// insert adds a result for seq at a position from search.
+// insert adds an empty outcome for seq at a position returned by search.
 func (ses *session) insert(at int, seq uint64) *outcome {
 	if len(ses.outcomes) == cap(ses.outcomes) && ses.head > len(ses.outcomes)/2 {
 		n := copy(ses.outcomes, ses.outcomes[ses.head:])
@@ -216,7 +228,8 @@ func (ses *session) insert(at int, seq uint64) *outcome {
 	return &ses.outcomes[at]
 }
 
-// Result stores the result of one operation and passes it on.
+// Result implements command.Sink. It records the result of one op and forwards it to the caller's
+// sink.
 func (s *Sessions) Result(i int, r *command.Result) {
 	s.recording.keep(r)
 	if s.sink != nil {
@@ -224,15 +237,16 @@ func (s *Sessions) Result(i int, r *command.Result) {
 	}
 }
 
-// end completes the write that begin has started.
+// end completes the write that begin started.
 func (s *Sessions) end() {
 	s.account(s.last, s.recording, 1)
 	s.recording = nil
 	s.sink = nil
 }
 
-// refuseBegun refuses the count operations of the write id that begin has started. After Busy the
-// client repeats the write. Any other refusal is final and is stored, so that no late attempt writes.
+// rejectCurrent rejects all count ops of the write that begin started. Busy is temporary, so the
+// outcome is removed to let the client retry. Any other status is final and is stored, so that a
+// delayed attempt cannot execute the write after all.
 func (s *Sessions) refuseBegun(id command.Session, count int, status wire.Status) {
 	if status == wire.Busy {
 		at, _ := s.last.search(id.Seq)
@@ -248,7 +262,7 @@ func (s *Sessions) refuseBegun(id command.Session, count int, status wire.Status
 	s.sink = nil
 }
 
-// create adds a session, and removes old ones if there are too many.
+// create adds a session, first evicting old ones if there are too many.
 func (s *Sessions) create(id [16]byte, created int64) *session {
 	if len(s.byID) >= maxSessions {
 		s.dropOldest()
@@ -258,15 +272,16 @@ func (s *Sessions) create(id [16]byte, created int64) *session {
 	return ses
 }
 
-// dropOldest removes the oldest eighth of the sessions. They are sorted by creation time and id, so every
-// replica removes the same ones.
+// dropOldest evicts the oldest eighth of the sessions. It sorts them by creation time and ID, so
+// that every replica evicts the same ones.
 func (s *Sessions) dropOldest() {
 	for _, ses := range s.sorted()[:len(s.byID)/8+1] {
 		s.lowWatermark = max(s.lowWatermark, ses.created)
 		s.drop(ses)
 	}
 	for _, ses := range s.byID {
-		// also remove sessions of the same age as a removed one, because lowWatermark cannot distinguish them
+		// Also evict sessions that were created at the same time as an evicted one, because
+		// lowWatermark cannot distinguish them.
 		if ses.created <= s.lowWatermark {
 			s.drop(ses)
 		}
@@ -282,28 +297,31 @@ func (s *Sessions) drop(ses *session) {
 	}
 }
 
-// sorted returns the sessions sorted by creation time and id.
+// sorted returns the sessions, sorted by creation time and ID.
 func (s *Sessions) sorted() []*session {
 	return slices.SortedFunc(maps.Values(s.byID), func(a, b *session) int {
 		return cmp.Or(cmp.Compare(a.created, b.created), bytes.Compare(a.id[:], b.id[:]))
 	})
 }
 
-// stepBack handles a log time that goes back to now. By the later time, purge may have forgotten
-// sessions that are still valid by the earlier time. So an unknown session that was created before
-// now is refused: its write may be a retry. Known sessions continue.
+// stepBack handles the log time moving back to now. While the time was too high, purge may have
+// removed sessions that are valid again. A write from an unknown session that was created before
+// now could therefore be a retry, and must be rejected. Known sessions are not affected.
 func (s *Sessions) stepBack(now int64) { s.lowWatermark, s.purgedAt = now+monoclock.Tolerance, now }
 
-// clockJump postpones the next purge by a session's lifetime. The log time may have jumped because of a
-// wrong clock, so clients may still repeat writes of sessions that appear expired. In a nearly idle
-// group every entry is a clock jump: there, purges resume when the group has clockJumpSessions sessions.
+// clockJump postpones the next purge by one session lifetime. The jump may have been caused by a
+// wrong clock, in which case clients may still retry writes in sessions that appear to have
+// expired.
+//
+// In a mostly idle group, every entry looks like a clock jump. To keep purges from being postponed
+// forever, they resume once the group has clockJumpSessions sessions.
 func (s *Sessions) clockJump(from, to int64) {
 	if postponed := s.purgedAt > from; !postponed || len(s.byID) < clockJumpSessions {
 		s.purgedAt = to + lifetimeMs
 	}
 }
 
-// purge removes expired sessions, once per minute of log time.
+// purge removes expired sessions, at most once per minute of log time.
 func (s *Sessions) purge(timestamp int64) {
 	if timestamp-s.purgedAt < purgeEveryMs {
 		return
@@ -316,7 +334,7 @@ func (s *Sessions) purge(timestamp int64) {
 	}
 }
 
-// acknowledge removes a session's results up to seq.
+// acknowledge removes a session's outcomes up to and including seq.
 func (s *Sessions) acknowledge(ses *session, seq uint64) {
 	if seq <= ses.acked {
 		return
@@ -336,12 +354,12 @@ func (s *Sessions) acknowledge(ses *session, seq uint64) {
 	}
 }
 
-// keep stores the result of one operation.
+// keep stores the result of the next op.
 func (o *outcome) keep(r *command.Result) {
 	o.add(result{status: r.Status, kind: r.Kind, int: r.Int, version: r.Version, expireAt: r.ExpireAt}, r.Bytes)
 }
 
-// add appends the result of the next operation. It copies value, which may be empty.
+// add appends the result of the next op. It copies value, which may be empty.
 func (o *outcome) add(r result, value []byte) {
 	if o.extra == nil && (o.n > 0 || len(value) > 0) {
 		o.extra = &extra{}
@@ -352,7 +370,9 @@ func (o *outcome) add(r result, value []byte) {
 		o.extra.more = append(o.extra.more, r)
 	}
 	if len(value) > 0 {
-		if o.extra.values == nil { // then most results of a batch have a value
+		// If one op returns a value, most of the others probably do too, so allocate for all of
+		// them.
+		if o.extra.values == nil {
 			o.extra.values = make([][]byte, 0, 1+cap(o.extra.more))
 		}
 		o.extra.values = append(o.extra.values, make([][]byte, o.n+1-len(o.extra.values))...)
@@ -361,7 +381,7 @@ func (o *outcome) add(r result, value []byte) {
 	o.n++
 }
 
-// get returns the result and value of operation i.
+// get returns the result and value of op i.
 func (o *outcome) get(i int) (r *result, value []byte) {
 	if o.extra != nil && i < len(o.extra.values) {
 		value = o.extra.values[i]
@@ -372,7 +392,7 @@ func (o *outcome) get(i int) (r *result, value []byte) {
 	return &o.extra.more[i-1], value
 }
 
-// bytes returns the size of the stored values.
+// bytes returns the total size of the stored values.
 func (o *outcome) bytes() (n int64) {
 	if o.extra != nil {
 		for _, value := range o.extra.values {
@@ -382,7 +402,7 @@ func (o *outcome) bytes() (n int64) {
 	return n
 }
 
-// replay passes the stored results to sink, for a write with count operations.
+// replay sends the stored results to sink, in reply to a retry that consists of count ops.
 func (o *outcome) replay(sink command.Sink, count int) {
 	if sink == nil {
 		return
@@ -391,7 +411,9 @@ func (o *outcome) replay(sink command.Sink, count int) {
 		answerAll(sink, count, command.Result{Status: o.one.status, Kind: o.one.kind})
 		return
 	}
-	if o.n != count { // see dropResults; or the first attempt had another form
+	// Either dropResults has discarded the results, or the first attempt had a different number of
+	// ops.
+	if o.n != count {
 		answerAll(sink, count, command.Result{Status: wire.UnknownOutcome})
 		return
 	}
@@ -406,18 +428,18 @@ func (o *outcome) replay(sink command.Sink, count int) {
 			ExpireAt: kept.expireAt,
 		}
 		if kept.cut {
-			r = command.Result{Status: wire.UnknownOutcome} // the write was executed, but its value is no longer stored
+			r = command.Result{Status: wire.UnknownOutcome} // executed, but the value is no longer stored
 		}
 		sink.Result(i, &r)
 	}
 }
 
-// answerExpired answers all operations of an entry whose session has expired.
+// replyExpired reports SessionExpired for every op in an entry.
 func answerExpired(sink command.Sink, count int) {
 	answerAll(sink, count, command.Result{Status: wire.SessionExpired})
 }
 
-// answerAll gives all operations of an entry the same result. sink may be nil.
+// replyToAll reports the same result for every op in an entry. sink may be nil.
 func answerAll(sink command.Sink, count int, r command.Result) {
 	if sink == nil {
 		return

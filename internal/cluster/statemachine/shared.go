@@ -8,31 +8,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Most of the cost of a short write is that of its Raft entry, on every replica. So the leader packs the
-// writes that are queued together into one shared entry (docs/decisions/0092). Each write stays a whole
-// entry inside it, a member. It has its own idempotency key, checks and limits, and is refused alone.
+// Most of the cost of a small write is the per-entry overhead of Raft, which every replica pays.
+// The leader therefore packs writes that are queued together into a single shared entry (see
+// docs/decisions/0092). Each write is embedded as a complete entry, called a member. A member has
+// its own idempotency key, checks and limits, and can be rejected without affecting the others.
 //
-// All members give their keys the same version, which is the entry's index. Two rules keep that harmless:
+// A key's version is the index of the entry that wrote it, so all members produce the same version.
+// Two rules make that safe:
 //
-//   - Members use the same key only if they belong to one pipeline. So no client gets a version that
-//     another client's write has, too.
-//   - The keys of all members are locked until the last one is applied. So no reader sees a version
-//     whose value still changes.
+//   - Two members may use the same key only if they belong to the same pipeline, so writes from
+//     different clients never give a key the same version.
+//   - The keys of all members stay locked until the last member has been applied, so no reader sees
+//     a version whose value is still changing.
 
 const (
-	// maxMembers limits a shared entry, because readers of its keys wait until all of it is applied.
+	// maxMembers limits the number of members in a shared entry, because readers of its keys have
+	// to wait until the whole entry has been applied.
 	maxMembers = 256
-	// maxSlowMembers limits those with command.HasLimits. Each may work up to its limit, and no member is
-	// answered before the last one is applied.
+	// maxSlowMembers limits the number of members for which command.HasLimits is true. Each of them
+	// may run until it reaches its limit, and no member receives a reply until the last one has
+	// been applied.
 	maxSlowMembers = 32
-	// memberOverhead is the most that a shared entry needs for a member, beside its bytes.
+	// memberOverhead is an upper bound on the bytes that a shared entry needs for each member, in
+	// addition to the member itself.
 	memberOverhead = command.HeaderBytes/2 + 3
 )
 
-// keySeed is for the hashes of keys. A collision only ends a shared entry early.
+// keySeed seeds the key hashes in countMembers. A hash collision is harmless, since it only makes a
+// shared entry shorter.
 var keySeed = maphash.MakeSeed()
 
-// share returns the proposals for the log, in the order of the queue. The queue does not change.
+// share combines consecutive proposals into shared entries where possible, preserving their order.
+// It does not modify queue.
 func (k *EntryPacker) share(queue []raftgroup.Proposal) (shared []raftgroup.Proposal) {
 	if len(queue) == 1 {
 		return queue
@@ -45,10 +52,11 @@ func (k *EntryPacker) share(queue []raftgroup.Proposal) (shared []raftgroup.Prop
 	return shared
 }
 
-// countMembers returns how many proposals at the start of the queue may share an entry.
+// countMembers returns the number of proposals at the front of the queue that can share an entry.
 func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 	queue = queue[:min(len(queue), maxMembers)]
-	// A pipeline is a stream, or a chain of writes that name their predecessors.
+	// A pipeline is either a stream (see StreamWaiter) or a chain of writes in which each one names
+	// its predecessor.
 	pipelineOfKey := map[uint64]any{}
 	pipelineOfWrite := map[sessionWrite]any{}
 	size := 0
@@ -58,7 +66,7 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 		if !ok || p.Early != nil {
 			return n
 		}
-		// A shared entry has one timestamp.
+		// All members must have the same timestamp.
 		if command.StepsBack(p.Entry) || command.Timestamp(p.Entry) != command.Timestamp(queue[0].Entry) {
 			return n
 		}
@@ -70,7 +78,8 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 		if !sharesEntry || slow > maxSlowMembers || size > k.c.SharedBytes {
 			return n
 		}
-		// Find the write's pipeline. If it has none or may not share a version, it counts as a pipeline by itself.
+		// Find the write's pipeline. A write that has no pipeline, or that must not share a
+		// version, forms a pipeline of its own.
 		pipeline := w.Stream()
 		id, numbered := command.EntrySession(p.Entry)
 		if id.After != 0 {
@@ -82,7 +91,7 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 		if numbered {
 			pipelineOfWrite[sessionWrite{id.ID, id.Seq}] = pipeline
 		}
-		// The write may not use a key of another pipeline.
+		// Stop at a write that uses a key that another pipeline has already used.
 		usedByOther := func(key []byte) bool {
 			hash := maphash.Bytes(keySeed, key)
 			user := pipelineOfKey[hash]
@@ -96,7 +105,7 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 	return len(queue)
 }
 
-// combine returns one proposal for all members.
+// combine merges the members into a single proposal.
 func (k *EntryPacker) combine(members []raftgroup.Proposal) raftgroup.Proposal {
 	if len(members) == 1 {
 		return members[0]
@@ -114,16 +123,16 @@ func (k *EntryPacker) combine(members []raftgroup.Proposal) raftgroup.Proposal {
 	return raftgroup.Proposal{Entry: entry, Waiter: w}
 }
 
-// sharedWaiter passes the outcome of a shared entry to the waiters of its members.
+// sharedWaiter forwards the outcome of a shared entry to the waiters of its members.
 type sharedWaiter struct {
 	refusal func(reason error) error
 	members []sharingWaiter
-	current int // the member that is being applied
+	current int // index of the member being applied
 }
 
 type sharingWaiter struct {
 	WriteWaiter
-	refusal error // see Refused
+	refusal error // why the member was rejected, or nil; see IsRejected
 }
 
 // Result implements WriteWaiter.
@@ -147,7 +156,8 @@ func (w *sharedWaiter) Failed(err error) {
 	}
 }
 
-// applyMembers is applyWrite for a shared entry. w is the waiter behind sink, or nil.
+// applyMembers applies each member of a shared entry with applyWrite. w is the waiter that sink
+// forwards to, or nil if there is none.
 func (g *Group) applyMembers(
 	t *store.Table, index, term uint64, entry []byte, sink command.Sink, w *sharedWaiter,
 ) (err error) {
@@ -159,7 +169,9 @@ func (g *Group) applyMembers(
 	g.inShared = true
 	defer func() { g.inShared = false }()
 
-	g.saveWatched(t, entry) // a watch gets one change for each version of a key
+	// Compare the watched keys around the whole entry, so that a watch sees one change per key
+	// version.
+	g.saveWatched(t, entry)
 	for member := range command.Members(entry) {
 		err := g.applyWrite(t, index, term, member, sink)
 		if err != nil && !Refused(err) {

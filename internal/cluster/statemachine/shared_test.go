@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// newSharing returns a leader whose writes share entries.
+// newSharing returns a leader that packs its writes into shared entries.
 func newSharing(t *testing.T) *gated {
 	g := newGated(t)
 	g.packer.c.SharedBytes = 64 << 10
@@ -25,8 +25,8 @@ func newSharing(t *testing.T) *gated {
 	return g
 }
 
-// queue proposes writes without letting the host work. A line may end with the name of its stream, as
-// in "set:a:1 @x".
+// queue proposes writes without running the host, so that they are packed together. A line may end
+// with the name of a stream, as in "set:a:1 @x".
 func (g *gated) queue(lines ...string) (waiters []*streamed) {
 	for _, line := range lines {
 		w := &streamed{}
@@ -41,7 +41,7 @@ func (g *gated) queue(lines ...string) (waiters []*streamed) {
 	return waiters
 }
 
-// commit commits the queued writes, and returns the number of members of each new entry.
+// commit commits the queued writes and returns the number of members in each new entry.
 func (g *gated) commit() (members []int) {
 	g.records = nil
 	g.work()
@@ -113,7 +113,7 @@ func TestSharedEntry_HasFewMembersThatMayBeSlow(t *testing.T) {
 	}
 }
 
-// outcomeText describes what a waiter was told.
+// outcomeText describes the outcome that a waiter received.
 func outcomeText(w *streamed) string {
 	switch {
 	case w.err != nil && !w.done && len(w.results) == 0:
@@ -130,7 +130,7 @@ func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
 	g := newSharing(t)
 	g.queue("set:text:x", "incr:old session=1")
 	g.commit()
-	const moved = "a" // it has the highest slot of these keys
+	const moved = "a" // has the highest slot of the keys in this test
 	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1})})
 	waiters := g.queue("incr:b @x", "incr:"+moved+" @x", "incr:text @x", "incr:old session=1", "incr:c session=3>2", "incr:b @x")
 	if got := g.commit(); !slices.Equal(got, []int{1, len(waiters)}) {
@@ -157,7 +157,7 @@ func TestSharedEntry_AllMembersLearnThatTheOutcomeIsUnknown(t *testing.T) {
 	}
 }
 
-// sharedEntry returns an entry with these members.
+// sharedEntry returns a shared entry with the given members.
 func sharedEntry(members ...[]byte) []byte {
 	entry := command.BeginShared(nil, members[0])
 	for _, member := range members {
@@ -166,7 +166,8 @@ func sharedEntry(members ...[]byte) []byte {
 	return entry
 }
 
-// Otherwise WATCH could get the version of a key before its last change in the entry.
+// Keys must stay locked for the whole entry. Otherwise, WATCH could read a key's version before the
+// entry's last change to that key.
 func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
 	data := table(t)
 	g := NewGroup(types.Table(), 1, State{})
@@ -184,7 +185,8 @@ func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
 	}
 }
 
-// A replica looks at the ops of all members together, and then skips its own look at plain members.
+// A replica inspects the ops of all members in one pass, and then skips the per-member inspection
+// for plain members. A failed check must still abort the member that contains it, and no other.
 func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
 	data := table(t)
 	g := NewGroup(types.Table(), 1, State{})

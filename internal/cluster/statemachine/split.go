@@ -11,29 +11,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// movedSlots describes the slots that splits have moved to other groups. Splits cut slots off at the
-// end of a partition, so every slot from end on belongs to others. The slots before the partition's
-// first one need no check: requests only come to a partition that has or had their slots.
+// movedSlots describes the slots that splits have moved to other groups. A split always takes the
+// upper end of a partition, so all slots from end onward belong to other groups. There is no need
+// to check for slots below the partition's first slot, because a request is only ever routed to a
+// partition that owns its slot or used to own it.
 type movedSlots struct {
-	end    uint16          // the first slot that is not the group's; 0: the group has all its original slots
+	// end is the first slot that no longer belongs to the group, or 0 if the group still owns all
+	// of its original slots.
+	end    uint16
 	splits []command.Split // oldest first
 }
 
-// beyond reports whether a key belongs to another group.
+// beyond reports whether a key belongs to another group. It is meaningful only if end is not 0.
 func (b *movedSlots) beyond(key []byte) bool { return ring.Slot(key) >= b.end }
 
 // Splits returns the splits of this group, oldest first.
 func (g *Group) Splits() []command.Split { return g.movedSlots.splits }
 
-// Moved returns a function that reports whether a split has moved a key to another group. It can be
-// called without a lock.
+// Moved returns a function that reports whether a split has moved a key to another group. The
+// function may be called without holding the group's lock.
 func (g *Group) Moved() func(key []byte) bool {
 	b := g.movedSlots
 	return func(key []byte) bool { return b.end != 0 && b.beyond(key) }
 }
 
-// MaySplit reports whether an entry with this split would have an effect now. A group does not
-// split while its replicas change.
+// MaySplit reports whether the split s would take effect if it were applied now. A group does not
+// split during a membership change.
 func (g *Group) MaySplit(s command.Split) bool {
 	ownsSlot := s.At > 0 && s.At < cmp.Or(g.movedSlots.end, ring.Slots)
 	isNewPartition := s.Into >= 0 && s.Into < ring.Slots && !g.HasSplit(s.Into)
@@ -41,14 +44,14 @@ func (g *Group) MaySplit(s command.Split) bool {
 	return ownsSlot && isNewPartition && !replicasChange
 }
 
-// HasSplit reports whether a split of this group has made the partition into.
+// HasSplit reports whether the partition into was split off from this group.
 func (g *Group) HasSplit(into int) bool {
 	return slices.ContainsFunc(g.movedSlots.splits, func(s command.Split) bool { return s.Into == into })
 }
 
-// split gives slots to a new group, which begins with the members, the sessions and the watches of
-// this one, and at the same index. So versions and session tokens do not go back, and a repeated
-// write is found.
+// split transfers slots to a new group. The new group inherits this group's membership, sessions
+// and watches, and starts at the same log index. As a result, key versions and session tokens never
+// decrease, and retries are still deduplicated.
 func (g *Group) split(s command.Split) error {
 	if !g.MaySplit(s) {
 		return nil
@@ -79,12 +82,14 @@ func (g *Group) split(s command.Split) error {
 	return nil
 }
 
-// Narrowed returns a group for a part of this one's slots, which ends with lastSlot, as if it had applied the
-// splits. It is for the data of a new cluster, if the only copy has missed a split. No batch may be pending.
+// Narrowed returns a group for a subrange of this group's slots that ends at lastSlot, as if the
+// given splits had been applied. It is used to seed a new cluster when the only surviving replica
+// has missed a split. There must be no prepared transaction.
 func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*Group, error) {
 	at := g.State()
 	at.Term = max(at.Term, firstTerm)
-	at.Index = max(at.Index, 1) // only a snapshot can store the splits, and it needs an index
+	// The splits can only be stored in a snapshot, which needs a nonzero index.
+	at.Index = max(at.Index, 1)
 	state := groupState{
 		conf:       g.conf,
 		sessions:   g.sessions,
@@ -100,8 +105,8 @@ func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*G
 	return RestoreGroup(g.applier.Commands(), id, at, state.append(nil))
 }
 
-// splitWatches ends the watches of the keys that have moved. Watches of prefixes get
-// a change that names the new partition, where their clients go on after this index.
+// splitWatches removes the watches on keys that have moved. Each prefix watch instead receives a
+// change that names the new partition, so that its clients can continue there from this index.
 func (g *Group) splitWatches(s command.Split) {
 	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.movedSlots.beyond([]byte(w.Key)) })
 	isPrefix := func(w *keyWatch) bool { return w.Prefix }
@@ -112,21 +117,23 @@ func (g *Group) splitWatches(s command.Split) {
 			g.watches.push(w, change{c.At, g.appliedTime, body})
 		}
 	}
-	g.fork.watches.dropChanges(isPrefix, g.applied) // this partition has them
+	g.fork.watches.dropChanges(isPrefix, g.applied) // these changes remain available in this partition
 	if g.watches.none() {
 		g.watches = nil
 	}
 }
 
-// Fork returns the group that began with the last applied entry; nil: none. Its table has the
-// entries of this group's table at this moment that belong to its slots.
+// Fork returns the group that the last applied entry split off, or nil if there is none. It returns
+// each new group only once. The new group's table must be given the keys in its slots as they are
+// in this group's table at this moment.
 func (g *Group) Fork() *Group {
 	fork := g.fork
 	g.fork = nil
 	return fork
 }
 
-// append encodes the moved slots: end uvarint | number uvarint | at uvarint, into uvarint, for each split.
+// append encodes the moved slots as uvarints: end, the number of splits, and then At and Into for
+// each split.
 func (b *movedSlots) append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(b.end), uint64(len(b.splits)))
 	for _, s := range b.splits {

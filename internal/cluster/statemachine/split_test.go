@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// divided is a group with its table.
+// groupWithTable is a test fixture that pairs a group with its table.
 type divided struct {
 	t *testing.T
 	*Group
@@ -41,7 +41,8 @@ func split(at uint16, into int) []byte {
 	return command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into})
 }
 
-// "low" has slot 2113 and "high" 12983; "{low}x" and "{high}x" the same.
+// "low" and "high" are two keys in different slots. A key such as "{low}x" has the same slot as its
+// hash tag.
 var low, high = ring.Slot([]byte("low")), ring.Slot([]byte("high"))
 
 func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
@@ -86,7 +87,7 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 	if err := fork.Apply(d.table, fork.State().Index+1, 4, put(gone), nil); err != nil {
 		t.Errorf("the new group refuses its key: %v", err)
 	}
-	// All of it is the same after a restart.
+	// The split must survive a restart.
 	again, err := RestoreGroup(types.Table(), 1, d.State(), d.AppendState(nil))
 	if err != nil || len(again.Splits()) != 1 || again.Splits()[0] != (command.Split{At: at, Into: 5}) {
 		t.Fatalf("RestoreGroup() = %v, %v, want a group with the one split at %d", again, err, at)

@@ -6,22 +6,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// WriteWaiter gets the outcome of a proposed write, and the results of its ops before Done.
+// WriteWaiter is notified of the outcome of a proposed write. It receives the results of the
+// write's ops before Done is called.
 type WriteWaiter interface {
 	raftgroup.Waiter
 	command.Sink
 }
 
-// EarlyWaiter is the waiter of a proposal that may be answered before its entry is committed: see AnswerEarly.
+// EarlyWaiter is the waiter for a proposal that may be acknowledged before its entry has been
+// committed. See AckEarly.
 type EarlyWaiter interface {
 	WriteWaiter
-	// AckedByLeader is called before Result and Done if only the leader has the entry. The entry can still
-	// be lost.
+	// AckedByLeader is called before Result and Done if only the leader has stored the entry, which
+	// means that the write can still be lost.
 	AckedByLeader()
 }
 
-// AnswerEarly is Proposal.Early for a put without conditions, whose result is known before it is applied.
-// w must be an EarlyWaiter.
+// AckEarly implements raftgroup.Proposal.Early for an unconditional put, whose result is known
+// before it is applied. w must be an EarlyWaiter.
 func AnswerEarly(w raftgroup.Waiter, index uint64) {
 	early := w.(EarlyWaiter)
 	early.AckedByLeader()
@@ -29,12 +31,15 @@ func AnswerEarly(w raftgroup.Waiter, index uint64) {
 	early.Done()
 }
 
-// StreamWaiter is a WriteWaiter whose entry must not overtake earlier ones of its stream.
+// StreamWaiter is a WriteWaiter whose entry belongs to an ordered stream, and must not overtake
+// earlier entries in that stream.
 type StreamWaiter interface {
 	WriteWaiter
-	// Stream returns a comparable value, such as the client's connection; nil: the entry has no order.
+	// Stream returns a comparable value that identifies the stream, such as the client's
+	// connection. It returns nil if the entry has no ordering requirement.
 	Stream() any
-	// MayShare reports whether the entry may be a member of a shared one (shared.go), and whether it may
-	// share the version of a key with other writes of its pipeline. All ops of a member must name their keys.
+	// MayShare reports whether the entry may be a member of a shared entry (see shared.go), and
+	// whether it may share a key's version with other writes in its pipeline. An entry can be a
+	// member only if all of its ops name their keys.
 	MayShare() (entry, version bool)
 }

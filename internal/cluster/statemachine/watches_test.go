@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// watcher is a replica with a table.
+// watcher is a test replica, consisting of a group and its table.
 type watcher struct {
 	g   *Group
 	tab *store.Table
@@ -31,13 +31,14 @@ func (w *watcher) apply(t rapid.TB, index uint64, entry []byte) {
 	}
 }
 
-// sweep removes expired keys as the node's sweeper does, and returns the watched ones.
+// sweep removes expired keys in the same way as the node's sweeper. It returns the expired keys
+// that it skipped because they are watched.
 func (w *watcher) sweep() [][]byte {
 	limit := store.SweepLimit{Version: math.MaxUint64, Time: w.g.State().Timestamp, Keep: w.g.Watched()}
 	return w.tab.SweepUntil(limit, w.g.State().Timestamp, 1000).Kept
 }
 
-// all returns what the group remembers of a watch, decoded.
+// all returns the decoded changes that the group has recorded for a watch, starting at from.
 func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPosition) (list []wire.Change, next wire.WatchPosition) {
 	t.Helper()
 	c, ok := w.g.Changes(key, prefix, from, 1<<30)
@@ -58,8 +59,9 @@ func begin(key string, prefix bool, until int64) []byte {
 	return command.AppendWatch(command.Begin(nil), command.Watch{Key: key, Prefix: prefix, Until: until})
 }
 
-// Replicas remember the same changes, whether they sweep often or never, and whether they have begun with a snapshot. Who applies the changes
-// to a map has the data of the table.
+// All replicas must record the same changes, regardless of how often they sweep expired keys and of
+// whether they were restored from a snapshot. Replaying those changes into a map must reproduce the
+// contents of the table.
 func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var replicas [3]*watcher
@@ -116,7 +118,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 		for range rapid.IntRange(1, 40).Draw(t, "after") {
 			now += rapid.Int64Range(0, 20).Draw(t, "passes")
 			switch rapid.IntRange(0, 12).Draw(t, "event") {
-			case 0: // the leader removes what has expired
+			case 0: // the leader deletes the expired watched keys
 				if kept := replicas[0].sweep(); len(kept) > 0 {
 					entry := command.Begin(nil)
 					for _, key := range kept {
@@ -139,7 +141,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 			case 4:
 				n := rapid.IntRange(2, 4).Draw(t, "ops")
 				entry := command.Begin(nil)
-				if rapid.Bool().Draw(t, "flushes") { // as a script does
+				if rapid.Bool().Draw(t, "flushes") { // a flush among other ops, as in a script
 					command.SetVersion(entry, clusterversion.V4)
 					entry = random(command.AppendTime(entry, now))
 					entry = random(command.AppendFlush(entry, rapid.IntRange(database.All, 0).Draw(t, "database")))
@@ -156,7 +158,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 				apply(random(command.Begin(nil)))
 			}
 		}
-		for now += 100; ; { // until everything has expired that does
+		for now += 100; ; { // run until every key with a TTL has been removed
 			apply(entry())
 			kept := replicas[0].sweep()
 			if len(kept) == 0 {
@@ -214,7 +216,8 @@ func describe(kind uint8, value []byte) string {
 	return string(value)
 }
 
-// A watcher that reads too slowly gets an error, not a gap, and memory is bounded.
+// The memory for changes is bounded, and a client that reads too slowly must receive an error
+// rather than silently miss changes.
 func TestWatches_ForgetTheOldestChanges(t *testing.T) {
 	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
 	w.apply(t, 1, begin("k", false, 1))

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ChangeLogReach describes how far back a restore can go.
+// ChangeLogReach describes how far back in time an undo can restore data.
 func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
 	case len(h.Lacking) > 0:
@@ -20,7 +20,8 @@ func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 		max(now.Sub(since), 0).Truncate(time.Second))
 }
 
-// noteRetentionHold adds a note if the nodes keep the change log for longer than usual.
+// noteRetentionHold adds a note if an undo is making the nodes retain the change log for longer
+// than usual.
 func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
 	if s.HeldUntilMs != 0 {
 		format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
@@ -29,14 +30,14 @@ func (h *Health) noteRetentionHold(s *wire.ChangeLogStatus) {
 	}
 }
 
-// Archive describes the uploads to the archive.
+// Archive describes how up to date the archive is.
 func Archive(a *wire.ArchiveStatus) string {
 	lag := (time.Duration(a.LagMs) * time.Millisecond).Round(100 * time.Millisecond)
 	text := fmt.Sprintf("archive %s is at most %s behind", a.Place, lag)
 	if !a.Complete {
 		text = fmt.Sprintf("archive %s is not up to date", a.Place)
 	}
-	if a.Error != "" && a.Error != a.Problem { // the verdict has the problem
+	if a.Error != "" && a.Error != a.Problem { // a Problem is already reported by Health
 		text += ": " + a.Error
 	}
 	return text

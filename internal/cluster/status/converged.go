@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Converged returns nil if the cluster plans no further change: its replicas are placed, and every
-// partition has the leader that it will keep. Otherwise the error names one thing that is missing.
+// Converged returns nil if the cluster has no further changes planned, meaning that all replicas
+// are in place and every partition has its final leader. Otherwise it returns an error that
+// describes one of the outstanding changes.
 func Converged(st *wire.ClusterStatus) error {
 	if err := ReplicasPlaced(st); err != nil {
 		return err
@@ -25,8 +26,8 @@ func Converged(st *wire.ClusterStatus) error {
 	return nil
 }
 
-// ReplicasPlaced is [Converged] without the leaders of the partitions: no move or split is
-// under way or due, and every partition has its voters on active nodes.
+// ReplicasPlaced is like [Converged], but ignores partition leaders. It returns nil if no move or
+// split is running or planned, and every partition has all of its voters on active nodes.
 func ReplicasPlaced(st *wire.ClusterStatus) error {
 	if st.Meta.Leader == "" {
 		return errors.New("the meta group has no leader")

@@ -1,10 +1,10 @@
-// Package status evaluates the status of a cluster for people: whether it is healthy, what differs
-// between its nodes, and what an administrator should know before a change. vega-client and the
-// console share it.
+// Package status interprets a cluster's raw status report for a human reader. It determines whether
+// the cluster is healthy, how its nodes differ from each other, and what an administrator should be
+// warned about before making a change. It is shared by vega-client and the web console.
 //
-//	v := status.New(st)       // st is the reply to the administrative operation status
-//	h := status.Judge(st)     // "degraded: node db1 is down"
-//	v.Warnings(&request)      // "without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3"
+//	v := status.New(st)      // st is the reply to the administrative status operation
+//	h := status.Evaluate(st) // "degraded: node db1 is down"
+//	v.Warnings(&request)     // "without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3"
 //
-// It does no I/O and has no clock.
+// The package performs no I/O and does not read the clock.
 package status

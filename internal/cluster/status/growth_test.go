@@ -11,7 +11,9 @@ import (
 
 func TestJudge_WarnsOfEachZoneThatTheClusterCouldNotLose(t *testing.T) {
 	for _, tc := range []struct {
-		zones []string // of the nodes; the first three have the partition, and the last three vote in the meta group
+		// zones holds the zone of each node. The first three nodes hold the partition's replicas,
+		// and the last three vote in the meta group.
+		zones []string
 		want  []string
 	}{
 		{[]string{"", "", ""}, nil},

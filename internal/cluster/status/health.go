@@ -10,40 +10,47 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// safeVoters is the smallest number of voters with which a group survives the loss of a node.
+// safeVoters is the minimum number of voters that a group needs to survive the loss of a node.
 const safeVoters = 3
 
-// Verdict is the overall state of a cluster.
+// Verdict is the overall health of a cluster.
 type Verdict int
 
-// The verdicts, from good to bad.
+// These are the possible verdicts, from best to worst.
 const (
-	Healthy     Verdict = iota // every partition works and has all its replicas
-	Degraded                   // every partition works, but replicas or nodes are missing, or replicas differ
-	Unavailable                // some partition does not work
+	// Healthy means that every partition is available and has all of its replicas.
+	Healthy Verdict = iota
+	// Degraded means that every partition is available, but replicas or nodes are missing, or
+	// replicas have diverged.
+	Degraded
+	// Unavailable means that at least one partition cannot serve requests.
+	Unavailable
 )
 
 func (v Verdict) String() string { return [...]string{"healthy", "degraded", "unavailable"}[v] }
 
-// Health is a verdict with its reasons, the worst first, and further notes.
+// Health is the result of evaluating a cluster. It consists of a verdict, the reasons for it (most
+// serious first), and additional notes.
 type Health struct {
 	Verdict Verdict
 	// Fragile is set if the cluster has too few nodes or replicas to survive the loss of a node.
 	Fragile bool
-	// Indexing is set if the next restart should wait for a search index: see View.AwaitedIndex.
+	// Indexing is set if the next node restart should wait until a search index has been built. See
+	// View.AwaitedIndex.
 	Indexing bool
 	Reasons  []Reason
-	// RefusesWrites is set if one of the Problems is that a node refuses writes.
+	// RejectsWrites is set if Problems includes a node that is rejecting writes.
 	RefusesWrites bool
-	// Problems name the nodes that refuse writes, and the means of recovery (undo, archive, standby) that cannot be
-	// used. They do not change the verdict, because a rolling restart must not wait for memory or an object store.
+	// Problems lists the nodes that are rejecting writes and the recovery features (undo, archive
+	// and standby) that are unusable. They do not affect the verdict, because a rolling restart
+	// must not have to wait for free memory or for an object store.
 	Problems []string
 	Notes    []string
 }
 
-// Reason is why a cluster is not healthy.
+// Reason is one reason why a cluster is not healthy.
 type Reason struct {
-	Verdict Verdict // the verdict that follows from this reason alone
+	Verdict Verdict // the verdict that this reason alone would cause
 	Text    string
 }
 
@@ -52,8 +59,9 @@ func (h *Health) because(v Verdict, format string, args ...any) {
 	h.Reasons = append(h.Reasons, Reason{v, fmt.Sprintf(format, args...)})
 }
 
-// Caveat returns the words that must follow the verdict, or "". Without them, "healthy" promises that
-// the loss of any one node loses no acknowledged write, and that the other nodes keep serving.
+// Caveat returns a qualification that must be shown after the verdict, or "" if there is none. An
+// unqualified "healthy" promises that if any one node is lost, no acknowledged write is lost and
+// the remaining nodes keep serving.
 func (h *Health) Caveat() string {
 	if h.Verdict == Healthy && h.RefusesWrites {
 		return ", but refuses writes"
@@ -64,7 +72,7 @@ func (h *Health) Caveat() string {
 	return ""
 }
 
-// Line returns the verdict, the reasons, the problems and the notes in one line.
+// Line formats the verdict, reasons, problems and notes as a single line.
 func (h *Health) Line() string {
 	var details []string
 	for _, r := range h.Reasons {
@@ -82,7 +90,7 @@ func (h *Health) note(format string, args ...any) {
 	h.Notes = append(h.Notes, fmt.Sprintf(format, args...))
 }
 
-// Judge evaluates a status.
+// Evaluate determines the health of a cluster from its status.
 func Judge(st *wire.ClusterStatus) Health {
 	var h Health
 	v := New(st)
@@ -114,16 +122,19 @@ func Judge(st *wire.ClusterStatus) Health {
 	return h
 }
 
-// Passes reports whether nothing needs a person: the cluster is healthy, and has no Problems.
+// Passes reports whether the cluster needs no attention, which means that it is healthy and has no
+// Problems.
 func (h *Health) Passes() bool { return h.Verdict == Healthy && len(h.Problems) == 0 }
 
-// JudgeInMemory evaluates a node without a disk, which has no ClusterStatus, by stats.Facts.RefusesWrites.
+// EvaluateInMemory determines the health of an in-memory node, which has no ClusterStatus. causes
+// lists the reasons why the node is rejecting writes, as reported in its stats.Facts.
 func JudgeInMemory(causes map[string]string) (h Health) {
 	h.addRefusals("the node", causes)
 	return h
 }
 
-// judgeWrites names the nodes that refuse writes. It leaves out what other lines explain better.
+// checkWrites reports the nodes that are rejecting writes. It omits any cause that another part of
+// the report explains better.
 func (h *Health) judgeWrites(st *wire.ClusterStatus) {
 	isFull := func(n wire.NodeStatus) bool { return n.RefusesWrites[wire.CauseMemory] != "" }
 	namesFullNode := slices.ContainsFunc(st.Nodes, isFull)
@@ -146,6 +157,7 @@ func (h *Health) addRefusals(node string, causes map[string]string) {
 	}
 }
 
+// checkRecoveryFeatures reports problems that make undo, the archive or the standby unusable.
 func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 	add := func(net, problem string) {
 		if problem != "" {
@@ -164,6 +176,8 @@ func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 	}
 }
 
+// checkPartitions groups the partitions by their most serious problem, and adds one reason for each
+// problem.
 func (h *Health) judgePartitions(v *View) {
 	var leaderless, minority, belowMinimum, fewer, behind []int
 	for _, p := range v.Status.Partitions {
@@ -191,18 +205,19 @@ func (h *Health) judgePartitions(v *View) {
 	h.becauseOf(behind, Degraded, "with a replica that is catching up")
 }
 
-// becauseOf adds the reason that some partitions have a problem, unless there are none.
+// addPartitionReason adds a reason stating that the given partitions have a problem. It does
+// nothing if the list is empty.
 func (h *Health) becauseOf(partitions []int, v Verdict, problem string) {
 	switch len(partitions) {
 	case 0:
-	case 1: // a single number would look like a count
+	case 1: // a bare number would read as a count
 		h.because(v, "1 partition %s: number %d", problem, partitions[0])
 	default:
 		h.because(v, "%s %s: %s", CountOf(len(partitions), "partition"), problem, Ranges(partitions))
 	}
 }
 
-// judgeLinks names each broken link once, although both ends may report it.
+// checkLinks reports each broken link between two nodes once, even if both ends have detected it.
 func (h *Health) judgeLinks(v *View) {
 	var links []string
 	for _, n := range v.Status.Nodes {
@@ -217,14 +232,17 @@ func (h *Health) judgeLinks(v *View) {
 	}
 }
 
+// checkNodes reports the problems of individual nodes, and any differences in their versions or
+// settings.
 func (h *Health) judgeNodes(v *View) {
-	newest := 0 // the highest cluster version that a node is waiting for
+	newest := 0 // the highest cluster version that any node is waiting for
 	for _, n := range v.Status.Nodes {
 		switch n.State {
 		case wire.NodeRemoved:
 			continue
 		case wire.NodeDown:
-			// The node that answers may be at the other end of a broken link.
+			// The node may only appear to be down because its link to the reporting node is broken.
+			// checkLinks reports that case.
 			if self := v.Node(v.Status.Node); self == nil || !slices.Contains(self.Unreachable, n.ID) {
 				h.because(Degraded, "node %s is down", n.Name)
 			}
@@ -277,7 +295,7 @@ func (h *Health) judgeNodes(v *View) {
 	}
 }
 
-// noteLoading adds how far a node has loaded its data.
+// noteLoading adds a note about a node's progress in loading its data.
 func (h *Health) noteLoading(n *wire.NodeStatus) {
 	for _, l := range n.Loading {
 		switch {
@@ -291,7 +309,8 @@ func (h *Health) noteLoading(n *wire.NodeStatus) {
 	}
 }
 
-// noteEmptying adds how many replicas a drained node still has.
+// noteDraining adds a note about how many replicas remain on a node that is being drained or
+// removed.
 func (h *Health) noteEmptying(n *wire.NodeStatus) {
 	switch {
 	case n.Leaving:

@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// judgeHistories reports the nodes that were set back, and the replicas that have halted. These reasons come first,
-// because the usual remedy for the others is to delete a data directory.
+// checkHistories reports nodes that were rolled back to an old copy of their data, and replicas
+// that have halted. These reasons are listed first because the usual remedy for other problems,
+// deleting a data directory, could lose acknowledged writes here.
 func (h *Health) judgeHistories(v *View) {
 	var setBack []string
 	for _, n := range v.Status.Nodes {
@@ -33,7 +34,8 @@ func (h *Health) judgeHistories(v *View) {
 	}
 }
 
-// judgePowerCuts names the nodes without which partitions cannot elect a leader after a power cut.
+// checkPowerLoss reports the nodes that partitions must hear from before they can elect a leader
+// after a power failure.
 func (h *Health) judgePowerCuts(v *View) {
 	for _, awaited := range v.Status.Nodes {
 		var waiting []int
@@ -54,7 +56,8 @@ func (h *Health) judgePowerCuts(v *View) {
 	}
 }
 
-// needsLogOf reports whether a partition has no leader, and needs the log of a node after a power cut.
+// needsLogOf reports whether a partition has no leader because it is waiting for the given node's
+// log after a power failure.
 func (v *View) needsLogOf(p *wire.PartitionStatus, node string) bool {
 	waits := func(r wire.ReplicaStatus) bool {
 		return !v.Down(r.Node) && slices.Contains(v.Node(r.Node).WaitsFor[node], p.Number)

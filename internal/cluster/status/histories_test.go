@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// A replica that is recovering from a power failure makes the cluster degraded and its node not
+// ready. If the recovery has to wait for a node that is down, the cluster is unavailable, but the
+// recovering node reports ready so that it can serve other partitions.
 func TestPowerCut_ReplicaInDoubtDelaysHealthAndReadiness(t *testing.T) {
 	ids := []string{"a", "b", "c"}
 	st := &wire.ClusterStatus{Node: "a", Replicas: 3, Partitions: []wire.PartitionStatus{{Leader: "c", Voters: ids}}}
@@ -29,5 +32,5 @@ func TestPowerCut_ReplicaInDoubtDelaysHealthAndReadiness(t *testing.T) {
 	check("in doubt", Degraded, false)
 	st.Nodes[2].State = wire.NodeDown
 	st.Nodes[0].WaitsFor = map[string][]int{"c": {0}}
-	check("waiting for a missing node", Unavailable, true) // for the sake of other partitions
+	check("waiting for a missing node", Unavailable, true) // ready, to serve other partitions
 }

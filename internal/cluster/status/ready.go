@@ -7,16 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// WhyNotReady returns what the node that has made the status still lacks after its start, or "" if
-// it has the replicas that it should have. An orchestrator stops the next node as soon as this one
-// is ready, so this node must be able to stand in for it.
+// WhyNotReady explains why the node that produced the status is not ready yet, or returns "" if the
+// node holds all the replicas that it should. An orchestrator stops the next node as soon as this
+// one is ready, so readiness means that this node can cover for another one.
 //
-// joined means that the node has not been ready since it joined. Such a node waits for its
-// whole share. A node that has returned with its data only catches up: if it waited for moves too,
-// a restart of all nodes during a long move would leave none of them ready.
+// joined indicates that the node has never been ready since it joined the cluster. Such a node
+// waits until it has received its full share of replicas. A node that restarts with its data only
+// has to catch up. If it also waited for moves, restarting all nodes during a long move would leave
+// none of them ready.
 //
-// No node waits for a partition without a majority, or for one that needs a missing node after a power cut,
-// because it could not help there.
+// A node never waits for a partition that has no majority, or that needs a missing node after a
+// power failure, because it cannot help such a partition.
 func (v *View) WhyNotReady(joined bool) string {
 	st := v.Status
 	if st.Forming > 0 {
@@ -29,7 +30,9 @@ func (v *View) WhyNotReady(joined bool) string {
 	isNew := joined || self.Replicas == 0
 
 	var behind []int
-	var others []string // the voters of the groups in which this node has no vote: it could take their place
+	// others collects the voters of the groups in which this node does not vote. It may be
+	// replacing one of them.
+	var others []string
 	if !slices.Contains(st.Meta.Voters, self.ID) {
 		others = slices.Clone(st.Meta.Voters)
 	}
@@ -58,11 +61,12 @@ func (v *View) WhyNotReady(joined bool) string {
 	return ""
 }
 
-// isBehind reports whether a node must still catch up with a partition: it is waiting for its vote, or it has
-// one and the leader does not know that its replica is current.
+// isBehind reports whether a node still has to catch up with a partition. That is the case if the
+// node is waiting to become a voter, or if it is a voter but the leader has not confirmed that its
+// replica is up to date.
 func (v *View) isBehind(p *wire.PartitionStatus, node string, isNew bool) bool {
 	if !slices.Contains(p.Voters, node) {
-		needed := isNew || len(p.Voters) < len(p.Target) // for example, its own replica was damaged
+		needed := isNew || len(p.Voters) < len(p.Target) // for example, after its replica was corrupt
 		return needed && slices.Contains(p.Target, node)
 	}
 	current := slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool {
@@ -71,7 +75,8 @@ func (v *View) isBehind(p *wire.PartitionStatus, node string, isNew bool) bool {
 	return !current || v.Down(p.Leader) || v.Damaged(p.Number, node)
 }
 
-// predecessor returns the first of some voters that is down and that self probably replaces, or nil.
+// predecessor returns the first of the given voters that is down and that self is probably
+// replacing, or nil if there is none.
 func (v *View) predecessor(self *wire.NodeStatus, voters []string, isNew bool) *wire.NodeStatus {
 	for _, id := range voters {
 		n := v.Node(id)
@@ -85,8 +90,9 @@ func (v *View) predecessor(self *wire.NodeStatus, voters []string, isNew bool) *
 	return nil
 }
 
-// placementPending reports whether the cluster is about to move replicas or split partitions. Those
-// steps mostly wait while a node is down, so they do not count then.
+// placementPending reports whether the cluster is about to move replicas or split partitions. It
+// returns false while any node is down, because most of those steps are postponed until the node
+// returns.
 func (v *View) placementPending() bool {
 	st := v.Status
 	anyDown := slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.State == wire.NodeDown })
@@ -96,11 +102,12 @@ func (v *View) placementPending() bool {
 	return !anyDown && (splitting || lacksMetaVoters || stepsPlanned)
 }
 
-// AwaitedIndex returns a search index that a node is building and that a ready node has, or "". Until that build
-// ends, a restart of the other node could fail searches. With mayBeUnknown, an index also counts if the node has not
-// read its definition yet.
+// AwaitedIndex returns the name of a search index that node n is still building and that a ready
+// node has completed, or "" if there is none. Restarting that other node before the build finishes
+// could cause searches to fail. If mayBeUnknown is set, an index also counts when n has not read
+// its definition yet.
 func (v *View) AwaitedIndex(n *wire.NodeStatus, mayBeUnknown bool) (index string) {
-	if n == nil || v.Status.Replicas == 1 { // a single replica has no stand-in
+	if n == nil || v.Status.Replicas == 1 { // with one replica, no other node could take over
 		return ""
 	}
 	for _, other := range v.Status.Nodes {
@@ -111,7 +118,7 @@ func (v *View) AwaitedIndex(n *wire.NodeStatus, mayBeUnknown bool) (index string
 			own, isKnown := n.Indexes[name]
 			isComing := own == wire.IndexBuilding || (mayBeUnknown && !isKnown)
 			if isComing && state == wire.IndexComplete {
-				index = max(index, name) // the same one in each call
+				index = max(index, name) // choose deterministically, despite map order
 			}
 		}
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// trio returns the status of a healthy cluster with two partitions, as node c sees it.
+// trio returns the status of a healthy cluster with three nodes and two partitions, as reported by
+// node c.
 func trio() *wire.ClusterStatus {
 	ids := func() []string { return []string{"a", "b", "c"} }
 	st := &wire.ClusterStatus{Node: "c", Replicas: 3, MinReplicas: 2, Meta: wire.MetaStatus{Leader: "a", Voters: ids()}}
@@ -25,7 +26,8 @@ func trio() *wire.ClusterStatus {
 	return st
 }
 
-// addEmptyNode adds the node d, and lets it answer instead of c.
+// addEmptyNode adds a joining node d that has no replicas, and makes d the reporting node instead
+// of c.
 func addEmptyNode(st *wire.ClusterStatus, peerAddr string) {
 	st.Node = "d"
 	st.Nodes = append(st.Nodes, wire.NodeStatus{ID: "d", Name: "d", PeerAddr: peerAddr, State: wire.NodeJoining})
@@ -35,7 +37,7 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(st *wire.ClusterStatus)
-		want   string // the start of the line
+		want   string // prefix of the status line
 	}{
 		{"three nodes", func(*wire.ClusterStatus) {}, "healthy"},
 		{"two replicas are wanted", func(st *wire.ClusterStatus) { st.Replicas = 2 },
@@ -79,7 +81,7 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(st *wire.ClusterStatus)
-		want   string // a part of the reason; "": ready
+		want   string // substring of the reason, or empty if the node is ready
 	}{
 		{"it has caught up", func(*wire.ClusterStatus) {}, ""},
 		{"another node is down", func(st *wire.ClusterStatus) { lose(st, 1) }, ""},
@@ -123,6 +125,8 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 	}
 }
 
+// The status waits for a starting node to build a search index only if the build has not stalled
+// and a node that has finished starting already has the complete index.
 func TestAwaitedIndex_IsAnAdvancingBuildThatAReadyNodeHas(t *testing.T) {
 	for _, c := range []struct {
 		own, other             string

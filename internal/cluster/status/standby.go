@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Standby describes how far a standby is behind its source.
+// Standby describes how far a standby cluster lags behind its source.
 func Standby(s *wire.StandbyStatus, now time.Time) string {
 	if s.CompleteMs == 0 {
 		return "standby: refuses writes, and no follower reports"
@@ -17,7 +17,7 @@ func Standby(s *wire.StandbyStatus, now time.Time) string {
 	return fmt.Sprintf("standby: refuses writes, and is at most %v behind its source", lag.Round(100*time.Millisecond))
 }
 
-// StandbyUsers returns a line, without its end, about StandbyStatus.DifferingUsers.
+// StandbyUsers formats StandbyStatus.DifferingUsers as a line of text, without a trailing newline.
 func StandbyUsers(differing string) string {
 	return "users that differ from the source's: " + cmp.Or(differing, "not compared yet")
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// OldBatch is the age from which a pending batch is a problem: requests for its keys then fail.
+// OldBatch is the age at which a pending batch of cross-partition transactions is reported as a
+// problem, because requests for its keys start to fail.
 const OldBatch = 5 * time.Second
 
-// judgeTransactions reports the batches that have been pending for too long.
+// checkTransactions reports the batches of transactions that have been pending for too long.
 func (h *Health) judgeTransactions(v *View) {
 	if v.Status.Transactions == nil {
 		return
@@ -29,8 +30,8 @@ func (h *Health) judgeTransactions(v *View) {
 	}
 }
 
-// waitsFor returns the partitions that a batch needs and that do not work. The leader of partition 0 is
-// the coordinator.
+// waitsFor returns the unavailable partitions that a pending batch depends on. Besides its
+// participants, a batch depends on partition 0, whose leader is the coordinator.
 func (v *View) waitsFor(b *wire.PendingStatus) (missing []int) {
 	for i := range v.Status.Partitions {
 		if i > 0 && !slices.Contains(b.Participants, i) {
@@ -43,8 +44,8 @@ func (v *View) waitsFor(b *wire.PendingStatus) (missing []int) {
 	return missing
 }
 
-// Transactions describes the recent transactions across partitions in a few lines. It returns none if
-// there were none and the leaders are spread.
+// Transactions summarizes recent cross-partition transactions in a few lines. It returns nil if
+// there were none and the partition leaders are spread across the nodes.
 func (v *View) Transactions() (lines []string) {
 	t := v.Status.Transactions
 	if t == nil {
@@ -85,7 +86,8 @@ func (v *View) Transactions() (lines []string) {
 	return lines
 }
 
-// Percent returns a share as text: "12 %". A share that is not 0 is never shown as 0.
+// Percent formats part as a percentage of a total, such as "12 %". A nonzero share is never rounded
+// down to zero.
 func Percent(part, of uint64) string {
 	share := 100 * mean(part, of)
 	if part > 0 && share < 1 {

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// Two transaction batches are pending, each waiting for a partition whose node is down. Only the
+// batch that is at least five seconds old is reported, along with the partition that it is waiting
+// for.
 func TestJudge_NamesThePartitionThatAnOldBatchWaitsFor(t *testing.T) {
 	st := &wire.ClusterStatus{Replicas: 1, Meta: wire.MetaStatus{Leader: "a"},
 		Nodes: []wire.NodeStatus{{ID: "a", State: wire.NodeActive}, {ID: "b", State: wire.NodeDown}}}

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// judgeVerification reports the replicas that hold different data, and those that were not checked.
+// checkVerification reports replicas whose data has diverged, and replicas that the last
+// consistency check could not compare.
 func (h *Health) judgeVerification(v *View) {
 	var incomplete []int
 	for _, p := range v.Status.Partitions {
@@ -23,8 +24,8 @@ func (h *Health) judgeVerification(v *View) {
 	}
 }
 
-// ReplicaDifference names the replicas of a partition that hold different data, and the next step.
-// It returns "" if none is known to differ.
+// ReplicaDifference describes which replicas of a partition have diverged and what to do about it.
+// It returns "" if no replica is known to differ.
 func (v *View) ReplicaDifference(p *wire.PartitionStatus) string {
 	var names []string
 	for _, node := range p.Verification.Differing {

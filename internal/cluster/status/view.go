@@ -8,16 +8,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// View is a status with its nodes by id.
+// View wraps a cluster status with an index of its nodes by ID, and provides queries on it.
 type View struct {
 	Status *wire.ClusterStatus
 	nodes  map[string]*wire.NodeStatus
 }
 
-// ShortID is the number of digits that are shown of an id.
+// ShortID is the number of digits to show when abbreviating a node ID.
 const ShortID = 8
 
-// New prepares a status.
+// New returns a View of st.
 func New(st *wire.ClusterStatus) *View {
 	v := &View{Status: st, nodes: map[string]*wire.NodeStatus{}}
 	for i := range st.Nodes {
@@ -26,8 +26,8 @@ func New(st *wire.ClusterStatus) *View {
 	return v
 }
 
-// Name returns the name of the node with an id. If the status lacks the node, it returns the first digits of
-// the id.
+// Name returns the name of the node with the given ID, or the abbreviated ID if the status does not
+// contain that node.
 func (v *View) Name(id string) string {
 	if n := v.nodes[id]; n != nil {
 		return n.Name
@@ -35,22 +35,23 @@ func (v *View) Name(id string) string {
 	return id[:min(ShortID, len(id))]
 }
 
-// Node returns a node, or nil if the status does not contain it.
+// Node returns the node with the given ID, or nil if the status does not contain it.
 func (v *View) Node(id string) *wire.NodeStatus { return v.nodes[id] }
 
-// Down reports whether a node is down, or no member.
+// Down reports whether a node is down or is not a member of the cluster.
 func (v *View) Down(node string) bool {
 	n := v.nodes[node]
 	return n == nil || n.State == wire.NodeDown || n.State == wire.NodeRemoved
 }
 
-// Damaged reports whether a node's replica of a partition is damaged and will be replaced, or has halted.
+// Corrupt reports whether a node's replica of a partition is unusable, either because it is corrupt
+// and awaiting replacement or because it has halted.
 func (v *View) Damaged(partition int, node string) bool {
 	n := v.nodes[node]
 	return n != nil && (slices.Contains(n.Damaged, partition) || slices.Contains(n.Halted, partition))
 }
 
-// Members returns the number of nodes that may hold replicas.
+// Members returns the number of nodes that are eligible to hold replicas.
 func (v *View) Members() (count int) {
 	for i := range v.Status.Nodes {
 		if MayHold(&v.Status.Nodes[i]) {
@@ -60,12 +61,14 @@ func (v *View) Members() (count int) {
 	return count
 }
 
-// MayHold reports whether the node should hold replicas.
+// MayHold reports whether a node is eligible to hold replicas, meaning that it is neither removed
+// nor draining.
 func MayHold(n *wire.NodeStatus) bool {
 	return n.State != wire.NodeRemoved && n.State != wire.NodeDraining && !n.Draining
 }
 
-// Now returns the time by the clock of the node that made the status. The local clock may differ.
+// Now returns the time at which the status was produced, according to the reporting node's clock,
+// which may differ from the local one. It returns local if the status has no time.
 func (v *View) Now(local time.Time) time.Time {
 	if v.Status.TimeMs > 0 {
 		return time.UnixMilli(v.Status.TimeMs)
@@ -73,18 +76,19 @@ func (v *View) Now(local time.Time) time.Time {
 	return local
 }
 
-// replicas counts the voting replicas of a partition.
+// replicaCounts summarizes the voting replicas of a partition.
 type replicas struct {
 	wanted   int
 	voters   int
 	majority int
-	live     int // on nodes that are up
-	current  int // of these: have the whole log, or receive it continuously
-	damaged  int // on nodes that are up, but reported as damaged
+	live     int // intact and on a node that is up
+	current  int // live and up to date; see View.isCurrent
+	damaged  int // on a node that is up, but corrupt or halted
 }
 
 func (v *View) replicas(p *wire.PartitionStatus) replicas {
-	// A target changes by one replica at a time, so compare with the final number of replicas.
+	// A target changes by one replica at a time, so also take the final number of replicas into
+	// account.
 	c := replicas{wanted: max(len(p.Target), min(v.Status.Replicas, v.Members()))}
 	for _, r := range p.Replicas {
 		if r.Role == wire.ReplicaLearner {
@@ -110,7 +114,7 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 	return c
 }
 
-// loading returns the progress of a node that is loading a snapshot of a partition.
+// loading reports whether a node is loading a snapshot of a partition, and if so, its progress.
 func (v *View) loading(partition int, node string) (percent float64, ok bool) {
 	if n := v.nodes[node]; n != nil {
 		for _, l := range n.Loading {
@@ -122,24 +126,27 @@ func (v *View) loading(partition int, node string) (percent float64, ok bool) {
 	return 0, false
 }
 
-// isCurrent reports whether a replica has loaded its data, and has the whole log or receives it continuously.
+// isCurrent reports whether a replica has loaded its data and either has the whole log or is
+// receiving it continuously.
 func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 	if _, ok := v.loading(p.Number, r.Node); ok {
-		return false // a leader of release 0.3.0 does not know that
+		return false // a leader running release 0.3.0 does not report this
 	}
 	if n := v.nodes[r.Node]; n != nil && slices.Contains(n.InDoubt, p.Number) {
-		return false // its leader may still count the entries that it has lost
+		return false // its leader may still count entries that it has lost
 	}
 	hasAll := p.Commit > 0 && r.Match >= p.Commit
 	return hasAll || r.State == "" || r.State == "replicate"
 }
 
-// lacksVoters reports whether a group has fewer voters than it should, or a voter that is down.
+// hasTooFewVoters reports whether a group has fewer voters than it should, or has a voter that is
+// down.
 func (v *View) lacksVoters(voters []string, wanted int) bool {
 	return len(voters) < min(wanted, v.Members()) || slices.ContainsFunc(voters, v.Down)
 }
 
-// PartitionState describes a partition in a few words.
+// PartitionState returns a short description of a partition's state, along with the corresponding
+// verdict.
 func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	c := v.replicas(p)
 	switch {
@@ -192,15 +199,16 @@ func (v *View) copiesVerdict(c replicas) Verdict {
 	return Healthy
 }
 
-// Slots returns the slots of a partition.
+// Slots formats the slot range of a partition.
 func Slots(p *wire.PartitionStatus) string { return fmt.Sprintf("%d–%d", p.Slots[0], p.Slots[1]) }
 
-// HasReplica reports whether a node has a replica of a partition.
+// HasReplica reports whether a node holds a replica of a partition.
 func HasReplica(p *wire.PartitionStatus, node string) bool {
 	return slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool { return r.Node == node })
 }
 
-// Standalone reports whether the status is that of a single server that is not waiting for other nodes.
+// Standalone reports whether the status describes a single server that is not waiting for other
+// nodes to join.
 func (v *View) Standalone() bool {
 	st := v.Status
 	members := 0

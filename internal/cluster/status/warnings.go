@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Warnings returns what an administrator should know before a request, one sentence each.
+// Warnings returns the consequences that an administrator should be told about before request r is
+// executed, one sentence per warning.
 func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	leaves := r.Op == wire.AdminDrain || r.Op == wire.AdminRemove
@@ -27,7 +28,7 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 				CountOf(left, "node"), CountOf(left, "replica"), v.Status.Replicas)
 		}
 	}
-	// A pause does not delay a forced removal.
+	// Pausing placement does not delay a forced removal.
 	movesReplicas := leaves || r.Op == wire.AdminRebalance
 	if v.Status.Paused && movesReplicas && !r.Force {
 		warn("placement is paused: nothing is moved until vega-client cluster resume")
@@ -35,7 +36,8 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	return warnings
 }
 
-// lostWith returns the partitions that have no majority of live replicas without the node.
+// lostWith returns the partitions that would be left without a majority of live replicas if the
+// node were removed.
 func (v *View) lostWith(node string) []int {
 	var lost []int
 	for _, p := range v.Status.Partitions {

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// CountOf returns a number with its noun: "3 nodes".
+// CountOf formats a count followed by the singular or plural form of noun, such as "3 nodes".
 func CountOf[N Integer](n N, noun string) string { return Thousands(n) + " " + NounOf(int(n), noun) }
 
-// Integer is a type of counts.
+// Integer is the set of integer types that are used for counts.
 type Integer interface{ int | int64 | uint64 }
 
-// NounOf returns the singular or plural of noun.
+// NounOf returns noun if n is 1, and its plural otherwise.
 func NounOf(n int, noun string) string {
 	if n == 1 {
 		return noun
@@ -23,7 +23,8 @@ func NounOf(n int, noun string) string {
 	return noun + "s"
 }
 
-// Ranges formats ascending numbers as "3, 7–12, …" and shortens long lists.
+// Ranges formats ascending numbers as a list of ranges, such as "3, 7–12". A long list is truncated
+// with an ellipsis.
 func Ranges(numbers []int) string {
 	const most = 8
 	parts := AllRanges(numbers)
@@ -33,12 +34,13 @@ func Ranges(numbers []int) string {
 	return strings.Join(parts, ", ")
 }
 
-// partitionList names partitions: "partition 3", or "partitions 3, 7–12".
+// partitionList formats partition numbers as "partition 3" or "partitions 3, 7–12".
 func partitionList(numbers []int) string {
 	return NounOf(len(numbers), "partition") + " " + Ranges(numbers)
 }
 
-// AllRanges returns each run of ascending numbers, such as "3" and "7–12".
+// AllRanges formats each run of consecutive values in an ascending list of numbers, such as "3" and
+// "7–12".
 func AllRanges(numbers []int) (parts []string) {
 	for i := 0; i < len(numbers); {
 		end := i

@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// Unless it was truncated, the output of Ranges must expand to exactly the numbers that were passed
+// in.
 func TestRanges_AreShortAndTrue(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		present := rapid.SliceOfNDistinct(rapid.IntRange(0, 30), 0, 31, rapid.ID).Draw(t, "numbers")

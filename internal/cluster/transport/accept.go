@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
+// This file implements the accepting side of the handshake: it reads the hello of an incoming
+// connection, decides whether to admit the peer, and serves the connection according to its
+// purpose. The dialing side is in dial.go.
+
 // accept accepts connections until the listener is closed.
 func (t *Transport) accept() {
 	for {
@@ -44,8 +48,9 @@ func (t *Transport) accept() {
 	}
 }
 
-// addHandshake adds a connection to the list of those whose handshake is in progress. If there are too many, it
-// closes the oldest. A real node needs only milliseconds, so slow clients cannot keep nodes out.
+// addHandshake registers a connection whose handshake is in progress. If the limit has been
+// reached, it closes the oldest such connection. A legitimate node completes its handshake in
+// milliseconds, so slow clients cannot lock it out by holding connections open.
 func (t *Transport) addHandshake(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -56,14 +61,15 @@ func (t *Transport) addHandshake(c *conn) {
 	t.waiting = append(t.waiting, c)
 }
 
-// removeHandshake removes a connection from that list.
+// removeHandshake unregisters a connection that was added by addHandshake.
 func (t *Transport) removeHandshake(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.waiting = slices.DeleteFunc(t.waiting, func(other *conn) bool { return other == c })
 }
 
-// serve handles an incoming connection from start to end.
+// serve performs the handshake on an incoming connection, and then serves the connection until it
+// is closed.
 func (t *Transport) serve(c *conn) {
 	from := host(c)
 	h, err := c.acceptHello(t.failures.delay(from))
@@ -74,8 +80,8 @@ func (t *Transport) serve(c *conn) {
 	t.removeHandshake(c)
 	if err != nil {
 		t.failures.add(from)
-		// Do not log connections that end without sending anything: port scanners and load balancers do
-		// that, and some of them end with a reset.
+		// Don't log connections that close without sending anything. Port scanners and load
+		// balancer health checks do this routinely, and some of them reset the connection.
 		hungUp := err == io.EOF || errors.Is(err, syscall.ECONNRESET)
 		if !hungUp && t.ctx.Err() == nil && t.logLimiter.allow("handshake "+from) {
 			t.log.Warn("a connection to the peer port was closed before it was established",
@@ -97,7 +103,7 @@ func (t *Transport) serve(c *conn) {
 	}
 }
 
-// sendRefusal logs why a hello is refused, and sends the reason to the other side.
+// sendRejection logs why a hello was rejected and sends the reason to the peer.
 func (t *Transport) sendRefusal(c *conn, h hello, refusal *RefusedError) {
 	if t.logLimiter.allow(refusal.Code.String() + h.from.String()) {
 		level := slog.LevelWarn
@@ -114,10 +120,13 @@ func (t *Transport) sendRefusal(c *conn, h hello, refusal *RefusedError) {
 	c.Write(append(b, c.proof.tag(b)...))
 }
 
-// servePurpose answers an accepted hello, and then uses the connection for its purpose until it ends.
+// servePurpose replies to an accepted hello, and then runs the receive logic for the connection's
+// purpose until the connection is finished.
 func (t *Transport) servePurpose(c *conn, p *peer, h hello) error {
 	if h.purpose == purposeFrames {
-		return t.receiveFrames(c, p, h) // it answers only after it has replaced the peer's previous connection
+		// receiveFrames sends the reply itself, after it has replaced the peer's previous
+		// connection.
+		return t.receiveFrames(c, p, h)
 	}
 	if err := c.sendAnswer(h); err != nil {
 		return err
@@ -130,17 +139,19 @@ func (t *Transport) servePurpose(c *conn, p *peer, h hello) error {
 	case purposeCall:
 		return t.receiveCall(c, h)
 	}
-	t.receiveRequests(c) // checkHello accepts no other purpose
+	t.receiveRequests(c) // checkHello has rejected all other purposes
 	return nil
 }
 
-// host returns the address of the other side without the port.
+// host returns the connection's remote address without the port.
 func host(c *conn) string {
 	host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
 	return host
 }
 
-// acceptHello does the first half of the handshake on the accepting side, after a pause.
+// acceptHello performs the first half of the handshake on the accepting side. It sleeps for pause,
+// sets up TLS and exchanges nonces if they are configured, and then reads and authenticates the
+// hello.
 func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 	if !timeutil.Sleep(c.t.ctx, pause) {
 		return hello{}, ErrClosed
@@ -168,8 +179,8 @@ func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 	return h, err
 }
 
-// sendAnswer completes the handshake on the accepting side. After that, the connection is used for
-// its purpose.
+// sendHelloReply accepts the hello and completes the handshake on the accepting side. When it
+// returns without an error, the connection is ready for use.
 func (c *conn) sendAnswer(h hello) error {
 	a := answer{
 		version: min(c.t.newest(), h.highest),
@@ -191,7 +202,8 @@ func refuse(code RefusalCode, format string, args ...any) *RefusedError {
 	return &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
-// checkHello refuses a hello that is invalid, or was meant for another node, cluster or version.
+// checkHello returns a rejection if a hello is invalid, is addressed to another node or cluster, or
+// offers no protocol version that this node accepts.
 func (t *Transport) checkHello(h hello) *RefusedError {
 	self := t.options.Node
 	cluster := t.options.Cluster
@@ -232,8 +244,9 @@ func (t *Transport) checkHello(h hello) *RefusedError {
 	return nil
 }
 
-// admit decides whether an incoming connection is accepted, and counts it if so. The peer is nil for nodes
-// outside the cluster.
+// admit decides whether to accept an incoming connection. An accepted connection counts against the
+// connection limits until the caller calls removeEstablished. The returned peer is nil if the
+// sender is not a cluster member.
 func (t *Transport) admit(h hello) (*peer, *RefusedError) {
 	if refusal := t.checkHello(h); refusal != nil {
 		return nil, refusal
@@ -262,7 +275,8 @@ func (t *Transport) admit(h hello) (*peer, *RefusedError) {
 	return p, t.establish(h)
 }
 
-// establish counts a connection whose handshake is complete, or refuses it if there are too many.
+// establish counts a new connection against the connection limits, or returns a rejection if one of
+// them has been reached.
 func (t *Transport) establish(h hello) *RefusedError {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -286,7 +300,7 @@ func (t *Transport) removeEstablished(h hello) {
 	t.countEstablished(h, -1)
 }
 
-// countEstablished adds n to the counters of incoming connections like h. t.mu is held.
+// countEstablished adds n to every connection counter that applies to h. The caller must hold t.mu.
 func (t *Transport) countEstablished(h hello, n int) {
 	t.established += n
 	if h.purpose == purposeSnapshot {

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// BenchmarkSend is the way of frames from Send to the other side's Handler, over the loopback.
+// BenchmarkSend measures the path of a frame from Send to the receiver's Handler over the loopback
+// interface.
 func BenchmarkSend(b *testing.B) {
 	for _, size := range []int{128, 4 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {

@@ -8,17 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A request is one frame: u8 kind, u32 remaining time of the caller in ms (0: unknown), body.
+// callHeader is the size of the header of a call request. A request is a single frame that holds a
+// u8 kind, the caller's remaining time in milliseconds as a u32 (0 if unknown), and the body.
 const callHeader = 5
 
-// Call sends a request to the node at an address, for example a --join address. It is used when the node's
-// id is unknown. The error is a *RemoteError from the node's Handler, or a *RefusedError if the node has
-// refused the connection.
+// Call sends a request to the node at addr and returns its reply. Use it when the node's ID is not
+// known, as with a --join address. The error is a *RemoteError if the remote Handler failed, or a
+// *RejectedError if the node rejected the connection.
 func (t *Transport) Call(ctx context.Context, addr string, kind uint8, body []byte) ([]byte, error) {
 	return t.call(ctx, addr, ring.NodeID{}, kind, body)
 }
 
-// CallNode sends a request to a node whose address Resolve knows.
+// CallNode is like Call, but addresses the node by ID and looks up its address with
+// Options.Resolve.
 func (t *Transport) CallNode(ctx context.Context, to ring.NodeID, kind uint8, body []byte) ([]byte, error) {
 	addr, err := t.addressOf(to)
 	if err != nil {
@@ -52,7 +54,8 @@ func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind 
 	return reply, nil
 }
 
-// receiveCall answers one call.
+// receiveCall reads one request from c, passes it to the Handler, and sends the reply. It sends
+// keepalives while the Handler runs, so that the caller can tell a slow call from a dead node.
 func (t *Transport) receiveCall(c *conn, h hello) error {
 	from := h.from
 	largest := t.limits.CallBytes

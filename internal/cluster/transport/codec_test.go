@@ -97,7 +97,7 @@ func TestCodec_FramesAreReadHoweverTheyAreCut(t *testing.T) {
 	})
 }
 
-// stutter gives at most n bytes at a time.
+// stutter is a reader that returns at most n bytes per call.
 type stutter struct {
 	src io.Reader
 	n   int
@@ -112,7 +112,7 @@ func TestCodec_SnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
 	for name, test := range map[string]struct {
 		size   int64
 		stream [][]byte
-		want   string // in the error; "": complete
+		want   string // substring of the error, or empty if the body is complete
 	}{
 		"complete":              {6, [][]byte{piece("abc"), alive, piece("def"), end(6)}, ""},
 		"of unknown size":       {-1, [][]byte{piece("abc"), piece("def"), end(6)}, ""},
@@ -147,8 +147,9 @@ func TestCodec_ReaderLetsGoOfTheBufferOfALargeFrame(t *testing.T) {
 	}
 }
 
-// within fails the test if fn allocates more than ceiling bytes. The count is the process's, so that other goroutines
-// add a little noise; the fuzzer's own workers are processes of their own.
+// within fails the test if fn allocates more than ceiling bytes. Allocations are counted for the
+// whole process, so other goroutines add a little noise. Other fuzz workers do not, because they
+// run in separate processes.
 func within(t *testing.T, ceiling uint64, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -160,7 +161,7 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 	}
 }
 
-// noise is what the runtime and the fuzzer may allocate in between.
+// noise is the allowance for unrelated allocations by the runtime and the fuzzer.
 const noise = 256 << 10
 
 func TestCodec_AnnouncedLengthAllocatesNothing(t *testing.T) {
@@ -208,7 +209,7 @@ func FuzzFrames(f *testing.F) {
 					t.Fatal("a frame that is not in the data")
 				}
 				if seen += frameHeader + len(frame); len(frame) > 64<<10 {
-					break // the check above allocates
+					break // the check above copies the frame, which counts as an allocation
 				}
 			}
 		})

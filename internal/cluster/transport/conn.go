@@ -14,23 +14,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// writePiece is the number of bytes to which one write deadline applies.
+// writePiece is the maximum number of bytes written under a single write deadline.
 const writePiece = 512 << 10
 
-// conn is an open connection, with or without TLS.
+// conn is an open connection to another node, with or without TLS.
 type conn struct {
-	net.Conn          // for reads and writes
-	raw      net.Conn // the TCP connection below TLS
+	net.Conn          // used for reads and writes
+	raw      net.Conn // the underlying TCP connection
 	t        *Transport
-	proof    *proof // nil: no secret; set by the handshake, then used by the goroutine that sends or reads a reply
-	writing  sync.Mutex
+	// proof is nil if no secret is configured. It is set during the handshake, and afterward used
+	// only by the goroutine that sends or reads a reply.
+	proof   *proof
+	writing sync.Mutex
 
-	// Guarded by t.mu; zero until the connection has passed Options.Introduce.
+	// member is the ID of the remote node once the connection has passed Options.Introduce, and
+	// zero until then. It is guarded by t.mu.
 	member ring.NodeID
 }
 
-// track registers a connection, so that Close closes it too. It returns nil if the transport is closed; raw
-// is then closed as well.
+// track registers a connection so that Close will close it. If the transport is already closed,
+// track closes raw and returns nil.
 func (t *Transport) track(raw net.Conn) *conn {
 	c := &conn{Conn: network.WithRawCalls(raw), raw: raw, t: t}
 	t.mu.Lock()
@@ -43,7 +46,7 @@ func (t *Transport) track(raw net.Conn) *conn {
 	return c
 }
 
-// release closes the connection and removes it from the transport.
+// release closes the connection and unregisters it from the transport.
 func (c *conn) release() {
 	c.abort()
 	c.t.mu.Lock()
@@ -51,12 +54,13 @@ func (c *conn) release() {
 	delete(c.t.conns, c)
 }
 
-// abort closes the connection immediately, also during reads and writes. It skips TLS's closing message,
-// because sending it could block. That is safe, because every message of this protocol has a known end.
+// abort closes the connection immediately, interrupting any reads and writes in progress. It does
+// not send the TLS close notification, because doing so could block. Truncation is still detected,
+// because every message in this protocol has an explicit length or end marker.
 func (c *conn) abort() { c.raw.Close() }
 
-// send writes b in pieces. Each piece has its own deadline, so a large message does not time out as long as
-// it makes progress.
+// send writes b in pieces, each with its own deadline, so that a large message does not time out as
+// long as it is making progress.
 func (c *conn) send(b []byte) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -71,16 +75,17 @@ func (c *conn) send(b []byte) error {
 	return nil
 }
 
-// frames returns a reader for the connection's frames.
+// frames returns a reader for the connection's frames. The reader fails if a payload exceeds
+// largest bytes or if no data arrives for idle.
 func (c *conn) frames(largest int, idle time.Duration) *frameReader {
 	return &frameReader{src: c, max: largest, deadline: c.SetReadDeadline, idle: idle, frameTimeout: c.t.limits.Frame}
 }
 
-// keepalive is a frame without payload.
+// keepalive is the encoding of a frame with an empty payload.
 var keepalive [frameHeader]byte
 
-// withKeepalives sends keepalives while f runs. If that fails, the other side is gone, and
-// withKeepalives cancels f's context.
+// withKeepalives runs f and sends keepalives until it returns. If a keepalive cannot be sent, the
+// remote side is gone, so withKeepalives cancels f's context and closes the connection.
 func (c *conn) withKeepalives(ctx context.Context, f func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	var beat sync.WaitGroup
@@ -98,8 +103,9 @@ func (c *conn) withKeepalives(ctx context.Context, f func(ctx context.Context)) 
 	beat.Wait()
 }
 
-// drain reads until the other side closes. Closing earlier could destroy the last data that was written to
-// it.
+// drain shuts down the write side and discards input until the remote side closes the connection.
+// Closing a socket with unread input resets the connection, which could keep the remote side from
+// reading the last message sent to it.
 func (c *conn) drain() {
 	if w, ok := c.raw.(interface{ CloseWrite() error }); ok {
 		w.CloseWrite()
@@ -108,7 +114,8 @@ func (c *conn) drain() {
 	io.Copy(io.Discard, c.raw)
 }
 
-// upgrade starts TLS on the connection, as client if this side has dialled, otherwise as server.
+// upgrade performs the TLS handshake if TLS is configured. The side that dialed acts as the TLS
+// client.
 func (c *conn) upgrade(ctx context.Context, dialled bool) error {
 	config := c.t.options.TLS
 	if config == nil {

@@ -14,8 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// open dials addr and does the handshake. to is the expected node; zero: any node. It returns the answer of
-// the node that is there.
+// This file implements the dialing side of the handshake. The accepting side is in accept.go.
+
+// open dials addr, performs the handshake, and returns the connection and the remote node's reply.
+// The to argument is the ID that the remote node must have, or zero to accept any node.
 func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what purpose) (*conn, answer, error) {
 	dialing, cancel := context.WithTimeout(ctx, t.limits.Dial)
 	defer cancel()
@@ -40,7 +42,7 @@ func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what 
 	return c, a, nil
 }
 
-// addressOf returns the current address of a node, or an error that matches ErrUnknownNode.
+// addressOf returns a node's current address, or an error that wraps ErrUnknownNode.
 func (t *Transport) addressOf(node ring.NodeID) (string, error) {
 	if addr, ok := t.options.Resolve(node); ok {
 		return addr, nil
@@ -48,7 +50,8 @@ func (t *Transport) addressOf(node ring.NodeID) (string, error) {
 	return "", fmt.Errorf("node %s: %w", node, ErrUnknownNode)
 }
 
-// cause returns the original reason if the context or the transport has ended. Otherwise it returns err.
+// cause returns ErrClosed if the transport is closed, the context's error if ctx is done, and err
+// otherwise. In the first two cases, err is usually just a side effect of closing the connection.
 func (t *Transport) cause(ctx context.Context, err error) error {
 	switch {
 	case t.ctx.Err() != nil:
@@ -59,7 +62,8 @@ func (t *Transport) cause(ctx context.Context, err error) error {
 	return err
 }
 
-// sendHello does the handshake on the side that has dialled.
+// sendHello performs the handshake on the dialing side, and verifies that the expected node
+// replied.
 func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what purpose) (answer, error) {
 	t := c.t
 	if err := c.SetDeadline(time.Now().Add(t.limits.Handshake)); err != nil {
@@ -82,7 +86,8 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 	var received bytes.Buffer
 	a, err := readAnswer(io.TeeReader(c, &received))
 	if err == nil && a.code != NotProved {
-		// a node that refuses because of a missing proof need not prove anything itself
+		// Every reply is tagged except a WrongSecret rejection, for which the two sides have no
+		// shared key.
 		err = c.proof.readTag(c, received.Bytes())
 	}
 	if err != nil {
@@ -106,7 +111,8 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 	return a, c.introduce(h, a.node)
 }
 
-// noAnswer returns a clear error if the hello got no valid answer.
+// handshakeError converts a failure to get a valid handshake reply into an error that helps the
+// operator find the cause, such as a wrong port or mismatched TLS settings.
 func (c *conn) noAnswer(addr string, err error) error {
 	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		refused.Addr = addr
@@ -127,9 +133,10 @@ func (c *conn) noAnswer(addr string, err error) error {
 	return fmt.Errorf("%s: no answer to the hello%s: %w", addr, hint, err)
 }
 
-// probeProtocol finds out what kind of server has not answered the hello. Text protocols such as
-// HTTP wait for the end of a line, so probeProtocol sends one and reads the answer. The connection
-// cannot be used afterwards. Without a result, it returns err.
+// probeProtocol tries to identify a server that did not reply to the hello. Text protocols such as
+// HTTP wait for the end of a line, so probeProtocol sends one and reads the first bytes of the
+// response. It returns a *badReplyError holding those bytes, or err if the probe was inconclusive.
+// The connection is unusable afterward.
 func (c *conn) probeProtocol(err error) error {
 	const lineEnd, within = "\r\n\r\n", 300 * time.Millisecond
 	if c.SetDeadline(time.Now().Add(within)) != nil {
@@ -140,13 +147,13 @@ func (c *conn) probeProtocol(err error) error {
 	}
 	var b [len(magic)]byte
 	if _, readErr := io.ReadFull(c, b[:]); readErr != nil || string(b[:]) == magic || string(b[:]) == proofMagic {
-		// a node that was just slow
+		// Either there is still no response, or the server is a node that was merely slow.
 		return err
 	}
 	return &notAnAnswerError{first: b}
 }
 
-// tlsAdvice adds to a TLS error what the operator can do.
+// tlsAdvice wraps a TLS handshake error with advice for the operator.
 func tlsAdvice(addr string, err error) error {
 	if errors.As(err, new(tls.RecordHeaderError)) {
 		return fmt.Errorf(

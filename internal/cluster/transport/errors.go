@@ -8,27 +8,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// ErrClosed is returned by all methods after Close.
+// ErrClosed is returned by a Transport's methods after Close has been called.
 var ErrClosed = errors.New("the transport is closed")
 
-// ErrUnknownNode is returned if the address of a node is not known.
+// ErrUnknownNode is returned when Options.Resolve has no address for a node.
 var ErrUnknownNode = errors.New("the address of this node is unknown")
 
-// RefusalCode is the reason why a node has refused a connection. The meaning of a code never changes.
+// RejectionCode identifies the reason why a node rejected a connection. The codes are sent over the
+// network, so their values must never change.
 type RefusalCode uint16
 
 const (
-	WrongVersion RefusalCode = 1  // no common protocol version
+	WrongVersion RefusalCode = 1  // the nodes have no protocol version in common
 	BadRequest   RefusalCode = 2  // the hello is invalid
 	WrongCluster RefusalCode = 3  // the node belongs to another cluster
-	WrongNode    RefusalCode = 4  // another node is at this address now
-	OwnAddress   RefusalCode = 5  // the node has connected to itself
-	CopyRunning  RefusalCode = 6  // the other side has the same node id: a copy of the data directory is running
-	DuplicateID  RefusalCode = 7  // a newer process with the same node id has connected
-	NotAdmitted  RefusalCode = 8  // Options.Admit returned false: not a member, or no longer one
-	Busy         RefusalCode = 9  // a limit on connections is reached
-	NotProved    RefusalCode = 10 // one side does not have the secret of the cluster
-	SetBack      RefusalCode = 11 // the other side has seen this node in a later state than its data directory has
+	WrongNode    RefusalCode = 4  // the address now belongs to another node
+	OwnAddress   RefusalCode = 5  // the node dialed itself
+	CopyRunning  RefusalCode = 6  // both sides have the same node ID (copied data directory)
+	DuplicateID  RefusalCode = 7  // a newer process with the same node ID has connected
+	NotAdmitted  RefusalCode = 8  // Options.Admit failed, for example for a removed member
+	Busy         RefusalCode = 9  // a connection limit has been reached
+	NotProved    RefusalCode = 10 // the two sides do not share the cluster secret
+	SetBack      RefusalCode = 11 // the dialer's data directory is older than the state it was last seen in
 )
 
 var refusalNames = map[RefusalCode]string{
@@ -41,29 +42,29 @@ func (c RefusalCode) String() string {
 	return cmp.Or(refusalNames[c], fmt.Sprintf("refusal %d", uint16(c)))
 }
 
-// RefusedError means that the other side has refused the connection.
+// RejectedError reports that the remote node rejected the connection during the handshake.
 type RefusedError struct {
-	Addr string // dialled address
+	Addr string // the address that was dialed
 	Code RefusalCode
-	Text string // message of the other side
+	Text string // the remote node's explanation
 }
 
 func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s refused (%s): %s", e.Addr, e.Code, e.Text)
 }
 
-// NotAPeerError means that the server at an address is not a node's peer port, because it uses
-// another protocol. Another attempt would not help.
+// NotAPeerError reports that the server at an address speaks some other protocol, and is therefore
+// not a node's peer port. Retrying will not help.
 type NotAPeerError struct {
-	Addr string // dialled address
-	Text string // what the server seems to be
+	Addr string // the address that was dialed
+	Text string // a guess at what kind of server it is
 }
 
 func (e *NotAPeerError) Error() string { return e.Addr + " is no node's peer port: " + e.Text }
 
-// RemoteError is an error that the Handler of another node has returned.
+// RemoteError is an error returned by the remote node's Handler.
 type RemoteError struct {
-	Node ring.NodeID // the other node
+	Node ring.NodeID // the remote node
 	Text string
 }
 

@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	failureDelay    = 10 * time.Millisecond  // for each failure from the same address
-	maxFailureDelay = 500 * time.Millisecond // a node behind the same address must still be able to connect
-	failuresExpire  = 10 * time.Second       // after the last failure, an address is forgotten
-	maxFailures     = 256                    // maximum number of remembered addresses
+	failureDelay    = 10 * time.Millisecond  // delay added per failure from the same address
+	maxFailureDelay = 500 * time.Millisecond // low enough for a legitimate node to still connect
+	failuresExpire  = 10 * time.Second       // how long after its last failure an address is tracked
+	maxFailures     = 256                    // maximum number of addresses tracked
 )
 
-// failures slows down addresses that fail to prove that they are nodes. Each attempt costs this node CPU
-// time for a TLS handshake. The connection is delayed and not refused, because a real node may share its
-// address with an attacker.
+// failures throttles addresses whose handshakes keep failing, because every attempt can cost this
+// node the CPU time of a TLS handshake. Their connections are delayed rather than rejected, because
+// a legitimate node may share an address with an attacker.
 type failures struct {
 	now func() time.Time
 
@@ -28,7 +28,7 @@ type failureCount struct {
 	last   time.Time
 }
 
-// add counts a failed handshake.
+// add records a failed handshake from host.
 func (f *failures) add(host string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -48,7 +48,7 @@ func (f *failures) add(host string) {
 	}
 }
 
-// delay returns how long the next handshake with an address must wait.
+// delay returns how long to wait before starting the next handshake with host.
 func (f *failures) delay(host string) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -65,7 +65,7 @@ func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	q.mu.Lock()
 	n := q.inUse
 	q.mu.Unlock()
-	if n > len(data)/chunkSize/4 { // the small frames may still have a few
+	if n > len(data)/chunkSize/4 { // the small frames may still occupy a few buffers
 		t.Errorf("%d buffers of %d bytes are used", n, chunkSize)
 	}
 	a.Send(z.id, []byte("behind"))
@@ -99,14 +99,14 @@ func TestFrames_FrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T)
 
 func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	b := newBook()
-	// The queue may fill before the connection is up, so both limits matter.
+	// The queue may fill up before the connection is established, so set both limits.
 	a := startNode(t, b, 1, withLimits(func(l *Limits) { l.QueueBytes, l.OfflineBytes = 1<<20, 1<<20 }))
 	z := startNode(t, b, 2)
 	release := make(chan struct{})
 	z.frames(func(ring.NodeID, []byte) { <-release })
 	frame := make([]byte, 10<<10)
 	suite.Eventually(t, "a full queue", func() bool {
-		for range 20 { // a fifth of the queue: the sockets' buffers must fill first
+		for range 20 { // send a fifth of the queue at a time, so that the socket buffers fill first
 			a.Send(z.id, frame)
 		}
 		return !a.Send(z.id, frame) && a.peerStats(z.id).Connected
@@ -138,12 +138,14 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	sendUntilHeard(t, a, z, "before")
 	z.Close()
 	suite.Eventually(t, "the loss to be noticed", func() bool { return !a.peerStats(z.id).Connected })
-	again := startNode(t, b, 2, withBoot(2)) // another port
+	again := startNode(t, b, 2, withBoot(2)) // listens on a different port
 	sendUntilHeard(t, a, again, "after")
 	sendUntilHeard(t, again, a, "back")
 	a.waitFor(t, "2 up 2", 1)
 }
 
+// A node that is backing off after a failed dial, here for an hour, redials as soon as the peer
+// connects to it.
 func TestFrames_PeerThatConnectsIsDialledImmediately(t *testing.T) {
 	b := newBook()
 	slow := withLimits(func(l *Limits) { l.PauseMin, l.PauseMax = time.Hour, time.Hour })
@@ -156,7 +158,7 @@ func TestFrames_PeerThatConnectsIsDialledImmediately(t *testing.T) {
 	sendUntilHeard(t, a, z, "then I need not wait an hour")
 }
 
-// unusedAddr is one on which nobody listens.
+// unusedAddr returns a loopback address that nothing is listening on.
 func unusedAddr(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -194,7 +196,7 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 	b := newBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive, l.Idle = 10*time.Millisecond, 100*time.Millisecond })
 
-	// One that has said hello and nothing since.
+	// Accepting side: the peer completes the handshake and then goes silent.
 	z := startNode(t, b, 2, quick)
 	c := dialRaw(t, z.Addr())
 	if a := shake(t, c, validHello(z, purposeFrames)); a.code != 0 {
@@ -205,7 +207,7 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 		t.Errorf("the connection was not closed in order: %v", err)
 	}
 
-	// One that takes the connection and says nothing.
+	// Dialing side: the peer accepts the hello and then goes silent.
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -318,6 +320,8 @@ func TestClose_EndsEverythingWithErrClosed(t *testing.T) {
 	}
 }
 
+// A frame is queued, and its epoch ends while the handshake is still in progress. The frame must be
+// discarded rather than sent over the new connection.
 func TestFrames_OfAnEndedEpochAreNotSent(t *testing.T) {
 	b := newBook()
 	epoch, endEpoch := context.WithCancel(t.Context())

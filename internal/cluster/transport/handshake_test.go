@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// Each kind of invalid hello is rejected with its own code and explanation. The connection is
+// closed, the rejection is logged, and the Handler is never called.
 func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withBoot(7), func(o *Options) {
@@ -78,7 +80,7 @@ func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 		t.Errorf("refused with %v", err)
 	}
 	suite.Eventually(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "lives at this address") })
-	z := startNode(t, b, 2) // and the book is right again
+	z := startNode(t, b, 2) // also corrects node 2's entry in the address book
 	sendUntilHeard(t, a, z, "found")
 	if s := a.peerStats(z.id); s.LastError != "" || !s.Connected {
 		t.Errorf("the peer's statistics are %+v, want a connection and no error", s)
@@ -156,6 +158,8 @@ func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 	}
 }
 
+// A peer reconnects while the Handler is still processing a frame from its old connection. The new
+// handshake must not complete, and PeerUp must not be called, until the Handler has returned.
 func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
@@ -188,6 +192,8 @@ func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 	}
 }
 
+// Two processes connect with the same node ID. Once the newer one has sent a frame, the older one
+// is disconnected, and all of its later connections are rejected and logged as errors.
 func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
@@ -226,8 +232,8 @@ func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 	}
 }
 
-// A hello may wait in the kernel of a node that is slow while its sender restarts. It must not lock the
-// sender's next life out.
+// A hello can wait in the kernel buffers of a slow node while its sender restarts. When it is
+// finally read, it must not cause the restarted process to be treated as stale.
 func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
@@ -238,7 +244,7 @@ func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *
 	living.Write(appendFrame(nil, []byte("I live")))
 	z.waitFor(t, "ee: I live", 1)
 	dead := dialRaw(t, z.Addr())
-	shake(t, dead, hello(1)) // says no more
+	shake(t, dead, hello(1)) // the old process never sends a frame
 	dead.Close()
 	z.waitFor(t, "ee down", 2)
 	again := dialRaw(t, z.Addr())
@@ -247,14 +253,16 @@ func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *
 	}
 }
 
-// The older process dials again immediately, so its hello can be accepted just before the newer one's first frame.
+// A replaced process redials immediately, so its hello may be accepted just before the newer
+// process's first frame arrives. The older process must then be disconnected without displacing the
+// newer one.
 func TestHandshake_ProcessThatIsReplacedAfterItsHelloDoesNotLockTheNewerOut(t *testing.T) {
 	z := startNode(t, newBook(), 2)
 	hello := func(boot uint64) hello { h := validHello(z, purposeFrames); h.boot = boot; return h }
 	older := dialRaw(t, z.Addr())
 	shake(t, older, hello(1))
 	p := z.knownPeer(hello(1).from)
-	p.confirmBoot(1) // on its earlier connection
+	p.confirmBoot(1) // as if it had sent a frame on an earlier connection
 	p.confirmBoot(2)
 
 	older.Write(appendFrame(nil, []byte("older")))
@@ -294,13 +302,13 @@ func TestHandshake_SlowHandshakesBlockNoOtherNode(t *testing.T) {
 	var slow []net.Conn
 	for range 20 {
 		c := dialRaw(t, z.Addr())
-		c.Write([]byte(magic)) // and no more
+		c.Write([]byte(magic)) // never finish the hello
 		slow = append(slow, c)
 	}
 	suite.Eventually(t, "the bound to hold", func() bool { return z.handshaking() == 4 })
 	a := startNode(t, b, 1)
 	sendUntilHeard(t, a, z, "hello")
-	for _, c := range slow[:16] { // the oldest had to go
+	for _, c := range slow[:16] { // the oldest connections must have been closed
 		if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
 			t.Errorf("a slow connection stays: %v", err)
 		}
@@ -318,7 +326,7 @@ func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
 			t.Errorf("%s: reading returned %v, want the node to close the connection", name, err)
 		}
 	}
-	c := dialRaw(t, z.Addr()) // a call without a request
+	c := dialRaw(t, z.Addr()) // completes the handshake for a call, but never sends the request
 	shake(t, c, h)
 	if _, err := io.Copy(io.Discard, c); err != nil {
 		t.Errorf("no request: %v", err)
@@ -366,7 +374,7 @@ func TestHandshake_WhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
 	}
 }
 
-// bytes is append for tests.
+// bytes returns the encoded hello.
 func (h hello) bytes() []byte { return h.append(nil) }
 
 func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
@@ -376,9 +384,11 @@ func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
 		bytes []byte
 		want  string
 	}{
-		"damaged":   {damaged, "checksum"},
-		"oversize":  {[]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, "limit is"},
-		"one above": {le.AppendUint32(nil, 65<<20+1), ""}, // no checksum yet: nothing happens until it is there
+		"damaged":  {damaged, "checksum"},
+		"oversize": {[]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}, "limit is"},
+		// The length is one byte over the limit, but it is not checked until the rest of the header
+		// arrives.
+		"one above": {le.AppendUint32(nil, 65<<20+1), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			z := startNode(t, newBook(), 2)

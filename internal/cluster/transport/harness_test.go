@@ -17,14 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// waitLimit is for what must happen in the end; nothing waits so long unless it fails.
+// waitLimit is the timeout for events that must happen eventually. Only a failing test waits this
+// long.
 const waitLimit = 30 * time.Second
 
 var testCluster = ring.NodeID{0xc1}
 
 func nodeID(n byte) ring.NodeID { return ring.NodeID{n} }
 
-// book is the addresses that all nodes of a test know.
+// book is the address book that all nodes in a test share.
 type book struct {
 	mu    sync.Mutex
 	addrs map[ring.NodeID]string
@@ -51,16 +52,17 @@ type (
 	callFunc     func(ctx context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error)
 )
 
-// recorder is a Handler that tells a test what it has heard, or does what the test says.
+// recorder records the Handler calls of a test node. A test can also install its own functions to
+// handle frames, snapshots and calls.
 type recorder struct {
 	mu         sync.Mutex
-	events     []string // up, down and frames in order, of all peers
+	events     []string // PeerUp, PeerDown and Frame calls for all peers, in order
 	onFrame    frameFunc
 	onSnapshot snapshotFunc
 	onCall     callFunc
 }
 
-// handler is a recorder as a Handler.
+// handler adapts a recorder to the Handler interface.
 type handler struct{ *recorder }
 
 func (r *recorder) frames(f frameFunc)       { r.mu.Lock(); defer r.mu.Unlock(); r.onFrame = f }
@@ -120,13 +122,13 @@ func (r *recorder) all() string {
 	return strings.Join(r.events, "\n")
 }
 
-// waitFor waits until an event has come n times.
+// waitFor waits until event has been recorded at least n times.
 func (r *recorder) waitFor(t *testing.T, event string, n int) {
 	t.Helper()
 	suite.Eventually(t, fmt.Sprintf("%d × %q", n, event), func() bool { return r.count(event) >= n })
 }
 
-// logs keeps what a transport has logged.
+// logs captures a transport's log output.
 type logs struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -148,7 +150,7 @@ func (l *logs) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// testNode is one node of a test.
+// testNode is a Transport together with its recorded events and log output.
 type testNode struct {
 	*Transport
 	*recorder
@@ -156,7 +158,7 @@ type testNode struct {
 	logs *logs
 }
 
-// startNode starts node n of the test's cluster and enters its address in the book.
+// startNode starts node n of the test cluster and adds its address to b.
 func startNode(t testing.TB, b *book, n byte, change ...func(*Options)) *testNode {
 	t.Helper()
 	node := &testNode{recorder: &recorder{}, id: nodeID(n), logs: &logs{}}
@@ -181,7 +183,7 @@ func withBoot(boot uint64) func(*Options) { return func(o *Options) { o.Boot = b
 
 func withLimits(change func(*Limits)) func(*Options) { return func(o *Options) { change(&o.Limits) } }
 
-// stats returns what one node knows of another.
+// peerStats returns n's statistics for the peer with the given ID.
 func (n *testNode) peerStats(id ring.NodeID) stats.Peer {
 	for _, p := range n.Stats() {
 		if p.ID == id.String() {
@@ -191,7 +193,8 @@ func (n *testNode) peerStats(id ring.NodeID) stats.Peer {
 	return stats.Peer{}
 }
 
-// sendUntilHeard repeats a frame until the other side has it: Send promises nothing.
+// sendUntilHeard resends a frame until the receiver has recorded it, because Send does not
+// guarantee delivery.
 func sendUntilHeard(t *testing.T, from, to *testNode, text string) {
 	t.Helper()
 	event := fmt.Sprintf("%x: %s", from.id[0], text)
@@ -204,7 +207,7 @@ func sendUntilHeard(t *testing.T, from, to *testNode, text string) {
 	})
 }
 
-// dialRaw opens a TCP connection for a test that speaks for itself.
+// dialRaw opens a plain TCP connection, for tests that speak the wire protocol directly.
 func dialRaw(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
@@ -216,7 +219,7 @@ func dialRaw(t *testing.T, addr string) net.Conn {
 	return c
 }
 
-// validHello is one that the node takes.
+// validHello returns a hello from the fake node 0xee that the given node will accept.
 func validHello(to *testNode, what purpose) hello {
 	return hello{
 		lowest: clusterversion.Oldest, highest: clusterversion.Newest, purpose: what,
@@ -224,7 +227,7 @@ func validHello(to *testNode, what purpose) hello {
 	}
 }
 
-// shake says hello and returns the answer.
+// shake sends a hello over c and returns the reply.
 func shake(t *testing.T, c net.Conn, h hello) answer {
 	t.Helper()
 	if _, err := c.Write(h.append(nil)); err != nil {
@@ -237,7 +240,7 @@ func shake(t *testing.T, c net.Conn, h hello) answer {
 	return a
 }
 
-// handshaking returns the number of incoming connections before the end of their handshake.
+// handshaking returns the number of incoming connections whose handshake is in progress.
 func (t *Transport) handshaking() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

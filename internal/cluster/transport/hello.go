@@ -14,15 +14,16 @@ import (
 
 const (
 	magic = "VNODE"
-	// developmentMagic began the hello of development builds, whose versions had other meanings.
+	// developmentMagic is the magic string of pre-release development builds, which numbered their
+	// protocol versions differently. It is recognized only to give a clear error.
 	developmentMagic = "VPEER"
 
 	helloSize  = 68
 	answerSize = 56
-	maxText    = 512 // maximum size of an answer's text in bytes
+	maxText    = 512 // maximum size of the text in a reply, in bytes
 )
 
-// purpose is what a connection is used for.
+// purpose identifies the kind of traffic that a connection carries.
 type purpose uint8
 
 const (
@@ -40,13 +41,14 @@ var purposeNames = map[purpose]string{
 
 func (p purpose) String() string { return cmp.Or(purposeNames[p], fmt.Sprintf("purpose %d", uint8(p))) }
 
-// hello is the first message on a connection, from the side that has dialled.
+// hello is the first handshake message, sent by the dialing side. It identifies the sender and the
+// purpose of the connection. The package comment describes its encoding.
 type hello struct {
-	lowest, highest uint8 // protocol versions of the sender
+	lowest, highest uint8 // range of protocol versions that the sender supports
 	purpose         purpose
-	cluster         ring.NodeID // zero: the sender has no cluster
+	cluster         ring.NodeID // zero if the sender is not a cluster member yet
 	from            ring.NodeID
-	to              ring.NodeID // zero: any node
+	to              ring.NodeID // zero matches any node
 	boot            uint64
 }
 
@@ -63,7 +65,8 @@ func (h *hello) append(b []byte) []byte {
 
 var errHello = errors.New("the hello does not match its checksum")
 
-// notAPeerError is the error if a connection does not start with the magic bytes.
+// notAPeerError is returned on the accepting side when a connection does not start with the magic
+// bytes. Its message uses the bytes that did arrive to guess what connected.
 type notAPeerError struct{ first [len(magic)]byte }
 
 func (e *notAPeerError) Error() string {
@@ -87,7 +90,7 @@ func readHello(src io.Reader) (hello, error) {
 		return h, err
 	}
 	if string(b[:len(magic)]) == proofMagic {
-		return h, errNotProved // this node has no secret
+		return h, errNotProved // the sender has a secret, but this node does not
 	}
 	if string(b[:len(magic)]) != magic {
 		return h, &notAPeerError{first: [len(magic)]byte(b[:])}
@@ -104,14 +107,15 @@ func readHello(src io.Reader) (hello, error) {
 	}, nil
 }
 
-// answer is the accepting side's answer to a hello.
+// helloReply is the accepting side's response to a hello. A zero code means that the connection was
+// accepted.
 type answer struct {
-	version uint8 // protocol version for this connection
+	version uint8 // negotiated protocol version
 	code    RefusalCode
-	node    ring.NodeID // the answering node; zero in a refusal
-	cluster ring.NodeID // zero in a refusal
+	node    ring.NodeID // the replying node; zero in a rejection
+	cluster ring.NodeID // zero in a rejection
 	boot    uint64
-	text    string // reason of a refusal
+	text    string // the reason for a rejection
 }
 
 func (a *answer) append(b []byte) []byte {
@@ -130,7 +134,7 @@ func (a *answer) append(b []byte) []byte {
 	return append(b, text...)
 }
 
-// readAnswer reads and decodes an answer.
+// readHelloReply reads and decodes the reply to a hello.
 func readAnswer(src io.Reader) (answer, error) {
 	var a answer
 	var b [answerSize + maxText]byte
@@ -160,16 +164,16 @@ func readAnswer(src io.Reader) (answer, error) {
 	}, nil
 }
 
-// notAnAnswerError is the error of the dialling side if the answer does not start with the magic bytes.
+// badReplyError is returned on the dialing side when the reply does not start with the magic bytes.
 type notAnAnswerError struct{ first [len(magic)]byte }
 
 func (e *notAnAnswerError) Error() string { return "what answers is not a node's peer port" }
 
-// describe returns a guess of the kind of server that has answered. overTLS: this node and the
-// connection use TLS.
+// describe guesses from the first bytes of the reply what kind of server sent it. overTLS indicates
+// whether the connection already uses TLS.
 func (e *notAnAnswerError) describe(overTLS bool) string {
 	first := string(e.first[:])
-	isTLSRecord := (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3 // an alert or a handshake
+	isTLSRecord := (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3 // TLS alert or handshake
 	switch {
 	case strings.HasPrefix(first, "HTTP/"):
 		return "HTTP answers there, as at a node's port for metrics; peer ports are 8344 by default"
@@ -182,7 +186,8 @@ func (e *notAnAnswerError) describe(overTLS bool) string {
 	return fmt.Sprintf("something else answers there (%q)", printable(e.first[:]))
 }
 
-// printable removes control characters from received text before it is logged.
+// printable makes text from the network safe to log by replacing control characters and invalid
+// UTF-8.
 func printable(b []byte) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

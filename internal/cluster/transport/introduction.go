@@ -9,15 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Introduction is a connection between two members, after the hello and before it is used: see Options.Introduce.
+// Introduction gives Options.Introduce access to a connection between two cluster members, after
+// the hello has been accepted and before the connection carries any other traffic.
 type Introduction struct {
 	Peer ring.NodeID
 
 	c *conn
 }
 
-// Swap sends a message, and returns the one that the peer has sent with its own call of Swap. Both sides send
-// first, so only one of the two messages may be large. The limit is Limits.CallBytes.
+// Swap sends a message to the peer and returns the message that the peer passed to its own Swap
+// call. Both sides write before they read, so only one of the two messages may be large; otherwise
+// both writes could block. A message may not exceed Limits.CallBytes.
 func (in Introduction) Swap(message []byte) ([]byte, error) {
 	if _, err := in.c.Write(appendFrame(nil, message)); err != nil {
 		return nil, err
@@ -26,12 +28,15 @@ func (in Introduction) Swap(message []byte) ([]byte, error) {
 	if _, err := io.ReadFull(in.c, header[:]); err != nil {
 		return nil, err
 	}
-	payload := io.LimitReader(in.c, int64(le.Uint32(header[:]))) // later bytes belong to the connection's purpose
+	// Read exactly one frame, because any bytes after it belong to the connection's regular
+	// traffic.
+	payload := io.LimitReader(in.c, int64(le.Uint32(header[:])))
 	frames := frameReader{src: io.MultiReader(bytes.NewReader(header[:]), payload), max: in.c.t.limits.CallBytes}
 	return frames.next()
 }
 
-// introduce ends the handshake on both sides.
+// introduce is the last step of the handshake on both sides. It runs Options.Introduce if both
+// nodes are cluster members, and clears the handshake deadline.
 func (c *conn) introduce(h hello, peer ring.NodeID) error {
 	t := c.t
 	if betweenMembers := !h.cluster.IsZero(); betweenMembers && t.options.Introduce != nil {
@@ -45,7 +50,8 @@ func (c *conn) introduce(h hello, peer ring.NodeID) error {
 	return c.SetDeadline(time.Time{})
 }
 
-// Introduced returns the nodes with an open connection that has passed Options.Introduce, in ascending order.
+// Introduced returns, in ascending order, the nodes that have an open connection that has passed
+// Options.Introduce.
 func (t *Transport) Introduced() (nodes []ring.NodeID) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -58,7 +64,8 @@ func (t *Transport) Introduced() (nodes []ring.NodeID) {
 	return nodes
 }
 
-// Disconnect closes those connections with a node, in both directions, and reports whether there were any.
+// Disconnect closes all incoming and outgoing connections with node that have passed
+// Options.Introduce. It reports whether there were any.
 func (t *Transport) Disconnect(node ring.NodeID) (closed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

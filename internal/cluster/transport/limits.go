@@ -5,35 +5,35 @@ import (
 	"time"
 )
 
-// Limits protect a node against its peers: they limit its memory and its waiting time. A zero field means
-// the default.
+// Limits bounds the memory that a node uses for its peers and the time that it waits for them. A
+// zero field selects the default value.
 type Limits struct {
-	FrameBytes         int // largest frame; default 65 MiB
-	QueueBytes         int // frames that wait or are being sent to one connected peer; default 64 MiB
-	OfflineBytes       int // the same for a peer without a connection; default 4 MiB
-	CallBytes          int // request or reply of a call, header of a snapshot; default 8 MiB
-	NonMemberCallBytes int // request of a node outside the cluster; default 64 KiB
+	FrameBytes         int // maximum frame size; default 65 MiB
+	QueueBytes         int // maximum data queued or in flight per connected peer; default 64 MiB
+	OfflineBytes       int // maximum data queued per disconnected peer; default 4 MiB
+	CallBytes          int // maximum size of a call request, call reply or snapshot header; default 8 MiB
+	NonMemberCallBytes int // maximum size of a call request from a non-member; default 64 KiB
 
-	Connections int // established incoming connections; default 1024
+	Connections int // maximum number of established incoming connections; default 1024
 
-	// incoming connections before the end of the handshake; if there are more, the oldest is
-	// closed; default 128
+	// Handshakes is the maximum number of incoming connections with an unfinished handshake. When a
+	// new connection would exceed it, the oldest is closed. The default is 128.
 	Handshakes int
 
-	Snapshots      int // incoming snapshots at the same time; default 64
-	NonMemberCalls int // calls from nodes outside the cluster at the same time; default 8
-	Peers          int // nodes with a queue or a connection; default 1024
+	Snapshots      int // maximum number of concurrent incoming snapshots; default 64
+	NonMemberCalls int // maximum number of concurrent calls from non-members; default 8
+	Peers          int // maximum number of nodes with a queue or a connection; default 1024
 
-	Dial      time.Duration // TCP connect; default 2 s
-	Handshake time.Duration // TLS and both hellos; also the time until the request of a call is complete; default 5 s
-	Frame     time.Duration // from the first to the last byte of a frame, and 1 s more for each MB; default 30 s
-	Write     time.Duration // for each piece of at most 512 KiB; default 10 s
-	Keepalive time.Duration // time without data after which a keepalive is sent; default 1 s
-	Idle      time.Duration // time without data after which a connection is closed; default 5 s
-	Unused    time.Duration // time without frames for a peer after which its connections are closed; default 15 s
+	Dial      time.Duration // timeout for establishing a TCP connection; default 2 s
+	Handshake time.Duration // timeout for TLS and the hellos, and for reading a call request; default 5 s
+	Frame     time.Duration // timeout for receiving a frame once it has begun, plus 1 s per MB; default 30 s
+	Write     time.Duration // timeout for writing each piece of up to 512 KiB; default 10 s
+	Keepalive time.Duration // a keepalive is sent after this long without a write; default 1 s
+	Idle      time.Duration // a connection is closed after this long without incoming data; default 5 s
+	Unused    time.Duration // a peer is disconnected after this long with no frames to send; default 15 s
 	Call      time.Duration // maximum duration of an incoming call; default 60 s
-	PauseMin  time.Duration // pause between the first attempts to connect; default 50 ms
-	PauseMax  time.Duration // pause between later attempts; default 1 s
+	PauseMin  time.Duration // initial backoff between connection attempts; default 50 ms
+	PauseMax  time.Duration // maximum backoff between connection attempts; default 1 s
 }
 
 func (l *Limits) setDefaults() {
@@ -61,5 +61,5 @@ func (l *Limits) setDefaults() {
 	setDefault(&l.PauseMax, time.Second)
 }
 
-// setDefault sets a field that is zero.
+// setDefault sets *field to value if *field is zero.
 func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }

@@ -11,8 +11,9 @@ const (
 	maxLogKinds = 256
 )
 
-// logLimiter limits repeated log messages, because any client that connects can cause some of them.
-// It allows one line of each kind per logInterval, and at most maxLogKinds kinds.
+// logLimiter rate-limits log messages, so that a client that can reach the peer port cannot flood
+// the log. It allows one message of each kind per logInterval, for at most maxLogKinds kinds at a
+// time.
 type logLimiter struct {
 	now func() time.Time
 
@@ -20,7 +21,7 @@ type logLimiter struct {
 	last map[string]time.Time // guarded by mu
 }
 
-// allow reports whether a line of this kind may be written now.
+// allow reports whether a message of the given kind may be logged now.
 func (q *logLimiter) allow(kind string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Every goroutine that a test of this package starts has ended with it.
+// TestMain fails the run if any test leaks a goroutine.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
 	goleak.VerifyTestMain(m)

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// outsider listens and does with each connection what answer says, until the test ends.
+// outsider starts a fake server that calls respond for each connection, and returns its address.
+// The server stops when the test ends.
 func outsider(t *testing.T, answer func(c net.Conn)) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -34,7 +35,7 @@ func outsider(t *testing.T, answer func(c net.Conn)) (addr string) {
 	return l.Addr().String()
 }
 
-// untilLineEnd reads up to an empty line, as a server of lines does before it says anything.
+// untilLineEnd reads up to the first blank line, as a line-based server does before it responds.
 func untilLineEnd(c net.Conn) {
 	var seen []byte
 	b := make([]byte, 1)
@@ -46,6 +47,9 @@ func untilLineEnd(c net.Conn) {
 	}
 }
 
+// Dialing a server that speaks another protocol returns a NotAPeerError that describes the server.
+// A server that is silent, slow or closes the connection could be an unhealthy node, so it must not
+// produce that error.
 func TestDial_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, newBook(), 1, func(o *Options) { o.Limits.Handshake = 300 * time.Millisecond })

@@ -13,33 +13,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// peer is the state for another node: the queue of frames for it, the goroutine (run) that sends them, and
-// the connection on which its frames arrive.
+// peer holds the transport's state for one remote node: the queues of outgoing frames, the state of
+// the goroutine that sends them (see run), and the connection on which the node's frames arrive.
 type peer struct {
 	t     *Transport
 	node  ring.NodeID
 	queue queue
-	// urgent are frames that must not wait behind others: see urgent.go.
+	// urgent holds frames that must not wait behind those in queue; see urgent.go.
 	urgent  queue
-	dialNow chan struct{} // capacity 1: the other side is alive, dial now
+	dialNow chan struct{} // capacity 1; tells run to skip its backoff because the peer is alive
 
-	ended chan struct{} // guarded by t.mu; closed when the last run has ended
+	ended chan struct{} // guarded by t.mu; closed when the most recent run goroutine exits
 
-	usage usage           // only used by run
-	epoch context.Context // only used by run; no queued frame is from an earlier Options.Epoch
+	usage usage           // used only by run
+	epoch context.Context // used only by run; the oldest Options.Epoch that a queued frame can belong to
 
-	version atomic.Uint32 // protocol version of the last handshake; 0: none yet
+	version atomic.Uint32 // protocol version of the last handshake, or 0 before the first
 
 	sentFrames, sentBytes, receivedFrames, receivedBytes, dropped atomic.Uint64
 
 	mu        sync.Mutex
 	connected bool      // guarded by mu
-	addr      string    // guarded by mu; last dialled address
+	addr      string    // guarded by mu; the address that was last dialed
 	lastErr   string    // guarded by mu
-	logged    string    // guarded by mu; error that was already logged
+	logged    string    // guarded by mu; the last error that was logged
 	in        *incoming // guarded by mu
-	boot      uint64    // guarded by mu; newest process that has connected and sent a frame; zero: none
-	stale     []uint64  // guarded by mu; processes that were replaced by a newer one, at most maxStale
+	boot      uint64    // guarded by mu; boot ID of the newest process that has sent a frame, or 0
+	stale     []uint64  // guarded by mu; boot IDs of up to maxStale replaced processes
 }
 
 // maxStale is the maximum length of peer.stale.
@@ -52,8 +52,9 @@ func newPeer(t *Transport, node ring.NodeID) *peer {
 	return p
 }
 
-// run connects, and connects again after failures, until ctx ends or no address is known. It waits
-// without a connection while the peer is unused.
+// run is the peer's sender goroutine. It dials the peer, sends the queued frames, and redials with
+// backoff after a failure. While the peer is unused, it waits for the next frame without holding a
+// connection. It returns when ctx is done or the peer's address is no longer known.
 func (p *peer) run(ctx context.Context) {
 	t := p.t
 	defer p.discard(&p.queue)
@@ -71,7 +72,7 @@ func (p *peer) run(ctx context.Context) {
 			return
 		}
 		lasted, err := p.connectAndSend(ctx, addr)
-		if lasted > t.limits.PauseMax { // the connection has worked, so the backoff starts again
+		if lasted > t.limits.PauseMax { // the connection was healthy for a while, so restart the backoff
 			pause.Reset()
 		}
 		if ctx.Err() != nil {
@@ -99,8 +100,8 @@ func (p *peer) run(ctx context.Context) {
 	}
 }
 
-// connectAndSend opens a connection and sends frames over it. It returns why the connection has ended or could not
-// be opened, and the time for which it has existed.
+// connectAndSend opens the main connection and sends frames over it until it is closed. It returns
+// how long the connection lasted, and the error that ended it or prevented it from being opened.
 func (p *peer) connectAndSend(ctx context.Context, addr string) (lasted time.Duration, err error) {
 	began := time.Now()
 	c, a, err := p.t.open(ctx, addr, p.node, purposeFrames)
@@ -124,8 +125,8 @@ func (p *peer) connectAndSend(ctx context.Context, addr string) (lasted time.Dur
 	return time.Since(began), err
 }
 
-// discard drops the queued frames, and reports whether there were any. Raft repeats the messages
-// that still matter, and old frames would only delay them.
+// discard empties q and reports whether it held any frames. Raft resends the messages that still
+// matter, and stale frames would only delay them.
 func (p *peer) discard(q *queue) bool {
 	q.take()
 	frames, _ := q.done()
@@ -133,7 +134,8 @@ func (p *peer) discard(q *queue) bool {
 	return frames > 0
 }
 
-// discardEndedEpoch drops the queued frames if some may be from an epoch that has ended.
+// discardEndedEpoch empties the queue if it may hold frames from an epoch that has ended; see
+// Options.Epoch.
 func (p *peer) discardEndedEpoch() {
 	if p.epoch == nil || p.epoch.Err() == nil {
 		return
@@ -144,7 +146,7 @@ func (p *peer) discardEndedEpoch() {
 	}
 }
 
-// up records a new connection.
+// up records that the main connection has been established, and raises the queue limit accordingly.
 func (p *peer) up(addr string) {
 	p.queue.setLimit(p.t.limits.QueueBytes)
 	p.mu.Lock()
@@ -156,7 +158,8 @@ func (p *peer) up(addr string) {
 	p.t.log.Info("connected to a peer", "peer", p.node, "addr", addr)
 }
 
-// failed records why there is no connection, and logs it unless the reason is the same as before.
+// failed records why the peer is disconnected and lowers the queue limit. It logs the error unless
+// it repeats the one that was logged last, and reports whether the peer was connected until now.
 func (p *peer) failed(addr string, err error) (wasConnected bool) {
 	p.queue.setLimit(p.t.limits.OfflineBytes)
 	text := err.Error()
@@ -181,10 +184,10 @@ func (p *peer) failed(addr string, err error) (wasConnected bool) {
 	return wasConnected
 }
 
-// stream writes a queue to a connection until ctx ends or the connection fails.
+// stream sends the frames in q over c until ctx is done or the connection fails.
 func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 	defer context.AfterFunc(ctx, c.abort)()
-	// The other side sends only keepalives. Reading them detects a dead connection.
+	// The remote side sends only keepalives. Read them in order to detect a dead connection.
 	var readErr error
 	readEnded := make(chan struct{})
 	p.t.tasks.Go(func() {
@@ -193,7 +196,7 @@ func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 			_, readErr = frames.next()
 		}
 		close(readEnded)
-		c.abort() // stops a write in progress
+		c.abort() // interrupt any write in progress
 	})
 	writeErr := p.write(c, q, readEnded)
 	c.abort()
@@ -201,13 +204,17 @@ func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 	return cmp.Or(writeErr, readErr)
 }
 
-// write sends the greeting, and then the queued frames and keepalives. It returns nil when stop is closed.
+// write sends the greeting, followed by the frames in q as they are added, and a keepalive whenever
+// the connection has been quiet for too long. It returns nil when stop is closed, and errUnused
+// when the main connection is no longer needed.
 func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
-	var greeting []byte // without one, the frame is a keepalive
+	var greeting []byte // an empty greeting is sent as a keepalive
 	if p.t.options.Greeting != nil {
 		greeting = p.t.options.Greeting()
 	}
-	if err := c.send(appendFrame(nil, greeting)); err != nil { // the first frame confirms that this process is alive
+	// The first frame is sent even if it is empty, because it shows the receiver that this process
+	// is alive; see confirmBoot.
+	if err := c.send(appendFrame(nil, greeting)); err != nil {
 		return err
 	}
 	timer := time.NewTimer(p.t.keepaliveEvery())
@@ -230,7 +237,7 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 				p.sentFrames.Add(uint64(frames))
 				p.sentBytes.Add(uint64(bytes))
 			}
-			q.done() // ends the last take, which was empty
+			q.done() // matches the final take, which returned nothing
 
 		case <-timer.C:
 			q.trim()
@@ -249,7 +256,7 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 	}
 }
 
-// sendChunks writes the result of queue.take.
+// sendChunks writes the chunks returned by queue.take to the connection.
 func (c *conn) sendChunks(chunks []chunk) error {
 	for _, chunk := range chunks {
 		chunk.seal()
@@ -265,24 +272,25 @@ func (c *conn) sendChunks(chunks []chunk) error {
 	return nil
 }
 
-// incoming is the connection on which a peer's frames arrive.
+// incoming represents the main connection on which a peer's frames arrive.
 type incoming struct {
 	c    *conn
 	boot uint64
-	done chan struct{} // closed after the last call of the Handler for this connection
+	done chan struct{} // closed after the last Handler call for this connection
 
-	urgentMu sync.Mutex // held while an urgent frame is handled
-	up       bool       // guarded by urgentMu: urgent frames may be handled
+	urgentMu sync.Mutex // held while the Handler processes an urgent frame
+	up       bool       // guarded by urgentMu; whether urgent frames may be delivered
 }
 
-// stalePeer reports whether a newer process with the same node id has replaced this one.
+// stalePeer reports whether the process with the given boot ID has been replaced by a newer process
+// with the same node ID.
 func (p *peer) stalePeer(boot uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Contains(p.stale, boot)
 }
 
-// setIncoming makes in the current connection, and returns the previous one.
+// setIncoming makes in the peer's current incoming connection and returns the previous one, if any.
 func (p *peer) setIncoming(in *incoming) *incoming {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -291,7 +299,7 @@ func (p *peer) setIncoming(in *incoming) *incoming {
 	return old
 }
 
-// clearIncoming removes a connection that setIncoming has set.
+// clearIncoming undoes setIncoming, unless another connection has replaced in since then.
 func (p *peer) clearIncoming(in *incoming) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -300,12 +308,13 @@ func (p *peer) clearIncoming(in *incoming) {
 	}
 }
 
-// confirmBoot records that the process of this boot is alive, because it has sent a frame. Only then the
-// previous process counts as replaced. A hello is not enough: it may have waited in the network buffers
-// after its sender had ended.
+// confirmBoot records that the process with the given boot ID has sent a frame and is therefore
+// alive, and marks the peer's previous process as stale. A hello is not sufficient evidence for
+// this, because it may have been waiting in the network buffers since before its sender exited.
 //
-// It reports false for a process that was replaced between its hello and its first frame. That process
-// must not replace its own successor, or both would be refused from then on.
+// confirmBoot returns false if the process was itself replaced between its hello and its first
+// frame. Such a process must not replace its successor, or both would be stale and neither could
+// connect again.
 func (p *peer) confirmBoot(boot uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

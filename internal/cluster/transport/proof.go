@@ -10,24 +10,27 @@ import (
 	"io"
 )
 
-// Proof of the cluster secret. With Options.Secret, both sides of a connection prove that they know the
-// secret, without sending it. First, each side sends a random number (a nonce). Then the hello, its answer,
-// and the request and reply of a call are each followed by a tag. The tag is an HMAC-SHA-256 of the
-// message. Its key depends on the secret, both nonces and all earlier tags. So an attacker cannot reuse a
-// tag on another connection or for another message. An attacker also cannot change the hello (node ids,
-// cluster, purpose) on its way.
+// This file implements authentication with the cluster secret. When Options.Secret is set, both
+// sides of a connection prove that they know the secret without sending it.
 //
-// Other frames and snapshots have no tags. The secret keeps unknown nodes out. Only TLS protects against an
-// attacker who can change the traffic between nodes. On three nodes with 1,000 callers, TLS costs about a
-// sixth more CPU time per request.
+// Each side first sends a random nonce. After that, the hello, its reply, and the request and reply
+// of a call are each followed by a tag, which is an HMAC-SHA-256 of the message. The HMAC key is
+// derived from the secret, both nonces and all earlier tags. As a result, an attacker can neither
+// replay a tag on another connection or for another message, nor modify the node IDs, cluster ID or
+// purpose in a hello.
+//
+// Ordinary frames and snapshot data are not tagged. The secret keeps unknown nodes from connecting,
+// but only TLS protects against an attacker who can modify the traffic between nodes. In a
+// three-node cluster with 1,000 callers, TLS adds about one sixth to the CPU time per request.
 
 const (
-	proofMagic = "VPRF\x01" // the last byte is the version of the proof; same length as magic
+	proofMagic = "VPRF\x01" // same length as magic; the last byte is the version of this scheme
 	nonceBytes = 32
 	tagBytes   = sha256.Size
 )
 
-// direction is part of each tag, so that a message cannot be sent back to its sender.
+// direction is mixed into every tag, so that an attacker cannot reflect a message back to its
+// sender. The value nextKey is used for key derivation.
 type direction byte
 
 const (
@@ -36,18 +39,20 @@ const (
 	nextKey     direction = 0
 )
 
-// proof is the state of the proof on one connection; nil: the node has no secret. Both sides process the
-// same messages in the same order.
+// proof holds the authentication state of one connection. The two sides stay in sync because they
+// process the same messages in the same order. A nil *proof means that no secret is configured, in
+// which case it adds and checks no tags.
 type proof struct {
-	key     []byte    // changes with each message
-	out, in direction // of the messages that this side sends and receives
+	key     []byte    // replaced after every message
+	out, in direction // directions of outgoing and incoming messages
 }
 
-// errNotProved is the error if one side has another secret or none.
+// errWrongSecret is returned when the two sides have different secrets, or only one side has a
+// secret.
 var errNotProved = errors.New(
 	"the two nodes do not have the same cluster secret: use the same --cluster-secret-file on all nodes")
 
-// sum returns the tag of a message.
+// sum returns the HMAC of d and parts under the current key.
 func (p *proof) sum(d direction, parts ...[]byte) []byte {
 	mac := hmac.New(sha256.New, p.key)
 	mac.Write([]byte{byte(d)})
@@ -57,10 +62,10 @@ func (p *proof) sum(d direction, parts ...[]byte) []byte {
 	return mac.Sum(nil)
 }
 
-// advance changes the key after each message.
+// advance derives the next key from the current key and the tag of the last message.
 func (p *proof) advance(tag []byte) { p.key = p.sum(nextKey, tag) }
 
-// tag returns the tag for an outgoing message, or nothing without a secret.
+// tag returns the tag for an outgoing message and advances the key. It returns nil if p is nil.
 func (p *proof) tag(parts ...[]byte) []byte {
 	if p == nil {
 		return nil
@@ -70,7 +75,8 @@ func (p *proof) tag(parts ...[]byte) []byte {
 	return tag
 }
 
-// check compares the tag of an incoming message in constant time.
+// check verifies the tag of an incoming message in constant time, and advances the key if it is
+// valid.
 func (p *proof) check(message, tag []byte) error {
 	if p == nil {
 		return nil
@@ -82,7 +88,7 @@ func (p *proof) check(message, tag []byte) error {
 	return nil
 }
 
-// open removes and checks the tag at the end of a message.
+// open verifies the tag at the end of message and returns the message without it.
 func (p *proof) open(message []byte) ([]byte, error) {
 	if p == nil {
 		return message, nil
@@ -94,7 +100,7 @@ func (p *proof) open(message []byte) ([]byte, error) {
 	return message[:at], p.check(message[:at], message[at:])
 }
 
-// readTag reads and checks the tag after a message.
+// readTag reads the tag that follows message from src and verifies it.
 func (p *proof) readTag(src io.Reader, message []byte) error {
 	if p == nil {
 		return nil
@@ -106,7 +112,8 @@ func (p *proof) readTag(src io.Reader, message []byte) error {
 	return p.check(message, tag[:])
 }
 
-// beginProof exchanges the nonces. The side that has dialled sends first.
+// beginProof exchanges nonces with the remote side and derives the connection's initial key. The
+// dialing side sends its nonce first. beginProof does nothing if no secret is configured.
 func (c *conn) beginProof(dialled bool) error {
 	secret := c.t.options.Secret
 	if secret == nil {
@@ -129,14 +136,14 @@ func (c *conn) beginProof(dialled bool) error {
 			return err
 		}
 		p.out, p.in = p.in, p.out
-		mine, theirs = theirs, mine // both sides hash the dialler's nonce first
+		mine, theirs = theirs, mine // both sides hash the dialer's nonce first
 	}
 	p.key = p.sum(nextKey, mine, theirs)
 	c.proof = p
 	return nil
 }
 
-// readNonce reads the other side's magic bytes and nonce.
+// readNonce reads the remote side's magic bytes and nonce, and returns both.
 func (c *conn) readNonce(dialled bool) ([]byte, error) {
 	b := make([]byte, len(proofMagic)+nonceBytes)
 	first := b[:len(magic)]
@@ -147,7 +154,8 @@ func (c *conn) readNonce(dialled bool) ([]byte, error) {
 	case string(first) == proofMagic:
 		_, err := io.ReadFull(c, b[len(first):])
 		return b, err
-	case string(first) == magic && dialled: // the other side has no secret, and this is its answer
+	case string(first) == magic && dialled:
+		// The remote side has no secret, and has sent a handshake reply instead of a nonce.
 		a, err := readAnswer(io.MultiReader(bytes.NewReader(first), c))
 		if err == nil && a.code != 0 {
 			err = &RefusedError{Addr: c.RemoteAddr().String(), Code: a.code, Text: a.text}

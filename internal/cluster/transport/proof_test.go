@@ -81,7 +81,7 @@ func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 	}
 }
 
-// What one connection has proved is worth nothing on another.
+// Replaying the recorded bytes of an authenticated call on a new connection must fail.
 func TestSecret_ProofCannotBeRepeated(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withSecret(7))
@@ -97,7 +97,8 @@ func TestSecret_ProofCannotBeRepeated(t *testing.T) {
 	suite.Eventually(t, "the repetition to be refused", func() bool { return strings.Contains(z.logs.String(), errNotProved.Error()) })
 }
 
-// An attacker between two nodes can cut them off, but cannot inject a request into a call.
+// An attacker between two nodes can disrupt a call, but cannot change its request, even with a
+// correct frame checksum.
 func TestSecret_CallCannotBeAlteredOnTheWay(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withSecret(7))
@@ -120,7 +121,8 @@ func TestSecret_CallCannotBeAlteredOnTheWay(t *testing.T) {
 	}
 }
 
-// tap passes connections on to a node, keeps what was sent there, and may change it.
+// tap is a man-in-the-middle proxy for one connection. It records the bytes sent to the node and
+// can modify them.
 type tap struct {
 	addr string
 	to   chan []byte

@@ -7,24 +7,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// chunkSize is the size of the buffers for queued bytes.
+// chunkSize is the size of the buffers that hold queued frames.
 const chunkSize = 64 << 10
 
-// uncopiedFactor limits the data of large frames in a queue to this multiple of the queue's limit. The queue
-// does not copy that data, but it still costs memory: it keeps entries alive that the groups' logs have
-// dropped.
+// uncopiedFactor bounds the total size of the large frames in a queue, as a multiple of the queue's
+// limit. The queue only references their data, but that still costs memory, because it keeps
+// entries alive after the Raft logs have released them.
 const uncopiedFactor = 4
 
-// chunk is a piece of the queued bytes.
+// chunk is a segment of a queue. It holds either a run of encoded small frames or a single large
+// frame.
 type chunk struct {
 	b []byte // at most chunkSize bytes
-	// large is the data of a large frame; nil: none. b is then the beginning of this frame, without
-	// its checksum, and is not reused.
+	// large references the data of a large frame, and is nil in an ordinary chunk. If it is set, b
+	// holds the start of that frame, with a header that seal has yet to fill in, and b is not
+	// reused.
 	large [][]byte
 }
 
-// seal completes the header of a large frame. The sender does it, because a checksum of 64 MiB
-// would delay the caller of add.
+// seal fills in the header of a large frame. It runs on the sender goroutine, because computing the
+// checksum of up to 64 MiB would delay the caller of addLarge.
 func (c *chunk) seal() {
 	if c.large != nil {
 		crc := checksum(crc32.Checksum(c.b[frameHeader:], castagnoli), c.large)
@@ -32,23 +34,27 @@ func (c *chunk) seal() {
 	}
 }
 
-// queue holds the encoded frames for one peer. They are stored one after the other in chunks of equal size.
-// So adding a frame never moves existing bytes, and chunks can be reused.
+// queue buffers the encoded frames that are waiting to be sent to one peer. Frames are packed back
+// to back into fixed-size chunks, so adding a frame never moves existing data, and chunks can be
+// reused.
+//
+// Any goroutine may add frames. A single sender goroutine removes them by calling take, writing the
+// chunks, and calling done. Frames count against the limit until done is called.
 type queue struct {
-	wake chan struct{} // capacity 1: frames were added to an empty queue
+	wake chan struct{} // capacity 1; signaled when a frame is added to an empty queue
 
 	mu       sync.Mutex
-	open     bool     // guarded by mu; frames are accepted
+	open     bool     // guarded by mu; whether frames are accepted
 	limit    int      // guarded by mu
-	bytes    int      // guarded by mu; waiting or being sent
-	uncopied int      // guarded by mu; part of bytes that was not copied
-	frames   int      // guarded by mu: waiting
-	chunks   []chunk  // guarded by mu: waiting
-	free     [][]byte // guarded by mu; empty chunks for reuse
-	peak     int      // guarded by mu; highest number of used chunks since the last trim
-	inUse    int      // guarded by mu
+	bytes    int      // guarded by mu; size of the frames that are waiting or being sent
+	uncopied int      // guarded by mu; the portion of bytes that is referenced, not copied
+	frames   int      // guarded by mu; number of waiting frames
+	chunks   []chunk  // guarded by mu; the waiting frames
+	free     [][]byte // guarded by mu; empty buffers for reuse
+	peak     int      // guarded by mu; maximum of inUse since the last trim
+	inUse    int      // guarded by mu; number of reusable buffers that hold frames
 
-	// Chunks that are being sent.
+	// These fields describe the chunks that take has returned and done has not yet released.
 	taken         []chunk
 	takenBytes    int
 	takenUncopied int
@@ -63,8 +69,9 @@ const (
 	queueClosed
 )
 
-// add copies a frame made of parts, of size bytes in total, to the end. A queue that is less than
-// half full accepts any frame: otherwise a stream of small frames could starve a large one.
+// add appends a frame whose payload is a copy of parts, which must total size bytes. A queue that
+// is at most half full accepts a frame of any size, because a steady stream of small frames could
+// otherwise starve a large one.
 func (q *queue) add(size int, parts [][]byte) addResult {
 	var header [frameHeader]byte
 	putHeader(header[:], size, checksum(0, parts))
@@ -85,7 +92,8 @@ func (q *queue) add(size int, parts [][]byte) addResult {
 	return added
 }
 
-// addLarge adds a frame of head and data to the end. It does not copy data, which must not change any more.
+// addLarge appends a frame whose payload is head followed by data. It copies head but only
+// references data, which the caller must not modify afterward.
 func (q *queue) addLarge(head []byte, data ...[]byte) addResult {
 	size := sizeOf(data)
 	q.mu.Lock()
@@ -103,7 +111,8 @@ func (q *queue) addLarge(head []byte, data ...[]byte) addResult {
 	return added
 }
 
-// count counts a frame of size bytes, and wakes the sender. mu is held.
+// count accounts for a new frame of size bytes, and wakes the sender if the queue was empty. The
+// caller must hold q.mu.
 func (q *queue) count(size int) {
 	q.bytes += size
 	q.frames++
@@ -112,7 +121,7 @@ func (q *queue) count(size int) {
 	}
 }
 
-// put copies b into the chunks. mu is held.
+// put copies b to the end of the queue, adding chunks as needed. The caller must hold q.mu.
 func (q *queue) put(b []byte) {
 	for len(b) > 0 {
 		if n := len(q.chunks); n == 0 || len(q.chunks[n-1].b) == chunkSize || q.chunks[n-1].large != nil {
@@ -125,7 +134,8 @@ func (q *queue) put(b []byte) {
 	}
 }
 
-// chunk returns an empty chunk. mu is held.
+// chunk returns an empty buffer for a new chunk, reusing a free one if possible. The caller must
+// hold q.mu.
 func (q *queue) chunk() []byte {
 	q.inUse++
 	q.peak = max(q.peak, q.inUse)
@@ -134,14 +144,16 @@ func (q *queue) chunk() []byte {
 		q.free = q.free[:n-1]
 		return c
 	}
-	if q.inUse <= 2 { // one is being sent, and one is filled. In a nearly idle queue they stay small
+	// A nearly idle queue needs only two buffers, one being sent and one being filled. Let those
+	// grow on demand so that they stay small.
+	if q.inUse <= 2 {
 		return nil
 	}
 	return make([]byte, 0, chunkSize)
 }
 
-// take returns everything in the queue. There is only one caller, which must call done before the next
-// take.
+// take removes and returns all waiting chunks. Only one goroutine may call it, and that goroutine
+// must call done before calling take again.
 func (q *queue) take() []chunk {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -153,7 +165,8 @@ func (q *queue) take() []chunk {
 	return q.taken
 }
 
-// done frees the chunks of the last take and returns how much they held.
+// done releases the chunks returned by the last take, and returns the number of frames and bytes
+// that they held.
 func (q *queue) done() (frames, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -175,7 +188,7 @@ func (q *queue) done() (frames, bytes int) {
 	return frames, bytes
 }
 
-// trim frees chunks that were not needed since the last trim.
+// trim releases the free buffers that have not been needed since the previous trim.
 func (q *queue) trim() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -186,14 +199,15 @@ func (q *queue) trim() {
 	q.peak = q.inUse
 }
 
-// setLimit changes the maximum size of the queue.
+// setLimit sets the maximum size of the queue in bytes.
 func (q *queue) setLimit(limit int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.limit = limit
 }
 
-// start opens a closed queue. It returns false if the queue was open.
+// start opens the queue with the given limit. It returns false, and changes nothing, if the queue
+// was already open.
 func (q *queue) start(limit int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -205,7 +219,7 @@ func (q *queue) start(limit int) bool {
 	return true
 }
 
-// stop closes the queue; it accepts no more frames.
+// stop closes the queue, so that it rejects new frames.
 func (q *queue) stop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This test applies random sequences of operations to a queue and to a simple model. The queue must
+// return exactly the bytes that were added, accept a frame only if it fits the limits, and keep its
+// accounting in step with the model.
 func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		const limit = 3 * chunkSize
@@ -18,10 +21,10 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 			t.Fatalf("a closed queue: %v", got)
 		}
 		q.start(limit)
-		var want, got []byte // what waits, and what has been taken
+		var want, got []byte // the waiting bytes, and the bytes returned by the last take
 		taken := 0
 		frames := 0
-		// bytes that were not copied, part of want and got
+		// These count the bytes in want and got that the queue references instead of copying.
 		large := 0
 		largeTaken := 0
 		t.Repeat(map[string]func(*rapid.T){
@@ -140,7 +143,7 @@ func TestQueue_GivesBackTheMemoryOfABurst(t *testing.T) {
 	if len(q.free) < 500 {
 		t.Fatalf("%d chunks kept for the next burst", len(q.free))
 	}
-	q.trim() // the burst was since the last
+	q.trim() // releases nothing, because the burst needed all of the chunks
 	q.add(1, [][]byte{{1}})
 	q.take()
 	q.done()

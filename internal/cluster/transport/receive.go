@@ -8,10 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// errReplaced closes the connection of a process that is refused with DuplicateID when it dials again.
+// errReplaced closes the connection of a process that a newer process has replaced. If the old
+// process dials again, it is rejected with DuplicateID.
 var errReplaced = errors.New("a newer process has connected with the same node id")
 
-// receiveFrames passes a peer's frames to the Handler until the connection ends.
+// receiveFrames serves a peer's main connection, passing its frames to the Handler until the
+// connection is closed. If the peer already has an incoming connection, receiveFrames first closes
+// it and waits for its last Handler call, so that PeerUp and PeerDown alternate and frames stay in
+// order.
 func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	in := &incoming{c: c, boot: h.boot, done: make(chan struct{})}
 	old := p.setIncoming(in)
@@ -41,8 +45,8 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	return c.receiveAll(p.deliver, h.boot)
 }
 
-// receiveAll runs the receive loop of a connection while it sends keepalives. It is no error if the other side
-// closes the connection between two frames.
+// receiveAll runs a connection's receive loop and sends keepalives until the loop returns. It
+// returns nil if the remote side closed the connection at a frame boundary.
 func (c *conn) receiveAll(loop func(c *conn, boot uint64) error, boot uint64) (err error) {
 	c.withKeepalives(c.t.ctx, func(context.Context) { err = loop(c, boot) })
 	if err == io.EOF {
@@ -51,18 +55,19 @@ func (c *conn) receiveAll(loop func(c *conn, boot uint64) error, boot uint64) (e
 	return err
 }
 
-// checkGreeting checks the first frame of a connection: see Options.Greeting.
+// checkGreeting validates the first frame of a connection; see Options.Greeting.
 func (p *peer) checkGreeting(boot uint64, frame []byte) error {
 	switch {
 	case len(frame) == 0 || p.t.options.CheckGreeting == nil:
 		return nil
-	case p.stalePeer(boot): // its greeting is out of date
+	case p.stalePeer(boot): // the greeting of a replaced process is out of date
 		return errReplaced
 	}
 	return p.t.options.CheckGreeting(p.node, boot, frame)
 }
 
-// deliver reads frames and passes them on.
+// deliver is the receive loop of the main connection. It passes every frame except keepalives to
+// the Handler.
 func (p *peer) deliver(c *conn, boot uint64) error {
 	frames := c.frames(p.t.limits.FrameBytes, p.t.limits.Idle)
 	for first := true; ; first = false {

@@ -6,7 +6,8 @@ import (
 	"io"
 )
 
-// A reply is one frame after any number of keepalives: u8 status, then the body or the error message.
+// The reply to a call or snapshot is a single frame, which may be preceded by any number of
+// keepalives. It holds a u8 status, followed by either the body or the error text.
 const (
 	replyOK    = 0
 	replyError = 1
@@ -14,7 +15,7 @@ const (
 	maxErrorText = 4 << 10
 )
 
-// sendReply sends the result of the Handler.
+// sendReply sends the Handler's result: body if err is nil, and otherwise the text of err.
 func (c *conn) sendReply(body []byte, err error) error {
 	status := []byte{replyOK}
 	if err != nil {
@@ -25,7 +26,7 @@ func (c *conn) sendReply(body []byte, err error) error {
 	return c.send(appendFrame(nil, status, body, c.proof.tag(status, body)))
 }
 
-// awaitReply waits for the reply and skips keepalives. The caller owns the returned body.
+// awaitReply reads the reply, skipping any keepalives before it. The caller owns the returned body.
 func (c *conn) awaitReply(from answer) ([]byte, error) {
 	frames := c.frames(c.t.limits.CallBytes+1+tagBytes, c.t.limits.Idle)
 	for {

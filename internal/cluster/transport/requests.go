@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// DialRequests opens a connection on which this node forwards client requests to another node.
-// Options.Requests of the other node handles them; this package does not know their protocol.
+// DialRequests opens a connection for forwarding client requests to another node, which serves it
+// with Options.Requests. The transport only performs the handshake, and does not interpret the
+// traffic that follows.
 func (t *Transport) DialRequests(ctx context.Context, to ring.NodeID) (net.Conn, error) {
 	addr, err := t.addressOf(to)
 	if err != nil {
@@ -22,7 +23,7 @@ func (t *Transport) DialRequests(ctx context.Context, to ring.NodeID) (net.Conn,
 	return newRequestConn(c), nil
 }
 
-// receiveRequests passes a connection to Options.Requests and waits until it is closed.
+// receiveRequests passes a connection to Options.Requests and waits until the connection is closed.
 func (t *Transport) receiveRequests(c *conn) {
 	r := newRequestConn(c)
 	t.options.Requests(r)
@@ -33,7 +34,8 @@ func (t *Transport) receiveRequests(c *conn) {
 	}
 }
 
-// requestConn is a connection that Options.Requests closes.
+// requestConn is the net.Conn used for forwarded requests. Closing it also unregisters it from the
+// transport and unblocks receiveRequests.
 type requestConn struct {
 	*conn
 	once   sync.Once

@@ -9,12 +9,12 @@ import (
 	"os"
 )
 
-// SecretBytes is the length of a cluster secret. Nobody can guess a secret of this length, not even with
-// recorded tags.
+// SecretBytes is the length of a cluster secret. A random secret of this length cannot be found by
+// brute force, even by an attacker who has recorded authentication tags.
 const SecretBytes = 32
 
-// CreateSecret creates a file with a new random secret that only its owner can read. If the file exists, it
-// does nothing. created reports whether the file is new.
+// CreateSecret writes a new random secret to a file that only its owner can read, and reports
+// whether it created the file. If the file already exists, CreateSecret leaves it unchanged.
 func CreateSecret(path string) (created bool, err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
@@ -32,14 +32,15 @@ func CreateSecret(path string) (created bool, err error) {
 	return true, nil
 }
 
-// ReadSecret reads the file of a secret: 64 hexadecimal digits. White space around them is ignored.
+// ReadSecret reads a secret from a file. The file must contain 64 hexadecimal digits, optionally
+// surrounded by white space.
 func ReadSecret(path string) ([]byte, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster secret: %w", err)
 	}
 	secret, err := hex.DecodeString(string(bytes.TrimSpace(text)))
-	if err != nil || len(secret) != SecretBytes { // err would contain a part of the secret
+	if err != nil || len(secret) != SecretBytes { // don't wrap err, which may quote part of the secret
 		return nil, fmt.Errorf("cluster secret %s: not %d hexadecimal digits, such as 'openssl rand -hex %d' prints",
 			path, 2*SecretBytes, SecretBytes)
 	}

@@ -11,20 +11,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A snapshot is sent as a frame with its size (i64; -1: unknown) and header, then frames with the body,
-// then an end frame. Keepalives may be between them.
+// A snapshot is sent as a sequence of frames. The first holds the body size (an i64, or -1 if
+// unknown) and the header. It is followed by zero or more body frames and an end frame. Keepalives
+// may appear between any two frames.
 const (
 	snapshotHeader = 8
 
-	bodyTag   = 1 // u8 tag at the start of each body frame
-	endTag    = 2 // followed by the size of the body as u64
+	bodyTag   = 1 // first byte of a body frame
+	endTag    = 2 // first byte of the end frame; the body size follows as a u64
 	bodyPiece = 256 << 10
 )
 
-// SendSnapshot sends a snapshot to a node. It uses a separate connection, so that it does not delay other
-// messages. It returns when the receiver's Handler has accepted the whole snapshot, or with an error; a
-// *RemoteError is from the Handler. size is the length of body, or -1 if it is unknown. SendSnapshot calls
-// pace, if not nil, before it sends a piece of n bytes. pace may block to limit the speed.
+// SendSnapshot streams a snapshot to a node over a dedicated connection, so that it does not delay
+// other messages. It returns nil once the receiver's Handler has accepted the entire snapshot. If
+// the Handler fails, the error is a *RemoteError.
+//
+// size is the length of body, or -1 if the length is unknown. If pace is not nil, it is called
+// before each piece of n bytes is sent, and may block to limit the transfer rate.
 func (t *Transport) SendSnapshot(
 	ctx context.Context, to ring.NodeID, header []byte, size int64, body io.Reader, pace func(n int),
 ) error {
@@ -42,7 +45,8 @@ func (t *Transport) SendSnapshot(
 	defer c.release()
 	defer context.AfterFunc(ctx, c.abort)()
 
-	// The receiver may send an error before the end. Then the sending stops.
+	// The receiver may reply with an error before it has read the whole body. Wait for the reply
+	// concurrently, and close the connection when it arrives in order to stop the transfer.
 	var replyErr error
 	var reader sync.WaitGroup
 	reader.Go(func() {
@@ -68,7 +72,8 @@ func (t *Transport) SendSnapshot(
 	return nil
 }
 
-// sendBody sends the whole snapshot. local is true if the error is not from the connection.
+// sendBody sends all of a snapshot's frames. If it fails, local reports whether the error came from
+// body rather than from the connection.
 func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int)) (local bool, err error) {
 	if err := c.send(appendFrame(nil, le.AppendUint64(nil, uint64(size)), header)); err != nil {
 		return false, err
@@ -104,7 +109,8 @@ func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int
 	}
 }
 
-// receiveSnapshot passes an incoming snapshot to the Handler.
+// receiveSnapshot passes an incoming snapshot to the Handler and sends the result back to the
+// sender.
 func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 	frames := c.frames(max(t.limits.CallBytes+snapshotHeader, 1+bodyPiece), t.limits.Idle)
 	first, err := frames.next()
@@ -119,11 +125,11 @@ func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 	body := &bodyReader{frames: frames, size: max(size, -1)}
 	c.withKeepalives(t.ctx, func(ctx context.Context) {
 		if err = t.options.Handler.Snapshot(ctx, h.from, header, body.size, body); err == nil {
-			_, err = io.Copy(io.Discard, body) // the end must have arrived before the snapshot is accepted
+			_, err = io.Copy(io.Discard, body) // don't accept the snapshot before its end frame arrives
 		}
 	})
 	if body.broken {
-		return err // the connection is broken, so nobody can get a reply
+		return err // a reply cannot be delivered over a broken connection
 	}
 	if replyErr := c.sendReply(nil, err); replyErr != nil {
 		return replyErr
@@ -132,14 +138,15 @@ func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 	return nil
 }
 
-// bodyReader reads the body of a snapshot. It returns io.EOF only after the end frame.
+// bodyReader is an io.Reader for the body of an incoming snapshot. It returns io.EOF only after a
+// valid end frame, so a truncated snapshot cannot be mistaken for a complete one.
 type bodyReader struct {
 	frames *frameReader
-	size   int64 // -1: unknown
+	size   int64 // announced size, or -1 if unknown
 	got    int64
-	rest   []byte // unread part of the last frame
-	err    error  // io.EOF: complete
-	broken bool   // the connection is broken
+	rest   []byte // unread part of the current frame
+	err    error  // sticky; io.EOF once the body is complete
+	broken bool   // whether reading from the connection failed
 }
 
 func (b *bodyReader) Read(p []byte) (int, error) {
@@ -157,7 +164,8 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// more reads the next frame.
+// more reads and validates the next frame, and stores any body data in b.rest. It returns io.EOF
+// after the end frame.
 func (b *bodyReader) more() error {
 	frame, err := b.frames.next()
 	if err == io.EOF {

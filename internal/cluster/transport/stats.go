@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Stats describes each peer, in the order of their ids. Frames do not include keepalives. Bytes
-// include headers.
+// Stats returns the statistics for every peer, sorted by node ID. Frame counts exclude keepalives,
+// and byte counts include frame headers.
 func (t *Transport) Stats() []stats.Peer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -21,8 +21,8 @@ func (t *Transport) Stats() []stats.Peer {
 	return all
 }
 
-// CannotConnect reports whether the last attempt to connect to a node has failed, or its connection
-// has broken. It is false for a node that no frame was ever sent to.
+// CannotConnect reports whether the last attempt to connect to node failed, or the connection to it
+// has since been lost. It returns false if no frame has ever been sent to the node.
 func (t *Transport) CannotConnect(node ring.NodeID) bool {
 	p := t.knownPeer(node)
 	if p == nil {

@@ -74,7 +74,7 @@ func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {
 		return nil, ctx.Err()
 	})
 	for name, test := range map[string]struct {
-		limit time.Duration // of the caller; 0: it is cancelled
+		limit time.Duration // the caller's timeout; if 0, the call is canceled instead
 		want  error
 	}{"cancelled": {0, context.Canceled}, "out of time": {50 * time.Millisecond, context.DeadlineExceeded}} {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -98,7 +98,8 @@ func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {
 	}
 }
 
-// pattern is a body of which every piece of 8 bytes differs.
+// pattern is an endless reader whose bytes depend on their offset, so that missing or reordered
+// data is detected.
 type pattern struct{ at int64 }
 
 func (p *pattern) Read(b []byte) (int, error) {
@@ -187,7 +188,7 @@ func TestSnapshot_ThatBreaksOffIsNeverTakenForComplete(t *testing.T) {
 	cancel()
 }
 
-// cancelReader cancels a context in the middle of a body.
+// cancelReader cancels a context when it is read, which lets a test cancel partway through a body.
 type cancelReader struct{ cancel func() }
 
 func (c cancelReader) Read([]byte) (int, error) { c.cancel(); return 0, io.EOF }
@@ -212,7 +213,7 @@ func TestSnapshot_FramesFlowWhileASnapshotIsUnderWay(t *testing.T) {
 	const size = 64 << 20
 	result := make(chan error)
 	go func() { result <- a.SendSnapshot(t.Context(), z.id, nil, size, io.LimitReader(&pattern{}, size), nil) }()
-	<-stalled // and with it the snapshot's connection, full to the brim
+	<-stalled // the Handler has stopped reading, so the snapshot's connection fills up
 	for i := range int64(100) {
 		a.Send(z.id, []byte("heartbeat"))
 		suite.Eventually(t, "a frame", func() bool { return frames.Load() > i })

@@ -23,7 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// authority signs certificates.
+// authority is a certificate authority for tests.
 type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
@@ -50,7 +50,8 @@ func newAuthority(t *testing.T) *authority {
 	return &authority{cert, key}
 }
 
-// issue writes a node's files into dir: a certificate without any name or address in it.
+// issue writes a node's certificate, key and CA file to dir. The certificate contains no host names
+// or IP addresses.
 func (a *authority) issue(t *testing.T, dir string, usages ...x509.ExtKeyUsage) certs.Files {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -105,7 +106,8 @@ func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 	ca := newAuthority(t)
 	b := newBook()
 	a := startNode(t, b, 1, withTLS(load(t, ca.issue(t, t.TempDir(), bothUsages...))))
-	z := startNode(t, b, 2, withTLS(load(t, ca.issue(t, t.TempDir())))) // no usages: good for all
+	// A certificate without extended key usages is valid for both clients and servers.
+	z := startNode(t, b, 2, withTLS(load(t, ca.issue(t, t.TempDir()))))
 	sendUntilHeard(t, a, z, "hello")
 	sendUntilHeard(t, z, a, "hello")
 	z.calls(func(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) { return body, nil })
@@ -133,7 +135,7 @@ func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 	z := startNode(t, b, 2, withTLS(load(t, ca.issue(t, t.TempDir(), bothUsages...))))
 	foreign := newAuthority(t).issue(t, t.TempDir(), bothUsages...)
 	halfForeign := foreign
-	halfForeign.ClientCA = ca.issue(t, t.TempDir()).ClientCA // trusts us, is not trusted
+	halfForeign.ClientCA = ca.issue(t, t.TempDir()).ClientCA // trusts z, but z does not trust it
 	for name, change := range map[string]func(*Options){
 		"foreign":            withTLS(load(t, foreign)),
 		"foreign, trusts us": withTLS(load(t, halfForeign)),
@@ -161,6 +163,8 @@ func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 	}
 }
 
+// Two nodes switch to a new CA, one after the other. A reload affects new connections but leaves
+// open ones alone, and a failed reload keeps the previous certificates in use.
 func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	old := newAuthority(t)
 	next := newAuthority(t)
@@ -231,7 +235,7 @@ func TestTLS_ProbeIsNotLogged(t *testing.T) {
 		defer node.Transport.mu.Unlock()
 		return len(node.waiting)
 	}
-	for _, linger := range []int{-1, 0} { // 0 ends the connection with a reset
+	for _, linger := range []int{-1, 0} { // a linger of 0 closes the connection with a reset
 		probe, err := net.Dial("tcp", node.Addr())
 		if err != nil {
 			t.Fatal(err)

@@ -15,27 +15,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Handler processes received messages. Its methods are called from several goroutines at the same time, but
-// the calls of Frame, PeerUp and PeerDown for one peer come in order. No method may call Close.
+// Handler processes the messages that a Transport receives. Its methods may be called concurrently
+// from several goroutines, but the Frame, PeerUp and PeerDown calls for a given peer are made in
+// order. The methods must not call Transport.Close, which waits for them to return.
 type Handler interface {
-	// Frame processes a frame. frame is valid only during the call. Until Frame returns, nothing more is
-	// read from this peer.
+	// Frame processes one frame, which is valid only for the duration of the call. No further
+	// frames are read from the same connection until Frame returns.
 	Frame(from ring.NodeID, frame []byte)
-	// PeerUp is called when a peer can send frames. boot identifies the peer's process.
+	// PeerUp is called when a peer has opened a connection for sending frames. boot identifies the
+	// peer's process.
 	PeerUp(node ring.NodeID, boot uint64)
-	// PeerDown is called when that connection is lost. Calls of PeerUp and PeerDown alternate for each
-	// node.
+	// PeerDown is called when that connection is closed. For each node, calls to PeerUp and
+	// PeerDown alternate.
 	PeerDown(node ring.NodeID)
-	// Snapshot processes a snapshot. It must read body until io.EOF, which comes only after everything has
-	// arrived undamaged. size is -1 if the sender does not know it. ctx ends if the sender is gone. The
-	// sender gets the error's text.
+	// Snapshot processes an incoming snapshot. It must read body until io.EOF, which is returned
+	// only after the whole snapshot has arrived intact. size is -1 if the sender does not know the
+	// size. ctx is canceled if the sender disconnects. If Snapshot returns an error, its text is
+	// sent to the sender.
 	Snapshot(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error
-	// Call answers a call. from is zero if the caller does not know the cluster's id yet. ctx ends if the
-	// caller is gone or its time is up. The caller gets the error's text. Call may keep body.
+	// Call processes a request and returns the reply. from is zero if the caller does not know the
+	// cluster ID yet. ctx is canceled if the caller disconnects or its timeout expires. If Call
+	// returns an error, its text is sent to the caller. Call may retain body.
 	Call(ctx context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error)
 }
 
-// FrameFunc is the Handler of a node that only receives frames. It refuses snapshots and calls.
+// FrameFunc adapts a function to the Handler interface, for a node that only receives frames. It
+// rejects snapshots and calls.
 type FrameFunc func(from ring.NodeID, frame []byte)
 
 // Frame calls f.
@@ -57,92 +62,102 @@ func (FrameFunc) Call(context.Context, ring.NodeID, uint8, []byte) ([]byte, erro
 	return nil, errors.ErrUnsupported
 }
 
-// Options identify this node and configure how it reaches the others.
+// Options identifies this node and configures how it communicates with other nodes.
 type Options struct {
-	Cluster ring.NodeID // zero: no cluster yet
+	Cluster ring.NodeID // zero if the node has not joined a cluster yet
 	Node    ring.NodeID
-	Boot    uint64 // random number of this process, not 0
-	Listen  string // host:port of the peer port; "": none, this node can only dial
+	Boot    uint64 // random, nonzero ID that distinguishes this process from restarts
+	Listen  string // host:port of the peer port; if empty, the node can only dial
 
-	// Secret is the secret of the cluster, with SecretBytes bytes. Both ends of each connection prove that
-	// they know it. nil: no proof.
+	// Secret is the cluster secret, which must be SecretBytes long. Both ends of every connection
+	// must prove that they know it. If Secret is nil, this check is disabled.
 	Secret []byte
-	// AgreedVersion, if not nil, returns the protocol version on which the cluster has agreed. Nodes that
-	// do not support it are refused.
+	// AgreedVersion, if not nil, returns the protocol version that the cluster has agreed on. Nodes
+	// that do not support that version are rejected.
 	AgreedVersion func() uint8
-	// NewestVersion is the highest protocol version to use; 0: that of this build. Tests of rolling
-	// upgrades set it.
+	// NewestVersion is the highest protocol version to offer. Zero means the newest version that
+	// this build supports. It is set by rolling upgrade tests.
 	NewestVersion uint8
 
-	Network network.Network // nil: that of the operating system
-	// TLS is used for both directions; certs.Certificates.Mutual returns it. nil: plain TCP.
+	Network network.Network // defaults to the operating system's network
+	// TLS is the configuration for both incoming and outgoing connections, as returned by
+	// certs.Certificates.Mutual. If it is nil, connections use plain TCP.
 	TLS *tls.Config
 
-	// Resolve returns the current address of a node. It is called before each dial. It must be fast, and
-	// the caller of Send may hold locks during the call.
+	// Resolve returns a node's current address. It is called before every dial. It must return
+	// quickly, and may be called from Send while Send's caller holds locks.
 	Resolve func(node ring.NodeID) (addr string, ok bool)
 	Handler Handler
 
-	// Requests takes a connection on which a node forwards requests of its clients (see
-	// DialRequests), serves it on other goroutines and closes it. nil: such connections are refused.
+	// Requests is called with each connection over which another node forwards client requests (see
+	// DialRequests). It must serve the connection on other goroutines and eventually close it. If
+	// Requests is nil, such connections are rejected.
 	Requests func(conn net.Conn)
 
-	// Admit, if not nil, may refuse a node that knows the cluster's id, such as a removed member.
-	// The error's text goes to that node, with the code NotAdmitted unless it is a *RefusedError.
+	// Admit, if not nil, decides whether to accept a node that has the correct cluster ID. It can
+	// be used to keep out removed members, for example. If it returns an error, the node receives
+	// the error's text with the code NotAdmitted, or with the error's own code if it is a
+	// *RejectedError.
 	Admit func(node ring.NodeID, boot uint64) error
-	// Introduce, if not nil, runs at both ends of each connection between two members, as the last step of the
-	// handshake. An error closes the connection.
+	// Introduce, if not nil, is called at both ends of every connection between two members, as the
+	// last step of the handshake. If it returns an error, the connection is closed.
 	Introduce func(Introduction) error
-	// Epoch, if not nil, returns a context whose end invalidates the frames that are waiting for a connection.
+	// Epoch, if not nil, returns a context that represents the current epoch. Once that context is
+	// done, the frames that were waiting for a connection are discarded instead of being sent.
 	Epoch func() context.Context
-	// Greeting, if not nil, returns the first frame for each connection that carries frames. The receiver passes
-	// it to CheckGreeting before the Handler, and closes the connection after an error.
+	// Greeting, if not nil, returns the first frame to send on every connection that carries
+	// frames. The receiver passes that frame to CheckGreeting before passing it to the Handler, and
+	// closes the connection if CheckGreeting returns an error.
 	Greeting      func() []byte
 	CheckGreeting func(node ring.NodeID, boot uint64, frame []byte) error
-	// Refused, if not nil, is called when another node has refused this one.
+	// Rejected, if not nil, is called when another node rejects a connection from this node.
 	Refused func(err *RefusedError)
-	// WrongCluster, if not nil, is called when a node of another cluster expects one of its own nodes here.
+	// WrongCluster, if not nil, is called when a node from another cluster dials this address
+	// expecting to find one of its own members.
 	WrongCluster func(cluster, expected ring.NodeID)
-	// Connected, if not nil, is called when a connection to a node is ready to carry frames. The call comes
-	// from a goroutine of the transport.
+	// Connected, if not nil, is called on one of the transport's goroutines when an outgoing
+	// connection to a node is ready to carry frames.
 	Connected func(node ring.NodeID)
-	// Lost, if not nil, is called when accepted frames for a node were lost, or may have been. The call
-	// comes from a goroutine of the transport.
+	// Lost, if not nil, is called on one of the transport's goroutines when frames that were queued
+	// for a node may have been lost.
 	Lost func(node ring.NodeID)
-	// ManyPeers, if not nil, reports whether the cluster is large. Keepalives are then as rare as
-	// Limits.Idle allows.
+	// ManyPeers, if not nil, reports whether the cluster is large. If it is, keepalives are sent as
+	// infrequently as Limits.Idle allows.
 	ManyPeers func() bool
 
 	Limits Limits
-	Logger *slog.Logger // nil: no log
+	Logger *slog.Logger // if nil, nothing is logged
 }
 
-// Transport sends messages between this node and its peers. See the package comment.
+// Transport exchanges messages between this node and its peers. It is safe for concurrent use. The
+// package comment describes its guarantees and the wire format.
 type Transport struct {
 	options    Options
 	limits     Limits
 	log        *slog.Logger
-	listener   net.Listener    // nil: no peer port
-	ctx        context.Context // ends with Close
+	listener   net.Listener    // nil if there is no peer port
+	ctx        context.Context // canceled by Close
 	cancel     context.CancelFunc
-	tasks      sync.WaitGroup // all goroutines
+	tasks      sync.WaitGroup // tracks all of the transport's goroutines
 	logLimiter logLimiter
 	failures   failures
 
-	mu     sync.RWMutex          // locked before a peer's mu, never after it
+	mu     sync.RWMutex          // acquired before any peer's mu, never after
 	closed bool                  // guarded by mu
 	peers  map[ring.NodeID]*peer // guarded by mu
 	conns  map[*conn]struct{}    // guarded by mu; all open connections
 
-	// Guarded by mu; incoming connections before the end of the handshake, oldest first.
+	// waiting holds the incoming connections whose handshake is in progress, oldest first. It is
+	// guarded by mu.
 	waiting []*conn
 
-	established    int // guarded by mu; number of incoming connections after the handshake
-	receiving      int // guarded by mu; number of incoming snapshots
-	nonMemberCalls int // guarded by mu; number of calls from nodes outside the cluster
+	established    int // guarded by mu; number of admitted incoming connections
+	receiving      int // guarded by mu; number of snapshots being received
+	nonMemberCalls int // guarded by mu; number of calls from non-members in progress
 }
 
-// New opens the peer port, if there is one, and starts to accept connections.
+// New creates a Transport. If options.Listen is set, it opens the peer port and starts accepting
+// connections.
 func New(options Options) (*Transport, error) {
 	if options.Node.IsZero() || options.Boot == 0 || options.Handler == nil || options.Resolve == nil {
 		return nil, errors.New("transport: Node, Boot, Handler and Resolve must be given")
@@ -176,8 +191,8 @@ func New(options Options) (*Transport, error) {
 	return t, nil
 }
 
-// keepAlive returns settings with which the operating system detects lost connections, for connections that
-// wait without a deadline.
+// keepAlive returns the TCP keepalive settings. They let the operating system detect a dead
+// connection even when it is being read without a deadline.
 func (t *Transport) keepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{
 		Enable:   true,
@@ -187,7 +202,8 @@ func (t *Transport) keepAlive() net.KeepAliveConfig {
 	}
 }
 
-// keepaliveEvery returns the time without data after which a keepalive is sent.
+// keepaliveEvery returns how long a connection may go without a write before a keepalive frame is
+// sent.
 func (t *Transport) keepaliveEvery() time.Duration {
 	if t.options.ManyPeers != nil && t.options.ManyPeers() {
 		return max(t.limits.Keepalive, t.limits.Idle/2)
@@ -195,8 +211,8 @@ func (t *Transport) keepaliveEvery() time.Duration {
 	return t.limits.Keepalive
 }
 
-// Addr returns the address of the peer port, with the actual port if port 0 was requested; "" without a
-// peer port.
+// Addr returns the address of the peer port, or "" if there is none. If port 0 was requested, the
+// address contains the port that was actually assigned.
 func (t *Transport) Addr() string {
 	if t.listener == nil {
 		return ""
@@ -204,22 +220,24 @@ func (t *Transport) Addr() string {
 	return t.listener.Addr().String()
 }
 
-// Send adds a copy of frame to the queue for a node. It never blocks. It returns false if the frame was
-// dropped: the queue is full, the address is unknown, or the frame is empty or too large. true does not
-// guarantee delivery.
+// Send queues a copy of frame for delivery to a node. It never blocks. It returns false if the
+// frame was dropped because the queue is full, the node's address is unknown, or the frame is empty
+// or too large. A result of true does not guarantee delivery.
 func (t *Transport) Send(to ring.NodeID, frame []byte) bool { return t.SendParts(to, frame) }
 
-// SendParts is like Send, for a frame that is made of several parts.
+// SendParts is like Send, but the frame is the concatenation of parts.
 func (t *Transport) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	return t.queueFrame(to, sizeOf(parts), func(q *queue) addResult { return q.add(sizeOf(parts), parts) })
 }
 
-// SendLarge is like SendParts, for a frame of a short head and much data. It does not copy data,
-// which must not change any more.
+// SendLarge is like SendParts for a frame that consists of a short head and a large amount of data.
+// It does not copy data, so the caller must not modify it afterward.
 func (t *Transport) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
 	return t.queueFrame(to, len(head)+sizeOf(data), func(q *queue) addResult { return q.addLarge(head, data...) })
 }
 
+// queueFrame calls add to put a frame of size bytes in a node's queue, first starting the node's
+// sender goroutine if necessary. It reports whether the frame was queued.
 func (t *Transport) queueFrame(to ring.NodeID, size int, add func(*queue) addResult) bool {
 	p := t.knownPeer(to)
 	if p == nil {
@@ -241,7 +259,9 @@ func (t *Transport) queueFrame(to ring.NodeID, size int, add func(*queue) addRes
 	return result == added
 }
 
-// start makes sure that frames for a node are being sent. It returns nil if that is impossible.
+// start ensures that a sender goroutine is running for node, and returns the node's peer. It
+// returns nil if node is the local node or has no address, if there are too many peers, or if the
+// transport is closed.
 func (t *Transport) start(node ring.NodeID) *peer {
 	if node == t.options.Node {
 		return nil
@@ -270,14 +290,15 @@ func (t *Transport) start(node ring.NodeID) *peer {
 	return p
 }
 
-// knownPeer returns the state for a node, or nil if there is none yet.
+// knownPeer returns the peer for node, or nil if it has not been created yet.
 func (t *Transport) knownPeer(node ring.NodeID) *peer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.peers[node]
 }
 
-// peerLocked returns the state for a node, or nil if there are too many nodes or the transport is closed.
+// peerLocked returns the peer for node, creating it if necessary. It returns nil if that would
+// exceed Limits.Peers or if the transport is closed. The caller must hold t.mu.
 func (t *Transport) peerLocked(node ring.NodeID) *peer {
 	if t.closed {
 		return nil
@@ -290,9 +311,10 @@ func (t *Transport) peerLocked(node ring.NodeID) *peer {
 	return p
 }
 
-// Close closes all connections and waits until no method of the Handler is running. Queued frames are lost.
+// Close closes the listener and all connections, and waits for running Handler calls to return.
+// Frames that are still queued are discarded.
 func (t *Transport) Close() (err error) {
-	defer t.tasks.Wait() // after the unlock, because the tasks need mu to end
+	defer t.tasks.Wait() // runs after the unlock, because the tasks need mu in order to exit
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {

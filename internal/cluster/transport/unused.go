@@ -8,20 +8,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// In a large cluster, a node has frames for few of the other nodes. Connections to all of them would
-// cost keepalives that grow with the square of the nodes. So a node closes the connections that it does
-// not use, and connects again with the next frame.
+// In a large cluster, each node sends frames to only a few of the others. If every pair of nodes
+// stayed connected, keepalive traffic would grow with the square of the cluster size. A node
+// therefore closes connections that it is not using, and reconnects when it next has a frame to
+// send.
 
-// errUnused ends the connections to a peer without frames. No frame is lost.
+// errUnused signals that the connections to a peer are being closed because there is nothing to
+// send. No frames are lost in this case.
 var errUnused = errors.New("there are no frames for this peer")
 
-// usage is the number of frames for a peer so far, and the time at which that number was first seen.
+// usage records how many frames have been sent to or dropped for a peer, and when activity was last
+// observed.
 type usage struct {
 	frames uint64
 	at     time.Time
 }
 
-// unused reports whether there was no frame for the peer for Limits.Unused.
+// unused reports whether there have been no frames for the peer for at least Limits.Unused. It
+// samples the peer's counters, which avoids recording a timestamp for every frame.
 func (p *peer) unused() bool {
 	frames := p.sentFrames.Load() + p.dropped.Load()
 	if frames != p.usage.frames || p.queue.size()+p.urgent.size() > 0 {
@@ -30,7 +34,8 @@ func (p *peer) unused() bool {
 	return time.Since(p.usage.at) >= p.t.limits.Unused
 }
 
-// awaitFrame waits without a connection until there is a frame for the peer, or ctx ends.
+// awaitFrame marks the peer as disconnected, and blocks until a frame is queued for it or ctx is
+// done.
 func (p *peer) awaitFrame(ctx context.Context) {
 	p.mu.Lock()
 	p.connected = false
@@ -42,5 +47,5 @@ func (p *peer) awaitFrame(ctx context.Context) {
 			return
 		}
 	}
-	timeutil.Signal(p.queue.wake) // for the next connection
+	timeutil.Signal(p.queue.wake) // restore the signal for the next connection's write loop
 }

@@ -27,6 +27,8 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 	}
 }
 
+// A node stops redialing a dead peer once it has no frames for it, and starts again when the next
+// frame is sent.
 func TestUnused_DeadPeerIsDialledOnlyForAFrame(t *testing.T) {
 	b := newBook()
 	var lastAttempt atomic.Pointer[time.Time]

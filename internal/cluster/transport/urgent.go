@@ -9,16 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A heartbeat that waits behind a value of 64 MiB for five seconds, at 100 Mbit/s, causes an
-// election. So urgent frames have their own connection. It exists only while the main connection
-// does, and only the main connection determines whether a peer is connected and whether frames were lost.
+// At 100 Mbit/s, a heartbeat queued behind a 64 MiB value is delayed by five seconds, which is long
+// enough to trigger an election. Urgent frames therefore use a separate connection. It exists only
+// while the main connection is up, and only the main connection determines whether a peer counts as
+// connected and whether frames are reported as lost.
 
-// urgentBytes bounds the urgent frames that wait for one peer. They are small, and Raft repeats
-// those that are dropped.
+// urgentBytes limits the size of each peer's urgent queue. Urgent frames are small, and Raft
+// resends any that are dropped.
 const urgentBytes = 4 << 20
 
-// SendUrgent is SendParts for a small frame that must not wait behind others, and may overtake
-// them. Without a connection for urgent frames, it uses the main connection.
+// SendUrgent is like SendParts, for a small frame that must not wait behind ordinary frames and may
+// overtake them. It falls back to the main connection if the urgent connection is down or its queue
+// is full.
 func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	p := t.knownPeer(to)
 	size := sizeOf(parts)
@@ -28,7 +30,8 @@ func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	return t.SendParts(to, parts...)
 }
 
-// runUrgent keeps a connection for urgent frames until ctx ends.
+// runUrgent maintains the urgent connection to the peer, redialing it after failures, until ctx is
+// done.
 func (p *peer) runUrgent(ctx context.Context, addr string) {
 	t := p.t
 	for ctx.Err() == nil {
@@ -48,8 +51,8 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 	}
 }
 
-// receiveUrgent passes a peer's urgent frames to the Handler, as long as the same process has a
-// main connection.
+// receiveUrgent is the receive loop of an urgent connection. It passes frames to the Handler as
+// long as the sending process also has a main connection, and discards them otherwise.
 func (p *peer) receiveUrgent(c *conn, boot uint64) error {
 	frames := c.frames(urgentBytes, p.t.limits.Idle)
 	for first := true; ; first = false {
@@ -67,8 +70,8 @@ func (p *peer) receiveUrgent(c *conn, boot uint64) error {
 	}
 }
 
-// deliverUrgent passes an urgent frame to the Handler, between PeerUp and PeerDown of the process
-// that has sent it.
+// deliverUrgent passes an urgent frame to the Handler if the sending process is between its PeerUp
+// and PeerDown calls. Otherwise it discards the frame.
 func (p *peer) deliverUrgent(boot uint64, frame []byte) {
 	p.mu.Lock()
 	in := p.in
@@ -83,8 +86,8 @@ func (p *peer) deliverUrgent(boot uint64, frame []byte) {
 	}
 }
 
-// setUp records whether the Handler is between PeerUp and PeerDown. It waits for an urgent frame
-// that is being handled.
+// setUp records whether the peer is between its PeerUp and PeerDown calls. It blocks while the
+// Handler is processing an urgent frame, so no urgent frame is delivered after PeerDown.
 func (in *incoming) setUp(up bool) {
 	in.urgentMu.Lock()
 	defer in.urgentMu.Unlock()

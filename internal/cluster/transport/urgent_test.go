@@ -18,7 +18,7 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	hold := make(chan struct{})
 	stuck := make(chan struct{}, 1)
 	release := sync.OnceFunc(func() { close(hold) })
-	defer release() // after a failure, too: Close waits for the handler
+	defer release() // also on failure, because Close waits for the Handler
 	z.frames(func(_ ring.NodeID, frame []byte) {
 		if len(frame) < 1<<20 {
 			z.add(string(frame))
@@ -30,7 +30,9 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 		}
 		<-hold
 	})
-	// The first large frame is being handled, and nothing more is read: the others fill the sockets' buffers.
+	// The Handler blocks on the first large frame, so nothing more is read from the main
+	// connection, and the frames that follow fill the socket buffers. The urgent frame must still
+	// get through.
 	large := bytes.Repeat([]byte{1}, 32<<20)
 	a.Send(z.id, large)
 	<-stuck

@@ -7,11 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// newest returns the highest version that this node offers.
+// newest returns the highest protocol version that this node offers.
 func (t *Transport) newest() uint8 { return cmp.Or(t.options.NewestVersion, clusterversion.Newest) }
 
-// oldest returns the lowest version that this node accepts. A node that does not support the agreed version
-// could not read the entries in the groups' logs.
+// oldest returns the lowest protocol version that this node accepts. It is never below the
+// cluster's agreed version, because a node that does not support that version could not read the
+// entries in the Raft logs.
 func (t *Transport) oldest() uint8 {
 	if t.options.AgreedVersion != nil {
 		return max(t.options.AgreedVersion(), clusterversion.Oldest)
@@ -19,8 +20,9 @@ func (t *Transport) oldest() uint8 {
 	return clusterversion.Oldest
 }
 
-// Version returns the highest version that this node and a peer both support, according to their last
-// handshake; 0: no handshake since the start of this process.
+// Version returns the highest protocol version that both this node and the given peer support,
+// according to their most recent handshake. It returns 0 if there has been no handshake since this
+// process started.
 func (t *Transport) Version(node ring.NodeID) uint8 {
 	p := t.knownPeer(node)
 	if p == nil {

@@ -1,22 +1,29 @@
-// Package txn has the log entries with which a batch of transactions takes effect in several
-// partitions together, their answers, and their encodings. It does no I/O.
+// Package txn defines the messages that make transactions atomic across partitions, along with
+// their replies and encodings. It performs no I/O.
 //
-// The protocol is two-phase commit without a log of the coordinator (as in Sinfonia, Aguilera et al.,
-// 2007): a batch is committed as soon as every participant has logged its Prepare and voted Yes.
+// A coordinator groups transactions into a batch and commits the batch in every partition that it
+// touches; those partitions are the batch's participants. Each coordinator has an epoch, which is
+// higher than its predecessor's. The protocol is two-phase commit without a coordinator log, as in
+// Sinfonia (Aguilera et al., 2007): a batch is committed as soon as every participant has logged
+// its Prepare and voted Yes. There are three messages, each of which becomes an entry in a
+// participant's Raft log:
 //
-//	Prepare   checks the keys of one partition, stores the writes, and locks. No key changes
-//	Finish    applies or drops the stored writes, and unlocks. It cannot fail
-//	Fence     refuses older coordinators from now on, and reports what recovery needs
+//   - [Prepare] validates the batch's keys in one partition, stores its writes and locks the keys.
+//     It does not modify any key.
+//   - [Finish] applies or discards the stored writes and releases the locks. It cannot fail.
+//   - [Fence] makes the partition reject older coordinators from then on, and returns the state
+//     that a new coordinator needs for recovery.
 //
-// Package statemachine applies the entries, and partition.Writer.Participate proposes them.
-// Each of them may be applied late or several times.
+// partition.Writer.Participate proposes these entries, and package statemachine applies them. Any
+// of them may be applied late or more than once.
 //
 // # Encoding
 //
-// All numbers are uvarints. An id is its epoch and its counter. A list is its length and its items.
+// All numbers are uvarints. An ID is encoded as its epoch followed by its counter, and a list as
+// its length followed by its elements.
 //
-//	Prepare  1 | id | participants | last slot | all keys: 0 or 1 | after index | body, up to the end
-//	Finish   2 | epoch | id | commit: 0 or 1
+//	Prepare  1 | ID | participants | last slot | all keys (0 or 1) | after index | body (the rest)
+//	Finish   2 | epoch | ID | commit (0 or 1)
 //	Fence    3 | epoch
-//	Answer   verdict | index | id before | pending id | participants | shared ids
+//	Reply    verdict | index | previous ID | pending ID | participants | shared IDs
 package txn

@@ -8,14 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// The first byte of a message.
+// The first byte of an encoded message identifies its kind.
 const (
 	kindPrepare = 1
 	kindFinish  = 2
 	kindFence   = 3
 )
 
-// ErrMalformed is the error of Decode and DecodeAnswer.
+// ErrMalformed is returned by Decode and DecodeReply for invalid input.
 var ErrMalformed = errors.New("malformed message of a transaction across partitions")
 
 // Append implements Message.
@@ -40,7 +40,7 @@ func IsPrepare(b []byte) bool { return len(b) > 0 && b[0] == kindPrepare }
 // IsFence reports whether an encoded message is a Fence.
 func IsFence(b []byte) bool { return len(b) > 0 && b[0] == kindFence }
 
-// Decode reads a message. The body of a Prepare is a view into b.
+// Decode decodes a message. The Body of a decoded Prepare aliases b.
 func Decode(b []byte) (m Message, err error) {
 	r := exchange.NewReader(b)
 	switch r.Number() {
@@ -64,7 +64,7 @@ func Decode(b []byte) (m Message, err error) {
 	return m, nil
 }
 
-// Append appends the encoding that DecodeAnswer reads.
+// Append appends the encoded reply to dst and returns the extended slice.
 func (a *Answer) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(a.Verdict), a.Index, a.Before.Epoch, a.Before.Counter)
 	dst = varint.Append(dst, a.Pending.Epoch, a.Pending.Counter)
@@ -76,7 +76,7 @@ func (a *Answer) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeAnswer reads an answer.
+// DecodeReply decodes a reply that was encoded by Reply.Append.
 func DecodeAnswer(b []byte) (Answer, error) {
 	r := exchange.NewReader(b)
 	a := Answer{

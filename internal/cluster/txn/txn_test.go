@@ -26,7 +26,9 @@ func TestDecode_ReturnsWhatWasEncoded(t *testing.T) {
 }
 
 func TestDecode_RefusesWhatIsCutOff(t *testing.T) {
-	for _, m := range messages[1:] { // a body has no length
+	// Skip the first message. Its body has no length prefix, so a truncated body cannot be
+	// detected.
+	for _, m := range messages[1:] {
 		whole := m.Append(nil)
 		for n := range whole {
 			if got, err := Decode(whole[:n]); err == nil {

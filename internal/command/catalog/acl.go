@@ -2,6 +2,8 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
+// aclCommands returns the ACL command, whose subcommands inspect and manage users and their
+// permissions.
 func aclCommands() []*command.Spec {
 	const admin = command.FlagAdmin
 	const perUser = "O(N), N being the number of users"

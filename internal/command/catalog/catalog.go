@@ -6,14 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Flags that many commands have together.
+// Combinations of flags that many commands share.
 const (
 	forAdmins    = command.FlagAdmin | command.FlagNoScript
 	notInScripts = command.AlwaysServed | command.FlagNoScript
 	immediate    = command.AlwaysServed | command.FlagFast
 )
 
-// Commands returns the commands that belong to no data type.
+// Commands returns the family of all commands that do not belong to a data type.
 func Commands() command.Family {
 	return command.Family{
 		Groups: []command.Group{

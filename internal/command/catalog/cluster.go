@@ -2,6 +2,8 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
+// clusterCommands returns the commands that Redis Cluster clients use to discover the topology and
+// route their requests.
 func clusterCommands() []*command.Spec {
 
 	specs := []*command.Spec{

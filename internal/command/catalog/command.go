@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// WriteCommand executes COMMAND and its subcommands. Resolve has already accepted the request.
+// WriteCommand executes COMMAND or one of its subcommands, and writes the reply to w. The request
+// must already have been validated by Table.Resolve.
 func WriteCommand(t *command.Table, w *resp.Writer, args [][]byte) {
 	if len(args) == 1 {
 		writeInfoOfAll(t, w)
@@ -22,7 +23,7 @@ func WriteCommand(t *command.Table, w *resp.Writer, args [][]byte) {
 	commandHandlers[sub.Name](t, w, args[2:])
 }
 
-// commandHandlers execute the subcommands of COMMAND. Read only.
+// commandHandlers maps each subcommand of COMMAND to its implementation. It must not be modified.
 var commandHandlers = map[string]func(t *command.Table, w *resp.Writer, args [][]byte){
 	"count":           func(t *command.Table, w *resp.Writer, _ [][]byte) { w.Count(len(t.All())) },
 	"docs":            writeDocsOf,
@@ -76,6 +77,8 @@ func writeDocsOfAll(w *resp.Writer, specs []*command.Spec) {
 	}
 }
 
+// writeKeysOf executes COMMAND GETKEYS, or COMMAND GETKEYSANDFLAGS if flags is true. request is the
+// command whose keys are to be returned.
 func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool) {
 	s := t.Lookup(request[0])
 	if s != nil && len(s.Subs) > 0 && len(request) > 1 {
@@ -105,8 +108,9 @@ func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool)
 	}
 }
 
-// numKeysMatches reports whether a request has as many keys as its argument numkeys says, if it
-// has one. A script may have none.
+// numKeysMatches reports whether the numkeys argument of a request is at least 1 and does not
+// exceed the number of keys that follow it. It returns true for commands without a numkeys
+// argument, and for scripts, whose keys are optional.
 func numKeysMatches(s *command.Spec, request [][]byte) bool {
 	for _, k := range s.KeySpecs {
 		if !k.Counted || k.Keyword != "" || s.Flags&command.FlagNoMandatoryKeys != 0 {
@@ -120,7 +124,7 @@ func numKeysMatches(s *command.Spec, request [][]byte) bool {
 	return true
 }
 
-// writeList executes COMMAND LIST [FILTERBY how what].
+// writeList executes COMMAND LIST. filter is either empty or has the form FILTERBY kind value.
 func writeList(t *command.Table, w *resp.Writer, filter [][]byte) {
 	keep := func(*command.Spec) bool { return true }
 	if len(filter) > 0 {

@@ -2,9 +2,12 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// beforeLogin are the flags of commands that are allowed before authentication and while loading.
+// beforeLogin is the set of flags for commands that are allowed before the client has authenticated
+// and while the server is loading its data.
 const beforeLogin = notInScripts | command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
 
+// connectionCommands returns the commands that set up, inspect and close connections, along with
+// COMMAND.
 func connectionCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
@@ -73,7 +76,7 @@ func connectionCommands() []*command.Spec {
 	return command.InGroup("connection", specs)
 }
 
-// clientFilters returns the syntax of the conditions of CLIENT LIST and CLIENT KILL.
+// clientFilters returns the syntax of the filters that CLIENT LIST and CLIENT KILL accept.
 func clientFilters() (syntax string) {
 	for _, not := range []string{"", "NOT-"} {
 		for _, filter := range []string{

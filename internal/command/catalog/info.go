@@ -16,7 +16,8 @@ func flagWords(s *command.Spec) []string {
 	return s.Flags.Names()
 }
 
-// WriteInfo writes a command's entry in the reply of COMMAND INFO. s is nil for an unknown command.
+// WriteInfo writes the element of a COMMAND INFO reply that describes s. If s is nil, meaning that
+// the command is unknown, it writes a null.
 func WriteInfo(w *resp.Writer, s *command.Spec) {
 	if s == nil {
 		w.Null()
@@ -52,7 +53,8 @@ func writeWords(w *resp.Writer, prefix string, words []string) {
 	}
 }
 
-// WriteDocs writes a command's name and documentation: one pair of the map that COMMAND DOCS returns.
+// WriteDocs writes the name and documentation of s as one key-value pair of the map that COMMAND
+// DOCS returns.
 func WriteDocs(w *resp.Writer, s *command.Spec) {
 	fields := []any{"summary", s.Summary, "since", s.Since, "group", s.Group, "complexity", s.Complexity}
 	if len(s.Args) > 0 {
@@ -99,7 +101,8 @@ func writeArg(w *resp.Writer, a syntax.Arg) {
 	w.Pairs(fields...)
 }
 
-// WriteHelp writes the reply to the HELP subcommand of a container such as CLIENT: its list of subcommands.
+// WriteHelp writes the reply to the HELP subcommand of a container command such as CLIENT. The
+// reply lists the syntax and summary of each subcommand.
 func WriteHelp(w *resp.Writer, container *command.Spec) {
 	name := strings.ToUpper(container.Name)
 	w.Array(1 + 2*len(container.Subs))
@@ -114,11 +117,13 @@ func WriteHelp(w *resp.Writer, container *command.Spec) {
 	}
 }
 
-// movable reports whether a range of places cannot describe these keys.
+// movable reports whether the positions of the keys described by k depend on the other arguments,
+// so that they cannot be expressed as a fixed range.
 func movable(k command.KeySpec) bool { return k.Index == 0 || k.Keyword != "" || k.Counted }
 
-// keyRange returns the first key, the last key and the step for clients that do not read key
-// specifications. It has only the keys at fixed places, and also sharded channels, which have slots.
+// keyRange returns the position of the first key, the position of the last key and the step between
+// keys, for clients that do not understand key specifications. The range covers only keys at fixed
+// positions. Sharded channels count as keys here, because clients route them by hash slot.
 func keyRange(s *command.Spec) [3]int {
 	if s.FirstKey != 0 || len(s.KeySpecs) == 0 || movable(s.KeySpecs[0]) {
 		return [3]int{s.FirstKey, s.LastKey, s.KeyStep}
@@ -130,6 +135,8 @@ func keyRange(s *command.Spec) [3]int {
 	return [3]int{k.Index, k.Index + k.Last, k.Step}
 }
 
+// writeKeySpec writes a key specification in the format of Redis: begin_search describes where the
+// keys start, and find_keys describes how to find them from there.
 func writeKeySpec(w *resp.Writer, k command.KeySpec) {
 	search := func(kind string, properties ...any) func() {
 		return func() { w.Pairs("type", kind, "spec", func() { w.Pairs(properties...) }) }

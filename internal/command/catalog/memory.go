@@ -41,10 +41,12 @@ func memoryCommands() []*command.Spec {
 }
 
 const (
-	entryOverhead = 24 // about what an entry takes in addition to its bytes
-	memorySamples = 5  // as in Redis
+	entryOverhead = 24 // approximate overhead per key, in bytes
+	memorySamples = 5  // default for SAMPLES, as in Redis
 )
 
+// doMemoryUsage executes MEMORY USAGE. For a collection, it estimates the size from a sample of the
+// elements, and scales the estimate by the value's compression ratio.
 func doMemoryUsage(c *command.Call) {
 	samples := int64(memorySamples)
 	if len(c.Args) > 3 {
@@ -73,16 +75,19 @@ func doMemoryUsage(c *command.Call) {
 		c.W.Int(size + e.StoredBytes())
 		return
 	}
-	storedShare := float64(max(e.StoredBytes(), 1)) / float64(max(e.Bytes(), 1)) // 1 without compression
+	// storedShare is the ratio of stored to uncompressed size, which is 1 without compression.
+	storedShare := float64(max(e.StoredBytes(), 1)) / float64(max(e.Bytes(), 1))
 	all := c.Open(key, typ.Kind)
 	elements := sampledBytes(c, all, typ, large, samples)
-	if side := all.Side(); side != nil { // groups and pending entries
+	// A stream stores its consumer groups and pending entries in a side collection.
+	if side := all.Side(); side != nil {
 		elements += sampledBytes(c, side, typ, large, samples)
 	}
 	c.W.Int(size + int64(float64(elements)*storedShare))
 }
 
-// sampledBytes estimates the size of all elements from the first ones; samples 0: from all.
+// sampledBytes estimates the total size of a collection's elements by extrapolating from the first
+// samples elements. If samples is 0, it measures all of them.
 func sampledBytes(c *command.Call, all *store.Collection, typ *command.Type, large bool, samples int64) int64 {
 	seen := int64(0)
 	bytes := int64(0)

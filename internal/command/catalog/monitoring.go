@@ -2,7 +2,8 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// The Tips that several commands share.
+// Values of Spec.Tips that several commands share. Tips tell cluster clients where to send a
+// command and how to combine the replies.
 const (
 	tipsAllNodesSucceed  = "request_policy:all_nodes response_policy:all_succeeded"
 	tipsAllShardsSucceed = "request_policy:all_shards response_policy:all_succeeded"
@@ -10,7 +11,8 @@ const (
 	tipsAnyOrder         = "nondeterministic_output_order"
 )
 
-// monitoringCommands show administrators and their tools what the server does.
+// monitoringCommands returns the commands that administrators and monitoring tools use to observe
+// the server, along with WAIT and WAITAOF.
 func monitoringCommands() []*command.Spec {
 	const admin = forAdmins | command.AlwaysServed
 	specs := []*command.Spec{

@@ -2,8 +2,8 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// pubsubCommands are the commands of publish and subscribe. Channels are no keys: see
-// Spec.FindChannels.
+// pubsubCommands returns the publish/subscribe commands. Channels are not keys, so these commands
+// locate their channel arguments with Spec.FindChannels.
 func pubsubCommands() []*command.Spec {
 	const flags = command.FlagPubSub | notInScripts
 	const publishes = command.FlagPubSub | immediate
@@ -38,7 +38,9 @@ func pubsubCommands() []*command.Spec {
 		},
 		{
 			Name: "ssubscribe", Like: "subscribe", Since: "7.0.0", Syntax: "shardchannel...",
-			KeySpecs: []command.KeySpec{command.KeysFrom(1, "not_key")}, // cluster clients route by the channel
+			// The channels are declared like keys so that cluster clients route the command by
+			// channel.
+			KeySpecs: []command.KeySpec{command.KeysFrom(1, "not_key")},
 			Access:   command.AccessRead,
 			Summary:  "Listens for messages in sharded channels.",
 		},

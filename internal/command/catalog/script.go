@@ -5,7 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// scriptCommands run Lua scripts. Package server also checks the keys of each command that a script calls.
+// scriptCommands returns the commands that run and manage Lua scripts and functions. The specs
+// cover only the keys that a script declares. Package server additionally checks the keys of each
+// command that the script calls.
 func scriptCommands() []*command.Spec {
 	const flags = command.FlagNoScript | command.FlagStale | command.FlagSkipMonitor | command.FlagNoMandatoryKeys
 	reads := []command.KeySpec{command.KeysCounted(2, "RO access")}
@@ -178,8 +180,9 @@ func functionSubcommands() []*command.Spec {
 	}
 }
 
-// keysAfterCount returns Spec.FindKeys for keys that follow their number, which may be 0 and is the second argument.
-// Example: with a step of 1, EVAL script 2 a b x has the keys a and b.
+// keysAfterCount returns a Spec.FindKeys function for commands whose second argument is the number
+// of keys, which may be 0. The keys follow that argument, step positions apart. For example, with a
+// step of 1, the keys of "EVAL script 2 a b x" are a and b.
 func keysAfterCount(step int) func(args [][]byte) []int {
 	const at = 2
 	return func(args [][]byte) []int {

@@ -2,7 +2,8 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// sentinelCommands let clients for Redis Sentinel find the server.
+// sentinelCommands returns the SENTINEL command, which lets Redis Sentinel clients discover the
+// server.
 func sentinelCommands() []*command.Spec {
 	const perNode = "O(N), N being the number of nodes"
 	return []*command.Spec{{

@@ -2,6 +2,7 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
+// serverCommands returns the commands that administer the server or operate on whole databases.
 func serverCommands() []*command.Spec {
 	everyKey := "O(N), N being the number of keys in the database"
 	specs := []*command.Spec{

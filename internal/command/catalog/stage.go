@@ -5,10 +5,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// errNotStaged has the code of an error that a new attempt can fix. It is shared, so never change it.
+// errNotStaged is returned when the staged value is missing or does not match the checksum. Its
+// code is TRYAGAIN because staging the value again from the beginning can succeed. The error is
+// shared, so it must not be modified.
 var errNotStaged = resp.NewError("TRYAGAIN",
 	"the staged value has expired, is invalid, or was removed by a flush or another client")
 
+// doStage executes VEGA STAGE key checksum chunk. A large value is uploaded in chunks to a hidden
+// staging key, where it remains invisible until VEGA INSTALL.
 func doStage(c *command.Call) {
 	sum, ok := resp.ParseInt(c.Args[3])
 	switch {
@@ -21,6 +25,9 @@ func doStage(c *command.Call) {
 	}
 }
 
+// doInstall executes VEGA INSTALL key checksum expiry NX|REPLACE, which atomically makes the staged
+// value the value of key. It replies with 1 on success. If the checksum is 0, or NX is given and
+// the key exists, it discards the staged value and replies with 0.
 func doInstall(c *command.Call) {
 	key := c.Args[2]
 	replace := resp.EqualFold(c.Args[5], "replace")
@@ -31,7 +38,7 @@ func doInstall(c *command.Call) {
 	case !isSum, !isTime, expireAt < 0, !hasCondition:
 		c.W.Error(command.ErrSyntax)
 	case sum == 0 || (!replace && c.Peek(key) != nil):
-		command.Install(c, key, 0, 0) // it only discards
+		command.Install(c, key, 0, 0) // discards the staged value
 		c.W.Int(0)
 	case command.Install(c, key, sum, expireAt):
 		c.W.Int(1)

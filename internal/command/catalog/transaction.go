@@ -2,7 +2,7 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// transactionCommands are the commands around a transaction.
+// transactionCommands returns MULTI, EXEC and the other commands that control a transaction.
 func transactionCommands() []*command.Spec {
 	const flags = notInScripts | command.FlagFast | command.FlagAllowBusy
 	specs := []*command.Spec{

@@ -19,24 +19,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// With -redis, the cases of testdata/conformance run against a real Redis instead, and flush its databases 0 and 1.
-// Add -rewrite to record its replies, which is where the expected ones come from. For servers with one database,
-// pass two addresses, separated by a comma.
+// If the -redis flag is set, the cases in testdata/conformance run against a real Redis server
+// instead of an Executor. This flushes databases 0 and 1 of that server. Add -rewrite to record the
+// server's replies as the expected output. If the server supports only one database, pass the
+// addresses of two servers, separated by a comma.
 var redisAddr = flag.String("redis", "", "address of a Redis to check the conformance cases against")
 
-// conn executes one command line and returns the reply's bytes.
+// conn is the target of a conformance test, which is either an Executor or a real Redis server.
+// Line executes an inline command and returns the raw reply.
 type conn interface {
 	Line(line string) string
 	Advance(d time.Duration)
 }
 
-// Conformance runs each file in testdata/conformance twice, on a RESP2 and on a RESP3 connection
-// with separate data. Directives:
+// Conformance runs each file in testdata/conformance on both a RESP2 and a RESP3 connection, each
+// with its own data. The files support these directives:
 //
-//	run       each input line is a command, quoted as inline commands are; each
-//	          output line is its reply, and behind " | " the reply in RESP3
-//	          where that differs
-//	advance   the argument is a duration by which both clocks advance
+//	run       Each input line is a command, quoted like an inline command.
+//	          Each output line is the RESP2 reply, followed by " | " and the
+//	          RESP3 reply if the two differ.
+//	advance   Advances both clocks by the duration given as the argument.
 func Conformance(t *testing.T, table *command.Table) {
 	datadriven.Walk(t, "testdata/conformance", func(t *testing.T, path string) {
 		conns := [2]conn{New(t, table, 2), NewCompressing(t, table, 3)}
@@ -79,11 +81,13 @@ func Conformance(t *testing.T, table *command.Table) {
 	})
 }
 
-// longValues repeats the commands of a conformance file with values that are long enough to be compressed.
+// longValues checks that compression does not affect replies. It runs the commands of a conformance
+// file again, with values that are long enough to be compressed.
 type longValues struct{ plain, compressing *Executor }
 
-// compare executes a line with and without compression. It repeats a line that may end with a value, and makes that
-// value longer. The replies must be the same.
+// compare executes line with and without compression, and fails the test if the replies differ. If
+// the last argument may be a value, compare also executes a variant of the line in which that
+// argument is longer.
 func (l longValues) compare(t *testing.T, line string) {
 	lines := []string{line}
 	if strings.Count(line, " ") >= 2 {
@@ -97,7 +101,7 @@ func (l longValues) compare(t *testing.T, line string) {
 	}
 }
 
-// redisConn is a connection to a real Redis.
+// redisConn is a connection to a real Redis server.
 type redisConn struct {
 	t testing.TB
 	c net.Conn
@@ -123,11 +127,11 @@ func dialRedis(t testing.TB, proto int) *redisConn {
 	return rc
 }
 
-// Advance waits: a real Redis has its own clock.
+// Advance sleeps for d, because the clock of a real Redis server cannot be controlled.
 func (rc *redisConn) Advance(d time.Duration) { <-time.After(d) }
 
-// Line sends the command as an array, as libraries do: inline commands cannot
-// hold every byte in every version.
+// Line sends the command as a RESP array, as client libraries do, because some versions of Redis do
+// not accept arbitrary bytes in inline commands.
 func (rc *redisConn) Line(line string) string {
 	p := resp.Parser{Limits: resp.DefaultLimits()}
 	args, _, err := p.Next([]byte(line+"\r\n"), nil)
@@ -149,8 +153,8 @@ func (rc *redisConn) Line(line string) string {
 	}
 }
 
-// WalkConformance runs a subtest for each conformance file of all types. dir is the folder of
-// package types.
+// WalkConformance calls run in a subtest for each conformance file of every data type. dir is the
+// directory of package types.
 func WalkConformance(t *testing.T, dir string, run func(t *testing.T, path string)) {
 	common, _ := filepath.Glob(filepath.Join(dir, "testdata", "conformance", "*.txt"))
 	ofTypes, _ := filepath.Glob(filepath.Join(dir, "*", "testdata", "conformance", "*.txt"))

@@ -9,11 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// eventLog is a store.Observer that remembers the names of keyspace events.
+// eventLog is a store.Observer that records the names of keyspace events.
 type eventLog struct {
 	store.Observation
 	names []string
-	// fields has the events that name fields, as in "hset a b".
+	// fields lists the events that carry field names, in the form "hset a b".
 	fields []string
 }
 
@@ -33,7 +33,8 @@ func (l *eventLog) KeyChanged(c *store.Change) {
 func (*eventLog) Cleared() {}
 func (*eventLog) Swapped() {}
 
-// Events calls f, and returns the names of the keyspace events that it causes, separated by spaces.
+// Events calls f and returns the names of the keyspace events that f triggered, separated by
+// spaces.
 func (x *Executor) Events(f func()) string {
 	x.events.names = nil
 	x.events.fields = nil
@@ -43,13 +44,16 @@ func (x *Executor) Events(f func()) string {
 	return strings.Join(x.events.names, " ")
 }
 
-// FieldEvents is Events for those that name fields. Example: "hset a b, hexpire a b".
+// FieldEvents is like Events, but returns only the events that carry field names, together with
+// those fields. For example: "hset a b, hexpire a b".
 func (x *Executor) FieldEvents(f func()) string {
 	x.Events(f)
 	return strings.Join(x.events.fields, ", ")
 }
 
-// WantEvents checks the events of commands. Each runs on its own Executor, after prepare.
+// WantEvents checks that commands trigger the expected keyspace events. want maps each inline
+// command to its events, in the format returned by Events. Each command runs on a new Executor that
+// has been initialized by prepare.
 func WantEvents(t *testing.T, table *command.Table, prepare func(x *Executor), want map[string]string) {
 	t.Helper()
 	for line, events := range want {

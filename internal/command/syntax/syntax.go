@@ -5,20 +5,21 @@ import (
 	"strings"
 )
 
-// Arg describes an argument, as in COMMAND DOCS.
+// An Arg describes one argument of a command, or a group of arguments. Its fields correspond to
+// those in a COMMAND DOCS reply.
 type Arg struct {
 	Name     string
 	Type     Type
 	Token    string // the literal word that introduces the argument, if any
 	Optional bool
 	Multiple bool
-	Args     []Arg // of a block or a choice
+	Args     []Arg // the members of a Block, or the alternatives of a OneOf
 }
 
-// Type is the type of an argument, as in COMMAND DOCS.
+// Type is the type of an argument, as reported by COMMAND DOCS.
 type Type string
 
-// The types of arguments.
+// Argument types.
 const (
 	Key     Type = "key"
 	String  Type = "string"
@@ -30,7 +31,8 @@ const (
 	Block   Type = "block"
 )
 
-// typeOfName lists the argument names whose type is not string. Read only.
+// typeOfName maps argument names to their default type. All other names default to String. The map
+// must not be modified.
 var typeOfName = map[string]Type{
 	"key": Key, "pattern": Pattern,
 	"seconds": Integer, "milliseconds": Integer, "increment": Integer, "decrement": Integer,
@@ -38,16 +40,20 @@ var typeOfName = map[string]Type{
 	"unix-time-seconds": Time, "unix-time-milliseconds": Time,
 }
 
-// Parse reads Spec.Syntax, which uses the notation of manuals:
+// Parse parses the value of Spec.Syntax, whose notation resembles the synopsis in a manual page:
 //
-//	key            an argument; its type follows from its name, or name:integer
+//	key            an argument whose type is implied by its name
+//	name:integer   an argument with an explicit type
 //	TOKEN          a literal word
 //	TOKEN arg...   a literal word with arguments, inside [ ], ( ) or a choice
-//	[ ... ]        may be left out
-//	( ... )        belongs together
-//	a | b          either a or b, inside [ ] or ( )
-//	x...           may be repeated: [GET pattern]... with its token, [ID id...] without
-//	name:[ ... ]   names a group, as does name:( ... )
+//	[ ... ]        an optional group
+//	( ... )        a required group
+//	a | b          a choice between a and b, inside [ ] or ( )
+//	x...           one or more occurrences of x
+//	name:[ ... ]   a named group, also written name:( ... )
+//
+// The position of the ellipsis determines whether a token is repeated. In "[GET pattern]...", GET
+// precedes every pattern, whereas in "[ID id...]", ID appears only once.
 func Parse(syntax string) ([]Arg, error) {
 	p := syntaxParser{rest: syntax}
 	args, err := p.sequence()
@@ -57,8 +63,9 @@ func Parse(syntax string) ([]Arg, error) {
 	return args, err
 }
 
-// Count returns how many words a request needs for args, and whether it may have more. A choice needs the
-// words of its first alternative, and may have more if any alternative may.
+// Count returns the minimum number of words that a request needs in order to match args, and
+// reports whether it may have more. For a choice, the minimum is taken from the first alternative,
+// and more is true if it is true for any alternative.
 func Count(args []Arg) (least int, more bool) {
 	for _, a := range args {
 		words := 1
@@ -81,11 +88,12 @@ func Count(args []Arg) (least int, more bool) {
 	return least, more
 }
 
+// syntaxParser is a recursive descent parser. rest is the input that has not been consumed yet.
 type syntaxParser struct{ rest string }
 
 func (p *syntaxParser) skipSpace() { p.rest = strings.TrimLeft(p.rest, " ") }
 
-// take removes s from the start of the input if it is there.
+// take consumes s if the input starts with it, and reports whether it did.
 func (p *syntaxParser) take(s string) bool {
 	rest, ok := strings.CutPrefix(p.rest, s)
 	p.rest = rest
@@ -99,7 +107,7 @@ func (p *syntaxParser) word() string {
 	return word
 }
 
-// sequence reads arguments up to a closing bracket, a | or the end.
+// sequence parses arguments until it reaches a closing bracket, a "|" or the end of the input.
 func (p *syntaxParser) sequence() (args []Arg, err error) {
 	for p.skipSpace(); p.rest != "" && !strings.ContainsAny(p.rest[:1], "])|"); p.skipSpace() {
 		arg, err := p.item()
@@ -111,6 +119,7 @@ func (p *syntaxParser) sequence() (args []Arg, err error) {
 	return args, nil
 }
 
+// item parses a single argument, token or group, including a trailing ellipsis.
 func (p *syntaxParser) item() (arg Arg, err error) {
 	var name string
 	if !strings.ContainsAny(p.rest[:1], "[(") {
@@ -141,7 +150,9 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 	if !p.take("...") {
 		return arg, nil
 	}
-	if arg.Token != "" { // Multiple alone would repeat only what follows the token
+	// Multiple repeats only the arguments that follow the token. To repeat the token as well, wrap
+	// the argument in a block.
+	if arg.Token != "" {
 		once := arg
 		once.Optional = false
 		arg = Arg{Name: arg.Name, Type: Block, Optional: arg.Optional, Args: []Arg{once}}
@@ -150,7 +161,7 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 	return arg, nil
 }
 
-// group reads an expression in brackets.
+// group parses an expression in square brackets or parentheses.
 func (p *syntaxParser) group() (Arg, error) {
 	closing := ")"
 	optional := false
@@ -185,7 +196,8 @@ func (p *syntaxParser) group() (Arg, error) {
 	return arg, nil
 }
 
-// join combines a sequence into one argument: a token with its arguments, or a block.
+// join combines a sequence of items into a single Arg. If the sequence starts with a literal word,
+// that word becomes the Token of the result.
 func join(items []Arg) Arg {
 	if len(items) == 1 {
 		return items[0]
@@ -202,7 +214,8 @@ func join(items []Arg) Arg {
 	return Arg{Name: first.Name, Type: Block, Token: first.Token, Args: items[1:]}
 }
 
-// Print prints arguments in the notation of manuals, without the names of groups.
+// Print formats args for display in help texts, in the style of the Redis documentation. The names
+// of groups are omitted.
 func Print(args []Arg) string {
 	words := make([]string, len(args))
 	for i := range args {

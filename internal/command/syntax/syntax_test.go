@@ -50,5 +50,3 @@ func TestSyntax_FaultySyntaxIsRefused(t *testing.T) {
 		}
 	}
 }
-
-// redis-cli prints a warning at its start for each other type.

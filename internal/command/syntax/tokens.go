@@ -6,21 +6,26 @@ import (
 	"strings"
 )
 
-// Tokens returns the tokens of args that the words of a request use as options. A key or a value
-// that only looks like a token is not among them: SET nx xx GET has only GET.
+// Tokens matches the words of a request against args, and returns the tokens that the request uses
+// as options. Keys and values that merely look like tokens are not included. For example, the only
+// token in "SET nx xx GET" is GET.
 //
-// Like the parsers of the commands, Tokens reads from left to right, accepts neighbouring options
-// in any order, and stops at a word that fits nowhere.
+// Like the commands' own parsers, Tokens reads from left to right, accepts adjacent options in any
+// order, and stops at the first word that does not match the syntax.
 func Tokens(args []Arg, words [][]byte) []string {
 	s := scanner{words: words, count: -1}
 	s.sequence(args)
 	return s.tokens
 }
 
+// A scanner matches the words of a request against a syntax tree, and collects the tokens that it
+// encounters.
 type scanner struct {
-	words  [][]byte // not read yet
+	words  [][]byte // words that have not been consumed yet
 	tokens []string
-	count  int // of the next list, if the previous argument has given it (numkeys); otherwise -1
+	// count is the length of the next list if the previous argument specified it (as numkeys does),
+	// and -1 otherwise.
+	count int
 }
 
 func (s *scanner) sequence(args []Arg) {
@@ -41,7 +46,8 @@ func (s *scanner) sequence(args []Arg) {
 	}
 }
 
-// find returns the argument that starts with the next word as its token, or nil.
+// find returns the element of args whose leading token matches the next word, or nil if there is
+// none.
 func (s *scanner) find(args []Arg) *Arg {
 	for i := 0; i < len(args) && len(s.words) > 0; i++ {
 		a := &args[i]
@@ -57,7 +63,8 @@ func (s *scanner) find(args []Arg) *Arg {
 	return nil
 }
 
-// read reads one argument. A list without a count ends at a token of the following arguments.
+// read consumes the words of one argument. If the argument is a list of unspecified length, the
+// list ends at the first word that is a token of one of the following arguments.
 func (s *scanner) read(a *Arg, following []Arg) {
 	if a.Token != "" {
 		s.tokens = append(s.tokens, a.Token)

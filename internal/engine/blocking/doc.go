@@ -1,33 +1,42 @@
-// Package blocking lets commands such as BLPOP wait for their keys. It only waits, and never changes data.
+// Package blocking implements the waiting part of blocking commands such as BLPOP and XREAD BLOCK.
+// It determines when a command is worth executing, but never modifies data itself. The caller
+// executes the command through the engine:
 //
-//	waiters := blocking.New(draining, data, queues) // one for each node
+//	waiters := blocking.New(draining, data, queues) // one per node
 //	w := waiters.Wait(client, &cmd, wake)
-//	args, refusal := w.Next(now) // if both are nil, call Next again after wake
-//	…                            // execute args
+//	args, errReply := w.Next(now) // if both are nil, call Next again after wake
+//	...                           // execute args
 //	w.Leave(true)
 //
-// A blocking command never waits in the log. It first looks at its keys, with their stripes locked. If they have no
-// element for it, it joins their queues (package keyqueue). A change of a key wakes the first waiter, which looks
-// again. If it finds an element, the caller executes the command like any other write. So a BLPOP is acknowledged
-// in the same way as an LPOP.
+// A blocking command never waits inside the log. It first checks its keys while holding their lock
+// stripes. If no element is available, it joins the wait queue of each key (package keyqueue). A
+// change to a key wakes the first waiter, which checks again. Once it finds an element, the caller
+// executes the command like any other write, so a BLPOP is acknowledged with the same guarantees as
+// an LPOP. Each such execution is called an attempt. An attempt can still find nothing, because
+// another client may get there first.
 //
-// A client of this node waits with Waiters.Wait (command.go). A proxy or the Go client sends a native request that
-// is answered as soon as the command would find an element. That request is an await (await.go).
+// There are two ways to wait. A client that is connected to this node uses Waiters.Wait
+// (command.go). A proxy or the Go client instead sends an await, which is a native long-poll
+// request that completes as soon as the command would find an element (await.go).
 //
-// A command that finds nothing is not written to the log. Its attempts are executed as reads (Waiters.SeemsEmpty),
-// and its timeout usually ends without an attempt (Emptiness in command.go). See docs/decisions/0160.
+// A command that finds nothing is not written to the log. If its keys appear to be empty, its
+// attempt is executed as a read (Waiters.SeemsEmpty). When it times out, it usually does not need a
+// final attempt at all (Emptiness in command.go). See docs/decisions/0160.
 //
-// While a woken client fetches its element, the writer's next command must not remove it (handover.go).
+// As in Redis, a blocked client must receive a pushed element before the pusher's next command can
+// remove it. handover.go delays that command while the woken client fetches the element.
 //
 // # Invariants
 //
-//   - A command joins the queues while it holds the stripes of its keys, so it misses no change.
-//   - It locks at most command.KeysPerLock keys at a time.
-//   - The waiters for a key are woken in the order of their arrival.
-//   - An await is answered before its deadline. It is redirected if this node no longer leads its partition.
+//   - A command joins the queues while it holds the lock stripes of its keys, so it cannot miss a
+//     change.
+//   - A command locks at most command.KeysPerLock keys at a time.
+//   - The waiters for a key are woken in arrival order.
+//   - An await receives its reply before its deadline. It is redirected if this node stops leading
+//     its partition.
 //
 // # Goroutines and locks
 //
-// A waiting command and an Awaits belong to the goroutine of their connection. Any goroutine may wake them.
-// Stripes are locked before the queues.
+// A waiting command or an Awaits is used by its connection's goroutine, but any goroutine may wake
+// it. Lock stripes are acquired before the lock that guards the queues.
 package blocking

@@ -8,36 +8,44 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Handover delays those writes of one connection that would take an element away from a blocked client: see
-// request.RecentPushes. A write waits only for the clients that were woken before its first refusal, and for each
-// at most request.MaxHandover. So neither a stuck reader nor a busy key can starve it.
+// A Handover delays a connection's writes if they would take an element away from a blocked client.
+// For example, if a client sends RPUSH followed by DEL, a client blocked in BLPOP must receive the
+// element before the DEL runs, as it would in Redis. See request.RecentPushes.
+//
+// A write waits only for clients that were woken before the write was first delayed, and for at
+// most request.MaxHandover for each of them. This ensures that neither a stuck consumer nor a busy
+// key can starve it.
 type Handover struct {
 	waiters *Waiters
 	client  request.Client
 	pushes  request.RecentPushes
-	since   time.Time // the first refusal of the write that waits now
-	waiting bool      // since is valid
+	since   time.Time // when the current write was first delayed
+	waiting bool      // whether a write is delayed, so since is valid
 }
 
-// NewHandover returns the Handover of a client.
+// NewHandover returns the Handover for a client.
 func (all *Waiters) NewHandover(client request.Client) Handover {
 	return Handover{waiters: all, client: client}
 }
 
-// errAwaitedBundle tells a proxy to send the commands of a bundle one by one. Never change it.
+// errAwaitedBundle tells a proxy to send the commands of a bundle individually. It is shared and
+// must not be modified.
 var errAwaitedBundle = wire.NewError(wire.TooLarge, "a blocked client must be served between the commands")
 
-// Active reports whether Check is needed. It is small, so that the compiler inlines it.
+// Active reports whether Check needs to be called. It is kept small so that the compiler inlines
+// it.
 func (h *Handover) Active() bool { return h.waiting || !h.waiters.queues.Empty() }
 
-// Check returns an error if a request must not be executed yet. pending says that earlier requests of the
-// connection have no reply.
+// Check returns an error if r must not be executed yet, in which case the caller should retry it
+// later. pending indicates that earlier requests on the connection have not received their replies
+// yet.
 func (h *Handover) Check(r *request.Request, pending bool) error {
 	if r.AwaitsHandover {
 		return h.waiters.checkForwarded(r)
 	}
 	if state := h.client.State(); state.FromNode || state.NamedRouter {
-		return nil // many clients share this connection, and their proxy keeps their pushes apart
+		// Many clients share this connection, and their proxy tracks the pushes of each one.
+		return nil
 	}
 	atRisk := h.pushes.AtRisk(r)
 	if len(atRisk) > 0 {
@@ -50,9 +58,14 @@ func (h *Handover) Check(r *request.Request, pending bool) error {
 	return nil
 }
 
+// checkKeys returns request.ErrPushPending if a client is blocked on one of the keys and the
+// connection's earlier push may not have been applied yet. It returns request.ErrHandover if a
+// woken client is still fetching its element.
 func (h *Handover) checkKeys(keys [][]byte, pending bool) error {
 	now := time.Now()
-	abandoned := now.Sub(h.since) > 2*request.MaxHandover // a native client need not repeat its request
+	// A native client is not obliged to retry a delayed request, so since may be left over from an
+	// earlier write.
+	abandoned := now.Sub(h.since) > 2*request.MaxHandover
 	if !h.waiting || abandoned {
 		h.since = now
 	}
@@ -68,14 +81,15 @@ func (h *Handover) checkKeys(keys [][]byte, pending bool) error {
 	return nil
 }
 
-// Trim frees the memory of an idle client.
+// Trim releases the memory held for an idle client.
 func (h *Handover) Trim() {
 	h.pushes.Reset(h.client)
 	h.waiting = false
 }
 
-// checkForwarded is Handover.Check for a request that a proxy has marked. A marked read stands in for a write that
-// another node will execute, so all its keys count.
+// checkForwarded is the equivalent of Handover.Check for a request that a proxy has marked with
+// AwaitsHandover. A marked read is a placeholder for a write that another node will execute, so all
+// of its keys are checked.
 func (all *Waiters) checkForwarded(r *request.Request) (err error) {
 	if r.DeclaresReads {
 		for key := range r.Keys() {
@@ -88,8 +102,9 @@ func (all *Waiters) checkForwarded(r *request.Request) (err error) {
 }
 
 func (all *Waiters) checkForwardedKey(r *request.Request, key []byte) error {
-	// A write across partitions may have its reply before it is applied here. It wakes the clients before it
-	// releases its locks, so the locks are read first.
+	// A cross-partition write may be acknowledged before it is applied on this node. It wakes the
+	// blocked clients before it releases its locks, so reading the locks before the queues
+	// guarantees that we see at least one of the two.
 	locks := all.data.Partition(key).Locks()
 	now := time.Now()
 	since := now.Add(-time.Duration(r.WaitedMs) * time.Millisecond)

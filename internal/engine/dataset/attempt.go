@@ -5,9 +5,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// NoteAttempt is called when a write has its place in the log's order. If it is the blocking command of a native
-// client, NoteAttempt wakes the key's next remote waiter, whose command therefore comes after this one. It returns
-// like keyqueue.Queues.Arrived.
+// RecordAttempt must be called as soon as a write's position in the log order is fixed. It
+// preserves the first-come, first-served order of remote clients that block on the same key: if r
+// is a blocking command such as BLPOP from a native client, RecordAttempt wakes the key's next
+// remote waiter, whose command is then certain to follow r in the log.
+//
+// It returns the waiter that reserved an element for r, or nil. The caller must call Leave for that
+// waiter once r has been executed; see keyqueue.Queues.Arrived.
 func NoteAttempt(queues *keyqueue.Queues, r *request.Request) *keyqueue.Waiter {
 	if !r.Native || r.Form != request.Single || r.Commands[0].Spec.Wait == nil || r.QueuedHere || queues.Empty() {
 		return nil

@@ -15,11 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file has the statistics that no write keeps up to date. They visit all keys, so they run in the
-// background.
+// This file computes statistics that are not maintained incrementally by writes. Computing them
+// requires a scan of all keys, so they are run in the background.
 
-// OnlyLive returns a visitor for a scan of p's table. It passes on the entries that belong to p, and have not
-// expired at now (unix ms).
+// OnlyLive wraps visit for a scan of p's table. The returned function calls visit only for entries
+// that belong to p and have not expired at now (in Unix milliseconds).
 func (d *Dataset) OnlyLive(p *partition.Partition, now int64, visit func(*store.Entry)) func(*store.Entry) {
 	return func(entry *store.Entry) {
 		if !command.Expired(entry.ExpireAt, now) && d.belongs(entry, p.Number) {
@@ -28,7 +28,8 @@ func (d *Dataset) OnlyLive(p *partition.Partition, now int64, visit func(*store.
 	}
 }
 
-// visitAll visits the live entries of a partition, with a stripe locked.
+// visitAll calls visit for each live entry of p, with the entry's stripe locked. It stops early if
+// this node loses its replica of p.
 func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.Entry)) error {
 	live := d.OnlyLive(p, now, visit)
 	for cursor, more := uint64(0), true; more && d.Leadership.HasReplica(p); more = cursor != 0 {
@@ -36,12 +37,13 @@ func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.
 		if d.Ctx.Err() != nil {
 			return request.ErrShutdown
 		}
-		runtime.Gosched() // let other connections run first
+		runtime.Gosched() // let other connections run
 	}
 	return nil
 }
 
-// KeySizes returns the histograms of all replicas on this node, in the order of their databases.
+// KeySizes returns histograms of the value sizes in all replicas on this node. There is one
+// histogram for each database and data type, sorted in that order.
 func (d *Dataset) KeySizes() ([]request.KeySizes, error) {
 	var all []request.KeySizes
 	var collection store.Collection
@@ -68,7 +70,8 @@ func (d *Dataset) KeySizes() ([]request.KeySizes, error) {
 	return all, nil
 }
 
-// SlotStats executes CLUSTER SLOT-STATS for the slots of a listing.
+// SlotStats executes CLUSTER SLOT-STATS. It reports only the slots of the partitions that l
+// includes.
 func (d *Dataset) SlotStats(w *resp.Writer, args [][]byte, caller *request.Caller, l *Listing) error {
 	stats, invalid := request.ParseSlotStats(args)
 	if invalid != nil {

@@ -7,19 +7,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Submission is the write of one request, or of one batch of jobs. All its parts take effect, or none.
+// A Submission holds the log entries of one request, or of one batch of jobs. It is atomic: either
+// all of its parts take effect or none does.
 type Submission struct {
-	Now int64 // unix ms
-	// Parts has one log entry for each partition, in ascending order. In a cluster there is only one.
+	Now int64 // in Unix milliseconds
+	// Parts holds one log entry per partition, sorted by partition number. In a cluster, it has
+	// exactly one element.
 	Parts []partition.Part
-	// ChecksFirst lets a single node refuse a write whose checks do not hold, before the write reaches the log. A
-	// write with several parts is always checked first.
+	// ChecksFirst makes a standalone node evaluate the entries' version checks up front, so that a
+	// write whose checks fail never reaches the log. A write with several parts is always checked
+	// up front.
 	ChecksFirst bool
-	Sideloads   []*partition.Sideload // large values that the parts take; only with ChecksFirst
+	// Sideloads holds large values that the parts store in files instead of in the log. It requires
+	// ChecksFirst.
+	Sideloads []*partition.Sideload
 }
 
-// SortParts puts parts into the order of their partitions. There are few of them and each is a large struct, so
-// an insertion sort is faster than slices.SortFunc.
+// SortParts sorts parts by partition number. It uses an insertion sort, which beats slices.SortFunc
+// here because there are few parts and each is a large struct.
 func SortParts(parts []partition.Part) {
 	for i := 1; i < len(parts); i++ {
 		part := parts[i]
@@ -31,17 +36,19 @@ func SortParts(parts []partition.Part) {
 	}
 }
 
-// Commit passes a write to the node. All writes of the engine take this way to the log, except those of a
-// two-phase commit (partition.Writer.Participate), and those in place (partition.Writer.SubmitApplied).
+// Commit submits a write to the node. Every write of the engine reaches the log through Commit,
+// except for two-phase commits (partition.Writer.Participate) and jobs that ran in place
+// (partition.Writer.SubmitApplied).
 //
-// On a single node, the entries are applied before Commit returns, and replies must wait until the log
-// is safe up to position. In a cluster, the entry is proposed to its Raft group, and its sink gets the
-// results later.
+// On a standalone node, the entries are applied before Commit returns, and the caller must hold
+// back its replies until the log is safe up to position. In a cluster, the entry is proposed to its
+// Raft group, and the results are delivered later to the entry's Sink.
 //
-// After an error nothing was written. With wal.ErrBusy the caller may try again: the log's queue is
-// full, or a partition is reserved. With ChecksFirst, the error may be partition.ErrCheckFailed.
+// If Commit returns an error, nothing was written. The caller may retry after wal.ErrBusy, which
+// means that the log's queue is full or that a partition is reserved. If ChecksFirst is set, the
+// error may also be partition.ErrCheckFailed.
 func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
-	const tries = 8 // other connections fill the queue, too
+	const tries = 8 // other connections may refill the queue
 	for try := 0; ; try++ {
 		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.WriteLock == nil {
 			position, err = d.Submitter.Submit(part.Partition, s.Now, part.Entry, part.Sink)
@@ -51,8 +58,8 @@ func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Clustered {
 			return position, err
 		}
-		// Unless every write is synced, the log empties its queue only on request. The error can be ignored,
-		// because the process ends after an error of the log.
+		// Unless every write is synced, the log drains its queue only on request. The error can be
+		// ignored because a log failure terminates the process.
 		_ = d.Set.Log.FlushLog(d.LatestPosition())
 	}
 }

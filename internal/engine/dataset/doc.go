@@ -1,8 +1,10 @@
-// Package dataset is the data of one node as all strategies of the engine use it: where a key is (Route), how
-// stripes are locked, how the tables are scanned, and the one way into the log (Dataset.Commit).
+// Package dataset gives the engine's execution strategies (packages read, direct and optimistic)
+// shared access to the data of one node. It locates keys (Route, KeyLocation), locks the stripes
+// that guard them (StripeLocks), scans the tables, and submits writes to the log (Dataset.Commit).
 //
 //	data := dataset.New(ctx, node, environment)
 //	position, err := data.Commit(&dataset.Submission{Now: now, Parts: parts})
 //
-// It knows no connections and chooses no strategy: package engine explains those.
+// The package is independent of client connections and does not decide which strategy executes a
+// request. See package engine for both topics.
 package dataset

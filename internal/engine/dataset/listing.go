@@ -12,17 +12,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Listing is the request.KeySource of the node's tables. It includes the partitions that this node leads, so
-// that the results of all nodes add up to everything. A single node leads all partitions.
+// A Listing is a request.KeySource that reads the node's tables, for commands such as KEYS and
+// SCAN. By default it includes only the partitions that this node leads, so that the listings of
+// all nodes together cover each key once. A standalone node leads all partitions.
 type Listing struct {
-	// Redirects is for CLUSTERSCAN: Walk stays in one partition, and fails if the listing lacks it.
+	// Redirects selects the behavior of CLUSTERSCAN: Walk stays within the cursor's partition, and
+	// fails with a redirect if the listing does not include that partition.
 	Redirects bool
 	moved     error
 
 	data         *Dataset
-	fromReplicas bool // include all partitions that this node has
-	// If strict is set, a partition without a known leader is a gap, and makes the listing fail. For example, a
-	// node that is cut off from the others leads nothing, and its empty result would be wrong.
+	fromReplicas bool // include every partition that has a replica here
+	// If strict is set, a partition with no known leader counts as a gap and makes the listing
+	// fail. For example, an isolated node leads no partitions, and an empty result from it would be
+	// misleading.
 	strict bool
 	gap    bool
 }
@@ -31,12 +34,14 @@ var errGap = resp.NewError("CLUSTERDOWN",
 	"The leaders of some partitions are unknown, and their keys would be missing: "+
 		"try again in a moment, or read from replicas (READONLY)")
 
-// NewListing returns a Listing. The arguments are explained at its fields.
+// NewListing returns a Listing of the partitions that this node leads or, if fromReplicas is set,
+// of all partitions that have a replica on this node. If strict is set, the listing fails when it
+// encounters a partition with no known leader.
 func (d *Dataset) NewListing(fromReplicas, strict bool) *Listing {
 	return &Listing{data: d, fromReplicas: fromReplicas, strict: strict}
 }
 
-// Includes reports whether the keys of p belong to the listing.
+// Includes reports whether the listing covers the keys of p.
 func (l *Listing) Includes(p *partition.Partition) bool {
 	leadership := l.data.Leadership
 	switch {
@@ -49,7 +54,7 @@ func (l *Listing) Includes(p *partition.Partition) bool {
 	return false
 }
 
-// HasGap reports whether Includes has left out a partition without a known leader.
+// HasGap reports whether Includes has skipped a partition that has no known leader.
 func (l *Listing) HasGap() bool { return l.gap }
 
 // Walk implements request.KeySource.
@@ -62,7 +67,9 @@ func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(
 	if included {
 		next = l.data.ScanPartition(only, cursor, limit, visit)
 	}
-	if !included || !l.Includes(p) { // a replica that was removed during the scan may have lost keys
+	// Check again after the scan, because a replica that was removed during the scan may have lost
+	// keys.
+	if !included || !l.Includes(p) {
 		l.moved = cmp.Or(l.data.Leadership.Leader(p), partition.NoLeaderError(p.Number))
 	}
 	return next
@@ -93,7 +100,8 @@ func (l *Listing) KeyCounts(db int) []int64 {
 	return counts
 }
 
-// NewLister returns a request.Lister with the settings of this node. The caller must set PageMayGrow.
+// NewLister returns a request.Lister that is configured with this node's settings. The caller must
+// set its PageMayGrow field.
 func (d *Dataset) NewLister(from request.KeySource, caller request.Caller, account resp.Account) *request.Lister {
 	return &request.Lister{
 		Source: from, Caller: caller, Account: account,
@@ -102,11 +110,12 @@ func (d *Dataset) NewLister(from request.KeySource, caller request.Caller, accou
 	}
 }
 
-// PageLimits returns command.Call.PageLimits for a request whose reply already has some bytes. Each byte of
-// the page will need expansion bytes of memory. A small page needs no free buffers, so that a full node can be
-// drained.
+// PageLimits returns the command.Call.PageLimits for a request that has already produced replied
+// bytes of output. Each byte of the page is expected to need expansion bytes of memory. A small
+// page is allowed even if no buffer memory is free, so that a full node can still be drained.
 //
-// It ignores request.Options.ReplyLimit, because a proxy retries a read that exceeds that limit.
+// PageLimits ignores request.Options.ReplyLimit, because a proxy retries any read that exceeds that
+// limit.
 func (d *Dataset) PageLimits(replied int, expansion int64) command.Limits {
 	l := d.ReadLimits()
 	affordable := max(d.Buffers.Available()/expansion, budget.Small)

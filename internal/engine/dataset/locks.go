@@ -10,40 +10,45 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Route says where the keys of a request are. The engine computes it once, when it admits the request.
+// A Route describes where the keys of a request are stored. The engine computes it once, when it
+// admits the request.
 type Route struct {
-	// Partition has all keys of a request in a cluster. It is nil on a single node, for a request without keys,
-	// for native ops, and for a job across partitions.
+	// Partition is the partition that owns all of the request's keys in a cluster. It is nil on a
+	// standalone node, for a request without keys, for native ops, and for a job that spans
+	// partitions.
 	Partition *partition.Partition
-	// Slots is the table by which the partitions were chosen.
+	// Slots is the slot table that was used to map keys to partitions.
 	Slots *ring.Table
-	Slot  uint16 // of the first key, in a cluster; otherwise request.NoSlot
-	// ForProxy marks a read that must not be deferred. If it would have to wait, the proxy forwards it.
+	Slot  uint16 // slot of the first key in a cluster, otherwise request.NoSlot
+	// ForProxy marks a read that must not be deferred. If the read would have to wait, the proxy
+	// forwards it instead.
 	ForProxy bool
 }
 
-// KeyLocation is the location of a key: its partition, and its hash in the partition's table.
+// A KeyLocation identifies where a key is stored: its partition, and its hash in that partition's
+// table.
 type KeyLocation struct {
 	Partition *partition.Partition
 	Hash      uint64
 }
 
-// Stripe returns the part of the table that has the key.
+// Stripe returns the lock stripe that holds the key. A stripe is a part of a table with its own
+// mutex.
 func (at KeyLocation) Stripe() *store.Stripe { return at.Partition.Table.Stripe(at.Hash) }
 
-// Hint returns the location in the form of package request.
+// Hint converts the location to a request.Hint.
 func (at KeyLocation) Hint() request.Hint {
 	return request.Hint{Hash: at.Hash, Partition: int32(at.Partition.Number), Valid: true}
 }
 
-// Locate returns the location that a key has according to a table of slots.
+// Locate returns the location of key according to the given slot table.
 func (d *Dataset) Locate(slots *ring.Table, key []byte) KeyLocation {
 	p := d.Partitions[slots.Of(key)]
 	return KeyLocation{p, p.Table.Hash(key)}
 }
 
-// LocateWithHint works like Locate, but uses the result of Prefetch if there is one. The caller passes the key's
-// partition if it knows it, and nil otherwise.
+// LocateWithHint is like Locate, but reuses the hint that Prefetch computed, if it is valid. The
+// caller passes the key's partition if that is already known, and nil otherwise.
 func (d *Dataset) LocateWithHint(
 	slots *ring.Table, partition *partition.Partition, key []byte, hint request.Hint,
 ) KeyLocation {
@@ -56,18 +61,21 @@ func (d *Dataset) LocateWithHint(
 	return d.Locate(slots, key)
 }
 
-// StripeLocks is a set of stripes in several partitions. All are locked in the order in which
-// node.SubmitAll locks them, so there is no deadlock.
+// StripeLocks is a set of lock stripes that may span several partitions. To avoid deadlocks, it
+// locks the stripes in the same order as every other writer: by partition number, and then by
+// stripe index.
 type StripeLocks struct {
-	partitions []partitionLock // ascending
+	partitions []partitionLock // sorted by partition number
 }
 
+// A partitionLock is the part of a StripeLocks that belongs to one partition. Its stripes field has
+// one bit per stripe.
 type partitionLock struct {
 	partition *partition.Partition
 	stripes   uint64
 }
 
-// Add adds the stripe of a key.
+// Add adds a key's stripe to the set. It does not lock the stripe.
 func (l *StripeLocks) Add(at KeyLocation) {
 	p := at.Partition
 	i := 0
@@ -76,7 +84,7 @@ func (l *StripeLocks) Add(at KeyLocation) {
 	}
 	if i == len(l.partitions) || l.partitions[i].partition != p {
 		l.partitions = append(l.partitions, partitionLock{})
-		for last := len(l.partitions) - 1; last > i; last-- { // there are few, so the loop is faster than copy
+		for last := len(l.partitions) - 1; last > i; last-- { // faster than copy for so few elements
 			l.partitions[last] = l.partitions[last-1]
 		}
 		l.partitions[i] = partitionLock{partition: p}
@@ -84,7 +92,8 @@ func (l *StripeLocks) Add(at KeyLocation) {
 	l.partitions[i].stripes |= 1 << p.Table.StripeIndex(at.Hash)
 }
 
-// Only returns the partition of all stripes, or nil if they are in several.
+// Only returns the partition that contains all stripes in the set, or nil if they span several
+// partitions.
 func (l *StripeLocks) Only() *partition.Partition {
 	if len(l.partitions) != 1 {
 		return nil
@@ -92,14 +101,14 @@ func (l *StripeLocks) Only() *partition.Partition {
 	return l.partitions[0].partition
 }
 
-// Lock locks all stripes.
+// Lock locks all stripes in the set.
 func (l *StripeLocks) Lock() {
 	for _, p := range l.partitions {
 		p.partition.Table.LockMask(p.stripes)
 	}
 }
 
-// Unlock unlocks all stripes, and empties the set.
+// Unlock unlocks all stripes and empties the set.
 func (l *StripeLocks) Unlock() {
 	l.unlock()
 	l.partitions = l.partitions[:0]
@@ -111,14 +120,16 @@ func (l *StripeLocks) unlock() {
 	}
 }
 
-// Pause unlocks the stripes for a moment, so that waiting writers can pass.
+// Pause briefly releases the stripes so that waiting writers can proceed, and then locks them
+// again.
 func (l *StripeLocks) Pause() {
 	l.unlock()
 	runtime.Gosched()
 	l.Lock()
 }
 
-// resets returns the sum of store.Table.Resets. The stripes are locked.
+// resets returns the sum of store.Table.Resets over the partitions in the set. The stripes must be
+// locked.
 func (l *StripeLocks) resets() (n uint64) {
 	for _, p := range l.partitions {
 		n += p.partition.Table.Resets()
@@ -126,8 +137,8 @@ func (l *StripeLocks) resets() (n uint64) {
 	return n
 }
 
-// LiveVersion returns the version of a key, or 0 if it is absent or expired at now. The caller has
-// locked its stripe. e receives the entry.
+// LiveVersion looks up key, stores its entry in e, and returns its version. It returns 0 if the key
+// does not exist or has expired at now. The caller must hold the lock of the key's stripe.
 func LiveVersion(at KeyLocation, key []byte, e *store.Entry, now int64) uint64 {
 	if !at.Stripe().Find(at.Hash, key, e) || command.Expired(e.ExpireAt, now) {
 		return 0

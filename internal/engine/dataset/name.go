@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// NameOf returns the name of a request's command. A script is named by the first digits of its SHA-1.
+// NameOf returns a short, human-readable name for a request, such as "GET" or "transaction". A
+// script is identified by the first digits of its SHA-1 digest.
 func NameOf(r *request.Request) string {
 	const digits = 8
 	if r.Form != request.Single || len(r.Commands) == 0 {

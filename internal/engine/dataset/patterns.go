@@ -7,9 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// CheckPatterns returns an error if a command could find keys by its patterns that are outside the
-// partition of its first key. A pattern for one partition has a hash tag before the first star:
-// SORT {shop}ids BY {shop}price_*. The rule holds only in a cluster.
+// CheckPatterns returns an error if a command's key patterns could match keys outside the partition
+// of its first key. To stay within one partition, a pattern must contain a hash tag before its
+// first asterisk, as in SORT {shop}ids BY {shop}price_*. This restriction applies only in a
+// cluster.
 func CheckPatterns(slots *ring.Table, cmd *request.Command) error {
 	if slots.Len() == 1 {
 		return nil

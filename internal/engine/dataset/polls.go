@@ -7,19 +7,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-// maxPolls limits each generation of polls to about 1 MiB.
+// maxPolls is the number of polls per generation. It limits each generation to about 1 MiB.
 const maxPolls = 1 << 15
 
-// polls implements command.Polls in the memory of a leader. It keeps the times of the consumers by the hashes of
-// their names. When the newer generation is full, the older one is dropped.
+// polls implements command.Polls. It records, in the leader's memory, when each stream consumer
+// last called XREADGROUP without finding anything, so that these calls need not be written to the
+// log.
+//
+// The times are indexed by a hash of the key, group and consumer name. To bound memory use, they
+// are kept in two generations: when the newer generation is full, the older one is discarded.
 type polls struct {
 	data *Dataset
 	seed maphash.Seed
 
 	mu           sync.Mutex // guards the following fields
 	newer, older map[uint64]int64
-	newerSince   int64 // when the newer generation began
-	since        int64 // no poll after this time has been dropped
+	newerSince   int64 // when the newer generation was started
+	since        int64 // every poll after this time is still recorded
 }
 
 func (p *polls) hash(key, group, consumer []byte) uint64 {
@@ -28,7 +32,8 @@ func (p *polls) hash(key, group, consumer []byte) uint64 {
 	})
 }
 
-// allLogged reports whether the cluster may have old nodes, whose XINFO shows only the polls in the log.
+// allLogged reports whether every poll must be written to the log. That is the case while the
+// cluster may contain older nodes, whose XINFO shows only logged polls.
 func (p *polls) allLogged() bool { return p.data.ClusterVersion.Current() < clusterversion.V4 }
 
 // Record implements command.Polls.

@@ -9,17 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Receipt describes how a native request was executed. A client asks for that with Options.WantsReceipt,
-// WantsIndex and WantsTiming.
+// A Receipt describes how a native request was executed. Clients request this information with
+// Options.WantsReceipt, WantsIndex and WantsTiming.
 type Receipt struct {
-	Partition  *partition.Partition // is nil if there are several
+	Partition  *partition.Partition // nil if the request used several
 	Level      wire.Consistency
-	LeaderOnly bool          // only the leader has acknowledged the write
-	Began      time.Time     // the start of the execution
-	Waited     time.Duration // for a read barrier, the disk or the quorum
+	LeaderOnly bool          // only the leader acknowledged the write
+	Began      time.Time     // when execution began
+	Waited     time.Duration // time spent waiting for a read barrier, the disk or a quorum
 }
 
-// TimingStart returns the current time if the client wants to know how long its request takes.
+// TimingStart returns the current time if the client requested timing information, and the zero
+// time otherwise.
 func TimingStart(r *request.Request) time.Time {
 	if !r.WantsTiming {
 		return time.Time{}
@@ -27,9 +28,11 @@ func TimingStart(r *request.Request) time.Time {
 	return time.Now()
 }
 
-// AddReceipt completes the header of a native reply, and does nothing for RESP. It also converts the version in
-// the header from a log index to the number that clients see. Call it once, after the execution and without
-// locks, so that the index in the receipt includes everything that was read.
+// AddReceipt fills in the header of a native reply, and does nothing for a RESP reply. It also
+// converts the version in the header from a log index to the number that clients see.
+//
+// It must be called exactly once, with no locks held. It must be called after the request has
+// executed, so that the index in the receipt covers everything that the request read.
 func (d *Dataset) AddReceipt(o *request.Options, out *request.Reply, r Receipt) {
 	if !o.Native {
 		return
@@ -66,23 +69,26 @@ func (d *Dataset) AddReceipt(o *request.Options, out *request.Reply, r Receipt) 
 	if p := r.Partition; p != nil {
 		head.Term = d.Set.Reader.Term(p)
 		head.Index = max(offset.Version(d.Set.Reader.Applied(p)), head.Version)
-		// The reply waits until that index is durable. After a power cut, it could otherwise name another write.
+		// Hold the reply until that index is durable. Otherwise a power failure could cause the
+		// index to be reused for a different write.
 		out.Position = max(out.Position, p.Latest())
 	}
 }
 
-// WantsSync reports whether a native write needs a stricter durability than the node's fsync policy.
+// WantsSync reports whether a native write requests stricter durability than the node's fsync
+// policy provides.
 func (d *Dataset) WantsSync(o *request.Options) bool {
 	return o.Durability != wire.DurabilityDefault && o.Durability < d.durability
 }
 
-// AwaitsSync reports whether the reply to a native write is built only after the log is durable. Either the
-// client has asked for that, or it wants to know how long the sync has taken.
+// AwaitsSync reports whether the reply to a native write can be built only once the write is
+// durable. That is the case if the client requested a sync, or if it wants to know how long the
+// sync took.
 func (d *Dataset) AwaitsSync(o *request.Options) bool {
 	return d.WantsSync(o) || (o.WantsTiming && d.durability == wire.DurabilityAlways)
 }
 
-// durabilityOf converts the name of an fsync policy.
+// durabilityOf returns the wire.Durability for the name of an fsync policy.
 func durabilityOf(name string) wire.Durability {
 	switch name {
 	case "always":

@@ -6,36 +6,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Sample reports a sample of one goroutine's requests to the statistics that decide about automatic splits. The
-// zero value is ready to use.
+// A Sample selects some of one goroutine's requests and reports their keys to the statistics that
+// drive automatic partition splits. The zero value is ready to use.
 type Sample struct {
 	sampler crosspartition.Sampler
-	chosen  bool                // the current request is in the sample
-	span    crosspartition.Span // of its keys
+	chosen  bool                // the current request is being sampled
+	span    crosspartition.Span // slots of the current request's keys
 }
 
-// Begin is called for each request, and reports whether it is in the sample. A request with counts false never
-// is.
+// Begin starts a request and reports whether it was chosen for the sample. A request is never
+// chosen if counts is false.
 func (s *Sample) Begin(counts bool) bool {
 	s.chosen = counts && s.sampler.Due()
 	return s.chosen
 }
 
-// Use adds a key that the request has used, and perhaps not declared.
+// Use records a key that the request accessed, whether or not it declared the key.
 func (s *Sample) Use(key []byte) {
 	if s.chosen {
 		s.span.Add(ring.Slot(key))
 	}
 }
 
-// End reports the request if it is chosen. Its declared keys count even if it has not used them, because
-// they decide where it runs.
+// End reports the request to the statistics if it was chosen. Declared keys are included even if
+// the request never accessed them, because they determine where the request runs.
 func (s *Sample) End(d *Dataset, r *request.Request) {
 	if !s.chosen {
 		return
 	}
-	// The keys of a MultiOp or a bundle are together only by chance, and a split may separate them. So only the
-	// first one is reported.
+	// The keys of a MultiOp or a bundle are unrelated, so a split is free to separate them. Report
+	// only the first key.
 	bundled := r.IsBundle()
 	keys := 0
 	for key := range r.Keys() {

@@ -8,18 +8,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This is the layout of a scan cursor (see docs/protocol.md):
+// A scan cursor has the following layout (see docs/protocol.md):
 //
 //	63     48 47 34 33             0
 //	partition | tag | offset in table
 //
-// The offset is the upper part of the table's own cursor. A page ends where the lower part is 0. Each table has
-// its own order, and the tag says to which table an offset belongs. If the tag does not match, the scan starts
-// the partition again, so that no entry is missed. This happens after a restart, or if another node continues the
-// scan. So clients can use a cursor on every node.
+// The offset is the upper part of the table's own cursor; a page always ends at a point where the
+// lower part is 0. Because every table iterates in a different order, an offset is meaningful only
+// for the table that produced it, and the tag identifies that table. If the tag does not match,
+// which happens after a restart or when another node continues the scan, the scan restarts the
+// partition so that it misses no entries. Clients can therefore use a cursor on any node.
 //
-// At the start of a partition, tag and offset are 0. The cursor 0 starts a scan, and as a result it means the
-// end. Unless a scan is store.Filter.Precise, the last bits of an offset are 0: see request.CursorSpare.
+// The tag and the offset are both 0 at the start of a partition. As in Redis, cursor 0 starts a
+// scan, and a returned cursor of 0 means that the scan is complete. Unless store.Filter.Precise is
+// set, the lowest bits of the offset are 0; see request.CursorSpare.
 const (
 	offsetBits = request.OffsetBits
 	offsetMask = 1<<offsetBits - 1
@@ -27,13 +29,14 @@ const (
 	innerMask  = 1<<request.CursorBits - 1
 )
 
-// tagOf returns the tag of a table. Two tables have the same tag with a probability of 1 in 8,192. It
-// is never 0.
+// tagOf returns the cursor tag of a table, which is never 0. The probability that two tables have
+// the same tag is 1 in 8,192.
 func tagOf(t *store.Table) uint64 { return t.Hash(nil)>>(64-tagBits) | 1 }
 
-// ScanPartition visits about limit entries of the cursor's partition, and returns the next cursor. At
-// the end of the partition, that is the start of the next one, or 0. visit is called with a stripe
-// locked, and also gets expired entries.
+// ScanPartition visits approximately limit entries of the cursor's partition and returns the next
+// cursor. When it reaches the end of the partition, it returns the cursor for the start of the next
+// partition, or 0 if there is none. It calls visit with the entry's stripe locked, and does not
+// skip expired entries.
 func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 	number := request.CursorPartition(cursor)
 	table := d.Partitions[number].Table
@@ -66,8 +69,8 @@ func (d *Dataset) cursorAfter(partition int) uint64 {
 	return uint64(partition+1) << request.CursorBits
 }
 
-// Scan is ScanPartition for all partitions for which includes returns true. An entry that exists during
-// the whole scan is visited at least once.
+// Scan is like ScanPartition, but continues through all partitions for which includes returns true.
+// An entry that exists for the entire duration of the scan is visited at least once.
 func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes func(*partition.Partition) bool,
 	visit func(*store.Entry),
 ) uint64 {
@@ -80,12 +83,12 @@ func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes fu
 	})
 }
 
-// ScanEach works like Scan, but calls scanPartition for each partition. Package remote uses it to ask other
-// nodes.
+// ScanEach is like Scan, but delegates the scan of each partition to scanPartition. Package remote
+// uses it to scan partitions on other nodes.
 func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry),
 	scanPartition func(cursor uint64, limit int, visit func(*store.Entry)) uint64,
 ) uint64 {
-	const mostPartitions = 256 // limits the empty partitions that one call passes
+	const mostPartitions = 256 // bounds the number of empty partitions per call
 	mostSkipped := only.Skipped + store.MaxSkipped
 	var visited, keyBytes int
 	counted := func(entry *store.Entry) {
@@ -106,9 +109,9 @@ func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit f
 	return cursor
 }
 
-// belongs reports whether an entry in a partition's table is part of that partition. After a split, the table
-// still has the moved entries until it has deleted them. A single node has no splits. Staging keys and the
-// definitions of indexes are never part of the data.
+// belongs reports whether an entry found in a partition's table is part of that partition's data.
+// After a split, which happens only in a cluster, the table contains the moved entries until they
+// are cleaned up. Staging keys and search index definitions are internal and never count as data.
 func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
 	if database.IsStaging(entry.Key) || entry.Definitions() != nil {
 		return false
@@ -116,8 +119,9 @@ func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
 	return !d.Clustered || d.Slots.Load().Of(entry.Key) == partition
 }
 
-// CountKeys returns the number of keys of one database, or of all (database.All), in the partitions for
-// which includes returns true. It counts expired keys that are not deleted yet.
+// CountKeys returns the number of keys in database db, or in all databases if db is database.All.
+// It considers only the partitions for which includes returns true. The count includes expired keys
+// that have not been deleted yet.
 func (d *Dataset) CountKeys(db int, includes func(*partition.Partition) bool) (n int64) {
 	if db != database.All {
 		return int64(d.countDatabases(includes)[db].Entries)
@@ -130,10 +134,10 @@ func (d *Dataset) CountKeys(db int, includes func(*partition.Partition) bool) (n
 	return n
 }
 
-// Databases returns the figures of each database, in all partitions that this node has.
+// Databases returns the key counts of each database, summed over all partitions on this node.
 func (d *Dataset) Databases() []wire.DatabaseCount { return d.DatabasesIn(AllPartitions) }
 
-// DatabasesIn is Databases for the partitions for which includes returns true.
+// DatabasesIn is like Databases, but considers only the partitions for which includes returns true.
 func (d *Dataset) DatabasesIn(includes func(*partition.Partition) bool) []wire.DatabaseCount {
 	all := make([]wire.DatabaseCount, database.Count)
 	for db, n := range d.countDatabases(includes) {
@@ -142,7 +146,7 @@ func (d *Dataset) DatabasesIn(includes func(*partition.Partition) bool) []wire.D
 	return all
 }
 
-// countDatabases counts the keys of each database. If SWAPDB exchanges two databases meanwhile, it counts again,
+// countDatabases counts the keys in each database. It starts over if a SWAPDB runs concurrently,
 // because it may have seen some partitions before the swap and others after it.
 func (d *Dataset) countDatabases(includes func(*partition.Partition) bool) (all [database.Count]store.Count) {
 	for {
@@ -163,5 +167,5 @@ func (d *Dataset) countDatabases(includes func(*partition.Partition) bool) (all 
 	}
 }
 
-// AllPartitions includes every partition in a scan or a count.
+// AllPartitions is a filter for scans and counts that includes every partition.
 func AllPartitions(*partition.Partition) bool { return true }

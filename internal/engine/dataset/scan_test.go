@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// twinTables are two tables with the same keys, as two replicas have them.
+// twinTables returns two tables that contain the same n keys, like two replicas of a partition.
 func twinTables(t *testing.T, n int) (a, b *store.Table) {
 	t.Helper()
 	tables := [2]*store.Table{store.New(store.Options{}), store.New(store.Options{})}
@@ -30,10 +30,12 @@ func twinTables(t *testing.T, n int) (a, b *store.Table) {
 	return tables[0], tables[1]
 }
 
+// A scan starts on one replica and continues with the same cursor on another. It must return every
+// key, and may return twice only the keys that it had already seen on the first replica.
 func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 	const n = 2000
 	a, b := twinTables(t, n)
-	for tagOf(a) == tagOf(b) { // by chance, once in 8,192 runs
+	for tagOf(a) == tagOf(b) { // happens once in 8,192 runs
 		a, b = twinTables(t, n)
 	}
 	for _, limit := range []int{1, 7, 64} {
@@ -65,15 +67,15 @@ func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 					twice++
 				}
 			}
-			if most := (changeAt + 1) * (limit + 64); twice > most { // what a had shown before
+			if most := (changeAt + 1) * (limit + 64); twice > most { // keys already seen in table a
 				t.Errorf("limit %d, change at %d: %d keys came again, want at most %d", limit, changeAt, twice, most)
 			}
 		}
 	}
 }
 
-// datasetWith returns a Dataset that can scan one table. It has room for 4,096 partitions, so its cursors
-// lose their last 7 bits.
+// datasetWith returns a minimal Dataset that can scan one table. It has capacity for 4,096
+// partitions, so its cursors lose their lowest 7 bits.
 func datasetWith(table *store.Table) *Dataset {
 	d := &Dataset{Partitions: make([]*partition.Partition, 4096), Slots: new(atomic.Pointer[ring.Table])}
 	d.Partitions[0] = &partition.Partition{Table: table}

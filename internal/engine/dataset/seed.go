@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// AddSeed gives a random seed to the last op of an entry if its command makes random choices, so that all
-// replicas make the same ones. The op begins at entry[start], and the entry must already have its version.
+// AddSeed attaches a random seed to the last op of an entry if the op's command makes random
+// choices, so that all replicas make the same choices. The op begins at entry[start]. The entry's
+// cluster version must already be set.
 func AddSeed(entry []byte, start int, spec *command.Spec) []byte {
 	if !spec.UsesRandom || command.VersionOf(entry) < clusterversion.V4 {
 		return entry

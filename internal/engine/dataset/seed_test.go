@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// An older node would halt at an op with a seed.
+// Seeds must not be used before cluster version 4, because an older node would halt on an op that
+// contains one.
 func TestAddSeed_WaitsForVersion4(t *testing.T) {
 	for version, want := range map[clusterversion.Version]int{clusterversion.V3: 0, clusterversion.V4: 8} {
 		entry := command.AppendCall(command.Begin(nil), resp.Args("spop", "s"))

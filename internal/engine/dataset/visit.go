@@ -6,21 +6,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// visit is the state of a call of VisitKeys that pauses.
+// A visit tracks which keys are modified while a call to VisitKeys has released its locks.
 type visit struct {
-	numbers map[string]int // the number of each distinct key; never changes
+	numbers map[string]int // index of each distinct key; read-only
 
-	mu      sync.Mutex   // is taken after the stripes
-	changed map[int]bool // guarded by mu; the keys that writers have changed since takeChanged
+	mu      sync.Mutex   // acquired after the stripe locks
+	changed map[int]bool // keys modified since the last takeChanged; guarded by mu
 }
 
-// VisitKeys locks the stripes of n keys, and calls look with the number of each key. It may leave out a key that
-// it has seen under another number. It returns with the stripes still locked, and the last look at each key is
-// still valid then. So together these looks show one moment.
+// VisitKeys gives the caller a consistent view of n keys. It locks their stripes and calls visitKey
+// with the index of each key, possibly skipping duplicates. It returns with the stripes still
+// locked, and guarantees that no key has changed since the last call of visitKey for that key.
+// Together, those last calls therefore observe a single point in time.
 //
-// A request can have millions of keys, and must not stop all writes while they are looked up. So VisitKeys pauses
-// after each command.KeysPerLock keys. If a writer changes a key during a pause, look is called for that key once
-// more, with changed set.
+// A request can have millions of keys and must not block all writes while they are looked up, so
+// VisitKeys briefly releases the locks after every command.KeysPerLock keys. If a writer modifies a
+// key during such a pause, visitKey is called for that key again, with changed set to true.
 func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte, look func(i int, changed bool)) {
 	if n <= command.KeysPerLock {
 		locks.Lock()
@@ -52,7 +53,8 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 			look(i, true)
 		}
 	}
-	// A flush does not name its keys. This pass has no pauses, or repeated flushes could prevent its end.
+	// A flush does not report the keys that it removes, so all keys must be visited again. This
+	// pass does not pause, because repeated flushes could otherwise keep it from ever finishing.
 	if locks.resets() != resets {
 		for _, i := range v.numbers {
 			look(i, true)
@@ -68,7 +70,8 @@ func (v *visit) takeChanged() map[int]bool {
 	return changed
 }
 
-// NoteChange must be called after each change of a key, with its stripe still locked: see store.Observer.
+// RecordChange informs any running VisitKeys calls that key was modified. It must be called after
+// every change to a key, while the key's stripe is still locked; see store.Observer.
 func (d *Dataset) NoteChange(key []byte) {
 	d.visits.Range(func(each, _ any) bool {
 		v := each.(*visit)

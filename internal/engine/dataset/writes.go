@@ -5,18 +5,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// Writes collects the ops of a commit for each partition that has any.
+// Writes collects the ops of a commit, grouped by partition. Partitions without ops are omitted.
 type Writes []PartitionWrites
 
-// PartitionWrites are the ops for one partition, without the header of an entry.
+// PartitionWrites holds the encoded ops for one partition, without an entry header.
 type PartitionWrites struct {
 	Partition *partition.Partition
 	Ops       []byte
 	Count     int
-	now       int64 // see AddAt
+	now       int64 // time of the last op; see AddAt
 }
 
-// Of returns the ops for a partition, or nil if there are none.
+// Of returns the ops for p, or nil if there are none.
 func (w Writes) Of(p *partition.Partition) *PartitionWrites {
 	for i := range w {
 		if w[i].Partition == p {
@@ -26,7 +26,8 @@ func (w Writes) Of(p *partition.Partition) *PartitionWrites {
 	return nil
 }
 
-// AddAt adds an op with its time in unix ms. If all calls pass 0, the ops get the time of their commit.
+// AddAt appends an op for p that must execute at the time now, in Unix milliseconds. If every call
+// passes 0, the ops execute at the time of their commit.
 func (w *Writes) AddAt(p *partition.Partition, op []byte, now int64) {
 	to := w.Of(p)
 	if to == nil {

@@ -1,37 +1,44 @@
-// Package direct is the engine's strategy for writes whose keys are known: SET, MSET, most EXECs, and the native PUT
-// and WRITEBATCH. The command itself goes into the log, without being executed first.
+// Package direct implements the engine's strategy for writes whose keys are known in advance: SET,
+// MSET, most EXECs, and the native PUT and WRITEBATCH. The command is not executed first. It is
+// written to the log as it is, and runs when its log entry is applied.
 //
 //	writer := direct.NewWriter(data, queues, client, finished) // for each connection; in a cluster, NewProposer
 //	pending := writer.Write(&r, &route, &reply)
 //
-// The commands become the ops of one log entry (encode.go). The reads of a transaction become ops, too, so that
-// they see the writes before them and no others:
+// The commands of a request are encoded as the ops of one log entry (encode.go). The reads in a
+// transaction become ops too, so that each read observes exactly the writes that precede it:
 //
 //	WATCH stock; MULTI; DECR stock; HGET shop name; EXEC
 //	entry: [check: stock has version 7] [increment stock by -1] [call HGET shop name]
 //
-// This is where EXEC becomes atomic: the transaction is one entry, and Applier.several (package command) applies an
-// entry with the stripes of all its keys locked. If a check fails, no op is executed. Every replica applies the
-// same entry to the same data. The leader passes each result to the request's sink, a callback that builds the
-// reply (results.go).
+// This is what makes EXEC atomic. The transaction is a single entry, and the command.Applier holds
+// the lock stripes of all of an entry's keys while it applies the entry. If a version check fails,
+// none of the ops is executed. Every replica applies the same entry to the same data. On the
+// leader, each op's result is passed to the request's result callback (type sink in results.go),
+// which builds the reply.
 //
-// If a limit could reject one of the commands, the entry ends with command.AppendAtomic. The limit then rejects the
-// whole transaction, and the reply is EXECABORT.
+// If one of the commands could exceed a resource limit, the entry ends with the op from
+// command.AppendAtomic. Exceeding the limit then rejects the whole transaction with EXECABORT,
+// rather than only that command.
 //
-// The two implementations differ only in how they commit:
+// There are two implementations, which differ only in how they commit:
 //
-//   - A Writer serves a single node. A request may get one entry for each partition. The node appends them to the
-//     log together, and applies them under all their locks before Write returns.
-//   - A Proposer passes the entry to the Raft group of its partition, and defers the reply until the entry is
-//     applied. Raft starts at Flush, so the writes of a pipeline share a Raft entry (docs/decisions/0092). A
-//     WRITEBATCH may have several partitions, and is then atomic only within each of them.
+//   - A Writer serves a standalone node. It builds one entry for each partition that the request
+//     uses. The node appends these entries to the log together, and applies them under all of their
+//     locks before Write returns.
+//   - A Proposer serves a cluster. It proposes the entry to the partition's Raft group and defers
+//     the reply until the entry has been applied. Raft is not woken until Flush is called, so that
+//     the writes of a client's pipeline share one Raft entry (docs/decisions/0092). A WRITEBATCH
+//     may span several partitions, but is then atomic only within each partition.
 //
-// The caller checks the user's rights to commands, and sends only requests in which each command stays in one
-// partition, or has an op for each key like MSET. All writes of a partition wait for an entry, so the caller must
-// also run a transaction with a long read, such as LRANGE, as a job (package optimistic).
+// The caller is responsible for checking the user's command permissions. It must pass only requests
+// in which every command either stays within one partition or, like MSET, is encoded as one op per
+// key. Applying an entry blocks all other writes to its partition, so the caller must also run any
+// transaction that contains a long read, such as LRANGE, as a job instead (package optimistic).
 //
 // # Goroutines
 //
-// A Writer or a Proposer belongs to the goroutine of its connection. The node calls sinks on its own goroutines,
-// perhaps with its locks held, so they only store results and call Reply.Done.
+// A Writer or Proposer must be used only by its connection's goroutine. The node invokes the result
+// callbacks on its own goroutines, possibly with locks held, so they do nothing but store results
+// and call Reply.Done.
 package direct

@@ -6,22 +6,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Proposer executes the writes of one client in a cluster. It proposes their entries to Raft, and completes each
-// reply when its entries are applied.
+// A Proposer executes one client's writes in a cluster. It proposes their entries to Raft, and
+// completes each reply once the entries have been applied.
 type Proposer struct {
 	sender
-	unflushed bool // a write was proposed since the last Flush
+	unflushed bool // a write has been proposed since the last Flush
 }
 
-// NewProposer returns the Proposer of a client. It must not be copied after its first use.
+// NewProposer returns a Proposer for client. The Proposer must not be copied after first use.
 func NewProposer(
 	data *dataset.Dataset, queues *keyqueue.Queues, client request.Client, finished dataset.Finished,
 ) Proposer {
 	return Proposer{sender: sender{data, queues, client, finished}}
 }
 
-// Write executes a request. It works like request.Backend.Execute. Only a WRITEBATCH may have keys in several
-// partitions.
+// Write executes a request, following the contract of request.Backend.Execute. Only a WRITEBATCH
+// may have keys in more than one partition.
 func (s *Proposer) Write(r *request.Request, at *dataset.Route, out *request.Reply) (pending bool) {
 	w := writes.Get().(*write)
 	w.begin(&s.sender, r, at, out)
@@ -39,8 +39,9 @@ func (s *Proposer) Write(r *request.Request, at *dataset.Route, out *request.Rep
 	return true
 }
 
-// propose passes each entry to the Raft group of its partition, as a separate write. Once the first entry is
-// proposed, an error fails only the items of its own partition.
+// propose submits each entry to its partition's Raft group as an independent write. If the first
+// entry cannot be proposed, the whole request fails. After that, an error fails only the items of
+// the affected partition.
 func (w *write) propose(now int64) error {
 	parts := w.parts
 	w.deferReply()
@@ -59,8 +60,8 @@ func (w *write) propose(now int64) error {
 	return nil
 }
 
-// Flush wakes Raft for the writes since the last call. It starts only now, so that the writes of a pipeline share
-// a Raft entry.
+// Flush wakes Raft to process the writes that were proposed since the previous call. Write does not
+// wake Raft itself, so that the writes of a client's pipeline can share one Raft entry.
 func (s *Proposer) Flush() {
 	if s.unflushed {
 		s.unflushed = false

@@ -8,8 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file turns the results of native writes, such as PUT and WRITEBATCH, into the bodies of their replies.
+// This file encodes the results of native writes, such as PUT and WRITEBATCH, as reply bodies.
 
+// recordOpResult handles the result of a native op. The reply to a single op is written directly to
+// the output, whereas the results of a WRITEBATCH are buffered until writeBatch.
 func (w *write) takeOpResult(it *item, r *command.Result) {
 	it.status = r.Status
 	it.version = r.Version
@@ -34,7 +36,8 @@ func (w *write) takeOpResult(it *item, r *command.Result) {
 	}
 }
 
-// restoreStatus converts the reply of RESTORE to the status of a PUT.
+// restoreStatus converts the result of a RESTORE command to the status of the PUT that it
+// implements.
 func restoreStatus(r *command.Result) wire.Status {
 	switch {
 	case r.Kind != command.ResultReply || r.Status != wire.OK || bytes.HasPrefix(r.Bytes, []byte("+")):
@@ -45,7 +48,7 @@ func restoreStatus(r *command.Result) wire.Status {
 	return wire.InvalidArgument
 }
 
-// appendBody appends the body of the reply to a native write.
+// appendBody appends the reply body for a native write to dst.
 func (it *item) appendBody(dst []byte, r *command.Result) []byte {
 	switch {
 	case it.status == wire.Busy:
@@ -63,7 +66,7 @@ func (it *item) appendBody(dst []byte, r *command.Result) []byte {
 	return dst
 }
 
-// writeBatch writes the results of a WRITEBATCH in the order of the request.
+// writeBatch writes the reply to a WRITEBATCH, with the results in request order.
 func (w *write) writeBatch() {
 	const perItem = 16
 	out := w.out

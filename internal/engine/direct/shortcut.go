@@ -8,21 +8,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// SHORTCUT. Most writes are a RESP command with one key. The plain path, Writer.Write, handles any number of
-// commands, keys and partitions, which costs such a command a fifth more instructions. WriteOneKey leaves that
-// out. The plain path gives the same result.
+// SHORTCUT: This file is a fast path for the most common kind of write, a RESP command with one
+// key. The general path, Writer.Write, supports any number of commands, keys and partitions, which
+// costs such a command about 20% more instructions. WriteOneKey avoids that overhead and produces
+// the same result.
 
-// shortcut has the buffers of WriteOneKey.
+// shortcut holds the buffers that WriteOneKey reuses from one call to the next.
 type shortcut struct {
 	sink sink
 	part [1]partition.Part
-	// header is copied to the start of each entry. It was encoded for the value maxValue of the setting
-	// max-value-bytes.
+	// header is a precomputed entry header, which is copied to the start of each entry. It is valid
+	// as long as the max-value-bytes setting equals maxValue.
 	header   [command.HeaderBytes]byte
 	maxValue int64
 }
 
-// WriteOneKey is Write for a RESP command with one key, if r has no Tracker. It never defers the reply.
+// WriteOneKey is like Write, but handles only a RESP command with a single key and no Tracker. It
+// never defers the reply.
 func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *request.Reply) {
 	cmd := &r.Commands[0]
 	data := writer.data

@@ -16,34 +16,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A native HISTORY reads the change log: it returns the committed changes of a partition after an index. Every
-// node that has recorded them may answer. But only the leader knows that there are no further changes, so only
-// the leader waits for new ones.
+// This file implements the native HISTORY request, which reads a partition's committed changes
+// after a given index from the change log. Any node that has recorded the changes can serve them.
+// However, only the leader can be sure that no later changes exist, so only the leader waits for
+// new ones.
+//
+// The changes are returned as a page of records. A page that is too large for one reply is sent in
+// several pieces, which the client requests by offset.
 
-// errAhead is shared, so never change it.
+// errAhead is shared and must not be modified.
 var errAhead = wire.NewError(wire.Compacted,
 	"the position is ahead of the partition's log: it is from another cluster, or writes were lost")
 
-// changeLogReader answers one HISTORY request.
+// A changeLogReader serves one HISTORY request.
 type changeLogReader struct {
 	*Feeds
 	partition *partition.Partition
 	client    request.Client
 	flags     uint8
-	search    *changelog.Search // nil: pages have all records
+	search    *changelog.Search // record filter; nil returns all records
 	buffer    []byte            // see fileBuffer
 	wire.HistoryBody
 }
 
-// History checks a native HISTORY. The caller must call the returned function, which blocks until the reply is
-// complete.
+// History validates a native HISTORY request and returns a function that executes it. The caller
+// must call that function, which blocks until the reply is complete.
 func (s *Feeds) History(q *request.Query, client request.Client) (run func(*request.Reply) error, err error) {
 	p, err := numbered(s.data, q.ChangeLog.Partition)
 	if err != nil {
 		return nil, err
 	}
 	h := &changeLogReader{Feeds: s, partition: p, client: client, flags: q.Flags, HistoryBody: q.ChangeLog}
-	// Other users need whole pages, because content checks the age of their first record.
+	// Filter the records only for undo requests. Other requests need unfiltered pages, because
+	// content checks the age of a page's first record.
 	isSearch := h.Search != "" || h.flags&wire.HistoryEvents != 0
 	if isSearch && h.flags&wire.HistoryUndo != 0 {
 		h.search = &changelog.Search{Text: []byte(h.Search)}
@@ -61,8 +66,8 @@ func (s *Feeds) History(q *request.Query, client request.Client) (run func(*requ
 	}, nil
 }
 
-// reply returns an encoded wire.HistoryPiece in a buffer from the pool. A client may read a large record several times,
-// and that much garbage would make the server's heap grow.
+// reply returns an encoded wire.HistoryPiece in a pooled buffer. Pooling matters because a client
+// may read a large record several times, and that much garbage would grow the server's heap.
 func (h *changeLogReader) reply() ([]byte, error) {
 	defer func() { buffers.Put(h.buffer) }()
 	piece, err := h.piece()
@@ -73,19 +78,21 @@ func (h *changeLogReader) reply() ([]byte, error) {
 		return nil, err
 	}
 	_, cluster := h.data.Node.Identity()
-	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // cannot fail: the node has formatted it
+	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // cannot fail: the node formatted the ID
 	const headBytes = len(piece.Cluster) + 8
 	return piece.Append(buffers.Get(headBytes + len(piece.Data))), nil
 }
 
-// fileBuffer returns the memory for one piece of a file, which is valid until the reply is encoded. It comes from the
-// pool, because a client that reads a whole snapshot would otherwise leave twice as much garbage.
+// fileBuffer returns a buffer for one piece of a file. The buffer is valid until the reply has been
+// encoded. It comes from the pool, because a client that reads an entire snapshot would otherwise
+// generate twice as much garbage.
 func (h *changeLogReader) fileBuffer() []byte {
 	h.buffer = buffers.Get(filePieceBytes)
 	return h.buffer[:filePieceBytes]
 }
 
-// piece returns the reply from the requested offset on. A client reads a large page in several pieces.
+// piece returns the piece of the page that starts at the requested offset. A page that spans
+// several pieces is cached until its last piece has been read.
 func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	if h.flags&wire.HistoryBase != 0 {
 		return h.basePiece()
@@ -137,8 +144,8 @@ func (h *changeLogReader) gap() error {
 	return &changelog.GapError{Partition: h.partition.Number, After: h.After}
 }
 
-// content returns the encoded inventory, end of the log, or page, as the flags say. A page is larger than
-// maxBytes only if it has a single record.
+// content encodes what the request's flags select: the inventory, the end position of the change
+// log, or a page of records. A page exceeds maxBytes only if it consists of a single record.
 func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	if h.flags&wire.HistoryInventory != 0 {
 		inventory, err := h.inventory()
@@ -160,7 +167,7 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 		h.continueSearch(&page)
 	}
 	if err == nil && h.flags&wire.HistoryCommands != 0 {
-		err = redo.AsCommands(h.data.Commands, &page) // this skips unread ops
+		err = redo.AsCommands(h.data.Commands, &page) // skips ops that are still on disk
 	}
 	if err != nil {
 		return nil, err
@@ -183,7 +190,8 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	return &encodedPage{start: encoded}, nil
 }
 
-// largePage encodes a page whose only record has unread ops.
+// largePage encodes a page whose only record is so large that its ops were left on disk
+// (Record.Unread).
 func (h *changeLogReader) largePage(page changelog.Page) (encoded *encodedPage, err error) {
 	r := page.Records[0]
 	page.Records = nil
@@ -198,14 +206,14 @@ func (h *changeLogReader) largePage(page changelog.Page) (encoded *encodedPage, 
 	return encoded, nil
 }
 
-// truncate keeps the first n records of a page.
+// truncate shortens a page to its first n records.
 func truncate(page *changelog.Page, n int) {
 	page.Last = page.Records[n-1].Index
 	page.Complete = 0
 	page.Records = page.Records[:n]
 }
 
-// page returns the records after the index. If there are none, it waits for the first one.
+// page returns the records after h.After. If there are none yet, it waits for the first one.
 func (h *changeLogReader) page() (changelog.Page, error) {
 	track, end, err := h.partition.ChangeLog()
 	if err != nil {
@@ -219,7 +227,9 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return page, err
 	}
 	if end.Index < h.After {
-		h.WaitMs = 0 // this replica lags, or the client's position is wrong, so waiting is useless
+		// Either this replica is lagging or the client's position is wrong. Waiting would not help
+		// in either case.
+		h.WaitMs = 0
 	}
 	if err := h.await(track.Changed(h.After)); err != nil {
 		return changelog.Page{}, err
@@ -233,7 +243,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	if err != nil {
 		return changelog.Page{}, err
 	}
-	// the first call has not failed, so this one does not
+	// The error can be ignored, because the same call succeeded above.
 	if _, end, _ = h.partition.ChangeLog(); end.Index < h.After {
 		return changelog.Page{}, errAhead
 	}
@@ -244,8 +254,8 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	return page, err
 }
 
-// await waits until the channel news reports a new record. It waits at most for the request's time limit, and
-// only while this node leads the partition.
+// await blocks until the news channel signals a new record. It gives up when the request's wait
+// time has elapsed or this node stops leading the partition.
 func (h *changeLogReader) await(news <-chan struct{}) error {
 	end := time.After(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
 	leaderCheck := time.Tick(feedLeaderCheck)
@@ -256,21 +266,24 @@ func (h *changeLogReader) await(news <-chan struct{}) error {
 		case <-end:
 			return nil
 		case <-h.draining.Done():
-			return dataset.ErrShuttingDown // after an empty reply, the client would ask again immediately
+			// Return an error, because an empty reply would make the client retry immediately.
+			return dataset.ErrShuttingDown
 		case <-leaderCheck:
 		}
 	}
 	return nil
 }
 
-// confirm waits until this replica has applied every write that was acknowledged before the call. It returns the
-// time of the call, in unix ms.
+// confirm waits until this replica has applied every write that was acknowledged before the call.
+// It returns the time of the call in Unix milliseconds.
 func (h *changeLogReader) confirm() (complete int64, err error) {
 	complete = h.data.Node.Now()
 	if _, err := h.data.AwaitReadBarrier(h.partition); err != nil {
 		return 0, err
 	}
-	if h.partition.Locks() != nil { // a transaction across partitions is acknowledged before it is applied
+	// A cross-partition transaction is acknowledged before it is applied, so wait for any that is
+	// pending.
+	if h.partition.Locks() != nil {
 		err = h.data.AwaitBatches(h.partition.Pending())
 	}
 	return complete, err

@@ -9,19 +9,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file has the forms of HISTORY that a restore needs besides the records: the inventory, base snapshots, and
-// the searches for flushes and swaps, and for a key.
+// This file implements the variants of HISTORY that a restore needs in addition to plain records:
+// listing the inventory, reading base snapshots, and searching for flushes, swaps or a particular
+// key.
 
 const (
-	// One request searches at most searchedPages pages, and stops when it has found foundBytes of ops.
+	// A search request reads at most maxSearchPages pages, and stops early once it has found
+	// maxFoundBytes of ops.
 	searchedPages = 64
 	foundBytes    = 256 << 10
 )
 
-// errNoBase is shared, so never change it.
+// errNoBase is shared and must not be modified.
 var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base")
 
-// inventory returns this node's changelog.Inventory as JSON.
+// inventory returns this node's changelog.Inventory as JSON. For an undo request, it first begins
+// or ends the retention hold that the request describes.
 func (h *changeLogReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
 		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0, Tag: h.Offset}
@@ -34,7 +37,7 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// basePiece returns a piece of a base snapshot.
+// basePiece returns the piece of a base snapshot that starts at the requested offset.
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
 	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
@@ -45,7 +48,8 @@ func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	return wire.HistoryPiece{Size: uint64(size), Data: data}, err
 }
 
-// continueSearch extends the first page of a search by the matching records of the following pages.
+// continueSearch reads the pages that follow the first page of a search, and appends their matching
+// records to page.
 func (h *changeLogReader) continueSearch(page *changelog.Page) {
 	for left := searchedPages; ; left-- {
 		if h.flags&wire.HistoryEvents != 0 {
@@ -55,16 +59,19 @@ func (h *changeLogReader) continueSearch(page *changelog.Page) {
 			return
 		}
 		next, _, err := h.partition.ReadChangeLog(page.Last, h.search)
-		if err != nil || next.Last == page.Last { // the client's next request gets the error
+		// The client's next request will encounter the error again and report it.
+		if err != nil || next.Last == page.Last {
 			return
 		}
 		page.Last = next.Last
 		page.Records = append(page.Records, next.Records...)
-		page.Lineage = nil // it does not cover the added pages, so the client must ask for it
+		// The timeline history does not cover the appended pages, so the client must request it
+		// separately.
+		page.Lineage = nil
 	}
 }
 
-// isFull reports whether a search has found enough records for one reply.
+// isFull reports whether a search has found enough records to fill one reply.
 func isFull(page *changelog.Page) bool {
 	size := 0
 	for i := range page.Records {

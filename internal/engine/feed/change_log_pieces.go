@@ -7,21 +7,24 @@ import (
 )
 
 const (
-	// changeLogPieceBytes limits a reply to HISTORY. Only a page with one large record has more.
+	// changeLogPieceBytes is the maximum size of a reply to HISTORY. Only a page that consists of
+	// one large record can be bigger, and it is sent in several pieces.
 	changeLogPieceBytes = 4 << 20
-	// filePieceBytes is the size of a piece that is read from a file: a base snapshot, or a large record.
+	// filePieceBytes is the size of a piece that is read from a file, such as a base snapshot or a
+	// large record.
 	filePieceBytes = 1 << 20
-	// keptPagesBytes limits the memory of largePages. A single page may exceed it.
+	// pageCacheBytes limits the memory used by largePages. A single page is allowed to exceed it.
 	keptPagesBytes = 256 << 20
-	keptPageTime   = 10 * time.Second // a page stays so long after its last use
+	keptPageTime   = 10 * time.Second // how long a page stays cached after its last use
 )
 
-// encodedPage is the content of a reply to HISTORY.
+// An encodedPage is the complete content of a reply to HISTORY. It consists of start, which is in
+// memory, followed by rest, if there is any.
 type encodedPage struct {
 	start    []byte
-	rest     *io.SectionReader // the ops of a large record, still in their file; may be nil
-	segments []segment         // of rest, if that is sent as commands
-	release  func()            // returns the charge for start when largePages drops it; may be nil
+	rest     *io.SectionReader // ops of a large record, still on disk; may be nil
+	segments []segment         // segments of rest, if it is sent as commands
+	release  func()            // frees the memory charge for start on eviction; may be nil
 }
 
 func (p *encodedPage) size() uint64 {
@@ -34,7 +37,8 @@ func (p *encodedPage) size() uint64 {
 	return uint64(len(p.start)) + uint64(p.rest.Size())
 }
 
-// pieceAt returns the bytes from an offset on. If it has to read them from a file, it calls buffer for the memory.
+// pieceAt returns the piece that starts at offset. If the piece must be read from a file, pieceAt
+// calls buffer to obtain memory for it.
 func (p *encodedPage) pieceAt(offset uint64, buffer func() []byte) ([]byte, error) {
 	from := int64(min(offset, p.size()))
 	start := p.start[min(from, int64(len(p.start))):]
@@ -48,7 +52,8 @@ func (p *encodedPage) pieceAt(offset uint64, buffer func() []byte) ([]byte, erro
 	return piece, err
 }
 
-// largePages keeps the encoded pages of which clients are reading pieces, so that each is built only once.
+// largePages caches the encoded pages that clients are reading piece by piece, so that each page is
+// built only once.
 type largePages struct {
 	mu    sync.Mutex
 	pages map[pageKey]*keptPage // guarded by mu
@@ -58,9 +63,9 @@ type largePages struct {
 type pageKey struct {
 	partition uint32
 	after     uint64
-	form      uint8 // the flags that change the content
+	form      uint8 // the request flags that affect the content
 	search    string
-	segment   int // from 1, for the commands of one segment; 0: the page itself
+	segment   int // 1-based segment number, or 0 for the page itself
 }
 
 type keptPage struct {
@@ -68,7 +73,8 @@ type keptPage struct {
 	expiry  *time.Timer
 }
 
-// find returns a page, or nil if it is not kept.
+// find returns the cached page for key and restarts its expiry timer. It returns nil if the page is
+// not cached.
 func (l *largePages) find(key pageKey) *encodedPage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -80,7 +86,8 @@ func (l *largePages) find(key pageKey) *encodedPage {
 	return page.encoded
 }
 
-// keep adds a page, unless that would exceed keptPagesBytes.
+// add caches a page and reports whether it did so. It does nothing if the key is already cached or
+// the page would exceed pageCacheBytes.
 func (l *largePages) keep(key pageKey, encoded *encodedPage) (kept bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,7 +102,8 @@ func (l *largePages) keep(key pageKey, encoded *encodedPage) (kept bool) {
 	return true
 }
 
-// hasCharges reports whether a kept page will soon return memory to the budget.
+// hasCharges reports whether any cached page holds memory that will soon be returned to the buffer
+// budget.
 func (l *largePages) hasCharges() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

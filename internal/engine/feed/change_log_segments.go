@@ -11,36 +11,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A full node has no memory for the commands of a large record. So it converts one segment at a time, for all
-// clients together. It does that twice: first to learn the size of the reply, and then to send the commands.
+// This file converts the ops of a large record into commands. A node that is full does not have
+// enough memory to hold all of those commands, so the record is divided into segments, and the node
+// converts only one segment at a time across all clients. Each segment is converted twice: once to
+// compute the size of the reply, and again to send the commands.
 
 const (
-	segmentBytes = 256 << 10 // of ops; only a segment with a single op is larger
-	// restoreCopies estimates the memory for making a RESTORE, in multiples of the value: see redo.Dump.
+	segmentBytes = 256 << 10 // bytes of ops per segment; a single op may exceed it
+	// restoreCopies estimates the memory needed to build a RESTORE command, as a multiple of the
+	// value's size; see redo.Dump.
 	restoreCopies = 5
-	argBytes      = 24 // the slice header of a decoded argument
+	argBytes      = 24 // size of a decoded argument's slice header
 )
 
-// These errors are shared, so never change them.
+// These errors are shared and must not be modified.
 var (
 	errSegmentBusy   = wire.NewError(wire.Busy, "the node has no memory for a large change now; try again")
 	errSegmentMemory = wire.NewError(wire.TooLarge, "the node has too little free memory to convert a large "+
 		"command for the feed: free some and resume, or read past it with vega-client changes --since")
 )
 
-// opsCursor is a place between two ops of a record.
+// An opsCursor is a position between two ops of a record.
 type opsCursor struct {
 	offset int64
-	time   int64 // at which the next op was executed, unix ms
+	time   int64 // when the next op was executed, in Unix milliseconds
 }
 
-// segment is a run of whole ops.
+// A segment is a sequence of complete ops that are converted together.
 type segment struct {
 	from       opsCursor
-	start, end uint64 // the offsets of its commands among those of the record
+	start, end uint64 // byte range of its commands within the record's commands
 }
 
-// segmentsOf divides the unread ops of a record.
+// segmentsOf divides the on-disk ops of a large record into segments.
 func (h *changeLogReader) segmentsOf(r *changelog.Record) (all []segment, err error) {
 	var size uint64
 	for at := (opsCursor{time: r.Time}); at.offset < r.Unread.Size(); {
@@ -57,7 +60,8 @@ func (h *changeLogReader) segmentsOf(r *changelog.Record) (all []segment, err er
 	return all, nil
 }
 
-// commandsAt is pieceAt for a page with segments. A piece never spans two of them.
+// commandsAt is the equivalent of pieceAt for a page that has segments. A piece never spans two
+// segments.
 func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, error) {
 	if offset < uint64(len(page.start)) {
 		return page.start[offset:], nil
@@ -94,7 +98,7 @@ func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, 
 	return converted.pieceAt(offset-s.start, h.fileBuffer)
 }
 
-// keepSegment keeps commands for the following pieces, if there is memory.
+// cacheSegment caches a segment's commands for the pieces that follow, if there is enough memory.
 func (h *changeLogReader) keepSegment(key pageKey, converted *encodedPage) {
 	memory := &charge{reader: h}
 	converted.release = memory.release
@@ -103,7 +107,8 @@ func (h *changeLogReader) keepSegment(key pageKey, converted *encodedPage) {
 	}
 }
 
-// convert returns the commands of the segment at a cursor, and the start of the next one. The caller holds h.turn.
+// convert returns the commands of the segment that starts at the given cursor, and the start of the
+// next segment. The caller must hold h.convertSem.
 func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands []byte, next opsCursor, err error) {
 	memory := charge{reader: h}
 	defer memory.release()
@@ -118,7 +123,9 @@ func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands
 	for length < min(len(window), segmentBytes) {
 		rest, err := e.Decode(window[length:])
 		if err != nil {
-			break // the next segment has the whole op, or reports the error
+			// The op extends past the window or is invalid. The next segment will read it in full,
+			// or report the error.
+			break
 		}
 		length = len(window) - len(rest)
 		switch {
@@ -137,7 +144,8 @@ func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands
 	return page.Records[0].Ops, next, err
 }
 
-// readWindow returns bytes from an offset on that begin with a whole op. Ops do not state their length.
+// readWindow reads bytes starting at offset, and makes sure that they contain at least one complete
+// op. Ops have no length prefix, so it doubles the window until the first op can be decoded.
 func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory *charge) ([]byte, error) {
 	left := ops.Size() - offset
 	var e command.Effect
@@ -155,12 +163,14 @@ func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory
 	}
 }
 
-// charge is memory from the account of a reader's client.
+// A charge is an amount of memory that has been charged to the account of a reader's client.
 type charge struct {
 	reader *changeLogReader
 	bytes  int
 }
 
+// growTo increases the charge to a total of bytes. If the memory is not available, it returns
+// errSegmentBusy when a retry is likely to succeed, and errSegmentMemory otherwise.
 func (c *charge) growTo(bytes int) error {
 	h := c.reader
 	if h.client.Take(bytes - c.bytes) {
@@ -171,7 +181,8 @@ func (c *charge) growTo(bytes int) error {
 	if fitsOnFullNode || h.large.hasCharges() {
 		return errSegmentBusy
 	}
-	return errSegmentMemory // a client would retry in silence, perhaps forever
+	// With errSegmentBusy, the client would retry silently, possibly forever.
+	return errSegmentMemory
 }
 
 func (c *charge) release() { c.reader.client.Give(c.bytes) }

@@ -1,22 +1,29 @@
-// Package feed answers the native requests for changes, WATCH and HISTORY.
+// Package feed serves WATCH and HISTORY, the two native requests with which clients follow changes
+// to the data.
 //
-//	feeds := feed.New(draining, data) // one for each node
+//	feeds := feed.New(draining, data) // one per node
 //	run, err := feeds.Watch(query, client)
 //	err = run(&reply) // blocks, so call it on a separate goroutine
 //
-// WATCH reads the change feed (watch.go): the changes of a key or prefix after a position in the log. If there are
-// none, it waits for the first one. Each replica keeps the changes in its memory (package statemachine). So a
-// client that reads slowly costs no memory here, and it can continue at another replica. A feed starts with an op
-// in the log, which Begin returns and the caller writes. See docs/decisions/0037.
+// WATCH (watch.go) returns the changes to a key or key prefix after a given log position. If there
+// are none, it waits for the first change. Every replica retains recent changes in memory (see
+// package statemachine), so a slow client consumes no memory in this package and can resume on
+// another replica. A partition starts retaining changes when it applies a watch op. Begin returns
+// that op, and the caller writes it to the log. See docs/decisions/0037.
 //
-// HISTORY reads the change log on disk (change_log*.go): all committed changes of a partition after an index.
+// HISTORY (change_log*.go) reads the change log on disk, and returns all committed changes of a
+// partition after a given index.
 //
 // # Invariants
 //
-//   - No change is skipped silently. If the changes after a position are not known, the status is wire.Compacted.
-//   - The user's rights are checked again after each wait. The caller checks them before.
-//   - A waiting request is charged to its client, and waits for 30 seconds at most.
-//   - A large record is never loaded as a whole, unless it is a single op: see change_log_segments.go.
+//   - No change is ever skipped silently. If the changes after a position are no longer available,
+//     the request fails with wire.Compacted.
+//   - The caller checks the user's permissions before a request starts, and this package checks
+//     them again after every wait.
+//   - A waiting request is charged to its client's memory account, and waits for at most 30
+//     seconds.
+//   - A large record is never loaded into memory in full, unless it consists of a single op; see
+//     change_log_segments.go.
 //
-// The package starts no goroutines, and keeps no state for a client.
+// The package starts no goroutines and keeps no per-client state.
 package feed

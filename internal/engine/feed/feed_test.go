@@ -46,7 +46,7 @@ func watchOf(key string) *request.Query {
 	return &request.Query{Code: wire.OpWatch, Watch: wire.WatchBody{Key: []byte(key), WaitMs: 5000}}
 }
 
-// begin starts the feed of a key, and returns the query for its first change.
+// begin starts watching key and returns the query for the first change.
 func (f fixture) begin(t *testing.T, key string) *request.Query {
 	t.Helper()
 	q := watchOf(key)
@@ -62,7 +62,8 @@ func (f fixture) begin(t *testing.T, key string) *request.Query {
 	return q
 }
 
-// next returns the new values of the next changes, and moves q behind them.
+// next executes q, returns the new values from the changes that it reports, and advances q past
+// those changes.
 func (f fixture) next(q *request.Query) (values []string, err error) {
 	run, err := f.Watch(q, f.client)
 	if err != nil {
@@ -140,7 +141,7 @@ func TestWatch_DistinguishesAnUnknownPartitionFromARecentSplit(t *testing.T) {
 	})
 }
 
-// history returns the page of the change log after an index.
+// history returns the page of p's change log that follows the given index.
 func (f fixture) history(p *partition.Partition, after uint64) (changelog.Page, error) {
 	body := wire.HistoryBody{Partition: uint32(p.Number), After: after}
 	run, err := f.History(&request.Query{Code: wire.OpHistory, Flags: wire.HistoryConfirm, ChangeLog: body}, f.client)

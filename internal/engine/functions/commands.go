@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// functionCommand executes a subcommand, whose arguments begin with FUNCTION.
+// A functionCommand executes one subcommand of FUNCTION. The first element of args is FUNCTION
+// itself.
 type functionCommand func(ctx context.Context, f access, w *resp.Writer, args [][]byte) error
 
 var functionCommands = map[string]functionCommand{
@@ -30,25 +31,27 @@ var functionCommands = map[string]functionCommand{
 	"stats":   functionStats,
 }
 
-// Call is a subcommand of FUNCTION, other than KILL.
+// A Call is an invocation of any FUNCTION subcommand other than KILL.
 type Call struct {
-	Name    string           // of the subcommand, in lower case
-	Args    [][]byte         // beginning with FUNCTION
-	Session *command.Session // the idempotency key; nil if the client will not repeat the call
-	// User is the caller. Only an administrator may see the arguments of other clients' calls, and write to a
-	// standby.
+	Name    string           // subcommand name in lower case
+	Args    [][]byte         // all arguments, starting with FUNCTION
+	Session *command.Session // idempotency key; nil if the client does not retry
+	// User is the calling user. Only administrators may see the arguments of other clients' calls
+	// or write to a standby.
 	User *auth.User
-	// ToEachNode is set for a client of Redis Cluster, which sends a change to every primary. The first node
-	// makes it for the whole cluster, so a change that is already made counts as a success.
+	// ToEachNode is set for a Redis Cluster client, which sends each modification to every primary.
+	// The first node to receive it applies it to the whole cluster, so the other nodes must report
+	// success for a modification that has already been made.
 	ToEachNode bool
 }
 
-// Execute executes a call, and writes its reply unless it returns an error.
+// Execute executes c. It either writes the reply to w or returns an error.
 func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
 	return functionCommands[c.Name](ctx, access{Libraries: f, Call: c}, w, c.Args)
 }
 
-// Restore adds the libraries of an import by their sources, and replaces those with the same name.
+// Restore compiles and adds the libraries of an import, replacing any existing libraries with the
+// same names.
 func (f *Libraries) Restore(ctx context.Context, sources [][]byte) error {
 	return access{Libraries: f, imports: true}.restore(ctx, sources, "replace")
 }
@@ -85,7 +88,8 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 
 func (l library) sameName(other library) bool { return l.Name == other.Name }
 
-// repeats reports whether the client has probably added a library at another node already.
+// isDuplicate reports whether the client has probably already added this library through another
+// node.
 func (f access) repeats(present, added library) bool {
 	return f.ToEachNode && bytes.Equal(present.source.Code, added.source.Code)
 }
@@ -140,7 +144,9 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	if len(args) > 3 {
 		policy = strings.ToLower(string(args[3]))
 	}
-	if policy == "replay" { // the same as FLUSH, but allowed on a standby; see request.Request.Check
+	// REPLAY is the same as FLUSH, except that it is allowed on a standby; see
+	// request.Request.Check.
+	if policy == "replay" {
 		policy = "flush"
 		f.replays = true
 	}
@@ -160,7 +166,8 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	return err
 }
 
-// restore adds libraries by their sources. The policies are those of FUNCTION RESTORE.
+// restore compiles and adds libraries from their source code. The policy is one of the FUNCTION
+// RESTORE policies: "append", "flush" or "replace".
 func (f access) restore(ctx context.Context, sources [][]byte, policy string) error {
 	var restored []library
 	for _, code := range sources {
@@ -265,7 +272,8 @@ func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) er
 			_, shown := database.Split(arg)
 			words = append(words, string(shown))
 		}
-		if !f.User.MayAdmin() { // the keys and arguments belong to another client
+		// Hide the keys and arguments, which belong to another client.
+		if !f.User.MayAdmin() {
 			words = words[:min(len(words), 2)]
 		}
 		running = func() { w.Pairs("name", run.Name, "command", words, "duration_ms", run.Duration.Milliseconds()) }

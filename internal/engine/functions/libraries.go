@@ -18,48 +18,49 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// Options configure Libraries. All fields are required.
+// Options configures a Libraries. All fields are required.
 type Options struct {
-	Store   *catalog.Libraries // keeps the sources, for the whole cluster
+	Store   *catalog.Libraries // stores the source code for the whole cluster
 	Scripts *script.Engine
-	Buffers *budget.Budget // pays for the compiled code
+	Buffers *budget.Budget // charged for the compiled code
 	Logger  *slog.Logger
-	// Running returns the function that has run for the longest time, or nil if none is running.
+	// Running returns the longest-running function call, or nil if no function is running.
 	Running func() *Run
 }
 
-// Run describes a running function.
+// A Run describes a function call in progress.
 type Run struct {
 	Name     string
-	Command  [][]byte // with which the client has called it
+	Command  [][]byte // the command that invoked the function
 	Duration time.Duration
 }
 
-// Libraries has the libraries of a Store in compiled form. It is safe for concurrent use.
+// Libraries caches the compiled form of the libraries in a Store. It is safe for concurrent use.
 type Libraries struct {
 	o       Options
 	mu      sync.Mutex
 	present *librarySet // guarded by mu
-	charged int         // the memory of present; guarded by mu
+	charged int         // bytes charged for current; guarded by mu
 }
 
-// New returns Libraries that compile the Store's libraries whenever it has new ones.
+// New returns a Libraries that recompiles the Store's libraries whenever they have changed.
 func New(o Options) *Libraries { return &Libraries{o: o} }
 
-// librarySet is the compiled form of the node's libraries. It never changes.
+// A librarySet is an immutable snapshot of the node's libraries in compiled form.
 type librarySet struct {
 	source *meta.Libraries
-	all    []library                   // ascending by name
-	byName map[string]*script.Function // by their names in lower case
+	all    []library                   // sorted by name
+	byName map[string]*script.Function // keyed by lower-case function name
 }
 
-// library is a compiled library with its source.
+// A library is a compiled library together with its source code.
 type library struct {
 	*script.Library
 	source meta.Library
 }
 
-// load returns the libraries that the node has now.
+// load returns the node's current libraries, compiling any that have changed since the previous
+// call.
 func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 	source, err := f.o.Store.Get(ctx)
 	if err != nil {
@@ -78,8 +79,8 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 			if compiled, err = f.o.Scripts.ReloadLibrary(string(l.Code)); err != nil {
 				f.o.Logger.Error("a function library cannot be used by this version of VegaDB",
 					"library", l.Name, "error", err)
-				// The library stays in the list without its functions, so that the next change does not delete
-				// its source.
+				// Keep the library in the list, without its functions, so that the next
+				// modification does not delete its source code.
 				compiled = &script.Library{Name: l.Name}
 			}
 		}
@@ -92,7 +93,7 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 	return set, nil
 }
 
-// compiledBytes returns the memory of libraries.
+// compiledBytes returns the total memory used by the given libraries.
 func compiledBytes(all []library) (n int) {
 	for _, l := range all {
 		n += l.Bytes
@@ -100,8 +101,9 @@ func compiledBytes(all []library) (n int) {
 	return n
 }
 
-// checkSize returns an error if the libraries need more memory than compiled code may have. It allows a change
-// that does not increase their memory, so that a client can delete libraries after buffer-limit was lowered.
+// checkSize returns an error if the libraries in all exceed the memory limit for compiled code. A
+// modification that does not increase memory use compared to before is always allowed, so that
+// clients can still delete libraries after buffer-limit has been lowered.
 func (f *Libraries) checkSize(all, before []library) error {
 	if most := script.CodeBytes(f.o.Buffers.Base()); compiledBytes(all) > max(most, compiledBytes(before)) {
 		return resp.Errf("the compiled libraries would need more than %d bytes: see buffer-limit", most)
@@ -109,7 +111,8 @@ func (f *Libraries) checkSize(all, before []library) error {
 	return nil
 }
 
-// find returns the compiled form of a library with the same code, or nil.
+// find returns the compiled form of l if s contains a library with the same name and code, and nil
+// otherwise.
 func (s *librarySet) find(l meta.Library) *script.Library {
 	if s == nil {
 		return nil
@@ -131,7 +134,7 @@ func (s *librarySet) add(l library) {
 
 var errNoFunction = resp.Err("Function not found")
 
-// Find returns a function by its name, in upper or lower case.
+// Find returns the function with the given name, ignoring case.
 func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, error) {
 	set, err := f.load(ctx)
 	if err != nil {
@@ -143,16 +146,16 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 	return nil, errNoFunction
 }
 
-// access is the access of one request to the libraries.
+// An access combines the libraries with the state of one request that reads or modifies them.
 type access struct {
 	*Libraries
 	Call
-	replays bool // it copies the libraries of a standby's source
-	imports bool // it loads the libraries of --import, before a new cluster has formed
+	replays bool // a standby is copying its source cluster's libraries
+	imports bool // --import is loading libraries before the cluster has formed
 }
 
-// change replaces the libraries by the result of edit, which may change the list that it gets. If
-// another client is faster, edit is called again.
+// change replaces the libraries with the result of edit, which is free to modify the slice that it
+// receives. If another client changes the libraries first, change calls edit again.
 func (f access) change(ctx context.Context, edit func(all []library) ([]library, error)) error {
 	for {
 		now, err := f.load(ctx)
@@ -163,7 +166,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 			return err
 		}
 		if f.Session != nil && f.o.Store.SetBy(ctx, f.Session) {
-			return nil // the reply to an earlier attempt was lost
+			return nil // an earlier attempt succeeded, but its reply was lost
 		}
 		all, err := edit(slices.Clone(now.all))
 		if err == nil {
@@ -184,7 +187,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 	}
 }
 
-// checkFunctionNames returns an error if two libraries have a function of the same name.
+// checkFunctionNames returns an error if two libraries define a function with the same name.
 func checkFunctionNames(all []library) error {
 	owner := map[string]int{}
 	for i, l := range all {

@@ -9,10 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// keepBytes is the size of a buffer that stays for the next request.
+// keepBytes is the maximum capacity of a buffer that is retained for the next request.
 const keepBytes = 8 << 10
 
-// Log adds the op of an entry to the writes of a key's partition. It must be an effect: see command.Effects.
+// Log appends the single op in entry to the log entry for key's partition. The op must describe an
+// effect, such as the removal of specific members, rather than a command; see command.Effects.
 func (t *Transaction) Log(key, entry []byte) {
 	_, p := t.locate(key)
 	t.beginEntry(p)
@@ -20,8 +21,9 @@ func (t *Transaction) Log(key, entry []byte) {
 	p.ops++
 }
 
-// logEffect logs the effect of the last Apply. If the write had no effect, the partition gets an entry all the
-// same, because the reply may depend on earlier entries that are not durable yet.
+// logEffect appends the effect of the last Apply to p's log entry. The partition receives an entry
+// even if the write had no effect, because the reply may depend on earlier entries that are not yet
+// durable.
 func (t *Transaction) logEffect(p *lockedPartition) {
 	t.beginEntry(p)
 	if len(t.effects.Ops) > 0 {
@@ -33,8 +35,9 @@ func (t *Transaction) logEffect(p *lockedPartition) {
 	}
 }
 
-// beginEntry writes the header of a partition's entry, and the time at which the ops were executed. Recovery
-// needs that time, because the timestamp of the entry can be later.
+// beginEntry starts p's log entry, unless it has already been started. It writes the header and the
+// time at which the ops were executed. Recovery needs that time because the entry's own timestamp
+// may be later.
 func (t *Transaction) beginEntry(p *lockedPartition) {
 	if p.ops > 0 {
 		return
@@ -46,8 +49,10 @@ func (t *Transaction) beginEntry(p *lockedPartition) {
 	p.ops = 1
 }
 
-// StoreReply makes a partition remember the reply under an idempotency key. It returns an error if the request
-// was executed before, or if the reply exceeds the partition's budget. Only Commit or Rollback may follow.
+// StoreReply stores the reply in sessionPartition under an idempotency key, so that a retry of the
+// request receives the same reply. It returns an error if the request has already been executed or
+// the reply exceeds the partition's budget for stored replies. The next call must be Commit or
+// Rollback.
 func (t *Transaction) StoreReply(sessionPartition *partition.Partition, id command.Session, reply []byte) error {
 	in, ok := t.tryPartition(sessionPartition)
 	if !ok || !sessionPartition.MayStoreReply(id, len(reply), t.request.Now) {
@@ -61,15 +66,15 @@ func (t *Transaction) StoreReply(sessionPartition *partition.Partition, id comma
 	return nil
 }
 
-// Commit appends the writes to the log, and ends the transaction. The reply must wait until the log is
-// safe up to position. After an error, Commit has called Rollback. Otherwise it calls committed before it
-// releases the locks.
+// Commit appends the transaction's writes to the log and releases its locks. The caller must hold
+// back the reply until the log is safe up to position. On success, Commit calls committed while the
+// locks are still held. On failure, it rolls the transaction back.
 func (t *Transaction) Commit(committed func(position uint64)) (position uint64, err error) {
 	parts := t.submitted[:0]
 	for i := range t.locked {
 		p := &t.locked[i]
-		// A partition that was only read gets an entry, too. The change log needs it to order the writes after
-		// what they have read.
+		// A partition that was only read receives an entry too. The change log needs that entry to
+		// order the transaction's writes after the data that it read.
 		if t.writtenKeys > 0 {
 			t.beginEntry(p)
 		}
@@ -96,7 +101,7 @@ func (t *Transaction) Commit(committed func(position uint64)) (position uint64, 
 	return position, nil
 }
 
-// Rollback takes all changes back, and ends the transaction.
+// Rollback undoes all of the transaction's changes and releases its locks.
 func (t *Transaction) Rollback() {
 	t.undo.Restore()
 	t.events.reset()
@@ -116,15 +121,16 @@ func (t *Transaction) unlock() {
 	t.key = nil
 }
 
-// bufferedEvents holds the changes of a transaction back from the tables' observer until the commit. It
-// implements command.ChangeObserver.
+// bufferedEvents collects a transaction's key changes, so that the tables' observer sees them only
+// after the commit. It implements command.ChangeObserver.
 type bufferedEvents struct {
 	transaction *Transaction
 	changes     []store.Change
 	keys        []byte
 }
 
-// KeyChanged keeps a change. Its version is that of the key's own partition.
+// KeyChanged buffers a copy of c, setting its version to the one that the key's own partition will
+// assign.
 func (h *bufferedEvents) KeyChanged(c *store.Change) {
 	held := *c
 	held.Version = h.transaction.VersionOf(c.Key)
@@ -137,12 +143,13 @@ func (h *bufferedEvents) KeyChanged(c *store.Change) {
 	h.changes = append(h.changes, held)
 }
 
-// release passes the changes on. The stripes are still locked, as store.Observer requires.
+// release delivers the buffered changes to the observer. The stripes are still locked, as
+// store.Observer requires.
 func (h *bufferedEvents) release() {
 	if len(h.changes) == 0 {
 		return
 	}
-	// All tables of a node have the same observer.
+	// All tables of a node share one observer, so any table will do.
 	if o := h.transaction.locked[0].partition.Table.Observer(); o != nil {
 		for i := range h.changes {
 			o.KeyChanged(&h.changes[i])

@@ -1,24 +1,26 @@
-// Package inplace lets a request on a single node change the tables themselves, although its keys and writes are
-// known only while it runs. It serves a shortcut: see optimistic/in_place.go. The method is two-phase locking
-// with an undo log:
+// Package inplace lets a request on a standalone node modify the tables directly, even though its
+// keys and writes are discovered only as it runs. It supports the fast path for short scripts in
+// optimistic/in_place.go. The technique is two-phase locking with an undo log:
 //
 //	t.Begin(r)
 //	t.Use(key, true)  // locks the key's partition and stripe, and saves its old state
-//	t.Apply(…)        // changes the table, and keeps the effect for the partition's log entry
+//	t.Apply(…)        // modifies the table, and records the effect for the log entry
 //	t.Commit()        // or t.Rollback()
 //
-// Commit appends one entry for each partition. Recovery executes its ops again, with the same time and the same
-// index, so it gets the same data.
+// Commit appends one log entry per partition. Recovery executes the entry's ops again with the same
+// time and log index, and therefore arrives at the same data.
 //
 // # Invariants
 //
-//   - No other goroutine sees a change before the log has accepted it. The stripes stay locked, and keyspace
-//     events are held back until Commit.
-//   - There is no deadlock. The first Use waits for the locks of all declared keys, in the order of their
-//     partitions, like every other writer. Any other lock is only tried.
-//   - An error means only that the request cannot run in place now. After Rollback the tables are as before, and
-//     the caller executes the request as an optimistic job.
+//   - No other goroutine can observe a change before the log has accepted it. The lock stripes stay
+//     locked, and keyspace events are buffered until Commit.
+//   - Deadlock is impossible. The first call to Use waits for the locks of all declared keys in
+//     partition order, like every other writer. Any further lock is acquired only if it is
+//     immediately available.
+//   - An error means only that the request cannot run in place right now. Rollback restores the
+//     tables to their previous state, and the caller then executes the request as an optimistic
+//     job.
 //
-// While it holds locks, the caller must not wait for anything, nor call a method of the node that locks a
-// partition or a stripe.
+// While the transaction holds locks, the caller must not block, and must not call any method of the
+// node that locks a partition or a stripe.
 package inplace

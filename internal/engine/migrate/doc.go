@@ -1,10 +1,12 @@
-// Package migrate executes MIGRATE, which moves keys to another server: a Redis, a Valkey or a VegaDB.
+// Package migrate implements the MIGRATE command, which moves keys to another Redis, Valkey or
+// VegaDB server. Keys are moved in batches, and each batch goes through three phases:
 //
-//	fetch     DUMP and PTTL of some keys, with their versions    one step, which only reads
-//	restore   RESTORE at the target                              no lock is held
-//	remove    DEL of the keys that the target has confirmed      one step; only unchanged keys
+//	fetch     DUMP and PTTL the keys, and record their versions    one atomic read-only step
+//	restore   RESTORE the keys on the target                       no locks are held
+//	remove    DEL the keys that the target confirmed               one atomic step; skips changed keys
 //
-// Redis does nothing else meanwhile. Here, other clients may change a key between the steps. Then it is
-// copied again, so the target has the last value before the key disappears here. After any error, a key
-// is still here, and perhaps at both places.
+// Redis blocks all other clients for the duration of a MIGRATE. VegaDB does not, so another client
+// may modify a key between the phases. Such a key is copied again, which ensures that the target
+// has the latest value before the key is deleted here. If an error occurs, a key that was not moved
+// still exists on this server, and may exist on the target too.
 package migrate

@@ -14,48 +14,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Keys is the data of this server during one step.
+// Keys provides access to this server's data during one Step.
 type Keys interface {
-	// Version returns the version of a key, or 0 if it is absent.
+	// Version returns the version of key, or 0 if the key does not exist.
 	Version(key []byte) (uint64, error)
-	// Unchanged reports whether a key still has a version.
+	// Unchanged reports whether key still has the given version.
 	Unchanged(key []byte, version uint64) (bool, error)
-	// Execute executes a command with one key, and returns its reply in RESP2.
+	// Execute runs the named single-key command and returns its reply in RESP2.
 	Execute(name string, key []byte) (reply []byte)
 }
 
-// Step calls run so that all its commands take effect at one moment. It may call run several times.
+// A Step calls run and makes all commands that run executes take effect atomically. It may call run
+// more than once, for example after a conflict.
 type Step func(run func(Keys) error) error
 
-// Migration is a MIGRATE that is being executed.
+// A Migration is a MIGRATE command in progress.
 type Migration struct {
 	step    Step
 	keys    []migrant
 	target  target
 	copy    bool
 	replace bool
-	refusal error // the target's first error reply
+	refusal error // first error reply from the target
 }
 
-// migrant is a key that is being moved.
+// A migrant is a key that is being moved.
 type migrant struct {
-	key      []byte // as stored
+	key      []byte // the key in its stored form
 	version  uint64
-	value    []byte // the reply of DUMP; nil if the key is absent
-	ttl      int64  // in ms; 0 if the key does not expire
-	copied   bool   // an earlier round has sent an older value to the target
+	value    []byte // result of DUMP; nil if the key does not exist
+	ttl      int64  // in milliseconds; 0 if the key does not expire
+	copied   bool   // an older value has already been sent to the target
 	restored bool   // the target has confirmed the value
 }
 
 const (
-	migrateBytes = 16 << 20 // limits the values of one round, which has at least one
-	migrateTries = 16       // how often a key is copied again, because it was changed meanwhile
+	migrateBytes = 16 << 20 // limit on a batch's values; a batch has at least one key
+	migrateTries = 16       // how often to retry keys that were modified concurrently
 )
 
 var errMigrateChanged = resp.NewError("TRYAGAIN",
 	"other clients change the keys all the time: they are still here, and the target may have older values")
 
-// New checks the arguments of MIGRATE, which must stay unchanged.
+// New validates the arguments of a MIGRATE command and returns a Migration. The caller must not
+// modify the arguments afterward.
 func New(c request.Command, n network.Network, step Step) (*Migration, error) {
 	m := &Migration{step: step, target: target{network: n}}
 	if err := m.parse(c.Args); err != nil {
@@ -67,7 +69,7 @@ func New(c request.Command, n network.Network, step Step) (*Migration, error) {
 	return m, nil
 }
 
-// Run executes the migration, and writes its reply unless it returns an error.
+// Run performs the migration. It either writes the reply to w or returns an error.
 func (m *Migration) Run(ctx context.Context, w *resp.Writer) error {
 	found, err := m.move(ctx, m.keys)
 	m.target.close()
@@ -121,10 +123,11 @@ func (m *Migration) parse(args [][]byte) error {
 	return nil
 }
 
-// maxMigrateMs limits how long a client can make the server wait for a target that does not answer.
+// maxMigrateMs caps the timeout, in milliseconds, so that a client cannot make the server wait
+// indefinitely for an unresponsive target.
 const maxMigrateMs = 10 * 60_000
 
-// move moves all keys, and reports whether there was one.
+// move transfers the keys to the target in batches, and reports whether any of them existed.
 func (m *Migration) move(ctx context.Context, keys []migrant) (found bool, err error) {
 	for tries := 0; len(keys) > 0; {
 		n, err := m.fetch(keys)
@@ -151,13 +154,13 @@ func (m *Migration) move(ctx context.Context, keys []migrant) (found bool, err e
 	return found, nil
 }
 
-// ErrorOf returns the error of an error reply.
+// ErrorOf converts a RESP error reply to an error.
 func ErrorOf(reply []byte) error {
 	code, text, _ := bytes.Cut(bytes.TrimSpace(bytes.TrimPrefix(reply, []byte("-"))), []byte(" "))
 	return resp.NewError(string(code), string(text))
 }
 
-// fetch reads the first keys, and returns their number.
+// fetch reads the next batch from the front of keys, and returns the number of keys in the batch.
 func (m *Migration) fetch(keys []migrant) (n int, err error) {
 	err = m.step(func(data Keys) error {
 		size := 0
@@ -173,7 +176,7 @@ func (m *Migration) fetch(keys []migrant) (n int, err error) {
 	return n, err
 }
 
-// fetch reads a key.
+// fetch reads the key's version, value and TTL.
 func (k *migrant) fetch(data Keys) error {
 	var err error
 	k.version, err = data.Version(k.key)
@@ -198,7 +201,8 @@ func (k *migrant) fetch(data Keys) error {
 	return err
 }
 
-// remove deletes the keys that the target has, and returns those that have changed meanwhile.
+// remove deletes the keys that the target has confirmed. Keys that were modified since they were
+// fetched are not deleted, and are returned in changed.
 func (m *Migration) remove(keys []migrant) (changed []migrant, err error) {
 	if m.copy {
 		return nil, nil
@@ -225,14 +229,14 @@ func (m *Migration) remove(keys []migrant) (changed []migrant, err error) {
 	return changed, err
 }
 
-// appendCommand appends the command with which the target gets the key. It returns false if there
-// is nothing to do.
+// appendCommand appends the command that brings the target's copy of the key up to date. It returns
+// false if no command is needed.
 func (k *migrant) appendCommand(w *resp.Writer, replace bool) bool {
 	_, key := database.Split(k.key)
 	switch {
 	case k.value == nil && !k.copied:
 		return false
-	case k.value == nil: // another client has deleted it meanwhile
+	case k.value == nil: // another client deleted the key after it was copied
 		writeCommand(w, []byte("DEL"), key)
 	case replace || k.copied:
 		writeCommand(w, []byte("RESTORE"), key, strconv.AppendInt(nil, k.ttl, 10), k.value, []byte("REPLACE"))

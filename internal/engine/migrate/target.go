@@ -13,26 +13,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// target is the connection of a MIGRATE to the other server.
+// A target is the connection to the destination server of a MIGRATE.
 type target struct {
 	network  network.Network
 	address  string
 	database int64
-	login    [][]byte      // the arguments of AUTH, or nil
-	timeout  time.Duration // for connecting, and for each step of reading or writing
-	conn     net.Conn      // is nil until the first key is sent
+	login    [][]byte      // arguments for AUTH, or nil
+	timeout  time.Duration // applies to connecting and to each read or write
+	conn     net.Conn      // nil until the first key is sent
 	in       *resp.ReplyReader
 	unhook   func() bool
 }
 
-// These errors have the texts of Redis.
+// These errors use the same texts as Redis.
 var (
 	errMigrateConnect = resp.NewError("IOERR", "error or timeout connecting to the client")
 	errMigrateWrite   = resp.NewError("IOERR", "error or timeout writing to target instance")
 	errMigrateRead    = resp.NewError("IOERR", "error or timeout reading to target instance")
 )
 
-// Read implements io.Reader. The timeout starts again for each call, so a long reply may take longer in total.
+// Read implements io.Reader. Each call has its own timeout, so reading a long reply may take longer
+// than the timeout in total.
 func (t *target) Read(p []byte) (int, error) {
 	if err := t.conn.SetReadDeadline(time.Now().Add(t.timeout)); err != nil {
 		return 0, err
@@ -53,7 +54,8 @@ func (t *target) write(p []byte) error {
 	return nil
 }
 
-// connect connects and logs in. refused is set if the target's reply was an error.
+// connect dials the target, authenticates and selects the database, unless it is already connected.
+// An error reply from the target is returned in rejected, and an I/O error in err.
 func (t *target) connect(ctx context.Context) (refused, err error) {
 	if t.conn != nil {
 		return nil, nil
@@ -92,7 +94,8 @@ func (t *target) connect(ctx context.Context) (refused, err error) {
 	return refused, nil
 }
 
-// answer reads one reply. refusal is the target's error.
+// readReply reads and discards one reply. An error reply from the target is returned in replyErr,
+// and an I/O error in err.
 func (t *target) answer() (refusal, err error) {
 	err = t.in.Skip()
 	if refused, ok := errors.AsType[resp.ServerError](err); ok {
@@ -104,7 +107,8 @@ func (t *target) answer() (refusal, err error) {
 	return nil, nil
 }
 
-// restore sends keys to the target, and marks those that it has confirmed.
+// restore sends keys to the target and sets the restored field of each key that the target
+// confirms.
 func (t *target) restore(ctx context.Context, keys []migrant, m *Migration) error {
 	var w resp.Writer
 	var sent []*migrant

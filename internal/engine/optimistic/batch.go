@@ -16,45 +16,58 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The plain path of the optimistic strategy: run jobs on copies, and then commit their writes together with a
-// check of each key that they have used. After a conflict the jobs run again, soon with a reservation.
+// This file contains the main loop of the optimistic strategy. A batch of jobs runs on private
+// copies of the keys. Its writes are then committed together with a version check for every key
+// that it used. If a check fails because another client changed the key (a conflict), the jobs run
+// again. After repeated conflicts, they first reserve their keys to keep other writers away.
 
 const (
-	// A batch takes no further job after batchTime, or when it has batchBytes or batchJobs.
+	// A batch stops accepting jobs once it has run for batchTime, uses batchBytes of memory, or
+	// contains batchJobs jobs.
 	batchTime  = 2 * time.Millisecond
 	batchBytes = 1 << 20
 	batchJobs  = 512
-	// longBatchTime replaces batchTime across partitions, where each commit has a high fixed cost. It also does
-	// for a stream, whose client waits for all its replies anyway.
+	// longBatchTime replaces batchTime for cross-partition jobs, whose commits have a high fixed
+	// cost. It also applies to the jobs of a proxy stream, whose client waits for all of the
+	// replies anyway.
 	longBatchTime = 50 * time.Millisecond
 
-	// slowAfter is how long a job may delay the other jobs of its lane.
+	// slowAfter is how long a job may hold up the other jobs in its lane. After that, it counts as
+	// slow; see batch_slow.go.
 	slowAfter = 20 * time.Millisecond
-	// slowSteps is an amount of work that takes about as long: see command.Limits.
+	// slowSteps is the amount of work that takes roughly slowAfter; see command.Limits.
 	slowSteps = 250_000
 
-	// A job reserves its keys after reserveKeysAfter conflicts, and its partitions after reservePartitionsAfter.
+	// A job reserves its keys after reserveKeysAfter conflicts, and their whole partitions after
+	// reservePartitionsAfter conflicts.
 	reserveKeysAfter       = 2
 	reservePartitionsAfter = 3
-	// maxConflicts ends a job that even reservations do not help, because they do not stop expiry and eviction.
+	// maxConflicts is the number of conflicts after which a job fails. Even a job with a
+	// reservation can conflict, because reservations do not prevent expiration or eviction.
 	maxConflicts = 100
 )
 
 var (
-	// errConflict means that another client has changed a key that the jobs have used.
+	// errConflict means that another client changed a key that the jobs used.
 	errConflict = errors.New("a key has changed")
-	// errKeyReserved is the conflict of jobs that have written a key which another job has reserved.
+	// errKeyReserved is the conflict that occurs when the jobs wrote a key that another job has
+	// reserved.
 	errKeyReserved = fmt.Errorf("%w, or will change", errConflict)
-	// errPostponed ends an attempt whose jobs go back to their lane, and run later.
+	// errPostponed aborts an attempt and returns its jobs to the lane, to be run later.
 	errPostponed = errors.New("the job runs later")
-	// errRunAgain ends an attempt whose jobs run again immediately.
+	// errRunAgain aborts an attempt and reruns its jobs immediately.
 	errRunAgain = errors.New("the jobs run again")
 
 	errTooManyConflicts = resp.NewError("TRYAGAIN", "other clients change the script's keys too often")
 )
 
-// batch runs the jobs of a lane together, on one set of copies, until they have committed. It is the supervisor
-// of its workspace (batch_slow.go). The goroutine that serves a lane borrows a batch from lanes.batches.
+// A jobBatch runs a group of jobs from one lane and commits them together. The jobs run
+// sequentially on a shared set of copies, so each job sees the writes of the jobs before it. One
+// pass over the jobs is called an attempt, and the jobBatch makes attempts until the jobs commit,
+// fail or are postponed. It also acts as the supervisor of its workspace (batch_slow.go).
+//
+// A jobBatch is reused for many groups of jobs. The goroutine that serves a lane borrows one from
+// lanes.batches, and is its only user until it returns it.
 type batch struct {
 	copySet
 	batchState
@@ -66,54 +79,69 @@ type batch struct {
 	scriptRun scriptRun
 }
 
-// batchState is the part of a batch that is cleared when it takes new jobs.
+// batchState is the part of a jobBatch that is reset whenever the batch takes new jobs from its
+// lane.
 type batchState struct {
-	// token identifies the messages of the commit, and published is set once they are on their way.
+	// token identifies the Pub/Sub messages of the commit. published is set once they have been
+	// handed off for delivery.
 	token     uint64
 	published bool
 
 	lane      *lane
 	committer committer
-	// taken are the jobs that the batch has taken from the lane. The first ones run, and the others go back.
+	// taken holds the jobs that the batch removed from the lane. An attempt runs a prefix of them,
+	// and the rest are returned to the lane.
 	taken []*job
-	// The next attempt runs at most maxJobs, and starts no further job after timeLimit.
+	// The next attempt runs at most maxJobs jobs, and does not start another job after timeLimit
+	// has elapsed.
 	maxJobs   int
 	timeLimit time.Duration
-	// leftLane is set if the first job is slow, and another goroutine serves the lane meanwhile.
+	// leftLane is set if the first job turned out to be slow. The batch then runs only that job,
+	// while another goroutine serves the lane.
 	leftLane bool
-	isBulk   bool // the batch counts in Runner.bulkJobs
+	isBulk   bool // the batch is counted in Runner.bulkJobs
 
-	running      int           // the index of the running job in taken
-	jobBegan     time.Time     // when that job began
-	waitedBefore time.Duration // remote.View.Waited at that time; only a clusterSource waits for other nodes
-	jobEnded     time.Time     // when the last job has ended its run
+	running  int       // index in taken of the running job
+	jobBegan time.Time // when the running job started
+	// waitedBefore is the value of remote.View.Waited when the running job started. Only a
+	// clusterSource ever waits for other nodes.
+	waitedBefore time.Duration
+	jobEnded     time.Time // when the previous job finished running
 
-	jobs     []*job          // the jobs of the last attempt, which share its commit
-	outcomes []commitOutcome // one for each entry of that commit
+	jobs     []*job          // jobs of the last attempt, which commit together
+	outcomes []commitOutcome // one per log entry of that commit
 
-	// The batch keeps its reservations over all its attempts. keys is in the table reservations. Both keys and
-	// partitions are nil if there is none.
+	// A batch holds its reservations across attempts. keys is its key reservation, which is
+	// registered in the reservations table, and partitions is its partition reservation. Each is
+	// nil if the batch does not hold one.
 	reservations *reserve.Table
 	keys         *reserve.Keys
 	partitions   *reserve.Partitions
 }
 
-// committer has the steps of batch.runAttempts that depend on where the keys are. standaloneCommitter writes
-// to the log of a single node, partitionCommitter to one Raft group, and clusterCommitter uses two-phase commit.
+// A committer implements the steps of jobBatch.runAttempts that depend on where the keys are
+// stored. standaloneCommitter writes to the log of a standalone node, partitionCommitter proposes
+// to one Raft group, and clusterCommitter uses two-phase commit.
 type committer interface {
-	// beginAttempt prepares empty copies. It may lower batch.maxJobs, also to 0, and reorder batch.taken.
+	// beginAttempt starts an attempt with an empty set of copies. It may reorder jobBatch.taken and
+	// lower jobBatch.maxJobs, possibly to 0.
 	beginAttempt()
-	// mayJoin reports whether a job can share the commit of the jobs that have run in this attempt.
+	// mayJoin reports whether j can be committed together with the jobs that have already run in
+	// this attempt.
 	mayJoin(j *job) bool
-	// hasFixedPartition reports whether the same partition gets all attempts of a job's request.
+	// hasFixedPartition reports whether every attempt of j's request, including the client's
+	// retries, is certain to go to the same partition.
 	hasFixedPartition(j *job) bool
-	// beginJob and endJob surround the run of a job. endJob gets the job's error, and may replace it.
+	// beginJob and endJob are called before and after each job runs. endJob receives the job's
+	// error and returns the error to use instead.
 	beginJob(j *job) error
 	endJob(j *job, err error) error
-	// commit makes batch.jobs take effect. If again is set, their copies are useless, and it only prepares the
-	// next attempt. The error may be errConflict, errRunAgain or errPostponed.
+	// commit makes jobBatch.jobs take effect. If again is set, the copies are unusable, so commit
+	// only prepares for the next attempt. The errors that it may return include errConflict,
+	// errRunAgain and errPostponed.
 	commit(again bool) error
-	// resolveConflict follows errConflict. It returns errRunAgain, errPostponed, or the error of the jobs.
+	// resolveConflict is called after commit has returned errConflict. It returns errRunAgain or
+	// errPostponed to retry the jobs, or any other error to fail them.
 	resolveConflict(conflict error) error
 }
 
@@ -138,13 +166,14 @@ func newBatch(e *Runner) *batch {
 	return b
 }
 
-// execute executes the first of the taken jobs, and returns how many of them have their replies. If it passes
-// the jobs to the pipeline instead, it removes them from taken and returns 0. Unless it does that or has no
-// job, execute waits for all earlier commits.
+// execute runs and commits a prefix of b.taken, and returns the number of jobs whose replies are
+// ready. If it hands the jobs to the commit pipeline instead, it removes them from b.taken and
+// returns 0. In every other case in which there are jobs, execute waits for all earlier commits to
+// finish.
 //
-// This is the one place that chooses the source and the committer of a job.
+// This is the only place where a job's source and committer are chosen.
 func (b *batch) execute() (ended int) {
-	// These are the defaults. clusterCommitter replaces them.
+	// Set the defaults, which clusterCommitter overrides.
 	b.reservations = b.runner.reservations
 	b.timeLimit = batchTime
 	switch {
@@ -158,14 +187,16 @@ func (b *batch) execute() (ended int) {
 	return b.runAttempts(&b.standalone.standaloneSource, &b.standalone)
 }
 
-// mayJoin implements committer for a commit that can include any partitions.
+// mayJoin is the default implementation of committer.mayJoin, for commits that can span any
+// partitions.
 func (b *batch) mayJoin(*job) bool { return true }
 
-// hasFixedPartition implements committer in a cluster, where any partition could get a delayed attempt of a job
-// without declared keys.
+// hasFixedPartition is the implementation of committer.hasFixedPartition for a cluster. There, a
+// delayed attempt of a job without declared keys could end up in any partition.
 func (b *batch) hasFixedPartition(j *job) bool { return j.partition != nil || j.slot != request.NoSlot }
 
-// runAttempts repeats the first jobs until they commit, fail or go back to the lane. It returns like execute.
+// runAttempts runs the leading jobs of b.taken until they commit, fail or are postponed. Like
+// execute, it returns the number of jobs whose replies are ready.
 func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 	b.source = from
 	b.ws.source = from
@@ -190,13 +221,13 @@ func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 	return 0
 }
 
-// attemptAndCommit runs the first jobs once, and commits them. It returns errRunAgain, errPostponed, or the final
-// result of b.jobs.
+// attemptAndCommit makes one attempt and tries to commit it. It returns errRunAgain or errPostponed
+// if the jobs must be retried. Any other result, including nil, is the final result of b.jobs.
 func (b *batch) attemptAndCommit() error {
 	began := time.Now()
 	waited := b.cluster.Waited
 	n, again := b.attempt()
-	tookLong := time.Since(began)-(b.cluster.Waited-waited) > slowAfter // without the waits for other nodes
+	tookLong := time.Since(began)-(b.cluster.Waited-waited) > slowAfter // excludes waits for other nodes
 	b.maxJobs = n
 	b.jobs = b.taken[:n]
 	b.outcomes = nil
@@ -204,26 +235,28 @@ func (b *batch) attemptAndCommit() error {
 	err := b.commitAndTouch(again)
 	switch {
 	case errors.Is(err, errConflict):
-		if n == 1 && tookLong { // the next attempt would delay the other jobs just as much
+		// Leave the lane, because the next attempt would hold up the other jobs for just as long.
+		if n == 1 && tookLong {
 			b.leaveLane()
-			b.extraTime() // decides whether it is a bulk job
+			b.extraTime() // called to determine b.isBulk
 		}
 		return b.committer.resolveConflict(err)
 	case request.LacksBuffers(err),
 		isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge):
-		// A leader has refused the commit for its size, or for the state of the leader.
+		// A leader rejected the commit, either because of its size or because of the leader's own
+		// state.
 		return b.halve(err)
 	}
 	return err
 }
 
-// isAny is errors.Is for several targets.
+// isAny reports whether errors.Is(err, target) is true for any of the targets.
 func isAny(err error, targets ...error) bool {
 	return err != nil && slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// halve repeats a refused commit with half of its jobs. So in the end only the job that has caused the refusal
-// gets the error.
+// retryWithHalf handles a rejected commit by retrying with half as many jobs. Repeated halving
+// isolates the job that caused the rejection, so that only that job receives the error.
 func (b *batch) halve(refusal error) error {
 	if len(b.jobs) <= 1 {
 		return refusal
@@ -232,11 +265,13 @@ func (b *batch) halve(refusal error) error {
 	return errRunAgain
 }
 
-// countConflict adds a conflict to each job, and returns the highest count. It returns an error if the jobs
-// must give up.
+// countConflict increments the conflict count of each job and returns the highest count. It returns
+// an error if the jobs must give up, because their reservation has expired or they have had too
+// many conflicts.
 func (b *batch) countConflict() (conflicts int, err error) {
 	if b.jobs[0].conflicts == 0 {
-		b.releaseKeys() // a reservation in advance (contention.go) may expire without ending the job
+		// A reservation that was made in advance (contention.go) must not fail the job by expiring.
+		b.releaseKeys()
 	}
 	keysExpired := b.keys != nil && b.keys.Expired()
 	if keysExpired || (b.partitions != nil && b.partitions.Expired()) {
@@ -252,8 +287,8 @@ func (b *batch) countConflict() (conflicts int, err error) {
 	return conflicts, nil
 }
 
-// endJobs completes the outcome of jobs whose commit has returned err. Their replies depend on the log up to
-// position.
+// endJobs records the final outcome of jobs whose commit returned err. Their replies must not be
+// sent until the log is safe up to position.
 func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64, err error) {
 	for _, j := range jobs {
 		j.position = max(j.position, position)
@@ -266,9 +301,9 @@ func (e *Runner) endJobs(jobs []*job, outcomes []commitOutcome, position uint64,
 	}
 }
 
-// attempt runs up to maxJobs jobs, one after the other, and returns how many belong to the commit. If again is
-// true, the copies contain the writes of a job that has not ended well. The n jobs must then run again on new
-// copies.
+// attempt runs up to b.maxJobs jobs sequentially, and returns the number n of jobs to commit. If
+// again is true, the copies contain partial writes from a job that failed or was postponed. The n
+// jobs cannot be committed in that case, and must run again on fresh copies.
 func (b *batch) attempt() (n int, again bool) {
 	ws := b.ws
 	if !b.mayRunFirstJob() {
@@ -296,7 +331,8 @@ func (b *batch) attempt() (n int, again bool) {
 		}
 		rolledBack := errors.Is(err, errRolledBack)
 		if errors.Is(err, errPostponed) || (rolledBack && n > 0) {
-			return n, true // the writes of this job are mixed with those of the earlier ones
+			// This job's writes cannot be separated from the writes of the earlier jobs.
+			return n, true
 		}
 		if rolledBack {
 			return 1, !b.rollBack(j)
@@ -313,10 +349,11 @@ func (b *batch) attempt() (n int, again bool) {
 	return n, false
 }
 
-// rollBack drops the writes of the attempt's only job, and keeps its reply. It returns false if the job must run
-// again, because a batch in flight has failed.
+// rollBack discards the writes of j, which must be the only job of the attempt, but keeps its
+// reply. It returns false if the job must run again because an in-flight batch failed.
 func (b *batch) rollBack(j *job) bool {
-	if !b.pipeline.drain() { // the job may have changed the copies of batches in flight
+	// Wait for the in-flight batches, because the job may have modified their copies.
+	if !b.pipeline.drain() {
 		return false
 	}
 	b.dropWrites()
@@ -324,7 +361,7 @@ func (b *batch) rollBack(j *job) bool {
 	return true
 }
 
-// mayShareCommit reports whether the job at index n can share a commit with the jobs before it.
+// mayShareCommit reports whether b.taken[n] can be committed together with the jobs before it.
 func (b *batch) mayShareCommit(n int) bool {
 	j := b.taken[n]
 	switch {
@@ -332,19 +369,21 @@ func (b *batch) mayShareCommit(n int) bool {
 		return false
 	case b.ws.memory.bytes > batchBytes:
 		return false
-	case b.claim != memory.Claim{}: // the job must not fail because the other jobs need the memory
+	case b.claim != memory.Claim{}:
+		// The earlier jobs have claimed memory, and this job must not fail on their account.
 		return false
 	}
 	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.repeats)
 }
 
-// runJob runs one job on the copies.
+// runJob runs one job on the batch's copies and writes its reply.
 func (b *batch) runJob(j *job) error {
 	ws := b.ws
 	c := b.committer
 	ws.job = j
 	ws.caller = j.request.Caller
-	ws.caller.User = b.runner.Users.Current(j.request.User) // the rights may have changed while the job waited
+	// Look up the user again, because its permissions may have changed while the job was queued.
+	ws.caller.User = b.runner.Users.Current(j.request.User)
 	if j.request.User != nil && ws.caller.User == nil {
 		return request.ErrUserRemoved
 	}
@@ -372,7 +411,8 @@ func (b *batch) runJob(j *job) error {
 	j.runs.Time += ran - (b.cluster.Waited - b.waitedBefore)
 	b.sample.End(b.runner.Dataset, &j.request.Request)
 	if ws.abortErr == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
-		return cmp.Or(b.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded) // either error drops its writes
+		// Return an error in either case, so that the job's writes are discarded.
+		return cmp.Or(b.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded)
 	}
 	if err == nil {
 		err = ws.chargeReply(j)
@@ -392,10 +432,12 @@ func (b *batch) runJob(j *job) error {
 	return c.endJob(j, err)
 }
 
-// runRequest is job.run for all jobs except VEGA REPLAY and the steps of MIGRATE.
+// runRequest is the default value of job.run. VEGA REPLAY, piggybacked commands and the steps of
+// MIGRATE use other functions.
 func (b *batch) runRequest() error { return b.ws.runRequest() }
 
-// release ends the reservations and frees the copies, before the batch goes back to lanes.batches.
+// release gives up the batch's reservations and frees its copies, so that it can be returned to
+// lanes.batches.
 func (b *batch) release() {
 	b.releaseKeys()
 	b.releasePartitions()

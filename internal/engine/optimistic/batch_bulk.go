@@ -9,34 +9,43 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A bulk job works through much data, like a script that retries 200,000 failed jobs of a queue. Often no other
-// request can shrink that data, so a fixed limit would stop the queue forever. See docs/decisions/0128.
+// This file gives extra time and memory to bulk jobs. A bulk job is one that processes a lot of
+// stored data, such as a script that requeues 200,000 failed tasks of a work queue. Often no other
+// request can shrink that data, so a fixed time limit would block the queue forever. See
+// docs/decisions/0128.
 //
-// A bulk job reserves its keys after its first conflict. It never reserves whole partitions for a conflict,
-// because it could not finish within reserve.Brief.
+// A bulk job reserves its keys after its first conflict. Unlike other jobs, it never escalates to
+// reserving whole partitions, because it could not finish within reserve.Brief.
 
 const (
-	// A job earns timePerByte for its memory: about a second for each MiB. From minBulkTime on, it is a bulk job.
+	// A job earns timePerByte of extra time for each byte of data that it processes, or about one
+	// second per MiB. It becomes a bulk job once it has earned minBulkTime.
 	timePerByte = time.Microsecond
 	minBulkTime = time.Second
-	// maxBulkJobs is below script.Concurrency, so that slow scripts on other keys need not wait for bulk jobs.
+	// maxBulkJobs is the maximum number of concurrent bulk jobs. It is less than
+	// script.Concurrency, so that slow scripts on other keys do not have to wait for bulk jobs.
 	maxBulkJobs = 3
-	// maxBulkConflicts replaces maxConflicts, because each attempt may delay other writes for seconds.
+	// maxBulkConflicts replaces maxConflicts for bulk jobs, because each of their attempts may
+	// delay other writes for seconds.
 	maxBulkConflicts = 10
-	// maxRefreshes is bufferBudget.refreshes for a job that has left its lane.
+	// maxRefreshes is the initial value of bufferBudget.refreshes for a job that has left its lane.
 	maxRefreshes = 4
 
-	// largeCommitBytes is the size above which entries get a reservation of memory.
+	// largeCommitBytes is the entry size above which memory is reserved before the commit.
 	largeCommitBytes = 4 << 20
-	// A node has an entry itself, and copies in the log's queue and in the change log.
+	// standaloneCopies is how many copies of an entry a standalone node holds: the entry itself,
+	// one in the log's queue, and one in the change log.
 	standaloneCopies = 3
-	// Raft and two-phase commit add one each.
+	// replicaCopies is the same number for a replica. Raft and two-phase commit each add one copy.
 	replicaCopies = 5
 )
 
-// extraTime returns how much longer than usual the first job may run and keep its keys reserved. A job earns time
-// only by new work on stored data, so an endless loop is still ended. It earns none if its user may only read, or
-// if it stops the writes to other keys.
+// extraTime returns how much longer than usual the first job may run and keep its keys reserved. As
+// a side effect, it marks the batch as a bulk job once the job qualifies.
+//
+// A job earns time only by processing more stored data, so an endless loop is still aborted. It
+// earns no time if its user has read-only access, or if it blocks writes to other keys by listing
+// keys.
 func (b *batch) extraTime() time.Duration {
 	j := b.taken[0]
 	if !b.leftLane || b.listed || j.listsKeys || !j.request.Rights().MayWrite() {
@@ -59,9 +68,11 @@ func (b *batch) extraTime() time.Duration {
 	return extra
 }
 
-// restartEarly reports whether the first attempt of a bulk job across partitions should end now, because another
-// write has changed one of its first keys. These are usually the lists of a queue. The next attempt reserves only
-// the keys so far, which saves most of a run and a refused commit.
+// restartEarly reports whether to abort the first attempt of a cross-partition bulk job now,
+// because another write has already changed one of the first keys that it used. Those keys are
+// usually the lists of a work queue. The commit would fail anyway, so restarting saves most of a
+// run and a rejected commit. The next attempt reserves only the keys that have been discovered so
+// far.
 func (b *batch) restartEarly() bool {
 	const firstKeys = 64
 	j := b.ws.job
@@ -76,6 +87,8 @@ func (b *batch) restartEarly() bool {
 	return true
 }
 
+// hasNewerVersion reports whether this node's replica shows that k has been written since it was
+// copied.
 func (b *batch) hasNewerVersion(k usedKey) bool {
 	if !b.runner.Leadership.HasReplica(k.Partition) {
 		return false
@@ -95,28 +108,31 @@ func (b *batch) endBulk() {
 	}
 }
 
-// BulkWait returns how much longer than usual a proxy should wait for this node. It is 0 unless a bulk job or a
-// large commit may be delaying other requests.
+// BulkWait returns how much longer than usual a proxy should wait for this node. It returns 0
+// unless a bulk job or a large commit may be delaying other requests.
 func (e *Runner) BulkWait() time.Duration {
 	committing := time.Now().UnixNano() < e.largeCommitEnds.Load()
 	if !committing && e.bulkJobs.Load() == 0 && !e.reservations.HasExtraTime() {
 		return 0
 	}
-	const runs = 2 // the first one often ends with a conflict
+	const runs = 2 // the first run often ends in a conflict
 	return runs * e.Live.Current().BulkTimeout
 }
 
-// expectLargeCommit estimates until when this node's replicas are busy with entries of some size. The job's end
-// does not show that, because they may apply the entries later.
+// expectLargeCommit estimates how long this node's replicas will be busy with entries of the given
+// size, and records the time for BulkWait. An estimate is needed because the replicas may apply the
+// entries after the job has finished.
 func (e *Runner) expectLargeCommit(entryBytes int) {
 	duration := min(time.Duration(entryBytes)*timePerByte, e.Live.Current().BulkTimeout)
-	if end := time.Now().Add(duration).UnixNano(); end > e.largeCommitEnds.Load() { // either end of a race will do
+	// The race between the load and the store is harmless, because either estimate will do.
+	if end := time.Now().Add(duration).UnixNano(); end > e.largeCommitEnds.Load() {
 		e.largeCommitEnds.Store(end)
 	}
 }
 
-// waiveDeadline replaces the deadline of the running job with a limit for each run, if it is a bulk job or may
-// have waited for one. Otherwise each cleanup of a queue would fail the scripts of its workers.
+// waiveDeadline replaces the running job's absolute deadline with a time limit per run, if the job
+// is a bulk job or may have been waiting for one. Otherwise every large cleanup of a work queue
+// would make its workers' scripts time out.
 func (b *batch) waiveDeadline() {
 	j := b.ws.job
 	if j.deadline.IsZero() {
@@ -130,15 +146,16 @@ func (b *batch) waiveDeadline() {
 	}
 }
 
-// ordinaryBytes returns the size of the entry or reply that a single value can have. The node's queues are made
-// for that size, so it needs no reservation.
+// ordinaryBytes returns the maximum size of an entry or reply that contains a single value. The
+// node's queues are designed for that size, so no memory has to be reserved for it.
 func (e *Runner) ordinaryBytes() int {
 	const overhead = 1 << 20
 	return int(e.MaxValueBytes()) + overhead
 }
 
-// finalEntries is entries for a commit that no other job of the attempt follows. It reserves the memory of large
-// entries on this node and on all replicas, until release is called.
+// finalEntries is like entries, but is used when no more jobs will run on the batch's copies. If
+// the entries are large, it reserves memory for them on this node and on all replicas. The caller
+// must call release to return that memory.
 func (b *batch) finalEntries(
 	always []*partition.Partition, checkPredecessors bool,
 ) (parts []partition.Part, release func(), err error) {
@@ -171,8 +188,8 @@ func (b *batch) finalEntries(
 	return parts, release, nil
 }
 
-// chargeCommit frees the copies of the keys, and charges the memory for entries of this size. The memory of the
-// copies stays charged for the new data.
+// chargeCommit frees the copies and charges the memory that is needed to commit entries of the
+// given size. The copies' memory remains charged, to cover the data that the entries add.
 func (b *batch) chargeCommit(size int) error {
 	b.dropCopies(false)
 	b.shrinkTable()
@@ -182,17 +199,21 @@ func (b *batch) chargeCommit(size int) error {
 		ops += len(writes.Ops)
 	}
 	needed := b.runner.memoryOfEntries(size)
-	if needed > 0 { // the collector cannot keep up with a few huge allocations, so it must free the Lua values first
+	// The garbage collector cannot keep up with a few huge allocations, so make it free the Lua
+	// values first.
+	if needed > 0 {
 		b.runner.Memory.Budget().Refresh()
 	}
-	return b.ws.memory.add(max(needed-2*ops, 0)) // see opBytes
+	return b.ws.memory.add(max(needed-2*ops, 0)) // the ops are already charged twice; see opBytes
 }
 
-// memoryOfEntries returns the memory that this node must reserve to log and apply entries of some size.
+// memoryOfEntries returns how much memory this node must reserve in order to log and apply entries
+// of the given size.
 func (e *Runner) memoryOfEntries(size int) int {
-	// A script must be able to write and return the largest value with the lowest buffer-limit.
+	// Ordinary sizes need no reservation, because a script must be able to write and return the
+	// largest allowed value even with the lowest buffer-limit.
 	free := e.ordinaryBytes()
-	if e.Buffers.Capacity() == e.Buffers.Limit() { // the process has memory beyond buffer-limit
+	if e.Buffers.Capacity() == e.Buffers.Limit() { // the process has spare memory beyond buffer-limit
 		free *= 2
 	}
 	switch {
@@ -209,7 +230,7 @@ func (e *Runner) reserveForReplica(entryBytes int) (release func(), err error) {
 	memory := bufferBudget{runner: e, refreshes: 1}
 	memory.account.Open(e.Buffers)
 	if n := e.memoryOfEntries(entryBytes); n > 0 {
-		err = memory.Take(n + entryBytes) // with the data that the entries add
+		err = memory.Take(n + entryBytes) // including the data that the entries add
 	}
 	if err == nil {
 		e.expectLargeCommit(entryBytes)

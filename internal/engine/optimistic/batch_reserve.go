@@ -10,9 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// reserveUsedKeys reserves the keys of the last attempt. They are in partition p, which is nil on a single node
-// and across partitions. If another job has reserved one of them, the first job takes the request back to its
-// lane and waits there. The error is errPostponed then.
+// This file manages the reservations of a batch. A reservation delays other writes to a set of
+// keys, or to whole partitions, so that a job that keeps conflicting can finish (see package
+// reserve). A batch does not block its lane while it waits for a key reservation. Instead, it hands
+// the pending reservation to its first job and returns the job to the lane, and a later batch
+// adopts the reservation once it has been granted.
+
+// reserveUsedKeys reserves the keys that the last attempt used. The keys belong to partition p,
+// which is nil on a standalone node and for cross-partition jobs. If another job has already
+// reserved one of the keys, reserveUsedKeys returns errPostponed, and the first job waits in its
+// lane until the reservation is granted.
 func (b *batch) reserveUsedKeys(p *partition.Partition) error {
 	b.releaseKeys()
 	b.keys = &reserve.Keys{Names: make(map[string]bool, len(b.used)), Partition: p, Extra: b.extraTime()}
@@ -29,8 +36,9 @@ func (b *batch) reserveUsedKeys(p *partition.Partition) error {
 	return errPostponed
 }
 
-// passReservation lets the first job wait in its lane for the batch's reservation. It returns false if the job's
-// client has no memory for that.
+// passReservation transfers the batch's pending reservation to its first job, which holds it while
+// waiting in the lane. It returns false if the reservation's memory cannot be charged to the job's
+// client.
 func (b *batch) passReservation(first *job) bool {
 	bytes := 0
 	for key := range b.keys.Names {
@@ -45,10 +53,11 @@ func (b *batch) passReservation(first *job) bool {
 	return true
 }
 
-// reservedKeyBytes is the memory of a key in a reservation, without its name.
+// reservedKeyBytes is the memory that a reservation uses per key, excluding the key's name.
 const reservedKeyBytes = 48
 
-// takeReservation removes the reservation for which a job has waited, and returns it. It may return nil.
+// takeReservation detaches and returns the reservation that j has been waiting for, or nil if there
+// is none.
 func (j *job) takeReservation() *reserve.Keys {
 	k := j.reservation
 	if k != nil {
@@ -58,16 +67,18 @@ func (j *job) takeReservation() *reserve.Keys {
 	return k
 }
 
-// adoptReservation gives the batch the reservation for which its first job has waited.
+// adoptReservation makes the batch the owner of the reservation that its first job has been waiting
+// for, if any.
 func (b *batch) adoptReservation() {
-	// The reservation may have expired while the lane waited for a free batch.
+	// The reservation may have expired while the lane was waiting for an idle batch.
 	if k := b.taken[0].takeReservation(); k != nil && !k.Ended() {
 		b.keys = k
-		_ = b.awaitEarlierWrites() // the commit meets the same error
+		_ = b.awaitEarlierWrites() // the commit will report the same error
 	}
 }
 
-// awaitEarlierWrites waits for the writes that Raft had not committed yet when the keys were reserved.
+// awaitEarlierWrites waits for the writes that had been proposed, but not yet committed, when the
+// keys were reserved. Those writes could otherwise still cause a conflict.
 func (b *batch) awaitEarlierWrites() error {
 	if b.keys.Partition == nil {
 		return nil
@@ -82,7 +93,8 @@ func (b *batch) releaseKeys() {
 	}
 }
 
-// reservePartitions makes all other writes to partition p wait. On a single node p is nil, and stands for all.
+// reservePartitions blocks all other writes to partition p. On a standalone node p is nil, which
+// means all partitions.
 func (b *batch) reservePartitions(p *partition.Partition) (err error) {
 	if own := b.partitions; own != nil && own.Partition == p && own.Valid() {
 		return nil
@@ -95,7 +107,8 @@ func (b *batch) reservePartitions(p *partition.Partition) (err error) {
 	if !errors.Is(err, reserve.ErrReserved) {
 		return err
 	}
-	if err := b.noteSlow(); err != nil { // the wait may be long, so the job must leave its lane first
+	// The wait may be long, so the job must leave its lane first.
+	if err := b.noteSlow(); err != nil {
 		return err
 	}
 	b.partitions, err = b.reservations.AddPartitions(ctx, ctx.Done(), p)
@@ -113,9 +126,11 @@ func (b *batch) releasePartitions() {
 	b.listed = false
 }
 
-// checkReservation returns errPostponed if the running job wants to write a key that another job has reserved.
-// The job then waits in its lane for the end of that reservation. A slow job continues until writesReservedKey
-// stops it: it will need its own reservation, and must first discover all its keys.
+// checkReservation returns errPostponed if the running job is about to write a key that another job
+// has reserved. The job then waits in its lane until that reservation is released.
+//
+// A slow job is allowed to continue, and is stopped only at commit time by writesReservedKey. It is
+// going to need a reservation of its own, so it must first discover all of its keys.
 func (b *batch) checkReservation(key []byte, write bool) error {
 	j := b.ws.job
 	if !write || j.slow || b.partitions != nil {
@@ -129,7 +144,7 @@ func (b *batch) checkReservation(key []byte, write bool) error {
 	return b.abort(errPostponed)
 }
 
-// writesReservedKey reports whether the commit would change a key that another job has reserved.
+// writesReservedKey reports whether the commit would modify a key that another job has reserved.
 func (b *batch) writesReservedKey() bool {
 	if !b.reservations.Active() || b.ws.writes == 0 || b.partitions != nil {
 		return false

@@ -11,11 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// A batch is the supervisor of its workspace. It lets a job run for as long as the job needs. But a job that
-// has run for slowAfter must not delay the other jobs any more: it keeps the goroutine and the batch for
-// itself, and another goroutine takes over the lane.
+// This file implements the supervisor interface for jobBatch. A batch lets a job run for as long as
+// it needs, but once the job has run for slowAfter, it must stop holding up the other jobs in its
+// lane. The slow job then keeps the current goroutine and batch to itself, and another goroutine
+// takes over the lane.
 
-// MayContinue implements supervisor. steps is the work that the job is about to do.
+// MayContinue implements supervisor. The steps argument is the amount of work that the job is about
+// to do.
 func (b *batch) MayContinue(steps int) bool {
 	if steps < slowSteps && !b.runsLong() {
 		return true
@@ -27,15 +29,16 @@ func (b *batch) MayContinue(steps int) bool {
 	return b.ws.endAttempt(err) == nil
 }
 
-// runsLong reports whether the running job has run for longer than slowAfter. A short wait for another node
-// does not count, because it would delay any other job just as much.
+// runsLong reports whether the running job has been running for longer than slowAfter. A short wait
+// for another node does not count, because any other job would be delayed by it too.
 func (b *batch) runsLong() bool {
 	excused := min(b.cluster.Waited-b.waitedBefore, longBatchTime)
 	return time.Since(b.jobBegan)-excused > slowAfter
 }
 
-// noteSlow is called when the running job has become slow. It returns errPostponed if the job must start again
-// later: because earlier jobs of the batch wait for their commit, or because too many slow jobs are running.
+// handleSlowJob is called when the running job has become slow, and tries to move it out of its
+// lane. It returns errPostponed if the job must instead restart later, either because earlier jobs
+// in the batch are waiting to be committed or because too many slow jobs are already running.
 func (b *batch) noteSlow() error {
 	if b.running > 0 {
 		b.taken[b.running].slow = true
@@ -47,11 +50,13 @@ func (b *batch) noteSlow() error {
 	return nil
 }
 
-// mayRunFirstJob returns false if the first job is known to be slow, and must wait for the semaphore.
+// mayRunFirstJob reports whether the first job can start now. It returns false if the job is
+// already known to be slow and must wait for the slow-job semaphore.
 func (b *batch) mayRunFirstJob() bool { return !b.taken[0].slow || b.continueAsSlow() }
 
-// continueAsSlow leaves the lane, unless the first job must wait for the semaphore of slow jobs. A job with a
-// reservation does not wait for it, because other writes wait for that job.
+// continueAsSlow marks the first job as slow and moves it out of its lane. It returns false if the
+// job must wait for the slow-job semaphore first. A job that holds a reservation bypasses the
+// semaphore, because other writes are waiting for that job.
 func (b *batch) continueAsSlow() bool {
 	j := b.taken[0]
 	j.slow = true
@@ -62,7 +67,8 @@ func (b *batch) continueAsSlow() bool {
 	return true
 }
 
-// leaveLane lets another goroutine run the other jobs of the lane, while this one stays with the first job.
+// leaveLane hands the lane and the remaining jobs to another goroutine. The calling goroutine
+// continues with only the first job.
 func (b *batch) leaveLane() {
 	if b.leftLane {
 		return
@@ -74,8 +80,8 @@ func (b *batch) leaveLane() {
 	b.taken = b.taken[:1:1]
 }
 
-// whyStop implements supervisor. Each read of a transaction has its own work-limit, so nothing else would
-// bound the time of all of them together.
+// checkStop implements supervisor. It bounds the total running time of a transaction. Nothing else
+// does, because work-limit applies to each of its reads separately.
 func (b *batch) whyStop() error {
 	if !b.runsLong() {
 		return nil
@@ -87,7 +93,8 @@ func (b *batch) whyStop() error {
 	return resp.Errf("%s", err)
 }
 
-// whyStopSince returns an error if the running job, or its script, which began at the given time, must stop.
+// checkStopSince returns an error if the running job must stop. The began argument is the start
+// time of its transaction or script.
 func (b *batch) whyStopSince(began time.Time) error {
 	if b.ws.job.request.IsBundle() && time.Since(b.jobBegan) > request.MaxBundleTime {
 		return command.ErrWorkLimit
@@ -95,8 +102,9 @@ func (b *batch) whyStopSince(began time.Time) error {
 	return b.runner.Running.whyStop(b, began)
 }
 
-// endCommand implements supervisor. A reply can contain an element of a large collection, whose size no copy
-// has shown. The memory limit of the script must allow for it.
+// endCommand implements supervisor. It raises the script's memory limit to allow for the reply,
+// which may contain an element of a large collection whose size was not apparent when the key was
+// copied.
 func (b *batch) endCommand(reply []byte) {
 	if len(b.used) > 0 {
 		b.ws.memory.noteValue(len(reply))
@@ -104,7 +112,7 @@ func (b *batch) endCommand(reply []byte) {
 	}
 }
 
-// beforeSideEffect implements supervisor. A job holds no lock, so it may take any step.
+// beforeSideEffect implements supervisor. A job holds no locks, so every side effect is allowed.
 func (b *batch) beforeSideEffect() error { return nil }
 
 // abort implements supervisor.
@@ -117,10 +125,12 @@ func (b *batch) abort(err error) error {
 	return err
 }
 
-// runLua implements supervisor. A script that raises an error keeps its earlier writes, as in Redis. A script
-// that is killed does not.
+// runLua implements supervisor. As in Redis, a script that raises an error keeps its earlier
+// writes. A script that is killed does not.
 func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
-	if !b.MayContinue(argumentSteps * len(call.Args)) { // the script cannot be interrupted while it fills KEYS and ARGV
+	// Check up front, because the script cannot be interrupted while KEYS and ARGV are being
+	// filled.
+	if !b.MayContinue(argumentSteps * len(call.Args)) {
 		return b.ws.abortErr
 	}
 	e := b.runner
@@ -162,6 +172,7 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	case endsAttempt(control.Cause()):
 		return control.Cause()
 	}
-	b.ws.stopReason = resp.Errf("%s", control.Cause()) // the script has returned before it could notice
+	// The script was stopped, but returned before it noticed.
+	b.ws.stopReason = resp.Errf("%s", control.Cause())
 	return b.ws.stopReason
 }

@@ -10,11 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file has the steps that standaloneCommitter and partitionCommitter share.
+// This file contains the commit logic that is shared by standaloneCommitter and partitionCommitter.
 
-// takeSnapshotForReader lets other writers continue while a job runs that has a reservation, but cannot write. It
-// copies the reserved keys, confirms that they show one moment, and ends the reservation. If the job uses no
-// other keys, it needs no further check.
+// takeSnapshotForReader keeps a job that cannot write from blocking other writers with its
+// reservation. Before the job runs, it copies all reserved keys, confirms that the copies form a
+// consistent snapshot, and releases the reservation. If the job then uses no other keys, it needs
+// no further validation.
 func (s *localSource) takeSnapshotForReader(j *job, confirmCopies func() error) error {
 	alone := s.running == 0 && (len(s.taken) == 1 || j.slow)
 	mayWrite := !j.readOnly && s.ws.userMayWrite()
@@ -33,8 +34,9 @@ func (s *localSource) takeSnapshotForReader(j *job, confirmCopies func() error) 
 	return nil
 }
 
-// refuseOverReplyBudget lets those jobs fail that have effects, and whose replies their partition cannot store
-// now. If it returns true, the other jobs must run again.
+// rejectOverReplyBudget fails the jobs that have side effects but whose replies do not currently
+// fit into their partition's budget for stored replies. If it returns true, the remaining jobs must
+// run again.
 func (s *localSource) refuseOverReplyBudget() (refused bool) {
 	for _, j := range s.jobs {
 		if !j.storesReply() || j.readOnly {
@@ -48,10 +50,12 @@ func (s *localSource) refuseOverReplyBudget() (refused bool) {
 	return refused
 }
 
-// passWriteLock completes the entries of the jobs before each submission. There must be at least one.
+// passWriteLock attaches the write lock of the batch's partition reservation, if any, to the
+// entries. It must be called before each submission, and parts must not be empty.
 func (s *localSource) passWriteLock(parts []partition.Part) {
-	// The entries need the write lock of a reservation to pass it. Unless a job has listed keys, the checks alone
-	// are enough, so a reservation that has become useless is dropped.
+	// Without the write lock, the entries would be blocked by the batch's own reservation. If the
+	// reservation has expired or covers the wrong partition, release it. That is safe because the
+	// version checks are sufficient unless a job has listed keys.
 	if p := s.partitions; p != nil && !s.listed && (!p.Covers(parts[0].Partition) || !p.Valid()) {
 		s.releasePartitions()
 	}
@@ -63,8 +67,9 @@ func (s *localSource) passWriteLock(parts []partition.Part) {
 	}
 }
 
-// submit completes write with the parts of the jobs, and passes it to the log. It tries again while the log is busy.
-// done gets the outcome of an entry that Raft applies later, and submit waits for that. It is nil on a single node.
+// submit adds the jobs' entries to write and submits it to the log, retrying while the log is busy.
+// In a cluster, the entry is applied asynchronously, and submit waits for its outcome on done. On a
+// standalone node, done is nil.
 func (s *localSource) submit(write dataset.Submission, always []*partition.Partition, done chan error) error {
 	e := s.runner
 	parts, release, err := s.finalEntries(always, true)
@@ -90,7 +95,7 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 		case err == nil && done != nil:
 			parts[0].Entry = nil // Raft has its own copy
 			parts[0].Partition.CountJobs(len(s.jobs))
-			return <-done // the node always answers, even when it stops
+			return <-done // the node always responds, even during shutdown
 		case errors.Is(err, partition.ErrCheckFailed):
 			return errConflict
 		case !errors.Is(err, wal.ErrBusy) || e.Ctx.Err() != nil:
@@ -100,8 +105,9 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 	}
 }
 
-// confirmWithoutEntry checks jobs that need no log entry. Their copies must show one moment. And no job may be the
-// retry of a request that was executed before, because its client must then get the stored reply.
+// confirmWithoutEntry validates jobs that do not need a log entry. Their copies must form a
+// consistent snapshot. In addition, none of the jobs may be a retry of a request that has already
+// been executed, because its client must receive the stored reply instead.
 func (s *localSource) confirmWithoutEntry(confirmCopies func() error) error {
 	if s.confirmed == 0 || s.confirmed != len(s.used) || s.listed {
 		if err := confirmCopies(); err != nil {
@@ -125,8 +131,9 @@ func (s *localSource) confirmWithoutEntry(confirmCopies func() error) error {
 	return nil
 }
 
-// compareVersions returns errConflict unless all copies are current at one moment. A key that a transaction across
-// partitions is about to write counts as changed, because that transaction may be acknowledged already.
+// compareVersions returns errConflict unless all copies match the current keys at a single point in
+// time. A key that a pending cross-partition transaction is about to write counts as changed,
+// because that transaction may already have been acknowledged.
 func (s *localSource) compareVersions() (conflict error) {
 	var locks dataset.StripeLocks
 	for i := range s.used {
@@ -145,14 +152,18 @@ func (s *localSource) compareVersions() (conflict error) {
 	return conflict
 }
 
-// reserveAfter is resolveConflict. After repeated conflicts it reserves the keys of the jobs, and then their
-// partitions as reservePartitions does.
+// reserveAfter implements resolveConflict for both local committers. After repeated conflicts it
+// reserves the jobs' keys, and after further conflicts their whole partition p. On a standalone
+// node p is nil, which means all partitions.
 func (s *localSource) reserveAfter(conflict error, only *partition.Partition) error {
-	if s.runner.answerRepeated(s.jobs) { // the entry has failed for a retry among the jobs, not for a key
+	// The entry failed because one of the jobs was a retry, not because a key changed.
+	if s.runner.answerRepeated(s.jobs) {
 		return errRunAgain
 	}
 	if first := s.jobs[0]; first.slow && errors.Is(conflict, errKeyReserved) {
-		first.conflicts = max(first.conflicts, reserveKeysAfter-1) // an attempt without a reservation would be wasted
+		// Reserve the keys right away, because another attempt without a reservation would be
+		// wasted.
+		first.conflicts = max(first.conflicts, reserveKeysAfter-1)
 	}
 	conflicts, err := s.countConflict()
 	switch {

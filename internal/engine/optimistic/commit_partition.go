@@ -13,10 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// partitionCommitter commits the jobs of a partitionSource. It proposes one entry to the partition's Raft group.
+// A partitionCommitter commits jobs that use a single partition of a cluster. It proposes one entry
+// per batch to that partition's Raft group.
 type partitionCommitter struct{ partitionSource }
 
-// execute is batch.execute for the jobs of one partition.
+// execute implements jobBatch.execute for single-partition jobs. It first waits for the in-flight
+// batches, unless the new batch can be pipelined behind them.
 func (c *partitionCommitter) execute() (ended int) {
 	first := c.taken[0]
 	contended := c.contendedKeys()
@@ -41,7 +43,7 @@ func (c *partitionCommitter) mayJoin(j *job) bool { return j.partition == c.part
 
 // beginJob implements committer.
 func (c *partitionCommitter) beginJob(j *job) error {
-	if j.request.IsReplay() { // its ops may have keys in any partition
+	if j.request.IsReplay() { // a replay may write keys in any partition
 		return c.needsCoordinator()
 	}
 	if j.slot == request.NoSlot {
@@ -57,8 +59,8 @@ func (c *partitionCommitter) beginJob(j *job) error {
 // endJob implements committer.
 func (c *partitionCommitter) endJob(j *job, err error) error {
 	if err == nil && j.hasEffects && j.session != nil && c.partition == nil {
-		// This job has published without using a key. Some partition must remember it, or a retry
-		// would publish again.
+		// This job published a message without using any key. Some partition must record that it
+		// was executed, or a retry would publish the message again.
 		err = c.pinPartition(c.runner.Partitions[0], 0)
 	}
 	if c.wasSplit(j) {
@@ -67,24 +69,25 @@ func (c *partitionCommitter) endJob(j *job, err error) error {
 	return err
 }
 
-// wasSplit reports whether the partition has given slots away since a job was sent to it.
+// wasSplit reports whether the partition has lost slots in a split since j was routed to it.
 func (c *partitionCommitter) wasSplit(j *job) bool {
 	return c.partition != nil && !ring.Keeps(j.slots, c.runner.Slots.Load(), c.partition.Number)
 }
 
-// commit implements committer. The plain path, at the end, waits for the outcome. If the pipeline takes the jobs
-// instead, the error is errPostponed.
+// commit implements committer. If possible, it hands the jobs to the commit pipeline and returns
+// errPostponed without waiting. Otherwise it takes the general path, which waits for the outcome.
 func (c *partitionCommitter) commit(again bool) error {
 	n := len(c.jobs)
-	for _, j := range c.jobs { // a job without declared keys may have used none
+	for _, j := range c.jobs { // a job without declared keys may not have used any
 		j.sessionPartition = cmp.Or(c.partition, j.sessionPartition, c.runner.Partitions[0])
 	}
 	again = again || c.refuseOverReplyBudget()
-	if !again && c.mayBeInFlight() && c.pipeline.propose(c) { // a shortcut: see pipeline.go
+	if !again && c.mayBeInFlight() && c.pipeline.propose(c) { // fast path; see pipeline.go
 		c.taken = c.taken[n:]
 		return errPostponed
 	}
-	// A new attempt must also wait for the batches in flight, because this one may have changed their copies.
+	// Wait for the in-flight batches even if the jobs are only going to run again, because this
+	// attempt may have modified the copies of those batches.
 	if !c.pipeline.drain() {
 		return errPostponed
 	}
@@ -94,7 +97,8 @@ func (c *partitionCommitter) commit(again bool) error {
 	return c.commitJobs(c.needsEntry(), c.writeEntry, c.confirmReads)
 }
 
-// mayBeInFlight reports whether the lane can run its next batch before this one has its outcome.
+// mayBeInFlight reports whether this batch can be pipelined, so that the lane runs its next batch
+// before this one's outcome is known.
 func (c *partitionCommitter) mayBeInFlight() bool {
 	switch {
 	case c.pipeline.failed, !c.needsEntry():
@@ -109,18 +113,19 @@ func (c *partitionCommitter) mayBeInFlight() bool {
 	return !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })
 }
 
-// needsEntry reports whether the jobs must go into the log. A job that has only published does, so that its retry
-// does not publish again. Jobs that have used no partition have no log to go into.
+// needsEntry reports whether the jobs need a log entry. Even a job that only published a message
+// needs one, so that a retry does not publish it again. Jobs that used no partition have no log to
+// write to.
 func (c *partitionCommitter) needsEntry() bool {
 	return c.partition != nil && (c.ws.writes > 0 || len(c.ws.messages) > 0 || c.storesReplies())
 }
 
-// writeEntry proposes the entry of the jobs, and waits until it is applied.
+// writeEntry proposes the jobs' entry and waits until it has been applied.
 func (c *partitionCommitter) writeEntry() error {
 	return c.submit(dataset.Submission{}, []*partition.Partition{c.partition}, make(chan error, 1))
 }
 
-// confirmReads ends jobs that need no log entry.
+// confirmReads validates jobs that do not need a log entry.
 func (c *partitionCommitter) confirmReads() error {
 	err := c.confirmWithoutEntry(func() error { return c.confirmCopies(c.confirmLevel()) })
 	if err == nil && slices.ContainsFunc(c.jobs, c.wasSplit) {
@@ -129,8 +134,8 @@ func (c *partitionCommitter) confirmReads() error {
 	return err
 }
 
-// confirmCopies checks that the used keys still have the versions of their copies, at a moment at which this
-// node leads their partition.
+// confirmCopies verifies that the used keys still have the versions that were copied, at a point in
+// time at which this node leads their partition.
 func (c *partitionCommitter) confirmCopies(level wire.Consistency) (err error) {
 	var grant partition.ReadGrant
 	if c.partition != nil && (len(c.used) > 0 || c.ws.mustConfirm) {

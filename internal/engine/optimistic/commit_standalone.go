@@ -5,11 +5,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// standaloneCommitter commits the jobs of a standaloneSource. It writes one entry for each used partition. The
-// node applies them immediately, and together.
+// A standaloneCommitter commits jobs on a standalone node. It writes one log entry for each
+// partition that the jobs used, and the node applies these entries immediately and atomically.
 type standaloneCommitter struct{ standaloneSource }
 
-// hasFixedPartition implements committer. Partition 0 gets all jobs without declared keys.
+// hasFixedPartition implements committer. On a standalone node, all jobs without declared keys
+// belong to partition 0.
 func (c *standaloneCommitter) hasFixedPartition(*job) bool { return true }
 
 // beginJob implements committer.
@@ -29,19 +30,22 @@ func (c *standaloneCommitter) commit(again bool) error {
 	return c.commitJobs(needsEntry, c.writeEntries, c.confirmReads)
 }
 
-// writeEntries writes the entries of the jobs, and applies them.
+// writeEntries logs and applies the jobs' entries.
 func (c *standaloneCommitter) writeEntries() error {
 	var always []*partition.Partition
 	if c.marksFlush() {
-		always = c.runner.Present() // so the change log has the state of all partitions just before the flush
+		// Write to every partition, so that the change log captures the state of each one just
+		// before the flush.
+		always = c.runner.Present()
 	}
 	return c.submit(dataset.Submission{Sideloads: c.sideloads, ChecksFirst: true}, always, nil)
 }
 
-// confirmReads ends jobs that need no log entry.
+// confirmReads validates jobs that do not need a log entry.
 func (c *standaloneCommitter) confirmReads() error { return c.confirmWithoutEntry(c.confirmCopies) }
 
-// confirmCopies checks that the copies show one moment. The copy of a single key does so without a check.
+// confirmCopies verifies that the copies form a consistent snapshot. The copy of a single key is
+// trivially consistent.
 func (c *standaloneCommitter) confirmCopies() error {
 	if len(c.used) <= 1 && !c.listed {
 		return nil
@@ -51,6 +55,7 @@ func (c *standaloneCommitter) confirmCopies() error {
 
 // resolveConflict implements committer.
 func (c *standaloneCommitter) resolveConflict(conflict error) error {
-	c.maxJobs = (len(c.jobs) + 1) / 2 // a shorter batch gives other clients less time to interfere
+	// Use a smaller batch, which gives other clients less time to interfere.
+	c.maxJobs = (len(c.jobs) + 1) / 2
 	return c.reserveAfter(conflict, nil)
 }

@@ -7,12 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// A pop across partitions, such as BLMOVE without hash tags, runs at the coordinator and cannot be a guest. Busy
-// workers keep its keys reserved or locked nearly all the time, so each script would fail until it has a reservation
-// of its own. The lane therefore reserves such keys before the first attempt, as the coordinator does.
+// This file reserves heavily contended keys before a batch's first attempt, instead of waiting for
+// conflicts.
+//
+// A cross-partition pop, such as a BLMOVE without hash tags, runs on the coordinator and cannot be
+// piggybacked on a lane. Busy workers that use such pops keep their keys reserved or locked almost
+// all of the time, so every script on those keys would fail until it obtained a reservation of its
+// own. The lane therefore reserves these keys in advance, just as the coordinator does.
 
-// noteLocked is called when the running job finds a key that a transaction across partitions has locked. The key
-// becomes contended if the job has had to run again, and stays so while jobs keep finding it locked.
+// recordLocked is called when the running job finds a key locked by a cross-partition transaction.
+// The key is marked as contended if the job has already had to rerun, and stays contended for as
+// long as jobs keep finding it locked.
 func (s *partitionSource) noteLocked(p *partition.Partition, key []byte) {
 	h := s.runner.guests.history(p.Table.Hash(key))
 	j := s.ws.job
@@ -22,7 +27,7 @@ func (s *partitionSource) noteLocked(p *partition.Partition, key []byte) {
 	}
 }
 
-// contendedKeys returns the contended keys that the taken jobs declare and may write.
+// contendedKeys returns the contended keys that the batch's jobs declare and may write.
 func (s *partitionSource) contendedKeys() map[string]bool {
 	first := s.taken[0]
 	now := s.runner.Node.Now()
@@ -43,8 +48,10 @@ func (s *partitionSource) contendedKeys() map[string]bool {
 	return keys
 }
 
-// reserveContendedKeys reserves keys for the batch. The lane waits for that for at most slowAfter. If the first job
-// needs the keys, it then goes on waiting alone, and the result is false.
+// reserveContendedKeys reserves the given keys for the batch, and reports whether the batch may run
+// now. It blocks the lane for at most slowAfter. If the reservation has not been granted by then
+// and the first job needs one of the keys, that job continues to wait on its own and the result is
+// false. Otherwise the batch runs without the reservation.
 func (s *partitionSource) reserveContendedKeys(names map[string]bool) (mayRun bool) {
 	first := s.taken[0]
 	s.keys = &reserve.Keys{Names: names, Partition: first.partition}
@@ -52,7 +59,7 @@ func (s *partitionSource) reserveContendedKeys(names map[string]bool) (mayRun bo
 	_, age := s.reservations.Ahead(s.keys)
 	select {
 	case <-s.keys.Ready():
-		_ = s.awaitEarlierWrites() // the commit meets the same error
+		_ = s.awaitEarlierWrites() // the commit will report the same error
 		return true
 	case <-time.After(slowAfter - age):
 	}

@@ -8,37 +8,42 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// All writes across partitions share one lane. So a job must not keep its batch waiting if one of its
-// partitions does not answer, or if a slow job has reserved its keys. It gets a remote.Delay instead, and waits
+// This file keeps blocked cross-partition jobs from holding up the others. All cross-partition
+// writes share one lane, so a batch must not wait for a job that needs an unresponsive partition,
+// or whose keys are reserved by a slow job. Such a job is given a remote.Delay instead, and waits
 // in the lane while the other jobs run.
 
 const (
-	// maxTimeouts ends a job whose partitions answer the probes, but never answer the job itself in time.
+	// maxTimeouts is the number of timeouts after which a job fails even though its partitions keep
+	// responding to probes.
 	maxTimeouts = 10
-	// A job whose keys are reserved by other jobs tries again after retryDelay. After maxRefusals it counts as
-	// slow, and may then wait in the leader's queue for these keys.
+	// A job whose keys are reserved by other jobs is retried after retryDelay. After maxRejections
+	// attempts it is treated as slow, which allows it to wait in the leader's queue for those keys.
 	retryDelay  = 10 * time.Millisecond
 	maxRefusals = 3
 )
 
-// crossPartitionState is the state of a job whose scope is not OnePartition.
+// crossPartitionState holds the fields of a job that are used only if its scope is Coordinated or
+// TwoStep.
 type crossPartitionState struct {
-	used []string // the keys of its last attempt
+	used []string // keys used by the last attempt
 	// level is the consistency level of a TwoStep job: wire.Linearizable, wire.Lease or wire.Local.
 	level wire.Consistency
-	// confirmation is the result of a TwoStep job's last attempt, if only one partition was busy. Otherwise it is nil.
+	// confirmation is the result of a TwoStep job's last attempt if the keys that changed were all
+	// in one partition. Otherwise it is nil.
 	confirmation *remote.Confirmation
-	// listsKeys is set if the job needs a reservation of all partitions.
+	// listsKeys is set if the job lists keys, and therefore needs to reserve all partitions.
 	listsKeys      bool
 	delay          *remote.Delay // nil if the job can run
 	timeouts       int
 	refusals       int
-	restartedEarly bool // see batch.restartEarly
+	restartedEarly bool // see jobBatch.restartEarly
 	deadlineIsNear bool // see isDelayed
 }
 
-// isDelayed reports whether a job waits for the end of a delay. A job whose client would give up meanwhile does
-// not wait for a partition. It fails immediately, so that the client knows that nothing was written.
+// isDelayed reports whether j is waiting for a delay to elapse. A job does not wait for an
+// unresponsive partition if its client would time out first. It fails immediately instead, so that
+// the client learns that nothing was written.
 func (j *job) isDelayed() bool {
 	if j.delay == nil || j.delay.Ended() {
 		return false
@@ -46,7 +51,7 @@ func (j *job) isDelayed() bool {
 	return j.delay.Failure == nil || !j.deadlineIsNear
 }
 
-// delayAll lets the jobs of the attempt run again in a moment.
+// delayAll postpones all jobs of the current attempt by retryDelay.
 func (c *clusterCommitter) delayAll() error {
 	delay := c.runner.remote.NewDelay(retryDelay)
 	for _, j := range c.jobs {
@@ -59,8 +64,8 @@ func (c *clusterCommitter) delayAll() error {
 	return errPostponed
 }
 
-// moveToFront moves those of the first n taken jobs for which chosen is true to the front, and returns their
-// number. Both groups keep their order.
+// moveToFront reorders the first n jobs of b.taken so that the jobs for which chosen returns true
+// come first, and returns their number. The order within each group is preserved.
 func (b *batch) moveToFront(n int, chosen func(*job) bool) (count int) {
 	var others []*job
 	for _, j := range b.taken[:n] {
@@ -75,8 +80,8 @@ func (b *batch) moveToFront(n int, chosen func(*job) bool) (count int) {
 	return count
 }
 
-// failUnreachable lets the jobs fail whose partition has not answered during their delay. It moves them to the
-// front, and returns their number.
+// failUnreachable fails the jobs whose partition did not respond during their delay. It moves them
+// to the front of c.taken and returns their number.
 func (c *clusterCommitter) failUnreachable() (ended int) {
 	return c.moveToFront(len(c.taken), func(j *job) bool {
 		delay := j.delay
@@ -85,7 +90,9 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 			return false
 		}
 		answered := delay.Ended() && !delay.Failed()
-		costly := j.earned >= minBulkTime // a retry by its client would have to discover all its keys again
+		// Be more patient with a bulk job, because a retry by its client would have to discover all
+		// of its keys again.
+		costly := j.earned >= minBulkTime
 		if (answered || costly) && j.timeouts <= maxTimeouts {
 			return false
 		}
@@ -97,8 +104,8 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 	})
 }
 
-// deferBlockedJobs takes the jobs out of the next attempt that cannot run now, and gives them a delay. Jobs that
-// must follow one of them leave the attempt, too.
+// deferBlockedJobs removes the jobs that cannot run now from the next attempt, and gives each of
+// them a delay. It also removes the jobs that must run after one of them.
 func (c *clusterCommitter) deferBlockedJobs(refused *remote.Refusal) {
 	if c.Slots == nil || (!c.HasStalls() && refused.Empty()) {
 		return
@@ -125,7 +132,8 @@ func (c *clusterCommitter) deferBlockedJobs(refused *remote.Refusal) {
 	})
 }
 
-// expectedKeys yields the declared keys of a job, and those of its last attempt.
+// expectedKeys yields the keys that j is likely to use: its declared keys, and the keys that its
+// last attempt used.
 func (j *job) expectedKeys(yield func(key []byte) bool) {
 	for key := range j.request.Keys() {
 		if !yield(key) {
@@ -139,8 +147,8 @@ func (j *job) expectedKeys(yield func(key []byte) bool) {
 	}
 }
 
-// stall returns the delay of a partition that the job will probably need, and that does not answer. It returns
-// nil if there is no such partition.
+// stall returns the delay of an unresponsive partition that j is likely to need, or nil if there is
+// no such partition.
 func (j *job) stall(view *remote.View) *remote.Delay {
 	if !view.HasStalls() {
 		return nil
@@ -155,7 +163,8 @@ func (j *job) stall(view *remote.View) *remote.Delay {
 	if j.key.After != 0 {
 		needed = append(needed, int(j.request.PredecessorPartition))
 	}
-	if j.scope == Coordinated { // no batch can begin before partition 0 has the coordinator's FENCE
+	// No batch can begin until partition 0 has received the coordinator's FENCE.
+	if j.scope == Coordinated {
 		needed = append(needed, 0)
 	}
 	for _, partition := range needed {
@@ -166,8 +175,8 @@ func (j *job) stall(view *remote.View) *remote.Delay {
 	return nil
 }
 
-// delayIfStalled reports whether a job needs a partition that does not answer. If so, the job gets the delay of
-// that partition.
+// delayIfStalled reports whether j needs an unresponsive partition. If so, it assigns that
+// partition's delay to j.
 func (j *job) delayIfStalled(view *remote.View) bool {
 	delay := j.stall(view)
 	if delay == nil {
@@ -179,7 +188,8 @@ func (j *job) delayIfStalled(view *remote.View) bool {
 	return true
 }
 
-// isRefused reports whether other jobs have reserved a key or a partition that this job needs.
+// isRejected reports whether the reservation of a key or partition that j needs was rejected
+// because another job holds it.
 func (j *job) isRefused(slots *ring.Table, refused *remote.Refusal) bool {
 	for key := range j.expectedKeys {
 		if refused.Keys[string(key)] || refused.Partitions[slots.Of(key)] {

@@ -1,59 +1,99 @@
-// Package optimistic is the engine's strategy for requests whose writes are known only after they have
-// run: scripts, and commands or transactions that no single partition can execute. The comment of package
-// engine explains why it works.
+// Package optimistic implements the engine's strategy for requests whose writes are known only
+// after they have run: scripts, and commands or transactions that no single partition can execute.
+// Package engine describes how a strategy is chosen.
 //
-// A workspace executes the commands. It gets their keys from a source, and a supervisor decides how long it
-// may run. A committer makes the writes of a batch take effect. batch.execute chooses one of the first three
-// combinations:
+// Such a request is called a job. A job runs outside the log, on private copies of the keys that it
+// uses, and holds no locks. Its writes are then committed in a log entry that first checks the
+// version of every key that was copied. If all checks pass, the job behaves as if it had run at the
+// moment when the entry was applied. If a check fails, which is called a conflict, nothing is
+// written and the job runs again. Each run is called an attempt.
+//
+// # Lanes and batches
+//
+// Jobs that use the same keys would constantly conflict if they ran in parallel, so they are queued
+// in the same lane. The goroutine that serves a lane takes the waiting jobs as a batch (jobBatch),
+// runs them one after another on the same copies, and commits them together with one log entry per
+// partition. Each job sees the writes of the jobs before it, and the whole batch pays for only one
+// commit. A job that runs for more than 20 ms is slow: it leaves the lane and continues on its own
+// goroutine, so that it does not delay unrelated jobs.
+//
+// # Reservations
+//
+// Retrying alone does not guarantee progress, because a job can never commit if its keys change
+// more often than it can run. After its second conflict, a job therefore reserves the keys that it
+// used, and after its third, their whole partitions. A reservation delays other writes for a
+// limited time (see package reserve). It is only an aid to progress; the version checks still
+// decide whether the job commits.
+//
+// # Pipelined commits
+//
+// In a cluster, a commit takes a round of Raft. Instead of waiting for it, a lane runs its next
+// batch on top of the uncommitted writes. The new batch's entry checks a key that the previous
+// batch wrote (the guard key), so it fails whenever the previous entry failed. See pipeline.go.
+//
+// # Structure
+//
+// A workspace executes a job's commands. It obtains keys from a source, and a supervisor decides
+// how long it may run. A committer makes the writes of a batch take effect. There are four
+// combinations, and jobBatch.execute chooses among the first three:
 //
 //	                            source            supervisor      committer
-//	a single node               standaloneSource  batch           standaloneCommitter
-//	one partition of a cluster  partitionSource   batch           partitionCommitter
-//	across partitions           clusterSource     batch           clusterCommitter
-//	in place (a shortcut)       inPlaceSource     inPlaceAttempt  (inplace.Transaction)
+//	standalone node             standaloneSource  jobBatch        standaloneCommitter
+//	one partition of a cluster  partitionSource   jobBatch        partitionCommitter
+//	across partitions           clusterSource     jobBatch        clusterCommitter
+//	in place (a fast path)      inPlaceSource     inPlaceAttempt  (inplace.Transaction)
 //
-// Read the files in this order. The first group is the plain path:
+// The files are best read in the following order. The first group is the general path:
 //
-//	job.go             a request, from its start to its reply, and its outcome
-//	lane.go            which jobs run together, and which wait
-//	batch.go           the loop: attempt, commit, and what follows a conflict
-//	workspace*.go      the commands of a job, and their memory
-//	source.go          the interfaces source, copySource and supervisor
-//	copies.go          the copies of the keys
-//	*_standalone.go    the source and the committer of a single node
-//	*_partition.go     those of one partition of a cluster
-//	*_local.go         the steps that these two share; batch_commit.go builds the entries
+//	job.go             the life of a job, from request to reply
+//	lane.go            scheduling: which jobs run together, and which must wait
+//	batch.go           the main loop: run the jobs, commit, and retry after a conflict
+//	workspace*.go      executing a job's commands, and accounting for their memory
+//	source.go          the source, copySource and supervisor interfaces
+//	copies.go          the private copies of the keys
+//	*_standalone.go    the source and committer for a standalone node
+//	*_partition.go     the source and committer for one partition of a cluster
+//	*_local.go         code shared by those two
+//	batch_commit.go    building the log entries
 //
-//	batch_reserve.go   reservations after conflicts; contention.go makes them in advance
-//	batch_slow.go      slow jobs; slow_semaphore.go limits their number
-//	batch_bulk.go      more time and larger entries for jobs that work through much data
-//	retries.go         a request that its client repeats; keyless.go if it has no declared keys
-//	messages.go        PUBLISH in a job
-//	script*.go         EVAL and FCALL, and ending a script
-//	listing.go         KEYS, FLUSHDB and their relatives in a job
-//	source_cluster.go  copies from any node
-//	commit_cluster.go  two-phase commit; delay.go if a partition does not answer
-//	replay.go          on a standby, the job that applies the writes of another cluster
+// The second group handles special cases:
+//
+//	batch_reserve.go   reservations after conflicts; contention.go reserves in advance
+//	batch_slow.go      slow jobs; slow_semaphore.go limits how many run at a time
+//	batch_bulk.go      extra time and larger entries for jobs that process a lot of data
+//	retries.go         client retries; keyless.go covers jobs without declared keys
+//	messages.go        PUBLISH inside a job
+//	script*.go         EVAL and FCALL, and aborting scripts
+//	listing.go         KEYS, FLUSHDB and similar commands inside a job
+//	source_cluster.go  copying keys from any node
+//	commit_cluster.go  two-phase commit; delay.go handles unresponsive partitions
+//	replay.go          the job with which a standby applies another cluster's writes
 //	idle.go            OBJECT IDLETIME, and when a job resets idle times
 //	migrate.go         the steps of MIGRATE
 //
-//	two_step.go        a shortcut for reads across partitions, which run on any node
-//	in_place.go        a shortcut on a single node, with source_in_place.go
-//	pipeline.go        another one in a cluster: batches that run while earlier ones are being committed
-//	guests.go          a third one: the pops of blocked workers run in the lane of their queue's scripts
+// The last group contains fast paths, which produce the same results as the general path:
+//
+//	two_step.go        cross-partition reads that run on any node
+//	in_place.go        short jobs that run directly on a standalone node's tables
+//	pipeline.go        pipelined commits in a cluster
+//	guests.go          piggybacked commands: workers' pops run in the lane of their queue's scripts
 //
 // # Invariants
 //
-//   - A job changes nothing before its commit. So it can be ended, postponed or repeated at any time.
-//   - If a limit rejects a command of a script or transaction, or its reply, the whole job is aborted.
-//   - A commit checks every key that its jobs have used, unless they had flushed its database before. Only
-//     progress depends on reservations, except for jobs that list keys.
-//   - A batch takes effect only if all batches that were in flight before it have.
-//   - All memory of a job is charged before it is allocated (workspace_memory.go).
+//   - A job changes nothing before it commits, so it can be aborted, postponed or rerun at any
+//     time.
+//   - If a command in a script or transaction exceeds a limit, or the reply does, the whole job is
+//     aborted.
+//   - A commit checks every key that its jobs used, except for keys in a database that they had
+//     already flushed. Correctness does not depend on reservations, except for jobs that list keys.
+//   - A batch takes effect only if all batches that were in flight before it have taken effect.
+//   - A job's memory is always charged before it is allocated (workspace_memory.go).
 //
 // # Goroutines and locks
 //
-// A lane with jobs has one goroutine, and each slow job has another one. A batch, with its workspace and its
-// copies, belongs to one of them at a time, and needs no lock. lane.mu guards the queue of a lane, Scripts.mu
-// the list of running scripts, and slowSemaphore.mu the queue of slow jobs. No goroutine holds two of them.
+// Every lane that has jobs is served by one goroutine, and every slow job has a goroutine of its
+// own. A jobBatch, including its workspace and copies, is owned by one of these goroutines at a
+// time and needs no locking. lane.mu guards a lane's queue, Scripts.mu guards the list of running
+// scripts, and slowSemaphore.mu guards the queue of slow jobs. No goroutine holds more than one of
+// these locks at a time.
 package optimistic

@@ -13,44 +13,55 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// SHORTCUT. In a job queue, scripts push to a key from which blocked workers pop. As a direct write, each pop would
-// make the lane's next batches fail their checks. So while scripts use a key, a blocking command on it runs in their
-// lane, as a guest. So do the commands with which a worker then acknowledges its element, such as XACK or LREM.
-// All other queues keep their direct writes, which never conflict with each other.
+// SHORTCUT: This file lets ordinary write commands piggyback on a lane, so that they do not
+// conflict with the lane's scripts.
 //
-// The leader chooses for each attempt. That is safe because both strategies store the same result for a command
-// with Spec.Do: its reply in RESP. See docs/decisions/0130.
+// In a typical work queue, scripts push to a key while blocked workers pop from it. A pop is
+// normally a direct write (package direct), which goes straight to the log. Each pop would then
+// change the key's version and make the lane's next batches fail their checks. To avoid that, a
+// blocking command on a key that scripts have recently used runs as a job in the scripts' lane. The
+// same applies to the commands with which a worker then acknowledges its element, such as XACK or
+// LREM. Queues that do not use scripts keep using direct writes, which never conflict with each
+// other.
+//
+// The leader makes this choice separately for each attempt of a request, so a retry may use the
+// other strategy. That is safe because both strategies store the same result for a command that has
+// Spec.Do: its RESP reply. See docs/decisions/0130.
 
-// recentMs is how long an event in a keyHistory counts.
+// recentMs is how long an event in a keyHistory is considered recent, in milliseconds.
 const recentMs = 1000
 
-// errRunsDirectly makes the sender repeat a command, which then becomes a direct write.
+// errRetryDirect makes the sender retry a command, which is then executed as a direct write.
 const errRunsDirectly = request.Busy("scripts are using the key; try again in a moment")
 
-// guests decides which direct writes of a cluster run in a lane instead. It is safe for concurrent use.
+// A piggybackTracker records how keys have recently been used, in order to decide which direct
+// writes should run in a lane instead. It is used only in a cluster, and is safe for concurrent
+// use.
 type guests struct {
-	// keys is indexed by the hash of a key. A collision or a race only leads to the slower strategy.
+	// keys is indexed by key hash. A collision or a race is harmless, because it only selects the
+	// slower strategy.
 	keys [4096]keyHistory
 
 	mu   sync.Mutex
-	pops map[uint64]int // counts the blocking commands in lanes by the hashes of their keys; guarded by mu
+	pops map[uint64]int // number of blocking commands in lanes, by key hash; guarded by mu
 }
 
-// keyHistory has the times of the latest events on a key, in unix ms.
+// A keyHistory records when certain events last happened to a key, in Unix milliseconds.
 type keyHistory struct {
 	hash      atomic.Uint64
-	scripted  atomic.Int64 // a script has used the key; 0 after a direct write
-	popped    atomic.Int64 // a blocking command has used it as a guest
-	refused   atomic.Int64 // a guest had to leave the lane
+	scripted  atomic.Int64 // a script used the key; reset to 0 by a direct write
+	popped    atomic.Int64 // a piggybacked blocking command used the key
+	refused   atomic.Int64 // a piggybacked command had to leave the lane
 	contended atomic.Int64 // see reserveContendedKeys
 }
 
-// guest is the state of a job that could have been a direct write.
+// A piggyback holds the extra state of a piggybacked command: a job that would otherwise have been
+// a direct write.
 type guest struct {
-	hashes []uint64 // of its keys
+	hashes []uint64 // hashes of the command's keys
 	blocks bool
 	queues *keyqueue.Queues
-	waiter *keyqueue.Waiter // has reserved an element for the command; it may be nil
+	waiter *keyqueue.Waiter // the waiter that reserved an element for the command, or nil
 }
 
 func isRecent(event, now int64) bool { return max(now-event, event-now) < recentMs }
@@ -63,7 +74,7 @@ func (all *guests) noteScripted(hash uint64, at int64) {
 	h.scripted.Store(at)
 }
 
-// use implements source. It records the keys of scripts that may write.
+// use implements source. It also records the keys that are used by scripts that may write.
 func (s *partitionSource) use(key []byte, write bool) error {
 	j := s.ws.job
 	if j.hasScript && j.partition != nil && !s.ws.readOnly && s.ws.userMayWrite() {
@@ -73,8 +84,9 @@ func (s *partitionSource) use(key []byte, write bool) error {
 	return s.localSource.use(key, write)
 }
 
-// RunsScripts reports whether the lane of a partition has recently run scripts that may write, or still has
-// guests. Each direct write to it must then be offered to Conn.TryInLane. p may be nil.
+// RunsScripts reports whether p's lane has recently run scripts that may write, or still contains
+// piggybacked commands. If so, every direct write to p must first be offered to Conn.TryInLane.
+// RunsScripts returns false if p is nil.
 func (e *Runner) RunsScripts(p *partition.Partition, now int64) bool {
 	if p == nil {
 		return false
@@ -83,13 +95,14 @@ func (e *Runner) RunsScripts(p *partition.Partition, now int64) bool {
 	return isRecent(l.scripted.Load(), now) || l.guests.Load() > 0
 }
 
-// TryInLane starts a write of the direct strategy as a job, if that avoids conflicts with scripts. It then defers
-// the reply. If it returns false and no error, the caller must execute the write.
+// TryInLane starts a direct write as a piggybacked job, if that avoids conflicts with scripts, and
+// defers its reply. If it returns false and a nil error, the caller must execute the write itself.
 func (c *Conn) TryInLane(r *request.Request, at Target, queues *keyqueue.Queues) (started bool, err error) {
 	e := c.runner
 	all := &e.guests
 	g := newGuest(r, at.Partition)
-	// Writes must not share a version while the partition has watches, and a full node is stricter with jobs.
+	// The jobs of a batch share a version, which is not allowed while the partition has watches.
+	// Jobs are also subject to stricter rules than direct writes when the node is full.
 	suitsLane := g != nil && !at.Partition.HasWatches() && !e.Set.Writer.OverMemoryLimitIn(at.Partition)
 	if suitsLane && all.admit(g, r.Now) {
 		j, _ := c.deferJob(r, at)
@@ -98,13 +111,15 @@ func (c *Conn) TryInLane(r *request.Request, at Target, queues *keyqueue.Queues)
 		j.countGuest(1)
 		e.lanes.add(j)
 		g.queues = queues
-		g.waiter = dataset.NoteAttempt(queues, r) // only now, so that the next waiter follows this one in the lane
+		// Wake the next waiter only now, so that it is queued behind this job in the lane.
+		g.waiter = dataset.NoteAttempt(queues, r)
 		return true, nil
 	}
 	if g != nil && all.wouldOvertake(g) {
 		return false, errRunsDirectly
 	}
-	// Later guests would conflict with this write, so there are none until the next script.
+	// Later piggybacked commands would conflict with this direct write, so stop piggybacking on its
+	// keys until a script uses them again.
 	for key := range r.Keys() {
 		hash := at.Partition.Table.Hash(key)
 		if h := all.history(hash); h.hash.Load() == hash {
@@ -114,9 +129,10 @@ func (c *Conn) TryInLane(r *request.Request, at Target, queues *keyqueue.Queues)
 	return false, nil
 }
 
-// newGuest returns nil if a request cannot be a guest.
+// newPiggyback returns the piggyback state for r, or nil if r is not eligible to run in a lane.
 func newGuest(r *request.Request, p *partition.Partition) *guest {
-	// Only a direct write reports its log index, and keeps its place among the direct writes of a stream.
+	// Only a direct write can report its log index, or stay in order with the other direct writes
+	// of a proxy stream.
 	needsIndex := r.WantsIndex || r.WantsUsedKeys || r.Tracker != nil
 	if r.Form != request.Single || r.InStream || needsIndex || r.WantsTiming || r.LeaderAcks {
 		return nil
@@ -130,7 +146,8 @@ func newGuest(r *request.Request, p *partition.Partition) *guest {
 	if spec.Wait != nil {
 		_, blocks, _ = spec.Wait.Limit(cmd.Args)
 	}
-	// After a deferred errRunsDirectly, the RESP front end repeats only a blocking command.
+	// The sender must be able to retry after a deferred errRetryDirect. The RESP front end does
+	// that only for blocking commands.
 	if !blocks && !r.Repeatable {
 		return nil
 	}
@@ -141,7 +158,8 @@ func newGuest(r *request.Request, p *partition.Partition) *guest {
 	return g
 }
 
-// admit reports whether a command should run in the lane, and records it if so.
+// admit reports whether a command should run in the lane. If it admits a blocking command, it
+// records that in the history of the command's keys.
 func (all *guests) admit(g *guest, now int64) bool {
 	var scripted int64
 	for _, hash := range g.hashes {
@@ -157,7 +175,9 @@ func (all *guests) admit(g *guest, now int64) bool {
 		return false
 	}
 	if g.blocks {
-		for _, hash := range g.hashes { // from now on, a direct write to the destination of a BLMOVE conflicts, too
+		// Mark all keys, because from now on a direct write to the destination of a BLMOVE would
+		// conflict too.
+		for _, hash := range g.hashes {
 			all.noteScripted(hash, scripted)
 			all.history(hash).popped.Store(now)
 		}
@@ -165,7 +185,8 @@ func (all *guests) admit(g *guest, now int64) bool {
 	return true
 }
 
-// countGuest is called with 1 when a guest enters its lane, and with -1 when it has its reply.
+// countPiggyback updates the counts of piggybacked commands. It is called with 1 when such a
+// command enters its lane, and with -1 when its reply is ready.
 func (j *job) countGuest(change int) {
 	g := j.guest
 	all := &j.conn.runner.guests
@@ -183,8 +204,8 @@ func (j *job) countGuest(change int) {
 	}
 }
 
-// wouldOvertake reports whether a blocking command, as a direct write, could take the element of an earlier one
-// that is still in a lane.
+// wouldOvertake reports whether executing a blocking command as a direct write could steal the
+// element of an earlier blocking command that is still in a lane.
 func (all *guests) wouldOvertake(g *guest) bool {
 	if !g.blocks {
 		return false
@@ -194,8 +215,9 @@ func (all *guests) wouldOvertake(g *guest) bool {
 	return slices.ContainsFunc(g.hashes, func(hash uint64) bool { return all.pops[hash] > 0 })
 }
 
-// runGuest is job.run for a guest. A job has tighter limits than a direct write, and its reply goes into the log.
-// So a guest that fails or is large leaves the lane, without any effect.
+// runPiggybacked is the job.run function of a piggybacked command. A job has tighter limits than a
+// direct write, and its reply is written to the log. A command that fails or produces a lot of data
+// therefore leaves the lane without any effect, and is retried as a direct write.
 func (b *batch) runGuest() error {
 	ws := b.ws
 	j := ws.job

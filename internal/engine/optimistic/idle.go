@@ -9,14 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A copy has no idle time, and making one does not reset that of the original. Instead, a batch touches the originals
-// of the keys that its commands have used, just before its commit.
+// This file tracks idle times (OBJECT IDLETIME) for jobs. A copy has no idle time of its own, and
+// copying a key does not reset the original's idle time. Instead, just before it commits, a batch
+// touches the originals of the keys that its commands accessed.
 //
-// A key that a job has found idle is touched only after the commit. Example: a script finds the list of a dead worker,
-// reads it and deletes it. If the commit has a conflict, the next attempt must find the list idle again.
+// A key whose nonzero idle time a job has observed is touched only after the commit. For example, a
+// script may detect a dead worker by the idle time of its list, and then read and delete the list.
+// If that commit fails with a conflict, the next attempt must still find the list idle.
 
-// maxIdleConflicts is how often a job runs again because a client has read a key that the job found idle and then
-// wrote. No reservation stops readers, so from then on the job gets 0 for all keys.
+// maxIdleConflicts limits how often a job is rerun because another client read a key that the job
+// had found idle and then written. Reservations cannot block readers, so after that many reruns the
+// job sees an idle time of 0 for all keys.
 const maxIdleConflicts = 5
 
 // IdleSeconds implements command.IdleData.
@@ -35,7 +38,7 @@ func (c *copySet) idleSeconds(key []byte) (int64, error) {
 	if k.touched || j.idleConflicts >= maxIdleConflicts {
 		return 0, nil
 	}
-	j.awaitsCommit = true // commitAndTouch needs the outcome
+	j.awaitsCommit = true // commitAndTouch needs the outcome, so do not pipeline
 	access := []remote.KeyAccess{{Partition: k.Partition, Key: k.key}}
 	err := c.source.accessKeys(access)
 	k.idle = max(k.idle, access[0].Seconds)
@@ -50,13 +53,13 @@ func (s *clusterSource) idleSeconds(key []byte) (int64, error) {
 
 // accessKeys implements copySource.
 func (s *clusterSource) accessKeys(accesses []remote.KeyAccess) error {
-	if !s.runner.Set.Idle.ReadsAtLeader() { // this is the only node
+	if !s.runner.Set.Idle.ReadsAtLeader() { // this is the only node in the cluster
 		return s.copySet.accessKeys(accesses)
 	}
 	return s.AccessKeys(accesses)
 }
 
-// accessKeys implements copySource for the keys of this node.
+// accessKeys implements copySource for keys that are stored on this node.
 func (c *copySet) accessKeys(accesses []remote.KeyAccess) error {
 	for i, a := range accesses {
 		accesses[i].Seconds = c.runner.Set.Idle.Access(a.Partition, []byte(a.Key), a.Touch)
@@ -64,7 +67,8 @@ func (c *copySet) accessKeys(accesses []remote.KeyAccess) error {
 	return nil
 }
 
-// commitAndTouch is committer.commit, and also resets the idle times of the used keys.
+// commitAndTouch calls committer.commit, and also resets the idle times of the keys that the jobs
+// accessed.
 func (b *batch) commitAndTouch(again bool) error {
 	needsLeader := func(j *job) bool { return j.scope != TwoStep || j.level != wire.Local }
 	if again || !b.runner.Set.Idle.Enabled() || !slices.ContainsFunc(b.jobs, needsLeader) {
@@ -81,7 +85,7 @@ func (b *batch) commitAndTouch(again bool) error {
 			b.accesses = append(b.accesses, access)
 		default:
 			afterCommit = append(afterCommit, access)
-			if k.written { // check that it is still idle
+			if k.written { // verify that the key is still idle
 				access.Touch = false
 				b.accesses = append(b.accesses, access)
 			}
@@ -93,12 +97,14 @@ func (b *batch) commitAndTouch(again bool) error {
 		err = b.committer.commit(stalled || b.countIdleConflict())
 	}
 	if err == nil {
-		_ = b.source.accessKeys(afterCommit) // the jobs have taken effect, so they cannot fail
+		// Ignore the error, because the jobs have already taken effect and can no longer fail.
+		_ = b.source.accessKeys(afterCommit)
 	}
 	return err
 }
 
-// countIdleConflict reports whether b.accesses show a shorter idle time than a job has seen.
+// countIdleConflict reports whether b.accesses shows that a key's idle time was reset after a job
+// observed it. If so, it increments the jobs' idleConflicts.
 func (b *batch) countIdleConflict() bool {
 	wasUsed := func(a remote.KeyAccess) bool { return !a.Touch && a.Seconds < b.used[b.usedAt[a.Key]].idle }
 	if !slices.ContainsFunc(b.accesses, wasUsed) {

@@ -6,23 +6,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// backoffs remembers the scripts whose attempts in place were undone, so that their next runs become jobs at
-// once. It is a hash table without chains, and is safe for concurrent use. A race or a collision only costs time,
-// because both paths give the same result.
+// backoffs tracks the scripts whose in-place attempts were rolled back, so that their next runs can
+// skip the attempt and start as jobs. It is a fixed-size hash table in which colliding scripts
+// overwrite each other. It is safe for concurrent use. A race or a collision costs only time,
+// because both paths produce the same result.
 type backoffs [251]backoff
 
-// backoff is an exponential backoff for one script. One undone attempt has no effect, because a pause of the
-// process can cause it. After the second in a row, the next 2 runs skip the attempt, then 4, and so on up to 64.
+// A backoff implements exponential backoff for one script. A single failed attempt is ignored,
+// because it can be caused by a pause of the process. After the second consecutive failure, the
+// next 2 runs skip the attempt. That number doubles with each further failure, up to 64.
 type backoff struct {
 	id     atomic.Uint64 // see scriptID
-	wasted atomic.Int32  // counts the undone attempts in a row
-	skips  atomic.Int32  // runs that are still to be skipped
+	wasted atomic.Int32  // number of consecutive failed attempts
+	skips  atomic.Int32  // number of runs left to skip
 }
 
 const maxDoublings = 6
 
-// scriptID returns the last bytes of a script's digest, or of a function's name. A pointer would identify the
-// script, too, but would keep it in memory after SCRIPT FLUSH.
+// scriptID returns an ID made from the last bytes of a script's digest or a function's name. A
+// pointer would also identify the script, but would keep it in memory after SCRIPT FLUSH.
 func scriptID(s *script.Script) (id uint64) {
 	digest := s.Digest()
 	for i := max(len(digest)-8, 0); i < len(digest); i++ {
@@ -31,19 +33,19 @@ func scriptID(s *script.Script) (id uint64) {
 	return id
 }
 
-// skip reports whether the next run of a script must be a job.
+// skip reports whether this run of the script must skip the in-place attempt.
 func (b *backoff) skip(id uint64) bool {
 	return b.skips.Load() > 0 && b.id.Load() == id && b.skips.Add(-1) >= 0
 }
 
-// succeeded records an attempt in place that has ended well.
+// succeeded records a successful in-place attempt.
 func (b *backoff) succeeded(id uint64) {
 	if b.wasted.Load() != 0 && b.id.Load() == id {
 		b.wasted.Store(0)
 	}
 }
 
-// failed records an attempt in place that was undone.
+// failed records an in-place attempt that was rolled back.
 func (b *backoff) failed(id uint64) {
 	if b.id.Swap(id) != id {
 		b.wasted.Store(0)

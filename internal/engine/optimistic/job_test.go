@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// Each case applies a sequence of events to a job. The test then checks the job's outcome and
+// whether its reply is definitive, which means that the reply is valid for every attempt that the
+// client has made.
 func TestOutcome_ReportsWhetherTheReplyHoldsForAllAttempts(t *testing.T) {
 	commit := func(result outcome) func(*job) { return func(j *job) { setOutcomes([]*job{j}, result) } }
 	fail := func(err error) func(*job) { return func(j *job) { j.fail(err) } }

@@ -12,64 +12,70 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// In a cluster, a job without declared keys belongs to the partition of the first key that it uses. Only that
-// partition knows whether the job was executed. So every retry of the client must use the same first key:
+// This file makes it safe to retry a job that declares no keys. In a cluster, such a job belongs to
+// the partition of the first key that it uses, and only that partition records whether the job was
+// executed. Every retry must therefore arrive at the same first key:
 //
-//   - math.random gives the same numbers in all attempts, because its seed comes from the idempotency key.
-//   - TIME, RANDOMKEY, PUBLISH, os.clock and the like can give other results. If a job uses one of them before
-//     its first key, a retry (request.Options.MayBeRetry) is not executed. It gets the stored reply, or an error.
+//   - math.random returns the same numbers in every attempt, because it is seeded from the
+//     idempotency key.
+//   - TIME, RANDOMKEY, PUBLISH, os.clock and similar calls can return different results. If a job
+//     uses one of them before its first key, a possible retry (request.Options.MayBeRetry) is not
+//     committed. It receives either the stored reply or an error.
 
-// errMayHaveRun is not stored, so the client reports an unknown outcome. Never change it.
+// errMayHaveRun is returned for a retry that cannot be executed safely. It is not stored, so the
+// client reports an unknown outcome. The error is shared and must not be modified.
 var errMayHaveRun = resp.Err(
 	"an earlier attempt may have run the script in another partition: declare one of its keys")
 
-// keylessState is what one attempt of a job has to remember for these rules.
+// keylessState holds the per-attempt state that is needed to enforce these rules.
 type keylessState struct {
-	seeds          uint64 // counts the scripts that have got a seed
+	seeds          uint64 // number of scripts that have been given a seed
 	firstKeyVaries bool
 }
 
-// seed returns the seed of math.random for the next script of a job.
+// seed returns the math.random seed for the next script that j runs.
 func (k *keylessState) seed(j *job, v clusterversion.Version) uint64 {
 	if j.session == nil || j.slot != request.NoSlot {
 		return rand.Uint64()
 	}
-	k.seeds++ // the scripts of one transaction get different numbers
+	k.seeds++ // give each script in a transaction different numbers
 	source := rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:])+k.seeds, j.session.Seq))
-	if v < clusterversion.V4 { // an older node may run another attempt, and it uses only 31 bits
+	// Another attempt may run on an older node, which uses only 31 bits of the seed.
+	if v < clusterversion.V4 {
 		return uint64(source.Int32()) << 16
 	}
 	return source.Uint64()
 }
 
-// noteVaryingInput records that the job has got a value which another attempt may not get. That matters only
-// before its first key.
+// recordVaryingInput records that the job has obtained a value that could differ in another
+// attempt. This matters only if the job has not used its first key yet.
 func (ws *workspace) noteVaryingInput() {
 	if ws.job.sessionPartition == nil {
 		ws.keyless.firstKeyVaries = true
 	}
 }
 
-// mayHaveRunElsewhere reports whether another partition may have executed an earlier attempt of a job
-// that has just run.
+// mayHaveRunElsewhere reports whether an earlier attempt of j, which has just run, may have been
+// executed by a different partition.
 func (k *keylessState) mayHaveRunElsewhere(j *job) bool {
 	return k.firstKeyVaries && j.session != nil && j.request.MayBeRetry && !j.readOnly
 }
 
-// answerFromFirstPartition answers a retry whose first attempt was executed before the node was restarted
-// with a peer address. A single node stores the replies of all jobs without declared keys in partition 0, whose
-// leader gets the retry first.
+// replyFromFirstPartition looks for j's stored reply in partition 0, and reports whether it found
+// one. This covers a request that was executed on a standalone node, and is retried after the node
+// was restarted as a cluster. A standalone node stores the replies of all jobs without declared
+// keys in partition 0, and that partition's leader is the first to receive the retry.
 func (e *Runner) answerFromFirstPartition(j *job) (found bool) {
 	if j.session == nil || j.slot != request.NoSlot || !j.request.MayBeRetry {
 		return false
 	}
-	// Any other status, such as an expired session, is for the partition of the job's first key to decide.
+	// Leave any other status, such as an expired session, to the partition of the job's first key.
 	r, isNew := e.Set.Writer.Outcome(e.Partitions[0], j.key)
 	return !isNew && r.Status == wire.OK && e.answerFrom(e.Partitions[0], j, nil)
 }
 
-// answerFromAnyPartition answers a job if one of the partitions that this node leads has executed it
-// before. Otherwise it returns notFound.
+// replyFromAnyPartition looks for j's stored reply in all partitions that this node leads. If it
+// finds the reply, it completes j with it and returns nil. Otherwise it returns notFound.
 func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
 	for _, p := range e.Present() {
 		if !e.Leadership.Leads(p) {

@@ -11,19 +11,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// The messages of a job must have the order of the writes, and only exist if the job commits. A standalone node
-// delivers them while the commit holds its locks. In a cluster they are part of the commit's log entries, and
-// package server/bus sends them when those are applied. The lane does not wait for that; only the job's reply does.
+// This file handles PUBLISH inside a job. A job's messages must be delivered only if the job
+// commits, and in the same order as the writes. A standalone node delivers them while the commit
+// still holds its locks. In a cluster, they are included in the commit's log entries, and package
+// server/bus delivers them when those entries are applied. The job's reply waits for the delivery,
+// but the lane does not.
 
-// messageState is what a job remembers of its messages.
+// messageState tracks the Pub/Sub messages of a job.
 type messageState struct {
-	published bool // the last attempt has published
-	// ofEarlierAttempt is set if the job got the stored reply of an attempt that may have published.
+	published bool // the last attempt published a message
+	// ofEarlierAttempt is set if the job received the stored reply of an earlier attempt, which may
+	// have published messages.
 	ofEarlierAttempt bool
-	token            uint64 // identifies the commit; it is 0 until there is one
+	token            uint64 // identifies the commit; 0 until there is one
 }
 
-// publish keeps a message until the job has committed. The reply is the number of subscribers at this moment.
+// publish buffers a message until the job commits. It replies with the current number of
+// subscribers.
 func (ws *workspace) publish(w *resp.Writer, cmd request.Command) error {
 	if err := ws.charge(messageBytes + len(cmd.Args[1]) + len(cmd.Args[2])); err != nil {
 		return err
@@ -37,12 +41,13 @@ func (ws *workspace) publish(w *resp.Writer, cmd request.Command) error {
 	return nil
 }
 
-// logsMessages reports whether the batch has messages that belong into its log entries.
+// logsMessages reports whether the batch has messages that must be included in its log entries.
 func (b *batch) logsMessages() bool {
 	return len(b.ws.messages) > 0 && b.runner.Clustered && b.ws.clusterVersion >= clusterversion.V4
 }
 
-// appendMessages appends the messages of the batch to the ops of one of its entries.
+// appendMessages appends the batch's messages to the ops of one of its entries. The commit has
+// parts entries in total, and part is the index of this one.
 func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
 	if part == 0 {
 		b.assignToken()
@@ -56,7 +61,8 @@ func (b *batch) appendMessages(ops []byte, part, parts int) []byte {
 }
 
 func (b *batch) assignToken() {
-	b.token = rand.Uint64()>>1 + 1 // the bus adds small numbers to it, and reserves 0
+	// The bus reserves 0 and adds small numbers to the token, so avoid both 0 and overflow.
+	b.token = rand.Uint64()>>1 + 1
 	b.published = true
 	for _, j := range b.jobs {
 		if j.messages.published {
@@ -65,14 +71,15 @@ func (b *batch) assignToken() {
 	}
 }
 
-// publishLocked sends the messages of a standalone node's commit, while its last entry is being applied to p.
+// publishLocked delivers the messages of a commit on a standalone node. It is called while the
+// commit's last entry is being applied to p.
 func (b *batch) publishLocked(p *partition.Partition) {
 	b.published = true
 	b.runner.Host.Publish(b.runner.Ctx, 0, b.ws.messages, max(b.position, p.Latest()))
 }
 
-// publishUnlogged sends the messages of a commit that has not sent them itself, because it has no log entry or
-// because the cluster still has nodes of release 0.3.0.
+// publishUnlogged delivers the batch's messages if the commit did not. That happens when the commit
+// had no log entry, or when the cluster still contains nodes that run release 0.3.0.
 func (b *batch) publishUnlogged() {
 	if b.published || len(b.ws.messages) == 0 {
 		return
@@ -85,8 +92,9 @@ func (b *batch) publishUnlogged() {
 	b.runner.Host.Publish(b.runner.Ctx, token, b.ws.messages, b.position)
 }
 
-// awaitMessages delays the reply of a job until the cluster has delivered its messages, so that the client's next
-// message cannot overtake them. It reports whether it will call job.done.
+// awaitMessages holds back j's reply until the cluster has delivered its messages, so that the
+// client's next message cannot overtake them. If it returns true, it will call j.done itself.
+// Otherwise there is nothing to wait for.
 func (j *job) awaitMessages() bool {
 	m := j.messages
 	if m.token == 0 && !m.ofEarlierAttempt {
@@ -98,7 +106,8 @@ func (j *job) awaitMessages() bool {
 		return false
 	}
 	e.Host.AwaitMessages(m.token, func(err error) {
-		if err != nil { // the outcome counts as unknown, so a client with an idempotency key retries
+		// The outcome is reported as unknown, so a client that has an idempotency key will retry.
+		if err != nil {
 			j.fail(err)
 		}
 		j.done()

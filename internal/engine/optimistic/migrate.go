@@ -9,13 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Migrate checks the arguments of MIGRATE, and returns a function that executes it. That function blocks,
-// because each of its steps is a job.
+// Migrate validates the arguments of MIGRATE and returns a function that executes it. The function
+// blocks, because it runs each step of the migration as a job and waits for it.
 func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) error, err error) {
 	e := c.runner
 	template := c.newJob(r, at)
 	repeatable := template.session != nil
-	template.request.User = nil // the user may use the keys, but may lack the right to DUMP and DEL
+	// The user has been authorized for the keys, but may not have permission to run DUMP and DEL.
+	template.request.User = nil
 	var position uint64
 	m, err := migrate.New(template.request.Commands[0], e.Network, func(step func(migrate.Keys) error) error {
 		j := template.newStep()
@@ -34,11 +35,12 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) 
 		if repeatable {
 			out.MarkUnrecorded()
 		}
-		return nil // a failure is in the reply, because earlier steps may have taken effect
+		// A failure is reported in the reply, because earlier steps may already have taken effect.
+		return nil
 	}, nil
 }
 
-// newStep returns a job for one step of j's request. It has no idempotency key.
+// newStep returns a job for one step of j's request. The new job has no idempotency key.
 func (j *job) newStep() *job {
 	step := &job{conn: j.conn, partition: j.partition, slot: j.slot, slots: j.slots, lane: j.lane}
 	step.scope = j.scope
@@ -46,15 +48,15 @@ func (j *job) newStep() *job {
 	return step
 }
 
-// await runs a job that has no deferred reply, and blocks until it is answered. That always happens, even when the
-// engine stops.
+// await runs a job that has no deferred reply, and blocks until the job is complete. Every job
+// completes eventually, even if the engine shuts down.
 func (e *Runner) await(j *job) {
 	j.answered = make(chan struct{})
 	e.lanes.add(j)
 	<-j.answered
 }
 
-// runStep runs one step of MIGRATE as a job, and waits for its commit.
+// runStep runs one step of MIGRATE as a job and waits for it to commit.
 func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 	var failure error
 	j.w = &resp.Writer{Proto: 2}

@@ -11,78 +11,98 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// SHORTCUT. On the plain path, a lane waits for each commit before it runs the next batch. In a cluster that is a
-// Raft round, so the lane proposes the entry and runs the next batch immediately. This saves 20 to 30 % of the CPU,
-// and more time on slow disks. The plain path gives the same result.
+// SHORTCUT: This file pipelines the commits of a lane. On the general path, a lane waits for each
+// commit before it runs its next batch of jobs, and in a cluster that wait is a full round of Raft.
+// With pipelining, the lane proposes the batch's entry and immediately runs the next batch. A batch
+// whose entry has been proposed but not yet applied is called in flight. Pipelining saves 20 to 30%
+// of CPU time, and more in latency on slow disks. The results are the same as on the general path.
 //
-// The next batch must see the writes of the batches in flight, and must not take effect without them. Ordinary
-// checks of versions ensure both, because the version of a key is the index of the entry that has changed it:
+// Two things must be guaranteed: a batch must see the writes of the batches in flight, and it must
+// not take effect unless they do.
 //
-//	index 7  [check n: 3]            [INCR n] [DEL lock]
-//	index 9  [check n: 7] [lock: 0]  [SET lock me]
+// For the first, the copies that a batch has modified stay in the copySet until its entry has been
+// applied, and later batches use those copies instead of the node's tables.
 //
-//   - The copies that a batch has changed stay in the copySet until its entry is applied.
-//   - The next batch begins when Raft has given that entry its index, and is accepted only in the same term. In a
-//     later term, the index may belong to the entry of another leader.
-//   - The next entry checks a key that has this index as its version: the guard key, here n. It does so even if
-//     its own jobs do not use the key. The check of lock is not enough, because another client may have deleted
-//     that key. So an entry fails if the one before it has failed, for whatever reason.
-//   - A batch that has only read or deleted leaves no guard key. The next batch waits for its outcome.
-//   - But nothing depends on a batch that has only stored replies, such as "the queue is empty", unless the lane
-//     must keep the order of its jobs. The order of a stream is in the entries: command.Session.After.
+// For the second, ordinary version checks are enough. A key's version is the index of the log entry
+// that last changed it, so the versions that a batch will produce are known as soon as Raft has
+// assigned an index to its entry. The next batch starts at that point, and its entry checks a key
+// that the previous batch wrote, called the guard key. It does so even if its own jobs do not use
+// that key. In this example, the guard key is n:
 //
-// In every unusual case, the lane first waits for all batches in flight (drain) and takes the plain path: after a
-// conflict, for a slow script, for a reservation, and for a batch that needs no entry. See docs/decisions/0056.
+//	index 7  [check n: 3]                  [INCR n] [DEL lock]
+//	index 9  [check n: 7] [check lock: 0]  [SET lock me]
+//
+// If entry 7 fails for any reason, n never reaches version 7, and entry 9 fails too. Checking only
+// that lock is absent would not be enough, because another client could have deleted it. Entry 9 is
+// also accepted only in the same Raft term as entry 7, because in a later term index 7 could belong
+// to another leader's entry.
+//
+// There are two special cases:
+//
+//   - A batch that only read or deleted keys has no guard key. If later batches depend on it, they
+//     wait for its outcome.
+//   - Later batches do not depend on a batch that only stored replies, such as "the queue is
+//     empty", unless the lane must preserve the order of its jobs. The order of a proxy stream does
+//     not count here, because the entries themselves enforce it (command.Session.After).
+//
+// In any unusual situation, the lane waits for all in-flight batches (see drain) and falls back to
+// the general path. That includes a conflict, a slow script, a reservation, and a batch that needs
+// no entry. See docs/decisions/0056.
 
 const (
-	// maxInFlight limits the batches in flight of one lane. With more of them, each would have fewer jobs, and
-	// the fixed cost of a commit would count more.
+	// maxInFlight is the maximum number of in-flight batches per lane. With a higher limit, each
+	// batch would contain fewer jobs, and the fixed cost of a commit would weigh more.
 	maxInFlight = 8
-	// maxInFlightBytes limits the memory of these batches. When they have reached it, the next batch waits.
+	// maxInFlightBytes limits the total memory of a lane's in-flight batches. Once it is reached,
+	// the next batch must wait.
 	maxInFlightBytes = 4 << 20
 )
 
-// pipeline has the batches of a lane that are in flight: proposed to Raft, but not applied yet. Only the
-// goroutine that serves the lane uses it.
+// A commitPipeline tracks the in-flight batches of a lane, which have been proposed to Raft but not
+// yet applied. It must be used only by the goroutine that serves the lane.
 type pipeline struct {
 	runner    *Runner
-	partition *partition.Partition // of all batches in flight
+	partition *partition.Partition // partition of all in-flight batches
 
-	// Batches are numbered from 0. Those with the numbers from ended to proposed-1 are in flight.
+	// Batches are numbered consecutively from 0. The batches from ended to proposed-1 are in
+	// flight, and are stored in the ring buffer inFlight.
 	ended, proposed uint64
 	inFlight        [maxInFlight]inFlightBatch
-	bytes           int // of the batches in flight
-	// dependOn is the number of the newest batch on which later ones depend, plus one. 0 means that there is
-	// none.
+	bytes           int // memory used by the in-flight batches
+	// dependOn is one more than the number of the newest batch on which later batches depend, or 0
+	// if there is no such batch.
 	dependOn uint64
-	// grown is how much the copies have grown since the pipeline was last empty. It counts towards
-	// maxInFlightBytes, so that the pipeline drains now and then. Otherwise the copy of a busy collection would
-	// live forever, and share fewer and fewer nodes with its original.
+	// grown is how much the copies have grown since the pipeline was last empty. It counts toward
+	// maxInFlightBytes, which forces the pipeline to drain occasionally. Otherwise the copy of a
+	// busy collection would live forever and share fewer and fewer tree nodes with its original.
 	grown int
-	// changed has the keys whose copies are newer than the node's tables, each with the number of the
-	// last batch that has changed it. It may also have keys of batches that have ended.
+	// changed maps each key whose copy is newer than the node's tables to the number of the last
+	// batch that modified it. It may also contain stale keys from batches that have finished.
 	changed map[string]uint64
 
-	// failed is set from the failure of a batch until takeBack. returned are the jobs that must run again.
+	// failed is set when a batch fails, and is cleared by takeFailedJobs. returned holds the jobs
+	// that must run again.
 	failed   bool
 	returned []*job
 
-	// signal wakes the lane's goroutine when a batch has its outcome, or when the lane has a new job. While
-	// wantsIndex is set, it also does when a batch has got its index.
+	// signal wakes the lane's goroutine when a batch finishes or a new job arrives. While
+	// wantsIndex is set, it also wakes the goroutine when Raft assigns an index to a batch.
 	signal     chan struct{}
 	wantsIndex atomic.Bool
 }
 
-// inFlightBatch is a batch whose entry is proposed. It implements partition.OrderedWaiter.
+// An inFlightBatch is a batch of jobs whose entry has been proposed to Raft. It implements
+// partition.OrderedWaiter.
 type inFlightBatch struct {
 	pipeline *pipeline
 	jobs     []*job
 	position uint64
 	bytes    int
-	guardKey usedKey // has no version; its Partition is nil if the batch has no guard key
+	guardKey usedKey // version is unset; Partition is nil if there is no guard key
 	onlyTerm uint64
 
-	// The node's goroutines write these fields. They write an atomic field last, which makes the others visible.
+	// The following fields are written by the node's goroutines. Each update writes one of the
+	// atomic fields last, which publishes the other fields to the lane's goroutine.
 	outcome  [1]commitOutcome
 	err      error
 	term     uint64
@@ -102,10 +122,11 @@ func (p *pipeline) numbered(number uint64) *inFlightBatch { return &p.inFlight[n
 
 func (p *pipeline) empty() bool { return p.ended == p.proposed }
 
-// newest returns the batch that was proposed last. The pipeline must not be empty.
+// newest returns the most recently proposed batch. The pipeline must not be empty.
 func (p *pipeline) newest() *inFlightBatch { return p.numbered(p.proposed - 1) }
 
-// dependency returns the batch in flight without which the next one must not take effect, or nil.
+// dependency returns the in-flight batch that must succeed for the next batch to take effect, or
+// nil if there is none.
 func (p *pipeline) dependency() *inFlightBatch {
 	if p.dependOn <= p.ended {
 		return nil
@@ -113,25 +134,28 @@ func (p *pipeline) dependency() *inFlightBatch {
 	return p.numbered(p.dependOn - 1)
 }
 
-// changesKey reports whether a batch in flight has changed a key.
+// changesKey reports whether an in-flight batch has modified key.
 func (p *pipeline) changesKey(key string) bool {
 	number, ok := p.changed[key]
 	return ok && number >= p.ended
 }
 
-// acceptsBatch reports whether another batch may follow as soon as the newest one has its index.
+// acceptsBatch reports whether another batch may start as soon as the newest batch has been
+// assigned its index.
 func (p *pipeline) acceptsBatch() bool {
 	before := p.dependency()
 	guarded := before == nil || before.guardKey.Partition != nil
 	return guarded && p.proposed-p.ended < maxInFlight && p.bytes+p.grown < maxInFlightBytes
 }
 
-// awaitJobs answers batches as they end, until the lane has jobs that can follow those in flight. It
-// returns false when none is in flight any more.
+// awaitJobs waits until the lane has runnable jobs that can be pipelined behind the in-flight
+// batches, and then returns true. While it waits, it completes batches as they finish. It returns
+// false once no batches remain in flight.
 func (p *pipeline) awaitJobs(l *lane) bool {
 	defer p.wantsIndex.Store(false)
 	for p.collect(); !p.empty(); p.collect() {
-		// If other lanes wait for an idle batch, this lane takes no new jobs, and so returns its batch soon.
+		// Stop accepting jobs if other lanes are waiting for an idle jobBatch, so that this lane
+		// releases its own soon.
 		if !p.failed && p.acceptsBatch() && p.runner.lanes.starved.Load() == 0 && l.hasRunnableOrWakes(p) {
 			p.wantsIndex.Store(true)
 			if p.newest().index.Load() != 0 {
@@ -143,17 +167,17 @@ func (p *pipeline) awaitJobs(l *lane) bool {
 	return false
 }
 
-// drain waits for all batches in flight, and reports whether they have taken effect. If one has failed, the
-// copies are useless, and no job may commit before the jobs that takeBack returns.
+// drain waits for all in-flight batches and reports whether they all took effect. If one failed,
+// the copies are invalid, and no job may commit ahead of the jobs that takeFailedJobs returns.
 func (p *pipeline) drain() bool {
 	for p.collect(); !p.empty(); p.collect() {
-		<-p.signal // the node always answers, even when it stops
+		<-p.signal // the node always responds, even during shutdown
 	}
 	return !p.failed
 }
 
-// takeBack returns the jobs of the failed batches, in their order. If a batch has failed, the pipeline must be
-// empty.
+// takeFailedJobs returns the jobs of the failed batches in their original order, and clears the
+// failure. If a batch has failed, the pipeline must have been drained first.
 func (p *pipeline) takeBack() []*job {
 	jobs := p.returned
 	p.returned = nil
@@ -161,7 +185,8 @@ func (p *pipeline) takeBack() []*job {
 	return jobs
 }
 
-// collect ends the oldest batches, as far as they have their outcomes.
+// collect completes the finished batches in order, stopping at the first batch that is still in
+// flight.
 func (p *pipeline) collect() {
 	for !p.empty() && p.numbered(p.ended).complete.Load() {
 		f := p.numbered(p.ended)
@@ -172,7 +197,8 @@ func (p *pipeline) collect() {
 	}
 }
 
-// end answers the jobs of a batch, or keeps them for another attempt if they were certainly not executed.
+// end delivers the replies of a finished batch. If the batch definitely did not take effect, end
+// saves its jobs for another attempt instead.
 func (p *pipeline) end(f *inFlightBatch) {
 	e := p.runner
 	first := !p.failed
@@ -181,7 +207,7 @@ func (p *pipeline) end(f *inFlightBatch) {
 	case f.err == nil:
 		setOutcomes(f.jobs, outcomeStored)
 	case !errors.Is(f.err, partition.ErrUnknownOutcome) && !errors.Is(f.err, wal.ErrClosed):
-		if first { // later batches have failed only because this one has
+		if first { // later batches fail only because the first one did
 			e.prepareRerun(f.jobs, f.err)
 		}
 		p.returned = append(p.returned, f.jobs...)
@@ -193,7 +219,8 @@ func (p *pipeline) end(f *inFlightBatch) {
 	}
 }
 
-// prepareRerun makes the next attempt of jobs take the plain path, where batch.runAttempts handles all errors.
+// prepareRerun makes the next attempt of jobs use the general path, where jobBatch.runAttempts
+// handles all errors.
 func (e *Runner) prepareRerun(jobs []*job, err error) {
 	conflict := errors.Is(err, errConflict) && !e.answerRepeated(jobs)
 	for _, j := range jobs {
@@ -204,7 +231,8 @@ func (e *Runner) prepareRerun(jobs []*job, err error) {
 	}
 }
 
-// propose passes the entry of a batch to Raft. If it returns false, nothing was proposed.
+// propose submits the entry of c's batch to Raft without waiting for the outcome, and adds the
+// batch to the pipeline. If it returns false, nothing was proposed.
 func (p *pipeline) propose(c *partitionCommitter) bool {
 	b := c.batch
 	ws := c.ws
@@ -244,7 +272,7 @@ func (p *pipeline) propose(c *partitionCommitter) bool {
 func (p *pipeline) wake() {
 	select {
 	case p.signal <- struct{}{}:
-	default: // a signal is pending already
+	default: // a signal is already pending
 	}
 }
 
@@ -269,13 +297,15 @@ func (f *inFlightBatch) Done() { f.Failed(f.outcome[0].err()) }
 
 // Failed implements partition.Waiter.
 func (f *inFlightBatch) Failed(err error) {
-	p := f.pipeline // f may be used again as soon as it is complete
+	p := f.pipeline // f may be reused as soon as it is marked complete
 	f.err = err
 	f.complete.Store(true)
 	p.wake()
 }
 
-// checkGuardKey makes sure that the entry checks a key whose version is the index of the entry before it.
+// checkGuardKey ensures that the batch's entry fails unless the entry at the given index succeeded.
+// It adds a check that guardKey has that index as its version, unless the batch already checks
+// another key for the same version.
 func (c *copySet) checkGuardKey(guardKey usedKey, index uint64) {
 	for i := range c.used {
 		if c.used[i].inFlight && c.used[i].version == index {
@@ -286,8 +316,9 @@ func (c *copySet) checkGuardKey(guardKey usedKey, index uint64) {
 	c.used = append(c.used, guardKey)
 }
 
-// noteChanges adds the keys that the jobs have changed to a map, with the number of their batch. It returns the
-// guard key, which is the changed key that expires last, and whether any key was changed.
+// recordChanges stores the batch's number in changed for each key that the jobs modified, and
+// reports whether there were any. It also returns the guard key, for which it chooses the modified
+// key that expires last.
 func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKey usedKey, changes bool) {
 	var until uint64
 	for i := range c.used {
@@ -304,7 +335,8 @@ func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKe
 		}
 		changed[k.key] = number
 		changes = true
-		// A key that never expires has the ExpireAt 0, which becomes the highest number here.
+		// An ExpireAt of 0 means that the key never expires. Subtracting 1 wraps it around to the
+		// largest value.
 		if expiry := uint64(e.ExpireAt - 1); found && expiry >= until {
 			guardKey = usedKey{key: k.key, KeyLocation: k.KeyLocation}
 			until = expiry

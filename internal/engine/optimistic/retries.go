@@ -5,11 +5,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// A client repeats a request whose reply it has lost, with the same idempotency key. The commit of a job stores
-// the reply under that key, and fails if the partition has the key already. The functions here then give the
-// job the stored reply, so that its commands take effect only once.
+// This file ensures that a job takes effect only once, even if its client retries it. A client that
+// has lost a reply resends the request with the same idempotency key. A job's commit stores the
+// reply under that key, and fails if the partition already has a reply for the key. The functions
+// in this file then complete the job with the stored reply.
 
-// answerRepeated answers the jobs that were executed before, and reports whether there are any.
+// replyToRetries completes the jobs that have already been executed, using their stored replies. It
+// reports whether there were any.
 func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 	for i, j := range jobs {
 		if j.storesReply() && e.answerFrom(j.sessionPartition, j, jobs[:i]) {
@@ -19,20 +21,23 @@ func (e *Runner) answerRepeated(jobs []*job) (found bool) {
 	return found
 }
 
-// answerFrom answers a job with the reply that a partition has stored, if it has executed the job before. It
-// also refuses a job whose predecessor is neither executed nor among the earlier jobs of its batch.
+// replyFrom completes j with the reply that p has stored for it, if p has already executed the
+// request. It also rejects j if its predecessor has not been executed and is not among the earlier
+// jobs of the batch. It returns true in either case.
 func (e *Runner) answerFrom(p *partition.Partition, j *job, earlier []*job) (found bool) {
 	r, isNew := e.Set.Writer.Outcome(p, j.sessionBehind(earlier))
 	if isNew {
 		return false
 	}
 	j.answerWith(&r)
-	j.position = max(j.position, p.Latest()) // on a single node, the first attempt may not be durable yet
+	// On a standalone node, the original attempt may not be durable yet.
+	j.position = max(j.position, p.Latest())
 	return true
 }
 
-// awaitSession waits while a transaction across partitions contains an earlier attempt of a write, or its
-// predecessor. Only after that transaction does the partition know whether the write was executed.
+// awaitSession waits for any pending cross-partition transaction that contains an earlier attempt
+// of the given write, or its predecessor. Until that transaction finishes, the partition cannot
+// know whether the write was executed.
 func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error {
 	if l := p.Locks(); l == nil || !l.HasSession(id) {
 		return nil
@@ -40,8 +45,9 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 	return e.AwaitBatches(p.Pending())
 }
 
-// mayStoreError reports whether a partition can store the error of a job for all attempts of its request. The
-// error of a bundle is never stored, so that its stream stops until the proxy has sent the commands one by one.
+// mayStoreError reports whether j's error can be stored as the result of all attempts of its
+// request. A bundle's error is never stored, so that its stream stays stopped until the proxy has
+// resent the commands individually.
 func (b *batch) mayStoreError(j *job) bool {
 	return j.session != nil && !j.readOnly && !j.request.IsBundle() && b.committer.hasFixedPartition(j)
 }

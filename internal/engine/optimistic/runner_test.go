@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// fixture is a Runner with one client. It is also the server: a PING in a script calls onPing, so that a test can
-// act in the middle of an attempt.
+// fixture is a Runner with a single client. It also acts as the request.Host, so that a PING inside
+// a script calls onPing. Tests use this hook to intervene in the middle of an attempt.
 type fixture struct {
 	request.Host
 	*Runner
@@ -52,7 +52,7 @@ func inBothModes(t *testing.T, test func(*testing.T, *fixture)) {
 	}
 }
 
-// eval returns the request for a script with one key.
+// eval returns an EVAL request for a script that declares one key.
 func (f *fixture) eval(source, key string) *request.Request {
 	r := f.client.Request("EVAL source 1 " + key)
 	r.Commands[0].Args[1] = []byte(source)
@@ -69,7 +69,7 @@ func (f *fixture) start(t *testing.T, r *request.Request) {
 	}
 }
 
-// next returns the next reply, without its line break.
+// next waits for the next reply and returns it without the trailing line break.
 func (f *fixture) next() string {
 	f.conn.Flush()
 	out := f.client.Next()
@@ -79,7 +79,8 @@ func (f *fixture) next() string {
 	return strings.TrimSpace(string(out.W.Buf))
 }
 
-// double reads a key, lets the test act, and then writes a value that depends on the read.
+// double is a script that doubles the value of a key. It calls PING between the read and the write,
+// which gives the test a chance to cause a conflict.
 const double = `local n = 2 * redis.call('GET', KEYS[1]); redis.call('PING'); redis.call('SET', KEYS[1], n); return n`
 
 func TestJob_RunsAgainAfterAConflict(t *testing.T) {
@@ -100,6 +101,9 @@ func TestJob_RunsAgainAfterAConflict(t *testing.T) {
 	})
 }
 
+// A script moves a key's value if the key has been idle for two seconds, and a rival command runs
+// during its first attempt. A conflict on another key must not make the retry see the script's own
+// access as activity. A rival that accesses the key itself does reset the idle time.
 func TestJob_FindsAKeyIdleUnlessAnotherClientUsesIt(t *testing.T) {
 	const takeIfIdle = `if redis.call('OBJECT', 'IDLETIME', KEYS[1]) < 2 then return 0 end
 		redis.call('APPEND', '{k}inbox', redis.call('GETDEL', KEYS[1])); redis.call('PING'); return 1`
@@ -123,7 +127,8 @@ func TestJob_ReservesItsKeysAfterTwoConflicts(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		enginetest.Write(t, f.Dataset, "SET k 1")
 		rival := f.client.Request("INCR k")
-		f.onPing = func() { // writes whenever the engine would allow it
+		// The rival writes to the key during every attempt, unless the key is reserved.
+		f.onPing = func() {
 			if !f.Reserves(rival) {
 				enginetest.Write(t, f.Dataset, "INCR k")
 			}
@@ -173,7 +178,8 @@ func TestLane_CommitsItsWaitingJobsInOrderAsOneEntry(t *testing.T) {
 		f.onPing = func() { <-release }
 		f.start(t, f.eval(`return redis.call('PING')`, "{lane}"))
 		f.conn.Flush()
-		synctest.Wait() // the lane is busy, so the next jobs wait together
+		// Once the first job is blocking the lane, the following jobs queue up and form one batch.
+		synctest.Wait()
 
 		const jobs = 10
 		for i := range jobs {
@@ -203,7 +209,9 @@ func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
 		large.Commands[0].Args = append(large.Commands[0].Args, make([][]byte, 100_000)...)
 		f.start(t, large)
 		f.conn.Flush()
-		synctest.Wait() // no time passes, so only its arguments can show that the script is slow
+		// The fake clock does not advance, so the lane can recognize the script as slow only by its
+		// number of arguments.
+		synctest.Wait()
 
 		other := &fixture{Runner: f.Runner, client: enginetest.NewClient(f.Dataset)}
 		other.conn = f.Connect(other.client, other.client.Finish)
@@ -221,6 +229,9 @@ func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
 	})
 }
 
+// Two scripts each take seven seconds and conflict until they reserve their keys. The script that
+// reads a 4 MB value is granted a longer reservation and commits. The script that only reads the
+// value's length outlives its reservation and fails.
 func TestJob_KeepsItsReservationLongerForMuchData(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		enginetest.Write(t, f.Dataset, "SET k 1")

@@ -21,14 +21,15 @@ var (
 	errNoClusterFlag    = resp.Err("Can not run script on cluster, 'no-cluster' flag is set.")
 )
 
-// The work before a script runs, in the steps of command.Limits.
+// These constants estimate the work that precedes a script's execution, in the steps of
+// command.Limits.
 const (
-	compileSteps  = 4 // to compile one byte of its source
-	argumentSteps = 4 // to pass one key or argument to Lua
+	compileSteps  = 4 // per byte of source code
+	argumentSteps = 4 // per key or argument passed to Lua
 )
 
-// runScript executes EVAL script numkeys [key...] [arg...] or one of its relatives, such as FCALL. The
-// script begins in the database of its keys.
+// runScript executes "EVAL script numkeys [key...] [arg...]" or a related command, such as EVALSHA
+// or FCALL. The script starts out in the database that contains its keys.
 func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	if err := ws.source.admit(cmd); err != nil {
 		return err
@@ -40,14 +41,15 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	var err error
 	switch {
 	case cmd.Spec.Has(command.CallsFunction):
-		// As in Redis, a missing function is reported before a wrong number of keys.
+		// As in Redis, a missing function takes precedence over an invalid number of keys.
 		s, err = e.Functions.Find(e.Ctx, args[1])
 		if errors.Is(invalid, request.ErrNotInteger) {
 			invalid = errBadKeyNumber
 		}
 	case invalid != nil:
 	case cmd.Spec.Has(command.ScriptByDigest):
-		// The script is looked up only now, because an EVAL earlier in the pipeline may have loaded it.
+		// Look up the script only now, because an EVAL earlier in the client's pipeline may have
+		// loaded it.
 		s = e.Scripts.Find(args[1])
 		if s != nil {
 			break
@@ -100,7 +102,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.allowOOM = s.Flags().AllowOOM
 	ws.mayWrite = ws.mayWrite || (!ws.readOnly && ws.userMayWrite())
 	err = ws.supervisor.runLua(w, s, in, cmd)
-	// The next command of a transaction must not inherit the state of the script.
+	// Reset the script's state, so that the next command in a transaction does not inherit it.
 	ws.Database = outerDatabase
 	ws.inScript = false
 	ws.firstScriptKey = nil
@@ -110,7 +112,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	return err
 }
 
-// compile returns the script with this source from the cache, or compiles it.
+// compile returns the compiled script for source, from the cache if possible.
 func (ws *workspace) compile(source []byte) (*script.Script, error) {
 	if s := ws.runner.Scripts.FindSource(source); s != nil {
 		return s, nil
@@ -125,8 +127,8 @@ func (ws *workspace) compile(source []byte) (*script.Script, error) {
 	return s, nil
 }
 
-// countScriptKeys parses the argument numkeys of EVAL and its relatives. keys is 0 after an error. db is the
-// database in which the script begins if it has no keys.
+// countScriptKeys parses the numkeys argument of EVAL and related commands. It returns the number
+// of keys, which is 0 on error, and the database in which the script starts if it has no keys.
 func countScriptKeys(args [][]byte) (db, keys int, err error) {
 	db, number := database.Split(args[2]) // see request.Keyspace.StoreKeys
 	n, ok := resp.ParseInt(number)
@@ -141,7 +143,8 @@ func countScriptKeys(args [][]byte) (db, keys int, err error) {
 	return db, int(n), nil
 }
 
-// checkScriptFlags returns an error if the flags in a script's first line do not allow this call.
+// checkScriptFlags returns an error if the flags that are declared in the script's first line do
+// not allow this call.
 func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 	switch {
 	case !flags.Declared:
@@ -156,10 +159,10 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 	return nil
 }
 
-// answerUnknownScript answers an EVALSHA of a script that this node does not know. After NOSCRIPT, the client
-// sends EVAL as a new request. But this EVALSHA may be a retry, whose first attempt an earlier leader has
-// executed. So NOSCRIPT is a valid reply only if the partition has not executed the request. Otherwise the script
-// would run twice.
+// replyUnknownScript replies to an EVALSHA whose script this node does not have. A client reacts to
+// NOSCRIPT by sending EVAL as a new request. However, this EVALSHA may be a retry of a request that
+// a previous leader has already executed, in which case the script would run twice. NOSCRIPT may
+// therefore be returned only after confirming that the partition has not executed the request.
 func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 	j := ws.job
 	if j.session != nil && j.sessionPartition == nil && j.request.Form == request.Single { // see keyless.go

@@ -11,18 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// A script may run for as long as its own client waits for it, and no other client has to. Ending a script is
-// always safe, because it writes nothing before its end.
+// This file decides when to abort a long-running script. A script may run for as long as its own
+// client is willing to wait, provided that no other client has to wait for it. Aborting a script is
+// always safe, because none of its writes take effect until it has finished.
 
 const (
-	// scriptTimeout is how long a script may keep other requests waiting. It is also how long a script may run
-	// after its client has closed its side of the connection, because such a client may still read the reply.
+	// scriptTimeout is how long a script may keep other requests waiting. It is also how long a
+	// script may run after its client has closed its side of the connection, because such a client
+	// may still read the reply.
 	scriptTimeout = 5 * time.Second
-	// After a script was ended for keeping others waiting, shortScriptTimeout applies for twice scriptTimeout.
-	// Otherwise each of ten endless scripts in a lane would cost the whole time again.
+	// shortScriptTimeout replaces scriptTimeout once a script has been aborted for keeping others
+	// waiting, and stays in effect for twice scriptTimeout. Otherwise ten endless scripts in one
+	// lane would block it for ten full timeouts.
 	shortScriptTimeout = 100 * time.Millisecond
-	// A script is ended timeForReply before the deadline of its sender, so that the sender learns that nothing
-	// was written. At the deadline itself, the sender would have to report an unknown outcome.
+	// timeForReply is how long before its sender's deadline a script is aborted, so that the sender
+	// learns in time that nothing was written. If the deadline passed first, the sender would have
+	// to report an unknown outcome.
 	timeForReply = 200 * time.Millisecond
 )
 
@@ -36,16 +40,17 @@ var (
 		"(work on much data gets up to bulk-timeout more)")
 )
 
-// SetTimeouts changes how long a script may keep other requests waiting, and how long a reservation
-// may last. It is for tests, and must be called before the first request.
+// SetTimeouts overrides how long a script may keep other requests waiting, and how long a
+// reservation may last. It is intended for tests, and must be called before the first request.
 func (e *Runner) SetTimeouts(script, reservation time.Duration) {
 	e.Running.timeout.Store(int64(cmp.Or(script, scriptTimeout)))
 	e.reservations.SetLongest(cmp.Or(reservation, reserve.Longest))
 	e.coordinatorKeys.SetLongest(cmp.Or(reservation, reserve.Longest))
 }
 
-// whyStop returns the reason to end the running job of a batch now, or nil. since is the start of its script or
-// transaction. The job's own goroutine calls whyStop periodically.
+// checkStop returns an error if b's running job must be aborted now. The since argument is the
+// start time of the job's script or transaction. The job's own goroutine calls checkStop
+// periodically.
 func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	j := b.ws.job
 	now := time.Now()
@@ -81,13 +86,13 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	return errTooSlow
 }
 
-// othersWait reports whether the job of another client waits for a slow job, or for its batch. A native
-// connection can carry the requests of many clients, so its other jobs count, unless they belong to the same
-// stream.
+// othersWait reports whether another client's job is waiting for the slow job j, or for the batch
+// that j occupies. A native connection can carry the requests of many clients, so other jobs from
+// j's connection count too, unless they belong to the same proxy stream.
 func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
-	// If the server has stopped reading the client's input, it would not notice that the client has left. That
-	// counts like a waiting client, or the script could run forever.
+	// If the server has stopped reading from the client, it cannot notice a disconnect. Treat that
+	// like a waiting client, because the script could otherwise run forever.
 	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.semaphoreOf(j).hasWaiters() {
 		return true
 	}
@@ -96,7 +101,7 @@ func (s *Scripts) othersWait(j *job) bool {
 	l := lanes.of(j)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last := j // the last job of j's own stream so far
+	last := j // the last job seen so far in j's own stream
 	for _, other := range l.waiting {
 		if other.hasPredecessor(last) {
 			last = other
@@ -107,10 +112,10 @@ func (s *Scripts) othersWait(j *job) bool {
 	return false
 }
 
-// elapsed is the time since the start of the engine, for os.clock.
+// elapsed returns the time since the engine started. It implements os.clock.
 func (s *Scripts) elapsed() time.Duration { return s.runner.Clock().Sub(s.started) }
 
-// log passes the texts of redis.log to the server's log.
+// log implements redis.log by writing text to the server's log.
 func (s *Scripts) log(level int, text string) {
 	levels := [...]slog.Level{
 		script.LogDebug: slog.LevelDebug, script.LogVerbose: slog.LevelDebug,

@@ -14,23 +14,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// In a cluster, SCRIPT KILL ends a script only if it runs for at least killAfter. The command reaches all nodes,
-// and most of them are running only harmless short scripts.
+// killAfter is how long a script must have been running before SCRIPT KILL aborts it in a cluster.
+// The command is sent to all nodes, most of which are running only short, harmless scripts.
 const killAfter = 100 * time.Millisecond
 
 var errNotBusy = resp.NewError("NOTBUSY", "No scripts in execution right now.")
 
-// Scripts is the list of an engine's running scripts. SCRIPT KILL, a shutdown, and a client that needs their
-// memory use it to end them. It is safe for concurrent use.
+// Scripts is the registry of an engine's running scripts. It is used to abort them on SCRIPT KILL,
+// at shutdown, or when another client needs their memory. It is safe for concurrent use.
 type Scripts struct {
 	runner      *Runner
 	started     time.Time
-	timeout     atomic.Int64 // is scriptTimeout, unless a test has changed it
-	strictUntil atomic.Int64 // unix ns; until then shortScriptTimeout applies
-	overdue     atomic.Int32 // scripts that have exceeded the setting busy-reply-threshold
+	timeout     atomic.Int64 // scriptTimeout, unless a test has overridden it
+	strictUntil atomic.Int64 // shortScriptTimeout applies until this time, in Unix ns
+	overdue     atomic.Int32 // number of scripts that have exceeded busy-reply-threshold
 
 	mu      sync.Mutex
-	running []*scriptRun // guarded by mu; the oldest first
+	running []*scriptRun // oldest first; guarded by mu
 	stopped bool         // guarded by mu
 }
 
@@ -41,7 +41,8 @@ func newScripts(e *Runner) *Scripts {
 	return s
 }
 
-// Overdue reports whether a script has run for longer than the setting busy-reply-threshold.
+// Overdue reports whether any script has been running for longer than the busy-reply-threshold
+// setting.
 func (s *Scripts) Overdue() bool { return s.overdue.Load() > 0 }
 
 func (s *Scripts) countOverdue(delta int32) {
@@ -49,33 +50,35 @@ func (s *Scripts) countOverdue(delta int32) {
 	s.runner.Node.Gossip().CountOverdueScripts(delta)
 }
 
-// Len returns the number of scripts and functions that run now.
+// Len returns the number of scripts and functions that are currently running.
 func (s *Scripts) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.running)
 }
 
-// scriptRun describes the script or function that runs in a batch. The batch reuses it for each script. Other
-// goroutines use it only under Scripts.mu, and only while it is in Scripts.running.
+// A scriptRun describes the script or function that a batch is running. The batch reuses it for
+// every script. Other goroutines may access it only while they hold Scripts.mu and it is in
+// Scripts.running.
 type scriptRun struct {
 	Control  script.Control
-	number   uint64 // changes with each run, so that a late Kill cannot hit the next one
+	number   uint64 // changes with each run, so that a late Kill cannot hit the next run
 	Since    time.Time
-	Function string          // is "" for a script
-	Account  *budget.Account // pays for its memory
-	Command  [][]byte        // the arguments with which the client has called it
+	Function string          // function name, or "" for a script
+	Account  *budget.Account // charged for the script's memory
+	Command  [][]byte        // the command that invoked the script
 
-	alarm *time.Timer // for busy-reply-threshold; nil until it is needed
+	alarm *time.Timer // fires at busy-reply-threshold; nil until first needed
 	armed bool
 }
 
-// begin registers a run. The caller has set its Function, Account and Command.
+// begin registers a run. The caller must already have set its Function, Account and Command fields.
 func (s *Scripts) begin(run *scriptRun) {
 	run.Control = script.Control{}
 	run.Since = time.Now()
 	busyAfter := time.Duration(s.runner.Live.Current().BusyAfter) * time.Millisecond
-	// The alarm is set under the lock, so that Kill finds every script that has made the node busy.
+	// Set the alarm while holding the lock, so that Kill is sure to find every script that has
+	// marked the node as busy.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	run.armed = busyAfter > 0
@@ -92,7 +95,8 @@ func (s *Scripts) begin(run *scriptRun) {
 	}
 }
 
-// end must follow begin. Afterwards, no other goroutine stops the run.
+// end unregisters a run that was passed to begin. After end returns, no other goroutine will stop
+// the run.
 func (s *Scripts) end(run *scriptRun) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +109,7 @@ func (s *Scripts) end(run *scriptRun) {
 	run.Command = nil
 }
 
-// stopAll ends all scripts, including those that start later.
+// stopAll aborts all scripts, including any that start later.
 func (s *Scripts) stopAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,8 +119,8 @@ func (s *Scripts) stopAll() {
 	}
 }
 
-// oldest returns the function, or the script, that has run for the longest time. It returns nil if there is none.
-// The caller holds mu.
+// oldest returns the longest-running function if function is set, and the longest-running script
+// otherwise. It returns nil if there is none. The caller must hold s.mu.
 func (s *Scripts) oldest(function bool) *scriptRun {
 	for _, run := range s.running {
 		if (run.Function != "") == function {
@@ -126,7 +130,7 @@ func (s *Scripts) oldest(function bool) *scriptRun {
 	return nil
 }
 
-// Function describes the function that has run for the longest time. It returns nil if none is running.
+// Function describes the longest-running function, or returns nil if no function is running.
 func (s *Scripts) Function() *functions.Run {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,8 +141,9 @@ func (s *Scripts) Function() *functions.Run {
 	return &functions.Run{Name: run.Function, Command: request.CloneArgs(run.Command), Duration: time.Since(run.Since)}
 }
 
-// Kill ends the function, or the script, that has run for the longest time. In a cluster it may
-// wait for 100 ms. The error is an *resp.Error.
+// Kill aborts the longest-running function if function is set, and the longest-running script
+// otherwise. In a cluster, it may block for up to 100 ms (see killAfter). Any error is a
+// *resp.Error.
 func (s *Scripts) Kill(function bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,7 +161,7 @@ func (s *Scripts) Kill(function bool) error {
 	switch {
 	case run != nil:
 	case s.overdue.Load() > 0:
-		return request.ErrBusyScript // the client has sent SCRIPT KILL for a function, or the reverse
+		return request.ErrBusyScript // SCRIPT KILL was sent for a function, or vice versa
 	default:
 		return errNotBusy
 	}
@@ -168,8 +173,9 @@ func (s *Scripts) Kill(function bool) error {
 	return nil
 }
 
-// Largest returns the memory of the running script that holds the most, and a function that ends
-// it. ending is the memory of the scripts that are being ended.
+// Largest finds the running script that holds the most memory. It returns a function that aborts
+// the script, and the number of bytes that the script holds. The aborting result is the total
+// memory of the scripts that are already being aborted.
 func (s *Scripts) Largest() (evict func(), most, ending int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,7 +192,7 @@ func (s *Scripts) Largest() (evict func(), most, ending int64) {
 	return evict, most, ending
 }
 
-// evict ends a run, unless it has ended already.
+// evict aborts the run with the given number, unless it has already finished.
 func (s *Scripts) evict(run *scriptRun, number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

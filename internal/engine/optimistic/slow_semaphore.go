@@ -5,16 +5,18 @@ import (
 	"sync"
 )
 
-// spareBatches is the number of batches that remain when slow jobs have taken all that they may.
+// spareBatches is the number of batches that remain available when slow jobs are using their full
+// share.
 const spareBatches = 4
 
-// slowSemaphore limits how many slow jobs run concurrently, so that batches remain for short jobs on other keys. A job
-// that cannot acquire it waits in its lane without a goroutine, and begins again when it has got the semaphore.
-// It is safe for concurrent use.
+// A slowSemaphore limits the number of slow jobs that run concurrently, so that some batches remain
+// available for short jobs on other keys. A job that cannot acquire the semaphore waits in its lane
+// without occupying a goroutine, and restarts once it has been granted the semaphore. A
+// slowSemaphore is safe for concurrent use.
 type slowSemaphore struct {
 	mu      sync.Mutex
 	free    int    // guarded by mu
-	waiting []*job // guarded by mu; in the order of their arrival
+	waiting []*job // in arrival order; guarded by mu
 }
 
 // These are the values of job.semaphoreState.
@@ -24,8 +26,8 @@ const (
 	semaphoreHeld
 )
 
-// tryAcquire reports whether a job holds the semaphore now. If not, the job is queued, and gets it from a later
-// release.
+// tryAcquire tries to acquire the semaphore for j, and reports whether j now holds it. If not, j is
+// queued, and a later call to release grants it the semaphore.
 func (t *slowSemaphore) tryAcquire(j *job) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,8 +43,8 @@ func (t *slowSemaphore) tryAcquire(j *job) bool {
 	return j.semaphoreState.Load() == semaphoreHeld
 }
 
-// release gives up a job's hold on the semaphore, or takes the job out of the queue. It returns the job that gets
-// the semaphore instead, or nil.
+// release releases j's hold on the semaphore, or removes j from the queue if it is still waiting.
+// It returns the job that was granted the semaphore as a result, or nil.
 func (t *slowSemaphore) release(j *job) (next *job) {
 	if j.semaphoreState.Load() == semaphoreUnused {
 		return nil
@@ -62,7 +64,7 @@ func (t *slowSemaphore) release(j *job) (next *job) {
 	return next
 }
 
-// hasWaiters reports whether a job waits for the semaphore.
+// hasWaiters reports whether any job is waiting for the semaphore.
 func (t *slowSemaphore) hasWaiters() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,7 +78,8 @@ func (ls *lanes) semaphoreOf(j *job) *slowSemaphore {
 	return &ls.slowCommands
 }
 
-// releaseSemaphore passes the semaphore from a job to the next one, and wakes the lane of that job.
+// releaseSemaphore releases j's semaphore. If another job acquires it as a result, releaseSemaphore
+// wakes that job's lane.
 func (ls *lanes) releaseSemaphore(j *job) {
 	if next := ls.semaphoreOf(j).release(j); next != nil {
 		ls.wakeEach(ls.all[next.lane : next.lane+1])

@@ -12,16 +12,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// clusterSource copies keys from any partition of a cluster: from this node's replica if it has a recent one,
-// and otherwise from the partition's leader. A large value stays at its leader, which then executes the
-// commands on it. Package remote has the requests. clusterSource implements remote.Workspace.
+// A clusterSource copies keys from any partition of a cluster. It reads from this node's replica if
+// that is recent enough, and from the partition's leader otherwise. A large value is not
+// transferred. It is represented by a placeholder, and commands that use it are executed by its
+// leader. Package remote implements the requests to other nodes.
+//
+// clusterSource implements remote.Workspace.
 type clusterSource struct {
 	*batch
 	*remote.View
 }
 
-// overMemoryLimit implements source. It cannot know the memory of a partition without a replica on this node.
-// The leader of that partition refuses the PREPARE instead.
+// overMemoryLimit implements source. It cannot tell whether a partition without a local replica is
+// full. In that case, the partition's leader rejects the PREPARE instead.
 func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 	runner := s.runner
 	j := s.ws.job
@@ -29,12 +32,13 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 		return runner.Set.Writer.OverMemoryLimitIn(nil)
 	}
 	p := runner.Partition(keys.At(0))
-	j.sessionPartition = cmp.Or(j.sessionPartition, p) // even a refused key counts as the first one
+	// The key counts as the job's first key even if the command is rejected.
+	j.sessionPartition = cmp.Or(j.sessionPartition, p)
 	return (runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)) ||
 		(runner.Leadership.HasReplica(p) && runner.Limiter.Refuses())
 }
 
-// endAttempt is workspace.endAttempt for an error of the View.
+// endAttempt is like workspace.endAttempt, but first translates errors from the remote.View.
 func (s *clusterSource) endAttempt(err error) error {
 	switch j := s.ws.job; {
 	case errors.Is(err, remote.ErrStalled):
@@ -55,13 +59,15 @@ func (s *clusterSource) endAttempt(err error) error {
 func (s *clusterSource) use(key []byte, write bool) error {
 	k, err := s.copy(key, write)
 	if err == nil {
-		s.ws.job.noteUse(k) // an earlier job of the batch may have fetched the key
+		// Record the use here as well as in fetch, because an earlier job in the batch may have
+		// fetched the key.
+		s.ws.job.noteUse(k)
 	}
 	return err
 }
 
-// noteUse records that a job across partitions uses a key. If the job has no declared keys, the first used key
-// determines the partition that stores its reply.
+// recordUse records that a cross-partition job has used a key. If the job has no declared keys, the
+// first key that it uses determines which partition stores its reply.
 func (j *job) noteUse(k *usedKey) {
 	if k.lastUser != j {
 		k.lastUser = j
@@ -74,7 +80,8 @@ func (j *job) noteUse(k *usedKey) {
 
 // fetch implements copySource.
 func (s *clusterSource) fetch(k *usedKey, key []byte) error {
-	s.ws.job.noteUse(k) // if the partition does not answer, the job must know which one to wait for
+	// Record the key first, so that the job knows which partition to wait for if the fetch stalls.
+	s.ws.job.noteUse(k)
 	local, err := s.Open(k.Partition)
 	switch {
 	case err != nil:
@@ -89,7 +96,8 @@ func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 	return s.endAttempt(err)
 }
 
-// Find implements source. A command that runs on this node needs the real value of each key.
+// Find implements source. It replaces a placeholder with the real value, because a command that
+// runs on this node needs the value itself.
 func (s *clusterSource) Find(key []byte, e *store.Entry) (*store.Stripe, uint64, bool) {
 	f := &s.ws.finder
 	if f.err == nil {
@@ -120,10 +128,10 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 		s.dropCopy(key)
 	}
 	s.copied += int64(bytes)
-	ws.memory.bytes -= bytes // the table knows the real size now
+	ws.memory.bytes -= bytes // chargeTable charges the actual size instead
 	_, refusal := s.chargeTable()
 	if refusal != nil {
-		ws.writes++ // no other job may use these copies
+		ws.writes++ // prevents other jobs from using these copies
 		s.dropCopy(key)
 	}
 	return cmp.Or(err, refusal)
@@ -131,8 +139,9 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 
 func keysOf(cmd request.Command) [][]byte { return slices.Collect(cmd.Keys) }
 
-// read implements source. It sends the command to the leader of a large value, if there is one. A command with
-// patterns always runs here, and Find fetches its values.
+// read implements source. If the command uses a large remote value, read sends the command to that
+// value's leader. A command with key patterns always runs locally, and Find fetches the values that
+// it needs.
 func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 	ws := s.ws
 	if !s.HasPlaceholders() || cmd.HasPatterns() || cmd.Spec.Tag == command.TagIdleTime {
@@ -142,7 +151,8 @@ func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 	if cmd.Spec.Has(command.ReturnsPages) {
 		c.Limits = ws.call.PageLimits
 	}
-	c.Limits.Reply = min(c.Limits.Reply, s.runner.ReadLimits().Reply) // the leader does not charge the reply
+	// Cap the reply here, because the leader does not charge its memory to any account.
+	c.Limits.Reply = min(c.Limits.Reply, s.runner.ReadLimits().Reply)
 	outcome, err := s.Execute(c, keysOf(cmd), 0)
 	switch {
 	case err != nil:
@@ -156,7 +166,8 @@ func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 	return nil
 }
 
-// apply implements source. It sends the write to the leader of a large value, if there is one.
+// apply implements source. If the write uses a large remote value, apply sends the write to that
+// value's leader.
 func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	ws := s.ws
 	if !s.HasPlaceholders() {
@@ -184,11 +195,12 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	if !outcome.Refused && !op.spans {
 		s.Log(op.key, op.entry)
 	}
-	err = ws.charge(len(op.entry)) // the View keeps the entry, and repeats it in later requests
+	// The View retains the entry and resends it with later requests.
+	err = ws.charge(len(op.entry))
 	return err == nil && !outcome.Refused, err
 }
 
-// applyHere is apply for a write whose values are all among the copies.
+// applyHere is like apply, for a write whose values have all been copied to this node.
 func (s *clusterSource) applyHere(op writeOp) (applied bool, err error) {
 	if ws := s.ws; op.probes {
 		ws.prepareCall(ws.results.w, op.cmd)
@@ -199,7 +211,8 @@ func (s *clusterSource) applyHere(op writeOp) (applied bool, err error) {
 	return s.copySet.apply(op)
 }
 
-// newValueEntry implements copySource. It refuses a value that is too large to change its partition.
+// newValueEntry implements copySource. It rejects a value that is too large to move to another
+// partition.
 func (s *clusterSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error) {
 	entry, err := s.Move(e, func() []byte { return storeEntry(key, e) })
 	if err != nil {
@@ -208,8 +221,8 @@ func (s *clusterSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error
 	return entry, s.rebuild(e, entry)
 }
 
-// reserveAll implements keyScanner. Partitions can be reserved only at the start of an attempt. So the first
-// call postpones the job, and its next attempt begins with a reservation of all partitions.
+// reserveAll implements keyScanner. Partitions can be reserved only at the start of an attempt, so
+// the first call postpones the job, and its next attempt starts by reserving all partitions.
 func (s *clusterSource) reserveAll(request.Command) error {
 	j := s.ws.job
 	switch {
@@ -231,17 +244,18 @@ func (s *clusterSource) listingExpired() bool { return s.Overdue(false) }
 // scan implements keyScanner.
 func (s *clusterSource) scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	next, err := s.Scan(only, cursor, limit, visit)
-	_ = s.endAttempt(err) // listing.Failure returns it
+	_ = s.endAttempt(err) // reported by listing.Failure
 	return next
 }
 
-// mayDelayWrites implements keyScanner. Only the other leaders know whether their writes are waiting.
+// mayDelayWrites implements keyScanner. It always returns true, because only the other leaders know
+// whether any of their writes are waiting.
 func (s *clusterSource) mayDelayWrites() bool { return true }
 
 // count implements keyScanner.
 func (s *clusterSource) count() (total int64) {
 	counts, err := s.CountKeys(s.ws.Database)
-	_ = s.endAttempt(err) // the job ends with it
+	_ = s.endAttempt(err) // the error aborts the job
 	for _, n := range counts {
 		total += n
 	}
@@ -250,6 +264,8 @@ func (s *clusterSource) count() (total int64) {
 
 // KeyCounts implements keyScanner.
 func (s *clusterSource) KeyCounts(db int) []int64 {
-	counts, _ := s.CountKeys(db) // the numbers are only weights, and the scan reports a lasting failure
+	// The error can be ignored, because the counts serve only as weights, and the scan reports any
+	// persistent failure.
+	counts, _ := s.CountKeys(db)
 	return counts
 }

@@ -8,12 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// localSource has what standaloneSource and partitionSource share. Both copy keys from the tables of this node,
-// and their committers write to its log (commit_local.go).
+// localSource implements the methods that standaloneSource and partitionSource have in common. Both
+// copy keys from this node's tables, and their committers write to this node's log
+// (commit_local.go).
 type localSource struct{ *batch }
 
-// executeUndeclared implements source. RANDOMKEY may return any key that other clients see, so it needs no
-// reservation. After a flush, the job has one anyway, and must not see the flushed keys.
+// executeUndeclared implements source. RANDOMKEY normally needs no reservation, because it may
+// return any key that other clients can see. After a flush, however, it must not see the flushed
+// keys, and the job holds a reservation anyway.
 func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
 	if cmd.Spec.Tag != command.TagRandomKey || s.flushed != 0 {
 		return s.copySet.executeUndeclared(w, cmd)
@@ -21,7 +23,8 @@ func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) err
 	return s.ws.list(w, cmd, s.runner.NewListing(false, false), nil)
 }
 
-// beginListing reserves partitions as reservePartitions does. scan and count then show their keys.
+// beginListing reserves the given partition, or all partitions if it is nil, so that scan and count
+// can read their keys.
 func (s *localSource) beginListing(only *partition.Partition) error {
 	if !s.listed {
 		if err := s.reservePartitions(only); err != nil {
@@ -51,5 +54,6 @@ func (s *localSource) scan(only *store.Filter, cursor uint64, limit int, visit f
 // count implements keyScanner.
 func (s *localSource) count() int64 { return s.runner.CountKeys(s.ws.Database, s.partitions.Covers) }
 
-// ShowKind implements keyScanner. All copies of this source are complete, so they show their kind already.
+// ShowKind implements keyScanner. It does nothing, because this source always copies complete
+// values, which already have their data type.
 func (s *localSource) ShowKind(*store.Entry) {}

@@ -12,11 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// partitionSource copies keys from one partition of a cluster, which this node leads. A job that needs a second
-// partition ends with request.ErrNeedsCoordinator, and its sender repeats it at the coordinator (clusterSource).
+// A partitionSource copies keys from a single partition of a cluster, which this node must lead. A
+// job that needs a second partition fails with request.ErrNeedsCoordinator, and its sender retries
+// it on the coordinator, where it uses a clusterSource.
 type partitionSource struct {
 	localSource
-	// partition has all keys of the attempt. It is nil until a job without declared keys uses its first key.
+	// partition is the partition that owns all keys of the attempt. For a job without declared
+	// keys, it is nil until the first key is used.
 	partition *partition.Partition
 }
 
@@ -28,13 +30,13 @@ func (s *partitionSource) admit(cmd request.Command) error {
 	return nil
 }
 
-// needsCoordinator ends a job that wants the keys of other partitions.
+// needsCoordinator aborts a job that needs keys from other partitions.
 func (s *partitionSource) needsCoordinator() error {
 	return s.ws.endAttempt(request.ErrNeedsCoordinator)
 }
 
-// overMemoryLimit implements source. If another node leads the partition, that node decides after the
-// redirection.
+// overMemoryLimit implements source. If another node leads the partition, it returns false, and
+// that node checks its own memory after the redirect.
 func (s *partitionSource) overMemoryLimit(keys command.KeyList) bool {
 	runner := s.runner
 	if s.partition != nil || keys.Len() == 0 {
@@ -43,19 +45,23 @@ func (s *partitionSource) overMemoryLimit(keys command.KeyList) bool {
 	p := runner.Partition(keys.At(0))
 	over := runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)
 	if over {
-		s.choose(p) // the refused key counts as the first one, so that every attempt has the same partition
+		// The rejected key counts as the job's first key, so that every attempt uses the same
+		// partition.
+		s.choose(p)
 	}
 	return over
 }
 
-// choose makes p the partition of the attempt, and so the one that stores the reply of the running job.
+// choose makes p the attempt's partition, and therefore the partition that stores the running job's
+// reply.
 func (s *partitionSource) choose(p *partition.Partition) {
 	s.partition = p
 	s.ws.job.sessionPartition = p
 }
 
-// pinPartition checks the partition of a key: the first key determines it for the attempt. If
-// another node leads it, the redirection becomes the job's reply, whatever a script does with the error.
+// pinPartition verifies that p is the attempt's partition, or makes it so if none has been chosen
+// yet. If another node leads p, the redirect becomes the job's reply, even if a script catches the
+// error.
 func (s *partitionSource) pinPartition(p *partition.Partition, slot uint16) error {
 	switch {
 	case p == s.partition:
@@ -86,7 +92,7 @@ func (s *partitionSource) fetch(k *usedKey, key []byte) error {
 		return s.copyValue(k, key)
 	}
 
-	// A batch in flight has changed the key, so its copy is newer than the table.
+	// An in-flight batch has modified the key, so the existing copy is newer than the node's table.
 	k.inFlight = true
 	e := &s.ws.entry
 	if !s.lookUp(key, e) {
@@ -95,16 +101,20 @@ func (s *partitionSource) fetch(k *usedKey, key []byte) error {
 	k.version = s.pipeline.numbered(number).index.Load()
 	k.large = e.Large()
 	s.ws.memory.noteValue(valueLen(e))
-	if e.Large() || e.Overlaid() { // pipeline.grown counts their nodes and pages
+	// commitPipeline.grown already accounts for the nodes and pages of such values.
+	if e.Large() || e.Overlaid() {
 		return nil
 	}
 	return s.ws.charge(int(e.StoredBytes()))
 }
 
-// awaitUnlocked waits while a transaction across partitions (package txn) has locked a key that the job is about
-// to copy. Otherwise the job's commit would fail. If the wait is long, the job leaves its lane like a slow
-// script, and the other jobs go on. The job's own entry needs no such care: the leader delays it until the
-// locks are gone, and its checks decide.
+// awaitUnlocked waits until a key that the job is about to copy is no longer locked by a
+// cross-partition transaction (package txn). Copying the key earlier would make the job's commit
+// fail. If the wait is long, the job leaves its lane like a slow script, so that the other jobs can
+// continue.
+//
+// No such wait is needed before the job proposes its own entry. The leader holds the entry back
+// until the locks are released, and the version checks then decide its outcome.
 func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) error {
 	if l := p.Locks(); l == nil || !l.HasKey(key) {
 		return nil
@@ -112,8 +122,9 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 	s.noteLocked(p, key)
 	pending := p.Pending()
 	left := slowAfter - time.Since(pending.Since)
-	// A key that the transaction only reads can be copied. But its lock delays the job's commit, and with it the
-	// whole lane, so a job that may write stops here if the lock is old.
+	// A key that the transaction only reads can be copied safely. However, its lock would delay the
+	// job's commit and with it the whole lane, so a job that may write waits here if the lock has
+	// already been held for a long time.
 	toleratesLock := left > 0 || s.ws.job.readOnly
 	if pending.Locks == nil || (!pending.Writes(key) && toleratesLock) {
 		return nil
@@ -123,8 +134,8 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 	if pending.Wait(ctx) == nil {
 		return nil
 	}
-	// Slow jobs queue at a semaphore. If each of them then waited for partition.MaxLockWait, their waits would add
-	// up. So the time counts from the start of the transaction.
+	// Measure the timeout from the start of the transaction. Slow jobs queue at a semaphore, so if
+	// each of them waited for the full partition.MaxLockWait, their waits would add up.
 	err := partition.LockedError(pending.Locks)
 	if time.Since(pending.Since) < partition.MaxLockWait {
 		err = s.noteSlow()
@@ -144,12 +155,15 @@ func (s *partitionSource) executeUndeclared(w *resp.Writer, cmd request.Command)
 	case cmd.Spec.Tag == command.TagRandomKey && s.runner.Slots.Load().Len() > 1:
 		return s.needsCoordinator()
 	case cmd.Spec.Tag == command.TagFlushDB, cmd.Spec.Tag == command.TagFlushAll:
-		return s.needsCoordinator() // only two-phase commit notices a split that moves keys away from the flush
+		// Only two-phase commit detects a concurrent split, which could move keys out of reach of
+		// the flush.
+		return s.needsCoordinator()
 	}
 	return s.localSource.executeUndeclared(w, cmd)
 }
 
-// reserveAll implements keyScanner. The command's pattern must have a hash tag.
+// reserveAll implements keyScanner. The command's pattern must contain a hash tag that confines it
+// to one partition. Otherwise the job has to run on the coordinator.
 func (s *partitionSource) reserveAll(cmd request.Command) error {
 	slots := s.runner.Slots.Load()
 	slot, err := request.ListedSlot(slots, cmd.Spec, cmd.Args)
@@ -159,7 +173,8 @@ func (s *partitionSource) reserveAll(cmd request.Command) error {
 	if err := s.pinPartition(s.runner.Partitions[slots.OfSlot(slot)], slot); err != nil {
 		return err
 	}
-	if !s.pipeline.drain() { // the tables must have the keys that earlier batches have created
+	// Wait until the tables contain the keys that in-flight batches have created.
+	if !s.pipeline.drain() {
 		return s.abort(errPostponed)
 	}
 	return s.beginListing(s.partition)

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// standaloneSource copies keys from the tables of a single node. Its jobs can use all partitions.
+// A standaloneSource copies keys from the tables of a standalone node. Its jobs can use all
+// partitions.
 type standaloneSource struct{ localSource }
 
 // overMemoryLimit implements source.
@@ -16,15 +17,18 @@ func (s *standaloneSource) overMemoryLimit(command.KeyList) bool { return s.runn
 // fetch implements copySource.
 func (s *standaloneSource) fetch(k *usedKey, key []byte) error { return s.copyValue(k, key) }
 
-// These are the largest collections that go into the log as a whole. Other clients wait while the partition
-// builds them, about 0.2 µs for each element. The limits are higher for a computed result (SUNIONSTORE) than
-// for a copy (RENAME), because the client of a result has to wait until its file is written.
+// These are the size limits for collections that are written to the log in full. Other clients are
+// blocked while the partition builds such a collection, which takes about 0.2 µs per element.
+// Larger collections are written to a file instead. The limits are higher for a computed result
+// (SUNIONSTORE) than for a copy (RENAME), because the client that computed a result must wait until
+// the file has been written.
 const (
 	copyElements, copyBytes     = 2048, 256 << 10
 	resultElements, resultBytes = 32 << 10, 1 << 20
 )
 
-// newValueEntry implements copySource. It keeps a large collection out of the log: see package sideload.
+// newValueEntry implements copySource. It keeps a large collection out of the log by storing it in
+// a file; see package sideload.
 func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error) {
 	if !e.Exceeds(copyElements, copyBytes) {
 		return s.copySet.newValueEntry(key, e)
@@ -41,8 +45,9 @@ func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry) ([]byte, er
 	return command.AppendTake(command.Begin(nil), key, e.Kind, load.Number, e.ExpireAt), nil
 }
 
-// originalOf returns the key of which a large collection is an unchanged copy, or nil. It also returns a key
-// that another client has changed. The commit then fails anyway, and should not write a file first.
+// originalOf returns the used key of which the large collection e is an unmodified copy, or nil if
+// there is none. It also returns any large key that another client has changed, because the commit
+// is then going to fail and should not write a file first.
 func (s *standaloneSource) originalOf(e *store.Entry) *usedKey {
 	var original store.Entry
 	for i := range s.used {

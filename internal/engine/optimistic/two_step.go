@@ -9,22 +9,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// SHORTCUT. A job that only reads could run in the coordinator's lane like all others, with the same result. In the
-// scope TwoStep it runs on the node that has received it, so reads do not load the coordinator, wait for its
-// commits, or block writers. Package remote explains the two steps.
+// SHORTCUT: This file is a fast path for read-only jobs that span partitions. Such a job could run
+// in the coordinator's lane like any other cross-partition job, with the same result. With the
+// TwoStep scope, it runs on the node that received it instead, so it puts no load on the
+// coordinator, does not wait for the coordinator's commits, and does not block writers. In the
+// first step, the job runs on copies of the keys. In the second step, it confirms that the copies
+// formed a consistent snapshot. Package remote explains both steps.
 //
-// If keys in several partitions keep changing, the job ends with request.ErrNeedsCoordinator. The coordinator first
-// tries the two steps again, because it usually leads these partitions, and then needs no round trip during which
-// the keys could change. Only if that fails, too, does the job take the plain path, which can reserve its keys.
+// If keys in several partitions keep changing, the job fails with request.ErrNeedsCoordinator. The
+// coordinator first tries the two steps again, because it usually leads the partitions involved and
+// can avoid the round trip during which the keys could change. Only if that also fails does the job
+// take the general path, which can reserve its keys.
 
 const (
-	// maxReadAttempts is the usual number of attempts of a TwoStep job on one node.
+	// maxReadAttempts is the usual limit on the number of attempts that a TwoStep job makes on one
+	// node.
 	maxReadAttempts = 2
-	// maxPromisingAttempts replaces it while attempts are quick, or while only one partition is busy.
+	// maxPromisingAttempts is the higher limit that applies as long as the attempts are quick, or
+	// the conflicts are confined to one partition.
 	maxPromisingAttempts = 6
 )
 
-// levelOf returns the consistency level of a TwoStep job.
+// levelOf returns the consistency level for a TwoStep job.
 func (e *Runner) levelOf(r *request.Request) wire.Consistency {
 	level := r.Level
 	if level == wire.ConsistencyDefault {
@@ -33,16 +39,18 @@ func (e *Runner) levelOf(r *request.Request) wire.Consistency {
 	if level == wire.Local && !r.Blocks() && len(r.Checks) == 0 {
 		return wire.Local
 	}
-	return e.LeaderLevel(r) // only a barrier makes a read atomic, so the levels in between get one, too
+	// Only a read barrier makes a read atomic, so the intermediate levels are upgraded to use one.
+	return e.LeaderLevel(r)
 }
 
-// confirmEach is the second step for TwoStep jobs. They do not depend on each other, so only the jobs with a
-// changed key run again. confirmEach moves the others to the front, and returns their number.
+// confirmEach performs the second step for a batch of TwoStep jobs. The jobs are independent of
+// each other, so only those whose keys have changed must run again. confirmEach moves the finished
+// jobs to the front of c.taken and returns their number.
 func (c *clusterCommitter) confirmEach() (ended int) {
 	c.dropCopies(true)
 	level := wire.Local
 	for _, j := range c.jobs {
-		level = min(level, j.level) // the strongest one
+		level = min(level, j.level) // a lower value is a stronger level
 		if j.confirmation != nil {
 			c.Continue(j.confirmation)
 		}
@@ -67,7 +75,8 @@ func (c *clusterCommitter) confirmEach() (ended int) {
 	})
 }
 
-// prepareRetry records a failed attempt of a TwoStep job, and reports whether the job should run on this node again.
+// prepareRetry records a failed attempt of a TwoStep job, and reports whether the job should be
+// retried on this node.
 func (j *job) prepareRetry(failed *remote.Confirmation, quick bool) bool {
 	j.conflicts++
 	j.confirmation = nil
@@ -78,8 +87,8 @@ func (j *job) prepareRetry(failed *remote.Confirmation, quick bool) bool {
 	return j.conflicts < maxReadAttempts || (promising && j.conflicts < maxPromisingAttempts)
 }
 
-// promote turns a TwoStep job that needs the coordinator into a Coordinated one, if this node is the coordinator.
-// It reports whether it has. The caller then adds the job to its new lane.
+// promote converts a TwoStep job that needs the coordinator into a Coordinated job, provided that
+// this node is the coordinator. If it returns true, the caller must add the job to its new lane.
 func (j *job) promote() bool {
 	if j.scope != TwoStep || !j.request.Native || !errors.Is(j.err, request.ErrNeedsCoordinator) {
 		return false

@@ -13,54 +13,56 @@ import (
 )
 
 const (
-	// valueCopies is how many copies of a value a script has in memory while it reads or writes the value. Its
-	// memory limit is raised by that many times its largest value, so that a script can use every value that the
-	// server stores.
+	// valueCopies is the number of copies of a value that exist while a script reads or writes it.
+	// A script's memory limit is raised by this multiple of its largest value, so that scripts can
+	// use any value that the server can store.
 	valueCopies = 5
-	// luaExpansion is how much larger short strings are in a Lua table than in a reply.
+	// luaExpansion is the factor by which short strings are larger in a Lua table than in a reply.
 	luaExpansion = 16
-	// maxReaderBytes limits the copies and replies of a user who may only read. Other jobs may borrow all
-	// memory that their budget has.
+	// maxReaderBytes limits the memory for the copies and replies of a user with read-only access.
+	// Other jobs may use all of the memory in their budget.
 	maxReaderBytes = 256 << 20
-	// chargeStep is the unit in which jobs charge buffer-limit. The first unit is free, so that small jobs still
-	// work when buffer-limit is used up.
+	// chargeStep is the granularity at which jobs charge memory to buffer-limit. The first step is
+	// free, so that small jobs still work when buffer-limit is exhausted.
 	chargeStep = 128 << 10
-	// usedKeyBytes is the memory of a used key without its name. messageBytes is that of a message without its
-	// channel and payload.
+	// usedKeyBytes is the memory overhead of a used key, excluding its name. messageBytes is the
+	// overhead of a message, excluding its channel and payload.
 	usedKeyBytes = 160
 	messageBytes = 96
 )
 
 var errWorkspaceFull = resp.Err("the values that a read-only user's script or transaction uses exceed 256 MiB")
 
-// jobMemory counts the memory of a workspace and of its running script, in bytes.
+// jobMemory accounts for the memory that a workspace and its running script use. All sizes are in
+// bytes.
 type jobMemory struct {
-	script.Budget // pays for that memory
+	script.Budget // the budget to which the memory is charged
 	runner        *Runner
-	bytes         int  // the sum of copies, keys, writes, messages and replies
-	earlier       int  // the bytes of the batches in flight
-	charged       int  // what Budget has granted for bytes and earlier
-	copies        int  // the largest size of the table of copies so far, which bytes includes
-	grown         int  // the part of copies that writes have added
-	borrowed      int  // the part of bytes that only the running command uses
-	ofReader      bool // the user of the running job may only read
+	bytes         int  // total for copies, keys, writes, messages and replies
+	earlier       int  // memory of the in-flight batches
+	charged       int  // amount that Budget has granted for bytes and inFlight
+	copies        int  // peak size of the table of copies; included in bytes
+	grown         int  // the part of copies that was added by writes
+	borrowed      int  // the part of bytes that is needed only by the running command
+	ofReader      bool // the running job's user has read-only access
 
-	// These fields belong to the running script.
-	control  *script.Control // is nil if no script is running
-	before   int             // the value of bytes at its start
-	largest  int             // the size of the largest value among its arguments, copies and replies
-	received int             // the size of its arguments and of the replies to its commands
+	// The following fields describe the running script.
+	control  *script.Control // nil if no script is running
+	before   int             // value of bytes when the script started
+	largest  int             // size of the largest argument, copy or reply
+	received int             // total size of its arguments and its commands' replies
 }
 
-// bufferBudget is the script.Budget of a batch. It charges the setting buffer-limit.
+// A bufferBudget is the script.Budget of a batch. It charges memory to buffer-limit.
 type bufferBudget struct {
 	runner  *Runner
 	account budget.Account
-	// refreshes is how often Take may still wait for a garbage collection before it refuses.
+	// refreshes is the number of times that Take may still wait for a garbage collection instead of
+	// failing.
 	refreshes int
 }
 
-// Take implements script.Budget. It may close other clients to get the memory.
+// Take implements script.Budget. It may disconnect other clients to free up memory.
 func (b *bufferBudget) Take(n int) error {
 	if b.refreshes > 0 && b.runner.Buffers.Shortfall(n) > 0 && b.account.Held()+int64(n) > largeCommitBytes {
 		b.refreshes--
@@ -78,17 +80,19 @@ func (b *bufferBudget) TakeSpare(n int) bool {
 // Give implements script.Budget.
 func (b *bufferBudget) Give(n int) { b.account.Give(n) }
 
-// jobAccount is the resp.Account of the replies to a job's reads.
+// A jobAccount is the resp.Account that is charged for the replies to a job's reads.
 type jobAccount struct{ ws *workspace }
 
-// Take also counts the bytes as work, because a few elements can make a reply of any size.
+// Take charges n bytes. It also counts them as work, because even a few elements can produce an
+// arbitrarily large reply.
 func (a jobAccount) Take(n int) bool {
 	ws := a.ws
 	if !ws.supervisor.MayContinue(command.StepsOf(n)) {
 		return false
 	}
 	err := ws.memory.Take(n)
-	if err != nil && ws.inScript { // the error of a single command would leave the script half done
+	// Abort the script, because failing only this command would leave the script half done.
+	if err != nil && ws.inScript {
 		_ = ws.supervisor.abort(err)
 	}
 	return err == nil
@@ -96,7 +100,8 @@ func (a jobAccount) Take(n int) bool {
 
 func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
 
-// reset returns the memory of all jobs to the budget, except the given bytes of the batches in flight.
+// reset returns the memory of all jobs to the budget, except for the inFlight bytes that the
+// in-flight batches still use.
 func (m *jobMemory) reset(inFlight int) {
 	if excess := m.charged - inFlight/chargeStep*chargeStep; excess > 0 {
 		m.Give(excess)
@@ -108,15 +113,17 @@ func (m *jobMemory) reset(inFlight int) {
 	m.earlier = inFlight
 }
 
-// noteValue raises the limit of the running script for a value of n bytes.
+// allowForValue raises the running script's memory limit so that it can handle a value of n bytes.
 func (m *jobMemory) noteValue(n int) {
 	if n > m.largest {
 		m.largest = min(n, int(m.runner.MaxValueBytes()))
 	}
 }
 
-// outsideLua is script.Input.Elsewhere. For a user who may write, the limit of the Lua values grows with the data
-// that the script has received. So it stops only a script that makes up values.
+// outsideLua implements script.Input.Elsewhere. It returns the number of bytes that count toward
+// the script's memory limit in addition to its Lua values. For a user who may write, the result is
+// negative, so that the limit grows with the data that the script has received. The limit then
+// stops only scripts that generate large amounts of data themselves.
 func (m *jobMemory) outsideLua() int {
 	if m.ofReader {
 		return m.bytes - m.before - valueCopies*m.largest
@@ -124,7 +131,7 @@ func (m *jobMemory) outsideLua() int {
 	return -luaExpansion * min(m.received, math.MaxInt/2/luaExpansion)
 }
 
-// add counts n more bytes, or returns the error of the limit that they would exceed.
+// add accounts for n more bytes, or returns an error if that would exceed a limit.
 func (m *jobMemory) add(n int) error {
 	switch {
 	case !m.ofReader:
@@ -143,8 +150,8 @@ func (m *jobMemory) add(n int) error {
 	return nil
 }
 
-// charge must be called before a job allocates n bytes that stay until its commit. After an error,
-// the whole job fails.
+// charge must be called before a job allocates n bytes that it will hold until its commit. If
+// charge returns an error, the whole job has been aborted.
 func (ws *workspace) charge(n int) error {
 	err := ws.memory.add(n)
 	if err == nil {
@@ -157,7 +164,8 @@ func (ws *workspace) charge(n int) error {
 	return ws.supervisor.abort(err)
 }
 
-// borrow works like charge, for bytes that stay only until endCommand. It is store.Options.Admit for the copies.
+// borrow is like charge, but for memory that is held only until endCommand. It serves as
+// store.Options.Admit for the table of copies.
 func (ws *workspace) borrow(n int) bool {
 	if ws.charge(n) != nil {
 		return false
@@ -171,7 +179,7 @@ func (m *jobMemory) endCommand() {
 	m.borrowed = 0
 }
 
-// chargeReply counts the bytes that were added to the reply of a job.
+// chargeReply charges the bytes that have been added to j's reply since the previous call.
 func (ws *workspace) chargeReply(j *job) error {
 	added := len(j.w.Buf) - ws.replied
 	ws.replied = len(j.w.Buf)

@@ -14,36 +14,40 @@ import (
 )
 
 const (
-	// The engine has tokens for at most 65,536 keys, which take about 2 MiB.
+	// Together, the shards hold tokens for at most 65,536 keys, which use about 2 MiB.
 	absenceShards    = 64
 	absencesPerShard = 1024
-	// absenceLifetime is how long the tokens stay after the last WATCH of an absent key.
+	// absenceLifetime is how long tokens are retained after the most recent WATCH of an absent key.
 	absenceLifetime = 10 * time.Minute
 )
 
-// Absences lets WATCH notice an absent key that is created and deleted again (the ABA problem). The version
-// cannot show that, because it is 0 before and after.
+// Absences lets WATCH detect that an absent key was created and then deleted again (the ABA
+// problem). Comparing versions is not enough, because the key's version is 0 both before and after.
 //
-// So WATCH gets an absence token instead of the version 0, and the next change of the key revokes the token.
-// Before EXEC runs, a token that was not revoked becomes 0 again. A revoked token stays in the check, where it
-// matches no version.
+// For an absent key, WATCH therefore receives an absence token instead of version 0, and the next
+// write to the key revokes the token. Before EXEC runs, Resolve converts each token that is still
+// valid back to 0. A revoked token is left in the check, where it matches no version and so aborts
+// the transaction.
 //
-// Only the node that has executed WATCH knows its tokens. An unknown token, for example after a failover, also
-// becomes 0. The transaction then still fails if the key exists.
+// Tokens are known only to the node that executed the WATCH. An unknown token, such as one issued
+// before a failover, is also converted to 0. In that case the transaction is aborted only if the
+// key currently exists.
 type Absences struct {
 	observation *store.Observation
 	seed        maphash.Seed
-	active      atomic.Bool // changes only while mu is held
+	active      atomic.Bool // written only while mu is held
 	shards      [absenceShards]absenceShard
 
-	mu     sync.Mutex // is taken before the mutex of a shard
+	mu     sync.Mutex // acquired before any shard's mutex
 	expiry *time.Timer
 }
 
-// absenceShard knows the tokens that it has issued in the range (forgotten, last].
+// absenceShard tracks the tokens for a subset of the keys. Tokens are issued in increasing order. A
+// token in the range (forgotten, last] has been revoked if it is no longer in valid, and a token
+// outside that range is unknown.
 type absenceShard struct {
 	mu        sync.Mutex
-	valid     map[uint64]uint64 // the token for the hash of each key
+	valid     map[uint64]uint64 // maps the hash of a key to its token
 	forgotten uint64
 	last      uint64
 }
@@ -57,7 +61,7 @@ func (a *Absences) init(o *store.Observation) {
 	}
 }
 
-// lock returns the locked shard of a key.
+// lock locks the shard for key and returns it along with the key's hash.
 func (a *Absences) lock(key []byte) (s *absenceShard, hash uint64) {
 	hash = maphash.Bytes(a.seed, key)
 	s = &a.shards[hash%absenceShards]
@@ -70,7 +74,8 @@ func (s *absenceShard) forget() {
 	s.forgotten = s.last
 }
 
-// issue returns the token of an absent key. The caller has locked the key's stripe.
+// issue returns the token for an absent key, creating one if necessary. The caller must hold the
+// key's stripe lock.
 func (a *Absences) issue(key []byte) (token uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,9 +102,11 @@ func (a *Absences) issue(key []byte) (token uint64) {
 	return s.last
 }
 
-// Revoke is called after each change of a key, with its stripe locked.
+// Revoke invalidates the token of the changed key, if there is one. It must be called after every
+// change, while the key's stripe is still locked.
 func (a *Absences) Revoke(c *store.Change) {
-	// A removal revokes nothing: the key may have expired before WATCH, and be removed only now.
+	// Removals are ignored, because the key may have expired before the WATCH and only now be
+	// removed from the table.
 	if a.active.Load() && !c.Gone {
 		s, hash := a.lock(c.Key)
 		delete(s.valid, hash)
@@ -107,7 +114,7 @@ func (a *Absences) Revoke(c *store.Change) {
 	}
 }
 
-// Resolve replaces the tokens in checks by the version 0, unless they were revoked.
+// Resolve replaces each absence token in checks with version 0, unless the token has been revoked.
 func (a *Absences) Resolve(checks []request.Check) {
 	for i := range checks {
 		token := checks[i].Version
@@ -123,7 +130,8 @@ func (a *Absences) Resolve(checks []request.Check) {
 	}
 }
 
-// Stop forgets all tokens, so that writes no longer have to report their keys.
+// Stop discards all tokens and stops observing changes, so that writes no longer pay for reporting
+// their keys.
 func (a *Absences) Stop() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -141,8 +149,9 @@ func (a *Absences) Stop() {
 	a.observation.Interest(-1)
 }
 
-// watch answers VEGA VERSION, with tokens for the absent keys. The caller has locked their stripes. The
-// versions need not show one moment, because EXEC compares each of them again.
+// watch writes the reply to VEGA VERSION on behalf of WATCH, using absence tokens for the keys that
+// do not exist. The caller must hold the keys' stripe locks. watch may release them briefly: the
+// versions do not have to come from a single point in time, because EXEC compares each one again.
 func (x *executor) watch(keys [][]byte) {
 	w := x.out.W
 	w.Array(len(keys))

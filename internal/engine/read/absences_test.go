@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// A write must revoke the tokens issued before it, but not tokens issued later. The test also
+// checks that the shards stay bounded and that an evicted token resolves to version 0.
 func TestAbsences_FailOnlyTheTicketsFromBeforeAChange(t *testing.T) {
 	var a Absences
 	a.init(&store.Observation{})

@@ -12,41 +12,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// In a cluster, a read must pass a read barrier: a ReadIndex round or a lease confirms that the replica is as new
-// as the consistency level requires.
+// In a cluster, every read must pass a read barrier, in which a ReadIndex round or a lease confirms
+// that the replica is recent enough for the requested consistency level.
 //
-// A barrier proves that the replica has all writes that were acknowledged before the barrier was requested. That
-// is enough for every read that had arrived by then, however late it looks at its keys. So the reads of one input
-// (request.ClientState.Input) share one barrier for each partition. If it fails, they all fail. Each read still
-// checks the locks of transactions, the slots and the replica by itself.
+// A barrier guarantees that the replica has applied every write that was acknowledged before the
+// barrier was requested. This is sufficient for any read that had already arrived at that point, no
+// matter how much later the read accesses its keys. All the reads in one input, that is, the
+// requests received together from a connection (see request.ClientState.Input), can therefore share
+// one barrier per partition. If the barrier fails, they all fail. Each read still makes its own
+// checks for transaction locks, moved slots and a replaced replica.
 //
-// On the plain path, a read that must wait for its barrier is deferred (pending.go). SHORTCUT: a RESP
-// command instead stays in the input of its connection, with the commands behind it (AwaitBarriers).
-// Afterwards they all run as on a single node, with the same result and without a copy of the request. A native
-// connection cannot stop like that, because many clients share it.
+// Normally, a read that has to wait for its barrier is deferred (pending.go).
+//
+// SHORTCUT: A RESP command is instead left in its connection's input buffer, together with the
+// commands that follow it (see AwaitBarriers). Once the barrier has completed, they all run as they
+// would on a standalone node. The result is the same, but the requests do not have to be copied. A
+// native connection cannot be paused in this way, because many clients share it.
 
-// readBarrier is a barrier that a connection has requested for one partition. It implements partition.ReadWaiter.
+// readBarrier is a read barrier that a connection has requested for one partition. It implements
+// partition.ReadWaiter.
 type readBarrier struct {
 	barrierState
-	// When arrived is set, err and waiters belong to the connection's goroutine.
+	// arrived is set once the barrier has succeeded or failed. From then on, the connection's
+	// goroutine owns err and waiters and may access them without holding mu.
 	arrived atomic.Bool
 	mu      sync.Mutex
-	err     error          // why the barrier has failed; guarded by mu
+	err     error          // nil unless the barrier failed; guarded by mu
 	waiters []*barrierWait // guarded by mu
 }
 
-// barrierState is the part of a readBarrier that only the connection's goroutine uses.
+// barrierState holds the fields of a readBarrier that are accessed only by the connection's
+// goroutine.
 type barrierState struct {
 	barrierKey
 	reader  *ReplicaReader
-	now     int64 // the time of the first read
+	now     int64 // time of the first read that used the barrier
 	grant   partition.ReadGrant
 	renewed partition.ReadGrant // see renew
-	holders int                 // counts the pendingReads that use it; at 0, its memory can be reused
-	used    bool                // a read has ended with it
+	// holders is the number of pendingReads that refer to the barrier. The barrier can be reused
+	// when it drops to zero.
+	holders int
+	used    bool // whether a read has completed with this barrier
 }
 
-// barrierKey is equal for the reads that may share a barrier.
+// barrierKey determines which reads may share a barrier: their keys must be equal.
 type barrierKey struct {
 	partition *partition.Partition
 	input     uint64
@@ -54,10 +63,12 @@ type barrierKey struct {
 	arg       uint64
 }
 
-// Done is called when the partition may be read.
+// Done implements partition.ReadWaiter. It is called when the barrier has succeeded and the
+// partition may be read.
 func (p *readBarrier) Done() { p.Failed(nil) }
 
-// Failed is called when the partition may not be read.
+// Failed implements partition.ReadWaiter. It records the barrier's result and notifies the waiters.
+// A non-nil err means that the partition must not be read.
 func (p *readBarrier) Failed(err error) {
 	p.mu.Lock()
 	p.err = err
@@ -69,13 +80,16 @@ func (p *readBarrier) Failed(err error) {
 	}
 }
 
-// barrierWait completes a deferred reply when the results of several barriers have arrived.
+// barrierWait completes a deferred reply once every barrier in a set has succeeded or failed.
 type barrierWait struct {
-	later   *request.Reply
-	missing atomic.Int32 // the barriers without a result, plus one until await ends
+	later *request.Reply
+	// missing is the number of barriers that are still outstanding, plus one while await is
+	// running.
+	missing atomic.Int32
 }
 
-// await begins to wait. Elements of barriers may be nil.
+// await arranges for later to be completed when all the barriers have a result. It does not block,
+// and it ignores nil elements.
 func (w *barrierWait) await(barriers []*readBarrier, later *request.Reply) {
 	w.later = later
 	w.missing.Store(1)
@@ -99,15 +113,18 @@ func (w *barrierWait) arrived() {
 	}
 }
 
-// mustWait reports whether a read cannot look at its keys now. That is also so while a long entry has locked the
-// partition. The connection's goroutine then serves other clients instead of blocking on the stripe.
+// mustWait reports whether a read has to wait before it accesses its keys, either because the
+// barrier is outstanding or because a long-running log entry has locked the partition. In the
+// second case, deferring the read lets the connection's goroutine serve other clients instead of
+// blocking on a stripe lock.
 func (p *readBarrier) mustWait() bool {
 	return !p.arrived.Load() || (p.err == nil && p.partition.Stalled())
 }
 
-// renew prepares a read whose barrier has arrived. The data is at least as new as the barrier requires. But the
-// node may have lost its leadership during the wait, and a snapshot may be replacing the replica's data. So renew
-// begins a local read, whose end will notice that.
+// renew prepares for a read after the barrier has completed, and returns the barrier's error, if
+// any. The data is recent enough at this point, but the node may have lost its leadership while
+// waiting, and a snapshot may now be replacing the replica's data. To let endRead detect that,
+// renew begins a new read at the Local level.
 func (p *readBarrier) renew() error {
 	if p.err == nil && p.grant.Wait && !p.used {
 		p.renewed, p.err = p.reader.service.Leadership.BeginRead(p.partition, wire.Local, 0, nil)
@@ -115,8 +132,9 @@ func (p *readBarrier) renew() error {
 	return p.err
 }
 
-// readTime returns the time by which a read behind the barrier judges expiry, in unix ms. That is now, the time of
-// this node, unless a follower answers for its leader.
+// readTime returns the time, in Unix milliseconds, that a read using this barrier compares with
+// expiry times. It is the leader's time if the read is served by a follower, and otherwise now, the
+// local time.
 func (p *readBarrier) readTime(now int64) int64 {
 	if p.grant.AtFollower {
 		return p.partition.LeaderTime()
@@ -124,8 +142,9 @@ func (p *readBarrier) readTime(now int64) int64 {
 	return now
 }
 
-// endRead returns an error if the values that were read behind a barrier must not be sent: a snapshot has
-// replaced the data, or a split has moved keys. slots is the table by which the partition was chosen.
+// endRead validates a read after it has accessed its keys. It returns an error if the values must
+// not be sent to the client because a snapshot replaced the data or a split moved keys in the
+// meantime. slots is the slot table that was used to choose the partition.
 func (p *readBarrier) endRead(slots *ring.Table) error {
 	data := p.reader.service
 	if p.err != nil {
@@ -138,7 +157,8 @@ func (p *readBarrier) endRead(slots *ring.Table) error {
 	if grant.Wait {
 		grant = p.renewed
 	}
-	if p.used { // BeginRead has counted only the first read
+	// BeginRead counted only the first read, so later reads are counted here.
+	if p.used {
 		p.partition.CountRead(p.level, p.grant)
 	}
 	p.used = true

@@ -1,35 +1,41 @@
-// Package read is the engine's strategy for requests that change nothing: GET, MGET, an EXEC of reads, and the
-// native GET, GETBATCH and SCAN. It writes nothing to the log.
+// Package read executes requests that do not modify data, such as GET, MGET, a transaction that
+// contains only reads, and the native GET, GETBATCH and SCAN. It is one of the engine's execution
+// strategies, and it never writes to the log.
 //
-//	service := read.New(data)                     // one for each node
-//	reader := service.NewReader(client, finished) // one for each connection; in a cluster, NewReplicaReader
+//	service := read.New(data)                     // one per node
+//	reader := service.NewReader(client, finished) // one per connection; NewReplicaReader in a cluster
 //	pending := reader.Read(&r, &route, &reply)
 //
-// A stripe is a part of a table with its own lock. A Reader locks the stripes of all keys, runs the commands on the
-// tables, and unlocks the stripes (executor.go). That is the moment of the request. A read that counts more than
-// about a millisecond of work is stopped. It pins its keys, and runs again on a separate goroutine, without locks
-// (long.go).
+// Each partition's table is divided into lock stripes. A Reader locks the stripes of all the
+// request's keys, runs the commands directly on the tables, and unlocks the stripes (executor.go).
+// The read takes effect while the locks are held. If a read exceeds about a millisecond's worth of
+// work, it is stopped and restarted as a long read, which pins the current values of its keys and
+// then runs on a separate goroutine without holding any locks (long.go).
 //
-// In a cluster, this node may have lost its leadership without knowing it. So a ReplicaReader first passes a read
-// barrier: a ReadIndex round or a lease (replica.go). Reads that arrive together share it (barrier.go), and a read
-// that must wait for it is deferred (pending.go). After each read, the reader checks that the barrier is still
-// valid. Only then may the value be sent. A read also waits while a transaction across partitions has locked one
-// of its keys (locked.go).
+// In a cluster, a node may have lost its leadership without knowing it, so its tables may be stale.
+// A ReplicaReader therefore first passes a read barrier, which uses a Raft ReadIndex round or a
+// lease to confirm that the replica is up to date (replica.go). Reads that arrive together share a
+// barrier (barrier.go), and a read that has to wait for its barrier is deferred (pending.go). After
+// reading the keys and before sending the reply, the reader checks that the barrier is still valid.
+// A read also waits while one of its keys is locked by a cross-partition transaction (locked.go).
 //
-// Absences lets WATCH notice a key that is created and deleted again.
+// The package also provides Absences, which lets WATCH detect that a missing key was created and
+// then deleted again.
 //
 // # Invariants
 //
-//   - A command or a transaction shows one moment. GETBATCH and SCAN may read each key at a different moment.
-//   - Reply.Position includes every write that the reply shows.
-//   - A read holds its stripes for about a millisecond at most.
+//   - A command or transaction sees all its keys as of a single point in time. GETBATCH and SCAN
+//     may read each key at a different time.
+//   - Reply.Position covers every write whose effect is visible in the reply.
+//   - A read holds its stripe locks for at most about a millisecond.
 //
-// The caller checks the user's rights to commands, finds the partition of their keys (dataset.Route), and keeps
-// the order between reads and writes.
+// The caller is responsible for checking the user's command permissions, finding the partition of
+// the keys (dataset.Route), and ordering a connection's reads relative to its writes.
 //
 // # Goroutines and locks
 //
-// A reader belongs to the goroutine of its connection. The node completes barriers on its own goroutines, under
-// readBarrier.mu. Each long read has a goroutine in Dataset.Background. Stripes are locked in the order of their
-// partitions, and before the locks of Absences.
+// A reader may be used only by its connection's goroutine. The node completes barriers from its own
+// goroutines while holding readBarrier.mu. Each long read runs on a goroutine in
+// Dataset.Background. Stripes are locked in partition order, and always before the locks in
+// Absences.
 package read

@@ -14,40 +14,45 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// executor runs one read at a time on the tables. It implements command.Data and command.Checkpoint.
+// executor runs reads against the tables, one at a time. It implements command.Data and
+// command.Checkpoint.
 type executor struct {
 	service *Service
 	account request.Client
-	call    *command.Call // is large, so it is nil until a command needs it
+	call    *command.Call // allocated on first use, because it is large
 	entry   store.Entry
 
-	// These fields belong to the current request.
+	// The remaining fields describe the current request.
 	out     *request.Reply
 	now     int64
 	slots   *ring.Table
-	pending *pendingRead // is nil if the read needs no barrier and has not been deferred
-	// only is the location of the key if the request has only one. Otherwise locks has the stripes of all keys.
+	pending *pendingRead // nil unless the read uses a barrier or was deferred
+	// only is the location of the key in a single-key request. For other requests, locks holds the
+	// stripes of all the keys.
 	only     dataset.KeyLocation
 	locks    dataset.StripeLocks
-	keyCount int // of the keys in locks
-	// located remembers the locations of the locked keys. Commands usually look their keys up in the same order,
-	// so Find first tries the one at the index next.
+	keyCount int // number of keys in locks
+	// located caches the locations of the locked keys. Commands usually look up their keys in the
+	// order in which they were locked, so Find tries located[next] first.
 	located []locatedKey
 	next    int
-	// version is the version of the key that was looked up last. It is 0 if the key was absent.
+	// version is the version of the most recently looked-up key, or 0 if that key was absent.
 	version uint64
-	// counts is false for lookups that are not hits or misses of a client, such as those of WATCH.
+	// counts is true if lookups count as keyspace hits and misses. It is false for internal
+	// lookups, such as those made for WATCH.
 	counts bool
-	// touches is set while lookups reset the idle times of their keys.
+	// touches is true if lookups reset the idle time of their keys.
 	touches bool
-	// missed has the keys for the event keymiss. They are reported only at the end, because the read may begin
-	// again.
+	// missed collects the keys that need a keymiss event. The events are sent only when the read
+	// has finished, because the read may be restarted.
 	missed     [][]byte
-	replyStart int  // in the buffer of out
-	shortReply bool // the reply is limited to shortReplyBytes instead of output-limit
-	// stopped is set if the read has no reply because it takes too long.
+	replyStart int // offset of the reply in the buffer of out
+	// shortReply is true if the reply is limited to shortReplyBytes rather than output-limit.
+	shortReply bool
+	// stopped is set if the read was interrupted without a reply, usually because it was taking too
+	// long.
 	stopped bool
-	long    *longRead // is nil unless the executor uses pinned entries instead of the tables
+	long    *longRead // non-nil if reading pinned entries instead of the tables
 	memory  replyMemory
 }
 
@@ -56,10 +61,11 @@ type locatedKey struct {
 	dataset.KeyLocation
 }
 
-// maxLocated limits executor.located. The locations of further keys are computed twice.
+// maxLocated is the maximum length of executor.located. The location of any additional key is
+// computed twice.
 const maxLocated = 128
 
-// begin prepares for a request. pending may be nil.
+// begin resets the executor for a new request. pending may be nil.
 func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pendingRead, out *request.Reply) {
 	x.out = out
 	x.now = r.Now
@@ -71,7 +77,8 @@ func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pending
 	x.keyCount = len(r.Checks)
 }
 
-// run reads the tables. It returns the partition of the keys, or nil if they are in several.
+// run executes a request against the tables. It returns the partition that contains the keys, or
+// nil if they span several partitions.
 func (x *executor) run(r *request.Request, partition *partition.Partition) *partition.Partition {
 	switch r.Form {
 	case request.SingleOp:
@@ -83,7 +90,9 @@ func (x *executor) run(r *request.Request, partition *partition.Partition) *part
 	default:
 		partition = x.lock(r, partition)
 		if x.keyCount > command.CheckpointSteps && !x.isWatch(r) {
-			x.stopped = true // commands such as MGET count no work for their keys
+			// Commands such as MGET do not count their keys as work, so they would never reach a
+			// checkpoint.
+			x.stopped = true
 		} else if x.pending == nil || !x.meetsLock(r) {
 			x.runCommands(r)
 		}
@@ -95,7 +104,8 @@ func (x *executor) run(r *request.Request, partition *partition.Partition) *part
 	return partition
 }
 
-// lock locks the stripes of a command or transaction, and returns their partition, like run.
+// lock locks the stripes needed by a command or transaction. Like run, it returns the partition of
+// the keys.
 func (x *executor) lock(r *request.Request, partition *partition.Partition) *partition.Partition {
 	if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
 		cmd := &r.Commands[0]
@@ -115,7 +125,8 @@ func (x *executor) lock(r *request.Request, partition *partition.Partition) *par
 	return cmp.Or(x.locks.Only(), partition)
 }
 
-// runCommands executes a command or transaction. If that sets stopped, it leaves no reply.
+// runCommands executes a command or transaction and writes its reply. If the read is stopped or has
+// to wait for buffer memory, the partial reply is discarded.
 func (x *executor) runCommands(r *request.Request) {
 	out := x.out
 	call := x.commandCall()
@@ -126,7 +137,8 @@ func (x *executor) runCommands(r *request.Request) {
 	call.Limits.Reply = r.MaxReply(call.Limits.Reply)
 	call.ClusterVersion = x.service.ClusterVersion.Current()
 	call.VersionOffset = x.service.Versions.VersionOffset()
-	// A GET may have a reply of any size. It copies only one value, and a long read would copy that value twice.
+	// GET is exempt from shortReplyBytes. It copies only one value, and restarting it as a long
+	// read would copy that value twice.
 	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead
 	x.shortReply = x.long == nil && !isGet && call.Limits.Reply > shortReplyBytes
 	if x.shortReply {
@@ -143,14 +155,16 @@ func (x *executor) runCommands(r *request.Request) {
 		out.Err = request.ErrBuffersShort
 	}
 	if x.stopped || mustWait {
-		out.W.Buf = before // drop a buffer that has grown since, because no account pays for it
+		// Go back to the original buffer, because a larger one would not be charged to any account.
+		out.W.Buf = before
 		out.Hits = 0
 		out.Misses = 0
 		x.missed = nil
 	}
 }
 
-// isWatch reports whether a request is the one by which WATCH gets the versions of its keys.
+// isWatch reports whether r is the VEGA VERSION request that WATCH uses to fetch the versions of
+// its keys.
 func (x *executor) isWatch(r *request.Request) bool {
 	return r.IsWatch() && r.Form == request.Single && r.Commands[0].Spec.Tag == command.TagVegaVersion
 }
@@ -178,7 +192,7 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 		seed = rand.Uint64() | 1
 	}
 	if spec.Has(command.ReturnsPages) {
-		const expansion = 4 // the buffer of a reply doubles when it grows
+		const expansion = 4 // the reply buffer doubles as it grows
 		x.call.PageLimits = x.service.PageLimits(len(x.out.W.Buf)-x.replyStart, expansion)
 		x.call.PageLimits.Work = x.call.Limits.Work
 	}
@@ -194,16 +208,19 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 	}
 }
 
-// probe executes a blocking write that is expected to find nothing: see request.Request.MayProbe.
+// probe executes a blocking write as a read, in the expectation that it will find nothing. See
+// request.Request.MayProbe.
 func (x *executor) probe(cmd *request.Command) {
 	x.counts = false
 	if !x.call.Probe(cmd.Spec, cmd.Args, x.out.W, x, x.now) {
 		x.out.Err = request.ErrElementArrived
 	}
-	x.version = 0 // a version in the reply of a write means that it has changed the key
+	// A version in the reply to a write would indicate that the key was modified.
+	x.version = 0
 }
 
-// runTransaction executes the commands of a transaction, which share the limits.
+// runTransaction checks a transaction's watched keys and then executes its commands. The reply and
+// work limits apply to the transaction as a whole.
 func (x *executor) runTransaction(r *request.Request) {
 	w := x.out.W
 	limits := &x.call.Limits
@@ -216,7 +233,7 @@ func (x *executor) runTransaction(r *request.Request) {
 		}
 	}
 	w.Array(len(r.Commands))
-	var failures map[int][]byte // error replies, by the index of their command
+	var failures map[int][]byte // error replies by command index
 	for i := range r.Commands {
 		start := len(w.Buf)
 		x.runCommand(r, &r.Commands[i])
@@ -241,7 +258,7 @@ func (x *executor) runTransaction(r *request.Request) {
 	}
 }
 
-// reportMisses sends the events keymiss of a read that has ended.
+// reportMisses sends the keymiss events for a read that has finished.
 func (x *executor) reportMisses() {
 	for _, key := range x.missed {
 		x.service.Host.KeyMissed(key)
@@ -249,7 +266,7 @@ func (x *executor) reportMisses() {
 	x.missed = nil
 }
 
-// addLocks adds the stripes that a command needs.
+// addLocks adds the stripes of cmd's keys to x.locks.
 func (x *executor) addLocks(cmd *request.Command) {
 	keys := cmd.KeyList()
 	x.keyCount += keys.Len()
@@ -262,8 +279,8 @@ func (x *executor) addLocks(cmd *request.Command) {
 	}
 }
 
-// prefetch loads the entries of several keys into the processor's cache together, so that the waits overlap.
-// Their stripes are locked.
+// prefetch loads the entries of several keys into the CPU cache together, so that the cache misses
+// overlap. The keys' stripes must be locked.
 func (x *executor) prefetch() {
 	if len(x.located) < dataset.PrefetchKeys || !x.service.PrefetchesReads() {
 		return
@@ -275,8 +292,8 @@ func (x *executor) prefetch() {
 	loads.Flush()
 }
 
-// Find implements command.Data. It locates keys with the table of slots by which the stripes were locked, even if
-// a split has happened since.
+// Find implements command.Data. It locates keys using the same slot table that was used to lock the
+// stripes, even if a partition has split since then.
 func (x *executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	at := x.only
 	switch {
@@ -292,9 +309,12 @@ func (x *executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, 
 	return at.Stripe(), at.Hash, x.lookUp(at, key, e)
 }
 
-// lookUp finds the live entry of a key whose stripe is locked. The reply must not be sent before the write that
-// it shows is durable. For an entry, even an expired one, that is the write that has set it. For an absent key,
-// it is the last write that may have removed it.
+// lookUp finds the unexpired entry for a key whose stripe is locked.
+//
+// It also advances the reply's log position, because a reply must not be sent until the write that
+// it reflects is durable. If the table contains an entry, even an expired one, that is the write
+// that created the entry. If the key is absent, it is the latest write that could have removed the
+// key.
 func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (found bool) {
 	out := x.out
 	e.ExpireAt = 0
@@ -319,7 +339,8 @@ func (x *executor) IdleSeconds(key []byte) (int64, *resp.Error) {
 
 func asksIdleTime(c request.Command) bool { return c.Spec.Tag == command.TagIdleTime }
 
-// count records a hit or a miss, and returns found.
+// count records the result of a lookup, including the key's version and the hit or miss. It returns
+// found.
 func (x *executor) count(key []byte, e *store.Entry, found bool) bool {
 	x.version = 0
 	if found {
@@ -349,7 +370,7 @@ func (x *executor) unlock() {
 	x.next = 0
 }
 
-// commandCall returns the executor's Call, and allocates it if necessary.
+// commandCall returns the executor's Call, allocating it on first use.
 func (x *executor) commandCall() *command.Call {
 	if x.call == nil {
 		x.call = &command.Call{Account: &x.memory, Polls: x.service.Polls}

@@ -10,11 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// errWrongType refuses a read of a value that the native protocol cannot show. Never change it.
+// errWrongType is returned for a value that the native protocol cannot represent. It is shared and
+// must not be modified.
 var errWrongType = wire.NewError(wire.WrongType,
 	"the value is not a byte string: use the Redis commands of its type")
 
-// get executes a native GET, and returns the key's partition.
+// get executes a native GET and returns the key's partition.
 func (x *executor) get(r *request.Request) *partition.Partition {
 	op := &r.Ops[0]
 	out := x.out
@@ -48,7 +49,7 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 		return nil
 	}
 	if wantsValue && len(e.Value) > budget.Small {
-		charge := len(e.Value) + len(e.Value)/4 // the output buffer grows in steps
+		charge := len(e.Value) + len(e.Value)/4 // allow for the growth of the output buffer
 		if err := x.account.Reserve(charge); err != nil {
 			out.Err = err
 			return nil
@@ -68,8 +69,9 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 	return at.Partition
 }
 
-// getBatch executes a GETBATCH. Each key may be read at a different moment. getBatch returns the partition of the
-// keys, or nil if they are in several.
+// getBatch executes a native GETBATCH. Keys are locked one at a time, so each may be read at a
+// different point in time. It returns the partition that contains the keys, or nil if they span
+// several partitions.
 func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	data := x.service
 	out := x.out
@@ -79,7 +81,8 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	refused := x.refusals()
 	x.touches = true
 
-	// The memory of a key is prefetched two steps of the store.Prefetcher before the key is looked up.
+	// The loop is pipelined: it starts prefetching a key's memory two store.Prefetcher steps before
+	// it looks up the key.
 	const distance = 2 * store.StepLookups
 	prefetch := data.PrefetchesReads()
 	var loads store.Prefetcher
@@ -124,7 +127,8 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	return only
 }
 
-// refusals returns the status of each partition whose read barrier has failed. It returns nil if none has.
+// failedPartitions returns the error status of each partition whose read barrier failed, or nil if
+// no barrier failed.
 func (x *executor) refusals() (refused map[*partition.Partition]wire.Status) {
 	if x.pending == nil {
 		return nil
@@ -140,7 +144,8 @@ func (x *executor) refusals() (refused map[*partition.Partition]wire.Status) {
 	return refused
 }
 
-// appendItem appends the result for one key of a GETBATCH. It returns nil if dst would grow beyond end.
+// appendItem appends the result for one key of a GETBATCH to dst. It returns nil if dst would grow
+// beyond end bytes.
 func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
 	refused map[*partition.Partition]wire.Status, end int,
 ) []byte {

@@ -6,16 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A transaction across partitions is acknowledged before its partitions have applied its writes. Until then it is
-// a pending batch, which locks its keys (package txn). So a read of a key that the batch writes waits for the end
-// of the batch, at every level except local.
+// A cross-partition transaction is acknowledged to its client before the partitions have applied
+// its writes. Until then, each partition holds it as a prepared transaction, which locks its keys
+// (see package txn). To avoid returning a stale value, a read of a key that the transaction writes
+// must wait for the transaction to finish. This applies at every consistency level except local.
 //
-// A read of several keys checks the locks while it holds its stripes. Otherwise a batch could write a, and a
-// later request could write b, between the check and the read. The read would then return the old a and the new
-// b.
+// A multi-key read checks for these locks while it holds its stripe locks. Otherwise, between the
+// check and the read, a transaction could write key a and a later request could write key b. The
+// read would then return the old value of a together with the new value of b.
 
-// isLocked reports whether a read must wait for the pending batch of a partition. Without a batch, that
-// costs one atomic load.
+// isLocked reports whether r must wait for a prepared transaction in the barrier's partition. In
+// the common case that there is no such transaction, the check costs one atomic load.
 func (p *readBarrier) isLocked(r *request.Request) bool {
 	l := p.partition.Locks()
 	obeysLocks := p.level != wire.Local || r.AtLeader
@@ -34,7 +35,8 @@ func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 	return false
 }
 
-// meetsLock reports whether the current read must wait for a pending batch. The executor holds all its stripes.
+// blockedByLock reports whether the current read must wait for a prepared transaction. If so, it
+// adds the transaction to x.pending.prepared. The executor must hold all its stripe locks.
 func (x *executor) meetsLock(r *request.Request) bool {
 	for _, p := range x.pending.barriers {
 		if p.isLocked(r) {
@@ -45,11 +47,13 @@ func (x *executor) meetsLock(r *request.Request) bool {
 	return false
 }
 
-// findEarlierBatches finds the pending batches that a scan or a GETBATCH must wait for. Such a read does not show
-// one moment, so it waits only once. Otherwise it might never find all its keys unlocked.
+// findPrepared collects the prepared transactions that a SCAN or GETBATCH must wait for. These
+// reads do not promise a single point in time, so they wait only once. If they checked again after
+// waiting, they might never find all their keys unlocked.
 func (rd *pendingRead) findEarlierBatches(r *request.Request) {
 	if r.Form != request.MultiOp && r.Form != request.NativeQuery {
-		return // other reads check the locks while they hold their stripes: see meetsLock
+		// Other reads check while they hold their stripe locks. See blockedByLock.
+		return
 	}
 	if rd.waited {
 		return
@@ -61,7 +65,8 @@ func (rd *pendingRead) findEarlierBatches(r *request.Request) {
 	}
 }
 
-// awaitBatches resumes a deferred read when its batches have ended.
+// awaitPrepared arranges for a deferred read to resume when the transactions in rd.prepared have
+// finished.
 func (rd *pendingRead) awaitBatches() {
 	data := rd.reader.service
 	batches := rd.batches

@@ -16,54 +16,69 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A stripe has many keys, and a writer that waits for it keeps the other writers of its partition waiting. So a
-// read may hold its stripes only for command.CheckpointSteps of work and shortReplyBytes of reply. Then it is
-// stopped, and begins again as a long read. A read with more keys than these steps is a long read from its start.
+// A lock stripe covers many keys, and a writer that is waiting for a stripe holds up all other
+// writers in its partition. A read may therefore hold its stripe locks only until it has done
+// command.CheckpointSteps of work or produced shortReplyBytes of reply. At that point it is stopped
+// and restarted as a long read. A request with more than command.CheckpointSteps keys is treated as
+// a long read from the start.
 //
-//   - After the earlier requests of its connection, it locks its stripes again, pins its keys, and unlocks. The
-//     read shows the data of that moment. If it has many keys, writers pass meanwhile: see Dataset.VisitKeys.
-//   - A separate goroutine runs the commands on the pinned entries. The connection's goroutine must not,
-//     because a native connection carries the requests of many clients.
+// A long read has two steps:
 //
-// A long read delays no write, not even one to its own keys. See docs/decisions/0080.
+//   - Once the connection's earlier requests have completed, the read locks its stripes again, pins
+//     the entries of its keys, and unlocks the stripes. The reply reflects the data at that point.
+//     If there are many keys, writers are allowed to proceed during the pinning (see
+//     Dataset.VisitKeys).
+//   - A separate goroutine runs the commands on the pinned entries. This work cannot be done on the
+//     connection's goroutine, because a native connection carries requests from many clients.
+//
+// As a result, a long read does not delay writes, even writes to the keys that it is reading. See
+// docs/decisions/0080.
 
 const (
 	shortReplyBytes = 4 << 20
-	// maxLongReads limits the long reads of one connection, because their replies are in memory at the same time.
+	// maxLongReads is the maximum number of concurrent long reads per connection. It bounds the
+	// number of large replies that are in memory at the same time.
 	maxLongReads = 8
-	// After freeSteps, a long read needs Service.longReadSemaphore, and keeps it for timeSliceSteps. Many long
-	// concurrent reads would leave no processor for Raft and for short requests.
+	// After its first freeSteps of work, a long read must acquire Service.longReadSemaphore, which
+	// it may then hold for timeSliceSteps at a time. Without this limit, many concurrent long reads
+	// would starve Raft and short requests of CPU.
 	freeSteps      = 50_000
 	timeSliceSteps = 1_000_000
-	// hangUpTimeout limits a read whose client has closed its side of the connection. Such a client may still
-	// wait for the reply.
+	// hangUpTimeout is how long a read may run if its client has closed its side of the connection.
+	// The read is not canceled immediately, because such a client may still be waiting for the
+	// reply.
 	hangUpTimeout = 5 * time.Second
-	// maxRetryPause is the longest pause before a read that has lacked memory runs again.
+	// maxRetryPause is the longest backoff before retrying a read that ran out of buffer memory.
 	maxRetryPause = 20 * time.Millisecond
-	// pinnedKeyBytes is the memory of a pinned key, in addition to store.Pinned.Copied.
+	// pinnedKeyBytes is the memory overhead of a pinned key, in addition to store.Pinned.Copied.
 	pinnedKeyBytes = 192
-	// visitedKeyBytes is the memory that each key of the request needs during the pinning, also an absent one.
+	// visitedKeyBytes is the memory that pinning needs for each key in the request, whether or not
+	// the key exists.
 	visitedKeyBytes = 64
-	// pinChargeBytes is the unit in which that memory is charged. The first unit is free.
+	// pinChargeBytes is the granularity at which a long read charges memory to its client. Amounts
+	// below it are not charged.
 	pinChargeBytes = 64 << 10
 )
 
-// longRead is the state of a long read from its first step on. It implements request.Step.
+// longRead holds the state of a long read from the time that it pins its keys. It implements
+// request.Step.
 type longRead struct {
 	executor
-	reader     *Reader
-	entries    map[string]*store.Pinned // has the keys that exist
-	pins       []*store.Pinned          // also has the entries that writers have replaced during the pinning
-	charged    int                      // bytes for the entries, the copies of their blobs, and the replies
-	replyBytes int                      // the part of charged for the replies
-	stepsLeft  int                      // until the end of its time slice
-	semaphore  chan struct{}            // the one of Service that it holds, or nil
+	reader  *Reader
+	entries map[string]*store.Pinned // the keys that exist
+	// pins lists every pinned entry, including any that a writer replaced during the pinning.
+	pins       []*store.Pinned
+	charged    int           // bytes charged for entries, copied blobs and replies
+	replyBytes int           // the portion of charged that is for replies
+	stepsLeft  int           // steps remaining in the current time slice
+	semaphore  chan struct{} // the Service semaphore currently held, or nil
 	began      time.Time
 	bundled    bool // see request.MaxBundleTime
 }
 
-// pin is the first step of a long read: it pins the entries of the request's keys. It also returns their
-// partition, as executor.run does. Call start or release next.
+// pin performs the first step of a long read by pinning the entries of the request's keys. Like
+// executor.run, it also returns the keys' partition. The caller must then call either start or
+// release.
 func (x *executor) pin(r *request.Request, partition *partition.Partition) (*longRead, *partition.Partition) {
 	e := &x.entry
 	l := &longRead{reader: x.pending.reader, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
@@ -95,7 +110,9 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 		}
 	})
 	defer x.locks.Unlock()
-	x.meetsLock(r) // if it does, pendingRead.confirm refuses the entries
+	// If a key is locked, this call records the transaction, and pendingRead.confirm then rejects
+	// the pinned entries.
+	x.meetsLock(r)
 	return l, cmp.Or(x.locks.Only(), partition)
 }
 
@@ -111,8 +128,9 @@ func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
 	return true
 }
 
-// start is the second step: it runs the commands on a new goroutine. The reply goes to w, because the output
-// belongs to the connection's goroutine.
+// start performs the second step of a long read by running the commands on a new goroutine. The
+// reply is written to w, because only the connection's goroutine may use the connection's output
+// buffer.
 func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receipt) {
 	out := l.out
 	out.W = w
@@ -135,7 +153,8 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 	})
 }
 
-// runWhenBuffersAllow runs the commands, and runs them again if their reply had to wait for buffers.
+// runWhenBuffersAllow runs the commands. If there is not enough buffer memory for the reply, it
+// waits and retries for up to request.MaxBufferWait.
 func (l *longRead) runWhenBuffersAllow(r *request.Request) {
 	l.runCommands(r)
 	if l.out.Err != request.ErrBuffersShort {
@@ -145,7 +164,7 @@ func (l *longRead) runWhenBuffersAllow(r *request.Request) {
 	defer cancel()
 	for l.out.Err == request.ErrBuffersShort && l.whyStop() == nil && ctx.Err() == nil {
 		l.releaseSemaphore()
-		// The random pause keeps concurrent reads from failing each other again.
+		// Randomize the pause so that concurrent reads do not collide again.
 		if timeutil.Sleep(ctx, rand.N(maxRetryPause)) && l.account.AwaitBuffers(ctx, l.memory.lacked) {
 			l.out.Err = nil
 			l.runCommands(r)
@@ -153,15 +172,17 @@ func (l *longRead) runWhenBuffersAllow(r *request.Request) {
 	}
 }
 
-// chargeReply charges the replies that a transaction has collected so far, or stops the read. A command charges
-// its reply only while it runs, and any number of long reads may be waiting with half a reply.
+// chargeReply charges the client for the replies that a transaction has accumulated so far, and
+// stops the read if that fails. This is necessary because a command charges for its reply only
+// while it is running, and any number of long reads may be waiting with a partial reply.
 func (l *longRead) chargeReply() {
 	if unpaid := cap(l.out.W.Buf) - l.replyBytes; unpaid >= pinChargeBytes && l.take(unpaid) {
 		l.replyBytes += unpaid
 	}
 }
 
-// take charges memory until the end of the read. If buffer-limit does not allow that, take stops the read.
+// take charges memory to the client until the read finishes. If that would exceed buffer-limit,
+// take stops the read and returns false.
 func (l *longRead) take(bytes int) bool {
 	if !l.account.Take(bytes) {
 		l.out.Err = command.ErrBufferLimit
@@ -172,7 +193,8 @@ func (l *longRead) take(bytes int) bool {
 	return true
 }
 
-// MayContinue implements command.Checkpoint.
+// MayContinue implements command.Checkpoint. An ordinary read is stopped at its first checkpoint. A
+// long read continues, but queues for a new time slice when it has used up the current one.
 func (x *executor) MayContinue(steps int) bool {
 	l := x.long
 	if l == nil || l.whyStop() != nil {
@@ -194,7 +216,8 @@ func (x *executor) MayContinue(steps int) bool {
 	return true
 }
 
-// whyStop returns the reason to end the read, or nil. After it has returned a reason, it never returns nil again.
+// checkStop returns the reason why the read must be aborted, or nil if it may continue. Once it has
+// returned an error, it never returns nil again.
 func (l *longRead) whyStop() error {
 	client := l.account.State()
 	switch {
@@ -225,8 +248,9 @@ func (l *longRead) release() {
 	l.account.Give(l.charged)
 }
 
-// Resume implements request.Step. It wakes all waiting reads instead of one, because that one might fail before
-// it starts, and would then wake no other.
+// Resume implements request.Step. It runs when the long read has finished, and wakes the reads that
+// were held back by maxLongReads. It wakes all of them, because a single read might fail before
+// starting and would then never wake the next.
 func (l *longRead) Resume(*request.Reply, int64) (complete bool) {
 	reader := l.reader
 	reader.finished(nil)

@@ -7,19 +7,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A reply such as that of LRANGE grows in steps, and its size is known only at the end. In a burst,
-// each read would build a part of its reply, run out of buffers, and start again, producing garbage
-// faster than Go can collect it. So during a shortage, such a read must first reserve as much as the
-// largest recent reply has needed.
+// This file accounts for the memory of replies that are being built.
+//
+// The reply to a command such as LRANGE grows incrementally, and its size is known only at the end.
+// In a burst of such reads, each one would build part of its reply, run out of buffer memory and
+// start over, producing garbage faster than the runtime can collect it. To prevent this, a read
+// that starts during a memory shortage must reserve, up front, as much memory as the largest recent
+// reply needed.
 
-// shortageLasts is how long reads reserve in advance after one has lacked memory.
+// shortageDuration is how long reads keep reserving memory up front after a read has run out of it.
 const shortageLasts = time.Second
 
-// replyStats describes the memory of all reads on a node. Sizes are in bytes.
+// replyStats tracks the reply memory of all reads on a node. Sizes are in bytes.
 type replyStats struct {
-	charged  atomic.Int64              // by the reads that are running
-	lackedAt atomic.Pointer[time.Time] // when a read last lacked memory
-	largest  atomic.Int64              // the largest reply buffer since that shortage began
+	charged  atomic.Int64              // total charged by running reads
+	lackedAt atomic.Pointer[time.Time] // when a read last ran out of memory
+	largest  atomic.Int64              // largest reply buffer in the current shortage
 }
 
 func (s *replyStats) inShortage() bool {
@@ -27,22 +30,23 @@ func (s *replyStats) inShortage() bool {
 	return at != nil && time.Since(*at) < shortageLasts
 }
 
-// replyMemory is the resp.Account of one read. Sizes are in bytes.
+// replyMemory is the resp.Account for a single read. Sizes are in bytes.
 type replyMemory struct {
 	service *Service
 	client  request.Client
-	grows   bool // the reply is built in steps
+	grows   bool // whether the reply is built incrementally
 
-	used    int // by the running command
-	charged int // to the client, until end
-	lacked  int // the charge that the client's account has rejected
+	used    int // in use by the running command
+	charged int // charged to the client until end is called
+	lacked  int // size of the charge that was rejected, or 0
 }
 
 func (m *replyMemory) begin(service *Service, client request.Client, grows bool) {
 	*m = replyMemory{service: service, client: client, grows: grows}
 }
 
-// end returns the memory. It reports whether the read has failed and should be retried later.
+// end releases the charged memory. It reports whether the read ran out of memory and should be
+// retried later.
 func (m *replyMemory) end() (mustWait bool) {
 	if m.charged > 0 {
 		m.client.Give(m.charged)
@@ -52,8 +56,8 @@ func (m *replyMemory) end() (mustWait bool) {
 	return m.lacked > 0 && m.waitingHelps(m.lacked)
 }
 
-// waitingHelps reports whether this many bytes can be free when other reads have finished, or when
-// clients have read their replies.
+// waitingHelps reports whether the given number of bytes could become available once other reads
+// have finished or clients have consumed their replies.
 func (m *replyMemory) waitingHelps(bytes int) bool {
 	return m.client.ReplyMustWait(bytes) || m.service.Buffers.Shortfall(bytes) <= m.service.replies.charged.Load()
 }
@@ -67,7 +71,7 @@ func (m *replyMemory) Take(n int) bool {
 		stats.largest.Store(int64(needed))
 	}
 	if inShortage && m.grows && m.charged == 0 {
-		// While a buffer grows, the old one is in memory too.
+		// Allow for twice the size, because the old buffer is still in memory while a buffer grows.
 		expected := int(min(2*stats.largest.Load(), m.service.Buffers.RequestCapacity()/2))
 		if !m.chargeUpTo(expected) && m.waitingHelps(expected) {
 			return m.fail(max(expected, needed))
@@ -83,8 +87,8 @@ func (m *replyMemory) Take(n int) bool {
 	return true
 }
 
-// Give implements resp.Account. The memory stays charged until end, so that a transaction keeps its
-// reservation from one command to the next.
+// Give implements resp.Account. The memory remains charged until end is called, so that a
+// transaction keeps its reservation from one command to the next.
 func (m *replyMemory) Give(n int) { m.used -= n }
 
 func (m *replyMemory) chargeUpTo(total int) bool {
@@ -100,7 +104,7 @@ func (m *replyMemory) chargeUpTo(total int) bool {
 	return true
 }
 
-// fail records a shortage, and returns false.
+// fail records a memory shortage and returns false.
 func (m *replyMemory) fail(lacked int) bool {
 	m.lacked = lacked
 	m.service.replies.lackedAt.Store(new(time.Now()))

@@ -11,23 +11,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A deferred read keeps a copy of its request, and looks at its keys later. By then its read barriers have
-// arrived, the earlier replies of its connection are in the output, and the output can take its reply. So waiting
-// reads need no memory for their values.
+// A deferred read saves a copy of its request and accesses its keys later, when its read barriers
+// have completed, the connection's earlier replies have been written to the output buffer, and that
+// buffer has space for the reply. Because the values are not read until then, a waiting read does
+// not use memory for them.
 
-// pendingRead is a read in a cluster, or a long read that has not begun. It implements request.Step.
+// pendingRead holds the state of a read that may have to be deferred: any read in a cluster, or a
+// long read that has not started yet. It implements request.Step.
 type pendingRead struct {
 	reader   *Reader
 	route    dataset.Route
 	barriers []*readBarrier
 	barrierWait
-	ownW    *resp.Writer // the reply's own buffer, which a long read uses instead of the output
+	// ownW is the reply's private buffer, which a long read uses instead of the connection's output
+	// buffer.
+	ownW    *resp.Writer
 	request request.Copy
-	began   time.Time // zero unless the client wants timing
-	since   int64     // the time of its arrival in unix ms, for the timeout
+	began   time.Time // zero unless the client requested timing
+	since   int64     // arrival time in Unix ms, for the timeout
 
-	// batches are the transactions across partitions that the read must wait for. If waited is set, lockErr is
-	// the outcome of the last such wait.
+	// prepared lists the cross-partition transactions that the read must wait for. If waited is
+	// true, lockErr is the result of the most recent wait.
 	batches []partition.PendingBatch
 	waited  bool
 	lockErr error
@@ -47,7 +51,7 @@ func (reader *Reader) newPendingRead(r *request.Request, at *dataset.Route) *pen
 	return rd
 }
 
-// postpone defers the reply. Resume is called when all barriers have arrived.
+// postpone defers the reply. Resume will be called once all the barriers have completed.
 func (rd *pendingRead) postpone(r *request.Request) {
 	reader := rd.reader
 	rd.request.Set(r)
@@ -60,7 +64,8 @@ func (rd *pendingRead) postpone(r *request.Request) {
 	rd.await(rd.barriers, later)
 }
 
-// Resume implements request.Step.
+// Resume implements request.Step. It tries to execute the deferred read, and returns false if the
+// read has to wait again or is continuing as a long read.
 func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	reader := rd.reader
 	if slices.ContainsFunc(rd.barriers, (*readBarrier).mustWait) {
@@ -77,7 +82,8 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 		return false
 	}
 	if rd.isLong && rd.run(r, out) {
-		reader.copiedBytes -= rd.request.Size() // no recycle: the long read still uses the request
+		// Do not recycle rd, because the long read is still using its request.
+		reader.copiedBytes -= rd.request.Size()
 		return false
 	}
 	if rd.batches != nil {
@@ -91,8 +97,9 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	return true
 }
 
-// run reads, and then checks that the barriers were valid all the time. If it sets batches or isLong, it writes
-// no reply, and the read must run again. If started is true, a long read has taken over out.
+// run executes the read and then verifies that its barriers remained valid throughout. If run sets
+// rd.prepared or rd.isLong, it has not written a reply, and the read must be run again. If started
+// is true, a long read has taken ownership of out.
 func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool) {
 	reader := rd.reader
 	info := dataset.Receipt{Began: dataset.TimingStart(r)}
@@ -132,7 +139,8 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 	return false
 }
 
-// confirm reports whether the client may get the values that were read, and completes their receipt.
+// confirm reports whether the values that were read may be sent to the client. It also fills in the
+// consistency level and partition of the receipt.
 func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 	if rd.batches != nil {
 		return false
@@ -142,7 +150,7 @@ func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 			out.Err = err
 			return false
 		}
-		info.Level = max(info.Level, p.grant.Level) // levels are numbered from strong to weak
+		info.Level = max(info.Level, p.grant.Level) // higher levels are weaker
 	}
 	if len(rd.barriers) == 1 {
 		p := rd.barriers[0]
@@ -152,8 +160,8 @@ func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 	return out.Err == nil
 }
 
-// refusal renews the barriers. It returns an error if no partition may be read, or if the client's timeout has
-// passed.
+// checkReadable renews the barriers. It returns an error if none of the partitions may be read, if
+// waiting for a prepared transaction failed, or if the client's timeout has expired.
 func (rd *pendingRead) refusal(r *request.Request) error {
 	readable := len(rd.barriers) == 0
 	for _, p := range rd.barriers {

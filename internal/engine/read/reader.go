@@ -7,21 +7,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Service has the state that all readers of a node share. It is safe for concurrent use.
+// Service holds the state that is shared by all readers on a node. It is safe for concurrent use.
 type Service struct {
 	*dataset.Dataset
 	Absences Absences
 
 	replies replyStats
 
-	// longReadSemaphore has one element for each long read that is using its time slice: see long.go.
+	// longReadSemaphore limits how many long reads use the CPU at the same time. A long read holds
+	// one slot for the duration of a time slice. See long.go.
 	longReadSemaphore chan struct{}
-	// longStepSemaphore replaces longReadSemaphore for a single step that exceeds a time slice, such as one match
-	// of a regular expression. Nothing can interrupt such a step, so other long reads must not wait for it.
+	// longStepSemaphore is used instead of longReadSemaphore for a single step that is longer than
+	// a time slice, such as one regular expression match. Such a step cannot be interrupted, so it
+	// must not hold up other long reads.
 	longStepSemaphore chan struct{}
 }
 
-// New returns the Service of a node. Call Absences.Stop when the node stops.
+// New returns the read Service for a node. The caller must call Absences.Stop when the node shuts
+// down.
 func New(data *dataset.Dataset) *Service {
 	s := &Service{
 		Dataset:           data,
@@ -32,24 +35,25 @@ func New(data *dataset.Dataset) *Service {
 	return s
 }
 
-// Reader executes the reads of one client directly on the tables, without a read barrier. That is correct on a
-// single node, where the tables have every acknowledged write.
+// Reader executes one client's reads directly on the tables, without a read barrier. This is
+// sufficient on a standalone node, whose tables always contain every acknowledged write.
 type Reader struct {
 	executor
 	finished dataset.Finished
 
-	copiedBytes int // the size of the requests that deferred reads have copied
-	// longReads counts the long reads that are running. Beyond maxLongReads, further ones wait in waitingReads.
+	copiedBytes int // total size of the requests copied by deferred reads
+	// longReads is the number of long reads in progress. When it reaches maxLongReads, additional
+	// long reads queue in waitingReads.
 	longReads    int
 	waitingReads []*request.Reply
 }
 
-// NewReader returns the Reader of a client.
+// NewReader returns a Reader for a client.
 func (s *Service) NewReader(client request.Client, finished dataset.Finished) Reader {
 	return Reader{executor: executor{service: s, account: client}, finished: finished}
 }
 
-// Read executes a request that changes nothing. It works like request.Backend.Execute.
+// Read executes a read-only request. It follows the contract of request.Backend.Execute.
 func (reader *Reader) Read(r *request.Request, at *dataset.Route, out *request.Reply) (pending bool) {
 	began := dataset.TimingStart(r)
 	reader.begin(r, at.Slots, nil, out)
@@ -64,10 +68,12 @@ func (reader *Reader) Read(r *request.Request, at *dataset.Route, out *request.R
 	return false
 }
 
-// maxCopiedBytes limits the memory of the requests that the deferred reads of one client have copied.
+// maxCopiedBytes limits the total size of the requests that one client's deferred reads have
+// copied.
 const maxCopiedBytes = 1 << 20
 
-// Full reports whether the client must wait for its deferred reads before it sends further requests.
+// Full reports whether the client must wait for its deferred reads to finish before submitting more
+// requests.
 func (reader *Reader) Full() bool { return reader.copiedBytes >= maxCopiedBytes }
 
 // Trim frees the buffers of an idle client.

@@ -12,16 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
 )
 
-// replica is a ReplicaReader whose test decides when read barriers arrive. It implements dataset.Leadership.
+// replica is a test fixture for a ReplicaReader. It implements dataset.Leadership, so that the test
+// controls when read barriers complete.
 type replica struct {
 	dataset.Leadership
 	data   *dataset.Dataset
 	client *enginetest.Client
 	reader ReplicaReader
 
-	waiters []partition.ReadWaiter // one for each ReadIndex round
-	endErr  error                  // the result of EndRead
-	arg     uint64                 // of the last BeginRead
+	waiters []partition.ReadWaiter // one per ReadIndex round
+	endErr  error                  // returned by EndRead
+	arg     uint64                 // argument of the latest BeginRead
 }
 
 func newReplica(t *testing.T) *replica {
@@ -53,7 +54,8 @@ func (f *replica) get(level wire.Consistency) *request.Request {
 	return r
 }
 
-// startNative starts a linearizable read that cannot wait in the input of its connection.
+// startNative starts a linearizable native read. Unlike a RESP command, it cannot wait in the
+// connection's input buffer, so it must be deferred.
 func (f *replica) startNative(t *testing.T) {
 	t.Helper()
 	r := f.get(wire.Linearizable)

@@ -12,13 +12,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// check is the second step of a read in one partition. Any replica can run it after a read barrier.
+// check describes the second step of a cross-partition read for one partition: it verifies that the
+// keys read in the first step have not changed. Any replica can run a check after passing a read
+// barrier.
 type check struct {
-	idle      bool   // first wait until no batch is pending
-	unchanged bool   // the partition must have no entry after index
-	index     uint64 // the absent keys were absent at this index, or at a later one
-	// lastSlot is where the sender believes the partition to end. It counts only with unchanged. A sender that
-	// has not heard of a split has not listed the keys of the new partition.
+	idle      bool   // wait for a prepared transaction, whatever its keys
+	unchanged bool   // require that no entry was applied after index
+	index     uint64 // the absent keys were read at this index or later
+	// lastSlot is the partition's last slot according to the sender. It is compared only if
+	// unchanged is set, to detect a sender that is unaware of a split and has therefore not listed
+	// the keys of the new partition.
 	lastSlot int
 	keys     []command.KeyVersion
 }
@@ -37,9 +40,10 @@ func (c *check) encode(out exchange.Writer) exchange.Writer {
 
 // checkResult is the result of a check.
 type checkResult struct {
-	// index is an index at which the replica had every write to the keys that took effect before the barrier.
+	// index is a log index at which the replica had applied every write to the keys that took
+	// effect before the barrier.
 	index      uint64
-	clock      int64 // the leader's time during the check, in unix ms; 0 if it is unknown
+	clock      int64 // leader's time at the check in Unix ms, or 0 if unknown
 	allChanged bool
 	changed    []int // indexes into check.keys
 }
@@ -88,7 +92,7 @@ func (s *Service) confirmRead(
 	return err
 }
 
-// check decodes a check, and runs it at the leader.
+// check decodes a check and runs it on this node, which is the partition's leader.
 func (s *Service) check(
 	ctx context.Context, p *partition.Partition, level wire.Consistency, in *exchange.Reader,
 ) (checkResult, error) {
@@ -99,12 +103,12 @@ func (s *Service) check(
 	return c.run(ctx, beginBarrier(s.data, p, level, 0))
 }
 
-// barrier is a read barrier of a replica on this node. It implements partition.ReadWaiter.
+// barrier is a read barrier on one of this node's replicas. It implements partition.ReadWaiter.
 type barrier struct {
 	data    *dataset.Dataset
 	replica *partition.Partition
 	grant   partition.ReadGrant
-	result  chan error // gets one value
+	result  chan error // receives exactly one value
 }
 
 // beginBarrier requests a read barrier without waiting for it, so that several barriers can share a read round.
@@ -113,7 +117,9 @@ func beginBarrier(data *dataset.Dataset, p *partition.Partition, level wire.Cons
 	b := &barrier{data: data, replica: p, result: make(chan error, 1)}
 	var err error
 	b.grant, err = data.Leadership.BeginRead(p, level, arg, b)
-	if err == nil && b.grant.Recheck { // the values were read before the barrier
+	// The values were read before the barrier was requested, so the grant can be rechecked
+	// immediately.
+	if err == nil && b.grant.Recheck {
 		err = data.Leadership.EndRead(p, b.grant)
 	}
 	if err != nil || !b.grant.Wait {
@@ -125,8 +131,8 @@ func beginBarrier(data *dataset.Dataset, p *partition.Partition, level wire.Cons
 func (b *barrier) Done()            { b.result <- nil }
 func (b *barrier) Failed(err error) { b.result <- err }
 
-// run waits for a barrier, and then compares the keys with its replica. The caller must discard the result if a
-// snapshot has replaced the replica meanwhile.
+// run waits for the barrier and then compares the keys with the barrier's replica. The caller must
+// discard the result if a snapshot has replaced the replica's data in the meantime.
 func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err error) {
 	select {
 	case err = <-b.result:
@@ -136,8 +142,8 @@ func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err er
 	if err != nil {
 		return result, err
 	}
-	// A batch that is pending now may have been acknowledged already, so the read must wait for it. A batch that
-	// begins later counts as coming after the read.
+	// A transaction that is already prepared may have been acknowledged to its client, so the read
+	// must wait for it. A transaction that is prepared later is ordered after the read.
 	p := b.replica
 	err = awaitFinish(ctx, p, func(l *partition.Locks) bool {
 		return c.idle || slices.ContainsFunc(c.keys, func(k command.KeyVersion) bool { return l.Writes(k.Key) })
@@ -156,8 +162,8 @@ func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err er
 			result.changed = append(result.changed, i)
 		}
 	}
-	// A split changes the slots before it removes the moved keys from the table. So if a key was missing above
-	// because of a split, the slots show that split now.
+	// A split updates the slot table before it removes the moved keys. Therefore, if a key was
+	// missing in the loop above because of a split, the slot table loaded here reflects that split.
 	slots := b.data.Slots.Load()
 	moved := slices.ContainsFunc(c.keys, func(k command.KeyVersion) bool { return slots.Of(k.Key) != p.Number })
 	_, last := slots.Range(p.Number)
@@ -167,7 +173,9 @@ func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err er
 	return result, nil
 }
 
-// isCurrent reports whether a key has not changed since a replica has shown it, at the index since or later.
+// isCurrent reports whether a key is unchanged since it was read from a replica that had applied at
+// least the log index since. An absent key is considered changed if any key in its lock stripe has
+// been removed after that index, because the key may have been created and deleted again.
 func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
 	stripe, h := p.Table.LockKey(check.Key)
 	if _, known := stripe.HighestRemoved(); !known && check.Version == 0 {

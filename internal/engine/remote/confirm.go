@@ -11,39 +11,43 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Read is a key as an attempt has found it.
+// Read records the state in which an attempt found a key.
 type Read struct {
 	Key       string
 	Partition int
 	Version   uint64 // 0 if the key was absent or had expired
-	ExpireAt  int64  // in unix ms, even if the key had expired; 0 if it has no expiry
+	ExpireAt  int64  // in Unix ms, even if already expired; 0 means no expiry
 }
 
-// Confirmation is the result of View.Confirm. It never changes.
+// Confirmation is the result of View.Confirm. It is immutable.
 type Confirmation struct {
-	// Current is set if nothing that the attempt has read has changed.
+	// Current is true if none of the data that the attempt read has changed.
 	Current bool
 
 	slots      *ring.Table
-	partitions map[int]checkedPartition // those for which the check has succeeded
-	stale      map[string]bool          // the keys that are not known to be unchanged
-	reads      map[string]Read          // by key; filled only if a key is stale
+	partitions map[int]checkedPartition // partitions whose check completed
+	stale      map[string]bool          // keys that changed or could not be checked
+	reads      map[string]Read          // by key; nil if Current is true
 }
 
-// checkedPartition describes both steps of a read in one partition.
+// checkedPartition records both steps of a read for one partition.
 type checkedPartition struct {
-	since uint64 // the first step read the partition at this index, or at a later one
+	since uint64 // the first step read the partition at this index or later
 	checkResult
 }
 
-// Confirm is the second step of a read. level is wire.Linearizable or wire.Lease. listed says that the jobs depend
-// on all keys, as for Commit: then any write since the reservation counts as a change. The error is never
-// ErrStalled: the keys of a partition that does not answer count as stale.
+// Confirm performs the second step of a read by checking that the keys in reads have not changed.
+// level must be wire.Linearizable or wire.Lease. As in Commit, listed means that the jobs depend on
+// the entire set of keys, in which case any write since the reservation counts as a change.
+//
+// Confirm never returns ErrStalled. If a partition does not respond, its keys are reported as
+// stale.
 func (v *View) Confirm(reads []Read, listed bool, level wire.Consistency) (*Confirmation, error) {
 	checks := v.checksOf(reads, listed)
 	results := map[int]checkResult{}
 
-	// The local barriers make progress while the leaders of the other partitions are asked.
+	// Start the local barriers first, so that they make progress while the other partitions'
+	// leaders are queried.
 	barriers, others := v.beginBarriers(checks, level)
 	err := v.checkAtLeaders(others, level, results)
 	failed := v.checkLocally(barriers, checks, results)
@@ -101,7 +105,8 @@ func (v *View) checksOf(reads []Read, listed bool) map[int]*check {
 	return checks
 }
 
-// beginBarriers requests a barrier for each check that a local replica can run, and returns the other checks.
+// beginBarriers requests a barrier for each check that a local replica can run. It returns the
+// barriers and the remaining checks.
 func (v *View) beginBarriers(checks map[int]*check, level wire.Consistency) (_ []*barrier, others map[int]*check) {
 	var barriers []*barrier
 	others = map[int]*check{}
@@ -119,8 +124,8 @@ func (v *View) beginBarriers(checks map[int]*check, level wire.Consistency) (_ [
 	return barriers, others
 }
 
-// checkLocally runs the checks of barriers, and adds to results. It returns the checks that have failed, for
-// example because this node's follower lags.
+// checkLocally runs the check for each barrier and stores the outcome in results. It returns the
+// checks that could not be completed, for example because the local follower is lagging.
 func (v *View) checkLocally(barriers []*barrier, checks map[int]*check, results map[int]checkResult) map[int]*check {
 	ctx, end := v.beginWait(v.timeout)
 	defer end()
@@ -137,7 +142,8 @@ func (v *View) checkLocally(barriers []*barrier, checks map[int]*check, results 
 	return failed
 }
 
-// checkAtLeaders sends checks to the leaders of their partitions, and adds to results.
+// checkAtLeaders sends checks to the leaders of their partitions and stores the outcomes in
+// results.
 func (v *View) checkAtLeaders(checks map[int]*check, level wire.Consistency, results map[int]checkResult) error {
 	kind := exchange.Confirm
 	if v.client.data.ClusterVersion.Current() >= clusterversion.V4 {
@@ -156,8 +162,9 @@ func (v *View) checkAtLeaders(checks map[int]*check, level wire.Consistency, res
 	})
 }
 
-// HasOneBusyPartition reports whether exactly one partition has changed any of the keys. If so, the next attempt
-// to read them can succeed although that partition keeps changing: see ShowsOneMoment.
+// HasOneBusyPartition reports whether the stale keys among keys all belong to exactly one
+// partition. If so, the next attempt to read them can succeed even if that partition keeps
+// changing. See IsConsistent.
 func (c *Confirmation) HasOneBusyPartition(keys []string) bool {
 	busy := map[int]bool{}
 	for _, key := range keys {
@@ -168,7 +175,8 @@ func (c *Confirmation) HasOneBusyPartition(keys []string) bool {
 	return len(busy) == 1
 }
 
-// Continue makes Confirm verify that absent keys have also been absent since the attempt that led to earlier.
+// Continue links the current attempt to the previous one, whose Confirmation is earlier. Confirm
+// will then verify that absent keys have been absent since that previous attempt.
 func (v *View) Continue(earlier *Confirmation) {
 	for number, p := range earlier.partitions {
 		if s := v.stateOf(number); s.absentSince == nil || p.since < *s.absentSince {
@@ -177,9 +185,10 @@ func (v *View) Continue(earlier *Confirmation) {
 	}
 }
 
-// ShowsOneMoment reports whether the keys that a job has used all had their values at one moment after the job
-// arrived. earlier is nil, or the Confirmation of the job's previous attempt, which was passed to View.Continue.
-// The package comment explains the rule under "Busy keys".
+// IsConsistent reports whether the values that a job read for keys all existed at a single point in
+// time after the job arrived. earlier is either nil or the Confirmation of the job's previous
+// attempt, which must have been passed to View.Continue. See "Busy keys" in the package comment for
+// the reasoning.
 func (c *Confirmation) ShowsOneMoment(keys []string, earlier *Confirmation) bool {
 	if !slices.ContainsFunc(keys, func(key string) bool { return c.stale[key] }) {
 		return true
@@ -202,14 +211,15 @@ func (c *Confirmation) ShowsOneMoment(keys []string, earlier *Confirmation) bool
 	number := busy[0].Partition
 	first := earlier.partitions[number]
 	second := c.partitions[number]
-	// A partition has no clock if its check has failed, or if a node of an older release has run it.
+	// The clock is zero if the partition's check failed or was run by a node with an older release.
 	if first.clock == 0 || second.clock == 0 || second.since < first.index {
 		return false
 	}
 	for _, read := range busy {
-		// A single key is read atomically. Several keys must all be as they were at one index.
+		// A single key is always read atomically. Several keys must all reflect the same log index.
 		atomic := len(busy) == 1 || (read.Version != 0 && read.Version <= second.since)
-		// The job judged expiry by this node's clock, but only the leader's clock counts.
+		// The job checked expiry against this node's clock, but the leader's clock is
+		// authoritative.
 		mayHaveExpired := read.ExpireAt != 0 && (read.Version == 0 || command.Expired(read.ExpireAt, second.clock))
 		if read.Partition != number || !atomic || mayHaveExpired {
 			return false

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// idleLeader leads every partition.
+// idleLeader is a fake node that leads every partition and grants reads immediately.
 type idleLeader struct {
 	dataset.Node
 	dataset.Leadership
@@ -25,8 +25,9 @@ func (idleLeader) BeginRead(*partition.Partition, wire.Consistency, uint64, part
 	return partition.ReadGrant{}, nil
 }
 
-// The partition was split just before the script reserved it. So its index has not changed since then, but a
-// coordinator that still knows one partition has listed only half of the keys.
+// The partition split just before a script reserved it. Its log index has therefore not changed
+// since the reservation, but a coordinator that is unaware of the split has listed only half of the
+// keys. The check must detect this from the slot range.
 func TestConfirm_RefusesAListingFromBeforeASplit(t *testing.T) {
 	var slots atomic.Pointer[ring.Table]
 	slots.Store(ring.Even(2))
@@ -42,17 +43,20 @@ func TestConfirm_RefusesAListingFromBeforeASplit(t *testing.T) {
 			t.Fatal(err)
 		}
 		answer := exchange.NewReader(out)
-		answer.Number() // the index
+		answer.Number() // skip the index
 		if refused := answer.Bool(); refused != wantRefused {
 			t.Errorf("a coordinator that knows %d partitions: refused is %v", partitions, refused)
 		}
 	}
 }
 
+// This test covers the rule described under "Busy keys" in the package comment. Keys a and b are in
+// partition 0, and key x is in partition 1.
 func TestConfirmation_ToleratesOnlyBusyKeysThatShowOneMoment(t *testing.T) {
 	const clock = 1000
 	slots := ring.Even(2)
-	// attempt returns the result of an attempt that has read the keys at the index since, and checked them 10 later.
+	// attempt returns the Confirmation for an attempt that read its keys at index since and checked
+	// them at since+10. stale lists the keys that had changed.
 	attempt := func(since uint64, stale string, reads ...Read) *Confirmation {
 		checked := checkedPartition{since, checkResult{index: since + 10, clock: clock}}
 		c := &Confirmation{slots: slots, stale: map[string]bool{}, reads: map[string]Read{}}

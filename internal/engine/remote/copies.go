@@ -9,41 +9,47 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A job gets no copy of a large value of which this node has no replica. Its commands go to the leader instead
-// (execute.go), and the table of copies has an empty string as a placeholder.
+// A job works on private copies of its keys, but copying a large value from another node would be
+// expensive. If this node has no replica of such a value, the job's table of copies holds an empty
+// string as a placeholder, and commands that use the key are sent to its leader (execute.go).
 //
-// The value is fetched after all if the commands have cost as much as fetching it would. It is also fetched if
-// the leader cannot execute a command: because the command has patterns, uses large values of two partitions, or
-// creates a large new value.
+// The value is fetched after all once these round trips have cost as much as the transfer would. It
+// is also fetched if the leader cannot execute a command, which is the case if the command uses key
+// patterns, uses large values from two partitions, or creates a large new value.
 
-// roundTripBytes is the size of a value whose transfer costs about as much as a round trip.
+// roundTripBytes is the amount of data that costs about as much to transfer as one round trip.
 const roundTripBytes = 16 << 10
 
-// slowBytes is the size of a value whose transfer makes a job slow.
+// slowBytes is the value size above which fetching the value makes a job slow.
 const slowBytes = 2 << 20
 
-// Workspace owns the copies of an attempt. Only the goroutine of the View uses it.
+// Workspace owns the private copies of keys that an attempt works on. It is used only by the View's
+// goroutine.
 type Workspace interface {
 	Table() *store.Table
-	// BeginSlowStep is called before a wait that must not delay other jobs. An error ends the job's attempt.
+	// BeginSlowStep is called before an operation that takes too long for other jobs to wait behind
+	// it. If it returns an error, the job's attempt is aborted.
 	BeginSlowStep() error
-	// Replace removes the copy of a key, and calls load, which adds about the given number of bytes to the table.
+	// Replace removes the copy of a key and then calls load, which adds approximately the given
+	// number of bytes to the table.
 	Replace(key string, bytes int, load func() error) error
 }
 
-// remoteKey is a key whose value has stayed at its leader, and whose copy is a placeholder.
+// remoteKey describes a key whose value has been left on its leader. The local copy is a
+// placeholder.
 type remoteKey struct {
 	key       string
-	version   uint64   // at its leader
-	writes    [][]byte // the entries with which the attempt has changed the key so far
+	version   uint64   // version on the leader
+	writes    [][]byte // the attempt's writes to the key so far, as log entries
 	partition int
 	kind      uint8
-	bytes     int // the size of the value
+	bytes     int // size of the value
 	trips     int
 }
 
-// Copy adds a key of a partition for which Open has returned false to the workspace, and returns the
-// fields of its Read. version is 0 if the key is absent, or has expired at now. The copy has the version 0.
+// Copy fetches a key from its leader and adds it to the workspace. It is used for partitions for
+// which Open returned false. The results are the fields for the key's Read, where version is 0 if
+// the key is absent or has expired as of now. The copy itself is stored with version 0.
 func (v *View) Copy(partition int, key string, now int64) (version uint64, expireAt int64, err error) {
 	value, err := v.fetchSmall(partition, key)
 	if err != nil {
@@ -58,7 +64,8 @@ func (v *View) Copy(partition int, key string, now int64) (version uint64, expir
 	return value.version, value.expireAt, v.put(key, value, 0)
 }
 
-// put replaces the copy of a key with a value that its leader has sent, or with a placeholder.
+// put replaces the copy of a key with the value that its leader sent, or with a placeholder if the
+// value was omitted.
 func (v *View) put(key string, value *fetchedValue, version uint64) error {
 	size := len(key)
 	if value.complete() {
@@ -71,17 +78,17 @@ func (v *View) put(key string, value *fetchedValue, version uint64) error {
 	return v.workspace.Replace(key, size, func() error { return value.load(v.workspace.Table(), []byte(key), version) })
 }
 
-// HasPlaceholders reports whether any copy is only a placeholder.
+// HasPlaceholders reports whether any of the copies is a placeholder.
 func (v *View) HasPlaceholders() bool { return len(v.remoteKeys) > 0 }
 
-// ShowKind gives the entry of a placeholder the kind of its value.
+// ShowKind sets e.Kind to the kind of the real value if e is a placeholder.
 func (v *View) ShowKind(e *store.Entry) {
 	if d := v.remoteKeys[string(e.Key)]; d != nil {
 		e.Kind = d.kind
 	}
 }
 
-// findCopy returns the entry of a copy, which is empty if the key is absent.
+// findCopy returns the workspace's entry for key, or the zero Entry if the key is absent.
 func (v *View) findCopy(key []byte) (e store.Entry) {
 	t := v.workspace.Table()
 	if h := t.Hash(key); !t.Stripe(h).Find(h, key, &e) {
@@ -90,7 +97,8 @@ func (v *View) findCopy(key []byte) (e store.Entry) {
 	return e
 }
 
-// FetchValues replaces the placeholders of keys with copies. The error may be ErrChanged.
+// FetchValues replaces any placeholders among keys with real copies, and reapplies the attempt's
+// writes to them. It returns ErrChanged if another client has modified one of the keys.
 func (v *View) FetchValues(keys ...[]byte) error {
 	for _, key := range keys {
 		d := v.remoteKeys[string(key)]
@@ -120,16 +128,17 @@ func (v *View) FetchValues(keys ...[]byte) error {
 	return nil
 }
 
-// route says to which leader a command is sent, and with which keys.
+// route specifies which partition's leader executes a command, and which keys are sent to it.
 type route struct {
 	partition  int
 	remoteKeys []*remoteKey
-	// others are the command's keys that the leader does not have. Their copies are sent with the command.
+	// others lists the command's remaining keys. Their copies are sent along with the command.
 	others [][]byte
 }
 
-// routeOf decides where a command is executed. It returns nil if the command must run on this node. All its keys
-// have real copies then.
+// routeOf decides where to execute a command that uses keys. It chooses the leader of the largest
+// remote value, unless fetching that value has become cheaper. A nil route means that the command
+// must run on this node, in which case all its keys have real copies.
 func (v *View) routeOf(keys [][]byte) (*route, error) {
 	var largest *remoteKey
 	for _, key := range keys {
@@ -165,9 +174,12 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 	return r, v.FetchValues(r.others...)
 }
 
-// Execute lets a leader execute a command if one of its keys has a placeholder, and brings the copies up to date.
-// The copies that the command has changed get the given version. If the outcome is nil, nothing was executed, and
-// all keys have real copies. The error may be ErrChanged.
+// Execute runs a command on a leader if one of its keys is a placeholder, and then updates the
+// local copies. Copies that the command modified are assigned the given version.
+//
+// A nil Outcome with a nil error means that the command has had no effect and all its keys now have
+// real copies, so the caller must run it locally. Execute returns ErrChanged if another client has
+// modified a key that is a placeholder.
 func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, error) {
 	r, err := v.routeOf(keys)
 	if r == nil || err != nil {
@@ -178,7 +190,7 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 		return outcome, err
 	}
 	oneKey := len(r.remoteKeys)+len(r.others) == 1
-	repeatable := oneKey || outcome.Steps.Len() > 0 // key by key
+	repeatable := oneKey || outcome.Steps.Len() > 0 // the write can be replayed key by key
 	for key, value := range outcome.changed {
 		if !value.complete() && (v.remoteKeys[key] == nil || !repeatable) {
 			return nil, v.FetchValues(keys...)

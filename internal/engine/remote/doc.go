@@ -1,57 +1,69 @@
-// Package remote lets a job use the keys of partitions that other nodes lead. It has both ends of the
-// requests for that: a View sends them, and the Service of a partition's leader answers.
+// Package remote lets a job (a script or transaction that is executed optimistically) access keys
+// in partitions that are led by other nodes. It implements both sides of the protocol: a View sends
+// requests on behalf of one attempt to run a batch of jobs, and the Service on each partition's
+// leader handles them.
 //
 //	view.Begin()
-//	refused := view.Reserve(request)     // only after conflicts
-//	local, err := view.Open(partition)   // true: read this node's replica. Otherwise view.Copy
-//	err = view.Commit(parts)             // or, if nothing was written, view.Confirm(…)
+//	rejected := view.Reserve(request)    // only after conflicts
+//	local, err := view.Open(partition)   // if true, read the local replica; otherwise call view.Copy
+//	err = view.Commit(parts)             // or view.Confirm(…) if nothing was written
 //	view.End()
 //
-// Nothing that a View returns needs to be current: a follower lags, and a reservation can end at any
-// time. Only progress depends on that. Commit and Confirm check every key.
+// The data that a View returns may be stale, because followers lag and a reservation can expire at
+// any time. This affects only progress, not correctness, because Commit and Confirm validate every
+// key.
 //
-// # Reads in two steps
+// # Two-step reads
 //
-// A read across partitions needs neither the coordinator nor a log. It collects its keys from any
-// replicas. Then it checks, behind a read barrier for each partition, that they still have these versions
-// (Confirm). If so, all had them at the end of the first step, which is the moment of the read. A key
-// that was absent must not have existed since the index of its replica. This node's replicas run the checks,
-// and their barriers share one read round. The leader runs a check if there is no usable replica here.
+// A cross-partition read does not need the transaction coordinator or a log entry. In the first
+// step, it collects its keys from any replicas. In the second step (Confirm), it passes a read
+// barrier for each partition and checks that the keys still have the versions that it read. If they
+// do, all the keys had these versions at the end of the first step, which is the point at which the
+// read takes effect. For a key that was absent, the check is that the key has not existed at any
+// time since the log index at which it was read.
+//
+// The checks run on this node's replicas where possible, and their barriers share a single read
+// round. If a partition has no usable local replica, its leader runs the check.
 //
 // # Busy keys
 //
-// A key that changes during every round trip would fail every check. But the keys of one partition do not
-// have to pass the second attempt's check:
+// A key that changes during every round trip would fail every check. However, the keys in one
+// partition are allowed to fail the check in a second attempt. Consider this example, in which the
+// numbers are versions:
 //
 //	           first attempt           second attempt
 //	           read      barrier 1     read      barrier 2
 //	key a      1         changed       2         changed
 //	key b      7         unchanged     7         unchanged
 //
-// The second attempt read a behind barrier 1, so a was 2 at some moment between the start of that barrier and
-// the read. b was 7 during all that time. So the values 2 and 7 existed together, and the job may return them
-// without another attempt (Confirmation.ShowsOneMoment).
+// The second attempt read key a after barrier 1, so a was at version 2 at some point between the
+// start of that barrier and the read. Key b was at version 7 throughout that interval. Versions 2
+// and 7 therefore existed at the same time, and the job may return their values without another
+// attempt. See Confirmation.IsConsistent.
 //
-// The argument fails for busy keys in two partitions, because each value may have been current at another moment.
-// Such a job goes to the coordinator, which can reserve its keys.
+// This argument does not hold if there are busy keys in two partitions, because the two values may
+// have been current at different times. Such a job is sent to the coordinator, which can reserve
+// its keys.
 //
-// # Partitions that do not answer
+// # Unresponsive partitions
 //
-// A View waits only for a short time, because a batch has the jobs of many clients. Then the partition
-// counts as stalled. Its jobs wait for a Delay outside of their batch, while a probe waits for the
-// partition (stalls.go).
+// A View waits only briefly for a response, because a batch contains the jobs of many clients. If
+// the wait times out, the partition is considered stalled. The jobs that need it leave their batch
+// and wait on a Delay, while a background probe waits for the partition to respond again
+// (stalls.go).
 //
 // # Requests
 //
-// The fields are those of exchange.Writer. … repeats up to the end.
+// The fields below are encoded with exchange.Writer. A field or group marked with … repeats until
+// the end of the message.
 //
-//	request          fields                                         answer
-//	AwaitReservable  –                                              – (when the partition can be reserved whole)
-//	Reserve          owner, lease ms, whole, slow, key…             index, clock, all refused, refused key…
+//	request          fields                                         reply
+//	AwaitReservable  –                                              – (once the whole partition can be reserved)
+//	Reserve          owner, lease ms, whole, slow, key…             index, clock, all rejected, rejected key…
 //	Release          owner                                          –
-//	Fetch            most bytes, key…                               index, (state, version, expiry, kind, parts)…
-//	Confirm          idle, unchanged, index, slot, (key, version)…  index, all changed, number of a changed key…
-//	ConfirmRead      may use a lease, the fields of Confirm         clock, the answer to Confirm
+//	Fetch            max bytes, key…                                index, (state, version, expiry, kind, parts)…
+//	Confirm          idle, unchanged, index, slot, (key, version)…  index, all changed, position of a changed key…
+//	ConfirmRead      may use a lease, the fields of Confirm         clock, the reply to Confirm
 //	ResolveTokens    (key, version)…                                version…
 //	Sessions         (id, sequence, acked, after, reply bytes)…     (new, reply fits, status, reply)…
 //	List             database, cursor, limit                        cursor, (key, kind, expiry)…

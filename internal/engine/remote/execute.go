@@ -15,16 +15,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// SHORTCUT. The plain path fetches a value from its leader and runs the command here, with the same result.
+// SHORTCUT: This file is an optimization for large values. The general path fetches a value from
+// its leader and runs the command locally, with the same result.
 //
-// A large value stays at its leader, and the commands are sent there. So RPUSH on a list of a million elements
-// costs only one round trip. The leader executes each command on copies, which share their memory with the
-// originals. It keeps nothing between two commands, so each request repeats the earlier writes of the attempt.
+// Here, the value stays on its leader and the commands are sent to it, so that an RPUSH to a list
+// of a million elements costs only one round trip. The leader executes each command on temporary
+// copies that share their memory with the originals. It retains no state between commands, so every
+// request includes the attempt's earlier writes, which the leader replays first.
 
-// Command is a command for View.Execute.
+// Command is a command to be executed on a leader by View.Execute.
 type Command struct {
-	// A write has Entry. A read has Args, Proto and InScript. A write with Args and Proto is a blocking command
-	// that is probed first: see command.Call.Probe. If it finds nothing, the Outcome has its reply and is Refused.
+	// For a write, Entry is set. For a read, Args, Proto and InScript are set. A write that also
+	// has Args and Proto is a blocking command, which is probed first (see command.Call.Probe). If
+	// the probe finds nothing, the Outcome contains the reply and is marked as rejected.
 	Entry    []byte
 	Args     [][]byte
 	Proto    int
@@ -32,44 +35,51 @@ type Command struct {
 	Now      int64
 	Limits   command.Limits
 
-	// slowID is set after the job has left its lane. The command may then take any time, and the leader
-	// recognizes a repeated request by this number.
+	// slowID is nonzero once the job has left its lane and no longer delays other jobs. The command
+	// may then run for as long as it needs, and the leader uses the ID to recognize retries of the
+	// request.
 	slowID uint64
 }
 
 // Outcome is the result of a Command.
 type Outcome struct {
 	Used command.Usage
-	// stopped is set if the command needs more than shortSteps and has no slowID. It must be sent again with one.
+	// stopped is true if the command exceeded shortSteps without having a slowID. It must then be
+	// sent again with a slowID.
 	stopped bool
-	// Result.Bytes is the reply of a read.
+	// For a read, Result.Bytes holds the reply.
 	Result       command.Result
 	Hits, Misses uint32
 
-	// The other fields are for a write. Refused is the result of command.Applier.ApplyWithin.
+	// The remaining fields apply only to writes. Rejected is the value returned by
+	// command.Applier.ApplyWithin.
 	Refused bool
 	Steps   command.Steps
-	// changed has the keys that the write has changed. Only the small ones come with their values.
+	// changed holds the keys that the write modified. Values are included only if they are small.
 	changed map[string]*fetchedValue
 }
 
-// ErrChanged means that another client has changed a key with a placeholder.
+// ErrChanged is returned if another client has modified a key for which the job holds only a
+// placeholder.
 var ErrChanged = errors.New("a key has changed")
 
-// These are the versions of the leader's copies. A key has versionAfter if the command has changed it.
+// These versions are assigned to the leader's temporary copies. A copy starts at versionBefore and
+// moves to versionAfter if the command modifies it.
 const (
 	versionBefore = 1
 	versionAfter  = 2
 )
 
 const (
-	// shortSteps is the work for which the other jobs of a batch can wait.
+	// shortSteps is the amount of work that a command may do while the other jobs in its batch are
+	// waiting.
 	shortSteps = 100_000
-	// slowStepTime is how long a slow job waits for each step that work-limit allows.
+	// slowStepTime is added to a slow job's timeout for each step that work-limit allows.
 	slowStepTime = time.Microsecond
 )
 
-// send lets the leader execute a command.
+// send executes a command on the leader given by r. If the command turns out to be long-running,
+// send marks the job as slow and sends the command again.
 func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	var out exchange.Writer
 	size := 0
@@ -108,7 +118,8 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	if err != nil || !o.stopped {
 		return o, err
 	}
-	if c.slowID != 0 { // a slow command stops only when the leader shuts down
+	// A slow command is stopped only if the leader is shutting down.
+	if c.slowID != 0 {
 		return nil, v.stall(r.partition)
 	}
 	if err := v.workspace.BeginSlowStep(); err != nil {
@@ -176,15 +187,16 @@ func (o *Outcome) read(in *exchange.Reader) {
 	}
 }
 
-// execution is the leader's side of a Command. It implements command.Data and command.Checkpoint.
+// execution holds the state of a Command while the leader executes it. It implements command.Data
+// and command.Checkpoint.
 type execution struct {
 	Outcome
 	copies  *store.Table
 	keys    [][]byte
 	applier *command.Applier
 	now     int64
-	ctx     context.Context // ends when the engine stops
-	slow    bool            // see Command
+	ctx     context.Context // canceled when the engine shuts down
+	slow    bool            // see Command.slowID
 	steps   int
 }
 
@@ -195,7 +207,8 @@ func (x *execution) MayContinue(steps int) bool {
 	return !x.stopped
 }
 
-// execute runs a slow command only once, although the exchange repeats a request that has no answer yet.
+// execute handles an Execute request. The exchange retries a request until it receives a reply, so
+// execute deduplicates slow commands: a retry waits for the execution that is already in progress.
 func (s *Service) execute(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	id := in.Number()
 	if id == 0 {
@@ -213,12 +226,14 @@ func (s *Service) execute(_ context.Context, p *partition.Partition, in *exchang
 	return c.err
 }
 
+// slowCommand shares the result of a slow command with retries of its request.
 type slowCommand struct {
-	done   chan struct{} // is closed when the other fields are set
+	done   chan struct{} // closed once the other fields are set
 	answer exchange.Writer
 	err    error
 }
 
+// run decodes a command, executes it on temporary copies of its keys, and encodes the Outcome.
 func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, out *exchange.Writer) error {
 	x := &execution{copies: store.New(store.Options{Stripes: 1}), applier: command.NewApplier(s.data.Commands)}
 	defer x.copies.Close()
@@ -274,7 +289,9 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 	return nil
 }
 
-// copyKeys fills the table of copies.
+// copyKeys fills x.copies with the keys in the request. It copies the remote keys from the
+// partition and replays the attempt's writes on them, and then loads the copies that the sender
+// included.
 func (x *execution) copyKeys(p *partition.Partition, in *exchange.Reader) error {
 	for n := in.Int(); n > 0 && in.Err() == nil; n-- {
 		key := in.Bytes()
@@ -300,7 +317,8 @@ func (x *execution) copyKeys(p *partition.Partition, in *exchange.Reader) error 
 	return in.Err()
 }
 
-// copyOriginal copies a key if it still has this version.
+// copyOriginal copies a key from the partition to x.copies. It returns false if the key no longer
+// has the given version.
 func (x *execution) copyOriginal(p *partition.Partition, key []byte, version uint64) bool {
 	var e store.Entry
 	stripe, h := p.Table.LockKey(key)
@@ -312,6 +330,8 @@ func (x *execution) copyOriginal(p *partition.Partition, key []byte, version uin
 	return true
 }
 
+// write applies a log entry to the copies, and encodes the Outcome followed by the keys that
+// changed.
 func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Writer) (err error) {
 	var e store.Entry
 	existed := make([]bool, len(x.keys))
@@ -341,7 +361,7 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 	return nil
 }
 
-// Find implements command.Data. No other goroutine uses the copies, so they need no lock.
+// Find implements command.Data. The copies are private to this goroutine, so it does not lock them.
 func (x *execution) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	s, h, found = command.FindIn(x.copies, key, e, x.now)
 	if found {

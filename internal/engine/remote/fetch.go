@@ -10,39 +10,42 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The keys of a partition without a usable replica on this node come from its leader.
+// This file fetches keys from a partition's leader, which is necessary when this node has no usable
+// replica of the partition.
 
 const (
-	// smallBytes limits the values in an answer to Prefetch or Copy.
+	// smallBytes limits the total size of the values in a reply to Prefetch or Copy.
 	smallBytes = 256 << 10
-	// maxValueBytes limits the memory of a value that is sent to the coordinator, or to another partition.
+	// maxValueBytes is the maximum in-memory size of a value that is sent to the coordinator or
+	// moved to another partition.
 	maxValueBytes = 128 << 20
 )
 
-// The states of a key in an answer.
+// These constants encode the state of a key in a reply.
 const (
 	keyAbsent = iota
 	keyWithValue
-	keyWithoutValue // the value would exceed the size of the answer
+	keyWithoutValue // the value did not fit in the reply
 )
 
-// fetchedValue is a key as its leader has it. It may have expired.
+// fetchedValue is the state of a key on its leader. The key may have expired.
 type fetchedValue struct {
 	exists   bool
 	version  uint64
 	expireAt int64
 	kind     uint8
-	bytes    int // the memory of the value
-	// parts has the value in the pieces of the store, so that a copy has the same order of elements as the
-	// original. It is nil if the value was too large for the answer.
+	bytes    int // in-memory size of the value
+	// parts holds the value in the store's internal representation, so that a copy orders its
+	// elements in the same way as the original. It is nil if the value did not fit in the reply.
 	parts []store.Entry
 }
 
-// complete reports whether the key is absent, or its value has come with it.
+// complete reports whether there is nothing left to fetch: either the key is absent or its value
+// was included.
 func (v *fetchedValue) complete() bool { return !v.exists || v.parts != nil }
 
-// load puts the value into a table that lacks the key. If the value is not complete, load puts a placeholder
-// there, which is an empty string.
+// load inserts the value into t, which must not already contain the key. If the value is
+// incomplete, load inserts an empty string as a placeholder.
 func (v *fetchedValue) load(t *store.Table, key []byte, version uint64) error {
 	if !v.complete() {
 		return t.Load(&store.Entry{Key: key, Version: version, ExpireAt: v.expireAt})
@@ -56,8 +59,8 @@ func (v *fetchedValue) load(t *store.Table, key []byte, version uint64) error {
 	return nil
 }
 
-// Prefetch gets the small values of keys in one round trip, unless this node has a usable replica of them. keys
-// is indexed by partition.
+// Prefetch fetches the small values among keys in a single round trip. keys is indexed by partition
+// number. Partitions with a usable local replica are skipped.
 func (v *View) Prefetch(keys map[int][]string) {
 	wanted := map[int][]string{}
 	for partition := range keys {
@@ -65,10 +68,11 @@ func (v *View) Prefetch(keys map[int][]string) {
 			wanted[partition] = slices.Compact(slices.Sorted(slices.Values(keys[partition])))
 		}
 	}
-	_ = v.fetch(wanted, smallBytes, 0) // Copy meets the same error
+	_ = v.fetch(wanted, smallBytes, 0) // Copy will report the same error
 }
 
-// fetchSmall returns a key of a partition for which Open has returned false. A large value is not complete.
+// fetchSmall returns a key from a partition for which Open returned false, using the result of
+// Prefetch if possible. If the value is large, the result is incomplete.
 func (v *View) fetchSmall(partition int, key string) (*fetchedValue, error) {
 	defer delete(v.fetched, key)
 	if value := v.fetched[key]; value != nil && (value.complete() || value.bytes > smallBytes) {
@@ -78,8 +82,8 @@ func (v *View) fetchSmall(partition int, key string) (*fetchedValue, error) {
 	return v.fetched[key], err
 }
 
-// fetchLarge returns the complete value of a key as its leader has it, without the writes of the attempt. The
-// error may be ErrChanged.
+// fetchLarge returns the complete value of a key as stored on its leader, without the attempt's
+// writes. It returns ErrChanged if the key has been modified since the attempt first read it.
 func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
 	defer delete(v.fetched, d.key)
 	if d.bytes > maxValueBytes {
@@ -98,8 +102,8 @@ func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
 	}
 }
 
-// fetch adds keys to v.fetched. Each answer has at most mostBytes of values. The timeout is extended by the time
-// that the transfer of expectedBytes takes.
+// fetch requests keys from their leaders and stores them in v.fetched. Each reply contains at most
+// maxBytes of values. The timeout is extended by the time needed to transfer expectedBytes.
 func (v *View) fetch(keys map[int][]string, mostBytes, expectedBytes int) error {
 	requests := map[int]exchange.Writer{}
 	for partition, names := range keys {
@@ -136,14 +140,16 @@ func readValue(in *exchange.Reader) *fetchedValue {
 	return value
 }
 
-// fetch answers View.fetch at the leader.
+// fetch handles the Fetch request sent by View.fetch.
 func (s *Service) fetch(ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	maxBytes := int64(min(in.Int(), maxValueBytes))
 	var keys [][]byte
 	for in.More() {
 		keys = append(keys, in.Bytes())
 	}
-	out.Number(p.Complete()) // before the wait, so that no batch that is pending at this index is missed
+	// Read the index before waiting, so that the wait covers any transaction that was prepared at
+	// this index.
+	out.Number(p.Complete())
 	err := awaitFinish(ctx, p, func(l *partition.Locks) bool { return slices.ContainsFunc(keys, l.Writes) })
 	if err != nil {
 		return err
@@ -154,15 +160,17 @@ func (s *Service) fetch(ctx context.Context, p *partition.Partition, in *exchang
 	return nil
 }
 
-// appendKey appends what readValue reads, and subtracts the size of the value from maxBytes.
+// appendKey encodes a key's state and value in the format that readValue decodes. It subtracts the
+// size of the value from *maxBytes, and omits the value if it does not fit.
 func appendKey(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int64) {
 	if large := appendValue(out, t, key, maxBytes); large != nil {
 		appendParts(out, large)
 	}
 }
 
-// appendValue is the part of appendKey that needs the key's stripe. For a large collection, it returns
-// the value instead of its parts, because reading those must not block the stripe.
+// appendValue is the part of appendKey that runs with the key's stripe locked. Encoding a large
+// collection would hold the lock for too long, so in that case it returns a detached value for the
+// caller to encode.
 func appendValue(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int64) (large *store.DetachedValue) {
 	var e store.Entry
 	stripe, h := t.LockKey(key)
@@ -187,8 +195,8 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int
 	if e.Large() {
 		return store.DetachValue(&e)
 	}
-	// t may be a job's table of copies, whose long strings must be loaded first. If the memory for that is
-	// refused, the job fails as a whole, so there is no error to handle here.
+	// t may be a job's table of copies, in which long strings are loaded on demand. If the memory
+	// for loading is denied, the whole job fails, so there is no error to handle here.
 	e.Load()
 	appendPart(out, store.Whole, e.Value)
 	out.Bool(false)

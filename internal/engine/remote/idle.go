@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// KeyAccess has the arguments and the result of partition.IdleTimes.Access.
+// KeyAccess holds the arguments and the result of a call to partition.IdleTimes.Access.
 type KeyAccess struct {
 	Partition *partition.Partition
 	Key       string
@@ -15,7 +15,8 @@ type KeyAccess struct {
 	Seconds   int64
 }
 
-// AccessKeys executes accesses at the leaders of their keys, and sets their Seconds.
+// AccessKeys performs each access on the leader of its key, which tracks the key's idle time, and
+// stores the result in Seconds.
 func (v *View) AccessKeys(accesses []KeyAccess) error {
 	requests := map[int]exchange.Writer{}
 	results := map[int][]*int64{}
@@ -38,7 +39,7 @@ func (v *View) AccessKeys(accesses []KeyAccess) error {
 	})
 }
 
-// idleTimes answers View.AccessKeys at the leader.
+// idleTimes handles the IdleTimes request sent by View.AccessKeys.
 func (s *Service) idleTimes(
 	_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {

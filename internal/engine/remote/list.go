@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Scan works like dataset.Dataset.Scan, for all partitions of the cluster. The entries from other nodes have no
-// value. After an error, next is 0.
+// Scan is like dataset.Dataset.Scan, but covers every partition in the cluster. Entries that come
+// from other nodes do not include their values. If an error occurs, next is 0.
 func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64, err error) {
 	data := v.client.data
 	next = data.ScanEach(only, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
@@ -38,7 +38,7 @@ func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*st
 	return next, err
 }
 
-// readDatabase reads the number of a database, or database.All.
+// readDatabase decodes a database number, which may be database.All.
 func readDatabase(in *exchange.Reader) (db int, err error) {
 	db = int(int64(in.Number()))
 	if db != database.All && (db < 0 || db >= database.Count) {
@@ -47,7 +47,7 @@ func readDatabase(in *exchange.Reader) (db int, err error) {
 	return db, nil
 }
 
-// list answers View.Scan at the leader.
+// list handles the List request sent by View.Scan.
 func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
 	cursor := in.Number()
@@ -65,7 +65,8 @@ func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.R
 	return nil
 }
 
-// CountKeys returns the number of keys that each partition has in a database. After an error, some are 0.
+// CountKeys returns the number of keys in a database for each partition. If it returns an error,
+// the counts for the partitions that did not reply are 0.
 func (v *View) CountKeys(db int) (counts []int64, err error) {
 	var out exchange.Writer
 	out.Number(uint64(int64(db)))
@@ -80,7 +81,7 @@ func (v *View) CountKeys(db int) (counts []int64, err error) {
 	return counts, err
 }
 
-// count answers View.CountKeys at the leader.
+// count handles the Count request sent by View.CountKeys.
 func (s *Service) count(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
 	if err != nil {

@@ -8,19 +8,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// If a value changes its partition, as in RENAME, all of it goes into the log of the new partition. It can exceed
-// several limits on the way there. The client gets the same error from all of them.
+// When a command such as RENAME moves a value to another partition, the entire value is written to
+// that partition's log. A large value can exceed any of several limits along the way. The code in
+// this file ensures that the client sees the same error in every case.
 
-// If a request exceeds a limit and moves at least LargeMoveBytes to other partitions, its error is
-// ErrValueTooLarge.
+// LargeMoveBytes is the threshold for attributing a failure to moved values. If a request exceeds a
+// limit and moves at least this many bytes between partitions, it fails with ErrValueTooLarge.
 const LargeMoveBytes = 1 << 20
 
-// ErrValueTooLarge refuses a request that would move a large value. It is shared, so never change it.
+// ErrValueTooLarge is returned for a request that would move too large a value between partitions.
+// It is shared and must not be modified.
 var ErrValueTooLarge = resp.Err("a value is too large to change its partition, and nothing was written; " +
 	"give the keys of the request a common hash tag, as in {a}from and {a}to")
 
-// Move returns the entry that stores a value in another partition, or ErrValueTooLarge. It does not call
-// encode for a value above maxValueBytes, because that would take seconds.
+// Move calls encode to build the log entry that stores value in another partition. It returns
+// ErrValueTooLarge if the entry would not fit in a log record. A value larger than maxValueBytes is
+// rejected without calling encode, which would take seconds.
 func (v *View) Move(value *store.Entry, encode func() []byte) ([]byte, error) {
 	if value.Bytes() > maxValueBytes {
 		return nil, ErrValueTooLarge
@@ -33,7 +36,8 @@ func (v *View) Move(value *store.Entry, encode func() []byte) ([]byte, error) {
 	return entry, nil
 }
 
-// blameMoves converts the error of a commit whose moved values each fit into a log record, but not together.
+// blameMoves converts a commit's TooLarge error to ErrValueTooLarge if moved values are the likely
+// cause. This happens when each value fits in a log record but their total does not.
 func (v *View) blameMoves(err error) error {
 	refusal, refused := errors.AsType[*wire.Error](err)
 	if refused && refusal.Status == wire.TooLarge && v.movedBytes >= LargeMoveBytes {

@@ -12,13 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Lookup asks a partition about the idempotency key of a job.
+// Lookup is a query to a partition about a job's idempotency key, used to detect that the job is a
+// retry of a request that has already been executed.
 type Lookup struct {
 	Partition  *partition.Partition
 	Session    command.Session
 	ReplyBytes int
 
-	// The answer. If New is false, Result is that of node.Set.Writer.Outcome.
+	// The remaining fields hold the result. If New is false, Result is the stored outcome, as
+	// returned by node.Set.Writer.Outcome.
 	New, ReplyFits bool
 	Result         command.Result
 }
@@ -30,8 +32,9 @@ func (l *Lookup) execute(data *dataset.Dataset) {
 
 func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession(l.Session) }
 
-// LookUp fills in the answers. New may be out of date when LookUp returns, so the partition checks again when it
-// votes.
+// LookUp fills in the results of lookups, using local replicas where possible. New may already be
+// out of date when LookUp returns, so the partition checks the key again when it votes on the
+// commit.
 func (v *View) LookUp(lookups []Lookup) error {
 	requests := map[int]exchange.Writer{}
 	asked := map[int][]*Lookup{}
@@ -67,7 +70,7 @@ func (v *View) LookUp(lookups []Lookup) error {
 	})
 }
 
-// lookUpSessions answers View.LookUp at the leader.
+// lookUpSessions handles the Sessions request sent by View.LookUp.
 func (s *Service) lookUpSessions(
 	ctx context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {
@@ -91,8 +94,9 @@ func (s *Service) lookUpSessions(
 	return nil
 }
 
-// ResolveAbsenceTokens lets the leaders replace the tokens that they have issued: see request.FirstAbsenceToken.
-// After an error, some checks still have their tokens.
+// ResolveAbsenceTokens asks the leaders to resolve the absence tokens that they issued for WATCH
+// (see request.FirstAbsenceToken). If it returns an error, some checks may still contain their
+// tokens.
 func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 	requests := map[int]exchange.Writer{}
 	asked := map[int][]*request.Check{}
@@ -113,7 +117,7 @@ func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 	})
 }
 
-// resolveAbsenceTokens answers View.ResolveAbsenceTokens at the leader.
+// resolveAbsenceTokens handles the ResolveTokens request sent by View.ResolveAbsenceTokens.
 func (s *Service) resolveAbsenceTokens(
 	_ context.Context, _ *partition.Partition, in *exchange.Reader, out *exchange.Writer,
 ) error {

@@ -10,25 +10,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// MaxDelay is how long jobs wait for a stalled partition. Then they fail, and their clients try again.
+// MaxDelay is how long jobs wait for a stalled partition. After that they fail, and their clients
+// retry.
 const MaxDelay = time.Second
 
-// Delay is a time during which a job cannot run. It is safe for concurrent use.
+// Delay represents a period during which a job cannot run, either because a partition is stalled or
+// because the job is backing off. It is safe for concurrent use.
 type Delay struct {
 	ended  atomic.Bool
 	failed atomic.Bool
-	// Failure is the error for a job that cannot wait any longer. It is nil for a Delay of a fixed length.
-	// It never changes.
+	// Failure is the error to return for a job that cannot wait any longer. It is nil for a
+	// fixed-length Delay, and it is never modified.
 	Failure error
 }
 
-// Ended reports whether the job can run again.
+// Ended reports whether the delay is over, so that the job can run again.
 func (p *Delay) Ended() bool { return p.ended.Load() }
 
-// Failed reports whether the Delay has ended without an answer from its partition.
+// Failed reports whether the delay ended without a response from the stalled partition.
 func (p *Delay) Failed() bool { return p.failed.Load() }
 
-// NewDelay returns a Delay of a fixed length.
+// NewDelay returns a Delay that ends after d.
 func (c *Client) NewDelay(d time.Duration) *Delay {
 	p := new(Delay)
 	time.AfterFunc(d, func() {
@@ -50,8 +52,8 @@ func (c *Client) hasStalls() bool {
 	return len(c.stalls) > 0
 }
 
-// timeout returns how long a View waits for an answer. It doubles each time that a stalled partition
-// proves to be only slow, and halves every few seconds.
+// timeout returns how long a View waits for a reply. The timeout adapts to the network: it doubles
+// whenever a stalled partition turns out to have been merely slow, and it halves every few seconds.
 func (c *Client) timeout() time.Duration {
 	const least, halfLife = 50 * time.Millisecond, 3 * time.Second
 	c.mu.Lock()
@@ -62,8 +64,9 @@ func (c *Client) timeout() time.Duration {
 	return max(least, c.needed>>min(time.Since(c.neededAt)/halfLife, 8))
 }
 
-// stall returns the Delay of a partition that has not answered within timeout, and starts a probe for it. Only a
-// goroutine of the engine may call it.
+// stall marks a partition as stalled because it did not reply within timeout, and returns its
+// Delay. Unless the partition was already stalled, it starts a probe in the background. It may be
+// called only from one of the engine's goroutines.
 func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,7 +79,8 @@ func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 	return c.stalls[partition]
 }
 
-// probe ends a Delay when the partition's leader has a majority and no pending batch, or after MaxDelay.
+// probe ends a Delay once the partition's leader has confirmed its quorum and has finished any
+// prepared transaction. If that does not happen within MaxDelay, the Delay ends as failed.
 func (c *Client) probe(partition int, p *Delay, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(c.data.Ctx, MaxDelay)
 	defer cancel()

@@ -18,83 +18,93 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Client is the state that all Views of an engine share. It is safe for concurrent use.
+// Client holds the state that is shared by all of an engine's Views. It is safe for concurrent use.
 type Client struct {
 	data      *dataset.Dataset
 	wake      func()
-	replicas  []replica // by partition
+	replicas  []replica // indexed by partition
 	lastOwner atomic.Uint64
 
 	mu     sync.Mutex
 	stalls map[int]*Delay // by partition; guarded by mu
-	// needed is the timeout that a slow partition has last needed, at the time neededAt. Guarded by mu.
+	// needed is the timeout that was most recently required by a slow partition, and neededAt is
+	// when it was recorded. Guarded by mu.
 	needed   time.Duration
 	neededAt time.Time
 }
 
-// replica records whether this node's replica of a partition is recent enough to be read.
+// replica tracks whether this node's replica of a partition is recent enough to be read.
 type replica struct {
-	lowWatermark atomic.Uint64 // the replica may be read once it has applied this index
-	// laggingUntil is a time in unix ns. Until then, no View waits for the replica to reach lowWatermark.
+	lowWatermark atomic.Uint64 // index that the replica must apply before it is read
+	// laggingUntil is set when the replica has failed to catch up. Until this time, in Unix
+	// nanoseconds, Views do not wait for it to reach lowWatermark.
 	laggingUntil atomic.Int64
 }
 
 func (r *replica) raiseLowWatermark(index uint64) {
-	if index > r.lowWatermark.Load() { // a lost race leaves it too low, which only costs a conflict
+	// A race can leave the watermark too low, which at worst causes a conflict.
+	if index > r.lowWatermark.Load() {
 		r.lowWatermark.Store(index)
 	}
 }
 
-// NewClient returns the Client of an engine. wake is called when a Delay has ended.
+// NewClient returns the Client for an engine. wake is called whenever a Delay ends.
 func NewClient(data *dataset.Dataset, wake func()) *Client {
 	c := &Client{data: data, wake: wake, replicas: make([]replica, len(data.Partitions)), stalls: map[int]*Delay{}}
-	c.lastOwner.Store(rand.Uint64() >> 1) // so that owners differ between nodes and restarts
+	// Start at a random value, so that owner IDs differ across nodes and restarts.
+	c.lastOwner.Store(rand.Uint64() >> 1)
 	return c
 }
 
 func (c *Client) exchange() *exchange.Exchange { return c.data.Node.Transactions().Exchange }
 
-// ErrStalled is the error of a View if a partition has not answered in time. View.DelayOf reports which.
+// ErrStalled is returned by a View if a partition did not reply in time. Use View.DelayOf to find
+// out which partition is stalled.
 var ErrStalled = errors.New("a partition does not answer")
 
-// View is the cluster as one attempt of a batch sees it. One goroutine at a time uses it.
+// View provides access to the cluster's partitions for one attempt to run a batch of jobs. It is
+// reused for later attempts, and it is not safe for concurrent use.
 type View struct {
-	// Slots is the table of partitions at Begin.
+	// Slots is the slot table that was current when Begin was called.
 	Slots *ring.Table
-	// Clock is the latest time in the answers to Reserve, in unix ms. It is 0 without a reservation.
+	// Clock is the latest leader time reported in the replies to Reserve, in Unix milliseconds. It
+	// is 0 if there is no reservation.
 	Clock int64
-	// Waited is the time that the attempt has spent waiting for other nodes.
+	// Waited is the total time that the attempt has spent waiting for other nodes.
 	Waited time.Duration
 
 	workspace  Workspace
 	remoteKeys map[string]*remoteKey
 	client     *Client
 	timeout    time.Duration
-	extra      time.Duration // the part of timeout that Extend has added
+	extra      time.Duration // the part of timeout added by Extend
 	partitions map[int]*partitionState
 	fetched    map[string]*fetchedValue // see Prefetch
 	hasStalls  bool
 
-	owner            uint64    // names the View's reservations at the leaders
-	slowSince        time.Time // when a slow job has got its reservation, plus LockRequest.Extra; or zero
-	brief            bool      // reserve.Brief applies to that reservation
-	releaseSemaphore func()    // is nil unless limitSemaphore has set it
-	movedBytes       int       // the size of the entries that Move has returned
+	owner uint64 // identifies the View's reservations on the leaders
+	// slowSince is the time at which a slow job obtained its reservation, plus LockRequest.Extra.
+	// It is zero for other jobs.
+	slowSince        time.Time
+	brief            bool   // whether reserve.Brief applies to that reservation
+	releaseSemaphore func() // nil unless set by limitSemaphore
+	movedBytes       int    // total size of the entries returned by Move
 }
 
-// partitionState is what a View knows of one partition.
+// partitionState holds a View's state for one partition.
 type partitionState struct {
-	delay *Delay // is nil as long as the partition answers
+	delay *Delay // nil unless the partition is stalled
 
 	reserved   bool
-	reservedAt uint64 // the log index in the answer to Reserve
+	reservedAt uint64 // log index in the reply to Reserve
 
 	opened, local bool
 	grant         partition.ReadGrant // for the local replica
-	// since is the lowest log index at which the attempt has read the partition. It is valid if hasRead is set.
+	// since is the lowest log index at which the attempt has read the partition. It is valid only
+	// if hasRead is true.
 	since   uint64
 	hasRead bool
-	// absentSince is the value of since in an earlier attempt, or nil. See View.Continue.
+	// absentSince is the value of since from an earlier attempt, or nil. See View.Continue.
 	absentSince *uint64
 
 	leaderConfirmed bool // the leader has passed a read barrier for IdleTimes
@@ -107,7 +117,7 @@ func (s *partitionState) noteRead(index uint64) {
 	s.hasRead = true
 }
 
-// NewView returns a View. Call Begin next.
+// NewView returns a View that stores its copies in w. Call Begin before using it.
 func (c *Client) NewView(w Workspace) *View {
 	return &View{
 		client:     c,
@@ -118,16 +128,16 @@ func (c *Client) NewView(w Workspace) *View {
 	}
 }
 
-// Begin ends the last attempt, and begins the next.
+// Begin starts a new attempt, ending the previous one if necessary.
 func (v *View) Begin() {
 	v.End()
 	v.Slots = v.client.data.Slots.Load()
 	v.timeout = v.client.timeout()
 }
 
-// Extend lets the attempt of a job with this much extra time wait longer for other nodes. Its requests are large,
-// and another attempt would cost seconds. It also waits for local replicas that lag, because the alternative is a
-// round trip for each key.
+// Extend increases the attempt's timeout for a job that has been granted extraTime. Such a job
+// sends large requests, and retrying it would take seconds. An extended attempt also waits for
+// lagging local replicas, because the alternative is a round trip for every key.
 func (v *View) Extend(extraTime time.Duration) {
 	extra := min(extraTime/16, MaxDelay)
 	if v.extra == 0 && extra > 0 {
@@ -139,7 +149,7 @@ func (v *View) Extend(extraTime time.Duration) {
 	v.extra = extra
 }
 
-// End ends an attempt, and its reservations.
+// End finishes the attempt and releases its reservations.
 func (v *View) End() {
 	v.release()
 	clear(v.partitions)
@@ -161,11 +171,11 @@ func (v *View) stateOf(partition int) *partitionState {
 	return s
 }
 
-// DelayOf returns the Delay of a partition that does not answer. It returns nil if the partition answers, as far
-// as this node knows.
+// DelayOf returns the Delay of a stalled partition, or nil if the partition is not known to be
+// stalled.
 func (v *View) DelayOf(partition int) *Delay { return v.stateOf(partition).delay }
 
-// HasStalls reports whether DelayOf can return anything but nil.
+// HasStalls reports whether DelayOf may return a non-nil Delay for any partition.
 func (v *View) HasStalls() bool { return v.hasStalls || v.client.hasStalls() }
 
 func (v *View) stall(partition int) error {
@@ -174,7 +184,8 @@ func (v *View) stall(partition int) error {
 	return ErrStalled
 }
 
-// beginWait returns the context for waiting for other nodes. Call end afterwards.
+// beginWait returns a context for waiting on other nodes. The caller must call end afterward, which
+// adds the elapsed time to v.Waited.
 func (v *View) beginWait(timeout time.Duration) (ctx context.Context, end func()) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(v.client.data.Ctx, timeout)
@@ -184,8 +195,8 @@ func (v *View) beginWait(timeout time.Duration) (ctx context.Context, end func()
 	}
 }
 
-// ask sends requests to the leaders of their partitions in parallel, and calls read for each answer. The error is
-// ErrStalled, or that of a leader.
+// callLeaders sends requests to the leaders of their partitions in parallel and calls read with
+// each reply. If any request fails, it returns ErrStalled or the leader's error.
 func (v *View) ask(
 	kind exchange.Kind, requests map[int]exchange.Writer, timeout time.Duration,
 	read func(partition int, in *exchange.Reader),
@@ -226,8 +237,9 @@ func (v *View) ask(
 	return failure
 }
 
-// Open reports whether the attempt reads a partition from this node's replica, which has then reached its low
-// watermark. Otherwise the caller gets the keys with Copy. The error is ErrStalled.
+// Open reports whether the attempt should read p from this node's replica. If so, the replica has
+// reached its low watermark. If not, the caller must fetch the keys with Copy. The only possible
+// error is ErrStalled.
 func (v *View) Open(p *partition.Partition) (local bool, err error) {
 	s := v.stateOf(p.Number)
 	if s.delay != nil {
@@ -246,11 +258,13 @@ func (v *View) Open(p *partition.Partition) (local bool, err error) {
 	return s.local, nil
 }
 
-// catchUp waits until a replica has reached its low watermark, and reports whether it has in time.
+// catchUp waits for the local replica of p to reach its low watermark, and reports whether it did
+// so in time.
 func (v *View) catchUp(p *partition.Partition) bool {
 	const lagTime = time.Second
 	r := &v.client.replicas[p.Number]
-	// Other goroutines may lower r.lowWatermark, but the replica must include the index of the reservation.
+	// Another goroutine may lower r.lowWatermark, but the replica must have applied at least the
+	// index of the reservation.
 	lowWatermark := max(r.lowWatermark.Load(), v.stateOf(p.Number).reservedAt)
 	if p.Complete() >= lowWatermark {
 		return true
@@ -267,8 +281,8 @@ func (v *View) catchUp(p *partition.Partition) bool {
 	return false
 }
 
-// AwaitUnlocked must be called just before a key is copied from a local replica. It waits until the replica has
-// applied the pending batch, if that writes the key.
+// AwaitUnlocked must be called immediately before a key is copied from a local replica. If a
+// prepared transaction writes the key, it waits until the replica has applied that transaction.
 func (v *View) AwaitUnlocked(p *partition.Partition, key []byte) error {
 	v.stateOf(p.Number).noteRead(p.Complete())
 	return v.awaitFinish(p, func(l *partition.Locks) bool { return l.Writes(key) })
@@ -283,14 +297,15 @@ func (v *View) awaitFinish(p *partition.Partition, locks func(*partition.Locks) 
 	if awaitFinish(ctx, p, locks) == nil {
 		return nil
 	}
-	// Perhaps only this replica is cut off from its leader. With a higher low watermark, the next attempt does
-	// not use it, and asks the leader.
+	// The problem may be only that this replica is isolated from its leader. Raise the low
+	// watermark so that the next attempt bypasses the replica and queries the leader.
 	v.client.replicas[p.Number].raiseLowWatermark(p.Complete() + 1)
 	return v.stall(p.Number)
 }
 
-// Intact reports whether the partitions are the same as at Begin, and no snapshot has replaced a local replica.
-// Otherwise the attempt may have seen values that never existed.
+// Intact reports whether the slot table is unchanged since Begin and no snapshot has replaced a
+// local replica that was read. If it returns false, the attempt may have observed a state that
+// never existed.
 func (v *View) Intact() bool {
 	data := v.client.data
 	for partition, s := range v.partitions {
@@ -301,15 +316,17 @@ func (v *View) Intact() bool {
 	return data.Slots.Load() == v.Slots
 }
 
-// A View waits for votes voteTimeoutFactor times as long as for other answers, because a vote needs a write to
-// the disks.
+// voteTimeoutFactor is how much longer a View waits for commit votes than for other replies. A vote
+// takes longer because it requires a disk write.
 const voteTimeoutFactor = 4
 
-// Commit commits one entry of command.Commit for each partition, in ascending order. listed says that the
-// jobs depend on all keys: then all partitions are reserved whole, and each has an entry.
+// Commit atomically commits parts, which must contain one command.Commit entry per partition, in
+// ascending partition order. listed means that the jobs depend on the entire set of keys. In that
+// case every partition must have been reserved as a whole and must have an entry in parts.
 //
-// If indexes is not nil, Commit waits until the entries are applied, and stores their indexes there; 0: not
-// known. The error is ErrStalled, ErrValueTooLarge, or one of transactions.Manager.Commit.
+// If indexes is non-nil, Commit waits until the entries have been applied and stores their log
+// indexes in it, using 0 for an index that is unknown. It returns ErrStalled, ErrValueTooLarge, or
+// an error from transactions.Manager.Commit.
 func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) error {
 	b := coordinator.Batch{AllKeys: listed, AwaitsFinish: indexes != nil, Timeout: voteTimeoutFactor * v.timeout}
 	b.Owner = v.owner
@@ -319,8 +336,8 @@ func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) err
 		_, last := v.Slots.Range(partition)
 		b.Parts[i] = coordinator.Part{Partition: partition, LastSlot: last, Body: parts[i].Entry}
 		if listed {
-			// If Reserve has failed, reservedAt is 0 and the vote must be no. But the AfterIndex 0 would allow
-			// any index.
+			// If Reserve failed, reservedAt is 0 and the partition must vote no. An AfterIndex of 0
+			// would accept any index, so use at least 1.
 			b.Parts[i].AfterIndex = max(v.stateOf(partition).reservedAt, 1)
 		}
 	}

@@ -1,15 +1,18 @@
-// Package reserve lets an optimistic job keep other writes away from its keys, or from whole partitions. So every
-// job ends, however often other clients write its keys.
+// Package reserve lets an optimistically executed job (a script or transaction) temporarily block
+// other writes to its keys or to whole partitions. This guarantees that every job eventually
+// completes, no matter how often other clients write to its keys.
 //
 //	keys := &reserve.Keys{Names: names, Partition: p}
 //	table.Add(keys)
 //	<-keys.Ready()
 //	defer keys.Release()
 //
-// Writers ask Table.OwnerOf before they write. A reservation of keys only ensures progress: the checks in the log
-// entry still decide whether the job commits. A reservation of partitions also protects a job that lists keys,
-// because no version shows that a key was created.
+// Writers call Table.OwnerOf before they write, and wait if the key is reserved. A key reservation
+// only ensures progress: the version checks in the job's log entry still determine whether it
+// commits. A partition reservation is also needed for the correctness of a job that lists keys,
+// because a version check cannot detect that a new key was created.
 //
-// Reservations are in the memory of a partition's leader, and end after five seconds plus Keys.Extra. A reservation
-// of partitions also delays writes to unrelated keys, so it ends within 200 ms of the first write that waits.
+// Reservations exist only in the memory of a partition's leader, and expire after five seconds plus
+// Keys.Extra. Because a partition reservation also delays writes to unrelated keys, it expires
+// within 200 ms once a write is waiting for it.
 package reserve

@@ -13,58 +13,62 @@ import (
 )
 
 const (
-	// Longest is how long a reservation may last, without Keys.Extra.
+	// Longest is the maximum duration of a reservation, not including Keys.Extra.
 	Longest = 5 * time.Second
-	// Brief replaces Longest for whole partitions, as soon as a write waits. It also applies to the keys of a
-	// user who may only read.
+	// Brief is the limit that applies instead of Longest to a partition reservation once a write is
+	// waiting. It also applies to keys reserved by a read-only user.
 	Brief = 200 * time.Millisecond
 )
 
-// ErrTooLong is the error of a job whose reservation has expired. Never change it.
+// ErrTooLong is returned for a job whose reservation has expired. It is shared and must not be
+// modified.
 var ErrTooLong = resp.Errf(
 	"nothing was written: other writes wait for a script or transaction that lists keys or that meets "+
 		"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read); "+
 		"work on much data gets up to bulk-timeout more",
 	Longest, Brief)
 
-// Table has the reservations of one node. It is safe for concurrent use.
+// Table holds the reservations on one node. It is safe for concurrent use.
 type Table struct {
 	data    *dataset.Dataset
 	wake    func()
 	longest atomic.Int64 // in nanoseconds
 
-	active atomic.Int32 // len(keys), so that a write usually needs no lock
+	active atomic.Int32 // len(keys), so that most writes can skip mu
 	mu     sync.Mutex
-	keys   []*Keys // guarded by mu; in the order of their arrival
-	// semaphores has a channel for each partition, which contains an element while the partition is reserved. A
-	// single node uses only the key nil, for all its partitions. Guarded by mu.
+	keys   []*Keys // in arrival order; guarded by mu
+	// semaphores holds a channel for each partition, which is full while the partition is reserved.
+	// A standalone node reserves all its partitions together, under the nil key. Guarded by mu.
 	semaphores map[*partition.Partition]chan struct{}
 }
 
-// New returns an empty Table. wake is called, without a lock, when a reservation has ended for which a job waits.
+// New returns an empty Table. The Table calls wake, with no locks held, when a reservation that a
+// job or write was waiting for has ended.
 func New(data *dataset.Dataset, wake func()) *Table {
 	t := &Table{data: data, wake: wake, semaphores: map[*partition.Partition]chan struct{}{}}
 	t.SetLongest(Longest)
 	return t
 }
 
-// SetLongest replaces Longest. It is for tests.
+// SetLongest overrides Longest for this Table. It is intended for tests.
 func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
 
-// Keys is a reservation of keys. It is granted when no earlier reservation has any of these keys. So there is no
-// deadlock, and no job is overtaken forever.
+// Keys is a reservation for a set of keys. It is granted when no earlier reservation includes any
+// of the same keys. Granting in arrival order rules out both deadlock and starvation.
 type Keys struct {
-	Names     map[string]bool      // never changes after Add
-	Partition *partition.Partition // has the keys; nil on a single node, and across partitions
-	Extra     time.Duration        // is added to Longest
+	Names map[string]bool // must not be modified after Add
+	// Partition contains the keys. It is nil on a standalone node and for keys that span
+	// partitions.
+	Partition *partition.Partition
+	Extra     time.Duration // added to Longest
 
 	table *Table
-	since time.Time   // when it was granted; guarded by Table.mu
-	timer *time.Timer // ends it; nil until it is granted; guarded by Table.mu
+	since time.Time   // time of the grant; guarded by Table.mu
+	timer *time.Timer // expiry timer, nil until granted; guarded by Table.mu
 	ready chan struct{}
 
 	granted atomic.Bool
-	wanted  atomic.Bool // a write has had to wait
+	wanted  atomic.Bool // whether a write has had to wait
 	ended   atomic.Bool
 	expired atomic.Bool
 }
@@ -72,13 +76,14 @@ type Keys struct {
 // Ready returns a channel that is closed when the reservation is granted.
 func (k *Keys) Ready() <-chan struct{} { return k.ready }
 
-// Granted reports whether the reservation was granted. It may have ended since.
+// Granted reports whether the reservation has been granted. It remains true after the reservation
+// has ended.
 func (k *Keys) Granted() bool { return k.granted.Load() }
 
-// Ended reports whether the reservation was released, or has expired.
+// Ended reports whether the reservation has been released or has expired.
 func (k *Keys) Ended() bool { return k.ended.Load() }
 
-// Expired reports whether the reservation has ended because it has lasted too long.
+// Expired reports whether the reservation ended because it reached its time limit.
 func (k *Keys) Expired() bool { return k.expired.Load() }
 
 func (k *Keys) overlaps(other *Keys) bool {
@@ -95,10 +100,10 @@ func (k *Keys) overlaps(other *Keys) bool {
 	return false
 }
 
-// Active reports whether any keys are reserved. It costs one atomic load.
+// Active reports whether there are any key reservations. It costs one atomic load.
 func (t *Table) Active() bool { return t.active.Load() > 0 }
 
-// HasAny reports whether a write of one of these keys must wait.
+// HasAny reports whether any of the keys is reserved, in which case a write to it must wait.
 func (t *Table) HasAny(keys iter.Seq[[]byte]) bool {
 	for key := range keys {
 		if t.OwnerOf(key, nil) != nil {
@@ -108,8 +113,8 @@ func (t *Table) HasAny(keys iter.Seq[[]byte]) bool {
 	return false
 }
 
-// OwnerOf returns the reservation for which a write of a key must wait, or nil. It ignores the caller's own
-// reservation.
+// OwnerOf returns the reservation that a write to key must wait for, or nil if there is none. It
+// ignores own, the caller's reservation, which may be nil.
 func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 	if !t.Active() {
 		return nil
@@ -128,7 +133,7 @@ func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 	return nil
 }
 
-// HasKeysOf reports whether keys of a partition are reserved.
+// HasKeysOf reports whether any keys in the partition are reserved.
 func (t *Table) HasKeysOf(partition *partition.Partition) bool {
 	if !t.Active() {
 		return false
@@ -138,7 +143,7 @@ func (t *Table) HasKeysOf(partition *partition.Partition) bool {
 	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Partition == partition && !k.Ended() })
 }
 
-// HasExtraTime reports whether any reservation has Keys.Extra.
+// HasExtraTime reports whether any reservation has a nonzero Keys.Extra.
 func (t *Table) HasExtraTime() bool {
 	if !t.Active() {
 		return false
@@ -148,7 +153,8 @@ func (t *Table) HasExtraTime() bool {
 	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Extra > 0 })
 }
 
-// Ahead returns the keys for which a reservation waits, and for how long the oldest of them has been reserved.
+// Ahead returns the keys that own is waiting for because earlier reservations include them. age is
+// how long the oldest of these reservations has been held.
 func (t *Table) Ahead(own *Keys) (keys map[string]bool, age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -167,7 +173,7 @@ func (t *Table) Ahead(own *Keys) (keys map[string]bool, age time.Duration) {
 	return keys, age
 }
 
-// Add adds a reservation. It may be granted immediately.
+// Add appends a reservation to the queue, and grants it immediately if its keys are free.
 func (t *Table) Add(own *Keys) {
 	own.table = t
 	own.ready = make(chan struct{})
@@ -178,7 +184,8 @@ func (t *Table) Add(own *Keys) {
 	t.tryToGrant(len(t.keys) - 1)
 }
 
-// tryToGrant grants the reservation at index i, unless an earlier one has one of its keys. The caller holds t.mu.
+// tryToGrant grants the reservation at index i unless it overlaps an earlier one. The caller must
+// hold t.mu.
 func (t *Table) tryToGrant(i int) (granted bool) {
 	k := t.keys[i]
 	if k.Granted() || k.Ended() || slices.ContainsFunc(t.keys[:i], k.overlaps) {
@@ -194,7 +201,8 @@ func (t *Table) tryToGrant(i int) (granted bool) {
 	return true
 }
 
-// Release ends a reservation, and wakes the jobs that wait for it. Only the first call counts.
+// Release ends the reservation and wakes the jobs that are waiting for it. Calls after the first
+// have no effect.
 func (k *Keys) Release() {
 	if k.ended.Swap(true) {
 		return
@@ -208,8 +216,9 @@ func (k *Keys) Release() {
 	t.remove(k)
 }
 
-// gapAfter returns how long the next reservation of the same keys must wait. The writes that have waited get a
-// fifth of the time. Otherwise a queue of slow jobs would keep them out forever.
+// gapAfter returns how long to wait before granting the next reservation for the same keys. If
+// writes were blocked, the gap is a quarter of the time for which the reservation was held, which
+// gives those writes a fifth of the total time. Without it, a queue of slow jobs could starve them.
 func (t *Table) gapAfter(ended *Keys) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -224,7 +233,8 @@ func (t *Table) gapAfter(ended *Keys) time.Duration {
 	return time.Since(ended.since)/4 + dataset.RetryDelay
 }
 
-// remove takes an ended reservation out of the queue, and grants those behind it.
+// remove deletes an ended reservation from the queue and grants any later reservations that are no
+// longer blocked.
 func (t *Table) remove(ended *Keys) {
 	t.mu.Lock()
 	awaited := ended.wanted.Load()

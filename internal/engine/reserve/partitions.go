@@ -11,22 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// Partitions is a reservation that stops all other writes: to one partition of a cluster, or to all partitions of
-// a single node.
+// Partitions is a reservation that blocks all other writes to one partition in a cluster, or to all
+// partitions on a standalone node.
 type Partitions struct {
 	*partition.WriteLock
-	Partition *partition.Partition // nil on a single node
+	Partition *partition.Partition // nil on a standalone node
 
 	deadline time.Time
 	timer    atomic.Pointer[time.Timer]
 	expired  atomic.Bool
-	end      func() // only its first call counts
+	end      func() // idempotent
 }
 
-// ErrReserved is the error of AddPartitions if it has given up waiting for another job.
+// ErrReserved is returned by AddPartitions if it gave up waiting for another job's reservation.
 var ErrReserved = errors.New("another job has reserved the partition")
 
-// semaphoreOf returns the channel that has an element while a partition is reserved.
+// semaphoreOf returns the semaphore that is held while the partition is reserved.
 func (t *Table) semaphoreOf(partition *partition.Partition) chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -36,8 +36,9 @@ func (t *Table) semaphoreOf(partition *partition.Partition) chan struct{} {
 	return t.semaphores[partition]
 }
 
-// AwaitFree returns when no job has reserved a partition and the other writers have had their time after the last
-// reservation, or when ctx ends. It reserves nothing.
+// AwaitFree blocks until the partition could be reserved, or until ctx is done. A partition can be
+// reserved when no job holds it and the period set aside for other writers after the previous
+// reservation has passed. AwaitFree does not reserve anything itself.
 func (t *Table) AwaitFree(ctx context.Context, partition *partition.Partition) {
 	semaphore := t.semaphoreOf(partition)
 	select {
@@ -47,8 +48,9 @@ func (t *Table) AwaitFree(ctx context.Context, partition *partition.Partition) {
 	}
 }
 
-// AddPartitions reserves a partition, or all partitions if the argument is nil. It returns when the tables have
-// all earlier writes. If giveUp is closed while another job has the reservation, the error is ErrReserved.
+// AddPartitions reserves the partition only, or all partitions if only is nil. It returns once all
+// earlier writes have been applied to the tables. If giveUp is closed while another job holds the
+// reservation, it returns ErrReserved.
 func (t *Table) AddPartitions(
 	ctx context.Context, giveUp <-chan struct{}, only *partition.Partition,
 ) (*Partitions, error) {
@@ -75,16 +77,16 @@ func (t *Table) AddPartitions(
 			<-semaphore
 			return
 		}
-		// Writes have waited. The next reservation waits as long as this one has lasted, so that other writers
-		// get at least half of the time.
+		// Writes were blocked. Delay the next reservation for as long as this one lasted, so that
+		// other writers get at least half of the time.
 		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-semaphore })
 	})
 	p.checkAfter(min(Brief, longest))
 	return p, nil
 }
 
-// checkAfter looks at the reservation after each interval, and ends it if a write waits or the deadline has
-// passed.
+// checkAfter polls the reservation at the given interval, and expires it if a write is waiting or
+// the deadline has passed.
 func (p *Partitions) checkAfter(interval time.Duration) {
 	p.timer.Store(time.AfterFunc(interval, func() {
 		if !p.Wanted() && time.Now().Before(p.deadline) {
@@ -96,10 +98,10 @@ func (p *Partitions) checkAfter(interval time.Duration) {
 	}))
 }
 
-// Expired reports whether the reservation has ended because it has lasted too long.
+// Expired reports whether the reservation ended because it reached its time limit.
 func (p *Partitions) Expired() bool { return p.expired.Load() }
 
-// Release ends the reservation. Only the first call counts.
+// Release ends the reservation. Calls after the first have no effect.
 func (p *Partitions) Release() {
 	p.timer.Load().Stop()
 	p.end()

@@ -7,12 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// addedText finds out whether any document has a TEXT field that FT.ALTER has added. As long as none has, the old
-// index also gives complete answers for words without a field name. Looking is much faster than indexing.
+// addedText determines whether any document contains one of the TEXT fields that were added by
+// FT.ALTER. If none does, the old index can still return complete results for query terms that do
+// not name a field, while the new index is being built. Checking for the fields is much faster than
+// indexing them.
 type addedText struct {
-	schema     *schema.Schema // the new one; nil: no search has asked
+	schema     *schema.Schema // the new schema, or nil if no search has needed it
 	fields     []schema.Field
-	cursor     int // of index.Index.Scan
+	cursor     int // cursor for index.Index.Scan
 	isScanning bool
 	isFound    bool
 }
@@ -23,7 +25,7 @@ func (a *addedText) check(d index.Document) {
 	}
 }
 
-// isAbsent reports whether the documents are known to lack the TEXT fields that a schema has added.
+// isAbsent reports whether it is known that no document contains the TEXT fields added by s.
 func (a *addedText) isAbsent(s *schema.Schema) bool {
 	return a.schema == s && !a.isScanning && !a.isFound
 }
@@ -32,7 +34,8 @@ func (x *localIndex) seeksAddedText() bool {
 	return x.added.isScanning || x.added.schema != x.altered.Load()
 }
 
-// seekAddedText checks some of the indexed documents. refresh checks those that change.
+// seekAddedText checks the next few indexed documents for the added fields. Documents that change
+// during this scan are checked by refresh.
 func (x *localIndex) seekAddedText() {
 	if s := x.altered.Load(); s != x.added.schema {
 		fields := slices.Clone(s.Fields[len(x.schema.Fields):])

@@ -8,38 +8,46 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// position is a committed log index of a partition.
+// position identifies a committed log index in a partition.
 type position struct {
 	partition int
 	index     uint64
 }
 
-// barrier shows that some replicas of this node have every write that was acknowledged before a search started.
+// barrier records that a set of local replicas has applied every write that was acknowledged before
+// a search started. It also carries the options that control how the search waits for the index.
 type barrier struct {
 	slots *ring.Table
-	times map[int]int64 // by partition: the time by which the search judges expiry, in unix ms
-	// keysOnly is set if the search only lists the keys, so it does not wait for documents that are postponed.
+	// times maps each covered partition to the time, in Unix milliseconds, that the search uses for
+	// expiry.
+	times map[int]int64
+	// keysOnly is true if the search only lists keys, and therefore does not have to wait for
+	// postponed documents.
 	keysOnly bool
-	// awaitsBuild is set if the search waits for an unfinished index.
+	// awaitsBuild is true if the search should wait for an unfinished index instead of being
+	// declined.
 	awaitsBuild bool
-	// mayOvertake is set if the search can use an outdated index together with a delta.
+	// mayOvertake is true if the search may use an outdated index together with a delta (see
+	// overtake.go).
 	mayOvertake bool
 }
 
-// covers reports whether the search reads a partition on this node.
+// covers reports whether the search reads the given partition on this node.
 func (b *barrier) covers(number int) bool {
 	_, isCovered := b.times[number]
 	return isCovered
 }
 
-// readWaiter is a partition.ReadWaiter for several partitions. Its capacity is their number.
+// readWaiter is a partition.ReadWaiter that is shared by several partitions. Its capacity must be
+// the number of partitions.
 type readWaiter chan error
 
 func (w readWaiter) Done()            { w <- nil }
 func (w readWaiter) Failed(err error) { w <- err }
 
-// passBarrier waits for a linearizable read of some local replicas, which may be followers, and then for the
-// transactions that they have prepared. With useLease, a leader may rely on its lease. The error is errRetry.
+// passBarrier passes a linearizable read barrier on the given local replicas, which may be
+// followers, and then waits for their prepared transactions to finish. If useLease is true, a
+// leader may rely on its lease instead. The only possible error is errRetry.
 func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, of []position, useLease bool) (*barrier, error) {
 	level := wire.Linearizable
 	if useLease {
@@ -72,12 +80,13 @@ func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, of []posit
 		}
 	}
 	if s.data.Slots.Load() != slots {
-		return nil, errRetry // the barrier does not cover the new partition of a split
+		// A partition has split, and the barrier does not cover the new partition.
+		return nil, errRetry
 	}
 	return b, nil
 }
 
-// succeeds waits for the result of one partition.
+// succeeds waits for the next partition's result and reports whether its barrier succeeded.
 func (w readWaiter) succeeds(ctx context.Context) bool {
 	select {
 	case err := <-w:

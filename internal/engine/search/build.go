@@ -17,62 +17,72 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
-// build is the part of a localIndex that decides whether it answers, and how much memory it may take.
+// build holds the fields of a localIndex that determine whether the index can serve searches and
+// how much memory it may use.
 type build struct {
-	buildingSince time.Time // zero: the scans have ended, and the index has caught up
-	advancedAt    time.Time // of a scan
-	// isPartial is set if the build only adds replicas to a complete index, which still answers for the others.
+	buildingSince time.Time // zero once the scans are done and the index has caught up
+	advancedAt    time.Time // when a scan last made progress
+	// isPartial is true if the build only adds replicas to an otherwise complete index, which can
+	// still serve searches for its other partitions.
 	isPartial bool
-	// isEstablished is set once the index has been complete. Then it is never freed for lack of memory.
+	// isEstablished is set once the index has been complete. An established index is never freed
+	// because of a memory shortage.
 	isEstablished bool
-	probationEnd  time.Time // the index is not established before this
+	probationEnd  time.Time // earliest time at which the index can be established
 
-	obstacle error    // why the last step could do nothing
-	failure  *failure // nil: the index is not freed
+	obstacle error    // why the last step made no progress
+	failure  *failure // non-nil if the index was freed because it did not fit
 	failures int
 
-	bytesPerKey     int64 // the most that a recent document has added
-	bytesFromWrites int64 // the growth that has not come from scans
-	// allowance is the size up to which a cache evicts keys for a new index; 0: it has not needed that yet.
+	bytesPerKey     int64 // largest growth caused by a recent document
+	bytesFromWrites int64 // growth caused by writes rather than scans
+	// allowance is the size up to which a new index may grow by evicting keys, on a node that is
+	// used as a cache. It is 0 until the index first needs evictions.
 	allowance int64
 }
 
-// failure has the conditions under which an index did not fit.
+// failure records the conditions under which an index did not fit in memory, so that the build can
+// be retried when they improve.
 type failure struct {
 	spare, tableBytes int64
 	eviction          string
-	retryAt           time.Time // zero: only under better conditions
+	retryAt           time.Time // if zero, retry only when conditions improve
 }
 
-// indexStatus is a copy of the state of a localIndex, which never changes.
+// indexStatus is an immutable snapshot of the state of a localIndex.
 type indexStatus struct {
 	stats.SearchIndex
 	build
-	followed int // replicas
+	followed int // number of replicas being tracked
 	isSparse bool
-	// searchable has the partitions for which the index answers during a partial build.
+	// searchable lists the partitions that can be searched during a partial build.
 	searchable []int
 }
 
 const (
-	// shortBuild is the age up to which a search waits for a build, instead of looking for another index.
+	// shortBuild is how long a build may have been running for a search to wait for it instead of
+	// trying another node.
 	shortBuild = 100 * time.Millisecond
-	// stallTimeout is the time without a step of a scan after which nobody waits for a build.
+	// stallTimeout is how long a scan may go without progress before the build is reported as
+	// stalled, so that nothing keeps waiting for it.
 	stallTimeout = 30 * time.Second
-	// firstRetry is the pause after a build has failed in a container that was short of memory.
+	// firstRetry is the initial delay before retrying a build that failed because the container was
+	// short of memory.
 	firstRetry = 5 * time.Second
-	// probation is the time after a node's start for which an index that has never fitted stays new. It may only
-	// seem complete: a ready node can still lack its last log entries, or the outcome of a large transaction.
+	// probation is how long after startup an index that has never fit in memory is still treated as
+	// new. During that time it may only appear to be complete, because a node that is ready can
+	// still be missing its latest log entries or the outcome of a large transaction.
 	probation = 30 * time.Second
 
-	// codeIndexing is the error code of an unfinished index. After LOADING, which 0.2.0 uses, libraries repeat the
-	// whole pipeline with its writes.
+	// codeIndexing is the error code for an unfinished index. Release 0.2.0 uses LOADING instead,
+	// which causes client libraries to retry the whole pipeline, including its writes.
 	codeIndexing = "INDEXING"
 )
 
 func (b *build) isBuilding() bool { return !b.buildingSince.IsZero() }
 
-// startBuild starts a build, or adds to the current one, which stays partial only if the addition is.
+// startBuild starts a build or extends the one in progress. An extended build remains partial only
+// if isPartial is true.
 func (b *build) startBuild(isPartial bool) {
 	if b.isBuilding() {
 		b.isPartial = b.isPartial && isPartial
@@ -82,7 +92,7 @@ func (b *build) startBuild(isPartial bool) {
 	b.isPartial = isPartial
 }
 
-// canSearch reports whether a partial build leaves all partitions of a barrier searchable.
+// canSearch reports whether the build is partial and every partition covered by b is searchable.
 func (s *indexStatus) canSearch(b *barrier) bool {
 	for number := range b.times {
 		if !slices.Contains(s.searchable, number) {
@@ -92,7 +102,7 @@ func (s *indexStatus) canSearch(b *barrier) bool {
 	return s.isPartial
 }
 
-// state returns a value of wire.NodeStatus.Indexes.
+// state returns the value to report for the index in wire.NodeStatus.Indexes.
 func (s *indexStatus) state() string {
 	idle := min(time.Since(s.advancedAt), time.Since(s.buildingSince))
 	switch {
@@ -104,14 +114,16 @@ func (s *indexStatus) state() string {
 	return wire.IndexComplete
 }
 
-// declines reports whether a search should not wait for the index, because another one may answer sooner.
+// declines reports whether a search should be turned away instead of waiting for the build, because
+// another node's index may be able to serve it sooner.
 func (x *localIndex) declines(ctx context.Context, b *barrier) bool {
 	status := x.status.Load()
 	if b.awaitsBuild || status.Failed || !status.isBuilding() {
 		return false
 	}
 	if status.canSearch(b) {
-		return x.hasSlowReader() // searches that overtook it could hold up the scan forever
+		// Searches that overtake a slow query could delay the scan indefinitely.
+		return x.hasSlowReader()
 	}
 	deadline, hasDeadline := ctx.Deadline()
 	isUrgent := hasDeadline && time.Until(deadline) < 10*shortBuild
@@ -124,23 +136,25 @@ func (x *localIndex) buildingError() error {
 		"search again later, or raise TIMEOUT", x.name, 100*status.Progress, status.Backlog)
 }
 
-// isUnfinished reports whether err is the error of an index that is being built.
+// isUnfinished reports whether err indicates that an index is still being built.
 func isUnfinished(err error) bool {
 	refusal, ok := errors.AsType[*resp.Error](err)
 	return ok && refusal.Code == codeIndexing
 }
 
-// isOutOfMemory reports whether err is the error of an index that does not fit.
+// isOutOfMemory reports whether err indicates that an index does not fit in memory.
 func isOutOfMemory(err error) bool {
 	refusal, ok := errors.AsType[*resp.Error](err)
 	return ok && refusal.Code == "OOM" && strings.HasPrefix(refusal.Text, "index ")
 }
 
-// isDeclined reports whether another index of the same documents might not have this error.
+// isDeclined reports whether err is specific to one index, so that another index over the same
+// documents might succeed.
 func isDeclined(err error) bool { return isUnfinished(err) || isOutOfMemory(err) }
 
-// mustQueue reports whether a build must wait for an older one. If both grew together, the one that has always
-// fitted might be the first to run out of memory. A small index does not wait.
+// mustQueue reports whether this build must wait for an older index to finish building. If both
+// grew at the same time, the older index, which has always fit, might be the first to run out of
+// memory. A small index does not have to wait.
 func (x *localIndex) mustQueue() bool {
 	limit := x.data.Memory.Limit()
 	return x.isQueued.Load() && !x.isEstablished && limit > 0 && x.bytes() > memory.Slack(limit)
@@ -149,14 +163,16 @@ func (x *localIndex) mustQueue() bool {
 // mayHaveFitted reports whether the index may have been complete before the node restarted.
 func (x *localIndex) mayHaveFitted() bool { return x.isRestored && x.failures < 2 }
 
-// wasAdmitted reports whether the node has accepted the documents together with their index.
+// wasAdmitted reports whether the node accepted the documents while the index already existed, so
+// that the index's memory has been accounted for. Such an index may exceed the memory limit.
 func (x *localIndex) wasAdmitted() bool {
 	followsImport := x.bytesFromWrites > x.bytes()/4 && !x.wasUnproven
 	return x.isEstablished || x.mayHaveFitted() || followsImport
 }
 
-// deservesEviction reports whether a cache should evict keys for a new index. It extrapolates the size of the index
-// from the scans so far, so that a cache does not lose its keys to an index that fails anyway.
+// deservesEviction reports whether a node that is used as a cache should evict keys to free memory
+// for a new index. It extrapolates the final size of the index from the progress of the scans, so
+// that keys are not evicted for an index that will fail anyway.
 func (x *localIndex) deservesEviction() bool {
 	if x.allowance == 0 || !x.data.Limiter.Evictor.CanEvict() {
 		return false
@@ -166,7 +182,7 @@ func (x *localIndex) deservesEviction() bool {
 	return isSmall || float64(size) <= float64(x.allowance)*x.progress()
 }
 
-// progress returns the share of this node's replicas that is scanned.
+// progress returns the fraction of this node's replicas that has been scanned, from 0 to 1.
 func (x *localIndex) progress() float64 {
 	if len(x.replicas) == 0 {
 		return 0
@@ -183,26 +199,29 @@ func (x *localIndex) progress() float64 {
 	return 1 - left/max(present, 1)
 }
 
-// ceiling returns the size of the node's data up to which the index may grow.
+// ceiling returns the total size of the node's data at which the index must stop growing.
 func (x *localIndex) ceiling() int64 {
 	usage := x.data.Memory
 	own := x.bytes()
 	if x.wasAdmitted() {
 		budget := usage.Budget()
-		// The limit may have been lowered since the writes, so their index may use the rest of the budget.
+		// The limit may have been lowered since the documents were written, so allow their index to
+		// use the remaining budget.
 		affordable := usage.Data() + (budget.Size()-budget.Used())/2
 		return max(memory.Ceiling(usage), min(affordable, usage.HighestLimit()/4*5))
 	}
 	if x.deservesEviction() {
 		return memory.Ceiling(usage)
 	}
-	// A new index stops early enough that no write is refused or delayed for it.
+	// A new index stops early enough that it does not cause any write to be rejected or delayed.
 	slack := memory.Slack(usage.Limit())
 	affordable := usage.Data() + max(usage.Budget().Room(), slack-own)
 	return min(usage.Limit()-min(slack, own), affordable)
 }
 
-// lackMemory is called when the next document does not fit. It sets the obstacle, and frees a new index.
+// handleNoMemory is called when the next document does not fit. It waits for eviction or garbage
+// collection if either is likely to help. Otherwise it makes searches fail and, if the index is not
+// yet established, frees it.
 func (x *localIndex) lackMemory() {
 	usage := x.data.Memory
 	canEvict := x.data.Limiter.Evictor.CanEvict()
@@ -210,7 +229,7 @@ func (x *localIndex) lackMemory() {
 		x.allowance = x.bytes() + x.data.Limiter.Evictable()/4
 		return
 	}
-	isOver := x.roomBelow(usage.Limit()) < 0 // unlike usage.Over, this includes the current step
+	isOver := x.roomBelow(usage.Limit()) < 0 // unlike usage.Over, includes the current step
 	awaitsEviction := isOver && canEvict && (x.wasAdmitted() || x.deservesEviction())
 	awaitsCollector := x.mayHaveFitted() && usage.Budget().Room() < 0 && time.Since(x.advancedAt) < firstRetry
 	if awaitsEviction || awaitsCollector {
@@ -219,7 +238,8 @@ func (x *localIndex) lackMemory() {
 	}
 	if !x.isEstablished {
 		x.failure = new(x.conditions())
-		// The shortage of a container may pass, for example with a snapshot.
+		// A container's memory shortage may be temporary, for example during a snapshot, so
+		// schedule a retry.
 		if usage.Budget().Level() > footprint.Ample || usage.Limit() < usage.HighestLimit() {
 			x.failure.retryAt = time.Now().Add(firstRetry << min(2*x.failures, 16))
 		}
@@ -237,7 +257,7 @@ func (x *localIndex) conditions() failure {
 	}
 }
 
-// giveUp makes searches fail with OOM. It frees the index if that has a failure.
+// giveUp makes searches fail with an OOM error. If x.failure is set, it also frees the index.
 func (x *localIndex) giveUp() {
 	x.obstacle = resp.Errorf("OOM", "index %s is incomplete, because it does not fit into memory-limit: "+
 		"delete keys, drop an index, or raise the limit", x.name)
@@ -249,13 +269,15 @@ func (x *localIndex) giveUp() {
 	}
 }
 
-// staysFailed reports whether the index is freed, and another build would probably fail too.
+// staysFailed reports whether the index has been freed and another build would probably fail too.
+// If conditions have improved, it starts a new build and returns false.
 func (x *localIndex) staysFailed() bool {
 	then := x.failure
 	if then == nil {
 		return false
 	}
-	x.giveUp() // FT.DROPINDEX may have listed the keys
+	// Free the index again, because FT.DROPINDEX may have filled it in order to list the keys.
+	x.giveUp()
 	now := x.conditions()
 	hasMoreRoom := now.spare > then.spare+memory.Slack(x.data.Memory.Limit())
 	hasLessData := now.tableBytes < then.tableBytes/4*3
@@ -267,7 +289,8 @@ func (x *localIndex) staysFailed() bool {
 	return x.failure != nil
 }
 
-// publish ends a step. It updates the status, and the memory that counts against the limit.
+// publish is called at the end of each step. It updates the index's status and the amount of memory
+// that counts against the limit.
 func (x *localIndex) publish() {
 	status := &indexStatus{isSparse: x.index.IsSparse(), SearchIndex: stats.SearchIndex{
 		Database: x.database, Name: x.name, Failed: x.failure != nil || isOutOfMemory(x.obstacle),
@@ -297,15 +320,16 @@ func (x *localIndex) publish() {
 	if x.obstacle == nil && !status.Failed {
 		x.growth.Set(status.Backlog * x.bytesPerKey)
 	} else {
-		x.growth.Set(0) // writes must not wait for an index that stands still
+		x.growth.Set(0) // writes must not wait for a blocked index
 	}
 	if len(x.backlog) == 0 && x.failure == nil {
 		x.data.Limiter.Evictor.IndexCaughtUp(x.tableBytes)
 	}
 }
 
-// updateBuild notices the end of a build. A starting node gets much of its data after the scans, from its log and
-// from the leaders. So there, a long backlog counts as a build.
+// updateBuild detects the end of a build. A node that is starting up receives much of its data
+// after the scans have finished, from its log and from the leaders, so on such a node a long
+// backlog also counts as a build.
 func (x *localIndex) updateBuild(backlog int64) {
 	isStarting := x.data.Node.Starting()
 	if isStarting && x.wasUnproven {

@@ -21,24 +21,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// cursorTimeout is how long FT.CURSOR waits for the node that has the cursor.
+// cursorTimeout is how long FT.CURSOR waits for the node that holds the cursor.
 const cursorTimeout = 2 * time.Second
 
-// These errors are for clients. Never change them.
+// These errors are returned to clients. They are shared and must not be modified.
 var (
 	errCursorRead   = resp.NewError("Cursor", "not found")
 	errCursorDelete = resp.NewError("Cursor", "does not exist")
 	errCursorNode   = resp.NewError("Cursor", "not found: its node does not answer, so run the query again")
 )
 
-// cursorRead is the state of one FT.CURSOR.
+// cursorRead holds the state of one FT.CURSOR command.
 type cursorRead struct {
 	cursorRequest
-	index definitions.Index // when the cursor was opened
-	saved []string          // the rows of the page
+	index definitions.Index // the definition when the cursor was opened
+	saved []string          // the saved rows for this page
 }
 
-// indexName returns the argument that names a command's index.
+// indexName returns the index name from a command's arguments.
 func indexName(cmd *request.Command) string {
 	if cmd.Spec.Tag == command.TagFTCursor {
 		return string(cmd.Args[2])
@@ -46,7 +46,8 @@ func indexName(cmd *request.Command) string {
 	return string(cmd.Args[1])
 }
 
-// cursorOwner identifies the database and the user of the command.
+// cursorOwner returns a string that identifies the command's database and user. A cursor can be
+// used only by the owner that opened it.
 func (c *search) cursorOwner() string {
 	user := c.command.Rights().Name
 	if origin := c.command.OnBehalfOf; origin != nil && origin.IsTrusted {
@@ -66,7 +67,8 @@ func (r *round) localRequest() *rows.Request {
 	return r.request
 }
 
-// writeFirstPage finishes an FT.AGGREGATE with WITHCURSOR. As in Redis, only a page that is not full ends a cursor.
+// writeFirstPage writes the reply to an FT.AGGREGATE with WITHCURSOR, and opens a cursor for the
+// remaining rows. As in Redis, a cursor ends only with a page that is not full.
 func (c *search) writeFirstPage(r *round) error {
 	page, saved, preload := r.request.FirstPage(r.results, &r.Scope)
 	if err := r.Flush(); err != nil {
@@ -91,7 +93,7 @@ func (c *search) writeFirstPage(r *round) error {
 		return err
 	}
 	r.request.WritePage(c.w, page, int64(id))
-	if c.w.Exceeded() { // the client will not learn the id
+	if c.w.Exceeded() { // the client will never receive the ID
 		_, _ = c.askCursor(cursorDelete, &cursorRequest{id: id, owner: opened.owner})
 	}
 	return nil
@@ -113,7 +115,8 @@ func (c *search) executeCursor() error {
 	if err == errCursorNode {
 		return err
 	}
-	// An unknown index or a missing right is the more useful error.
+	// Run a round first, because an unknown index or a missing permission is a more useful error
+	// than an unknown cursor.
 	c.action = actionBarrier
 	if err = cmp.Or(c.run(defaultTimeout), err); err != nil {
 		return err
@@ -144,7 +147,9 @@ func (c *search) parseCursor() (deletes bool, err error) {
 		switch option := a.Keyword(""); option {
 		case "COUNT":
 			r.count = a.Int(option, 0, math.MaxInt32)
-		case "MAXIDLE": // redis-py can send it. As in Redis, only that of FT.AGGREGATE counts
+		case "MAXIDLE":
+			// redis-py may send this option. As in Redis, it is ignored, and only the MAXIDLE of
+			// FT.AGGREGATE applies.
 			a.Int(option, 0, math.MaxInt32)
 		case request.CursorReadID:
 			r.key = fmt.Sprintf("%.64s", a.Next(option))
@@ -156,7 +161,7 @@ func (c *search) parseCursor() (deletes bool, err error) {
 	return deletes, a.Err
 }
 
-// fetchPage gets the query and the next rows of the cursor, for the next round.
+// fetchPage fetches the cursor's query and next rows in preparation for the next round.
 func (c *search) fetchPage() error {
 	read := c.read
 	in, err := c.askCursor(cursorFetch, &read.cursorRequest)
@@ -172,10 +177,11 @@ func (c *search) fetchPage() error {
 	return in.Err()
 }
 
-// writeNextPage finishes an FT.CURSOR READ.
+// writeNextPage writes the reply to an FT.CURSOR READ and advances the cursor.
 func (c *search) writeNextPage(r *round) error {
 	read := c.read
-	// The rights were checked for the current definition, which only FT.ALTER may have extended.
+	// Permissions were checked against the current definition, so it must match the cursor's
+	// definition, apart from any fields added by FT.ALTER.
 	args := r.definition.Args
 	args = args[:min(len(args), len(read.index.Args))]
 	if r.definition.Name != read.index.Name || !slices.Equal(args, read.index.Args) {
@@ -189,7 +195,9 @@ func (c *search) writeNextPage(r *round) error {
 	switch start := read.start; {
 	case len(read.saved) < read.count:
 		id = 0
-	case page.Len() == 0: // a client could take an empty page for the end
+	case page.Len() == 0:
+		// A client could mistake an empty page for the end of the results, so skip to the next
+		// page.
 		read.skip += read.count
 		if err := c.fetchPage(); err != nil || read.start == start {
 			return cmp.Or(err, errOtherPage)
@@ -199,7 +207,7 @@ func (c *search) writeNextPage(r *round) error {
 	length := len(c.w.Buf)
 	r.request.WritePage(c.w, page, id)
 	if c.w.Exceeded() {
-		return nil // the client gets an error, and can ask for fewer rows
+		return nil // the client gets an error and can retry with a lower COUNT
 	}
 	in, err := c.askCursor(cursorAdvance, &read.cursorRequest)
 	if err == nil && in.Bool() {
@@ -212,13 +220,14 @@ func (c *search) writeNextPage(r *round) error {
 	return c.restartRead()
 }
 
-// restartRead prepares another round, after a concurrent read has taken the rows.
+// restartRead prepares another round after a concurrent read has consumed the rows.
 func (c *search) restartRead() error {
 	c.read.skip = 0
 	return cmp.Or(c.fetchPage(), errOtherPage)
 }
 
-// askCursor sends a request to the node that has a cursor, and returns the answer.
+// callCursor sends a request to the node that holds the cursor, which may be this node, and returns
+// the reply.
 func (s *Service) askCursor(operation int, r *cursorRequest) (*exchange.Reader, error) {
 	body := r.encode(operation)
 	if answer, err := s.cursors.serve(exchange.NewReader(body)); len(answer) > 0 {

@@ -15,30 +15,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// cursorTable has the cursors that this node has opened. It is safe for concurrent use.
+// cursorTable holds the cursors that were opened on this node. It is safe for concurrent use.
 type cursorTable struct {
 	buffers *budget.Budget
 
 	mu   sync.Mutex
-	byID map[uint64]*cursor // guarded by mu, like the cursors themselves
+	byID map[uint64]*cursor // guarded by mu, as are the cursors themselves
 }
 
-// cursor has the rows that follow the first page of an FT.AGGREGATE.
+// cursor holds the rows of an FT.AGGREGATE result that follow the first page.
 type cursor struct {
 	rows.CursorOptions
-	owner string // the database and the user
-	query []byte // the definition of the index, and the arguments
+	owner string // database and user
+	query []byte // encoded index definition and arguments
 	saved []string
 	bytes int
 
 	usedAt   time.Time
-	next     int    // the first row that has not been read
-	lastRead string // the idempotency key of the last read
-	previous int    // next before that read
+	next     int    // index of the first unread row
+	lastRead string // idempotency key of the last read
+	previous int    // value of next before the last read
 }
 
-// The id of a cursor has 53 bits, so that JavaScript reads it exactly: a hash of its node, and a random number. That
-// number keeps a restarted node from taking an old id for one of its new cursors.
+// A cursor ID has 53 bits, so that JavaScript clients can represent it exactly. It consists of a
+// hash of the node's ID and a random number. The random part prevents a restarted node from
+// mistaking an old ID for one of its new cursors.
 const (
 	nodeBits   = 16
 	randomBits = 37
@@ -46,11 +47,12 @@ const (
 
 func hashOfNode(id ring.NodeID) uint64 { return uint64(crc32.ChecksumIEEE(id[:]) % (1 << nodeBits)) }
 
-// errCursorMemory is shared, so never change it.
+// errCursorMemory is returned if a cursor does not fit in the buffer budget. It is shared and must
+// not be modified.
 var errCursorMemory = resp.Err("there is no memory left for another cursor: narrow the query, " +
 	"delete unused cursors with FT.CURSOR DEL, or raise buffer-limit or the server's memory")
 
-// open adds a cursor, and returns its id.
+// open adds a cursor to the table and returns its ID.
 func (t *cursorTable) open(c *cursor, self ring.NodeID) (id uint64, err error) {
 	const cursorBytes, rowBytes = 512, 32
 	c.usedAt = time.Now()
@@ -88,21 +90,22 @@ func (t *cursorTable) expire() {
 	}
 }
 
-// The operations of an exchange.Cursor. The answer is empty if the node has no such cursor for the owner.
+// These are the operations in an exchange.Cursor request. The reply is empty if the node does not
+// have the cursor, or if the cursor belongs to a different owner.
 const (
-	cursorFetch   = iota // answers with start, count, the query, and the rows
-	cursorAdvance        // answers whether the rows were still the next ones
-	cursorDelete         // answers true
+	cursorFetch   = iota // returns start, count, the query and the rows
+	cursorAdvance        // returns whether the fetched rows were still the next ones
+	cursorDelete         // returns true
 )
 
-// cursorRequest is the body of an exchange.Cursor, after the operation.
+// cursorRequest is the part of an exchange.Cursor request that follows the operation.
 type cursorRequest struct {
 	id    uint64
 	owner string
-	key   string // a read that is repeated with the same key gets the same rows
-	start int    // the position of the cursor that cursorFetch has returned
-	skip  int    // rows from there on whose documents are gone
-	count int    // rows after those; 0: as many as in the last read
+	key   string // idempotency key; a retried read returns the same rows
+	start int    // cursor position returned by cursorFetch
+	skip  int    // rows after start to skip because their documents are gone
+	count int    // rows to read; 0 means the same as in the last read
 }
 
 func (r *cursorRequest) encode(operation int) (out exchange.Writer) {
@@ -113,14 +116,15 @@ func (r *cursorRequest) encode(operation int) (out exchange.Writer) {
 	return varint.Append(out, uint64(r.start), uint64(r.skip), uint64(r.count))
 }
 
-// serve answers an exchange.Cursor.
+// serve handles an exchange.Cursor request.
 func (t *cursorTable) serve(in *exchange.Reader) ([]byte, error) {
 	operation := in.AtMost(cursorDelete)
 	r := cursorRequest{in.Number(), string(in.Bytes()), string(in.Bytes()), in.Int(), in.Int(), in.Int()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.byID[r.id]
-	// A read that has started in time may finish, unless the cursor is freed already.
+	// A read that started before the cursor expired may still advance it, unless the cursor has
+	// already been freed.
 	if in.Failed || c == nil || c.owner != r.owner || (c.isExpired() && operation != cursorAdvance) {
 		return nil, in.Err()
 	}

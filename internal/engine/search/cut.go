@@ -8,20 +8,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// slowWork is the work after which a query gives way to others: a few milliseconds.
+// slowWork is the amount of work, equivalent to a few milliseconds, after which a query releases
+// the index if another goroutine is waiting for it.
 const slowWork = 4 << 10
 
-// hold is the state of a round during atCut.
+// hold is the state that a round has while it is reading a cut, that is, during atCut. A cut is the
+// snapshot of the index and its documents that a query sees.
 type hold struct {
 	tables     *tables
-	delta      *delta // nil: the index has the round's cut
+	delta      *delta // nil if the index itself is at the round's cut
 	holdsIndex bool
 	slowAt     time.Time
-	isSlow     bool // it counts in localIndex.slowReaders
+	isSlow     bool // whether it is counted in localIndex.slowReaders
 }
 
-// atCut calls run with the index at a cut that is at least as new as the barrier. The error is errRetry if the result
-// of run must be discarded. During a rebuild, it uses the old index if that has the fields of the request.
+// atCut calls run while the index is at a cut that is at least as recent as the barrier. It returns
+// errRetry if the result of run must be discarded. During a rebuild, it falls back to the old
+// index, provided that the old index has all the fields that the request needs.
 func (r *round) atCut(ctx context.Context, run func() error) error {
 	current := r.index
 	defer func() { r.index = current }()
@@ -40,7 +43,8 @@ func (r *round) atCut(ctx context.Context, run func() error) error {
 	return err
 }
 
-// beginCut read-locks the index, and sets the tables. Unless it fails, the caller must call endCut.
+// beginCut read-locks the index and initializes r.hold. If it succeeds, the caller must call
+// endCut.
 func (r *round) beginCut(ctx context.Context) error {
 	isOutdated, err := r.index.beginRead(ctx, r.barrier)
 	if err != nil {
@@ -56,7 +60,9 @@ func (r *round) beginCut(ctx context.Context) error {
 	return nil
 }
 
-// beginCutOfStandIn is beginCut for the old index. It returns refusal if that cannot give a complete answer.
+// beginFallbackCut is like beginCut, but uses the old index while its replacement is being built.
+// If the old index cannot return complete results, it returns declineErr, the error from the new
+// index.
 func (r *round) beginCutOfStandIn(ctx context.Context, refusal error) error {
 	altered := r.index.schema
 	old := r.standIn(r.index)
@@ -71,13 +77,13 @@ func (r *round) beginCutOfStandIn(ctx context.Context, refusal error) error {
 	if old.altered.Swap(altered) != altered {
 		timeutil.Signal(old.wake)
 	}
-	r.barrier.mayOvertake = false // a delta does not look for added text
+	r.barrier.mayOvertake = false // a delta does not check for added text
 	if err := r.beginCut(ctx); err != nil || old.added.isAbsent(altered) {
 		return err
 	}
 	defer r.endCut()
 	if old.seeksAddedText() && !isUnfinished(refusal) {
-		return old.buildingError() // so that the search tries again
+		return old.buildingError() // makes the search retry
 	}
 	return refusal
 }
@@ -108,8 +114,9 @@ func (r *round) releaseIndex() {
 	r.index.endRead()
 }
 
-// yield implements index.Scope.Yield. A slow query that holds up the index continues with trackers of its own,
-// which keep its cut. It stays if buffer-limit has no room for its copies.
+// yield implements index.Scope.Yield. If a slow query is blocking the index, yield releases the
+// index and lets the query continue with its own trackers, which preserve its cut. If the copies
+// that this requires would exceed buffer-limit, the query keeps the index locked instead.
 func (r *round) yield(bytes int, detach func()) {
 	if r.work < slowWork || !r.index.isWanted.Load() {
 		return
@@ -125,7 +132,8 @@ func (r *round) yield(bytes int, detach func()) {
 	r.releaseIndex()
 }
 
-// useOwnTrackers makes the round read its documents through trackers that it derives from those of the index.
+// useOwnTrackers switches the round to private trackers, which derive creates from the index's
+// trackers.
 func (r *round) useOwnTrackers(derive func(*store.Tracker, func([]byte) bool) *store.Tracker) {
 	x := r.index
 	own := x.tables
@@ -140,7 +148,7 @@ func (r *round) useOwnTrackers(derive func(*store.Tracker, func([]byte) bool) *s
 	r.tables = &own
 }
 
-// chargePins charges the old values that writers have kept for this query alone.
+// chargePins charges the round for the old values that writers have pinned solely for this query.
 func (r *round) chargePins(of *replica) error {
 	if !r.hasOwnTrackers() || of.tracker.Bytes() == of.charged {
 		return nil

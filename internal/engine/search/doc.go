@@ -1,87 +1,117 @@
-// Package search connects the indexes of internal/search to the data of a cluster. It executes FT.SEARCH,
-// FT.AGGREGATE, FT.HYBRID, FT.TAGVALS, FT.CURSOR and FT.INFO.
+// Package search connects the indexes implemented in internal/search to the data of a node or
+// cluster. It executes FT.SEARCH, FT.AGGREGATE, FT.HYBRID, FT.TAGVALS, FT.CURSOR and FT.INFO.
 //
 //	service := search.New(data)
 //	err := service.Execute(&r, client, &reply) // blocks
 //	service.Close()
 //
-// An index is a cache of its definition and the tables. It is never logged, stored or sent to another node. Each
-// node has one index for all its replicas, leaders and followers alike, so a failover rebuilds nothing.
+// An index is derived entirely from its definition and the tables, like a cache. It is never
+// logged, stored on disk or sent to another node. For each definition, a node maintains one index
+// over all its replicas, whether they are leaders or followers, so no index has to be rebuilt after
+// a failover.
 //
-//	any write ─▶ store.Tracker notes the key            the writer does nothing else
+// Indexing is asynchronous. A write only records its key in a store.Tracker, and the index catches
+// up later:
+//
+//	any write ─▶ store.Tracker records the key          the writer does nothing else
 //	                   │ cut
 //	                   ▼
-//	             refresh(key) ─▶ index                  a goroutine, or the next search
+//	             refresh(key) ─▶ index                  in the background, or by the next search
 //	                               ▲
 //	FT.SEARCH ─▶ read barrier ─▶ cut ─▶ query ─▶ merge ─▶ reply
-//	          └▶ the same on other nodes, for the partitions that this node lacks ─┘
+//	          └▶ the same on other nodes, for partitions that are not local ─┘
 //
 // # Cuts
 //
-// A cut takes the noted keys from the trackers, and reads them into the index (local.go). Until the next cut, the
-// first write to a document pins its old value. So a query sees the index and the documents at the same moment, and
-// holds no lock that a writer needs. Searches share a cut if it is new enough for them, and then run in parallel.
-// When a slow query holds up the next cut, it copies its columns from the index, forks the trackers, and
-// unlocks the index (cut.go). It can do so only after it has found and scored its matches. Until then, other
-// searches overtake it with a small index of the changed documents (overtake.go).
+// A cut is the point at which an index is brought up to date, and it serves as the snapshot that a
+// query reads. Making a cut collects the recorded keys from the trackers and reindexes their
+// documents (local.go). Until the next cut, the first write to each document pins the document's
+// old value. A query therefore sees the index and the documents as of the same point in time,
+// without holding any lock that a writer needs. Searches for which the latest cut is recent enough
+// share it and run in parallel.
+//
+// A slow query could delay the next cut. To avoid that, it copies the columns that it needs from
+// the index, forks the trackers, and unlocks the index (cut.go). This is possible only after it has
+// found and scored its matches. Before that point, other searches overtake it by building a small,
+// separate index of the documents that have changed (overtake.go).
 //
 // # Builds
 //
-// A new index, a restart, a flush, a swap, a received snapshot, and a tracker that has fallen too far behind are all
-// handled in the same way: the table is scanned (replica.go). A split usually needs no scan (split.go). Meanwhile, the
-// index declines searches with INDEXING (build.go). The node with the client then asks the other replicas
-// (routes.go). If they all decline, it starts again until its time runs out. While a complete index scans a replica
-// that has moved to its node, it usually declines only that partition.
+// An index is built by scanning the tables (replica.go). The same mechanism handles a new index, a
+// restart, a flush, a database swap, a received snapshot, and a tracker that has fallen too far
+// behind. A partition split usually does not require a scan (split.go).
 //
-// After FT.ALTER, and when deletions have left an index mostly empty, a new index is built beside the old one
-// (watch.go). The old one stands in for the requests that need only its fields (see also added_text.go).
+// During a build, the index declines searches with an INDEXING error (build.go). The node that is
+// serving the client then tries the other replicas (routes.go). If they all decline, it starts
+// over, until the search times out. When a complete index is scanning a replica that has just moved
+// to its node, it usually declines searches only for that partition.
+//
+// After FT.ALTER, or when deletions have left an index mostly empty, a new index is built alongside
+// the old one (watch.go). In the meantime, the old index is used as a fallback for requests that
+// need only its fields (see also added_text.go).
 //
 // # Memory
 //
-// An index grows after the writes. It reports the expected growth to a memory.Backlog, which makes writes wait in
-// time. That is only an estimate, so the index also limits itself. A document that would take
-// the node above memory-limit is postponed until the backlog is empty, because deletions and evictions free memory.
-// Postponed documents may then use up to memory.Ceiling. If one does not fit, searches fail with OOM.
-// A new index must stay below the limit. Otherwise it is freed, and tries again when there is more room.
-// It stays new across restarts (unproven.go).
-// FT.DROPINDEX with DD only needs the keys, so it finishes the scan regardless, and lists the postponed ones too.
+// Because indexing is asynchronous, an index grows after the writes have been accepted. It reports
+// its expected growth to a memory.Backlog, which delays writes before memory runs out. That figure
+// is only an estimate, so the index also enforces limits itself:
 //
-// # Transactions across partitions
+//   - A document that would take the node above memory-limit is postponed until the backlog of
+//     changed keys is empty, because the deletions and evictions in the backlog may free memory.
+//   - Postponed documents may then use memory up to memory.Ceiling. If one of them still does not
+//     fit, searches fail with an OOM error.
+//   - A new index must stay below memory-limit. If it does not fit, it is freed and then rebuilt
+//     when more memory is available. An index that has never been complete is still treated as new
+//     after a restart (unproven.go).
 //
-// In a cluster, each partition applies its part of a transaction on its own, so a cut may contain only some parts.
-// The mark of a replica is the last log index at which such a transaction has changed a document of the index. One
-// round of a search (round.go) has these steps:
+// FT.DROPINDEX with the DD option needs only the keys, so it finishes the scan even if memory is
+// short, and includes the postponed documents in its list.
 //
-//  1. Note a committed log index of each partition: from the local replica, or from an earlier answer.
-//  2. Pass a read barrier for each partition, and wait for the end of its pending batch.
-//  3. Cut. If a mark is above its noted index, start again.
+// # Cross-partition transactions
 //
-// If no mark is above, every transaction that the search can see was committed before step 2. Then all its
-// participants had prepared it before their barriers, and have applied it by step 3.
+// In a cluster, each partition applies its part of a transaction independently, so a cut may
+// include only some of the parts. To detect this, each replica has a mark: the log index of the
+// latest cross-partition transaction that modified a document in the index. One attempt at a search
+// is called a round (round.go), and consists of these steps:
 //
-// Ordinary writes never cause a conflict. After two conflicts, the search asks the coordinator to pause new batches
-// until the cuts are made. The pause only ensures progress: the marks still decide.
+//  1. Record a committed log index for each partition, taken from the local replica or from an
+//     earlier reply.
+//  2. Pass a read barrier for each partition, and wait for its prepared transaction, if any, to
+//     finish.
+//  3. Make a cut. If any mark is higher than the partition's recorded index, start over.
+//
+// If no mark is higher, every transaction that is visible to the search was committed before step 2.
+// All its participants had therefore prepared it before their barriers, and have applied it by step 3.
+//
+// Ordinary writes never cause such a conflict. After two conflicts, the search asks the transaction
+// coordinator to pause new transactions until the cuts have been made. The pause only ensures
+// progress, and correctness still depends on the marks.
 //
 // # Cursors
 //
-// The node that has run FT.AGGREGATE keeps the remaining rows (cursor_table.go), and the cursor's id names that node.
-// Any node can read a page (cursor.go): it fetches the saved rows, loads their documents in an ordinary round, and
-// only then advances the cursor. So each read checks the user's rights, and a failed round skips no rows.
+// The node that ran FT.AGGREGATE retains the remaining rows (cursor_table.go), and the cursor's ID
+// identifies that node. Any node can read the next page (cursor.go). It fetches the saved rows,
+// loads their documents in an ordinary round, and only then advances the cursor. As a result, every
+// read checks the user's permissions, and a failed round does not skip any rows.
 //
 // # Invariants
 //
-//   - A search sees every write that was acknowledged before it started, and nothing that had expired by then.
-//   - It sees all of a transaction or none of it. A standalone node shows one moment. In a cluster, each partition
-//     shows its own moment during the search.
-//   - The answer covers every partition exactly once, or it is an error.
-//   - The definition of the index was the same before and after the cuts.
+//   - A search sees every write that was acknowledged before it started, and does not see anything
+//     that had expired by then.
+//   - A search sees either all of a transaction or none of it. On a standalone node, it reflects a
+//     single point in time. In a cluster, each partition is read at its own point in time during
+//     the search.
+//   - A search either covers every partition exactly once or returns an error.
+//   - The index definition is the same before and after the cuts.
 //
 // # Goroutines and locks
 //
-// One goroutine reads the definitions, to build and free indexes, and one writes to disk. Each index has one that
-// keeps it close to the tables, and each request of another node has a goroutine. Close waits for all of them.
+// One goroutine watches the definitions in order to build and free indexes, and another writes the
+// list of unproven indexes to disk. Each index has a goroutine that keeps it up to date, and each
+// request from another node runs on its own goroutine. Close waits for all of them.
 //
-// The lock order is localIndex.turn, localIndex.mu, and then the stripes. Service.mu is never held with any of them.
+// Locks are acquired in this order: localIndex.turn, localIndex.mu, and then the tables' lock
+// stripes. Service.mu is never held together with any of them.
 //
-// See docs/decisions/0114 and 0132 for the alternatives.
+// See docs/decisions/0114 and 0132 for the alternatives that were considered.
 package search

@@ -10,27 +10,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/json"
 )
 
-// document is an index.Document on a pinned hash or JSON value.
+// document implements index.Document for a pinned hash or JSON value.
 type document struct {
 	elements store.Collection
 	json     json.Reader
-	now      int64 // the time by which expiry is judged, in unix ms
+	now      int64 // time used for expiry, in Unix ms
 	reading
 }
 
 // reading is the result of reading a document.
 type reading struct {
 	found bool
-	// deadline is when the key, or a field that has been read, expires; 0: never. So the document may change then.
+	// deadline is the earliest expiry time of the key and the fields that were read. At that time,
+	// the document may change without being written. Zero means that nothing expires.
 	deadline int64
-	work     int64 // of JSONPaths
-	err      error // a JSONPath has failed, so the caller may have missed values
+	work     int64 // work spent evaluating JSONPaths
+	err      error // set if a JSONPath failed, so values may be missing
 }
 
-// documents holds unused documents, for their buffers.
+// documents pools document structs so that their buffers can be reused.
 var documents = sync.Pool{New: func() any { return new(document) }}
 
-// readDocument calls use with the document under a stored key, unless it is absent or has expired at now.
+// readDocument calls use with the document for a stored key. It does not call use if the key is
+// absent or has expired as of now.
 func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.Document)) reading {
 	if r.tracker == nil {
 		return reading{}
@@ -49,7 +51,8 @@ func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.
 	d.reading = reading{deadline: pinned.ExpireAt}
 	d.json.Limits = x.data.ReadLimits()
 	d.elements.View(&pinned.Entry)
-	// A hash exists as long as any of its fields does, so it is enough to watch one.
+	// A hash exists as long as any of its fields does, so it is enough to find one live field and
+	// track its expiry.
 	for i := 0; i < d.elements.Len() && !d.found; i++ {
 		d.found = d.isLive(d.elements.At(i))
 	}
@@ -59,7 +62,8 @@ func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.
 	return d.reading
 }
 
-// endJSON records the result of a call of the JSON reader, and reports whether it succeeded.
+// endJSON records the work and error from the last call to the JSON reader, and reports whether
+// that call succeeded.
 func (d *document) endJSON() bool {
 	work, err := d.json.Result()
 	d.work += work
@@ -67,7 +71,8 @@ func (d *document) endJSON() bool {
 	return err == nil
 }
 
-// isLive reports whether a field has not expired, and if so, includes it in the deadline.
+// isLive reports whether a field is unexpired. If so, it lowers the document's deadline to the
+// field's expiry time.
 func (d *document) isLive(field store.Element) bool {
 	if command.Expired(field.ExpireAt, d.now) {
 		return false
@@ -78,7 +83,7 @@ func (d *document) isLive(field store.Element) bool {
 	return true
 }
 
-// valueKinds translates the types of JSON values. Read only.
+// valueKinds maps JSON value types to index value kinds. It must not be modified.
 var valueKinds = [...]index.ValueKind{
 	json.Null: index.Null, json.Boolean: index.Bool, json.Number: index.Number,
 	json.String: index.String, json.Array: index.Array, json.Object: index.Object,
@@ -91,7 +96,9 @@ func (d *document) Values(path string, visit func(index.Value)) {
 			visit(index.Value{Kind: valueKinds[of], Bytes: text})
 		})
 		if !d.endJSON() {
-			visit(index.Value{Kind: index.Object}) // fits no field, so the index counts the document as a failure
+			// An object is not valid for any field type, so the index counts the document as an
+			// indexing failure.
+			visit(index.Value{Kind: index.Object})
 		}
 		return
 	}

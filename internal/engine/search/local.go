@@ -19,55 +19,66 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// localIndex is the index of one definition over all replicas of this node.
+// localIndex is this node's index for one definition. It covers all of the node's replicas, and
+// follows their tables through trackers that record the keys of changed documents. See the package
+// comment for an explanation of cuts and builds.
 type localIndex struct {
 	name   string
-	args   []string // of the definition
+	args   []string // the definition's arguments
 	digest string   // see unproven
-	// If the index was defined when the node started, one of these is set.
+	// If the index was already defined when the node started, exactly one of these is true.
+	// wasUnproven means that the index had never been complete before the restart.
 	isRestored, wasUnproven bool
-	failed                  chan<- struct{} // gets a signal while the index is out of memory
+	failed                  chan<- struct{} // signaled while the index is out of memory
 	growth                  *memory.Backlog
 
-	wake     chan struct{} // signals run that there may be work
+	wake     chan struct{} // tells run that there may be work
 	stop     context.CancelFunc
-	used     atomic.Bool   // by a search, since the service last read the definitions
-	obsolete atomic.Bool   // its definition was gone then
-	cuts     atomic.Uint64 // how many cuts have started
+	used     atomic.Bool   // whether searched since the last reconcile
+	obsolete atomic.Bool   // whether undefined at the last reconcile
+	cuts     atomic.Uint64 // number of cuts started
 	status   atomic.Pointer[indexStatus]
-	isQueued atomic.Bool // an older index is being built, and gets the memory first
-	isWanted atomic.Bool // a goroutine needs mu, so slow queries should leave
+	isQueued atomic.Bool // an older index is building and has priority for memory
+	isWanted atomic.Bool // mu is contended, so slow queries should release it
 
-	slowReaders atomic.Int32                  // queries that hold mu, and may be overtaken
-	altered     atomic.Pointer[schema.Schema] // the schema whose added text a search has asked about
+	slowReaders atomic.Int32 // queries that hold mu and may be overtaken
+	// altered is the newer schema, if any, for which a search needs to know whether documents
+	// contain the added text fields.
+	altered atomic.Pointer[schema.Schema]
 
-	// A goroutine needs both turn and mu to change the fields below, and either one to read them. Queries share mu.
-	// turn is a semaphore, so waiting for it is fair and can time out. It also lets a search go from its cut to its
-	// query without another cut in between.
+	// Modifying the fields below requires both turn and mu, and reading them requires either one.
+	// Queries hold mu for reading.
+	//
+	// turn is a semaphore rather than a mutex, so that waiting for it is fair and can time out.
+	// Holding it also lets a search proceed from its cut to its query without another cut happening
+	// in between.
 	turn       chan struct{}
 	mu         sync.RWMutex
-	readerLeft chan struct{} // wakes lock
+	readerLeft chan struct{} // wakes the lock method
 
-	tables // only its slots and replicas change
+	tables // only slots and replicas are mutable
 	build
 	added   addedText
 	index   *index.Index // nil after free
-	backlog []string     // stored keys that the last cut has taken, and that are not refreshed yet
-	pinned  bool         // all trackers keep the values of the last cut
-	// postponed has the stored keys of documents that wait for memory, each with the room that was not enough.
+	backlog []string     // stored keys from the last cut that still need a refresh
+	pinned  bool         // whether all trackers preserve the values of the last cut
+	// postponed holds the stored keys of documents that are waiting for memory. Each key maps to
+	// the number of available bytes that proved insufficient.
 	postponed btree.Map[string, int64]
 	// tableBytes is the size of the node's tables when the backlog was last filled.
 	tableBytes int64
 }
 
 const (
-	// keysPerStep and vectorsPerStep limit the work between two checks of the timeout, and so the time
-	// for which other goroutines wait for their turn. Each takes a few milliseconds.
+	// keysPerStep and vectorsPerStep limit the work in one step to a few milliseconds. This bounds
+	// both the interval between timeout checks and the time that other goroutines wait for x.turn.
 	keysPerStep    = 128
 	vectorsPerStep = 8
-	// refreshDelay lets changes collect, so that a key that is written often is not indexed each time.
+	// refreshDelay lets changes accumulate, so that a frequently written key is not reindexed after
+	// every write.
 	refreshDelay = 5 * time.Millisecond
-	// maxDocumentBytes is the room for one document, even on a node without a memory limit.
+	// maxDocumentBytes is the most memory that one document may use in the index, even on a node
+	// without a memory limit.
 	maxDocumentBytes = 1 << 30
 )
 
@@ -82,15 +93,16 @@ func (x *localIndex) takeTurn(ctx context.Context) bool {
 
 func (x *localIndex) endTurn() { <-x.turn }
 
-// tryLock locks mu, or else asks slow queries to leave.
+// tryLock tries to lock mu. If it fails, it sets isWanted to ask slow queries to release the index.
 func (x *localIndex) tryLock() bool {
 	isLocked := x.mu.TryLock()
 	x.isWanted.Store(!isLocked)
 	return isLocked
 }
 
-// lock locks mu, unless ctx ends or givesUp returns true before the running queries end. The caller has the turn, so
-// no query can start.
+// lock waits for the running queries to finish and locks mu. It returns false if ctx is done or
+// givesUp returns true first. The caller must hold x.turn, which prevents new queries from
+// starting.
 func (x *localIndex) lock(ctx context.Context, givesUp func() bool) bool {
 	for !x.tryLock() {
 		if givesUp() {
@@ -105,13 +117,14 @@ func (x *localIndex) lock(ctx context.Context, givesUp func() bool) bool {
 	return true
 }
 
-// endRead ends mu.RLock.
+// endRead releases a read lock on mu and wakes any goroutine that is waiting in lock.
 func (x *localIndex) endRead() {
 	x.mu.RUnlock()
 	timeutil.Signal(x.readerLeft)
 }
 
-// run keeps the index close to the tables, so that a search has little to catch up. It frees the index when ctx ends.
+// run is the index's background goroutine. It keeps the index nearly up to date, so that searches
+// have little catching up to do, and frees the index when ctx is done.
 func (x *localIndex) run(ctx context.Context) {
 	defer x.free()
 	for {
@@ -128,16 +141,18 @@ func (x *localIndex) run(ctx context.Context) {
 	}
 }
 
-// maintain does one step of background work, and reports whether more is left. Linking vectors has the lowest
-// priority, because it only makes searches faster.
+// maintain performs one step of background work and reports whether more work remains. Linking
+// vectors into the search graph has the lowest priority, because it affects only the speed of
+// searches.
 func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	started := time.Now()
 	if ctx.Err() != nil || !x.takeTurn(ctx) {
 		return false
 	}
 	defer x.endTurn()
-	// Searches catch up by themselves, so it is not worth holding them up while a slow query ends. But they do
-	// not advance a partial build.
+	// Searches bring the index up to date themselves, so it is usually not worth blocking them
+	// while waiting for a slow query to finish. The exception is a partial build, which searches do
+	// not advance.
 	givesUp := func() bool { return !x.isPartial && (!x.hasOwnWork() || x.hasSlowReader()) }
 	if !x.lock(ctx, givesUp) {
 		timeutil.Signal(x.wake)
@@ -153,7 +168,8 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	if x.seeksAddedText() {
 		x.seekAddedText()
 	}
-	// A partial build gets as much time as it has waited, because one step after each query would be too slow.
+	// Let a partial build run for as long as it waited for the lock. Taking only one step after
+	// each query would be too slow.
 	end := time.Now().Add(min(time.Since(started), shortBuild))
 	for x.isPartial && x.nextScan(nil) != nil && time.Now().Before(end) {
 		if x.catchUpSome(nil) != nil {
@@ -161,20 +177,22 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 		}
 	}
 	if x.isBehind(nil) {
-		return x.catchUpSome(nil) == nil // otherwise the service wakes it for another try
+		return x.catchUpSome(nil) == nil // after an error, the service wakes run to retry
 	}
 	x.obstacle = nil
 	return x.index.Maintain(vectorsPerStep) || x.seeksAddedText()
 }
 
-// hasOwnWork reports whether maintain has work that no search does. A steady stream of searches must not prevent it.
+// hasOwnWork reports whether maintain has work that searches do not perform themselves. A steady
+// stream of searches must not be allowed to starve this work.
 func (x *localIndex) hasOwnWork() bool {
 	return x.index.Unlinked() > 0 || x.seeksAddedText() || x.isPartial
 }
 
 func (r *replica) hasChanged() bool { return r.tracker != nil && r.tracker.Pending() > 0 }
 
-// nextScan returns a replica whose scan must end before the search with a barrier, or nil. If b is nil, all count.
+// nextScan returns a replica whose scan must finish before a search with barrier b can run, or nil
+// if there is none. If b is nil, it considers all replicas.
 func (x *localIndex) nextScan(b *barrier) *replica {
 	for _, r := range x.replicas {
 		if r.scanning && (b == nil || !x.isPartial || b.covers(r.Number)) {
@@ -184,15 +202,17 @@ func (x *localIndex) nextScan(b *barrier) *replica {
 	return nil
 }
 
-// isBehind reports whether catchUpSome has work. With b.keysOnly, postponed documents do not count.
+// isBehind reports whether catchUpSome has work to do. If b.keysOnly is true, postponed documents
+// are ignored.
 func (x *localIndex) isBehind(b *barrier) bool {
 	keysOnly := b != nil && b.keysOnly
 	waitsForMemory := x.postponed.Len() > 0 && !keysOnly
 	return len(x.backlog) > 0 || waitsForMemory || x.nextScan(b) != nil
 }
 
-// takeChanges refills an empty backlog, with cuts that no query can use. They need not be one moment, because a key
-// that changes afterwards is noted again.
+// takeChanges refills the backlog from the trackers if it is empty. The resulting cuts cannot be
+// used by queries. They do not have to be simultaneous, because any key that changes afterward is
+// recorded again.
 func (x *localIndex) takeChanges() {
 	if len(x.backlog) > 0 {
 		return
@@ -206,7 +226,7 @@ func (x *localIndex) takeChanges() {
 	}
 }
 
-// cut makes a cut for queries. The index matches it as soon as the backlog is empty.
+// cut makes a cut that queries can use. The index reflects the cut once the backlog is empty.
 func (x *localIndex) cut() {
 	x.cuts.Add(1)
 	x.tableBytes = x.data.Memory.TableBytes()
@@ -214,14 +234,16 @@ func (x *localIndex) cut() {
 	x.pinned = true
 }
 
-// cutTrackers makes the trackers keep the current values, and returns the stored keys that they had noted.
+// cutTrackers makes the trackers preserve the current values, and returns the stored keys that they
+// recorded since the previous cut.
 func (x *tables) cutTrackers() (keys []string) {
 	var together []*store.Tracker
 	for _, r := range x.replicas {
 		switch {
 		case r.tracker == nil:
 		case x.data.Clustered:
-			// One at a time, so that a long entry in one partition does not keep the others locked.
+			// Cut one partition at a time, so that a long-running entry in one partition does not
+			// keep the others locked.
 			keys = append(keys, store.Cut(true, r.tracker)...)
 			r.markAtCut = r.mark.Load()
 		default:
@@ -231,9 +253,10 @@ func (x *tables) cutTrackers() (keys []string) {
 	return append(keys, store.Cut(true, together...)...)
 }
 
-// catchUpSome takes one step with the backlog, and one with a scan or with the postponed documents. It fails if only
-// documents are left for which the node has no memory. b is nil for background work. With b.keysOnly, the scan
-// continues without memory, and postpones each document that it finds.
+// catchUpSome performs one step on the backlog, followed by one step on either a scan or the
+// postponed documents. It returns an error if the only remaining documents do not fit in memory. b
+// is nil for background work. If b.keysOnly is true, the scan continues even when memory has run
+// out, and postpones every document that it finds.
 func (x *localIndex) catchUpSome(b *barrier) error {
 	keysOnly := b != nil && b.keysOnly
 	x.obstacle = nil
@@ -246,7 +269,7 @@ func (x *localIndex) catchUpSome(b *barrier) error {
 	changed := slices.Clone(x.backlog[left:]) // refresh may append to the backlog
 	x.backlog = x.backlog[:left]
 	if left == 0 {
-		x.backlog = nil // frees the array
+		x.backlog = nil // release the array
 	}
 	before := x.index.Bytes()
 	x.refreshBelowLimit(changed)
@@ -255,15 +278,16 @@ func (x *localIndex) catchUpSome(b *barrier) error {
 	switch {
 	case scanning != nil && (keysOnly || x.postponed.Len() == 0):
 		x.refreshBelowLimit(x.scanSome(scanning))
-	case left > 0: // the deletions in the backlog may free memory
+	case left > 0: // deletions in the backlog may free memory
 	case !x.refreshPostponed() && len(changed) == 0 && !keysOnly:
 		x.lackMemory()
 	}
 	return x.obstacle
 }
 
-// refreshBelowLimit refreshes keys, but postpones documents that would take the node above its memory limit. So
-// while memory is short, deleted and evicted keys leave the index before it grows any further.
+// refreshBelowLimit refreshes the given keys, but postpones any document that would take the node
+// above its memory limit. When memory is short, this ensures that deleted and evicted keys are
+// removed from the index before it grows any further.
 func (x *localIndex) refreshBelowLimit(storedKeys []string) {
 	limit := min(x.data.Memory.Limit(), x.ceiling())
 	for _, key := range storedKeys {
@@ -271,8 +295,9 @@ func (x *localIndex) refreshBelowLimit(storedKeys []string) {
 	}
 }
 
-// refreshPostponed refreshes some postponed documents, and reports whether they have fit. They may exceed the memory
-// limit, because writes are accepted up to the limit, and the index grows only afterwards.
+// refreshPostponed refreshes some of the postponed documents and reports whether they fit. They are
+// allowed to exceed the memory limit, because writes are accepted up to the limit and the index
+// grows only afterward.
 func (x *localIndex) refreshPostponed() bool {
 	for range min(x.postponed.Len(), keysPerStep) {
 		key, tooLittle, _ := x.postponed.Min()
@@ -284,7 +309,8 @@ func (x *localIndex) refreshPostponed() bool {
 	return true
 }
 
-// roomBelow returns the bytes that the next document may take if the node's data must stay below a limit.
+// availableBelow returns how many bytes the next document may use without taking the node's data
+// above limit.
 func (x *localIndex) roomBelow(limit int64) int64 {
 	if x.failure != nil {
 		return 0
@@ -296,8 +322,9 @@ func (x *localIndex) roomBelow(limit int64) int64 {
 	return min(limit-x.data.Memory.Data()-unpublished, maxDocumentBytes)
 }
 
-// refresh gives a document in the index the state that its table shows. It is the only way into the index. If the
-// document needs more than room bytes, refresh postpones it, and returns false.
+// refresh updates the index to reflect the current state of one document in its table. All changes
+// to the index go through this method. If the document needs more than available bytes, refresh
+// postpones it and returns false.
 func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	x.postponed.Delete(storedKey)
 	stored := []byte(storedKey)
@@ -316,7 +343,8 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 		}
 	})
 	if x.data.Slots.Load() != x.slots {
-		x.backlog = append(x.backlog, storedKey) // a split may just have moved the key out of that table
+		// A split may just have moved the key to another table, so refresh it again later.
+		x.backlog = append(x.backlog, storedKey)
 	}
 	r.deadlines.set(storedKey, read.deadline)
 	switch {
@@ -329,8 +357,9 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	return fits
 }
 
-// beginRead read-locks the index at a cut that is at least as new as a barrier, or at an outdated one if the
-// search can overtake. After an error, it holds no lock.
+// beginRead brings the index to a cut that is at least as recent as b, and read-locks it. If the
+// search can overtake a slow query, beginRead instead locks the index at its current cut and sets
+// isOutdated. If it returns an error, no lock is held.
 func (x *localIndex) beginRead(ctx context.Context, b *barrier) (isOutdated bool, err error) {
 	earlierCuts := x.cuts.Load()
 	if x.declines(ctx, b) {
@@ -360,7 +389,8 @@ func (x *localIndex) beginRead(ctx context.Context, b *barrier) (isOutdated bool
 	return isOutdated, nil
 }
 
-// followsAll reports whether the trackers have missed no change in the partitions of a barrier.
+// followsAll reports whether the trackers have captured every change in the partitions covered by
+// b.
 func (x *tables) followsAll(b *barrier) bool {
 	if x.slots != b.slots || x.data.Slots.Load() != b.slots {
 		return false
@@ -373,8 +403,9 @@ func (x *tables) followsAll(b *barrier) bool {
 	return true
 }
 
-// matches reports whether a search can use the last cut. It can if the cut started after the search's
-// barrier, or if no document has changed since.
+// matches reports whether a search can use the latest cut. That is the case if the cut started
+// after the search's barrier, or if no document has changed since the cut. earlierCuts is the value
+// of x.cuts just after the barrier.
 func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
 	if !x.pinned || x.isBehind(b) || !x.followsAll(b) {
 		return false
@@ -391,10 +422,11 @@ func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
 	return true
 }
 
-// wasAhead reports whether a wrong clock may have made documents expire too early.
+// wasAhead reports whether the replica's time is well ahead of now, which means that an incorrect
+// clock may have expired documents too early.
 func (r *replica) wasAhead(now int64) bool { return r.now > now+monoclock.Tolerance }
 
-// advance takes one step towards a cut that matches a barrier.
+// advance performs one step toward a cut that satisfies b.
 func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	if x.index == nil {
 		return errRetry
@@ -425,7 +457,8 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	return x.catchUpSome(b)
 }
 
-// expire advances the time of a partition, and adds the documents that this changes to the backlog.
+// expire advances a partition's time to now, and adds the documents whose deadlines have passed to
+// the backlog.
 func (x *localIndex) expire(r *replica, now int64) {
 	if r.wasAhead(now) {
 		x.attach(r)
@@ -438,7 +471,7 @@ func (x *localIndex) expire(r *replica, now int64) {
 	}
 }
 
-// lateError returns the error of a search whose time has run out while it was waiting for the index.
+// lateError returns the error for a search that timed out while it was waiting for the index.
 func (x *localIndex) lateError() error {
 	status := x.status.Load()
 	if status.Progress == 1 && status.Backlog == 0 {
@@ -447,7 +480,7 @@ func (x *localIndex) lateError() error {
 	return x.buildingError()
 }
 
-// bytes estimates the memory of the index.
+// bytes returns the estimated memory usage of the index.
 func (x *localIndex) bytes() int64 {
 	keys := x.postponed.Len()
 	for _, r := range x.replicas {
@@ -456,7 +489,7 @@ func (x *localIndex) bytes() int64 {
 	return x.index.Bytes() + int64(keys*keyBytes+len(x.replicas)*replicaBytes)
 }
 
-// free stops following the tables, and releases the memory of the index.
+// free stops tracking the tables and releases the index's memory.
 func (x *localIndex) free() {
 	x.takeTurn(context.Background())
 	defer x.endTurn()

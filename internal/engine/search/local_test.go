@@ -25,6 +25,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// fixture is a Service with one open index, which covers the numeric field n of the keys that start
+// with "doc:".
 type fixture struct {
 	*testing.T
 	service *Service
@@ -41,7 +43,9 @@ func inBothModes(t *testing.T, test func(fixture)) {
 			data.Ctx = ctx
 			suite.Eventually(t, "the node has started", func() bool { return !data.Node.Starting() })
 			s := New(data)
-			synctest.Wait() // the service has read the definitions, so it keeps the index for a moment
+			// Let the service finish reading the definitions. The index opened below has no stored
+			// definition, so it survives only until the next reconcile.
+			synctest.Wait()
 			x, err := s.open(0, &definitions.Index{Name: "i", Args: strings.Fields("PREFIX 1 doc: SCHEMA n NUMERIC")})
 			if err != nil {
 				t.Fatal(err)
@@ -62,7 +66,7 @@ func (f fixture) write(format string, values ...any) {
 	enginetest.Write(f, f.service.data, fmt.Sprintf(format, values...))
 }
 
-// startRound passes a barrier for all partitions.
+// startRound returns a round that has passed a read barrier on all partitions.
 func (f fixture) startRound() *round {
 	slots := f.service.data.Slots.Load()
 	all := make([]position, slots.Len())
@@ -81,7 +85,8 @@ type unlimitedAccount struct{ resp.Account }
 
 func (unlimitedAccount) Take(int) bool { return true }
 
-// query calls run at a cut. The argument of run prints all documents, as a query sees them.
+// query calls run at a cut. run receives a function that formats all the documents as the query
+// sees them.
 func (f fixture) query(ctx context.Context, run func(documents func() string)) error {
 	r := f.startRound()
 	documents := func() string {
@@ -108,7 +113,7 @@ func (f fixture) expect(want string) {
 	}
 }
 
-// The writes run inside the query, so the test would hang if they waited for it.
+// The writes are made from inside the query, so the test would deadlock if they waited for it.
 func TestQuery_DelaysNoWriteAndKeepsItsCut(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		f.write("HSET doc:changed n 1")
@@ -134,7 +139,7 @@ func TestQuery_SharesACutWhileNoDocumentChanges(t *testing.T) {
 		f.write("HSET doc:a n 1")
 		err := f.query(f.Context(), func(func() string) {
 			f.write("HSET other n 1")
-			f.expect("doc:a=1") // would hang if it needed a cut of its own
+			f.expect("doc:a=1") // would deadlock if it needed a new cut
 		})
 		if err != nil {
 			f.Fatal(err)
@@ -183,6 +188,9 @@ func TestMeter_EndsTheSearchOfAClosedConnection(t *testing.T) {
 	}
 }
 
+// While a slow aggregation is loading documents, the test modifies them and runs a second query.
+// The aggregation must release the index so that the second query sees the new values, while its
+// own sums still reflect the old values.
 func TestQuery_LetsOthersPassAndKeepsItsCut(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		for i := range 3 {
@@ -203,10 +211,10 @@ func TestQuery_LetsOthersPassAndKeepsItsCut(t *testing.T) {
 			case 1:
 				f.write("HSET doc:0 n 5 other 0")
 				f.write("HSET doc:1 n 6 other 0")
-				time.Sleep(2 * refreshDelay) // the index tries to catch up
+				time.Sleep(2 * refreshDelay) // let the index try to catch up
 			case 2:
 				f.write("HDEL doc:2 n other")
-				f.expect("doc:0=5 doc:1=6") // would hang if the report still had the lock
+				f.expect("doc:0=5 doc:1=6") // would deadlock if the aggregation held the lock
 			}
 			r.load(key, use)
 		}
@@ -242,7 +250,7 @@ func TestQuery_IsDiscardedIfItsTableIsReplaced(t *testing.T) {
 func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		const documents = 4 * keysPerStep
-		f.index.takeTurn(f.Context()) // stops the background work
+		f.index.takeTurn(f.Context()) // block the background work
 		for i := range documents {
 			f.write("HSET doc:%d n 1", i)
 		}
@@ -267,6 +275,8 @@ func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 	})
 }
 
+// Deleting most of the documents makes the index sparse, which triggers a rebuild. Queries must use
+// the old index until the new one is complete.
 func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		const documents = 40
@@ -294,7 +304,7 @@ func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
 		if f.index == full {
 			f.Fatal("the index still has the memory of the deleted documents")
 		}
-		// The new index stands still at the start of a long build.
+		// Freeze the new index at the start of a long build.
 		f.index.takeTurn(f.Context())
 		defer f.index.endTurn()
 		status := *f.index.status.Load()
@@ -313,7 +323,8 @@ func TestIndex_StandsInWhileItsSparseMemoryIsReplaced(t *testing.T) {
 	})
 }
 
-// run returns the reply to a request.
+// run executes a request and returns its reply, and whether it overtook a slow query. In args, "·"
+// represents a space within an argument.
 func (f fixture) run(kind rows.Command, args string) (reply string, overtook bool) {
 	r := f.startRound()
 	r.action = actionRows
@@ -343,6 +354,9 @@ func (f fixture) run(kind rows.Command, args string) (reply string, overtook boo
 	return string(w.Buf), r.delta != nil
 }
 
+// While a slow query holds the index, documents are changed, deleted, added and expired. Each kind
+// of search must overtake the slow query and return the same reply that it returns after the index
+// has caught up. If too many documents have changed, a search must wait instead.
 func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 	requests := map[string]rows.Command{
 		"red|fox WITHSCORES":                                                           rows.Search,
@@ -359,7 +373,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 		for i := range 12 {
 			f.write("HSET doc:%d n %[1]d g g%[1]d t %s v %c", i, []string{"red", "red,fox", "dog"}[i%3], 'A'+i)
 		}
-		time.Sleep(4 * refreshDelay) // the vectors are linked
+		time.Sleep(4 * refreshDelay) // let the index link the vectors
 		f.write("HPEXPIRE doc:3 %d FIELDS 2 t g", slowRead.Milliseconds())
 		during := map[string]string{}
 		slow := f.startRound()
@@ -396,7 +410,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameAnswer(t *testing.T) {
 	})
 }
 
-// startPartialBuild makes the index treat a replica as if it had arrived a second ago.
+// startPartialBuild makes the index treat a replica as if it had moved to this node a second ago.
 func (f fixture) startPartialBuild(number int) {
 	x := f.index
 	x.takeTurn(f.Context())
@@ -409,12 +423,14 @@ func (f fixture) startPartialBuild(number int) {
 	x.publish()
 }
 
+// A stream of overlapping slow queries on the other partitions must not starve the scan of a newly
+// arrived replica.
 func TestBuild_OfANewReplicaEndsDespiteSlowQueries(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		x := f.index
 		arriving := x.data.Slots.Load().Of([]byte("doc:{a}"))
 		for i := range 10 * keysPerStep {
-			x.used.Store(true) // the index has no definition, so it is kept only while it is in use
+			x.used.Store(true) // an index without a definition is retained only while in use
 			f.write("HSET doc:{a}%d n 1", i)
 		}
 		if err := f.query(f.Context(), func(func() string) {}); err != nil {
@@ -424,7 +440,7 @@ func TestBuild_OfANewReplicaEndsDespiteSlowQueries(t *testing.T) {
 			r := f.startRound()
 			delete(r.barrier.times, arriving)
 			r.barrier.mayOvertake = true
-			_ = r.atCut(f.Context(), func() error { // it may be declined
+			_ = r.atCut(f.Context(), func() error { // the query may be declined
 				timeutil.Signal(x.wake)
 				time.Sleep(verySlowRead + time.Millisecond)
 				err := r.spendAtCut(0)
@@ -461,7 +477,8 @@ func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 		all := f.startRound()
 		others := f.startRound()
 		delete(others.barrier.times, arriving)
-		synctest.Wait() // from here on no time passes, so the index does no background work
+		// From here on the fake clock does not advance, so the index does no background work.
+		synctest.Wait()
 
 		f.startPartialBuild(arriving)
 		nothing := func() error { return nil }

@@ -9,22 +9,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// meter holds one round on one node to its timeout, to work-limit and to buffer-limit. It also ends the
-// search of a client that is gone. The index.Meter of the round calls spend and charge.
+// meter enforces the timeout, work-limit and buffer-limit for one round of a search on one node. It
+// also aborts the search if its client has disconnected. The round's index.Meter calls spend and
+// charge.
 type meter struct {
 	ctx     context.Context
 	limits  command.Limits
 	account resp.Account
-	client  *request.ClientState // nil if the client is on another node
+	client  *request.ClientState // nil if the client is connected to another node
 
 	work, checkedAt int64
-	charged         int // bytes, which the round must give back to the account
+	charged         int // bytes that the round must return to account
 }
 
 const (
-	// checkInterval is the work between two checks of the timeout: about a millisecond.
+	// checkInterval is the amount of work between timeout checks, equivalent to about a
+	// millisecond.
 	checkInterval = 16 << 10
-	// freeBytes is the memory that a round may use before it charges the account.
+	// freeBytes is how much memory a round may use before it starts charging its account.
 	freeBytes = 64 << 10
 )
 
@@ -37,7 +39,7 @@ func (m *meter) spend(work int) error {
 		return nil
 	}
 	m.checkedAt = m.work
-	scheduler.Yield() // to writes and to Raft
+	scheduler.Yield() // let writes and Raft run
 	isAbandoned := m.client != nil && m.client.Closed.Load()
 	if isAbandoned || m.ctx.Err() != nil {
 		return errTimeout

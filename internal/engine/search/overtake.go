@@ -11,27 +11,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The index cannot change while a slow query finds and scores its matches. Another search overtakes that query: it
-// makes a cut of its own, and indexes the changed documents separately. The results of the two indexes are then
-// merged like those of two nodes.
+// The index cannot be updated while a slow query is finding and scoring its matches. Instead of
+// waiting, another search can overtake that query: it makes a private cut and puts the documents
+// that have changed into a small, separate index, called a delta. The results from the two indexes
+// are then merged in the same way as results from two nodes.
 
 const (
-	// slowRead is the time after which a query that holds the index may be overtaken.
+	// slowRead is how long a query may hold the index before other searches may overtake it.
 	slowRead = 20 * time.Millisecond
-	// verySlowRead applies instead if a steady stream of slow queries could otherwise stop the upkeep of the index.
+	// verySlowRead is used instead of slowRead when a steady stream of slow queries could otherwise
+	// starve index maintenance.
 	verySlowRead = 500 * time.Millisecond
-	// Each search builds its own delta, so beyond these limits it waits for the index instead.
+	// Every overtaking search builds its own delta. If the delta would exceed these limits, the
+	// search waits for the index instead.
 	maxDeltaKeys  = 1024
 	maxDeltaBytes = 4 << 20
 )
 
-// delta has the documents that have changed between the cut of the index and that of a search.
+// delta holds the documents that changed between the index's cut and a search's private cut.
 type delta struct {
-	keys  []string // including the deleted ones
+	keys  []string // includes deleted keys
 	index *index.Index
 }
 
-// spendAtCut implements index.Meter.Spend. It notices when the query becomes slow.
+// spendAtCut implements index.Meter.Spend. It also detects when the query has become slow, and
+// signals the searches that are waiting for the index.
 func (r *round) spendAtCut(work int) error {
 	if r.holdsIndex && !r.isSlow && time.Now().After(r.slowAt) {
 		r.isSlow = true
@@ -41,7 +45,7 @@ func (r *round) spendAtCut(work int) error {
 	return r.spend(work)
 }
 
-// slowAfter returns the time after which a query that starts now counts as slow.
+// slowAfter returns how long a query that starts now may run before it is considered slow.
 func (x *localIndex) slowAfter() time.Duration {
 	if x.hasSlowReader() || x.hasOwnWork() {
 		return verySlowRead
@@ -51,12 +55,14 @@ func (x *localIndex) slowAfter() time.Duration {
 
 func (x *localIndex) hasSlowReader() bool { return x.slowReaders.Load() > 0 }
 
-// canOvertake reports whether a search should read the index as it is, together with a delta.
+// canOvertake reports whether a search should read the index in its current state, together with a
+// delta.
 func (x *localIndex) canOvertake(b *barrier) bool {
 	return b.mayOvertake && x.hasSlowReader() && !x.isBehind(nil) && x.followsAll(b)
 }
 
-// overtake makes the cut and the delta of a round that holds an outdated index. It reports whether it has succeeded.
+// overtake makes a private cut and builds the delta for a round that holds an outdated index. It
+// reports whether it succeeded.
 func (r *round) overtake() bool {
 	x := r.index
 	r.useOwnTrackers((*store.Tracker).Sibling)
@@ -80,7 +86,8 @@ func (r *round) overtake() bool {
 		stored := []byte(storedKey)
 		owner, slot := r.tables.ownerOf(stored)
 		if owner.tracker == nil {
-			continue // a split has moved the key to a partition that another node searches
+			// A split has moved the key to a partition that another node is searching.
+			continue
 		}
 		_, key := database.Split(stored)
 		d.keys = append(d.keys, string(key))
@@ -99,7 +106,8 @@ func (r *round) overtake() bool {
 	return true
 }
 
-// localStatistics returns the statistics of the index and the delta. The caller checks r.Err.
+// localStatistics returns the combined statistics of the index and the delta. The caller must check
+// r.Err.
 func (r *round) localStatistics() *index.Statistics {
 	sum := new(index.Statistics)
 	add := func(x *index.Index) {
@@ -111,7 +119,7 @@ func (r *round) localStatistics() *index.Statistics {
 	return sum
 }
 
-// inDelta calls use with the index of the delta, if there is one.
+// inDelta calls use with the delta's index, if the round has a delta.
 func (r *round) inDelta(use func(*index.Index)) {
 	if r.delta != nil {
 		r.Outdated = nil
@@ -120,7 +128,7 @@ func (r *round) inDelta(use func(*index.Index)) {
 	}
 }
 
-// localRows runs the request on the index and the delta.
+// localRows runs the request on both the index and the delta, and merges the results.
 func (r *round) localRows() (*rows.Result, error) {
 	request := r.localRequest()
 	if r.delta != nil && r.Statistics == nil && r.action == actionRows && request.NeedsStatistics() {

@@ -15,35 +15,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// action is what a node does with its index. The numbers are part of the peer protocol.
+// action specifies what a node should do with its index. The numeric values are part of the peer
+// protocol.
 type action int
 
 const (
-	actionBarrier    action = iota // nothing: only pass the barrier
-	actionStatistics               // answer with index.Statistics
-	actionRows                     // with a rows.Result
-	actionSummary                  // with the progress and an index.Summary
-	actionKeys                     // with the keys of all documents
-	actionPage                     // with the rows.Result of a later page of a cursor
+	actionBarrier    action = iota // only pass the barrier
+	actionStatistics               // return index.Statistics
+	actionRows                     // return a rows.Result
+	actionSummary                  // return the build progress and an index.Summary
+	actionKeys                     // return the keys of all documents
+	actionPage                     // return a rows.Result for a later page of a cursor
 )
 
 func (a action) givesRows() bool { return a == actionRows || a == actionPage }
 
-// question is the request to one node to search some partitions.
+// subquery is a request for one node to search a subset of the partitions.
 type question struct {
 	action     action
 	database   int
 	definition *definitions.Index
 	kind       rows.Command
-	args       []string   // those after the name of the index
-	documents  []string   // the keys of a cursor's page
-	pause      uint64     // the owner of the coordinator's pause; 0: there is none
-	partitions int        // how many the cluster has, which identifies the table of slots
-	useLease   bool       // the client's consistency level allows a leader to rely on its lease
-	noted      []position // the partitions to search, with the highest mark that each may have
+	args       []string   // the arguments after the index name
+	documents  []string   // keys on the current page of a cursor
+	pause      uint64     // owner of the coordinator's pause, or 0 if not paused
+	partitions int        // partition count, which identifies the slot table
+	useLease   bool       // whether a leader may rely on its lease
+	noted      []position // partitions to search, each with its highest allowed mark
 }
 
-// round is one node's part in one attempt at a search. The node with the client also collects the answers in it.
+// round holds one node's state for one attempt at a search. On the node that is serving the client,
+// it also collects the results from all nodes.
 type round struct {
 	*Service
 	question
@@ -51,17 +53,17 @@ type round struct {
 	index.Scope
 	hold
 
-	barrier *barrier // of the partitions in noted
+	barrier *barrier // covers the partitions in assigned
 	index   *localIndex
-	request *rows.Request // if the action needs one
+	request *rows.Request // nil unless the action needs it
 
-	// Only the node with the client has these.
+	// The remaining fields are used only on the node that is serving the client.
 	routes   *routes
 	remote   []share
 	results  []*rows.Result
 	sum      index.Statistics
 	summary  index.Summary
-	progress float64 // of the slowest node
+	progress float64 // build progress on the slowest node
 	keys     [][]byte
 }
 
@@ -73,7 +75,7 @@ func (s *Service) newRound(ctx context.Context, q question, account resp.Account
 	return r
 }
 
-// start passes the barrier, and limits the scope to the noted partitions.
+// start restricts the round's scope to its assigned partitions and passes their read barriers.
 func (r *round) start(slots *ring.Table) (err error) {
 	if len(r.noted) < slots.Len() {
 		included := make([]bool, slots.Len())
@@ -86,12 +88,13 @@ func (r *round) start(slots *ring.Table) (err error) {
 	return err
 }
 
-// hasDefinitions reports whether the barrier covers the partition with the definitions.
+// hasDefinitions reports whether the barrier covers the partition that stores the index
+// definitions.
 func (r *round) hasDefinitions() bool {
 	return r.barrier.covers(partitionOfDefinitions(r.barrier.slots))
 }
 
-// parse sets the request, if the action needs one.
+// parse parses the arguments into r.request, if the action needs a request.
 func (r *round) parse() (err error) {
 	r.index.used.Store(true)
 	if r.action.givesRows() || r.action == actionStatistics {
@@ -100,10 +103,10 @@ func (r *round) parse() (err error) {
 	return err
 }
 
-// timeOf returns the time by which the round judges expiry in a partition.
+// timeOf returns the time that the round uses for expiry in a partition.
 func (r *round) timeOf(p *replica) int64 { return max(p.now, r.barrier.times[p.Number]) }
 
-// load implements index.Scope.Load. It is valid during atCut.
+// load implements index.Scope.Load. It may be called only during atCut.
 func (r *round) load(key string, use func(index.Document)) {
 	stored := r.tables.storedKey(key)
 	owner, _ := r.tables.ownerOf(stored)
@@ -115,7 +118,8 @@ func (r *round) load(key string, use func(index.Document)) {
 	}
 }
 
-// answer runs the question on the local replicas. It adds rows to results, and returns any other answer encoded.
+// runLocal runs the subquery on the local replicas. Rows are appended to r.results, and any other
+// kind of result is returned in encoded form.
 func (r *round) answer() (body []byte, err error) {
 	switch r.action {
 	case actionBarrier:
@@ -134,8 +138,8 @@ func (r *round) answer() (body []byte, err error) {
 	if err != nil || !r.hasDefinitions() {
 		return body, err
 	}
-	// The definition must not have changed since the search has read it. For example, the cut may show the
-	// documents of another database after SWAPDB.
+	// Verify that the definition has not changed since the search read it. After SWAPDB, for
+	// example, the cut could contain the documents of a different database.
 	set, err := r.definitionsOf(r.database, nil)
 	if current := set.Find(r.definition.Name); current == nil || !current.Equal(r.definition) {
 		return nil, cmp.Or(err, errRetry)
@@ -144,7 +148,9 @@ func (r *round) answer() (body []byte, err error) {
 }
 
 func (r *round) answerAtCut() ([]byte, error) {
-	if r.action == actionStatistics { // these sums only weigh the words, so they need not be of one moment
+	// Statistics are used only to weight terms, so they do not have to be consistent across
+	// partitions.
+	if r.action == actionStatistics {
 		statistics := r.localStatistics()
 		return statistics.Append(nil), r.Err
 	}
@@ -153,7 +159,8 @@ func (r *round) answerAtCut() ([]byte, error) {
 	}
 	for _, noted := range r.noted {
 		if r.tables.replicas[noted.partition].markAtCut > noted.index {
-			return nil, errConflict // another partition may still lack its part of that transaction
+			// Another partition may not have applied its part of that transaction yet.
+			return nil, errConflict
 		}
 	}
 	if r.action.givesRows() {
@@ -164,8 +171,9 @@ func (r *round) answerAtCut() ([]byte, error) {
 	return r.listKeys(), nil
 }
 
-// listKeys returns the stored keys of all documents. As in Redis, it leaves out those that do not fit the schema.
-// Postponed documents have not been compared with the schema, so they all count.
+// listKeys returns the stored keys of all documents. As in Redis, documents that do not conform to
+// the schema are omitted. Postponed documents have not been checked against the schema, so they are
+// all included.
 func (r *round) listKeys() (keys exchange.Writer) {
 	x := r.index
 	for _, key := range x.index.Keys(r.Slots) {
@@ -183,10 +191,12 @@ func (r *round) listKeys() (keys exchange.Writer) {
 	return keys
 }
 
-// summaryTimeout is how long FT.INFO waits for the index to catch up. Then it reports the progress instead.
+// summaryTimeout is how long FT.INFO waits for the index to catch up before it reports the progress
+// instead.
 const summaryTimeout = 100 * time.Millisecond
 
-// summarize returns the answer for FT.INFO. It is exact if the index catches up quickly.
+// summarize returns this node's encoded result for FT.INFO. The result is exact if the index
+// catches up within summaryTimeout.
 func (r *round) summarize() (body []byte, err error) {
 	x := r.index
 	encode := func(progress float64) {
@@ -217,7 +227,7 @@ func (r *round) summarize() (body []byte, err error) {
 	return body, nil
 }
 
-// collect adds the encoded answer of one node to the earlier ones.
+// collect merges one node's encoded result into the results received so far.
 func (r *round) collect(body []byte) error {
 	if r.action.givesRows() {
 		r.results = append(r.results, r.request.DecodeResult(body, &r.Scope))

@@ -19,29 +19,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// The messages between nodes. See cursor_table.go for exchange.Cursor.
+// This file implements the messages that nodes exchange during a search. For exchange.Cursor, see
+// cursor_table.go.
 //
 //	exchange.Definitions   request   empty
-//	                       answer    for each database, the value of its key with the definitions
-//	exchange.Search        request   id, timeout in ns, question, and perhaps the cluster's statistics
-//	                       answer    the current positions of the partitions, outcome, and its body
+//	                       reply     the encoded index definitions of each database
+//	exchange.Search        request   ID, timeout in ns, subquery, optional cluster-wide statistics
+//	                       reply     current positions of the partitions, outcome, body
 
-// The outcomes of an exchange.Search. The refusal INDEXING ends with the numbers of the
-// partitions that the node can still search.
+// These are the possible outcomes of an exchange.Search request. An INDEXING error is followed by
+// the numbers of the partitions that the node can still search.
 const (
 	outcomeAnswer   = iota // the body depends on the action
 	outcomeConflict        // errConflict
 	outcomeRetry           // errRetry
-	outcomeRefusal         // the body has the code and text of an error for the client
+	outcomeRefusal         // the body holds an error code and text for the client
 )
 
-// leaseFlag is added to the action of an encoded question for question.useLease, since cluster version 4.
+// leaseFlag is set in the encoded action if subquery.useLease is true. It requires cluster version 4.
 const leaseFlag = 1 << 6
 
-// send puts the question for some partitions to another node.
+// send sends the subquery for a share of the partitions to another node.
 func (r *round) send(to share) *exchange.Call {
 	deadline, _ := r.ctx.Deadline()
-	timeout := max(time.Until(deadline)*9/10, 0) // leaves time for an error to come back
+	timeout := max(time.Until(deadline)*9/10, 0) // leave time for an error to come back
 	code := uint64(r.action)
 	if r.useLease && r.data.ClusterVersion.Current() >= clusterversion.V4 {
 		code |= leaseFlag
@@ -60,7 +61,8 @@ func (r *round) send(to share) *exchange.Call {
 		out = r.Statistics.Append(out)
 	}
 	request := exchange.Request{Kind: exchange.Search, Partition: to.noted[0].partition, Body: out}
-	if !to.isLeader { // otherwise the request follows a change of the leader
+	// A request without a destination follows the partition's leader if the leadership changes.
+	if !to.isLeader {
 		request.To = to.node
 	}
 	return r.data.Node.Transactions().Exchange.Start(request)
@@ -97,7 +99,7 @@ func appendPositions(out exchange.Writer, positions []position) exchange.Writer 
 	return out
 }
 
-// readPositions reads positions in a cluster with that many partitions.
+// readPositions decodes a list of positions for a cluster with the given number of partitions.
 func readPositions(in *exchange.Reader, partitions int) (positions []position) {
 	for range in.Count() {
 		positions = append(positions, position{int(in.AtMost(uint64(partitions - 1))), in.Number()})
@@ -105,7 +107,8 @@ func readPositions(in *exchange.Reader, partitions int) (positions []position) {
 	return positions
 }
 
-// await returns the answer of another node. It gives up on a follower that has gone.
+// await waits for another node's reply. If the node is a follower, await gives up as soon as it
+// becomes unreachable.
 func (r *round) await(call *exchange.Call, from share) ([]byte, error) {
 	if from.isLeader {
 		return call.Wait(r.ctx)
@@ -121,7 +124,7 @@ func (r *round) await(call *exchange.Call, from share) ([]byte, error) {
 	}
 }
 
-// receive waits for the answer of another node, and collects it.
+// receive waits for another node's reply and merges it into the round's results.
 func (r *round) receive(call *exchange.Call, from share) error {
 	body, err := r.await(call, from)
 	if err != nil {
@@ -153,19 +156,20 @@ func (r *round) receive(call *exchange.Call, from share) error {
 	return r.routes.check(from.node, refusal, searchable)
 }
 
-// questionID identifies a question of another node.
+// subqueryID identifies a subquery received from another node.
 type questionID struct {
 	from   ring.NodeID
 	number uint64
 }
 
-// serve is the exchange.Handler for the requests of other nodes.
+// serve is the exchange.Handler for requests from other nodes.
 func (s *Service) serve(r exchange.Request, reply exchange.Answer) {
 	work := func() {
 		answer := s.serveDefinitions
 		in := exchange.NewReader(r.Body)
 		if r.Kind == exchange.Search {
-			// The sender repeats a request that takes long. One answer serves all copies.
+			// The sender retries a request that takes a long time. Ignore the duplicates, because
+			// one reply satisfies all of them.
 			id := questionID{r.From, in.Number()}
 			if _, running := s.serving.LoadOrStore(id, nil); running {
 				return
@@ -231,11 +235,12 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 	return out, nil
 }
 
-// answerPeer is this node's part of another node's round. It returns the encoded answer.
+// runForPeer executes this node's part of a round that another node is coordinating, and returns
+// the encoded result.
 func (r *round) answerPeer() (body []byte, err error) {
 	slots := r.data.Slots.Load()
 	if slots.Len() != r.partitions {
-		return nil, errRetry // one of the two nodes does not know of a split yet
+		return nil, errRetry // one of the two nodes has not seen a split yet
 	}
 	if r.kind == rows.Obsolete {
 		return nil, errRetry // the sender is about to learn of cluster version 3
@@ -264,8 +269,9 @@ func (r *round) answerPeer() (body []byte, err error) {
 	return body, r.Err
 }
 
-// fetchDefinitions returns the encoded definitions of all databases, from the leader of their partition. If isHere
-// is set, it returns nil, because this node's replica has them.
+// fetchDefinitions fetches the encoded index definitions of all databases from the leader of the
+// partition that stores them. If isHere is true, the local replica has the definitions, and
+// fetchDefinitions returns nil.
 func (s *Service) fetchDefinitions(ctx context.Context, isHere bool) (values [][]byte, err error) {
 	if isHere {
 		return nil, nil

@@ -16,23 +16,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// tables is the place from which an index, or a query that has left it, reads documents.
+// tables is the source from which documents are read. Each index has one, and a query that uses its
+// own trackers has a private copy.
 type tables struct {
 	data     *dataset.Dataset
 	database int
 	schema   *schema.Schema
 	slots    *ring.Table
-	replicas []*replica // by partition
+	replicas []*replica // indexed by partition
 }
 
-// replica is the state of one partition in a localIndex. The partition itself may or may not be on this node.
+// replica holds a localIndex's state for one partition, whether or not that partition is stored on
+// this node.
 type replica struct {
 	*partition.Partition
-	tracker *store.Tracker      // nil: the index does not follow the partition, and may have outdated documents of it
-	grant   partition.ReadGrant // ends when the table is replaced or dropped
-	absent  bool                // the partition is on other nodes, so refresh drops its documents
+	// tracker is nil if the index is not following the partition, in which case the index may still
+	// contain outdated documents from it.
+	tracker *store.Tracker
+	grant   partition.ReadGrant // invalidated when the table is replaced or removed
+	absent  bool                // not on this node, so refresh removes its documents
 
-	// mark is the last log index at which a transaction across partitions may have changed a document.
+	// mark is the latest log index at which a cross-partition transaction may have modified a
+	// document.
 	mark      atomic.Uint64
 	markAtCut uint64
 
@@ -41,33 +46,36 @@ type replica struct {
 	scanning bool
 	cursor   uint64
 
-	// See split.go.
+	// These fields let the index follow a split without a scan. See split.go.
 	isScanned atomic.Bool
 	child     atomic.Pointer[replica]
 
-	now       int64 // the time by which expiry is judged, in unix ms. Only searches advance it
+	now       int64 // expiry time in Unix ms; advanced only by searches
 	deadlines deadlines
 }
 
 const (
-	// maxNotedBytes limits the memory of all trackers of an index: noted keys, and values that are pinned for a
-	// query. Beyond it, the index scans the table again instead of slowing writers down.
+	// maxTrackedBytes limits the total memory of an index's trackers, which consists of recorded
+	// keys and values pinned for queries. If it is exceeded, the index rescans the table instead of
+	// slowing down writers.
 	maxNotedBytes = 64 << 20
-	// scanEnd is the limit of the cursors of store.Table.Scan.
+	// scanEnd is the upper bound of store.Table.Scan cursors.
 	scanEnd = 1 << 48
 
-	// replicaBytes is the approximate memory of a replica and its tracker, without noted keys.
+	// replicaBytes is the approximate memory usage of a replica and its tracker, excluding recorded
+	// keys.
 	replicaBytes = 4 << 10
-	// keyBytes is the approximate memory of a deadline or a postponed document, with a key of ordinary length.
+	// keyBytes is the approximate memory usage of a deadline or a postponed document, assuming a
+	// key of typical length.
 	keyBytes = 128
 )
 
-// follows reports whether the index has missed no change of a partition's table.
+// follows reports whether the index has captured every change to a partition's table.
 func (x *tables) follows(r *replica) bool {
 	return r.tracker != nil && !r.tracker.Broken() && x.data.Leadership.EndRead(r.Partition, r.grant) == nil
 }
 
-// needsAttach reports whether attach would change anything for a partition.
+// needsAttach reports whether calling attach for a partition would have any effect.
 func (x *localIndex) needsAttach(r *replica) bool {
 	switch {
 	case r.tracker != nil:
@@ -78,7 +86,7 @@ func (x *localIndex) needsAttach(r *replica) bool {
 	return r.IsStandalone() || r.Raft().Readable()
 }
 
-// attachAll makes the index follow exactly the replicas that this node can read now.
+// attachAll makes the index follow exactly the replicas that are currently readable on this node.
 func (x *localIndex) attachAll() {
 	x.slots = x.data.Slots.Load()
 	for _, p := range x.data.Partitions[len(x.replicas):x.slots.Len()] {
@@ -91,8 +99,9 @@ func (x *localIndex) attachAll() {
 	}
 }
 
-// attach starts to follow a partition from scratch. It keeps the documents that the index already has, because
-// most of them are usually unchanged, and their vectors are expensive to link again.
+// attach starts following a partition from scratch, with a new tracker and a new scan. It retains
+// the documents that are already indexed, because most of them are usually unchanged and relinking
+// their vectors is expensive.
 func (x *localIndex) attach(old *replica) {
 	old.stop()
 	r := &replica{Partition: old.Partition}
@@ -103,7 +112,7 @@ func (x *localIndex) attach(old *replica) {
 	if err != nil && !r.absent {
 		return
 	}
-	// A scan cannot find the documents that are gone.
+	// A scan cannot discover deleted documents, so recheck every document that is already indexed.
 	known := x.index.Keys(func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number })
 	for _, key := range known {
 		x.backlog = append(x.backlog, string(x.storedKey(key)))
@@ -113,9 +122,10 @@ func (x *localIndex) attach(old *replica) {
 	}
 	r.grant = grant
 	r.tracker = r.Table.Track(x.trackOptions(r))
-	r.mark.CompareAndSwap(0, r.Raft().Visible()) // the scan may find any transaction so far
+	r.mark.CompareAndSwap(0, r.Raft().Visible()) // the scan may see any transaction up to now
 	r.scanning = true
-	// Every search waits for the backlog. So if the known documents must be read again, all partitions are affected.
+	// Every search waits for the backlog, so the build can be partial only if no indexed documents
+	// have to be rechecked.
 	x.startBuild(x.isEstablished && len(known) == 0)
 }
 
@@ -166,15 +176,16 @@ func (x *tables) stopTrackers() {
 	x.slots = nil
 }
 
-// covers reports whether a key in a partition's table belongs to the index. After a split, the table of the parent
-// still has the moved keys for a while.
+// covers reports whether a key in a partition's table belongs in the index. It checks the slot
+// table too, because after a split the parent's table still contains the moved keys for a while.
 func (x *tables) covers(r *replica, stored []byte) bool {
 	db, key := database.Split(stored)
 	return db == x.database && x.schema.Covers(string(key)) && x.data.Slots.Load().Of(stored) == r.Number
 }
 
-// scanSome takes one step of a partition's scan, and returns the stored keys of the documents that the index lacks.
-// The others were refreshed after attach, or are still in the backlog.
+// scanSome performs one step of a partition's scan and returns the stored keys of the documents
+// that are not yet indexed. Documents that are indexed have either been refreshed since attach or
+// are still in the backlog.
 func (x *localIndex) scanSome(r *replica) (keys []string) {
 	r.cursor = r.Table.ScanOnly(&store.Filter{Database: x.database}, r.cursor, keysPerStep, func(e *store.Entry) {
 		_, key := database.Split(e.Key)
@@ -182,25 +193,27 @@ func (x *localIndex) scanSome(r *replica) (keys []string) {
 			keys = append(keys, string(e.Key))
 		}
 	})
-	x.pinned = false // the scan misses the documents that were deleted since the last cut
+	x.pinned = false // the scan misses documents deleted since the last cut
 	x.advancedAt = time.Now()
 	r.scanning = r.cursor != 0 || prolongScan(x.buildingSince)
 	r.isScanned.Store(!r.scanning)
 	return keys
 }
 
-// storedKey returns the key under which the tables have a document.
+// storedKey returns the key under which a document is stored in the tables, which also encodes its
+// database.
 func (x *tables) storedKey(key string) []byte {
 	return database.AppendKey(make([]byte, 0, len(key)+8), x.database, []byte(key))
 }
 
-// ownerOf returns the partition that has a stored key now, and the key's slot.
+// ownerOf returns the partition that currently owns a stored key, along with the key's slot.
 func (x *tables) ownerOf(stored []byte) (*replica, int) {
 	slot := ring.Slot(stored)
 	return x.replicas[x.slots.OfSlot(slot)], int(slot)
 }
 
-// deadlines has the times at which documents change without a write, because their key or a field expires.
+// deadlines tracks the times at which documents will change without being written, because the key
+// or one of its fields expires.
 type deadlines struct {
 	byKey  map[string]int64
 	byTime *btree.BTreeG[deadline]
@@ -215,7 +228,7 @@ func (a deadline) less(b deadline) bool {
 	return a.at < b.at || (a.at == b.at && a.key < b.key)
 }
 
-// set replaces the deadline of a key; 0 removes it.
+// set replaces the deadline for a key. A time of 0 removes the deadline.
 func (d *deadlines) set(key string, at int64) {
 	old := d.byKey[key]
 	if old == at {
@@ -233,7 +246,7 @@ func (d *deadlines) set(key string, at int64) {
 	}
 }
 
-// due returns a key whose deadline has passed at a time, if there is one.
+// due returns a key whose deadline is at or before now, if there is one.
 func (d *deadlines) due(now int64) (key string, ok bool) {
 	if len(d.byKey) == 0 {
 		return "", false
@@ -242,7 +255,7 @@ func (d *deadlines) due(now int64) (key string, ok bool) {
 	return first.key, first.at <= now
 }
 
-// firstDue returns up to n keys whose deadlines have passed at a time.
+// firstDue returns up to n keys whose deadlines are at or before now.
 func (d *deadlines) firstDue(now int64, n int) (keys []string) {
 	if len(d.byKey) == 0 {
 		return nil

@@ -18,18 +18,20 @@ import (
 )
 
 const (
-	// defaultTimeout is for a search without TIMEOUT. It outlasts a failover, and ends before a router gives up.
+	// defaultTimeout applies to a search without a TIMEOUT argument. It is longer than a failover,
+	// but shorter than a router's timeout.
 	defaultTimeout = 4 * time.Second
-	// maxTimeout limits how long one query can hold up the others on its index. CLIENT KILL does not reach the
-	// parts of a search that run on other nodes.
+	// maxTimeout limits how long one query can block other queries on its index. A limit is needed
+	// because CLIENT KILL does not cancel the parts of a search that run on other nodes.
 	maxTimeout = time.Minute
-	// retryDelay is the pause after a round that has failed, for example during an election.
+	// retryDelay is the delay before retrying a failed round, for example during an election.
 	retryDelay = 10 * time.Millisecond
-	// conflictsBeforePause is the number of conflicts after which a search pauses the coordinator.
+	// conflictsBeforePause is the number of conflicts after which a search pauses the transaction
+	// coordinator.
 	conflictsBeforePause = 2
 )
 
-// These errors end a round, but not the search.
+// These errors abort the current round, after which the search starts another.
 var (
 	errRetry     error = wire.NewError(wire.Unavailable, "a partition cannot be searched now")
 	errConflict        = errors.New("a transaction across partitions has changed documents")
@@ -37,21 +39,22 @@ var (
 	errDeclined        = errors.New("the index of a node is not complete")
 )
 
-// errTimeout is for clients. Never change it.
+// errTimeout is returned to clients. It is shared and must not be modified.
 var errTimeout = resp.Err("Timeout limit was reached: narrow the query, or raise TIMEOUT")
 
-// search is one command on the node that has its client.
+// search holds the state of one search command on the node that is serving its client. The command
+// is executed as a series of attempts, called rounds, each of which queries every partition once.
 type search struct {
 	*Service
-	question // without the fields that each round sets
+	question // excludes the fields that are set per round
 	command  *request.Request
 	client   request.Client
 	started  time.Time
-	read     *cursorRead // of FT.CURSOR
+	read     *cursorRead // nil except for FT.CURSOR
 
 	routes routes
 
-	w    *resp.Writer // gets the reply of actionRows and actionSummary
+	w    *resp.Writer // receives the reply for actionRows and actionSummary
 	keys [][]byte     // the result of actionKeys
 }
 
@@ -59,8 +62,9 @@ func (s *Service) newSearch(r *request.Request, client request.Client, a action)
 	cmd := &r.Commands[0]
 	q := question{
 		action: a, database: r.Database, kind: kindOf(cmd.Spec),
-		args:     resp.Words(cmd.Args[2:]),
-		useLease: a != actionKeys && s.data.LeaderLevel(r) == wire.Lease, // the keys are listed to delete them
+		args: resp.Words(cmd.Args[2:]),
+		// Keys are listed in order to delete them, and a write must not rely on a lease.
+		useLease: a != actionKeys && s.data.LeaderLevel(r) == wire.Lease,
 	}
 	return &search{Service: s, question: q, command: r, client: client, started: time.Now()}
 }
@@ -81,7 +85,8 @@ func (c *search) timeout() time.Duration {
 	return min(cmp.Or(rows.Timeout(c.kind, c.args), defaultTimeout), maxTimeout)
 }
 
-// Execute executes a command with the trait command.QueriesIndex for the whole cluster. It blocks.
+// Execute executes a command that has the command.QueriesIndex trait across the whole cluster. It
+// blocks until the command has finished.
 func (s *Service) Execute(r *request.Request, client request.Client, out *request.Reply) error {
 	c := s.newSearch(r, client, actionRows)
 	c.w = out.W
@@ -98,14 +103,15 @@ func (s *Service) Execute(r *request.Request, client request.Client, out *reques
 	return err
 }
 
-// Keys returns the stored keys of all documents of the index that a command names in its first argument. It blocks.
+// Keys returns the stored keys of all documents in the index named by the command's first argument.
+// It blocks until the list is complete.
 func (s *Service) Keys(r *request.Request, client request.Client) ([][]byte, error) {
 	c := s.newSearch(r, client, actionKeys)
 	err := c.run(defaultTimeout)
 	return c.keys, err
 }
 
-// run repeats rounds until one is complete, or the time is up.
+// run executes rounds until one succeeds, one fails permanently, or the timeout expires.
 func (c *search) run(timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(c.data.Ctx, timeout)
 	defer cancel()
@@ -126,7 +132,7 @@ func (c *search) run(timeout time.Duration) error {
 		case err == errRetry:
 			c.routes.retries++
 			timeutil.Sleep(c.data.Ctx, retryDelay)
-		case isUnfinished(err): // on all nodes of a partition
+		case isUnfinished(err): // every replica of some partition is still indexing
 			c.routes.declined = nil
 			conflicts = 0
 			timeutil.Sleep(ctx, retryDelay)
@@ -137,7 +143,8 @@ func (c *search) run(timeout time.Duration) error {
 	return cmp.Or[error](c.routes.refusal, request.ErrSearchIncomplete)
 }
 
-// pausedRound is a round during which the coordinator starts no transaction.
+// pausedRound executes a round while the coordinator is paused, so that no new transaction can
+// cause a conflict.
 func (c *search) pausedRound(ctx context.Context) error {
 	owner := c.lastID.Add(1)
 	partitions := c.data.Slots.Load().Len()
@@ -146,14 +153,16 @@ func (c *search) pausedRound(ctx context.Context) error {
 	if coordinator.Pause(ctx, owner, partitions) != nil {
 		return errRetry
 	}
-	// The replicas must apply the last transactions first, or the round would note positions before their marks.
+	// Wait for the replicas to apply the most recent transactions first. Otherwise the round would
+	// record positions that are below the marks.
 	if err := c.round(ctx, actionBarrier, 0); err != nil {
 		return err
 	}
 	return c.round(ctx, c.action, owner)
 }
 
-// round puts the question to each partition once, and finishes the search if all answers are valid.
+// round sends the subquery to every partition once. If all the results are valid, it completes the
+// search.
 func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	r := c.newRound(ctx, c.question, c.client)
 	defer func() { r.account.Give(r.charged) }()
@@ -172,7 +181,8 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 		return err
 	}
 	if action == actionRows && len(r.remote) > 0 && r.request.NeedsStatistics() {
-		// With each node's own statistics, the BM25 scores of different nodes could not be compared.
+		// Gather cluster-wide statistics first. BM25 scores from different nodes would not be
+		// comparable if each node used its own statistics.
 		r.action = actionStatistics
 		if err := r.askAll(); err != nil {
 			return err
@@ -203,7 +213,8 @@ func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	return nil
 }
 
-// resolve finds the current definition of the index, checks the user's rights, and parses the command.
+// resolve looks up the current index definition, checks the user's permissions, and parses the
+// command.
 func (r *round) resolve(command *request.Request) error {
 	fetched, err := r.fetchDefinitions(r.ctx, r.hasDefinitions())
 	if err != nil {
@@ -225,8 +236,8 @@ func (r *round) resolve(command *request.Request) error {
 	return r.parse()
 }
 
-// askAll puts the question to this node and the others at the same time, and collects the answers. After an error,
-// they are meaningless.
+// queryAll runs the subquery on this node and the other nodes concurrently, and collects the
+// results. If it returns an error, the results must not be used.
 func (r *round) askAll() (err error) {
 	calls := make([]*exchange.Call, len(r.remote))
 	for i, to := range r.remote {
@@ -242,7 +253,8 @@ func (r *round) askAll() (err error) {
 		}
 	}
 	for i, call := range calls {
-		// After a conflict, the next round needs the positions that the other answers bring.
+		// Keep receiving after a conflict, because the next round needs the positions in the other
+		// replies.
 		if err == nil || err == errConflict {
 			err = cmp.Or(r.receive(call, r.remote[i]), err)
 		}

@@ -7,23 +7,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// routes is what the earlier rounds of a search have learned about the nodes.
+// routes records what the earlier rounds of a search have learned about the nodes, so that later
+// rounds can choose better ones.
 type routes struct {
-	retries int // rounds that have ended with errRetry
-	// declined has the nodes whose index is not complete, each with the partitions that it can still search.
+	retries int // number of rounds that failed with errRetry
+	// declined maps each node whose index is incomplete to the partitions that it can still search.
 	declined map[ring.NodeID][]int
-	refusal  error // why; out of memory only if that holds for all of them
+	// declineErr is the reason that the nodes declined. It is an OOM error only if they all ran out
+	// of memory.
+	refusal error
 }
 
-// share is the part of a round for another node.
+// share is the set of partitions that a round assigns to another node.
 type share struct {
 	node     ring.NodeID
-	isLeader bool // of the first partition
+	isLeader bool // whether node leads the first partition
 	noted    []position
 }
 
-// check returns the result of a node. If its index is not complete, later rounds ask it only for the partitions
-// in searchable.
+// check inspects the error that a node returned. If the node declined because its index is
+// incomplete, check returns errDeclined, and later rounds use that node only for the partitions in
+// searchable. Any other error is returned unchanged.
 func (t *routes) check(node ring.NodeID, err error, searchable []int) error {
 	if !isDeclined(err) {
 		return err
@@ -32,7 +36,7 @@ func (t *routes) check(node ring.NodeID, err error, searchable []int) error {
 		t.refusal = err
 	}
 	if _, isRepeated := t.declined[node]; isRepeated {
-		searchable = nil // or the search could ask the same node forever
+		searchable = nil // otherwise the search could retry this node forever
 	}
 	if t.declined == nil {
 		t.declined = map[ring.NodeID][]int{}
@@ -47,7 +51,7 @@ func (t *routes) hasDeclined(node ring.NodeID, number int) bool {
 	return isIncomplete && !slices.Contains(searchable, number)
 }
 
-// self returns this node, or zero if it is standalone.
+// self returns this node's ID, or the zero ID on a standalone node.
 func (r *round) self() (node ring.NodeID) {
 	if r.data.Clustered {
 		node = r.data.Node.Transactions().Leaders.Self()
@@ -55,7 +59,8 @@ func (r *round) self() (node ring.NodeID) {
 	return node
 }
 
-// notePositions assigns each partition to a node. It fails if all nodes of a partition have declined.
+// assignPartitions assigns each partition to a node and records a committed log index for it. It
+// fails if all of a partition's nodes have declined.
 func (r *round) notePositions(slots *ring.Table) error {
 	r.partitions = slots.Len()
 	self := r.self()
@@ -81,7 +86,9 @@ func (r *round) notePositions(slots *ring.Table) error {
 	return nil
 }
 
-// chooseNode prefers this node, then the leader, and then the other voters in turn. The leader may be unknown (zero).
+// chooseNode selects the node that will search p. It prefers this node, then the leader, and then
+// rotates through the other voters. It returns the zero ID if it chooses the leader but the leader
+// is unknown.
 func (r *round) chooseNode(p *partition.Partition, self ring.NodeID) (node ring.NodeID, found bool) {
 	hasDeclined := func(node ring.NodeID) bool { return r.routes.hasDeclined(node, p.Number) }
 	if !r.data.Clustered {

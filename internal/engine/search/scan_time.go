@@ -4,5 +4,6 @@ package search
 
 import "time"
 
-// prolongScan has an effect only in simulations.
+// prolongScan always returns false. It has an effect only in simulation builds (see
+// scan_time_simulated.go).
 func prolongScan(time.Time) bool { return false }

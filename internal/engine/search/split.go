@@ -6,13 +6,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A split changes no document. So the index needs no scan of the new partition, if it has followed the parent up to
-// the split, and the child from then on.
+// A partition split moves documents but does not modify them. The index therefore does not have to
+// scan the new (child) partition, provided that it has followed the parent up to the split and
+// follows the child from then on.
 
-// trackChild starts to follow a new partition before its first write. It runs on the Raft loop, without the locks of
-// the index.
+// trackChild starts tracking a new partition before its first write. It runs on the Raft loop and
+// does not hold the index's locks.
 func (x *localIndex) trackChild(parent *replica, number int) {
-	// If the node has heard of the split before its replica got there, the parent's tracker has ignored the moved keys.
+	// If the node learned of the split before its replica applied it, the parent's tracker has been
+	// ignoring the moved keys, and the child must be scanned after all.
 	isNext := x.data.Slots.Load().Len() == number
 	if !isNext || !parent.isScanned.Load() || parent.child.Load() != nil {
 		return
@@ -22,7 +24,9 @@ func (x *localIndex) trackChild(parent *replica, number int) {
 	parent.child.Store(child)
 }
 
-// inherit returns the state of a partition that is new to the index. It has no tracker if it needs a scan.
+// inherit returns the state for a partition that is new to the index. If trackChild has been
+// following the partition, inherit takes over that tracker and the parent's deadlines for the moved
+// keys. Otherwise the result has no tracker, and the partition must be scanned.
 func (x *localIndex) inherit(p *partition.Partition) *replica {
 	for _, parent := range x.replicas {
 		child := parent.child.Load()

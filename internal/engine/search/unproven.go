@@ -7,9 +7,12 @@ import (
 	"time"
 )
 
-// unproven lists the indexes that have never been complete on this node, by the digests of their definitions. The
-// node stores it, so that they are still new after a restart, and cannot exceed the memory limit.
-// A value is the number of arguments of the old index that stands in after FT.ALTER, or 0.
+// unproven is the set of indexes that have never been complete on this node, keyed by the digests
+// of their definitions. The node persists it so that these indexes are still treated as new after a
+// restart, and are therefore not allowed to exceed the memory limit.
+//
+// For an index created by FT.ALTER, the value is the number of arguments in the definition of the
+// old index that serves as its fallback. Otherwise the value is 0.
 type unproven map[string]int
 
 func digestOf(id []byte) string {
@@ -17,7 +20,8 @@ func digestOf(id []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// recordUnproven keeps the stored list current. It has its own goroutine, because a disk can hang.
+// recordUnproven keeps the persisted list up to date. It runs on its own goroutine, because a disk
+// write can hang.
 func (s *Service) recordUnproven() {
 	stored := s.unprovenAtStart
 	for {
@@ -28,7 +32,7 @@ func (s *Service) recordUnproven() {
 		}
 		current := s.listUnproven()
 		isKnown := s.hasStarted.Load() && s.data.Ctx.Err() == nil
-		// After an error, the next reconcile causes another try.
+		// If the write fails, it is retried after the next reconcile.
 		if isKnown && !maps.Equal(current, stored) && s.data.Node.StoreIndexRecord(current) == nil {
 			stored = current
 		}

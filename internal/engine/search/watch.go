@@ -12,17 +12,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A node reads the definitions at these intervals, and whenever they change in its own replica. A search does not
-// depend on that: it reads them itself.
+// A node rereads the index definitions at these intervals, and also whenever they change in its own
+// replica. Searches do not rely on this, because each search reads the definitions itself.
 const (
 	watchInterval    = time.Second
 	startingInterval = 100 * time.Millisecond
 )
 
-// watch keeps the indexes in line with the definitions, until the service ends.
+// watch creates and frees indexes to match the definitions. It runs until the service shuts down.
 func (s *Service) watch() {
 	changed := make(chan struct{}, 1)
-	// An import often follows FT.CREATE immediately. It must not fill the memory before the index exists.
+	// FT.CREATE is often followed immediately by a bulk import. Use a backlog to delay writes, so
+	// that the import cannot fill the memory before the index exists.
 	growth := s.data.Limiter.NewBacklog()
 	defer growth.Set(0)
 	options := store.TrackOptions{Database: database.All, Wake: changed, Wanted: func(key []byte) bool {
@@ -69,7 +70,7 @@ func (s *Service) watch() {
 		case <-s.data.Ctx.Done():
 			return
 		case <-changed:
-			growth.Outdate() // the change may have come before Set
+			growth.Outdate() // the change may have arrived before the call to Set
 			timeutil.Sleep(s.data.Ctx, refreshDelay)
 		case <-ticker.C:
 			s.wakeAll()
@@ -78,7 +79,8 @@ func (s *Service) watch() {
 	}
 }
 
-// wakeAll lets the indexes notice that replicas have come or gone, or that memory is free.
+// wakeAll wakes every index, so that it can detect added or removed replicas and newly available
+// memory.
 func (s *Service) wakeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +89,8 @@ func (s *Service) wakeAll() {
 	}
 }
 
-// reconcile builds the indexes that are defined, and frees those that are no longer needed. p has the definitions.
+// reconcile starts building the indexes that are defined and frees the indexes that are no longer
+// needed. p is the partition that stores the definitions.
 func (s *Service) reconcile(p *partition.Partition) error {
 	s.retireSparse()
 	all, err := s.openAll(p)
@@ -113,7 +116,8 @@ func (s *Service) reconcile(p *partition.Partition) error {
 		if !x.isRestored {
 			x.isQueued.Store(olderIsBuilding)
 		}
-		// A search may have seen a newer definition than this node's replica had a moment ago.
+		// Retain an index that was used recently, because a search may have seen a newer definition
+		// than the one that was just read.
 		wasUsed := x.used.Swap(false) && !x.status.Load().Failed
 		x.obsolete.Store(!defined[x])
 		if !defined[x] && !standsIn[x] && !wasUsed {
@@ -129,14 +133,16 @@ func (x *localIndex) isBeingRestored() bool {
 	return x.isRestored && !status.isEstablished && status.state() == wire.IndexBuilding
 }
 
-// retireSparse makes open start again with each index whose memory is mostly unused after deletions.
+// retireSparse sets aside each index whose memory is mostly unused after deletions, so that the
+// next call to open builds a replacement. The retired index serves as the fallback in the meantime.
 func (s *Service) retireSparse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, x := range s.indexes {
 		retired := "sparse " + id
 		status := x.status.Load()
-		// An index that is out of memory is also sparse, if it has dropped a huge document.
+		// Skip an index that is out of memory, which can also appear sparse after it has discarded
+		// a huge document.
 		isWorthIt := status.isSparse && status.isEstablished && !status.Failed
 		if isWorthIt && !x.obsolete.Load() && s.indexes[retired] == nil {
 			x.obsolete.Store(true)
@@ -146,8 +152,8 @@ func (s *Service) retireSparse() {
 	}
 }
 
-// openAll opens the indexes of all databases, and returns them, the oldest of each database first. Their definitions
-// may be slightly out of date.
+// openAll opens and returns the indexes of all databases, with each database's indexes ordered from
+// oldest to newest. The definitions that it uses may be slightly out of date.
 func (s *Service) openAll(p *partition.Partition) (all []*localIndex, err error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, watchInterval)
 	defer cancel()
@@ -163,7 +169,7 @@ func (s *Service) openAll(p *partition.Partition) (all []*localIndex, err error)
 		for i := range set {
 			x, err := s.open(db, &set[i])
 			if err != nil {
-				continue // a search reports the error
+				continue // searches will report the error
 			}
 			all = append(all, x)
 			if oldArgs := s.unprovenAtStart[x.digest]; oldArgs > 0 && !s.hasStarted.Load() {

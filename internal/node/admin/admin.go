@@ -22,32 +22,34 @@ import (
 type Executor struct {
 	Meta     *metagroup.Replica
 	Versions *catalog.Versions
-	// Confirm is partition.Set.Confirm.
+	// Confirm reports which replicas have the writes to the given slots. It is
+	// partition.Set.Confirm.
 	Confirm func(ctx context.Context, slots ring.SlotSet, sync bool) []wire.Confirmation
 
-	// The other fields are nil on a node that can have no peers. It executes only wire.AdminRestore and
-	// wire.AdminConfirm.
+	// The remaining fields are nil on a node that cannot have peers. Such a node supports only
+	// wire.AdminRestore and wire.AdminConfirm.
 
-	// Status collects the status of the cluster from all nodes.
+	// Status collects the cluster status from all nodes.
 	Status func(context.Context) *wire.ClusterStatus
-	// Halted is datadir.Dir.IsHalted.
+	// Halted reports whether this node's replica of a group has halted. It is datadir.Dir.IsHalted.
 	Halted func(group uint32) bool
-	// Transfer is replicas.Mover.Transfer.
+	// Transfer moves a partition's leadership to another node. It is replicas.Mover.Transfer.
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
-	// Standby executes wire.AdminStandby.
+	// Standby executes wire.AdminStandby requests.
 	Standby func(context.Context, *wire.AdminRequest) ([]byte, error)
-	Now     func() int64 // the node's time in unix ms
-	Archive Archive      // nil: the node refuses the setting archive
-	Secret  []byte       // of the cluster; nil: it has none
+	Now     func() int64 // returns the node's time in Unix milliseconds
+	Archive Archive      // if nil, the archive setting is rejected
+	Secret  []byte       // nil if the cluster has no secret
 }
 
-// Archive is the part of the server that uploads the change log.
+// Archive is the server component that uploads the change log to external storage.
 type Archive interface {
-	// Claim returns an error unless the cluster can use a place as its archive.
+	// Claim claims the given location as this cluster's archive. It returns an error if the cluster
+	// cannot use the location.
 	Claim(ctx context.Context, place string) error
 }
 
-// Execute executes a request and returns the reply, both as JSON.
+// Execute executes a JSON-encoded wire.AdminRequest and returns the JSON-encoded reply.
 func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) {
 	var r wire.AdminRequest
 	if err := r.Decode(request); err != nil {
@@ -60,7 +62,9 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 		return json.Marshal(a.Confirm(ctx, ring.SlotSet(r.Slots), r.Sync))
 	case a.Status == nil:
 		return nil, nodeapi.ErrNotClustered
-	case a.Halted(0): // its view of the cluster is out of date, and it cannot propose
+	case a.Halted(0):
+		// A node whose meta group replica has halted has a stale view of the cluster and cannot
+		// propose commands.
 		return nil, wire.NewError(wire.Unavailable, members.MetaHaltedText)
 	case r.Op == wire.AdminStandby:
 		return a.Standby(ctx, &r)
@@ -124,7 +128,8 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 	return nil, wire.ErrAdminOp
 }
 
-// change executes op in the meta group.
+// change commits op in the meta group and returns a wire.AdminReply. The reply contains the meta
+// group's own message if there is one, and message otherwise.
 func (a *Executor) change(ctx context.Context, op meta.Op, message string) ([]byte, error) {
 	before := a.Meta.View().Epoch
 	text, err := a.Meta.Commit(ctx, op)
@@ -135,6 +140,7 @@ func (a *Executor) change(ctx context.Context, op meta.Op, message string) ([]by
 	return json.Marshal(wire.AdminReply{Epoch: after, Changed: after != before, Message: cmp.Or(text, message)})
 }
 
+// settings applies the change in r, if it names a setting, and returns all cluster settings.
 func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	view := a.Meta.View()
 	reply := wire.AdminSettingsReply{Epoch: view.Epoch}
@@ -165,7 +171,8 @@ func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 	return json.Marshal(reply)
 }
 
-// verify starts a round of comparisons. The status has the results later.
+// verify starts a round of replica comparisons and returns its number. The results appear later in
+// the cluster status.
 func (a *Executor) verify(ctx context.Context) ([]byte, error) {
 	if err := a.checkVerifiable(); err != nil {
 		return nil, err
@@ -176,7 +183,8 @@ func (a *Executor) verify(ctx context.Context) ([]byte, error) {
 	return json.Marshal(wire.AdminVerifyReply{Round: a.Meta.View().VerifyRound})
 }
 
-// checkVerifiable returns an error unless the cluster can compare and replace replicas.
+// checkVerifiable returns an error if the cluster has too few members to compare or replace
+// replicas.
 func (a *Executor) checkVerifiable() error {
 	if len(a.Meta.View().Members) < 2 {
 		return wire.NewError(wire.Unsupported, "this is the only node, so the data has no other replicas")
@@ -184,7 +192,7 @@ func (a *Executor) checkVerifiable() error {
 	return nil
 }
 
-// token returns the secret that a node needs to join.
+// token returns the cluster secret, which a new node needs in order to join.
 func (a *Executor) token() ([]byte, error) {
 	if a.Secret == nil {
 		return nil, wire.NewError(wire.Unsupported,
@@ -194,7 +202,7 @@ func (a *Executor) token() ([]byte, error) {
 	return json.Marshal(wire.AdminTokenReply{Token: hex.EncodeToString(a.Secret)})
 }
 
-// claimArchive prepares the place of a request that sets the archive. It does nothing for other requests.
+// claimArchive claims the archive location if r sets one. It does nothing for other requests.
 func (a *Executor) claimArchive(ctx context.Context, r *wire.AdminRequest) error {
 	if r.Key != metagroup.SettingArchive || r.Value == "" {
 		return nil
@@ -208,12 +216,13 @@ func (a *Executor) claimArchive(ctx context.Context, r *wire.AdminRequest) error
 	return nil
 }
 
-// errOnlyPartition protects applications that were given one partition for their speed.
+// errOnlyPartition guards against accidentally splitting a cluster that was deliberately created
+// with one partition to make multi-key operations fast.
 var errOnlyPartition = wire.NewError(wire.InvalidArgument,
 	"the cluster has one partition. After a split, transactions and scripts on keys without a common "+
 		"{tag} are slower, for ever. To split it all the same, use --force")
 
-// split proposes to split a partition in the middle of its slots.
+// split proposes splitting a partition at the middle of its slot range.
 func (a *Executor) split(ctx context.Context, partition int, force bool) ([]byte, error) {
 	view := a.Meta.View()
 	slots := view.Slots()

@@ -63,7 +63,7 @@ func TestExecute_NodeWithoutAClusterRefuses(t *testing.T) {
 	}
 }
 
-// supervisor is the owner of a loop that has only the meta group.
+// supervisor is a stub raftgroup.Supervisor for a Raft loop that runs only the meta group.
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
@@ -71,8 +71,8 @@ func (supervisor) Refusal(uint32) error            { return errors.New("no leade
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 
-// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
-// stop is called.
+// runAlone runs r as the only replica of a meta group, with an in-memory log, until the test ends
+// or stop is called.
 func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
 	t.Helper()
 	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},

@@ -1,11 +1,15 @@
-// Package admin executes the requests of administrators: drain or remove a node, pause moves, split a
-// partition, change a setting of the cluster, and so on. docs/protocol.md describes them under ADMIN.
+// Package admin executes administrative requests, such as draining or removing a node, pausing
+// replica moves, splitting a partition, or changing a cluster setting. docs/protocol.md describes
+// the requests under ADMIN.
 //
 //	reply, err := executor.Execute(ctx, []byte(`{"op":"pause"}`))
 //
-// Any node can execute any request. Most requests become one command of the meta group, and return when it is
-// committed. Their effects follow later: for example, the replicas of a drained node move away over minutes.
-// The front end has checked the rights of the user, and writes the audit log.
+// Any node can execute any request. Most requests are translated into a single command for the meta
+// group, the Raft group that stores the cluster's configuration, and return once that command is
+// committed. The effects follow asynchronously. For example, moving the replicas off a drained node
+// can take minutes.
 //
-// The package has no goroutines and no locks.
+// The caller is responsible for checking the user's permissions and for writing the audit log.
+//
+// The package starts no goroutines and uses no locks.
 package admin

@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// start returns the replica and the network of a cluster's only member.
+// start runs a single-member meta group and returns that member's replica and network.
 func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	self := ring.NodeID{1}
@@ -60,7 +60,7 @@ func TestLibraries_ChangeNeedsTheCurrentRevisionAndCountsOncePerWrite(t *testing
 	})
 }
 
-// publishedUsers keeps the last users from the log.
+// publishedUsers is a fake peers.Users that records the last document published to it.
 type publishedUsers struct {
 	peers.Users
 	document string
@@ -96,7 +96,7 @@ func TestVersions_OffsetNeverFallsAndIsStoredInTheMetaGroup(t *testing.T) {
 	})
 }
 
-// supervisor is the owner of a loop that has only the meta group.
+// supervisor is a stub raftgroup.Supervisor for a Raft loop that runs only the meta group.
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
@@ -104,8 +104,8 @@ func (supervisor) Refusal(uint32) error            { return errors.New("no leade
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 
-// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
-// stop is called.
+// runAlone runs r as the only replica of a meta group, with an in-memory log, until the test ends
+// or stop is called.
 func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
 	t.Helper()
 	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},

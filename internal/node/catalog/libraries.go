@@ -18,22 +18,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ErrLibrariesChanged is the error of Set if another client was faster.
+// ErrLibrariesChanged is returned by Set if another client has changed the libraries since the
+// caller read them.
 var ErrLibrariesChanged = errors.New("the function libraries have changed meanwhile")
 
-// Libraries stores the libraries of functions (FUNCTION LOAD). They are part of the meta group's state, so every
-// node has them. It is safe for concurrent use.
+// Libraries stores the function libraries that clients load with FUNCTION LOAD. They are part of
+// the meta group's state, so they are replicated to every node. Libraries is safe for concurrent
+// use.
 type Libraries struct {
-	Meta    *metagroup.Replica
-	Network *peers.Network // nil: the node has no meta group, and keeps the libraries only in its memory
+	Meta *metagroup.Replica
+	// Network is nil if the node has no meta group. The libraries are then stored only in memory.
+	Network *peers.Network
 	Standby *standby.State
 
-	mu    sync.Mutex
-	local meta.State // only its libraries and recent requests are used; guarded by mu
+	mu sync.Mutex
+	// local replaces the meta state if Network is nil. Only its libraries and recent requests are
+	// used. It is guarded by mu.
+	local meta.State
 }
 
-// Get returns the current function libraries, or nil if there never were any. A new pointer means that they have
-// changed. After a start, it waits until the meta state is current.
+// Get returns the current function libraries, or nil if none were ever loaded. The returned pointer
+// changes whenever the libraries do. After startup, Get waits until the node's meta state has
+// caught up.
 func (l *Libraries) Get(ctx context.Context) (*meta.Libraries, error) {
 	if l.Network == nil {
 		l.mu.Lock()
@@ -46,7 +52,8 @@ func (l *Libraries) Get(ctx context.Context) (*meta.Libraries, error) {
 	return l.Meta.View().Libraries, nil
 }
 
-// CheckFormed refuses a client's change while a new cluster takes no writes. Call it after Get.
+// CheckFormed returns an error if the cluster is still forming and does not accept writes from
+// clients yet. Call it after Get.
 func (l *Libraries) CheckFormed() error {
 	if view := l.Meta.View(); l.Network != nil && view.Forming() > 0 {
 		return partition.NoReplicasError(view)
@@ -54,10 +61,12 @@ func (l *Libraries) CheckFormed() error {
 	return nil
 }
 
-// Set replaces the function libraries, if seen is still the result of Get. It
-// returns when all reachable nodes have the new libraries. They are as durable as the list of
-// members. by identifies the write of a session, which takes effect only once; nil: the client will
-// not repeat it. replayed is as partition.Part.Replayed.
+// Set replaces the function libraries with all, provided that seen, an earlier result of Get, is
+// still current. Otherwise it returns ErrLibrariesChanged. Set returns once all reachable nodes
+// have the new libraries, which are as durable as the member list.
+//
+// by identifies the write within a client session, so that a retry takes effect only once. It is
+// nil if the client will not retry. replayed has the same meaning as partition.Part.Replayed.
 func (l *Libraries) Set(
 	ctx context.Context, by *command.Session, seen *meta.Libraries, all []meta.Library, replayed bool,
 ) error {
@@ -73,7 +82,8 @@ func (l *Libraries) Set(
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
-	// Applications load the same library at each start or connection. That needs no entry.
+	// Many applications load the same library on every startup or connection. Avoid a log entry if
+	// nothing would change.
 	if seen != nil && slices.EqualFunc(seen.All, all, sameLibrary) && l.isLatest(ctx, seen) {
 		l.Network.AwaitPeers(ctx)
 		return nil
@@ -100,16 +110,16 @@ func (l *Libraries) Set(
 
 func sameLibrary(a, b meta.Library) bool { return a.Name == b.Name && bytes.Equal(a.Code, b.Code) }
 
-// isLatest reports whether a linearizable read of the meta group finds these libraries. It
-// returns false if the read fails.
+// isLatest uses a linearizable read of the meta group to report whether seen is still the current
+// revision. It returns false if the read fails.
 func (l *Libraries) isLatest(ctx context.Context, seen *meta.Libraries) bool {
 	synced := l.Meta.Sync(ctx, peers.CatchUpTimeout)
 	latest := l.Meta.View().Libraries
 	return synced && latest != nil && latest.Revision == seen.Revision
 }
 
-// SetBy reports whether this node has applied a Set of this write. Then it waits
-// for the other nodes, as Set does.
+// SetBy reports whether this node has already applied a Set for the session write by. If so, it
+// also waits for the other nodes, as Set does.
 func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) {
 	if l.Network == nil {
 		l.mu.Lock()
@@ -124,9 +134,13 @@ func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) 
 	return done
 }
 
-// attemptOf returns the id of the command that has executed a session's write, or else the id for
-// its next attempt. Each attempt needs its own id, because the meta group remembers refusals, too.
-// All nodes calculate the same ids.
+// attemptOf looks up a session's write among the meta group's recent requests. If an attempt has
+// succeeded, it returns that attempt's request ID and true. Otherwise it returns the ID to use for
+// the next attempt.
+//
+// Each attempt needs its own ID, because the meta group also records rejections and would return
+// the same rejection again. The IDs are derived from the session, so all nodes compute the same
+// ones.
 func attemptOf(s *meta.State, by *command.Session) (id meta.RequestID, done bool) {
 	for try := 0; ; try++ {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %d", by.ID, by.Seq, try))
@@ -147,7 +161,7 @@ func libraryError(r meta.Result) error {
 	return wire.NewError(wire.InvalidArgument, r.Text)
 }
 
-// setLocal is Set without a meta group.
+// setLocal implements Set for a node that has no meta group.
 func (l *Libraries) setLocal(by *command.Session, op *meta.SetLibraries) meta.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()

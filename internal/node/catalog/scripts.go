@@ -9,17 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Scripts keeps the scripts of SCRIPT LOAD in the meta group. It implements nodeapi.Scripts, which describes
-// the methods.
+// Scripts stores the scripts that clients load with SCRIPT LOAD in the meta group. It implements
+// nodeapi.Scripts; see that interface for the contract of each method.
 type Scripts struct {
-	Meta    *metagroup.Replica
-	Network *peers.Network // nil: the node has no meta group, and stores nothing
+	Meta *metagroup.Replica
+	// Network is nil if the node has no meta group. No scripts are stored in that case.
+	Network *peers.Network
 }
 
 var errScriptsUnconfirmed = wire.NewError(wire.Unavailable,
 	"this node cannot reach a majority of the nodes, which keep the scripts")
 
-// Source reads this node's replica.
+// Source looks up a script by its digest in this node's replica of the meta group.
 func (s *Scripts) Source(digest string) (source []byte, stored bool) {
 	if view := s.Meta.View(); view != nil {
 		if script := view.Scripts.Find(digest); script != nil {
@@ -29,7 +30,7 @@ func (s *Scripts) Source(digest string) (source []byte, stored bool) {
 	return nil, false
 }
 
-// Flushes reads this node's replica.
+// Flushes returns the number of script flushes that this node's replica has applied.
 func (s *Scripts) Flushes() uint64 {
 	if view := s.Meta.View(); view != nil {
 		return view.Scripts.Flushes
@@ -37,7 +38,7 @@ func (s *Scripts) Flushes() uint64 {
 	return 0
 }
 
-// Sync is a linearizable read of the meta group.
+// Sync performs a linearizable read of the meta group, which brings this node's replica up to date.
 func (s *Scripts) Sync(ctx context.Context) error {
 	if s.Network != nil && !s.Meta.Sync(ctx, peers.CallTimeout) {
 		return errScriptsUnconfirmed
@@ -45,7 +46,9 @@ func (s *Scripts) Sync(ctx context.Context) error {
 	return nil
 }
 
-// Store needs no log entry for a known script. Many applications load their scripts on each connection.
+// Store adds a script to the meta group and reports whether it is stored there. It does not write a
+// log entry for a script that is already stored, because many applications load their scripts on
+// every connection.
 func (s *Scripts) Store(ctx context.Context, digest string, source []byte) (stored bool, err error) {
 	if len(source) > meta.MaxScriptBytes {
 		return false, nil
@@ -59,12 +62,15 @@ func (s *Scripts) Store(ctx context.Context, digest string, source []byte) (stor
 	return s.commit(ctx, &meta.AddScript{Name: digest, Code: source})
 }
 
-// Flush always needs a log entry, because the nodes must also drop the scripts that only their caches have.
+// Flush removes all scripts. It writes a log entry even if no scripts are stored, because the nodes
+// must also discard scripts that exist only in their caches.
 func (s *Scripts) Flush(ctx context.Context) error {
 	_, err := s.commit(ctx, &meta.FlushScripts{})
 	return err
 }
 
+// commit commits op in the meta group and waits for the reachable peers to apply it. It does
+// nothing on a node without a meta group.
 func (s *Scripts) commit(ctx context.Context, op meta.Op) (stored bool, err error) {
 	if s.Network == nil {
 		return false, nil

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Catalog has the shared values of a node. Users is nil if the node has no meta group.
+// Catalog bundles a node's access to the cluster-wide state. Users is nil if the node has no meta
+// group.
 type Catalog struct {
 	Libraries *Libraries
 	Scripts   *Scripts
@@ -19,25 +20,28 @@ type Catalog struct {
 	Versions  *Versions
 }
 
-// Users keeps the users of the cluster in the meta group. It implements auth.Store, which describes the methods.
-// For this package, the users are a text with a revision.
+// Users stores the cluster's users in the meta group. It implements auth.Store; see that interface
+// for the contract of each method. This package treats the users as an opaque text document with a
+// revision number.
 type Users struct {
 	peers.Local
 	Rand io.Reader
 	// WriteSnapshot writes a snapshot of the meta group.
 	WriteSnapshot func(context.Context) error
-	// Copy gets each revision of the users, perhaps more than once. If it is nil, only Publish may be called.
+	// Copy is the node's working copy of the users. It is notified of each revision, possibly more
+	// than once. If Copy is nil, only Publish may be called.
 	Copy peers.Users
 }
 
 var errUsersUnconfirmed = wire.NewError(wire.Unavailable,
 	"no majority of the nodes confirms the current users; nothing was changed")
 
-// SyncUsers is a linearizable read of the meta group.
+// SyncUsers brings this node's users up to date with a linearizable read of the meta group.
 //
-// A cluster can lose committed revisions, for example if most of its disks are set back. A node that still knows
-// one would ignore new users with the same number. So SyncUsers stores the log's users again until their revision
-// is the highest.
+// A cluster can lose committed revisions, for example if most of its disks are rolled back to older
+// copies. A node that still holds a lost revision would ignore new users that are given the same
+// revision number. To prevent that, SyncUsers commits the meta group's current users repeatedly,
+// until their revision is higher than the one that this node holds.
 func (u *Users) SyncUsers(ctx context.Context) error {
 	known := u.Copy.Newest()
 	if !u.Meta.Sync(ctx, peers.CallTimeout) {
@@ -53,7 +57,7 @@ func (u *Users) SyncUsers(ctx context.Context) error {
 	return nil
 }
 
-// lacks reports whether a state has neither these users nor later ones.
+// isBehind reports whether view contains neither the given users nor a later revision.
 func lacks(view *meta.State, users wire.UsersUpdate) bool {
 	if view.UsersRevision == users.Revision {
 		return view.UsersDoc != users.Document
@@ -61,7 +65,8 @@ func lacks(view *meta.State, users wire.UsersUpdate) bool {
 	return view.UsersRevision < users.Revision
 }
 
-// Run calls SyncUsers while the node has users that its log lacks. It returns when ctx ends.
+// Run checks every second whether this node's copy of the users is ahead of its meta group replica,
+// and calls SyncUsers if so. It returns when ctx is canceled.
 func (u *Users) Run(ctx context.Context) {
 	for {
 		select {
@@ -70,12 +75,15 @@ func (u *Users) Run(ctx context.Context) {
 		case <-u.Clock.Next(time.Second):
 		}
 		if lacks(u.Meta.View(), u.Copy.Newest()) {
-			_ = u.SyncUsers(ctx) // usually the log only lags
+			// Usually the replica is merely lagging. After an error, the next iteration tries
+			// again.
+			_ = u.SyncUsers(ctx)
 		}
 	}
 }
 
-// SwapUsers also waits until the other reachable nodes have the new users in their logs.
+// SwapUsers replaces the users with document if their revision is still seen. On success, it waits
+// until the other reachable nodes have the new users in their logs.
 func (u *Users) SwapUsers(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
@@ -94,14 +102,16 @@ func (u *Users) SwapUsers(ctx context.Context, seen uint64, document string) (sw
 	return false, errors.New(result.Text)
 }
 
-// LoadUsersRecord reads the file USERS.
+// LoadUsersRecord reads the USERS file in the data directory.
 func (u *Users) LoadUsersRecord() (string, error) { return u.Dir.UsersRecord() }
 
-// SaveUsersRecord first writes a snapshot of the meta group, because the record must not be ahead of the
-// users on the disk. And so no old password returns if the end of the log is lost: by a power cut under
-// fsync never, or by a repair.
+// SaveUsersRecord writes the USERS file. It first writes a snapshot of the meta group, because the
+// file must not be ahead of the users that are durable on disk. The snapshot also keeps an old
+// password from becoming valid again if the tail of the log is lost, either in a power failure
+// under the fsync policy never or in a repair.
 func (u *Users) SaveUsersRecord(ctx context.Context, lines string) error {
-	if view := u.Meta.View(); view != nil && view.UsersRevision > 1 { // the first snapshot has 1
+	// Revision 1 is already in the first snapshot.
+	if view := u.Meta.View(); view != nil && view.UsersRevision > 1 {
 		if err := u.WriteSnapshot(ctx); err != nil {
 			return err
 		}
@@ -109,12 +119,13 @@ func (u *Users) SaveUsersRecord(ctx context.Context, lines string) error {
 	return u.Dir.SetUsersRecord(lines)
 }
 
-// NewOperatorPassword writes the file OPERATOR.
+// NewOperatorPassword generates an operator password and writes it to the OPERATOR file.
 func (u *Users) NewOperatorPassword() (string, error) {
 	return u.Dir.NewOperatorPassword(u.Rand)
 }
 
-// Publish passes this node's replica of the users to Copy. Call it after each change of the meta state.
+// Publish passes the users in this node's replica to Copy. Call it after every change of the meta
+// state.
 func (u *Users) Publish() {
 	if view := u.Meta.View(); view != nil && u.Copy != nil {
 		u.Copy.Changed(view.UsersDoc, view.UsersRevision)

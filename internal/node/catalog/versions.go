@@ -11,30 +11,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// errVersionOffset is shared, so never change it.
+// errVersionOffset is shared between callers and must not be modified.
 var errVersionOffset = wire.NewError(wire.InvalidArgument, "the versions of keys would be too close to 2^53")
 
-// Versions has the offset that this node adds to a log index to make the version that clients see. A restore
-// raises it, so that no key gets a version that it had before. It is safe for concurrent use.
+// Versions tracks the version offset. The version of a key that clients see is the index of the log
+// entry that wrote it plus this offset. A restore raises the offset, so that no key is given a
+// version that it had before. Versions is safe for concurrent use.
 type Versions struct {
-	Meta    *metagroup.Replica
-	Network *peers.Network // nil: the node has no meta group, and the offset is only in its memory
+	Meta *metagroup.Replica
+	// Network is nil if the node has no meta group. The offset is then stored only in memory.
+	Network *peers.Network
 
 	offset atomic.Uint64
 }
 
-// VersionOffset returns the offset. It never falls.
+// VersionOffset returns the current offset, which never decreases.
 func (v *Versions) VersionOffset() wire.VersionOffset { return wire.VersionOffset(v.offset.Load()) }
 
-// Observe takes an offset of the meta state, unless this node has a higher one.
+// Observe adopts an offset from the meta state, unless this node's offset is already higher.
 func (v *Versions) Observe(offset uint64) {
 	for was := v.offset.Load(); was < offset && !v.offset.CompareAndSwap(was, offset); {
 		was = v.offset.Load()
 	}
 }
 
-// Raise makes the offset of the cluster at least this high. It returns when that is durable, and all
-// reachable nodes have it.
+// Raise raises the cluster's offset to at least the given value. It returns once the change is
+// durable and all reachable nodes have applied it.
 func (v *Versions) Raise(ctx context.Context, offset uint64) error {
 	if offset > wire.MaxVersionOffset {
 		return errVersionOffset
@@ -51,10 +53,12 @@ func (v *Versions) Raise(ctx context.Context, offset uint64) error {
 	return nil
 }
 
-// Restore executes wire.AdminRestore. The front end has written its line of the audit log.
+// Restore executes a wire.AdminRestore request, which raises the offset for a restore. The caller
+// has already written the audit log entry.
 func (v *Versions) Restore(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	if present := v.offset.Load(); r.VersionOffset > present {
-		// After a small step, the position of a running watch would name an earlier entry, and changes would repeat.
+		// Raise the offset by at least VersionMargin. After a smaller step, the position of a
+		// running watch would refer to an earlier entry, and the watch would deliver changes twice.
 		if err := v.Raise(ctx, max(r.VersionOffset, present+wire.VersionMargin)); err != nil {
 			return nil, err
 		}

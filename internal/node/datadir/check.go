@@ -15,30 +15,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// Check reads everything in a data directory and reports whether a server would start on it without missing
-// data. It changes nothing. The error means that the check was not possible: the directory does not exist,
-// a server is running, or the disk fails.
+// Check reads everything in a data directory and reports whether a server could start on it without
+// losing data. It does not modify the directory. Problems with the data are described in the
+// report. An error means that the check could not be performed, because the directory does not
+// exist, a server is running on it, or the disk is failing.
 func Check(fs vfs.FS, dir string) (Report, error) {
 	return Repair(fs, dir, Options{})
 }
 
-// inspection is one check in progress. It accesses the directory through readOnly.
+// An inspection holds the state of one check. It reads the directory through a readOnly file
+// system, collects its findings in report, and builds the plan that Repair executes.
 type inspection struct {
 	fs         vfs.FS
 	dir        string
 	report     Report
 	manifest   Manifest
 	watermarks watermarks
-	inUse      bool          // the log has been used: FLOORS or a snapshot exists
-	groups     []*groupCheck // by group number: the meta group, then the partitions
+	inUse      bool          // whether the log has been used: FLOORS or a snapshot exists
+	groups     []*groupCheck // indexed by group: the meta group, then the partitions
 	plan       []step
 }
 
-// step is one change that Repair makes.
+// A step is one change that Repair makes to the directory.
 type step func(fs vfs.FS) error
 
-// add adds a finding with the steps that repair it. If a finding is more than a note and has no steps,
-// Repair cannot solve it.
+// add records a finding together with the steps that repair it. A finding that is more serious than
+// a Note and has no steps cannot be repaired, and marks the directory as not startable.
 func (in *inspection) add(f Finding, steps ...step) {
 	if f.Severity != Note && len(steps) == 0 {
 		in.report.Startable = false
@@ -52,17 +54,17 @@ func (in *inspection) add(f Finding, steps ...step) {
 	in.plan = append(in.plan, steps...)
 }
 
-// note adds a finding that needs no action.
+// note records a finding that requires no action.
 func (in *inspection) note(path, what string) {
 	in.add(Finding{Severity: Note, File: path, What: what})
 }
 
-// addUnusable reports a file that this program cannot read, and cannot repair either.
+// addUnusable reports a file that this version can neither read nor repair.
 func (in *inspection) addUnusable(path string, err error, advice string) {
 	in.add(Finding{Severity: SevDamaged, File: path, What: err.Error(), Advice: advice})
 }
 
-// useNewerVersion is the advice for a file of an unknown format.
+// useNewerVersion is the advice for a file in an unknown format.
 const useNewerVersion = "use the version of VegaDB that wrote it, or a later one"
 
 // inspect checks the whole directory. fs must be read-only.
@@ -71,7 +73,7 @@ func inspect(fs vfs.FS, dir string) (*inspection, error) {
 		fs:  fs,
 		dir: dir,
 		report: Report{
-			Dir: dir, Verdict: OK, Startable: true, // until add gets a problem
+			Dir: dir, Verdict: OK, Startable: true, // until add records a problem
 			Snapshots: []SnapshotState{}, Groups: []GroupState{}, Findings: []Finding{},
 		},
 	}
@@ -96,7 +98,8 @@ func (in *inspection) file(elem ...string) string {
 	return filepath.Join(append([]string{in.dir}, elem...)...)
 }
 
-// identity reads the manifest. Without a manifest nothing else can be checked.
+// identity reads the manifest and reports whether it is valid. Nothing else can be checked without
+// it.
 func (in *inspection) identity() (known bool, err error) {
 	const restore = "restore " + manifestFile + " from a copy of this directory"
 	path := in.file(manifestFile)
@@ -144,10 +147,10 @@ func (in *inspection) readWatermarks() (err error) {
 	return nil
 }
 
-// snapshots verifies every snapshot file and finds the newest of each group.
+// snapshots verifies every snapshot file and finds the newest valid snapshot of each group.
 func (in *inspection) snapshots() error {
 	dir := in.file(snapshotsDir)
-	// splits may have added to the directory's initial number
+	// Splits may have added partitions beyond the directory's initial count.
 	ids := make([]uint32, 1+ring.MaxPartitionsFor(in.manifest.Partitions))
 	for i := range ids {
 		ids[i] = uint32(i)
@@ -185,7 +188,8 @@ func (in *inspection) snapshots() error {
 	return nil
 }
 
-// ours returns an error if a valid snapshot does not belong to this directory.
+// checkOwner returns an error if an otherwise valid snapshot belongs to a different cluster than
+// this directory.
 func (in *inspection) ours(info snapshot.Info) error {
 	m := &in.manifest
 	if info.Cluster == m.Cluster && info.Partitions == uint32(m.Partitions) {
@@ -207,7 +211,8 @@ func (in *inspection) noteSnapshot(file, info snapshot.Info, err error) {
 	in.report.Snapshots = append(in.report.Snapshots, s)
 }
 
-// unknownFiles reports unknown files, and files that earlier repairs have moved aside.
+// unknownFiles reports files that VegaDB does not recognize, unfinished files, and files that were
+// moved aside earlier.
 func (in *inspection) unknownFiles() error {
 	names, err := in.fs.List(in.dir)
 	if err != nil {
@@ -248,7 +253,7 @@ func (in *inspection) unknownFiles() error {
 	return nil
 }
 
-// someOf returns a short list of names.
+// abbreviate joins the first few names with commas, and adds an ellipsis if there are more.
 func someOf(names []string) string {
 	const few = 4
 	if len(names) > few {
@@ -257,7 +262,8 @@ func someOf(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// rebase returns the step that declares a group's state to be the state at the index `at`.
+// rebase returns a step that rewrites the group's newest valid snapshot as a snapshot at the index
+// at. Recovery then skips all log records up to that index.
 func (in *inspection) rebase(g *groupCheck, at uint64) step {
 	m := snapshot.Meta{
 		Group: g.Group, Index: at, Term: max(g.term, g.Meta.Term), Timestamp: g.Meta.Timestamp,

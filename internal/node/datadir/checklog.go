@@ -13,31 +13,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// metaGroup is the group that all nodes of a cluster share. A node has it unless it runs without peers.
+// metaGroup is the number of the meta group, which all nodes of a cluster share.
 const metaGroup = 0
 
-// groupCheck follows one group through its snapshots and the log.
+// A groupCheck collects what the check learns about one group from its snapshots and the log.
 type groupCheck struct {
-	snapshot.Loaded                // the newest valid snapshot
-	recovery        *GroupRecovery // replay from that snapshot; nil if the log has an unknown version
+	snapshot.Loaded // the newest valid snapshot
+	// recovery replays the log on top of that snapshot. It is nil if the log has an unknown
+	// version.
+	recovery *GroupRecovery
 
 	term     uint64 // term of its last entry in the log
 	last     uint64 // index of its last entry in the log
 	records  uint64 // number of its records in the log
 	gapAt    uint64 // index of the first entry that cannot be applied
 	unusable int    // number of entries that cannot be applied
-	// unreadable is the error of a record that this program does not know.
+	// unreadable is the error from the first record that this version cannot decode.
 	unreadable error
-	// replica is true if the log shows that the node had a replica of the group, even if some records are missing.
+	// replica is true if the log shows that the node had a Raft replica of the group, even if some
+	// records are missing.
 	replica bool
-	// reconfigured is true if the log has a record that only a group with several replicas writes.
+	// reconfigured is true if the log contains a record that is written only by groups with several
+	// replicas.
 	reconfigured bool
 }
 
 // usesRaft reports whether a partition is or was a Raft group on this node.
 func (g *groupCheck) usesRaft() bool { return g.replica || g.Meta.Raft }
 
-// group returns the group with a number, or nil if the directory does not have it.
+// group returns the group with the given number, or nil if the directory cannot contain such a
+// group.
 func (in *inspection) group(id uint32) *groupCheck {
 	if int64(id) >= int64(len(in.groups)) {
 		return nil
@@ -45,7 +50,7 @@ func (in *inspection) group(id uint32) *groupCheck {
 	return in.groups[id]
 }
 
-// log checks the log and passes its records, up to the first damage, to the groups.
+// log checks the write-ahead log, and passes each record before the first corruption to its group.
 func (in *inspection) log() error {
 	dir := in.file(logDir)
 	exists, err := wal.Exists(in.fs, dir)
@@ -70,7 +75,8 @@ func (in *inspection) log() error {
 		in.note(dir, fmt.Sprintf("%d bytes after the last complete batch: an incomplete write from a crash, "+
 			"never acknowledged as durable; the next start removes them", rep.TornBytes))
 	}
-	// Replay the records up to the damage: what can be repaired depends on the groups that are affected.
+	// Replay the records before the corruption, because the possible repairs depend on which groups
+	// are affected.
 	in.startRecovery()
 	if err := in.replay(dir); err != nil || rep.Damage == nil {
 		return err
@@ -78,16 +84,16 @@ func (in *inspection) log() error {
 	return in.logDamage(dir, rep.Damage)
 }
 
-// startEmpty is the advice for a cluster node that has lost acknowledged writes or votes. If it continued
-// with its old identity, it could vote or acknowledge twice.
+// startEmpty is the advice for a cluster member that has lost acknowledged writes or votes. If it
+// continued under its old identity, it could vote or acknowledge twice.
 const startEmpty = "start the node with a new, empty --data-dir and --join: it gets a new " +
 	"identity and copies its data from the other nodes; then remove the old node from the cluster"
 
-// letOthersReplace is the advice for a replica of which only snapshots are damaged.
+// letOthersReplace is the advice for a replica whose only problem is corrupt snapshots.
 const letOthersReplace = "start the node with its peers: they replace this replica " +
 	"if a majority of its group is healthy; until then none of its data is deleted"
 
-// noLog handles a log without segments. This is normal only for a new directory.
+// noLog handles a log that has no segments, which is normal only in a new directory.
 func (in *inspection) noLog(dir string) {
 	f := Finding{
 		Severity: SevDamaged,
@@ -108,7 +114,7 @@ func (in *inspection) noLog(dir string) {
 	}
 }
 
-// beginLog returns the step that creates an empty log if there is none.
+// beginLog returns a step that creates an empty log if none exists.
 func (in *inspection) beginLog(dir string) step {
 	return func(fs vfs.FS) error {
 		if exists, err := wal.Exists(fs, dir); exists || err != nil {
@@ -121,8 +127,8 @@ func (in *inspection) beginLog(dir string) step {
 	}
 }
 
-// logDamage reports a damaged log. Only a node that never had peers gets a repair, which cuts the log at
-// the damage.
+// reportCorruptLog reports a corrupt log. If the node never had peers, it also plans a repair that
+// truncates the log at the point of corruption.
 func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 	f := Finding{
 		Severity: SevDamaged,
@@ -149,9 +155,9 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 	return nil
 }
 
-// hadPeers reports whether the node is or was a member of a cluster with other nodes. The file FLOORS
-// records this. Without FLOORS, any partition that uses Raft may have had peers. The meta group proves nothing,
-// because a standalone node has it too.
+// hadPeers reports whether the node is or was in a cluster with other nodes. FLOORS normally
+// records this. Without FLOORS, any partition that uses Raft must be assumed to have had peers. The
+// meta group is not evidence of peers, because a standalone node has one too.
 func (in *inspection) hadPeers() bool {
 	if in.watermarks.clustered || !in.manifest.Joined.IsZero() {
 		return true
@@ -162,14 +168,14 @@ func (in *inspection) hadPeers() bool {
 	})
 }
 
-// hasVotes reports whether a repair must not give up a part of a group's log, because the log may have votes and
-// acknowledgements on which other nodes rely.
+// hasVotes reports whether the group's log may contain votes and acknowledgments that other nodes
+// rely on. A repair must not discard any part of such a log.
 func (in *inspection) hasVotes(g *groupCheck) bool {
 	return g.Group == metaGroup || (g.usesRaft() && in.hadPeers())
 }
 
-// markHadPeers is the step after FLOORS was moved aside: it saves the information that the node was a
-// member of a cluster.
+// markHadPeers is the step that follows moving a corrupt FLOORS file aside. If the node had peers,
+// it writes a new file that preserves this fact.
 func (in *inspection) markHadPeers(fs vfs.FS) error {
 	if !in.hadPeers() {
 		return nil
@@ -178,19 +184,20 @@ func (in *inspection) markHadPeers(fs vfs.FS) error {
 	return vfs.ReplaceFile(fs, in.file(watermarksFile), f.encode())
 }
 
-// startRecovery prepares each group for a replay that checks the records but does not apply them.
+// startRecovery prepares each group for a replay that validates the records without applying them.
 func (in *inspection) startRecovery() {
 	alone := !in.hadPeers()
 	for _, g := range in.groups {
 		g.recovery = RecoverGroup(&g.Loaded, in.watermarks.byGroup[g.Group], alone)
-		g.recovery.Apply = func(raftgroup.Entry) error { return nil } // a check applies nothing
+		g.recovery.Apply = func(raftgroup.Entry) error { return nil }
 		g.recovery.Reset = func() {}
 	}
 }
 
-// replay runs the log's own recovery, so the check sees the same records as a starting node. The file system
-// is read-only, so recovery always ends with an error: at its first write, which comes after the last record,
-// or at the damage that the caller reports.
+// replay runs the log's own recovery code, so that the check sees exactly the records that a
+// starting node would see. Because the file system is read-only, recovery always stops with an
+// error, which replay ignores. It fails either at its first write, which comes after the last
+// record, or at a corruption, which the caller reports.
 func (in *inspection) replay(dir string) error {
 	strays := make(map[uint32]int)
 	lent := make(map[uint64]bool)
@@ -218,8 +225,9 @@ func (in *inspection) replay(dir string) error {
 	return err
 }
 
-// checkSideloads returns an error if a record needs a sideloaded value that is not available: no earlier
-// entry has lent it, and it has no valid file. It adds the values that the record lends to lent.
+// checkSideloads returns an error if a record refers to a sideloaded value that is unavailable. A
+// value is available if it has a valid file, or if an earlier entry lent it, that is, supplied it
+// from an existing key. checkSideloads adds the values that r lends to lent.
 func (in *inspection) checkSideloads(r *wal.Record, lent map[uint64]bool) error {
 	for _, op := range statemachine.Sideloads(r) {
 		if op.Lend || lent[op.Number] {
@@ -234,7 +242,8 @@ func (in *inspection) checkSideloads(r *wal.Record, lent map[uint64]bool) error 
 	return nil
 }
 
-// add adds the next record of the group. If a start would apply it immediately, add checks its files.
+// add processes the group's next log record. If a starting node would apply the record immediately,
+// add calls checkFiles to verify the files that the record refers to.
 func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	g.records++
 	if g.unreadable != nil {
@@ -254,7 +263,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	g.term = max(g.term, r.Term)
 	g.last = max(g.last, r.Index)
 	if g.recovery.Gap() == nil {
-		g.unusable = 0 // also if the earlier entries belong to a removed replica
+		// This also clears a gap that belonged to a replica that has since been removed.
+		g.unusable = 0
 		return
 	}
 	g.unusable++

@@ -14,13 +14,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// powerCuts collects the disk image after a power cut before each change, with the indexes acknowledged by then.
+// powerFailures simulates a power failure before every change to the disk. For each one it records
+// the disk image that would survive, along with the indexes that had been acknowledged by then.
 type powerCuts struct {
 	disk *vfs.Mem
 
-	mu       sync.Mutex
-	promised map[uint32]uint64 // guarded by mu: index acknowledged as durable, by group
-	cuts     []powerCut        // guarded by mu
+	mu sync.Mutex
+	// promised is the highest index that each group has acknowledged as durable. It is guarded by
+	// mu.
+	promised map[uint32]uint64
+	cuts     []powerCut // guarded by mu
 }
 
 type powerCut struct {
@@ -47,14 +50,15 @@ func (p *powerCuts) hook(op vfs.Op) error {
 	}
 	rng := rand.New(rand.NewSource(int64(len(p.cuts))))
 	if len(p.cuts)%2 == 0 {
-		rng = nil // the strictest outcome
+		rng = nil // discard all unsynced data, which is the worst case
 	}
 	p.cuts = append(p.cuts, powerCut{op.Kind.String() + " of " + op.Name, p.disk.CrashClone(rng), promised})
 	return nil
 }
 
-// run writes, takes snapshots, truncates the log and prunes like a node with the given policy. An entry counts as
-// acknowledged once a sync or a published snapshot covers it.
+// run behaves like a node with the given fsync policy: it appends entries, takes and prunes
+// snapshots, and truncates the log. An entry counts as acknowledged once it is covered by a sync or
+// by a published snapshot.
 func (p *powerCuts) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 	rng := rand.New(rand.NewSource(seed))
 	fs := vfs.Inject(p.disk, p.hook)
@@ -84,8 +88,8 @@ func (p *powerCuts) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 	w.close()
 }
 
-// snapshotRound does the steps in the order that recovery depends on: sync the log, publish the snapshot, store the
-// low watermark, truncate the log.
+// snapshotRound takes a snapshot of group. It performs the steps in the order that recovery depends
+// on: sync the log, publish the snapshot, persist the low watermark, and truncate the log.
 func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64) {
 	m := snapshot.Meta{Group: group, Term: 1, Index: last[group], Partitions: 3, Cluster: w.dir.Cluster}
 	_, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, &source{n: int(m.Index)}, snapshot.WriteOptions{
@@ -105,7 +109,9 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 	check(w.t, err)
 }
 
-// TestCrash_NoPowerCutLosesAcknowledgedEntries: faults 3, 6 and 12.
+// TestCrash_PowerFailureNeverLosesAcknowledgedEntries runs a random workload under each fsync
+// policy and simulates a power failure before every change to the disk. Recovery must always reach
+// the indexes that had been acknowledged.
 func TestCrash_NoPowerCutLosesAcknowledgedEntries(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 		t.Run(policy.String(), func(t *testing.T) {
@@ -123,11 +129,12 @@ func TestCrash_NoPowerCutLosesAcknowledgedEntries(t *testing.T) {
 	}
 }
 
-// verify recovers from the disk image, and again with the newest snapshot damaged in every group that has two. It
-// also runs Check on it.
+// verify checks that the disk image passes Check and that recovery finds all acknowledged entries.
+// It then corrupts the newest snapshot of every group that has two, and recovers again.
 func (c *powerCut) verify(t *testing.T, i int) {
 	if _, err := c.left.Stat(testDir); err != nil {
-		return // cut before there was a directory; nothing was promised
+		// The power failed before the directory was created, so nothing had been acknowledged.
+		return
 	}
 	r, err := Check(c.left, testDir)
 	if err != nil || r.Verdict != OK {
@@ -154,7 +161,8 @@ func (c *powerCut) reaches(t *testing.T, i int, how string, fs vfs.FS) {
 	}
 }
 
-// spoilNewest damages the newest snapshot of each group that has two.
+// corruptNewest corrupts the newest snapshot of each group that has at least two. It reports
+// whether there was such a group.
 func spoilNewest(t *testing.T, fs vfs.FS) bool {
 	dir := testDir + "/snapshots"
 	if _, err := fs.Stat(dir); err != nil {
@@ -172,13 +180,14 @@ func spoilNewest(t *testing.T, fs vfs.FS) bool {
 	return spoilt
 }
 
-// The test shows why the file FLOORS is needed.
+// This test shows why the FLOORS file is needed. Once a group's log has been truncated and its only
+// snapshot is deleted, the low watermark is the only evidence that the group ever had data.
 func TestCrash_CompletelyLostGroupIsNotMistakenForAnEmptyOne(t *testing.T) {
 	fs := newMem(t)
 	w := newWorld(t, fs, 3)
 	w.append(2, 1, 40)
 	path := w.publish(2, 40)
-	w.append(1, 1, 40) // so that all segments with records of group 2 are full
+	w.append(1, 1, 40) // fill up all segments that contain records of group 2
 	w.truncate(map[uint32]uint64{2: 40})
 	w.close()
 	remove(t, fs, path)

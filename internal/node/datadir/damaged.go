@@ -8,18 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// MaxDamaged is the maximum number of files in damaged/ to which a server adds files. After that an
-// operator must check the disk.
+// MaxDamaged is the maximum number of files that a server keeps in damaged/. If more files than
+// that are corrupt, an operator must check the disk.
 const MaxDamaged = 1000
 
-// ErrManyDamaged means that damaged/ contains so many files that no server adds more.
+// ErrManyDamaged is returned when adding files to damaged/ would exceed MaxDamaged.
 var ErrManyDamaged = errors.New("too many damaged files: the disk is not reliable")
 
-// DamagedDir returns the directory for damaged files. The server moves them there and never deletes them.
+// DamagedDir returns the path of damaged/, to which the server moves corrupt files. It never
+// deletes them.
 func (d *Dir) DamagedDir() string { return d.file(damagedDir) }
 
-// MakeDamagedDir creates damaged/ if needed, and checks that it can take `more` files. Otherwise the
-// error matches ErrManyDamaged.
+// MakeDamagedDir creates damaged/ if necessary. It returns an error that wraps ErrManyDamaged if
+// the directory cannot accept the given number of additional files.
 func (d *Dir) MakeDamagedDir(more int) error {
 	if err := mkdirDurably(d.fs, d.DamagedDir()); err != nil {
 		return err
@@ -36,7 +37,7 @@ func (d *Dir) MakeDamagedDir(more int) error {
 	return nil
 }
 
-// KeepDamaged moves files to damaged/ and returns when the move is durable.
+// KeepDamaged moves the given files to damaged/ and returns once the move is durable.
 func (d *Dir) KeepDamaged(paths ...string) error {
 	for _, path := range paths {
 		if err := keepAside(d.fs, d.path, path); err != nil {
@@ -46,7 +47,7 @@ func (d *Dir) KeepDamaged(paths ...string) error {
 	return nil
 }
 
-// keepAside moves a file to damaged/ under an unused name.
+// moveToDamaged durably moves a file to damaged/, choosing a name that is not in use there.
 func keepAside(fs vfs.FS, root, path string) error {
 	dir := filepath.Join(root, damagedDir)
 	if err := mkdirDurably(fs, dir); err != nil {

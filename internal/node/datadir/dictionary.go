@@ -10,10 +10,11 @@ import (
 
 const dictionaryFile = "DICTIONARY"
 
-// DictionaryPath returns the path of the copy of the compression dictionary, which may not exist.
+// DictionaryPath returns the path of the directory's copy of the compression dictionary. The file
+// may not exist.
 func (d *Dir) DictionaryPath() string { return d.file(dictionaryFile) }
 
-// Dictionary reads the copy that KeepDictionary has written.
+// Dictionary reads the copy that KeepDictionary wrote.
 func (d *Dir) Dictionary() (*compression.Dictionary, error) {
 	return compression.ReadDictionary(d.fs, d.DictionaryPath())
 }
@@ -23,7 +24,7 @@ func (d *Dir) Dictionary() (*compression.Dictionary, error) {
 // too full for the new one.
 func (d *Dir) KeepDictionary(dictionary *compression.Dictionary) error {
 	path := d.DictionaryPath()
-	err := d.removeDurably(path + ".tmp") // left by a crash
+	err := d.removeDurably(path + ".tmp") // may be left over from a crash
 	if dictionary != nil {
 		if old, readErr := d.Dictionary(); readErr == nil && old.ID() == dictionary.ID() {
 			return err

@@ -34,30 +34,34 @@ var (
 	ErrInUse = errors.New("in use by another vega-server")
 	// ErrForeign means that the directory contains files that do not belong to VegaDB.
 	ErrForeign = errors.New("not a VegaDB data directory, and not empty")
-	// ErrCluster means that the directory belongs to another cluster.
+	// ErrCluster means that the directory belongs to a different cluster.
 	ErrCluster = errors.New("a data directory cannot change its cluster")
-	// ErrLogLost means that the log was used but no longer exists. The node's acknowledged writes and its
-	// votes are lost with it.
+	// ErrLogLost means that the log was used but no longer exists, so the node has lost its
+	// acknowledged writes and its votes.
 	ErrLogLost = errors.New("the log is missing")
-	// ErrPartitions means that the directory has another number of partitions than requested.
+	// ErrPartitions means that the directory's partition count differs from the requested count.
 	ErrPartitions = errors.New("the number of partitions is fixed when a data directory is created")
 )
 
-// Want contains the caller's requirements for a data directory, and the sources of time and randomness.
+// Want describes the data directory that the caller of Open expects, and supplies the sources of
+// time and randomness for creating one.
 type Want struct {
-	// Partitions is the number of partitions for a new directory; an existing directory must have the same
-	// number. 0 accepts the existing number, and means Default for a new directory.
+	// Partitions is the number of partitions. An existing directory must have been created with the
+	// same number. Zero accepts any existing directory, and uses Default for a new one.
 	Partitions int
-	Default    int // 0 counts as 1
-	// Cluster is the cluster to join. A new directory is created for a member of this cluster, and an
-	// existing directory must belong to it. Zero accepts the existing id, and creates a new id for a new
-	// directory.
+	Default    int // partitions of a new directory; 0 means 1
+	// Cluster is the ID of the cluster to join. A new directory is created as a member of this
+	// cluster, and an existing directory must already belong to it. The zero value accepts any
+	// existing directory, and generates a new cluster ID for a new one.
 	Cluster ID
-	// Former is the cluster whose last copy a new directory gets; zero: none.
+	// Former is the ID of the cluster from whose last copy a new directory is being recovered, or
+	// zero otherwise.
 	Former ID
-	// Import means that the directory will be filled with other data, so it must be new: see BeginImport.
+	// Import indicates that data will be imported into the directory, which must therefore be
+	// unused. See Dir.BeginImport.
 	Import bool
-	// RedisFiles describes the files of Redis next to a new directory. Open records them unless this is nil.
+	// RedisFiles describes the Redis files that were found next to a new directory. If it is not
+	// nil, Open records it in the directory.
 	RedisFiles []string
 	Rand       io.Reader        // crypto/rand.Reader, except in tests
 	Now        func() time.Time // time.Now, except in tests
@@ -66,28 +70,29 @@ type Want struct {
 // Dir is an open, locked data directory.
 type Dir struct {
 	Manifest
-	Created bool // created by this call of Open
+	Created bool // whether Open created the directory
 
 	fs   vfs.FS
 	path string
 	lock io.Closer
 
 	mu         sync.Mutex
-	watermarks watermarks // guarded by mu; same content as on disk
-	marked     bool       // guarded by mu; FLOORS exists on disk
+	watermarks watermarks // guarded by mu; mirrors FLOORS
+	marked     bool       // guarded by mu; whether FLOORS exists
 
-	hadPeers atomic.Bool  // watermarks.clustered, for callers that must not wait for mu
-	halted   atomic.Value // []uint32: see Halted
+	hadPeers atomic.Bool  // copy of watermarks.clustered that can be read without mu
+	halted   atomic.Value // holds a []uint32; see Halted
 }
 
-// Open creates or opens the data directory at path, and locks it until Close. If it returns an error, it
-// has not changed a directory that had contents.
+// Open creates or opens the data directory at path and locks it until Close is called. If Open
+// fails, it leaves a nonempty directory unmodified.
 func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 	if want.Partitions < 0 || want.Partitions > MaxPartitions {
 		return nil, fmt.Errorf("%d partitions are outside 1 to %d", want.Partitions, MaxPartitions)
 	}
-	// Check the directory before creating the lock file, which would already be a change. Check it again
-	// under the lock, because another process may have changed it meanwhile.
+	// Validate the directory before creating the lock file, so that an unsuitable directory is not
+	// modified. openLocked validates it again, because another process may change it before the
+	// lock is acquired.
 	d := &Dir{fs: fs, path: path}
 	if _, err := d.judge(want); err != nil {
 		return nil, err
@@ -107,8 +112,8 @@ func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 	return d, nil
 }
 
-// judge reads the manifest, if there is one, and returns an error if the directory does not match want. It
-// changes nothing.
+// validate reads the manifest, if there is one, and returns an error if the directory does not
+// match want. It does not modify the directory.
 func (d *Dir) judge(want Want) (exists bool, err error) {
 	if exists, err = Exists(d.fs, d.path); !exists || err != nil {
 		return exists, err
@@ -137,10 +142,11 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 
 // checkLog returns ErrLogLost if the log was used but no longer exists.
 //
-// FLOORS exists from the first time that the log was opened, before anything relied on it (MarkInUse), and
-// a log always has at least one segment. checkLog looks for FLOORS first, because during the very first
-// start the log exists before FLOORS. If FLOORS is missing too, a snapshot proves the same, because no
-// snapshot is published without a log.
+// FLOORS is created when the log is first opened, before anything relies on the log (see
+// MarkInUse), and a log always has at least one segment. FLOORS without a segment therefore means
+// that the log was lost. checkLog looks for FLOORS first, because the log is created before FLOORS
+// during the very first startup. If FLOORS is missing too, a snapshot serves as the same evidence,
+// because no snapshot is published without a log.
 func (d *Dir) checkLog() error {
 	if used, err := logUsed(d.fs, d.path); err != nil || !used {
 		return err
@@ -155,7 +161,8 @@ func (d *Dir) checkLog() error {
 		ErrLogLost, watermarksFile, logDir, logDir)
 }
 
-// logUsed reports whether the log has been used.
+// logUsed reports whether the log has ever been used, which is the case if FLOORS or a snapshot
+// exists.
 func logUsed(fs vfs.FS, path string) (bool, error) {
 	if _, err := fs.Stat(filepath.Join(path, watermarksFile)); !errors.Is(err, os.ErrNotExist) {
 		return err == nil, err
@@ -167,8 +174,8 @@ func logUsed(fs vfs.FS, path string) (bool, error) {
 	return len(published) > 0, err
 }
 
-// Exists reports whether there is a data directory at path. A directory without a manifest must be empty;
-// otherwise Exists returns an error.
+// Exists reports whether there is a data directory at path. It returns an error for a directory
+// that has no manifest but is not empty.
 func Exists(fs vfs.FS, path string) (exists bool, err error) {
 	if err := vfs.CheckLocal(path); err != nil {
 		return false, fmt.Errorf("data directory: %w", err)
@@ -188,7 +195,8 @@ func Exists(fs vfs.FS, path string) (exists bool, err error) {
 			"the directory has no identity; restore %s from a copy, or use another --data-dir",
 			path, manifestFile, held, manifestFile)
 	}
-	// These files remain after an interrupted creation; they contain no data.
+	// An interrupted creation can leave some files and empty directories behind. They contain no
+	// data and are ignored.
 	for _, name := range names {
 		switch name {
 		case lockFile, manifestFile + ".tmp":
@@ -211,7 +219,8 @@ func Exists(fs vfs.FS, path string) (exists bool, err error) {
 	return false, nil
 }
 
-// mkdirDurably creates a directory if it is missing. If it exists, the parent need not be readable.
+// mkdirDurably creates a directory and syncs its parent. If the directory already exists, it does
+// nothing, so the parent does not have to be readable.
 func mkdirDurably(fs vfs.FS, path string) error {
 	if _, err := fs.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -246,7 +255,7 @@ func (d *Dir) openLocked(want Want) error {
 	return inDir(d.path, err)
 }
 
-// inDir adds the path of a data directory to an error. It returns nil for nil.
+// inDir wraps err with the path of the data directory. It returns nil if err is nil.
 func inDir(path string, err error) error {
 	if err == nil {
 		return nil
@@ -254,15 +263,16 @@ func inDir(path string, err error) error {
 	return fmt.Errorf("data directory %s: %w", path, err)
 }
 
-// reopen prepares a directory that has a manifest.
+// reopen loads the state of an existing directory, after removing the remains of an interrupted
+// import.
 func (d *Dir) reopen() (err error) {
 	if _, err := d.fs.Stat(d.file(importFile)); err == nil {
 		if err := d.clearImport(); err != nil {
 			return err
 		}
 	}
-	// A killed process may have renamed VEGA or FLOORS without syncing the directory. Sync it now, so that
-	// a power cut cannot undo what this process reads.
+	// A killed process may have renamed VEGA or FLOORS without syncing the directory. Sync it now,
+	// so that a power failure cannot revert the files that this process is about to read.
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
@@ -272,7 +282,8 @@ func (d *Dir) reopen() (err error) {
 	if err := d.readHalted(); err != nil {
 		return err
 	}
-	// Both exist since before the manifest, unless an operator has removed an empty directory.
+	// Both directories were created before the manifest, but an operator may have removed one that
+	// was empty.
 	for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 		if err := mkdirDurably(d.fs, sub); err != nil {
 			return err
@@ -281,6 +292,8 @@ func (d *Dir) reopen() (err error) {
 	return nil
 }
 
+// create initializes a new directory. It writes the manifest last, so that a crash leaves either a
+// complete directory or one without a manifest.
 func (d *Dir) create(want Want) (err error) {
 	d.Manifest, err = newManifest(cmp.Or(want.Partitions, max(want.Default, 1)), want.Cluster, want.Rand, want.Now())
 	if err != nil {
@@ -292,13 +305,13 @@ func (d *Dir) create(want Want) (err error) {
 			return err
 		}
 	}
-	// Make both durable before the manifest, which confirms that they exist.
+	// Make both directories durable before writing the manifest, which implies that they exist.
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
-	// Also sync the parent directory: an earlier process may have created the data directory and been
-	// killed before syncing. If we may not read the parent, another user has created the data directory and
-	// must make it durable.
+	// Also sync the parent directory, because an earlier process may have created the data
+	// directory and been killed before syncing. If the parent is not readable, another user created
+	// the data directory and is responsible for making it durable.
 	if err := d.fs.SyncDir(filepath.Dir(filepath.Clean(d.path))); err != nil && !errors.Is(err, os.ErrPermission) {
 		return err
 	}
@@ -312,16 +325,16 @@ func (d *Dir) create(want Want) (err error) {
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
-// LogDir returns the directory for package wal.
+// LogDir returns the directory of the write-ahead log (package wal).
 func (d *Dir) LogDir() string { return d.file(logDir) }
 
-// SnapshotDir returns the directory for package snapshot.
+// SnapshotDir returns the directory of the snapshot files (package snapshot).
 func (d *Dir) SnapshotDir() string { return d.file(snapshotsDir) }
 
-// SideloadDir returns the directory for package sideload. It may not exist.
+// SideloadDir returns the directory of sideloaded values (package sideload). It may not exist.
 func (d *Dir) SideloadDir() string { return d.file(sideloadDir) }
 
-// ChangeLogDir returns the directory for package recorder. It may not exist.
+// ChangeLogDir returns the directory of the change log (package recorder). It may not exist.
 func (d *Dir) ChangeLogDir() string { return d.file(changeLogDir) }
 
 // LowWatermarks returns, for each group, the index up to which the log may be truncated.
@@ -331,8 +344,9 @@ func (d *Dir) LowWatermarks() map[uint32]uint64 {
 	return maps.Clone(d.watermarks.byGroup)
 }
 
-// SetLowWatermarks raises the low watermarks of the given groups and returns when they are durable. Call it before
-// truncating the log. A low watermark never decreases; if no low watermark rises, SetLowWatermarks writes nothing.
+// SetLowWatermarks raises the low watermarks of the given groups and returns once they are durable.
+// Call it before truncating the log. It ignores values below the current low watermark, and writes
+// nothing if no value changes.
 func (d *Dir) SetLowWatermarks(byGroup map[uint32]uint64) error {
 	return d.changeWatermarks(func(next *watermarks) {
 		for group, index := range byGroup {
@@ -341,14 +355,15 @@ func (d *Dir) SetLowWatermarks(byGroup map[uint32]uint64) error {
 	})
 }
 
-// DropLowWatermark durably removes the low watermark of a group. Call it after this node's replica of the group
-// has been removed: a later replica of the group starts again, and need not reach the index of the old one.
+// DropLowWatermark durably removes the low watermark of a group. Call it after removing this node's
+// replica of the group, because a later replica starts from scratch and does not have to reach the
+// old replica's index.
 func (d *Dir) DropLowWatermark(group uint32) error {
 	return d.changeWatermarks(func(next *watermarks) { delete(next.byGroup, group) })
 }
 
-// MarkInUse durably records that the log is used. From then on, Open returns ErrLogLost if there is no
-// segment. Call it after opening the log, and before acknowledging a write or voting.
+// MarkInUse durably records that the log is in use. From then on, Open returns ErrLogLost if the
+// log has no segments. Call it after opening the log, and before acknowledging a write or voting.
 func (d *Dir) MarkInUse() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -358,15 +373,15 @@ func (d *Dir) MarkInUse() error {
 	return d.write(d.watermarks)
 }
 
-// MarkHadPeers durably records that the node is a member of a cluster with other nodes. Call it before
-// another node may rely on this one. The mark is permanent. Repair never gives up the log of such a node,
-// because the log contains its votes.
+// MarkHadPeers durably records that the node is in a cluster with other nodes. Call it before any
+// other node can rely on this one. The mark is permanent. Repair never discards any part of such a
+// node's log, because the log contains its votes.
 func (d *Dir) MarkHadPeers() error {
 	return d.changeWatermarks(func(next *watermarks) { next.clustered = true })
 }
 
-// HadPeers reports whether the node was created to join a cluster, or whether MarkHadPeers was ever
-// called for the directory. It does not wait for the disk.
+// HadPeers reports whether the node was created to join a cluster or MarkHadPeers has ever been
+// called on the directory. It does not block on disk I/O.
 func (d *Dir) HadPeers() bool { return d.hadPeers.Load() || !d.Joined.IsZero() }
 
 // readWatermarks reads FLOORS when the directory is opened.
@@ -376,7 +391,8 @@ func (d *Dir) readWatermarks() (err error) {
 	return err
 }
 
-// changeWatermarks calls change with a copy of the content of FLOORS, and writes the result if it differs.
+// changeWatermarks calls change on a copy of the contents of FLOORS, and writes the result if it
+// differs.
 func (d *Dir) changeWatermarks(change func(next *watermarks)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -389,7 +405,7 @@ func (d *Dir) changeWatermarks(change func(next *watermarks)) error {
 	return d.write(next)
 }
 
-// write makes next durable as the content of FLOORS. Requires mu.
+// write durably replaces the contents of FLOORS with next. The caller must hold d.mu.
 func (d *Dir) write(next watermarks) error {
 	if err := vfs.ReplaceFile(d.fs, d.file(watermarksFile), next.encode()); err != nil {
 		return inDir(d.path, err)
@@ -400,5 +416,5 @@ func (d *Dir) write(next watermarks) error {
 	return nil
 }
 
-// Close releases the lock.
+// Close releases the directory's lock.
 func (d *Dir) Close() error { return d.lock.Close() }

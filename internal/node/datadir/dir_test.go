@@ -251,7 +251,8 @@ func TestLowWatermarks_OnlyRise(t *testing.T) {
 	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
 		t.Errorf("low watermarks are %v", got)
 	}
-	// A watermark that does not rise is not written.
+	// If no watermark increases, the file is not rewritten, so the call succeeds even on a
+	// read-only file system.
 	quiet := &Dir{fs: readOnly(fs), path: testDir, watermarks: watermarks{byGroup: d.LowWatermarks()}}
 	check(t, quiet.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 1}))
 	check(t, d.Close())
@@ -301,8 +302,9 @@ func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	}
 }
 
-// TestDirectory_CrashLeavesADirectoryThatOpens cuts the power before every change that
-// creating a directory and raising low watermarks twice makes.
+// TestDirectory_CrashLeavesADirectoryThatOpens creates a directory and raises its low watermarks
+// twice, simulating a power failure before every change to the disk. Each surviving image must
+// open, keep its identity, and contain watermarks at least as high as the last durable ones.
 func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	disk := newMem(t)
 	var created *Dir
@@ -352,6 +354,8 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	}
 }
 
+// This test fails each file operation of the first Open in turn, and checks that a second Open
+// succeeds afterward.
 func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T) {
 	failure := errors.New("disk")
 	for n := 0; ; n++ {
@@ -375,13 +379,13 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T
 			break
 		}
 		if err == nil {
-			check(t, d.Close()) // a stat whose failure does not matter
+			check(t, d.Close()) // the failed operation was a Stat that Open can ignore
 			continue
 		}
 		if !errors.Is(err, failure) || !strings.Contains(err.Error(), testDir) {
 			t.Errorf("operation %d fails: %v", n, err)
 		}
-		// The next start finds it as it should be, or makes it.
+		// The next Open must either find a complete directory or create one.
 		d, err = Open(disk, testDir, want(0, 2))
 		if err != nil {
 			t.Errorf("after operation %d failed: %v", n, err)

@@ -39,7 +39,8 @@ func newMem(t testing.TB) *vfs.Mem {
 	return m
 }
 
-// want is a Want whose ids and clock are the test's.
+// want returns options for Open with a seeded random source and a fixed clock, so that IDs and
+// timestamps are deterministic.
 func want(partitions int, seed int64) Want {
 	return Want{
 		Partitions: partitions,
@@ -55,7 +56,7 @@ func open(t testing.TB, fs vfs.FS, w Want) *Dir {
 	return d
 }
 
-// beginLog gives a directory a log, as a node's first start does.
+// beginLog creates the log in d, as a node does on its first startup.
 func beginLog(t testing.TB, fs vfs.FS, d *Dir) {
 	t.Helper()
 	check(t, wal.Begin(fs, d.LogDir(), d.Manifest.Created))
@@ -82,7 +83,8 @@ func writeAll(t testing.TB, fs vfs.FS, path string, b []byte) {
 	check(t, fs.SyncDir(filepath.Dir(path)))
 }
 
-// tree lists everything below a path. Directories end in a slash.
+// tree returns the contents of all files under path, keyed by their paths. Directories are included
+// with a trailing slash.
 func tree(t testing.TB, fs vfs.FS, path string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -125,7 +127,7 @@ func assertUnchanged(t testing.TB, fs vfs.FS, path string, before map[string]str
 	}
 }
 
-// source is a snapshot.Source of n entries, all of one size.
+// source is a snapshot.Source that generates n entries with values of equal size.
 type source struct{ n, next int }
 
 func (s *source) Len() int { return s.n }
@@ -139,7 +141,8 @@ func (s *source) Next(dst []store.Entry) []store.Entry {
 	return dst[:i]
 }
 
-// publish writes a snapshot of a group at index, with as many entries.
+// publish writes a snapshot of group at the given index and returns its path. The number of entries
+// in the snapshot equals the index.
 func (w *world) publish(group uint32, index uint64) string {
 	w.t.Helper()
 	m := snapshot.Meta{Group: group, Term: 1, Index: index, Timestamp: 5, Partitions: uint32(w.dir.Partitions), Cluster: w.dir.Cluster}
@@ -153,7 +156,8 @@ const (
 	segmentBytes = 16 << 10
 )
 
-// world is a data directory with a log, as a node would leave it.
+// world is an open data directory and its log. Tests use it to create the files that a node would
+// leave behind.
 type world struct {
 	t   testing.TB
 	fs  vfs.FS
@@ -170,8 +174,8 @@ func newWorld(t testing.TB, fs vfs.FS, partitions int) *world {
 	return w
 }
 
-// append adds the records first to last of a group to the log, durably, one
-// batch each.
+// append adds the records with indexes first through last to the group's log. Each record is
+// written as a separate log batch and synced.
 func (w *world) append(group uint32, first, last uint64) {
 	w.t.Helper()
 	for i := first; i <= last; i++ {
@@ -180,7 +184,7 @@ func (w *world) append(group uint32, first, last uint64) {
 	}
 }
 
-// tryAppend adds one record, waiting while the log prepares its next segment.
+// tryAppend appends one record, retrying while the log is busy preparing its next segment.
 func (w *world) tryAppend(group uint32, index uint64) error {
 	r := &wal.Record{Group: group, Type: 1, Term: 1, Index: index, Payload: bytes.Repeat([]byte{byte(index)}, recordBytes)}
 	_, err := w.log.Append(r)
@@ -190,7 +194,8 @@ func (w *world) tryAppend(group uint32, index uint64) error {
 	return err
 }
 
-// truncate truncates the log of the groups as a node does. It deletes at least one segment.
+// truncate persists the given low watermarks and then truncates the log, as a node does. It fails
+// the test unless at least one segment is deleted.
 func (w *world) truncate(watermarks map[uint32]uint64) {
 	w.t.Helper()
 	check(w.t, w.dir.SetLowWatermarks(watermarks))
@@ -213,7 +218,8 @@ func (w *world) close() {
 	check(w.t, w.dir.Close())
 }
 
-// start recovers like a starting node, and returns the index up to which each group's entries may be applied.
+// start runs the same recovery as a starting node, and returns the index up to which each group's
+// entries can be applied.
 func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 	groups, err := restart(fs, partitions)
 	reached := map[uint32]uint64{}
@@ -225,7 +231,7 @@ func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 	return reached, err
 }
 
-// restart recovers like a starting node, and returns the result for each group.
+// restart runs the same recovery as a starting node, and returns the recovered state of each group.
 func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	d, err := Open(fs, testDir, want(partitions, 99))
 	if err != nil {
@@ -277,7 +283,7 @@ func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 
 func lines(r *Report) string { return strings.Join(r.Lines(), "\n") }
 
-// flip changes a bit in the middle of a file.
+// flip corrupts a file by inverting one bit in the middle.
 func flip(t testing.TB, fs vfs.FS, path string) {
 	t.Helper()
 	b := readAll(t, fs, path)

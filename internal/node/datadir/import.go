@@ -9,15 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// importFile exists while a node fills a new directory with the data of another program. Until it is removed, the
-// directory has a part of the data or all of it, and no write has been acknowledged.
+// importFile exists while a node is importing data into a new directory. As long as it exists, the
+// directory may contain only part of the data, and no write has been acknowledged.
 const importFile = "IMPORT"
 
-// redisFile has Want.RedisFiles. It is durable before an import starts, so a complete import always has it.
+// redisFile stores Want.RedisFiles. It is made durable before an import begins, so it is always
+// present after a complete import.
 const redisFile = "REDIS"
 
-// Peek reports whether a server has used the directory at path, and which Want.RedisFiles it has recorded.
-// A directory with an interrupted import is not used. Peek changes nothing, and needs no lock.
+// Peek reports whether a server has used the directory at path, and returns the Want.RedisFiles
+// recorded in it. A directory with an interrupted import counts as unused. Peek neither modifies
+// nor locks the directory.
 func Peek(fs vfs.FS, path string) (used bool, redisFiles []string, err error) {
 	if exists, err := Exists(fs, path); !exists {
 		return false, nil, err
@@ -31,14 +33,16 @@ func Peek(fs vfs.FS, path string) (used bool, redisFiles []string, err error) {
 }
 
 var (
-	// ErrImport means that the directory has only a part of the data that was imported into it.
+	// ErrImport means that an import into the directory was interrupted, so it may contain only
+	// part of the data.
 	ErrImport = errors.New("an import into it was interrupted")
-	// ErrNotNew means that a server has used the directory before.
+	// ErrNotNew means that an import was requested for a directory that a server has already used.
 	ErrNotNew = errors.New("an import needs a new data directory")
 )
 
-// judgeImport returns whether an import was interrupted, and an error if that, or the use of the
-// directory, does not match want.
+// checkImport reports whether an earlier import was interrupted. It returns ErrImport if so and
+// want does not request a new import. It returns ErrNotNew if want requests an import into a
+// directory that has been used.
 func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 	_, err = d.fs.Stat(d.file(importFile))
 	switch {
@@ -61,7 +65,7 @@ func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 	return false, inDir(d.path, err)
 }
 
-// clearImport deletes what an interrupted import has left.
+// clearImport deletes the files that an interrupted import left behind.
 func (d *Dir) clearImport() error {
 	for _, dir := range []string{d.LogDir(), d.SnapshotDir()} {
 		names, err := d.fs.List(dir)
@@ -83,8 +87,8 @@ func (d *Dir) clearImport() error {
 	return nil
 }
 
-// BeginImport durably notes that the directory is being filled. Until EndImport, it can only be
-// opened for another import.
+// BeginImport durably records that an import is in progress. Until EndImport is called, the
+// directory can be reopened only for another import.
 func (d *Dir) BeginImport() error {
 	f, err := d.fs.Create(d.file(importFile))
 	if err == nil {
@@ -93,8 +97,8 @@ func (d *Dir) BeginImport() error {
 	return err
 }
 
-// EndImport durably notes that the directory is complete. Call it when all data is durable, and
-// after MarkInUse.
+// EndImport durably records that the import is complete. Call it after all data is durable and
+// MarkInUse has been called.
 func (d *Dir) EndImport() error {
 	if err := d.fs.Remove(d.file(importFile)); err != nil {
 		return err

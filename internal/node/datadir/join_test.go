@@ -36,7 +36,7 @@ func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	}
 }
 
-// Versions without cluster support must be able to open it.
+// Releases without cluster support must still be able to open the directory of a standalone node.
 func TestJoin_StandaloneDirectoryKeepsItsFormat(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
@@ -92,7 +92,8 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 		"in use":        {(*Dir).MarkInUse, true},
 		"clustered":     {(*Dir).MarkHadPeers, true},
 		"some given up": {func(d *Dir) error { return d.SetLowWatermarks(map[uint32]uint64{3: 9}) }, true},
-		// Nor can it be detected in the directory of an older server that never wrote a snapshot.
+		// Without a marker, the loss cannot be detected. The same is true for the directory of an
+		// older server that never wrote a snapshot.
 		"not yet in use": {func(*Dir) error { return nil }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -101,7 +102,7 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 			beginLog(t, fs, d)
 			check(t, c.use(d))
 			check(t, d.Close())
-			check(t, open(t, fs, want(16, 2)).Close()) // with its log it opens
+			check(t, open(t, fs, want(16, 2)).Close()) // it opens while the log exists
 			remove(t, fs, logFiles(t, fs)...)
 			before := tree(t, fs, "/srv")
 			d, err := Open(fs, testDir, want(16, 3))
@@ -122,8 +123,9 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 	}
 }
 
-// The test cuts the power before every change that the first start makes. The node can always start afterwards. Once
-// the first start is complete, it never starts without its log.
+// This test simulates a power failure before every change that the first startup makes to the disk.
+// The node must always be able to start afterward. Once a startup has completed, however, the node
+// must not start without its log.
 func TestJoin_NoPowerCutOfAFirstStartLooksLikeALostLog(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		disk := newMem(t)

@@ -11,7 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// joins checks, for each group, whether snapshots and log together are complete.
+// checkContinuity checks that each group's snapshot and log together form a complete history,
+// without gaps and up to the highest index that the group is known to have reached. It reports the
+// groups that fall short, and plans their repair where that is safe.
 func (in *inspection) joins() error {
 	lowered := false
 	for _, g := range in.groups {
@@ -44,7 +46,8 @@ func (in *inspection) joins() error {
 	return nil
 }
 
-// state describes a group, if the directory has data of it.
+// state returns the group's entry for the report, or nil if the directory contains no data for the
+// group.
 func (in *inspection) state(g *groupCheck) []GroupState {
 	r := g.recovery
 	s := GroupState{
@@ -58,7 +61,8 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 		s.Commit = max(hard.Commit, s.Applied)
 	} else if r.NeedsCommits() || in.hasVotes(g) {
 		s.Kind = None
-		if r.Gone() == 0 { // its data came as a snapshot, and it has not voted yet
+		// The replica received its data as a snapshot and has not voted yet.
+		if r.Gone() == 0 {
 			s.Kind = Raft
 		}
 	}
@@ -68,7 +72,8 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 	return []GroupState{s}
 }
 
-// lost reports that acknowledged writes or votes of a Raft replica are missing.
+// reportLost reports that a Raft replica is missing acknowledged writes or votes, which cannot be
+// repaired locally.
 func (in *inspection) lost(g *groupCheck, err error) {
 	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.Group, What: err.Error(), Advice: startEmpty}
 	if !in.hadPeers() {
@@ -81,8 +86,9 @@ func (in *inspection) lost(g *groupCheck, err error) {
 	in.add(f)
 }
 
-// badSnapshots decides what to do with the damaged snapshots of a group. If the group is complete without
-// them, nothing is lost.
+// badSnapshots reports the group's invalid snapshots, and plans to move the corrupt ones to
+// damaged/. complete indicates that the group can be recovered without them, in which case no data
+// is lost.
 func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 	for _, p := range g.Problems {
 		f := Finding{Severity: SevDamaged, File: p.Path, Group: g.Group, What: p.Err.Error()}
@@ -110,12 +116,13 @@ func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 	if complete {
 		return nil
 	}
-	// The files prove that there was more data. The repair gives it up.
+	// Snapshots that were set aside earlier show that the group once had more data. The repair
+	// gives up that data, so they must be moved too.
 	return in.asideEarlier(g.Group)
 }
 
-// asideEarlier plans to move the *.bad files of a group, so that the next start does not require their
-// index.
+// moveBadFiles plans to move the group's *.bad snapshot files to damaged/, so that the next startup
+// does not require the group to reach their indexes.
 func (in *inspection) asideEarlier(group uint32) error {
 	names, err := in.fs.List(in.file(snapshotsDir))
 	if errors.Is(err, os.ErrNotExist) {
@@ -140,8 +147,9 @@ func (in *inspection) asideEarlier(group uint32) error {
 	return nil
 }
 
-// gap reports that records of the group are missing between its state and the log. Only a server can apply
-// records, so the repair cannot use those before the gap: it returns to the snapshot.
+// reportGap reports that some of the group's records are missing between its snapshot and the rest
+// of its log. Only a server can apply records, so the repair cannot use even the records before the
+// gap. It reverts the group to its snapshot.
 func (in *inspection) gap(g *groupCheck) {
 	id := g.Group
 	from := g.Meta.Index
@@ -161,8 +169,8 @@ func (in *inspection) gap(g *groupCheck) {
 	}, in.rebase(g, to))
 }
 
-// behind reports that snapshots and log join up, but end before an index that the group is known to have
-// reached.
+// reportBehind reports that the group's snapshot and log have no gap, but end before an index that
+// the group is known to have reached.
 func (in *inspection) behind(g *groupCheck) {
 	id := g.Group
 	reached := g.recovery.Applied()
@@ -174,10 +182,11 @@ func (in *inspection) behind(g *groupCheck) {
 		Repair: []string{fmt.Sprintf("declare the state at index %d to be the newest", reached)},
 		Lost:   fmt.Sprintf("group %d: writes %d to at least %d", id, reached+1, must),
 		Advice: "restore the missing snapshots or log segments from a copy, if there is one, and nothing is lost",
-	}, func(vfs.FS) error { return nil }) // moving the bad files and lowering the low watermarks is enough
+	}, func(vfs.FS) error { return nil }) // the actual steps are planned by checkContinuity
 }
 
-// lowerWatermarks writes FLOORS so that no group must reach an index that it cannot reach.
+// lowerWatermarks rewrites FLOORS so that no group's low watermark exceeds the index that the group
+// can recover.
 func (in *inspection) lowerWatermarks(fs vfs.FS) error {
 	next := in.watermarks
 	next.byGroup = maps.Clone(next.byGroup)
@@ -189,7 +198,7 @@ func (in *inspection) lowerWatermarks(fs vfs.FS) error {
 	return vfs.ReplaceFile(fs, in.file(watermarksFile), next.encode())
 }
 
-// moveAside returns the step that moves a file to damaged/.
+// moveAside returns a step that moves a file to damaged/.
 func (in *inspection) moveAside(path string) step {
 	return func(fs vfs.FS) error { return keepAside(fs, in.dir, path) }
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// record appends records as one batch, durably.
+// record appends recs as one log batch and syncs the log.
 func (w *world) record(recs ...wal.Record) {
 	w.t.Helper()
 	w.queue(recs...)
 	check(w.t, w.log.Sync(context.Background()))
 }
 
-// queue appends records as one batch, waiting while the log prepares its next
-// segment.
+// queue appends recs as one log batch without syncing. It retries while the log is busy preparing
+// its next segment.
 func (w *world) queue(recs ...wal.Record) {
 	w.t.Helper()
 	all := make([]*wal.Record, len(recs))
@@ -39,7 +39,7 @@ func (w *world) queue(recs ...wal.Record) {
 	check(w.t, err)
 }
 
-// entries returns a group's entries from first to last, all of one term.
+// entries returns records for the group's entries first through last, all in the given term.
 func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 	for i := first; i <= last; i++ {
 		out = append(out, wal.Record{Group: group, Type: raftgroup.RecordEntry, Term: term, Index: i, Payload: bytes.Repeat([]byte{byte(i)}, recordBytes)})
@@ -51,7 +51,7 @@ func hard(group uint32, id, term, vote, commit uint64) wal.Record {
 	return raftgroup.StateRecord(group, raftgroup.HardState{Replica: id, Term: term, Vote: vote, Commit: commit})
 }
 
-// snapshotAt publishes a snapshot of a Raft group's at index and term.
+// snapshotAt publishes a snapshot of a Raft group at the given index and term.
 func (w *world) snapshotAt(group uint32, index, term uint64) {
 	w.t.Helper()
 	w.snapshotOf(group, index, term, true)
@@ -64,9 +64,13 @@ func (w *world) snapshotOf(group uint32, index, term uint64, raft bool) {
 	check(w.t, err)
 }
 
-// buildRaft creates the directory of a node with peers. It has replica 1 of the meta group. Group 1 is still
-// standalone. Group 2 became a Raft group at index 10, and some of its entries were overwritten. A replica of group 3
-// was removed, and group 4 arrived as a snapshot.
+// buildRaft creates the data directory of a node that has peers. Each group is in a different
+// state:
+//   - Group 0, the meta group, is replica 1.
+//   - Group 1 is still standalone.
+//   - Group 2 became a Raft group at index 10, and some of its later entries were overwritten.
+//   - The replica of group 3 was removed.
+//   - Group 4 was received as a snapshot.
 func buildRaft(t testing.TB, fs vfs.FS) {
 	w := newWorld(t, fs, 4)
 	check(t, w.dir.MarkInUse())
@@ -141,8 +145,8 @@ func TestCheck_ReportOfAStandaloneNodeListsNoGroups(t *testing.T) {
 	}
 }
 
-// Data that no other node depends on is repaired as usual. If votes or acknowledgements may be lost, nothing is
-// changed.
+// On a node with peers, Repair fixes data that no other node depends on, as it does on a single
+// node. If votes or acknowledged entries may have been lost, it must not change anything.
 func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 	reopen := func(t testing.TB, fs vfs.FS) *world {
 		w := &world{t: t, fs: fs, dir: open(t, fs, want(4, 1))}
@@ -163,7 +167,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		damage  func(testing.TB, vfs.FS)
 		verdict Verdict
 		stuck   bool
-		starts  bool // even as it is
+		starts  bool // the node starts even without a repair
 		says    []string
 	}{
 		"nothing": {damage: func(testing.TB, vfs.FS) {}, verdict: OK, starts: true},
@@ -287,8 +291,9 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 	}
 }
 
-// Without its snapshots the log has a gap, and the record that shows that the group has replicas comes after the gap.
-// If it were mistaken for a standalone group, it would be repaired into an empty replica that keeps its vote.
+// Without its snapshot, the group's log has a gap, and the hard state record that identifies it as
+// a Raft group comes only after the gap. If Repair mistook it for a standalone group, it would
+// produce an empty replica that can still vote.
 func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.T) {
 	fs := newMem(t)
 	w := newWorld(t, fs, 1)
@@ -296,7 +301,7 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	check(t, w.dir.MarkHadPeers())
 	w.snapshotAt(0, 1, 1)
 	w.record(hard(0, 1, 1, 1, 1))
-	w.record(entries(1, 3, 46, 50)...) // those before are in the snapshot, and gone
+	w.record(entries(1, 3, 46, 50)...) // earlier entries exist only in the snapshot
 	w.record(append(entries(1, 3, 51, 55), hard(1, 2, 3, 2, 52))...)
 	w.snapshotAt(1, 50, 3)
 	w.close()
@@ -316,7 +321,8 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	assertUnchanged(t, fs, "/srv", before)
 }
 
-// The node is the only voter of its meta group, so no other node relies on it.
+// The node is the only voter in its meta group, so no other node relies on it and it is safe to
+// repair.
 func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 	build := func(fs vfs.FS) {
 		w := newWorld(t, fs, 4)
@@ -335,7 +341,7 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage func(vfs.FS)
 		says   string
-		want   map[uint32]uint64 // what groups reach after the repair
+		want   map[uint32]uint64 // index that each group reaches after the repair
 	}{
 		"the log is damaged": {
 			damage: func(fs vfs.FS) { flipRecord(t, fs, 23) },
@@ -366,7 +372,8 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 	}
 }
 
-// The marker that the node has peers is in the same file.
+// The marker that records that the node has had peers is stored in FLOORS along with the low
+// watermarks, so it must survive when Repair rebuilds that file.
 func TestRepair_OfLowWatermarksKeepsThePeersMarker(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)

@@ -14,30 +14,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// raftLife writes records and snapshots of one group and truncates its log at random. After each step it notes the
-// state that recovery must find.
+// raftWorkload takes one group through a random sequence of log writes, snapshots and truncations.
+// After each step, it records the state that recovery would have to find.
 type raftLife struct {
-	w      *world
-	rng    *rand.Rand
-	cuts   *powerCuts
-	group  uint32
-	raft   bool // it has peers
-	now    raftPoint
-	terms  map[uint64]uint64 // of the entry that was recorded last at an index
-	past   []raftPoint       // all points so far; a power cut leaves one, from the last promised on
-	filler uint64            // index of another group, which is written to and pushes the log on
+	w     *world
+	rng   *rand.Rand
+	cuts  *powerCuts
+	group uint32
+	raft  bool // whether the group has peers
+	now   raftPoint
+	terms map[uint64]uint64 // term of the latest entry written at each index
+	// past holds the state after every step so far. After a power failure, recovery must find the
+	// last state that was promised to be durable, or a later one.
+	past []raftPoint
+	// filler is the last index of another group, whose entries serve to fill log segments.
+	filler uint64
 }
 
-// raftPoint is the recorded state of a replica.
+// raftPoint is the persistent state of a replica at one point in time.
 type raftPoint struct {
-	hard    raftgroup.HardState // zero while it has no peers
+	hard    raftgroup.HardState // zero while the group is standalone
 	applied uint64
 	last    uint64
 }
 
 func (l *raftLife) done() { l.past = append(l.past, l.now) }
 
-// promise notes that everything recorded so far is durable.
+// promise marks all steps so far as durable.
 func (l *raftLife) promise() { l.cuts.promise(l.group, uint64(len(l.past)-1)) }
 
 func (l *raftLife) sync() {
@@ -47,7 +50,7 @@ func (l *raftLife) sync() {
 
 func (l *raftLife) state() wal.Record { return raftgroup.StateRecord(l.group, l.now.hard) }
 
-// standaloneStep makes one change of a group without peers.
+// standaloneStep performs one random step on a group that has no peers.
 func (l *raftLife) standaloneStep() {
 	n := &l.now
 	switch l.rng.Intn(4) {
@@ -67,7 +70,8 @@ func (l *raftLife) standaloneStep() {
 	l.sync()
 }
 
-// entries makes the entries of this term from an index on.
+// entries returns the entries from index from through the last index, and records that they belong
+// to the current term.
 func (l *raftLife) entries(from uint64) []wal.Record {
 	for i := from; i <= l.now.last; i++ {
 		l.terms[i] = l.now.hard.Term
@@ -75,7 +79,8 @@ func (l *raftLife) entries(from uint64) []wal.Record {
 	return entries(l.group, l.now.hard.Term, from, l.now.last)
 }
 
-// givePeers turns a standalone group into a Raft group, in one batch with its last entry.
+// addPeers converts a standalone group into a Raft group. The hard state is written in the same log
+// batch as the group's last standalone entry.
 func (l *raftLife) givePeers() {
 	n := &l.now
 	n.last++
@@ -86,30 +91,30 @@ func (l *raftLife) givePeers() {
 	l.done()
 }
 
-// step makes one change of a group with peers.
+// step performs one random step on a group that has peers.
 func (l *raftLife) step() {
 	n := &l.now
 	switch l.rng.Intn(8) {
-	case 0: // a new term, which overwrites some uncommitted entries
+	case 0: // start a new term, which may overwrite uncommitted entries
 		n.hard.Term += 1 + uint64(l.rng.Intn(2))
 		n.hard.Vote = uint64(l.rng.Intn(4))
 		from := n.hard.Commit + 1 + uint64(l.rng.Intn(int(n.last-n.hard.Commit)+1))
 		n.last = from + uint64(l.rng.Intn(4))
 		l.w.queue(append(l.entries(from), l.state())...)
-	case 1, 2, 3: // more entries
+	case 1, 2, 3: // append entries
 		from := n.last + 1
 		n.last += 1 + uint64(l.rng.Intn(5))
 		n.hard.Commit += uint64(l.rng.Intn(int(n.last-n.hard.Commit) + 1))
 		n.applied = n.hard.Commit
 		l.w.queue(append(l.entries(from), l.state())...)
-	case 4: // more is committed
+	case 4: // advance the commit index
 		n.hard.Commit += uint64(l.rng.Intn(int(n.last-n.hard.Commit) + 1))
 		n.applied = n.hard.Commit
 		l.w.queue(l.state())
 	case 5:
 		l.shorten(true)
 		return
-	case 6: // for others' sake
+	case 6: // truncate the log without a snapshot of this group
 		l.shorten(false)
 		return
 	case 7:
@@ -122,8 +127,9 @@ func (l *raftLife) step() {
 	}
 }
 
-// shorten simulates a snapshot round, which may or may not include this group. The hard state is recorded again
-// before the segment that has it is deleted.
+// shorten simulates a round of snapshots followed by log truncation. The round includes this group
+// only if snap is true. The group's hard state is written again before the segment that contains it
+// is deleted.
 func (l *raftLife) shorten(snap bool) {
 	t := l.w.t
 	dir := l.w.dir.SnapshotDir()
@@ -144,7 +150,7 @@ func (l *raftLife) shorten(snap bool) {
 		l.done()
 	}
 	l.sync()
-	l.fill(l.rng.Intn(30)) // others write meanwhile
+	l.fill(l.rng.Intn(30)) // other groups continue to write
 	check(t, l.w.log.Sync(context.Background()))
 	check(t, l.w.dir.SetLowWatermarks(watermarks))
 	for g, i := range watermarks {
@@ -156,7 +162,7 @@ func (l *raftLife) shorten(snap bool) {
 
 const fillerGroup = 1
 
-// fill appends n entries of another group.
+// fill appends n entries of the filler group.
 func (l *raftLife) fill(n int) {
 	for range n {
 		l.filler++
@@ -164,7 +170,8 @@ func (l *raftLife) fill(n int) {
 	}
 }
 
-// install replaces everything by a snapshot from the leader.
+// install simulates receiving a snapshot from the leader, which replaces the replica's data and
+// log.
 func (l *raftLife) install() {
 	n := &l.now
 	n.hard.Term += uint64(l.rng.Intn(2))
@@ -173,7 +180,8 @@ func (l *raftLife) install() {
 	l.done()
 	l.sync()
 	at := n.last + 5 + uint64(l.rng.Intn(20))
-	// From when it is published on a start finds it, with or without the record.
+	// Once the snapshot is published, recovery finds it whether or not the reset record has been
+	// written.
 	n.applied = at
 	n.last = at
 	l.done()
@@ -186,8 +194,9 @@ func (l *raftLife) install() {
 	l.sync()
 }
 
-// The test covers faults 3, 11, 12 and 23, for a standalone group that gets peers and for a group that is added to a
-// joined node. Recovery must find the term, vote, commit index and entries of some moment at or after the last sync.
+// This test simulates power failures for a standalone group that acquires peers (even seeds) and
+// for a group that is added to a node that has joined a cluster (odd seeds). Recovery must find the
+// term, vote, commit index and entries as they were at some point at or after the last sync.
 func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 	for seed := range suite.Size[int64](2, 10) {
 		p := &powerCuts{disk: newMem(t), promised: map[uint32]uint64{}}
@@ -199,7 +208,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 		check(t, err)
 		check(t, w.dir.MarkHadPeers())
 		l := &raftLife{w: w, rng: rand.New(rand.NewSource(seed)), cuts: p, group: 2, terms: map[uint64]uint64{}}
-		l.done() // nothing recorded
+		l.done() // the initial, empty state
 		if seed%2 == 0 {
 			for range 8 {
 				l.standaloneStep()
@@ -219,7 +228,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 		p.mu.Unlock()
 		for i, c := range cuts {
 			if strings.HasPrefix(c.at, "write") && i%4 > 0 {
-				continue // most cuts leave the same image as the previous one
+				continue // most writes leave the same disk image as the previous one
 			}
 			l.verify(t, fmt.Sprintf("seed %d, cut %d, before %s", seed, i, c.at), c)
 			if t.Failed() {

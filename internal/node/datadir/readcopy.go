@@ -7,9 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// OpenCopy opens a data directory for reading. No server can start on it until Close. The returned
-// file system ignores renames, and refuses all other changes with an error for which
-// IsReadOnly is true; the log's own recovery ends with that error after the last record.
+// OpenCopy opens a data directory for reading only, and keeps any server from starting on it until
+// Close is called. The returned file system ignores renames, and rejects all other modifications
+// with an error for which IsReadOnly returns true. Running the log's recovery on it stops with that
+// error after the last record.
 func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	lock, err := lockIfThere(fs, path)
 	if err != nil {
@@ -30,10 +31,12 @@ func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	return d, copyFS{d.fs}, nil
 }
 
-// copyFS leaves a damaged snapshot in place when recovery sets it aside.
+// copyFS ignores renames, so that a corrupt snapshot stays in place when recovery tries to move it
+// aside.
 type copyFS struct{ vfs.FS }
 
 func (copyFS) Rename(_, _ string) error { return nil }
 
-// IsReadOnly reports whether err is a change that a file system of OpenCopy has refused.
+// IsReadOnly reports whether err was caused by an attempt to modify a file system returned by
+// OpenCopy.
 func IsReadOnly(err error) bool { return errors.Is(err, errReadOnly) }

@@ -6,11 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// errReadOnly is the error of every change during a check.
+// errReadOnly is returned for every attempt to modify the directory during a check.
 var errReadOnly = errors.New("the check changes nothing")
 
-// readOnly returns a view of a file system that refuses all changes. With it [Check] can run the log's own
-// recovery, which reads everything and stops at its first change.
+// readOnly returns a view of fs that rejects all modifications. It lets [Check] run the log's own
+// recovery code, which reads the whole log and then stops at its first write.
 func readOnly(fs vfs.FS) vfs.FS {
 	return readOnlyFS{vfs.Inject(fs, func(op vfs.Op) error {
 		if op.Kind.Changes() || op.Kind == vfs.OpLock {
@@ -24,6 +24,7 @@ type readOnlyFS struct{ vfs.FS }
 
 func (readOnlyFS) OpenReadWrite(string) (vfs.File, error) { return nil, errReadOnly }
 
-// MkdirAll and SyncDir do nothing and return no error, because only later changes would depend on them.
+// MkdirAll and SyncDir succeed without doing anything. They matter only to later modifications,
+// which are rejected anyway.
 func (readOnlyFS) MkdirAll(string) error { return nil }
 func (readOnlyFS) SyncDir(string) error  { return nil }

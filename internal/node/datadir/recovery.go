@@ -6,22 +6,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// GroupRecovery replays the log of one group on top of its snapshot. A start and a check use it alike. The caller
-// sets Apply and Reset.
+// GroupRecovery replays one group's log records on top of its snapshot. Both node startup and Check
+// use it, so they reach the same conclusions. The caller must set Apply and Reset.
 type GroupRecovery struct {
 	*raftgroup.Recovery
 	// MustReach is the highest index that the group is known to have reached.
 	MustReach uint64
-	// Apply applies an entry of any type.
+	// Apply is called to apply each committed entry, whatever its type.
 	Apply func(e raftgroup.Entry) error
-	// Damage decides what to do if the log cannot continue the snapshot. nil: no snapshot of the group is damaged.
+	// Corruption determines what can be done if the log does not continue from the loaded snapshot.
+	// It is nil unless a newer snapshot of the partition is corrupt.
 	Damage *raftgroup.Damage
-	// Reset empties the replica, because its data belonged to a replica that was removed.
+	// Reset is called to discard the data loaded so far, when it turns out to belong to a replica
+	// that was removed.
 	Reset func()
 }
 
-// RecoverGroup starts the recovery of a group from its loaded snapshot. The log may have been
-// truncated up to lowWatermark. alone means that no other node has ever relied on this replica.
+// RecoverGroup starts the recovery of a group from its loaded snapshot l. The log may have been
+// truncated up to lowWatermark. alone indicates that no other node has ever relied on this replica.
 func RecoverGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *GroupRecovery {
 	reach := max(l.MustReach, lowWatermark, l.Meta.Index)
 	g := &GroupRecovery{MustReach: reach, Recovery: raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
@@ -33,11 +35,13 @@ func RecoverGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *GroupRec
 	return g
 }
 
-// Add adds the next record of the group, and applies the entries that are now known to be committed.
+// Add processes the group's next log record, and applies any entries that are now known to be
+// committed.
 func (g *GroupRecovery) Add(rec *wal.Record) error { return g.AddWith(rec, nil) }
 
-// AddWith is Add for an entry of a single node that needs data from outside the log. It calls fetch
-// if it is about to apply the entry. An error of fetch is a gap in the group's entries.
+// AddWith is like Add, but for a single node's entry that needs data from outside the log, such as
+// a sideloaded value. It calls fetch just before it applies the entry. If fetch fails, the entry is
+// treated as a gap in the group's log.
 func (g *GroupRecovery) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Damage != nil {
 		g.Damage.Add(rec)

@@ -12,16 +12,16 @@ import (
 
 // Options configure Repair.
 type Options struct {
-	// Apply makes the changes. Without it, Repair only describes them and changes nothing.
+	// Apply makes Repair carry out its changes. By default, Repair only describes them.
 	Apply bool
 }
 
-// Repair repairs a damaged directory, so that a server can start with as much data as possible. It moves files to
-// damaged/ or to a new name beside the old one, and deletes none. The report lists, with file and offset, each
-// problem, its repair, and the data that is permanently lost.
+// Repair repairs a corrupt directory so that a server can start with as much data as possible. It
+// never deletes files, but moves them to damaged/ or renames them in place. For each problem, the
+// report lists the file and offset, the repair, and any data that is permanently lost.
 //
-// With Apply, Repair checks the directory again at the end, and returns an error if a server would still
-// not start. After a crash in the middle, run Repair again.
+// If o.Apply is set, Repair checks the directory again afterward, and returns an error if a server
+// would still not start. If Repair is interrupted by a crash, run it again.
 func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 	lock, err := lockIfThere(fs, dir)
 	if err != nil {
@@ -59,9 +59,9 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 	return in.report, nil
 }
 
-// lockIfThere locks the directory, so that no server can start meanwhile. It returns an error if a server
-// is running. It does not create a missing lock file, for example in a copy, because a check must change
-// nothing.
+// lockIfExists locks the directory so that no server can start on it, and returns an error if a
+// server is already running. If the lock file does not exist, as in a copied directory,
+// lockIfExists does not create it, because a check must not modify the directory.
 func lockIfThere(fs vfs.FS, dir string) (io.Closer, error) {
 	_, err := fs.Stat(filepath.Join(dir, lockFile))
 	if errors.Is(err, os.ErrNotExist) {

@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// build creates the directory for the cases below. Two of four groups hold data; group 1 has snapshots at 20 and 40
-// and the log from before 20 on; group 2 has a snapshot at 30 and the log up to 33.
+// build creates the intact directory that the cases below start from. Two of its four groups
+// contain data. Group 1 has snapshots at indexes 20 and 40, and its log starts before index 20.
+// Group 2 has a snapshot at index 30, and its log ends at index 33.
 func build(t testing.TB, fs vfs.FS) {
 	w := newWorld(t, fs, 4)
 	w.append(1, 1, 20)
@@ -32,7 +33,7 @@ func snap(group uint32, index uint64) string {
 	return testDir + "/snapshots/" + snapshot.FileName(group, index)
 }
 
-// logFiles are the paths of the log's segments, oldest first.
+// logFiles returns the paths of the log segments, oldest first.
 func logFiles(t testing.TB, fs vfs.FS) []string {
 	t.Helper()
 	names, err := fs.List(testDir + "/log")
@@ -46,8 +47,8 @@ func logFiles(t testing.TB, fs vfs.FS) []string {
 	return out
 }
 
-// flipRecord changes a bit of a record of group 1 with the given index, which
-// is durable: the log is then corrupt there.
+// flipRecord flips a bit in group 1's record with the given index. The record was synced, so
+// recovery treats this as corruption.
 func flipRecord(t testing.TB, fs vfs.FS, index uint64) {
 	t.Helper()
 	needle := strings.Repeat(string([]byte{byte(index)}), recordBytes)
@@ -71,7 +72,7 @@ func remove(t testing.TB, fs vfs.FS, paths ...string) {
 	check(t, fs.SyncDir(testDir+"/log"))
 }
 
-// join marks the directory as created to join a cluster.
+// join rewrites the manifest as if the node had been created to join a cluster.
 func join(t testing.TB, fs vfs.FS) {
 	t.Helper()
 	m, err := readManifest(fs, testDir+"/VEGA")
@@ -80,12 +81,13 @@ func join(t testing.TB, fs vfs.FS) {
 	writeAll(t, fs, testDir+"/VEGA", []byte(m.encode()))
 }
 
-// cases lists kinds of damage to the directory, with the expected report and repair.
+// cases returns various ways to corrupt the directory, along with the expected report and the
+// expected result of a repair.
 func cases(t testing.TB) map[string]struct {
 	damage  func(vfs.FS)
 	verdict Verdict
-	stuck   bool              // no repair
-	reached map[uint32]uint64 // after it
+	stuck   bool              // whether Repair must leave the directory alone
+	reached map[uint32]uint64 // index that each group reaches after the repair
 	says    []string
 } {
 	complete := map[uint32]uint64{1: 45, 2: 33}
@@ -117,7 +119,8 @@ func cases(t testing.TB) map[string]struct {
 				flip(t, fs, snap(1, 40))
 				flip(t, fs, snap(1, 20))
 			},
-			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33}, // declared
+			// Group 1 loses its data, but Repair declares it to be at index 45.
+			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33},
 			says: []string{"no snapshot reaches index 0 and the log goes on at", "lost: group 1: writes 1 to 45", "declare it index 45"},
 		},
 		"all snapshots of a group are gone": {
@@ -307,8 +310,9 @@ func TestRepair_MakesTheDirectoryStartableAndDeletesNothing(t *testing.T) {
 	}
 }
 
-// assertNothingDeleted checks that the contents of every file still exist. A log segment that was cut is in two
-// files, and the old contents of FLOORS may be dropped.
+// assertNothingDeleted checks that the contents of every file in before still exist somewhere in
+// after. There are two exceptions: a truncated log segment is split across two files, and the old
+// contents of FLOORS may be discarded.
 func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 	t.Helper()
 	for path, content := range before {
@@ -321,7 +325,8 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 				found = true
 				break
 			}
-			// Cut in two: the front is in place, the rest in a .cut file.
+			// A truncated segment keeps its beginning in place, and the remainder moves to a .cut
+			// file.
 			if now == path && strings.HasSuffix(path, ".wal") {
 				front := 0
 				for front < len(c) && c[front] == content[front] {
@@ -339,8 +344,9 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 	}
 }
 
-// TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain cuts the power before
-// each change of each repair.
+// TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain simulates a power failure before every
+// change that a repair makes. A second repair must then produce the same result as an uninterrupted
+// one.
 func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 	for name, c := range cases(t) {
 		if c.stuck || c.verdict == OK {
@@ -372,7 +378,7 @@ func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 	}
 }
 
-// Check and a start must agree about what is damaged.
+// Check and startup must agree on whether a directory is corrupt.
 func TestCheck_StartFailsIfCheckReportsDamage(t *testing.T) {
 	for name, c := range cases(t) {
 		fs := newMem(t)

@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// Verdict is the summary of a report.
+// Verdict is the overall result of a check.
 type Verdict string
 
 const (
-	// OK: a server starts on the directory, and no data is missing.
+	// OK means that a server can start on the directory and no data is missing.
 	OK Verdict = "ok"
-	// Repairable: there is damage, and Repair restores everything.
+	// Repairable means that some files are corrupt, but Repair can fix them without losing data.
 	Repairable Verdict = "repairable"
-	// Damaged: writes are lost, or the directory cannot be opened. The findings show whether Repair can help.
+	// Damaged means that writes were lost or the directory cannot be opened. The findings show
+	// whether Repair can help.
 	Damaged Verdict = "damaged"
 )
 
-// Severity is the importance of a finding. A note needs no action.
+// Severity is the seriousness of a finding. A Note requires no action.
 type Severity string
 
 const (
@@ -27,15 +28,15 @@ const (
 	SevDamaged    Severity = "damaged"
 )
 
-// Finding is one result of a check.
+// A Finding is one problem or observation reported by a check.
 type Finding struct {
 	Severity Severity `json:"severity"`
 	File     string   `json:"file,omitempty"`
 	Offset   int64    `json:"offset"`
-	Group    uint32   `json:"group,omitempty"` // 0: does not concern a single group
+	Group    uint32   `json:"group,omitempty"` // 0 if not specific to one group
 	What     string   `json:"what"`
-	Repair   []string `json:"repair,omitempty"` // steps that Repair takes or has taken
-	Lost     string   `json:"lost,omitempty"`   // data that is lost even after the repair
+	Repair   []string `json:"repair,omitempty"` // steps that Repair would take or has taken
+	Lost     string   `json:"lost,omitempty"`   // data that stays lost after the repair
 	Advice   string   `json:"advice,omitempty"` // what the operator can do
 }
 
@@ -50,38 +51,38 @@ type SnapshotState struct {
 	Error   string    `json:"error,omitempty"`
 }
 
-// LogState describes the log.
+// LogState describes the write-ahead log.
 type LogState struct {
 	Segments  int    `json:"segments"`
 	Bytes     int64  `json:"bytes"`
 	Records   uint64 `json:"records"`
-	TornBytes int64  `json:"tornBytes"` // incomplete last write, interrupted by a crash
+	TornBytes int64  `json:"tornBytes"` // size of a last write that a crash interrupted
 }
 
-// GroupKind is the kind of data that this node has of a group.
+// GroupKind describes what kind of replica the node has for a group.
 type GroupKind string
 
 const (
-	// Standalone: the group of a single node, with one replica that has never voted.
+	// Standalone is a single node's group, whose only replica has never voted.
 	Standalone GroupKind = "solo"
-	// Raft: one replica of a group that has, or had, several replicas.
+	// Raft is one replica of a group that has, or once had, several replicas.
 	Raft GroupKind = "raft"
-	// None: no replica; it was removed.
+	// None means that the node's replica was removed.
 	None GroupKind = "none"
 )
 
-// GroupState contains the indexes that can be restored for one group, and the node's Raft state in it.
+// GroupState describes how far one group can be recovered, and the node's Raft state in that group.
 type GroupState struct {
 	Group     uint32    `json:"group"`
 	Kind      GroupKind `json:"kind"`
-	Replica   uint64    `json:"replica,omitempty"` // id of the replica within the group
+	Replica   uint64    `json:"replica,omitempty"` // ID of the replica within the group
 	Term      uint64    `json:"term"`
 	Commit    uint64    `json:"commit"`    // entries up to this index are known to be committed
-	Applied   uint64    `json:"applied"`   // a start applies entries up to this index
-	Last      uint64    `json:"last"`      // newest entry; the group decides about the entries after Applied
+	Applied   uint64    `json:"applied"`   // startup applies entries up to this index
+	Last      uint64    `json:"last"`      // last entry; Raft decides the fate of those after Applied
 	Snapshot  uint64    `json:"snapshot"`  // index of the newest valid snapshot
-	Reached   uint64    `json:"reached"`   // index reached by snapshot and log together
-	MustReach uint64    `json:"mustReach"` // index that the group is known to have reached before
+	Reached   uint64    `json:"reached"`   // index that the snapshot and the log reach together
+	MustReach uint64    `json:"mustReach"` // index that the group is known to have reached
 }
 
 func (g *GroupState) line() string {
@@ -99,7 +100,7 @@ func (g *GroupState) line() string {
 type Report struct {
 	Dir        string          `json:"dir"`
 	Verdict    Verdict         `json:"verdict"`
-	Applied    bool            `json:"applied"` // Repair has taken the steps in Findings
+	Applied    bool            `json:"applied"` // whether Repair has taken the steps in Findings
 	Startable  bool            `json:"startable"`
 	Node       string          `json:"node,omitempty"`
 	Cluster    string          `json:"cluster,omitempty"`
@@ -110,7 +111,7 @@ type Report struct {
 	Findings   []Finding       `json:"findings"`
 }
 
-// Lines returns the report as text for people.
+// Lines formats the report as human-readable lines of text.
 func (r *Report) Lines() []string {
 	var out []string
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
@@ -130,7 +131,8 @@ func (r *Report) Lines() []string {
 	}
 	add("  snapshots: %d files, %d bad, %d entries, %d bytes", len(r.Snapshots), bad, entries, bytes)
 	add("  log: %d segments, %d records, %d bytes", r.Log.Segments, r.Log.Records, r.Log.Bytes)
-	// For the groups of a single node, the log has all the information.
+	// List the groups only if some are not standalone. For standalone groups, the log summary is
+	// sufficient.
 	if slices.ContainsFunc(r.Groups, func(g GroupState) bool { return g.Kind != Standalone }) {
 		for _, g := range r.Groups {
 			add("  %s", g.line())

@@ -7,20 +7,23 @@ import (
 )
 
 const (
-	// StartsFile is the name of the file of peers.Starts.
+	// StartsFile is the name of the file in which peers.Starts stores the startup history.
 	StartsFile = "STARTS"
-	// JoiningFile holds true from the first start of a node that joins until it has its replicas.
+	// JoiningFile contains true from a joining node's first startup until it has received its
+	// replicas.
 	JoiningFile = "JOINING"
-	// IndexesFile lists the search indexes that have never been complete on this node.
+	// IndexesFile lists the search indexes that have never been fully built on this node.
 	IndexesFile = "INDEXES"
-	// PowerFile lets a node with a weak fsync policy recognize a power cut.
+	// PowerFile lets a node with a weak fsync policy detect that it has been through a power
+	// failure.
 	PowerFile   = "POWER"
 	haltedFile  = "HALTED"
 	stateFormat = "vegadb-state"
 	statePrefix = "json "
 )
 
-// Load reads a value that Store has written. If the file does not exist, value stays as it is.
+// Load decodes the file that Store wrote under name into value. If the file does not exist, value
+// is left unchanged.
 func (d *Dir) Load(name string, value any) error {
 	line, err := d.readRecord(name, stateFormat)
 	if line == "" || err != nil {
@@ -29,7 +32,7 @@ func (d *Dir) Load(name string, value any) error {
 	return json.Unmarshal([]byte(strings.TrimPrefix(line, statePrefix)), value)
 }
 
-// Store durably replaces a small file with a value as JSON.
+// Store durably replaces the named file with the JSON encoding of value, which must be small.
 func (d *Dir) Store(name string, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
@@ -45,7 +48,8 @@ func (d *Dir) readHalted() error {
 	return err
 }
 
-// Halted returns the groups whose replicas have halted. The caller must not change the result.
+// Halted returns the groups whose replicas have halted. The caller must not modify the returned
+// slice.
 func (d *Dir) Halted() []uint32 {
 	groups, _ := d.halted.Load().([]uint32)
 	return groups
@@ -54,8 +58,8 @@ func (d *Dir) Halted() []uint32 {
 // IsHalted reports whether the replica of a group has halted.
 func (d *Dir) IsHalted(group uint32) bool { return slices.Contains(d.Halted(), group) }
 
-// MarkHalted records permanently that the replica of a group has halted. After an error, the mark lasts until the
-// process ends. Only one goroutine may call it.
+// MarkHalted permanently records that the replica of a group has halted. If it returns an error,
+// the mark is still in effect until the process exits. It must be called from only one goroutine.
 func (d *Dir) MarkHalted(group uint32) error {
 	groups := append(slices.Clone(d.Halted()), group)
 	slices.Sort(groups)
@@ -63,5 +67,5 @@ func (d *Dir) MarkHalted(group uint32) error {
 	return d.Store(haltedFile, groups)
 }
 
-// CacheID is vfs.FS.CacheID for this directory.
+// CacheID returns the vfs.FS.CacheID of this directory.
 func (d *Dir) CacheID() string { return d.fs.CacheID(d.file(lockFile)) }

@@ -11,21 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// textVersion is the version of the formats of VEGA and FLOORS.
+// textVersion is the format version of the text files, such as VEGA and FLOORS.
 const textVersion = 1
 
-// maxTextBytes is the maximum size of a text file. FLOORS with the maximum number of partitions needs less
-// than half of it.
+// maxTextBytes is the maximum size of a text file. Even with the maximum number of partitions,
+// FLOORS needs less than half of this.
 const maxTextBytes = 2 << 20
 
 var (
-	// ErrDamaged means that a file of the directory has changed since it was written.
+	// ErrCorrupt means that a text file in the directory fails its checksum or cannot be parsed.
 	ErrDamaged = errors.New("damaged")
-	// ErrNewerFormat means that this program does not know the format of the directory.
+	// ErrNewerFormat means that the directory was written in a format that this version does not
+	// support.
 	ErrNewerFormat = errors.New("of a newer format")
 )
 
-// castagnoli is never changed.
+// castagnoli is the CRC-32C table. It must not be modified.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // textLine is a "key value" line with its offset in the file.
@@ -34,21 +35,23 @@ type textLine struct {
 	key, value string
 }
 
-// damagedAt returns ErrDamaged with the place of the damage and a description.
+// corruptAt returns an error that wraps ErrCorrupt, with the location and a description of the
+// corruption.
 func damagedAt(path string, offset int, format string, args ...any) error {
 	return fmt.Errorf("%s: %w at offset %d: %s", path, ErrDamaged, offset, fmt.Sprintf(format, args...))
 }
 
-// textFile returns the content of a file: its first line "name version", the lines, and the checksum.
+// textFile returns the contents of a text file: the header line "name version", the given lines,
+// and the checksum line.
 func textFile(name, lines string) string { return sealText(fmt.Sprintln(name, textVersion) + lines) }
 
-// sealText appends the line with the checksum.
+// sealText appends the checksum line to body.
 func sealText(body string) string {
 	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
 }
 
-// openText verifies the checksum of a text and its first line "name version".
-// It returns the lines between the first line and the checksum.
+// openText verifies the checksum and the "name version" header of a text file, and returns the
+// lines between them.
 func openText(path, text, name string) (lines []textLine, err error) {
 	body, hasEnd := strings.CutSuffix(text, "\n")
 	at := strings.LastIndexByte(body, '\n') + 1
@@ -84,7 +87,8 @@ func openText(path, text, name string) (lines []textLine, err error) {
 	return lines[1:], nil
 }
 
-// readText reads a small file. It checks the size before it allocates memory.
+// readText reads a text file. It rejects a file larger than maxTextBytes before allocating memory
+// for it.
 func readText(fs vfs.FS, path string) (string, error) {
 	f, err := fs.Open(path)
 	if err != nil {

@@ -16,10 +16,11 @@ const (
 	operatorFile = "OPERATOR"
 )
 
-// UsersRecord returns the lines that SetUsersRecord has written, or "" if it was never called.
+// UsersRecord returns the lines that SetUsersRecord last wrote, or "" if it was never called.
 func (d *Dir) UsersRecord() (string, error) { return d.readRecord(usersFile, usersFormat) }
 
-// readRecord returns the lines that writeRecord has written to a file, or "" if it does not exist.
+// readRecord returns the lines that writeRecord wrote to the named file, or "" if the file does not
+// exist.
 func (d *Dir) readRecord(name, format string) (string, error) {
 	path := d.file(name)
 	text, err := readText(d.fs, path)
@@ -37,15 +38,16 @@ func (d *Dir) readRecord(name, format string) (string, error) {
 	return record.String(), err
 }
 
-// SetUsersRecord durably replaces the file USERS. Each of the lines has two words or more.
+// SetUsersRecord durably replaces the USERS file. Each line must contain at least two words.
 func (d *Dir) SetUsersRecord(lines string) error { return d.writeRecord(usersFile, usersFormat, lines) }
 
 func (d *Dir) writeRecord(name, format, lines string) error {
 	return vfs.ReplaceFile(d.fs, d.file(name), textFile(format, lines))
 }
 
-// NewOperatorPassword writes a random password into the file OPERATOR, and returns it. If the disk is
-// full, it returns the error together with the password that the file still has.
+// NewOperatorPassword writes a new random password to the OPERATOR file and returns it. If the
+// write fails, for example on a full disk, it returns the error along with the old password that is
+// still in the file.
 func (d *Dir) NewOperatorPassword(random io.Reader) (string, error) {
 	var secret [32]byte
 	if _, err := io.ReadFull(random, secret[:]); err != nil {

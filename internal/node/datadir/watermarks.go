@@ -14,10 +14,10 @@ import (
 
 const watermarksName = "vegadb-floors"
 
-// watermarks is the content of FLOORS.
+// watermarks is the decoded contents of the FLOORS file.
 type watermarks struct {
-	byGroup   map[uint32]uint64 // index up to which the log may be truncated
-	clustered bool              // the node is or was a member of a cluster with other nodes
+	byGroup   map[uint32]uint64 // index up to which each group's log may be truncated
+	clustered bool              // whether the node has ever had peers
 }
 
 func (f *watermarks) encode() string {
@@ -54,8 +54,8 @@ func decodeWatermarks(path, text string) (watermarks, error) {
 	return f, nil
 }
 
-// readWatermarks reads FLOORS. If the file does not exist, there are no low watermarks. Its existence alone
-// proves that the log has been used.
+// readWatermarks reads FLOORS and reports whether the file exists, which shows that the log has
+// been used. A missing file yields no low watermarks and no error.
 func readWatermarks(fs vfs.FS, path string) (f watermarks, there bool, err error) {
 	text, err := readText(fs, path)
 	if errors.Is(err, os.ErrNotExist) {

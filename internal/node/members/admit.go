@@ -13,10 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// What a member does when another node wants to join.
+// This file contains the member's side of joining: it handles requests from new nodes that want to
+// enter the cluster.
 
-// handleInfo returns the identity of this cluster to another node. This call comes first, so a node that is too old
-// is refused before it can ask to join.
+// handleInfo returns this cluster's identity to another node. A new node makes this call first, so
+// a node that runs too old a version is rejected before it can ask to join.
 func (m *Member) handleInfo(context.Context, []byte) ([]byte, error) {
 	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
@@ -27,13 +28,16 @@ func (m *Member) handleInfo(context.Context, []byte) ([]byte, error) {
 	})
 }
 
+// handleJoin handles a node's request to join. It proposes the request to the meta group, and
+// replies with the ID of the node's meta group replica and the addresses of all members.
 func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
 	}
 	known := m.Meta.View().Member(op.Node.ID)
 	if known != nil && known.Boot != op.Node.Boot && m.Peers.Alive(known.ID, known.Boot) {
-		// At the same address, the node was restarted while it joined.
+		// A running member already has this ID. If the address is also the same, the node was
+		// restarted while joining, so report a conflict, which makes it retry.
 		return joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
 			"the node %s has the same id, and is running at %s: is this a copy of its data directory? "+
 				"Start it with a new one",
@@ -45,7 +49,7 @@ func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 				"remove that node from the cluster, and start it with a new, empty data directory",
 			m.Meta.NameOf(op.Node.ID), group)}}, nil
 	}
-	// From now on, other nodes rely on this node's votes, so its log must not be lost.
+	// From here on, other nodes rely on this node's votes, so it must never start without its log.
 	if err := m.markHadPeers(ctx); err != nil {
 		return nil, err
 	}
@@ -70,9 +74,9 @@ func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 	return reply, nil
 }
 
-// findVote reports whether a node has a vote in a group, and in which one. A node gets a vote only after its
-// replica has caught up and has a hard state on disk. So if a node with a vote tries to join as a new one,
-// it has lost its data.
+// findVote reports whether node is a voter in any group, and returns the first such group. A node
+// becomes a voter only after its replica has caught up and stored its hard state on disk. A voter
+// that asks to join as a new node must therefore have lost its data.
 func findVote(view *meta.State, node ring.NodeID) (group int, voter bool) {
 	for group = range len(view.Placements) + 1 {
 		if slices.Contains(view.Group(uint64(group)).Voters(), node) {
@@ -82,8 +86,8 @@ func findVote(view *meta.State, node ring.NodeID) (group int, voter bool) {
 	return 0, false
 }
 
-// checkCanAdmit returns an error if this node is the only member and its disk is full. The proposal
-// to admit another node would only time out.
+// checkCanAdmit returns an error if this node is the only member and its disk is full, because a
+// proposal to admit another node would just time out.
 func (m *Member) checkCanAdmit() error {
 	if len(m.Meta.View().Members) > 1 {
 		return nil
@@ -91,9 +95,9 @@ func (m *Member) checkCanAdmit() error {
 	return m.checkAppended()
 }
 
-// markHadPeers makes it durable that other nodes rely on this one. Before that, it makes the hard state of
-// the meta group's replica durable. With the marker but without the hard state, the next start would report
-// a damaged log.
+// markHadPeers durably records that other nodes rely on this one. It syncs the log first, so that
+// the hard state of the meta group replica reaches the disk before the marker does. If only the
+// marker survived a crash, the next startup would report a corrupt log.
 func (m *Member) markHadPeers(ctx context.Context) error {
 	if m.Dir.HadPeers() {
 		return nil
@@ -107,10 +111,13 @@ func (m *Member) markHadPeers(ctx context.Context) error {
 	return m.Dir.MarkHadPeers()
 }
 
-// checkAppended returns wal.ErrNoSpace if records of the groups wait for space in the log.
+// checkAppended returns an error wrapping wal.ErrNoSpace if any group has records that are waiting
+// for space in the log.
 func (m *Member) checkAppended() error {
 	waits := false
-	for range 2 { // the first iteration creates the record; the second appends it, unless the disk is full
+	// Wait for two iterations of the loop. The first creates the record, and the second appends it
+	// unless the disk is full.
+	for range 2 {
 		if !m.Loop.DoAndWait(func() { waits = m.Loop.HasBacklog() }) {
 			return nodeapi.ErrClosed
 		}
@@ -121,18 +128,18 @@ func (m *Member) checkAppended() error {
 	return nil
 }
 
-// recordPeersJoined makes it durable that the meta group has reached the index at which other members joined. It
-// returns true if no further check is needed. Without this marker, a log that has lost its end would look like the
-// log of a first node that never had peers.
+// recordPeersJoined raises the meta group's low watermark to an index at which the cluster had
+// other members. Without this record, a log that lost its tail could look like the log of a
+// founding node that never had peers. It returns true once there is nothing left to record.
 func (m *Member) recordPeersJoined(ctx context.Context) bool {
 	view := m.Meta.View()
 	if !m.Dir.Joined.IsZero() {
-		return true // a node that has joined cannot be mistaken for a first node
+		return true // a node that joined cannot be mistaken for a founder
 	}
 	if len(view.Members) == 1 {
 		return false
 	}
-	// Everything that was applied has been appended to the log.
+	// All applied entries have already been appended, so the sync covers view.Index.
 	err := m.SyncLog(ctx)
 	if err == nil {
 		err = m.Dir.SetLowWatermarks(map[uint32]uint64{0: view.Index})

@@ -11,11 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// verdict is the result of a meta group command for another node.
+// verdict is the outcome of a meta group command that was proposed on behalf of another node.
 type verdict struct {
 	OK       bool   `json:"ok"`
 	Gone     bool   `json:"gone"`     // the node is no longer a member
-	Conflict bool   `json:"conflict"` // another member at the same address is up
+	Conflict bool   `json:"conflict"` // a member with the same address is still up
 	Text     string `json:"text"`
 }
 
@@ -28,8 +28,9 @@ func verdictOf(r meta.Result) verdict {
 	}
 }
 
-// handleAnnounce stores a member's current addresses. If the member was restarted, it first marks the old run as
-// ended, because this node is connected to the new one.
+// handleAnnounce stores a member's current addresses in the meta state. If the member has restarted
+// and this node is already connected to the new process, handleAnnounce first marks the previous
+// process as down.
 func (m *Member) handleAnnounce(ctx context.Context, d *meta.Describe) (any, error) {
 	known := m.Meta.View().Member(d.ID)
 	if known != nil && known.Up() && known.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
@@ -41,16 +42,18 @@ func (m *Member) handleAnnounce(ctx context.Context, d *meta.Describe) (any, err
 	return verdictOf(result), err
 }
 
-// removedRetryRounds is how many rounds a removed node waits before it announces itself again: one minute.
+// removedRetryRounds is the number of iterations of Run (one minute in total) that a removed node
+// waits before it announces itself again.
 const removedRetryRounds = 300
 
-// conflictGraceMs is how long after its start a node expects conflicts with its own earlier process, which
-// the cluster still counts as up.
+// conflictGraceMs is the period after startup during which a node expects to conflict with its own
+// previous process, which the cluster may still consider up.
 const conflictGraceMs = 5 * peers.SilentMs
 
-// announce sends the current addresses of this node to the cluster. It calls a different member each time, because
-// after a change of address this node may not know the leader. It returns true if a further attempt is useless for
-// now, for example because this node is no longer a member.
+// announce sends this node's current addresses to the cluster. After an address change, the node
+// may not know who the leader is, so successive attempts alternate between proposing locally and
+// calling each of the other members in turn. It returns true if there is no point in retrying soon,
+// for example because this node is no longer a member.
 func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (pause bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -58,7 +61,8 @@ func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (paus
 	others := slices.DeleteFunc(slices.Clone(view.Members), func(known meta.Member) bool { return known.ID == d.ID })
 	var v verdict
 	var err error
-	// A halted replica of the meta group takes no proposals, and never shows that the cluster has the addresses.
+	// A halted meta group replica cannot accept proposals. Its state also never reflects a
+	// successful announcement, so the caller has to pause after one.
 	halted := m.Dir.IsHalted(0)
 	if len(others) == 0 || (round%2 == 0 && !halted) {
 		var result meta.Result

@@ -21,50 +21,58 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// How a node with a new data directory finds its cluster. With --join, it either joins an existing cluster
-// or creates one. All nodes may have the same list of addresses, including their own. Then the node with
-// the first address creates the cluster. It does so only after all other addresses have answered that they
-// are new nodes with the same list. See docs/decisions/0022-who-begins-a-cluster.md.
+// This file implements the search that a node with a new data directory performs when it is started
+// with --join. The node either finds an existing cluster or creates one.
+//
+// All nodes may be given the same list of seeds, including their own addresses. In that case the
+// node with the first address creates the cluster, but only after every other seed has confirmed
+// that it is a new node with the same list. See docs/decisions/0022-who-begins-a-cluster.md.
 
 const (
-	joinTimeout   = time.Minute     // limit for a node whose own address is not in the list
-	seedTimeout   = time.Second     // limit for a node that already has a cluster
-	helloTimeout  = 2 * time.Second // limit for the first answer, because the address may not belong to a node
-	joinPause     = 200 * time.Millisecond
-	seedsLogEvery = time.Minute // minimum time between two log lines about addresses that do not answer
+	// joinTimeout limits the search of a node that is not one of the seeds.
+	joinTimeout = time.Minute
+	// seedTimeout limits the check of the seeds by a node that already belongs to a cluster.
+	seedTimeout = time.Second
+	// helloTimeout limits the handshake, because a seed address may not belong to a VegaDB node.
+	helloTimeout = 2 * time.Second
+	joinPause    = 200 * time.Millisecond
+	// seedsLogEvery is the minimum interval between log messages about unresponsive seeds.
+	seedsLogEvery = time.Minute
 )
 
-// clusterInfo is the answer to peers.CallInfo.
+// clusterInfo is the reply to peers.CallInfo.
 type clusterInfo struct {
-	Cluster    ring.NodeID `json:"cluster"` // zero: none yet, because the node is new
+	Cluster    ring.NodeID `json:"cluster"` // zero if the node is new
 	Partitions int         `json:"partitions"`
-	Node       ring.NodeID `json:"node"`           // the answering node
-	Join       []string    `json:"join,omitempty"` // the --join list of a new node
+	Node       ring.NodeID `json:"node"`           // the node that replied
+	Join       []string    `json:"join,omitempty"` // a new node's --join list
 	// Version is the newest cluster version that a new node supports.
 	Version clusterversion.Version `json:"version,omitempty"`
-	// Import is the option --import of a new node, or the one with which the cluster was founded.
+	// Import is a new node's --import option, or the option that the cluster was created with.
 	Import string `json:"import,omitempty"`
 }
 
-// Search describes a node that looks for its cluster, before it opens its data directory.
+// Search holds the parameters that a node needs to look for its cluster. The search runs before the
+// node opens its data directory.
 type Search struct {
-	Seeds []string // the peer addresses of --join
-	// Addr is the address at which other nodes reach this one. Seeds may contain it.
+	Seeds []string // peer addresses from --join
+	// Addr is this node's peer address. It may be one of the Seeds.
 	Addr string
-	// Import is the option --import. Only the node that founds the cluster imports the data, but the
-	// others may have the same option, so that all nodes can start with the same command.
+	// Import is the --import option. Only the node that creates the cluster imports the data. The
+	// others accept the same option so that all nodes can be started with the same command line.
 	Import string
-	// Transport has the options for the connections, of which Listen, Network, Secret, TLS, Logger
-	// and NewestVersion are needed.
+	// Transport configures the connections to the seeds. The search uses the fields Listen,
+	// Network, Secret, TLS, Logger and NewestVersion.
 	Transport transport.Options
 	Rand      io.Reader
-	// OnWait is called whenever a new node reports that it waits for other nodes. It may be nil.
+	// OnWait, if not nil, is called each time a new node logs that it is waiting for other nodes.
 	OnWait func()
 }
 
-// Find asks the seeds for the cluster that a new node must join, and stores it in want. If this node must
-// create the cluster, want does not change, and common is the highest cluster version that all seeds
-// support. exists reports whether the node has a data directory.
+// Find queries the seeds for the cluster that this node should join, and stores the cluster's
+// identity in want. If this node should create the cluster instead, Find leaves want unchanged and
+// returns the highest cluster version that all seeds support. The exists argument indicates whether
+// the node already has a data directory.
 func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Version, err error) {
 	s, err := o.start(exists)
 	if err != nil {
@@ -72,17 +80,17 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 	}
 	defer s.transport.Close()
 	if exists {
-		// This node knows its cluster and finds its peers without --join. But if the addresses belong to
-		// another cluster, that is a mistake.
+		// The node already belongs to a cluster and can find its peers without --join. Query the
+		// seeds anyway, so that opening the directory fails if they belong to a different cluster.
 		ctx, cancel := context.WithTimeout(context.Background(), seedTimeout)
 		defer cancel()
 		if info, _ := s.querySeeds(ctx); info != nil {
 			want.Cluster = info.Cluster
 		}
-		return s.version, nil // its log may already hold entries of this version
+		return s.version, nil // the log may already contain entries of this version
 	}
 	info, err := s.run()
-	if err != nil || info == nil { // without info, this node creates the cluster
+	if err != nil || info == nil { // a nil info means that this node creates the cluster
 		return s.common, err
 	}
 	if want.Partitions != 0 && want.Partitions != info.Partitions {
@@ -109,22 +117,28 @@ func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, 
 	return reply, err
 }
 
-// seedSearch is a new node's search for its cluster. It also answers other new nodes.
+// seedSearch is a search in progress. While it runs, it also replies to the queries of other new
+// nodes.
 type seedSearch struct {
 	Search
-	transport.FrameFunc // the methods of transport.Handler other than Call: they ignore frames and refuse snapshots
+	// FrameFunc provides the methods of transport.Handler other than Call. They ignore frames and
+	// reject snapshots.
+	transport.FrameFunc
 
 	logger    *slog.Logger
 	transport *transport.Transport
-	id        ring.NodeID // temporary id for the search
-	own       int         // position of this node in the --join list; -1: not in the list
-	failed    []error     // by address: why it does not count as a new node with the same list; nil: it does
+	id        ring.NodeID // temporary node ID, used only for the search
+	own       int         // this node's index in Seeds, or -1
+	// failed has one element per seed. It is nil if the seed is a new node with the same list, and
+	// otherwise holds the error from querying the seed.
+	failed []error
 
-	version clusterversion.Version // the newest that this node supports
-	common  clusterversion.Version // the newest that all seeds which have answered support too
+	version clusterversion.Version // newest version that this node supports
+	common  clusterversion.Version // newest version shared with all seeds that replied
 }
 
-// start listens at the peer address, unless the node already has a data directory.
+// start creates the transport for a search. It listens on the peer address only if this is a new
+// node and one of the seeds.
 func (o Search) start(exists bool) (s *seedSearch, err error) {
 	t := o.Transport
 	s = &seedSearch{
@@ -151,7 +165,7 @@ func (o Search) start(exists bool) (s *seedSearch, err error) {
 	return s, err
 }
 
-// Call answers the seed search of another new node.
+// Call replies to a query from another new node that is searching for its cluster.
 func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte) ([]byte, error) {
 	if kind != peers.CallInfo {
 		return nil, errors.New("this node does not belong to a cluster yet")
@@ -159,9 +173,9 @@ func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte
 	return json.Marshal(clusterInfo{Node: s.id, Join: s.Seeds, Version: s.version, Import: s.Import})
 }
 
-// run asks the addresses until one of them belongs to a cluster, and returns that cluster. It returns nil
-// if this node must create the cluster. A node whose own address is in the list waits for the others
-// without a time limit. Any other node gives up after joinTimeout.
+// run polls the seeds until one of them belongs to a cluster, and returns that cluster. It returns
+// nil if this node should create the cluster. A node that is one of the seeds waits for the others
+// indefinitely. Any other node gives up after joinTimeout.
 func (s *seedSearch) run() (*clusterInfo, error) {
 	ctx := context.Background()
 	if s.own < 0 {
@@ -201,7 +215,7 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 	}
 }
 
-// logWaiting logs the seeds for which the node is waiting.
+// logWaiting logs the seeds that the node is waiting for.
 func (s *seedSearch) logWaiting() {
 	for i, err := range s.failed {
 		if err != nil {
@@ -214,8 +228,8 @@ func (s *seedSearch) logWaiting() {
 	}
 }
 
-// querySeeds asks every address once. It returns the first cluster that it finds. It returns an
-// error if another attempt would not help.
+// querySeeds queries each seed once and returns the first cluster that it finds, or nil if there is
+// none. It returns an error only if retrying would not help.
 func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 	answered := map[ring.NodeID]string{}
 	for i, addr := range s.Seeds {
@@ -230,7 +244,8 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 			s.common = min(s.common, info.Version)
 			err = s.checkSeeds(info, addr, answered)
 		}
-		if ctx.Err() == nil || s.failed[i] == nil { // otherwise keep the earlier error, which is more helpful
+		// If ctx has expired, keep the earlier error, which is more informative.
+		if ctx.Err() == nil || s.failed[i] == nil {
 			s.failed[i] = err
 		}
 		if isPermanent(err) {
@@ -244,7 +259,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 	return nil, nil
 }
 
-// askCluster asks the node at a peer address which cluster it belongs to.
+// queryCluster asks the node at the given peer address which cluster it belongs to.
 func askCluster(ctx context.Context, t *transport.Transport, addr string) (*clusterInfo, error) {
 	reply, err := call(ctx, t, addr, peers.CallInfo, nil)
 	if err != nil {
@@ -257,9 +272,10 @@ func askCluster(ctx context.Context, t *transport.Transport, addr string) (*clus
 	return info, nil
 }
 
-// checkSeeds checks that a new node has the same --join list, so that both nodes choose the same
-// founder of the cluster. It also checks that no node answers at two addresses: a name with several
-// nodes behind it gives no information about each of them.
+// checkSeeds verifies that another new node has the same --join list as this one, so that both
+// agree on who creates the cluster. It also verifies that no node replies at two addresses. That
+// can happen if a host name resolves to several nodes, and such a name does not let us check each
+// of them.
 func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[ring.NodeID]string) error {
 	if s.own >= 0 && !slices.Equal(info.Join, s.Seeds) {
 		return fmt.Errorf("%s is a new node with another list of seeds (%s): "+
@@ -277,8 +293,9 @@ func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[rin
 	return nil
 }
 
-// isPermanent reports whether another attempt would give the same error: the other node refuses this one, or a
-// certificate is not trusted.
+// isPermanent reports whether a retry would fail with the same error. That is the case if the other
+// node rejects this one, or if the TLS handshake fails because of an untrusted certificate or
+// mismatched settings.
 func isPermanent(err error) bool {
 	var refused *transport.RefusedError
 	if errors.As(err, &refused) && refused.Code != transport.Busy {
@@ -288,7 +305,7 @@ func isPermanent(err error) bool {
 	return untrusted || errors.As(err, new(tls.AlertError)) || errors.As(err, new(tls.RecordHeaderError))
 }
 
-// withAddress adds the address to err, if err does not contain it.
+// withAddress prefixes err with addr, unless its message already contains the address.
 func withAddress(addr string, err error) error {
 	if strings.Contains(err.Error(), addr) {
 		return err
@@ -296,5 +313,5 @@ func withAddress(addr string, err error) error {
 	return fmt.Errorf("%s: %w", addr, err)
 }
 
-// oneLine returns joined errors as one line.
+// oneLine formats the result of errors.Join as a single line.
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }

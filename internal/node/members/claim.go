@@ -7,29 +7,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Protection against a second cluster at the same address. Suppose a node loses its disk and is started
-// again without --join. It would create a new cluster and accept writes that belong to the old one. But the
-// members of the old cluster still connect to this address and expect their node. While they do, this node
-// is not ready and refuses writes.
+// This file prevents a second cluster from accidentally taking over an address. Suppose that a node
+// loses its disk and is restarted without --join. It would create a new cluster and accept writes
+// that were meant for the old one. However, the members of the old cluster keep connecting to this
+// address in search of their peer. We call such a connection a claim. As long as claims keep
+// arriving, this node reports that it is not ready and rejects writes.
 
 const (
-	// ClaimWait is how long a node with a new data directory waits for such connections before it
-	// accepts clients. Members try to connect to a missing node about once per second.
+	// ClaimWait is how long a node with a new data directory waits for a claim before it accepts
+	// clients. Members try to reconnect to a missing node about once per second.
 	ClaimWait = 2 * time.Second
-	// claimDuration is how long the node refuses writes after such a connection.
+	// claimDuration is how long the node rejects writes after a claim.
 	claimDuration = 10 * time.Second
 )
 
-// claim is the last time that another cluster expected its node here.
+// claim describes the most recent connection from another cluster that expected one of its members
+// at this address.
 type claim struct {
-	cluster, node ring.NodeID // the other cluster, and its expected node
-	at            int64       // time on the clock of Peers
+	cluster, node ring.NodeID // the other cluster and the member that it expects
+	at            int64       // from Peers.NowMs
 }
 
-// WrongCluster is transport.Options.WrongCluster: a peer expects a node of another cluster here.
+// WrongCluster implements transport.Options.WrongCluster. It is called when a member of the cluster
+// other connects and expects to find the node expected at this address.
 func (m *Member) WrongCluster(other, expected ring.NodeID) {
 	if m.Dir.HadPeers() || other == m.Dir.Former {
-		return // the node has its own peers, or was recovered from the last copy of that cluster
+		// Ignore the claim if this node has peers of its own, or was recovered from the last
+		// surviving copy of that cluster.
+		return
 	}
 	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})
 	if !m.Own.AddressClaimed.Swap(true) {
@@ -37,12 +42,13 @@ func (m *Member) WrongCluster(other, expected ring.NodeID) {
 	}
 }
 
-// claimReason returns the reason why the node must not accept clients, or "".
+// claimReason explains the claim that currently keeps this node from accepting clients. It returns
+// "" if there is none.
 func (m *Member) claimReason() string {
 	if !m.Own.AddressClaimed.Load() {
 		return ""
 	}
-	last := m.claim.Load() // WrongCluster has stored it before it set the flag
+	last := m.claim.Load() // not nil, because it is stored before the flag is set
 	return fmt.Sprintf(
 		"members of cluster %.8s expect their node %.8s at this peer address, and this is the new cluster %.8s. "+
 			"If this node has lost its disk, start it with an empty data directory and --join; "+
@@ -51,7 +57,8 @@ func (m *Member) claimReason() string {
 		last.cluster, last.node, m.Dir.Cluster, last.node)
 }
 
-// expireClaim lets the node accept clients when no other cluster expects its node here any more.
+// expireClaim lets the node accept clients again once no claim has arrived for claimDuration, or
+// once the node has peers of its own.
 func (m *Member) expireClaim() {
 	if m.Own.AddressClaimed.Load() &&
 		(m.Dir.HadPeers() || m.Peers.NowMs()-m.claim.Load().at > claimDuration.Milliseconds()) {

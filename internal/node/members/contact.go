@@ -11,24 +11,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// refusals are the recent messages of peers that have refused this node.
+// rejections tracks the peers that have recently rejected connections from this node. It is used to
+// limit repeated log messages and to explain why the node is isolated.
 type refusals struct {
 	mu     sync.Mutex
 	byAddr map[string]refusal // guarded by mu
 }
 
-// refusal is the message of a peer that has refused this node.
+// rejection is the message with which a peer rejected this node, and the time at which it was last
+// logged.
 type refusal struct {
 	text string
 	at   time.Time
 }
 
 const (
-	refusalLogInterval = time.Minute // minimum time between two log lines about the same refusal
+	refusalLogInterval = time.Minute // minimum interval between logs of the same rejection
 	maxRefusals        = 1024
 )
 
-// shouldLog reports whether a peer's refusal must be logged.
+// shouldLog records a rejection and reports whether it should be logged. It returns false if the
+// same message from the same address was logged recently.
 func (r *refusals) shouldLog(addr, text string, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -42,13 +45,13 @@ func (r *refusals) shouldLog(addr, text string, now time.Time) bool {
 	return true
 }
 
-// recent returns the message of a peer that has recently refused this node.
+// recent returns the message of a recent rejection, if there is one.
 func (r *refusals) recent(now time.Time) (text string, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, last := range r.byAddr {
 		if now.Sub(last.at) < refusalLogInterval+nodeapi.CutOffAfter {
-			// if there are several, always choose the same one
+			// Use max so that the choice among several messages is deterministic.
 			text = max(text, last.text)
 			found = true
 		}
@@ -56,13 +59,14 @@ func (r *refusals) recent(now time.Time) (text string, found bool) {
 	return text, found
 }
 
-// MetaHaltedText explains why a node with a halted replica of the meta group is not ready.
+// MetaHaltedText explains why a node whose meta group replica has halted is not ready.
 const MetaHaltedText = "this node's replica of the meta group has halted, because it contradicts its leader: " +
 	"keep the data directory, ask another node for the status, and see docs/recovery.md#a-replica-has-halted"
 
-// Detached returns the reason why clients should not be sent to this node: it was removed from its cluster,
-// or is cut off, which means that its probes fail. It returns "" if the node is fine. The node still
-// executes the requests that it can.
+// Detached returns the reason why clients should not be directed to this node, or "" if the node is
+// healthy. Typical reasons are that the node was removed from its cluster, or that it is isolated
+// because its probes do not reach a leader. A detached node still executes whatever requests it
+// can.
 func (m *Member) Detached() string {
 	if why := m.claimReason(); why != "" {
 		return why
@@ -87,7 +91,7 @@ func (m *Member) Detached() string {
 	return ""
 }
 
-// likelyCause tells an operator why the node's probes may fail.
+// likelyCause returns a hint for the operator about why the node's probes are failing.
 func (m *Member) likelyCause() string {
 	if m.Own.HasFlag(peers.DiskStalled) {
 		return "its disk does not answer"
@@ -99,13 +103,14 @@ func (m *Member) likelyCause() string {
 		"and is the network between their peer addresses open in both directions?"
 }
 
-// HearsMetaLeader reports whether LastContact is at most a few seconds ago.
+// HearsMetaLeader reports whether this node has heard from the meta group's leader within the last
+// few seconds.
 func (m *Member) HearsMetaLeader() bool {
 	return m.Peers.NowMs()-m.LastContact() < nodeapi.CutOffAfter.Milliseconds()
 }
 
-// LastContact returns the last time at which this node has heard from the leader of the meta group, on the
-// clock of Peers.
+// LastContact updates and returns the time at which this node was last in contact with the meta
+// group's leader, as measured by Peers.NowMs.
 func (m *Member) LastContact() (at int64) {
 	leader, _ := m.Leaders.Get(0)
 	if leader == m.Network.Self() || (!leader.IsZero() && !m.Peers.Silent(leader)) {
@@ -114,17 +119,19 @@ func (m *Member) LastContact() (at int64) {
 	return m.contactAt.Load()
 }
 
-// Removed reports whether a peer has said that this node is no longer a member.
+// Removed reports whether a peer has reported that this node is no longer a member.
 func (m *Member) Removed() bool { return m.removed.Load() }
 
-// StepBack lets other nodes lead after a peer has refused this one as set back, so that the peer can
-// compare its replicas with the leaders' logs. On the loop.
+// StepBack yields leadership to other nodes. It is called after a peer has rejected this node
+// because its data directory was rolled back to an old copy. With other nodes leading, the peer can
+// compare its replicas with their logs. StepBack must be called on the Raft loop.
 func (m *Member) StepBack() {
 	m.Gossip.SetFlag(peers.SetBack, true)
 	m.Loop.Host().SetAbstaining(m.Network.Starts.Abstains())
 }
 
-// Refused is transport.Options.Refused: it records and logs that a peer has refused this node.
+// Rejected is the transport's callback for a connection that a peer has rejected. It records and
+// logs the rejection.
 func (m *Member) Refused(err *transport.RefusedError) {
 	if err.Code == transport.NotAdmitted {
 		m.removed.Store(true)
@@ -135,8 +142,9 @@ func (m *Member) Refused(err *transport.RefusedError) {
 		m.Loop.Do(m.StepBack)
 		log = m.Logger.Error
 	}
-	// Do not warn of OwnAddress: a node that has replaced a dead one finds its own address. Other errors are
-	// logged once, because they repeat with every attempt.
+	// OwnAddress does not deserve a warning, because a node that has replaced a dead member finds
+	// itself at that member's address. Other rejections recur on every connection attempt, so
+	// duplicates are logged only at debug level.
 	if err.Code == transport.OwnAddress || !m.refusals.shouldLog(err.Addr, err.Text, time.Now()) {
 		log = m.Logger.Debug
 	}

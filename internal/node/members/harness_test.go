@@ -24,7 +24,7 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-// freeAddrs returns unused loopback addresses.
+// freeAddrs returns n unused loopback addresses.
 func freeAddrs(t *testing.T, n int) []string {
 	t.Helper()
 	var addrs []string
@@ -39,7 +39,8 @@ func freeAddrs(t *testing.T, n int) []string {
 	return addrs
 }
 
-// startSearch starts the seed search of a new node that waits for others.
+// startSearch sets up the search of a new node, so that it replies to queries from other nodes. It
+// does not query the seeds.
 func startSearch(t *testing.T, addr string, seeds []string) *seedSearch {
 	t.Helper()
 	s, err := newSearch(t, addr, seeds).start(false)
@@ -57,7 +58,8 @@ func newSearch(t *testing.T, addr string, seeds []string) Search {
 	}
 }
 
-// listen returns a member that listens at addr, and has no meta state yet. cluster is zero for a founder.
+// listen returns a member that listens on addr and has no meta state yet. Pass a zero cluster ID
+// for a node that will create its own cluster.
 func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Member {
 	t.Helper()
 	dir, err := datadir.Open(vfs.NewMem(), "data", datadir.Want{Partitions: 1, Cluster: cluster, Rand: rand.Reader, Now: time.Now})
@@ -94,13 +96,13 @@ func found(t *testing.T, m *Member) *Member {
 	return m
 }
 
-// askToJoin sends one request of m for the node d to each seed.
+// askToJoin makes m send one round of join requests to its seeds, describing itself as d.
 func askToJoin(t *testing.T, m *Member, d meta.Describe) (*joinReply, error) {
 	body, _ := json.Marshal(meta.Join{Cluster: m.Dir.Cluster, Partitions: 1, Node: d})
 	return m.requestJoin(t.Context(), body)
 }
 
-// startPair returns the founder of a cluster, and a node that it has admitted.
+// startPair returns the founder of a cluster and a second node that the founder has admitted.
 func startPair(t *testing.T) (founder, joiner *Member) {
 	addrs := freeAddrs(t, 2)
 	founder = found(t, listen(t, addrs[0], ring.NodeID{}))
@@ -111,7 +113,7 @@ func startPair(t *testing.T) (founder, joiner *Member) {
 	return founder, joiner
 }
 
-// supervisor is the owner of a loop that has only the meta group.
+// supervisor is a stub supervisor for a Raft loop that runs only the meta group.
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
@@ -119,8 +121,8 @@ func (supervisor) Refusal(uint32) error            { return errors.New("no leade
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 
-// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
-// stop is called.
+// runAlone bootstraps r as the only replica of a meta group, and runs it on an in-memory log until
+// the test finishes or stop is called.
 func runAlone(t *testing.T, loop *raftgroup.Loop, r *metagroup.Replica, state *meta.State) (stop func()) {
 	t.Helper()
 	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},

@@ -15,16 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// joinReply is the answer to peers.CallJoin.
+// joinReply is the reply to peers.CallJoin.
 type joinReply struct {
 	verdict
-	// Replica is the id of the new node's meta group replica.
+	// Replica is the ID of the new node's meta group replica.
 	Replica uint64     `json:"replica"`
 	Peers   []peerInfo `json:"peers"`
 }
 
-// lostDataText is a part of the message that refuses a node which is already a voter. The joining
-// node searches for this text, so it belongs to the peer protocol.
+// lostDataText appears in the message that rejects a node which is already a voter. The joining
+// node searches for this text, so it is part of the peer protocol and must not change.
 const lostDataText = "comes as if it had never been here"
 
 type peerInfo struct {
@@ -32,7 +32,8 @@ type peerInfo struct {
 	PeerAddr string      `json:"peer_addr"`
 }
 
-// Join makes this node a member, and waits until it has the cluster's state. The loop must be running.
+// Join asks the seeds to admit this node, and waits until it has received the cluster's state. The
+// Raft loop must already be running.
 func (m *Member) Join(ctx context.Context) error {
 	body, err := json.Marshal(meta.Join{
 		Cluster:    m.Dir.Cluster,
@@ -58,8 +59,9 @@ func (m *Member) Join(ctx context.Context) error {
 	}
 }
 
-// startMetaReplica creates the replica of the meta group that the cluster has assigned to this node, unless an
-// earlier reply has. The group's leader then sends the cluster's state.
+// startMetaReplica creates the meta group replica that the cluster has assigned to this node,
+// unless it was already created after an earlier reply. The group's leader then sends it the
+// cluster's state.
 func (m *Member) startMetaReplica(reply *joinReply) error {
 	for _, p := range reply.Peers {
 		m.Peers.SetJoined(p.ID, p.PeerAddr)
@@ -72,15 +74,17 @@ func (m *Member) startMetaReplica(reply *joinReply) error {
 	})
 }
 
-// joinedMeanwhile reports whether an earlier request to join has succeeded after all. This node's
-// replica of the meta group can become a voter while a later request is in flight, and that request
-// is then refused. A node that has lost its data has no such replica.
+// alreadyJoined reports whether an earlier join request turned out to be successful. This node's
+// meta group replica can be promoted to a voter while a later request is in flight, and that
+// request is then rejected as if the node had lost its data. A node that really has lost its data
+// does not have a replica.
 func (m *Member) joinedMeanwhile(ctx context.Context) bool {
 	here := false
 	return m.Loop.DoAndWait(func() { _, here = m.Loop.Host().Has(0) }) && here && m.awaitState(ctx)
 }
 
-// awaitState waits for a while for the cluster's state. It returns true if waiting must end.
+// awaitState waits up to peers.CallTimeout for the cluster's state. It returns true if the state
+// has arrived or ctx was canceled, and false if it timed out.
 func (m *Member) awaitState(ctx context.Context) bool {
 	waiting, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
@@ -92,12 +96,14 @@ func (m *Member) awaitState(ctx context.Context) bool {
 	return true
 }
 
-// maxConflicts is how often a joining node retries, every 5 s, while a member at the same address
-// counts as up. That member can be the node's own previous run. The limit counts attempts and not
-// time, because a cluster without a majority cannot mark a node as down.
+// maxConflicts is the number of times that a joining node retries, at 5 s intervals, while the
+// cluster considers a member with the same address to be up. That member may be the node's own
+// previous process. We limit attempts rather than time, because a cluster that has lost its quorum
+// cannot mark a node as down.
 const maxConflicts = 4
 
-// requestJoin asks each --join address once. If it returns nil without an error, try again.
+// requestJoin sends a join request to each seed in turn, until one replies. If it returns neither a
+// reply nor an error, the caller should retry.
 func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, error) {
 	for _, addr := range m.Seeds {
 		if addr == m.Network.PeerAddr() {
@@ -106,8 +112,9 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 		b, err := call(ctx, m.Network.Transport, addr, peers.CallJoin, body)
 		if err != nil {
 			m.Logger.Warn("cannot join yet", "seed", addr, "err", err)
-			// A seed that is new itself has no cluster yet. Search.Find has already detected seeds
-			// of another cluster.
+			// WrongCluster is not fatal here. It means that the seed is itself a new node without a
+			// cluster, because Search.Find has already ruled out seeds that belong to another
+			// cluster.
 			refused, ok := errors.AsType[*transport.RefusedError](err)
 			if ok && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
 				return nil, err

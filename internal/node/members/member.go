@@ -9,32 +9,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// Config has the dependencies of a Member.
+// Config holds the dependencies of a Member.
 type Config struct {
 	peers.Local
 
-	Seeds []string // the peer addresses of --join
-	// SyncLog makes everything durable that was appended to the node's log.
+	Seeds []string // peer addresses from --join
+	// SyncLog waits until everything that has been appended to the node's log is durable.
 	SyncLog func(context.Context) error
 }
 
-// Member makes this node a member of its cluster and keeps its addresses there up to date. It also answers
-// other nodes that want to join or have new addresses.
+// Member represents this node in its cluster. It joins the cluster and keeps the node's addresses
+// up to date in the meta state. It also handles requests from other nodes that want to join or have
+// changed their addresses.
 type Member struct {
 	Config
-	startedMs int64 // on the clock of Peers
+	startedMs int64 // from Peers.NowMs
 
-	contactAt atomic.Int64                            // see LastContact; 0: no contact since the start
-	removed   atomic.Bool                             // a peer has reported that this node is no longer a member
-	starters  atomic.Pointer[map[ring.NodeID]Starter] // see Starters
-	refusals  refusals
-	claim     atomic.Pointer[claim]
+	contactAt atomic.Int64 // see LastContact; zero before the first contact
+	// removed is set when a peer reports that this node is no longer a member.
+	removed  atomic.Bool
+	starters atomic.Pointer[map[ring.NodeID]Starter] // see Starters
+	refusals refusals
+	claim    atomic.Pointer[claim]
 
-	lastRediscovery time.Time // last time the --join addresses were asked; used by Run
-	conflicts       int       // refusals because the address was in use; used by Join
+	lastRediscovery time.Time // when the seeds were last queried; used only by Run
+	conflicts       int       // join attempts rejected as conflicts; used only by Join
 }
 
-// New registers the handlers of the member's calls, so call it before Network.Listen.
+// New returns a Member and registers its call handlers. It must be called before Network.Listen.
 func New(c Config) *Member {
 	m := &Member{Config: c, startedMs: c.Peers.NowMs()}
 	c.Network.HandleCall(peers.CallInfo, m.handleInfo)
@@ -43,10 +45,11 @@ func New(c Config) *Member {
 	return m
 }
 
-// Run keeps the node's entry in the meta state up to date. Once a second, it broadcasts the node's gossip and
-// calls eachSecond. Call it when the node has the meta state. It returns when ctx ends.
+// Run keeps this node's entry in the meta state up to date until ctx is canceled. Once per second,
+// it also broadcasts the node's gossip and calls eachSecond. The node must already have the meta
+// state.
 func (m *Member) Run(ctx context.Context, eachSecond func()) {
-	removed := 0 // rounds to wait after a peer has refused this node as a member
+	removed := 0 // iterations to skip before announcing this node again
 	recorded := false
 	for round := 0; ; round++ {
 		select {

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This test puts the second of two seeds through several states, and checks that the first seed
+// would create a cluster only when the second is a new node with the same list.
 func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addrs := freeAddrs(t, 2)
@@ -81,7 +83,7 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 		founder, joiner := startPair(t)
 		ask := func(addr string) error {
 			next := joiner.Network.Describe()
-			founder.Peers.Connected(next.ID, next.Boot) // a message from the earlier run arrives
+			founder.Peers.Connected(next.ID, next.Boot) // a message from the previous process arrives
 			next.Boot += 2
 			next.PeerAddr = addr
 			_, err := askToJoin(t, joiner, next)

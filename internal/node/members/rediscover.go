@@ -5,22 +5,26 @@ import (
 	"time"
 )
 
-// Finding peers after all addresses have changed. The addresses of the nodes are in the meta state, and a
-// node also sends its new address when it connects. But if all nodes, or too many, change their addresses
-// at the same time, they cannot reach each other. Then an operator can start this node with a new --join
-// address. While a peer is silent, this node asks that address which peer is there.
+// This file lets a node find its peers again after their addresses have changed. Normally this is
+// unnecessary, because addresses are stored in the meta state and a node sends its new address
+// whenever it connects. But if too many nodes change their addresses at the same time, they can no
+// longer reach each other. An operator can then restart a node with a peer's new address in --join.
+// While the node is out of contact with its cluster, it queries that address to learn which peer is
+// there.
 
-// rediscoverEvery is the interval of these calls while the node has no contact with its cluster.
+// rediscoverEvery is how often a node queries its seeds while it is out of contact with its
+// cluster.
 const rediscoverEvery = 5 * time.Second
 
-// rediscoverPeers asks the --join addresses for their node ids while this node has no contact with its cluster.
+// rediscoverPeers asks the seeds for their node IDs if this node is out of contact with its
+// cluster.
 func (m *Member) rediscoverPeers(ctx context.Context) {
 	view := m.Meta.View()
 	if view == nil || len(view.Members) < 2 {
 		return
 	}
 	if m.HearsMetaLeader() {
-		m.Peers.ClearHints() // the meta state has the current addresses again
+		m.Peers.ClearHints() // the addresses in the meta state are current again
 		return
 	}
 	if time.Since(m.lastRediscovery) >= rediscoverEvery {
@@ -31,7 +35,7 @@ func (m *Member) rediscoverPeers(ctx context.Context) {
 	}
 }
 
-// identifyPeer records which peer is at an address, if there is one.
+// identifyPeer asks the node at addr for its ID, and records addr as a hint for reaching that node.
 func (m *Member) identifyPeer(ctx context.Context, addr string) {
 	if addr == m.Network.PeerAddr() {
 		return

@@ -17,32 +17,37 @@ import (
 )
 
 const (
-	// afterFailure follows the id in SettingSentinelMaster if the previous master has failed.
+	// afterFailure is appended to the node ID in SettingSentinelMaster if the previous master
+	// failed.
 	afterFailure = " after-failure"
-	// sentinelTimeout limits each wait for the meta group, so that a node without a majority can stop.
+	// sentinelTimeout limits each wait for the meta group, so that a node can shut down even
+	// without a quorum.
 	sentinelTimeout = 2 * time.Second
-	// listenFirst is the time in which a new leader of the meta group hears from all running nodes.
+	// listenFirst is how long a new meta group leader waits before it chooses a master, so that it
+	// can hear from all running nodes first.
 	listenFirst = time.Second
 )
 
-// Sentinel implements nodeapi.Sentinel. Some clients repeat their writes when the master changes, so the meta
-// group stores one node, and keeps it for as long as it serves. See docs/decisions/0136.
+// Sentinel implements nodeapi.Sentinel by choosing the node that Redis Sentinel clients treat as
+// their master. Some clients retry their writes whenever the master changes, so the choice needs to
+// be stable. It is stored in the meta group, and is kept for as long as that node is serving. See
+// docs/decisions/0136.
 type Sentinel struct {
 	SentinelConfig
 	changed chan struct{}
 }
 
-// SentinelConfig has the dependencies of a Sentinel.
+// SentinelConfig holds the dependencies of a Sentinel.
 type SentinelConfig struct {
 	peers.Local
 	Topology *TopologyCache
-	// WhyNotServing returns why the node cannot serve clients, or "".
+	// WhyNotServing returns the reason why this node cannot serve clients, or "" if it can.
 	WhyNotServing func() string
-	// Transfer is replicas.Mover.Transfer.
+	// Transfer moves a partition's leadership to another node. See replicas.Mover.Transfer.
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
 }
 
-// NewSentinel must be called before the node loads its data.
+// NewSentinel returns a new Sentinel. It must be called before the node loads its data.
 func NewSentinel(c SentinelConfig) *Sentinel {
 	s := &Sentinel{c, make(chan struct{}, 1)}
 	c.Topology.OnTopology(func() { timeutil.Signal(s.changed) })
@@ -67,7 +72,8 @@ func (s *Sentinel) View() *nodeapi.SentinelView {
 	for i := range view.Members {
 		m := &view.Members[i]
 		resigned := hasResigned(view, m)
-		// Report a killed node immediately: node-redis never stops dialing a master that was described as healthy.
+		// Report a killed node immediately, because node-redis never stops dialing a master that
+		// was described as healthy.
 		down := resigned || !s.serves(m) || s.Network.JustLost(m.ID)
 		node := nodeapi.SentinelNode{ID: m.ID.String(), Addr: m.Addr, DiscoveryAddr: m.SentinelAddr, Down: down}
 		shown.Nodes = append(shown.Nodes, node)
@@ -79,7 +85,8 @@ func (s *Sentinel) View() *nodeapi.SentinelView {
 	return shown
 }
 
-// master returns the stored master. Until there is one, it returns the leader of the first partition.
+// master returns the master that is stored in the meta state. If none has been stored yet, it
+// returns the leader of the first partition.
 func (s *Sentinel) master(view *meta.State) ring.NodeID {
 	stored := strings.TrimSuffix(view.Setting(metagroup.SettingSentinelMaster), afterFailure)
 	id, err := ring.ParseNodeID(stored)
@@ -93,7 +100,7 @@ func hasResigned(view *meta.State, m *meta.Member) bool {
 	return view.Setting(metagroup.SettingSentinelResigned) == strconv.FormatUint(m.Boot, 10)
 }
 
-// serves reports whether a member answers its clients, as far as this node knows. m may be nil.
+// serves reports whether, as far as this node knows, m is serving clients. m may be nil.
 func (s *Sentinel) serves(m *meta.Member) bool {
 	switch {
 	case m == nil || m.State == meta.Removed:
@@ -104,7 +111,8 @@ func (s *Sentinel) serves(m *meta.Member) bool {
 	return s.Peers.Alive(m.ID, m.Boot) && !s.Peers.HasFlag(m.ID, peers.NotServing)
 }
 
-// declines reports whether a node is stopping, or has a problem such as a full disk.
+// declines reports whether a node is avoiding leadership, because it is shutting down or has a
+// problem such as a full disk.
 func (s *Sentinel) declines(id ring.NodeID) bool {
 	if id == s.Network.Self() {
 		return s.Own.DeclinesLeadership()
@@ -112,7 +120,7 @@ func (s *Sentinel) declines(id ring.NodeID) bool {
 	return s.Peers.HasFlag(id, peers.Declining)
 }
 
-// successors returns the nodes that could replace the master, the best one first.
+// successors returns the nodes that could replace the master, in order of preference.
 func (s *Sentinel) successors(view *meta.State) []ring.NodeID {
 	master := s.master(view)
 	leader, _ := s.Leaders.Get(partition.GroupID(0))
@@ -122,7 +130,7 @@ func (s *Sentinel) successors(view *meta.State) []ring.NodeID {
 		case m.ID == master || !s.serves(&m) || hasResigned(view, &m):
 		case m.State != meta.Active || s.declines(m.ID):
 			others = append(others, m.ID)
-		case m.ID == leader: // with a single partition, it forwards nothing
+		case m.ID == leader: // with a single partition, the leader never forwards requests
 			best = append(best, m.ID)
 		default:
 			healthy = append(healthy, m.ID)
@@ -141,8 +149,8 @@ func (s *Sentinel) store(ctx context.Context, key, value string) error {
 	return err
 }
 
-// Run tells the peers whether this node serves. On the leader of the meta group, it also replaces a master that
-// does not. It returns when ctx ends.
+// Run reports to the peers whether this node is serving clients. While this node leads the meta
+// group, Run also replaces a master that has stopped serving. It returns when ctx is canceled.
 func (s *Sentinel) Run(ctx context.Context) {
 	followedAt := time.Now()
 	for {
@@ -164,10 +172,11 @@ func (s *Sentinel) Run(ctx context.Context) {
 		if time.Since(followedAt) < listenFirst || s.choose() == "" {
 			continue
 		}
-		// A leader that was paused has heard nobody, so it catches up and looks again.
+		// If this process was paused, all of its peers appear to be silent. Catch up with the meta
+		// group and decide again before replacing the master.
 		stillLeads := s.Meta.Sync(ctx, sentinelTimeout) && s.Leaders.IsSelf(0)
 		if choice := s.choose(); stillLeads && choice != "" {
-			_ = s.store(ctx, metagroup.SettingSentinelMaster, choice) // the next round tries again
+			_ = s.store(ctx, metagroup.SettingSentinelMaster, choice) // retried in the next iteration
 		}
 	}
 }
@@ -188,7 +197,8 @@ func (s *Sentinel) choose() string {
 	return ""
 }
 
-// Failover implements nodeapi.Sentinel. The new master also gets the leadership of the first partition, if it can.
+// Failover implements nodeapi.Sentinel. If the new master is a voter in the first partition, it
+// also becomes that partition's leader.
 func (s *Sentinel) Failover(ctx context.Context) (switched bool, err error) {
 	if !s.Meta.Current() {
 		return false, nil
@@ -209,7 +219,8 @@ func (s *Sentinel) Failover(ctx context.Context) (switched bool, err error) {
 	return false, partition.WithStatus(err)
 }
 
-// Resign implements nodeapi.Sentinel. If a step fails, the others replace this node once it is silent.
+// Resign implements nodeapi.Sentinel. If any step fails, the other nodes still replace this master
+// once it stops responding.
 func (s *Sentinel) Resign(ctx context.Context) (nameSuccessor func()) {
 	successor := func() string {
 		view := s.Meta.View()
@@ -219,7 +230,7 @@ func (s *Sentinel) Resign(ctx context.Context) (nameSuccessor func()) {
 		if next := s.successors(view); len(next) > 0 && !s.declines(next[0]) {
 			return next[0].String()
 		}
-		return "" // the whole cluster is probably stopping
+		return "" // the whole cluster is probably shutting down
 	}
 	if !s.Meta.Current() || successor() == "" {
 		return nil

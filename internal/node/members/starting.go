@@ -11,27 +11,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// A node sends nothing while it loads its data at startup, which can take longer than the setting replace-after. So
-// the leader of the meta group asks the members that are down for their progress, and does not replace a member whose
-// progress keeps changing. Such a member still counts as down in every other respect.
+// This file keeps a slowly starting node from being replaced. A node is silent while it loads its
+// data, which can take longer than the replace-after setting. The meta group's leader therefore
+// polls the members that are down for their startup progress, and does not replace a member whose
+// progress keeps changing. In every other respect, such a member still counts as down.
 
-// askStartersEvery is well below the lowest value of replace-after.
+// pollStartersEvery is the polling interval. It is well below the minimum value of replace-after.
 const askStartersEvery = 2 * controlEvery
 
-// maxStepMs is how long the progress may stand still before replace-after begins to count. Some steps of a startup
-// report no progress, and a single large value can take seconds.
+// maxStepMs is how long a member's progress may remain unchanged before the replace-after period
+// begins. It is generous because some startup steps do not report progress, and loading a single
+// large value can take seconds.
 const maxStepMs = 60_000
 
-// Starter is a member that is down, and may be loading its data.
+// Starter describes a member that is down and may be loading its data.
 type Starter struct {
-	stats.State             // empty if the member has not replied to the last call
-	reported    stats.State // its last reply
-	// These are times of peers.States.NowMs: the last change of reported, and the last reply that counts as progress.
+	stats.State             // empty if the member did not reply to the last poll
+	reported    stats.State // the most recent reply
+	// changedAt is when reported last changed, and advancedAt is when the last reply arrived that
+	// counts as progress. Both come from peers.States.NowMs.
 	changedAt, advancedAt int64
 }
 
-// Starters returns the progress of the members that are down. The caller must not modify the result. It is nil unless
-// this node leads the meta group and has already asked them.
+// Starters returns the startup progress of the members that are down. It returns nil unless this
+// node leads the meta group and has already polled them. The caller must not modify the result.
 func (m *Member) Starters() map[ring.NodeID]Starter {
 	if all := m.starters.Load(); all != nil {
 		return *all
@@ -39,7 +42,7 @@ func (m *Member) Starters() map[ring.NodeID]Starter {
 	return nil
 }
 
-// watchStarters keeps the result of Starters up to date until ctx ends.
+// watchStarters keeps the result of Starters up to date until ctx is canceled.
 func (m *Member) watchStarters(ctx context.Context) {
 	isDown := func(member *meta.Member) bool {
 		return member.State != meta.Removed && !m.Peers.Alive(member.ID, member.Boot)

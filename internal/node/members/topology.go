@@ -14,19 +14,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// TopologyCache provides clients with the members of the cluster, and the replicas and leaders of the partitions. It
-// is safe for concurrent use.
+// TopologyCache builds and caches the topology that is sent to clients: the members of the cluster,
+// and the replicas and leader of each partition. It is safe for concurrent use.
 type TopologyCache struct {
 	ClusterID  ring.NodeID
-	Meta       *metagroup.Replica // may have no state
+	Meta       *metagroup.Replica // its View may be nil
 	Leaders    *peers.Leaders
 	Partitions *partition.Set
-	Dir        *datadir.Dir // nil without a disk; then the meta group has no state
+	Dir        *datadir.Dir // nil on an in-memory node, which has no meta state
 
 	changes   atomic.Uint64
 	listeners []func()
 
-	mu     sync.Mutex // serializes the calls of build
+	mu     sync.Mutex // serializes calls to build
 	latest atomic.Pointer[numberedTopology]
 }
 
@@ -35,11 +35,11 @@ type numberedTopology struct {
 	number   uint64
 }
 
-// OnTopology adds a function that is called after each change of the topology, on a goroutine of the node.
-// f must not block. Call OnTopology before the node loads its data.
+// OnTopology registers f to be called after every topology change. f runs on one of the node's
+// goroutines and must not block. OnTopology must be called before the node loads its data.
 func (c *TopologyCache) OnTopology(f func()) { c.listeners = append(c.listeners, f) }
 
-// Invalidate marks the cached topology as outdated and calls the functions of OnTopology.
+// Invalidate marks the cached topology as stale and calls the functions registered with OnTopology.
 func (c *TopologyCache) Invalidate() {
 	c.changes.Add(1)
 	for _, f := range c.listeners {
@@ -47,12 +47,14 @@ func (c *TopologyCache) Invalidate() {
 	}
 }
 
-// Topology returns the topology as this node knows it, and a number that increases with every change,
-// including changes of leaders. Do not modify it. On a single node, the addresses are empty, because the
-// client already knows the address.
+// Topology returns this node's view of the topology, along with a number that increases on every
+// change, including leader changes. The caller must not modify the result. On a single node the
+// addresses are empty, because the client already knows where to connect.
 func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
 	number := c.changes.Load() + 1
-	latest := c.latest.Load() // without the lock, because the Redis Cluster port calls this for each request
+	// The fast path does not lock, because the Redis Cluster port calls this method for every
+	// request.
+	latest := c.latest.Load()
 	if latest == nil || latest.number < number {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -64,8 +66,8 @@ func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
 	return latest.topology, latest.number
 }
 
-// KeyspaceEvents returns the cluster's setting keyspace-events; "": each node uses its own. A change of the
-// setting counts as a change of the topology.
+// KeyspaceEvents returns the cluster-wide keyspace-events setting. If it is empty, each node uses
+// its local setting. A change to the setting counts as a topology change.
 func (c *TopologyCache) KeyspaceEvents() string {
 	if view := c.Meta.View(); view != nil {
 		return view.Setting(metagroup.SettingEvents)
@@ -87,8 +89,8 @@ func (c *TopologyCache) build() *wire.Topology {
 		c.addMembers(t, view)
 		return t
 	}
-	// A node that has always been alone announces no address. Clients keep the one that they have dialed, which
-	// also works behind a port mapping.
+	// A node that has never had peers does not advertise an address. Clients continue to use the
+	// address that they dialed, which also works behind a port mapping.
 	t.Nodes = []wire.TopologyNode{{ID: c.Leaders.Self().String()}}
 	for p := range t.Partitions {
 		t.Partitions[p].Replicas = []uint16{0}
@@ -96,7 +98,7 @@ func (c *TopologyCache) build() *wire.Topology {
 	return t
 }
 
-// addMembers fills in the nodes of a cluster, and the leader and the replicas of each partition.
+// addMembers fills in the cluster's nodes, and the leader and replicas of each partition.
 func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 	at := make(map[ring.NodeID]uint16, len(view.Members))
 	for i, m := range view.Members {
@@ -121,7 +123,8 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 		}
 		pl := view.Group(uint64(group))
 		if pl == nil {
-			continue // the split is applied here, but its placement is not in the meta state yet
+			// This node has applied a split whose placement is not in the meta state yet.
+			continue
 		}
 		for _, r := range pl.Actual {
 			if i, ok := at[r.Node]; ok && !slices.Contains(part.Replicas, i) {
@@ -134,7 +137,7 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 	}
 }
 
-// nodeState returns a member's state for clients.
+// nodeState converts a member's state to the form that is reported to clients.
 func nodeState(m *meta.Member) wire.NodeState {
 	switch {
 	case !m.Up():

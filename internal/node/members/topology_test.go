@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// newPartitions returns one standalone partition.
+// newPartitions returns a set with a single standalone partition.
 func newPartitions(t *testing.T) *partition.Set {
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
@@ -28,7 +28,7 @@ func newPartitions(t *testing.T) *partition.Set {
 func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
-		dir := listen(t, "127.0.0.1:0", ring.NodeID{}).Dir // has had no peers
+		dir := listen(t, "127.0.0.1:0", ring.NodeID{}).Dir // a directory that has never had peers
 		c := &TopologyCache{Meta: founder.Meta, Leaders: founder.Leaders, Partitions: newPartitions(t), Dir: dir}
 		told := 0
 		c.OnTopology(func() { told++ })

@@ -7,13 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 )
 
-// RaiseVersion returns the command that raises the cluster version, or nil if it must stay.
+// RaiseVersion returns the command that raises the cluster version, or nil if the version cannot be
+// raised now.
 //
-// Some of the nodes that found a cluster together may run an older release. They could not join
-// after a raise, so the version stays for a while if the cluster has fewer members than --join lists.
+// When several nodes create a cluster together, some of them may run an older release and would be
+// unable to join once the version is raised. For a short time after startup, the version is
+// therefore left unchanged if the cluster has fewer members than there are seeds.
 func (m *Member) RaiseVersion() meta.Op {
 	if !m.Meta.Current() {
-		return nil // the log may admit an older member that the view does not have yet
+		// An entry that is not applied yet may admit a member with an older version.
+		return nil
 	}
 	view := m.Meta.View()
 	justStarted := m.Peers.NowMs()-m.startedMs < joinTimeout.Milliseconds()
@@ -23,15 +26,15 @@ func (m *Member) RaiseVersion() meta.Op {
 	return m.Network.RaiseVersion(view)
 }
 
-// RaiseVersionIfAlone raises the cluster version if this node is the only member. A node calls it
-// before it is ready, so that its first request already runs at the new version. After an error,
-// the controller raises the version later.
+// RaiseVersionIfAlone raises the cluster version if this node is the only member. The node calls it
+// before it becomes ready, so that even the first request runs at the new version. If it fails, the
+// controller raises the version later.
 func (m *Member) RaiseVersionIfAlone(ctx context.Context) error {
 	view := m.Meta.View()
 	if len(view.Members) > 1 || m.Network.RaiseVersion(view) == nil {
 		return nil
 	}
-	if err := m.checkAppended(); err != nil { // the proposal would only time out
+	if err := m.checkAppended(); err != nil { // the proposal would just time out
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)

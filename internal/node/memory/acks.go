@@ -7,18 +7,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// maxAcks limits the sessions that are recorded between two calls of TakeAcks.
+// maxAcks is the maximum number of sessions that are recorded between two calls to TakeAcks.
 const maxAcks = 4096
 
-// recentAcks holds the latest command.Session.Acked of the sessions that have written recently.
+// recentAcks collects the latest acknowledgement (command.Session.Acked) from each session that has
+// written recently. An acknowledgement means that the client has received the replies up to that
+// sequence number, so the replicas may discard them. See TakeAcks.
 type recentAcks struct {
 	wanted atomic.Bool
 	mu     sync.Mutex
 	byID   map[[16]byte]uint64 // guarded by mu
 }
 
-// record stores the acknowledgement of a write. It never waits for the lock, because a later write
-// repeats the acknowledgement.
+// record stores the acknowledgement that a write carries. If the lock is contended, it skips the
+// update rather than block, because the session's next write carries the acknowledgement again.
 func (a *recentAcks) record(id command.Session) {
 	if !a.wanted.Load() || !a.mu.TryLock() {
 		return
@@ -32,11 +34,13 @@ func (a *recentAcks) record(id command.Session) {
 	}
 }
 
-// TakeAcks returns the acknowledgements of the writes since its last call, by the id of their session. They
-// are recorded only while memory is scarce. The caller forwards them to the partitions that it leads.
+// TakeAcks returns the acknowledgements that have been recorded since the previous call, keyed by
+// session ID. The caller forwards them to the partitions that this node leads. Acknowledgements are
+// recorded only while memory for stored replies is scarce.
 //
-// A write acknowledges the earlier replies of its session in all partitions, but it reaches only its own
-// partition. So a client that pops jobs from 64 queues would leave a reply in each partition.
+// Forwarding is needed because a write acknowledges its session's earlier replies in all
+// partitions, but only its own partition sees it. For example, a client that pops jobs from 64
+// queues would otherwise leave a stored reply behind in each of their partitions.
 func (c *ClientBudget) TakeAcks() (byID map[[16]byte]uint64) {
 	c.acks.wanted.Store(c.scarce())
 	c.acks.mu.Lock()

@@ -10,48 +10,58 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Group is the state of one partition. Its methods take no lock.
+// Group provides the state of one partition. Its methods must not acquire locks.
 type Group interface {
-	// Replicas returns the replicas of the partition's Raft group; nil: this node has none of them.
+	// Replicas returns the replicas of the partition's Raft group, or nil if this node does not
+	// host one of them.
 	Replicas() []raftgroup.Replica
-	// Stalled reports whether the partition is applying a long entry, which keeps its table locked.
+	// Stalled reports whether the partition is applying a long-running entry, which keeps its table
+	// locked.
 	Stalled() bool
 }
 
-// Admission estimates what the writes to one partition will add, and reserves that memory from the proposal
-// of an entry until it is applied. Without reservations, a pipeline could propose any number of writes
-// before the first one is applied and counted.
+// Admission decides whether writes to one partition fit within the memory limit. It estimates how
+// much each write will add, and reserves that amount from the time the entry is proposed until it
+// is applied. Without reservations, a pipelining client could propose any number of writes before
+// the first one shows up in the size of the data.
 //
-// Except for HasReservations, its methods need the lock that orders the writes of the partition.
+// A leader calls AdmitProposal and Reserve for each proposal, and Applied for each applied entry.
+// Except for HasReservations, all methods must be called with the lock that orders the partition's
+// writes held.
 type Admission struct {
 	limiter   *Limiter
 	group     Group
 	commands  *command.Table
 	estimator *command.Estimator
 
-	queue []Reservation // in the order of the proposals
-	first int           // index of the oldest reservation in queue
-	bytes int64         // sum of all reservations
-	count atomic.Int32  // may be read without the lock
+	queue []Reservation // in proposal order
+	first int           // index in queue of the oldest live reservation
+	bytes int64         // total size of the live reservations
+	count atomic.Int32  // number of live reservations; may be read without the lock
 }
 
-// Reservation is the memory that a proposed entry will need.
+// A Reservation is memory that is set aside for an entry that has been proposed but not yet
+// applied.
 type Reservation struct {
-	active             bool  // false: there is no memory limit
-	proposed, computed int64 // bytes; see Limiter
-	timestamp          int64 // of the entry, which identifies it when it is applied
-	at                 int64 // the node's time of the proposal
+	active bool // false if there is no memory limit
+	// proposed is the size of the entry, and computed is an upper bound for the results that its
+	// commands will compute. Both are in bytes.
+	proposed, computed int64
+	timestamp          int64 // the entry's timestamp, which identifies it in Applied
+	at                 int64 // local time of the proposal
 }
 
-// NewAdmission returns the Admission of a partition whose entries have these commands.
+// NewAdmission returns an Admission for one partition. The commands table is used to decode the
+// partition's entries.
 func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission {
 	estimator := command.NewEstimator(commands)
 	estimator.Compresses = l.Usage.Compresses()
 	return &Admission{limiter: l, group: group, commands: commands, estimator: estimator}
 }
 
-// NeedsEstimate reports whether a write to standalone partitions must pass Estimate and Limiter.Admit. A single short
-// SET need not. entries is the write's number of entries, and first is its entry for this partition.
+// NeedsEstimate reports whether a write to standalone partitions has to go through Estimate and
+// Limiter.Admit. It provides a fast path for common writes such as a single small SET. The write
+// consists of the given number of entries, and first is its entry for this partition.
 func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	limit := a.limiter.Usage.Limit()
 	if limit < MinLimit {
@@ -60,7 +70,8 @@ func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	return entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > Slack(limit) || !a.estimator.Plain(first)
 }
 
-// Estimate adds to sum what an entry would add to the table of a standalone partition.
+// Estimate estimates how much entry would add to a standalone partition's table, and accumulates
+// the result in sum.
 func (a *Admission) Estimate(sum *command.Growth, table *store.Table, entry []byte) {
 	g := a.estimate(table, entry, 0)
 	sum.Overdraft = max(sum.Overdraft, g.Overdraft)
@@ -70,16 +81,20 @@ func (a *Admission) Estimate(sum *command.Growth, table *store.Table, entry []by
 }
 
 func (a *Admission) estimate(table *store.Table, entry []byte, pending int64) command.Growth {
-	// Behind a long entry, a lookup could block on a stripe.
+	// Do not let the estimator look up keys in a stalled partition, where it could block on a lock
+	// stripe.
 	a.estimator.Overdrawn = a.limiter.overdrawn(a.group) > 0 && !a.group.Stalled()
 	return a.estimator.Estimate(table, entry, pending)
 }
 
-// smallEntry is the size up to which the estimate of a plain entry does not read the table.
+// smallEntry is the size up to which a plain entry (see command.Estimator.Plain) is estimated
+// without reading the table.
 const smallEntry = 16 << 10
 
-// AdmitProposal returns wal.ErrBusy if a write to a Raft group must wait for memory, here or on a follower,
-// and ErrLimit if it is refused. Otherwise the caller passes the result to Reserve.
+// AdmitProposal decides whether entry may be proposed to the partition's Raft group, taking into
+// account the memory of both this node and the followers. It returns an error that matches
+// wal.ErrBusy if the write must wait, and ErrLimit if the write is rejected. On success, the caller
+// must pass the result to Reserve.
 func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservation, err error) {
 	l := a.limiter
 	if l.peers.AnyHasFlag(peers.OverMemory|peers.Pressure) && a.commands.Grows(entry) {
@@ -94,7 +109,9 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	if l.Usage.CancelsViews() {
 		return r, errFreeing
 	}
-	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
+	// While a long-running entry is being applied, admit only small writes. Estimating other writes
+	// could block on a lock stripe, and their reservations would pile up and delay writes to other
+	// partitions.
 	small := len(entry) <= smallEntry && a.bytes <= Slack(limit)/4 && a.estimator.Plain(entry)
 	if !small && a.group.Stalled() {
 		return r, wal.BusyError("the partition is executing a long write; try again, and look for it in SLOWLOG")
@@ -104,15 +121,20 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		return r, err
 	}
 	if !g.Adds {
-		return Reservation{active: true, computed: g.Computed}, nil // RENAME has a bound for the edits that follow
+		// The write does not add data, but it may still have a computed bound. For example, RENAME
+		// has one for the edits that follow it.
+		return Reservation{active: true, computed: g.Computed}, nil
 	}
-	// The bound of a computed result is often far too high, so it delays only other such commands.
+	// The upper bound for a computed result is often far too high, so these bounds delay only other
+	// commands that compute their results.
 	pending := l.proposed.Load()
 	if g.Computed > 0 {
 		pending += l.computed.Load()
 	}
 	proposedByAll := l.proposed.Load()
-	if l.Usage.IndexBytes() > 0 { // the other replicas' nodes may lead partitions with as many writes in flight
+	// Search indexes multiply the cost of a write, so also allow for the writes that other nodes
+	// have in flight. Assume that each replica's node has as many as this one.
+	if l.Usage.IndexBytes() > 0 {
 		proposedByAll *= int64(max(len(a.group.Replicas()), 1))
 	}
 	switch {
@@ -128,7 +150,8 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	return Reservation{active: true, proposed: int64(len(entry)), computed: g.Computed}, nil
 }
 
-// Reserve starts the reservation for an entry that has its timestamp, and is proposed at the time now.
+// Reserve starts the reservation r for an entry that is proposed at local time now. The entry's
+// timestamp must already be set.
 func (a *Admission) Reserve(r Reservation, entry []byte, now int64) {
 	if !r.active {
 		return
@@ -143,7 +166,7 @@ func (a *Admission) Reserve(r Reservation, entry []byte, now int64) {
 	a.account(&r, 1)
 }
 
-// account adds a reservation to the sums (sign 1), or subtracts it (sign -1).
+// account adds r to the totals if sign is 1, and subtracts it if sign is -1.
 func (a *Admission) account(r *Reservation, sign int64) {
 	a.count.Add(int32(sign))
 	a.bytes += sign * (r.proposed + r.computed)
@@ -153,17 +176,19 @@ func (a *Admission) account(r *Reservation, sign int64) {
 	}
 }
 
-// HasReservations reports whether Applied or Expire can have an effect. It needs no lock.
+// HasReservations reports whether there are any reservations for Applied or Expire to release. It
+// may be called without the lock.
 func (a *Admission) HasReservations() bool { return a.count.Load() != 0 }
 
-// endWhile ends the oldest reservations, as long as ended returns true.
+// releaseWhile releases reservations, oldest first, for as long as ended returns true.
 func (a *Admission) endWhile(ended func(r *Reservation) bool) {
 	for ; a.first < len(a.queue) && ended(&a.queue[a.first]); a.first++ {
 		a.account(&a.queue[a.first], -1)
 	}
 }
 
-// Applied ends the reservations of the writes in an entry, and those of earlier proposals that were lost.
+// Applied releases the reservations for the writes in an applied entry. It also releases all older
+// reservations, because entries are applied in order and their proposals must have been lost.
 func (a *Admission) Applied(entry []byte) {
 	for write := range command.Members(entry) {
 		if len(write) < command.HeaderBytes {
@@ -181,11 +206,13 @@ func (a *Admission) Applied(entry []byte) {
 	}
 }
 
-// reservedForMs is when a reservation ends although no entry was applied: its proposal is probably lost.
+// reservedForMs is how long a reservation lasts if its entry is not applied. After that, we assume
+// that the proposal was lost.
 const reservedForMs = 10_000
 
-// Expire ends the reservations whose entries will probably not be applied: the old ones, or all of them if
-// this node no longer leads the partition.
+// Expire releases the reservations whose entries will probably never be applied. These are the
+// reservations older than reservedForMs, or all reservations if this node no longer leads the
+// partition.
 func (a *Admission) Expire(now int64, leads bool) {
 	a.endWhile(func(r *Reservation) bool { return !leads || r.at < now-reservedForMs || r.at > now })
 }

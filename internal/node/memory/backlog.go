@@ -8,39 +8,44 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A search index grows after the write. So writes wait while the documents that are not indexed yet may need all
-// the free memory. They are refused only when the indexes have really taken it, so an estimate that is too high
-// only slows them down.
+// Search indexes are updated asynchronously, so the memory that a write adds to an index shows up
+// only some time after the write. This file estimates that future growth, and delays writes while
+// the documents that are waiting to be indexed could use up the free memory. Writes are rejected
+// only once the indexes have actually used it, so an overestimate merely slows them down.
 
-// worstIndexFactor is the size of an index relative to its documents, if all their words differ.
+// worstIndexFactor is the worst-case ratio of an index's size to the size of its documents. It is
+// reached when every word is distinct.
 const worstIndexFactor = 32
 
 const errIndexing = wal.BusyError(
 	"documents that are not indexed yet may use up memory-limit; try again, or raise it")
 
-// backlogs is the sum of all Backlogs of a node.
+// backlogs aggregates the Backlogs of all search indexes on a node.
 type backlogs struct {
-	estimated atomic.Int64 // bytes
-	// oldest is the first of outdated, or nil.
+	estimated atomic.Int64 // sum of all estimates, in bytes
+	// oldest is the first element of outdated, or nil. It can be read without holding mu.
 	oldest atomic.Pointer[Backlog]
 
 	mu       sync.Mutex
 	outdated []*Backlog // guarded by mu
 }
 
-// Backlog is the memory that one search index will need for the writes so far.
+// A Backlog estimates the memory that one search index will need in order to catch up with the
+// writes so far.
 type Backlog struct {
 	limiter    *Limiter
 	estimate   int64 // guarded by backlogs.mu
 	isOutdated atomic.Bool
-	tableBytes atomic.Int64 // when the estimate became outdated
+	tableBytes atomic.Int64 // size of the tables when the estimate became outdated
 }
 
-// NewBacklog returns an empty Backlog. Its owner must end with Set(0).
+// NewBacklog returns an empty Backlog. The owner must call Set(0) when it is done with the Backlog.
 func (l *Limiter) NewBacklog() *Backlog { return &Backlog{limiter: l} }
 
-// Outdate is called before a write that the estimate does not include. Until the next Set, all growth of the tables
-// counts with worstIndexFactor. If Outdate returns true, the caller must arrange for that Set.
+// Outdate marks the estimate as outdated. It must be called before any write that the estimate does
+// not cover. Until the next call to Set, the limiter assumes the worst case and multiplies all
+// growth of the tables by worstIndexFactor. If Outdate returns true, the caller must arrange for
+// Set to be called.
 func (b *Backlog) Outdate() bool {
 	if b.isOutdated.Load() {
 		return false
@@ -56,7 +61,7 @@ func (b *Backlog) Outdate() bool {
 	return true
 }
 
-// Set replaces the estimate, in bytes.
+// Set replaces the estimate with a current one, in bytes.
 func (b *Backlog) Set(estimate int64) {
 	l := b.limiter
 	waited := l.awaitsIndexes(0)
@@ -77,8 +82,8 @@ func (b *Backlog) Set(estimate int64) {
 	}
 }
 
-// awaitsIndexes reports whether writes that add data must wait for the search indexes. proposed is the size of the
-// writes that are admitted, but not in the tables yet.
+// awaitsIndexes reports whether writes that add data must wait for the search indexes to catch up.
+// proposed is the size of the writes that have been admitted but not yet applied.
 func (l *Limiter) awaitsIndexes(proposed int64) bool {
 	needed := l.backlogs.estimated.Load()
 	if oldest := l.backlogs.oldest.Load(); oldest != nil {
@@ -91,7 +96,8 @@ func (l *Limiter) awaitsIndexes(proposed int64) bool {
 	if needed == 0 || limit < MinLimit {
 		return false
 	}
-	// An index is on Go's heap, so a container also pays for its garbage.
+	// Indexes live on the Go heap, where their garbage also counts against the process budget, so
+	// only a third of the budget's free memory is available to them.
 	free := min(limit-l.Usage.Data(), l.Usage.Budget().Room()/3)
 	return needed > max(free, 0)+Slack(limit)/2
 }

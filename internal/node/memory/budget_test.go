@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This test makes the process budget run short while the data is below its limit. Writes must wait
+// at first. The limit is then lowered, so that the node either evicts keys or becomes full, and it
+// is restored once the shortage is over.
 func TestLimiter_ShortBudgetDelaysThenRefusesOrEvictsAndRecovers(t *testing.T) {
 	const limit = 40 << 20
 	for policy, evicts := range map[string]bool{"noeviction": false, "allkeys-random": true} {
@@ -66,8 +69,12 @@ func TestIntake_RefusesNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
 	}
 }
 
+// This test shrinks a full node's budget past each overdraft threshold in turn. Every command must
+// be stopped at the expected threshold, both on the node itself and on a leader that has received
+// its flags.
 func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
-	// The values are the number of thresholds at which a command is rejected; 3 means never.
+	// Each value is the number of thresholds that must be crossed before the command is stopped. 3
+	// means never.
 	for line, rejectedAt := range map[string]int{
 		"XREADGROUP GROUP g c STREAMS s >": 1, "EXPIRE key0 10": 1, "HEXPIRE h 10 FIELDS 1 f": 1, "RENAME a longer": 1,
 		"XREADGROUP GROUP g c STREAMS s 0": 2, "XAUTOCLAIM s g c 0 0": 2,

@@ -11,40 +11,45 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// The limit of each kind of memory is budget.Budget.Base divided by these numbers.
+// limitDivisors determines the limit for each kind of client memory, which is budget.Budget.Base
+// divided by the kind's divisor. For example, large replies may use a quarter of it.
 var limitDivisors = statemachine.Kept{
 	statemachine.KeptLarge: 4, statemachine.KeptSmall: 32, statemachine.KeptSessions: 32, statemachine.KeptChanges: 16,
 }
 
 const (
-	// pressureDivisor replaces the divisor of large replies while the server refuses requests for lack of buffers.
+	// pressureDivisor replaces the divisor for large replies while the server is rejecting requests
+	// because it has run out of buffers.
 	pressureDivisor = 32
-	// pressureTicks is how long pressureDivisor applies, in calls of Tick. These are 6 s, because a reply
-	// may be dropped only after 4 s.
+	// pressureTicks is the number of calls to Tick for which pressureDivisor stays in effect. It
+	// amounts to 6 s, because a reply cannot be discarded until it is 4 s old.
 	pressureTicks = 60
 )
 
-// clientBytes is a statemachine.Kept that is safe for concurrent use.
+// clientBytes is the equivalent of statemachine.Kept for concurrent use.
 type clientBytes [len(statemachine.Kept{})]atomic.Int64
 
-// ClientBudget is the memory that all replicas of a node keep for clients: replies for retries, sessions,
-// and the changes of watched keys. It is charged to buffer-limit, on leaders and on followers.
+// ClientBudget tracks and limits the memory that all replicas on a node hold on behalf of clients:
+// stored replies for retried requests, sessions, and changes to watched keys. This memory is
+// charged to buffer-limit, on followers as well as leaders. Each replica reports its usage through
+// a ClientAccount.
 type ClientBudget struct {
-	buffers  atomic.Pointer[budget.Budget] // nil: nothing is counted or limited
+	buffers  atomic.Pointer[budget.Budget] // if nil, nothing is counted or limited
 	peers    *peers.States
 	bytes    clientBytes
 	acks     recentAcks
 	replicas atomic.Int64 // number of partitions with a replica on this node
-	partial  atomic.Bool  // some partitions have no replica here
-	pressure atomic.Int32 // remaining ticks: see pressureTicks
+	partial  atomic.Bool  // set if some partitions have no replica on this node
+	pressure atomic.Int32 // remaining ticks; see pressureTicks
 }
 
-// ChargeTo charges the memory that the node keeps for clients to b, and limits it to a part of b.
-// Only the first call has an effect.
+// ChargeTo charges the node's client memory to b, and limits it to a fraction of b. Only the first
+// call has an effect.
 func (c *ClientBudget) ChargeTo(b *budget.Budget) { c.buffers.CompareAndSwap(nil, b) }
 
-// FreeReplies lets the groups drop old replies, because the budget of ChargeTo has refused a
-// request. It reports whether that will free memory within seconds.
+// FreeReplies temporarily lowers the limit for large replies, so that the partitions discard old
+// ones. The server calls it when a request does not fit in the budget that was passed to ChargeTo.
+// It reports whether this will free any memory within the next few seconds.
 func (c *ClientBudget) FreeReplies() bool {
 	b := c.buffers.Load()
 	if b == nil || c.bytes[statemachine.KeptLarge].Load() < b.Base()/pressureDivisor {
@@ -54,8 +59,8 @@ func (c *ClientBudget) FreeReplies() bool {
 	return true
 }
 
-// Tick must be called before the first write, and then every 100 ms. It takes the number of partitions with a replica
-// on this node, which share the budget.
+// Tick must be called before the first write, and every 100 ms after that. The arguments are the
+// number of replicas on this node, which share the budget, and the total number of partitions.
 func (c *ClientBudget) Tick(replicas, partitions int) {
 	c.replicas.Store(int64(max(replicas, 1)))
 	c.partial.Store(replicas < partitions)
@@ -64,9 +69,12 @@ func (c *ClientBudget) Tick(replicas, partitions int) {
 	}
 }
 
-// freeForLarge returns how many bytes of large replies the node can still store. It can be negative.
-// The last quarter is for the oldest write of each session: a client cannot acknowledge later writes
-// before that one, so it must not wait until their replies are freed.
+// freeForLarge returns the number of bytes that are still available for large replies. The result
+// may be negative.
+//
+// The last quarter of the limit is reserved for each session's oldest unacknowledged write, for
+// which oldest is true. A client cannot acknowledge later writes until that one has completed, so
+// making it wait for their replies to be freed would deadlock.
 func (c *ClientBudget) freeForLarge(bufferLimit int64, oldest bool) int64 {
 	limit := bufferLimit / limitDivisors[statemachine.KeptLarge]
 	if c.pressure.Load() > 0 {
@@ -78,33 +86,36 @@ func (c *ClientBudget) freeForLarge(bufferLimit int64, oldest bool) int64 {
 	return limit - c.bytes[statemachine.KeptLarge].Load()
 }
 
-// full reports whether the node cannot store more large replies.
+// full reports whether the node has run out of memory for large replies.
 func (c *ClientBudget) full() bool {
 	b := c.buffers.Load()
 	return b != nil && c.freeForLarge(b.Base(), true) <= 0
 }
 
-// scarce reports whether half of the memory for large replies is used, or another node has none left.
+// scarce reports whether half of this node's memory for large replies is in use, or another node
+// has run out of it.
 func (c *ClientBudget) scarce() bool {
 	b := c.buffers.Load()
 	return c.peers.AnyHasFlag(peers.RepliesFull) ||
 		(b != nil && c.freeForLarge(b.Base(), false) <= c.bytes[statemachine.KeptLarge].Load())
 }
 
-// ClientAccount is the memory that one replica keeps for clients. A follower cannot refuse an entry, so
-// the leader computes a limit from its account, and writes it into the entry.
+// A ClientAccount tracks the client memory of one replica. All replicas of a partition must retain
+// the same items, and a follower cannot reject an entry. The leader therefore computes a budget
+// from its own account and writes it into each entry, and every replica follows that budget.
 type ClientAccount struct {
 	node  *ClientBudget
 	group Group
 	bytes clientBytes
 }
 
-// NewAccount returns the empty account of a partition.
+// NewAccount returns an empty account for a partition.
 func (c *ClientBudget) NewAccount(group Group) *ClientAccount {
 	return &ClientAccount{node: c, group: group}
 }
 
-// Update records what the replica keeps now. Its callers must exclude each other.
+// Update records the replica's current usage. It must not be called concurrently for the same
+// account.
 func (a *ClientAccount) Update(kept statemachine.Kept) {
 	b := a.node.buffers.Load()
 	if b == nil {
@@ -119,12 +130,16 @@ func (a *ClientAccount) Update(kept statemachine.Kept) {
 	}
 }
 
-// Keeps reports whether the replica keeps any memory of a kind, such as statemachine.KeptChanges.
+// Retains reports whether the replica holds any memory of the given kind, such as
+// statemachine.KeptChanges.
 func (a *ClientAccount) Keeps(kind int) bool { return a.bytes[kind].Load() > 0 }
 
-// aboveShare reports whether the replica must not keep more memory of a kind. A partition may exceed its
-// share of the limit while the node is below the limit. But if partitions have different sets of
-// nodes, this node does not know the totals of its followers. Then the maximum is twice the share.
+// aboveShare reports whether the replica has to stop accumulating memory of the given kind.
+//
+// Each replica's share is an equal part of the node's limit, and a replica may exceed its share as
+// long as the node as a whole is below the limit. However, if partitions are placed on different
+// sets of nodes, this node's total says little about its followers' totals. In that case, a replica
+// is capped at twice its share.
 func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 	limit := bufferLimit / limitDivisors[kind]
 	ifAllWereAlike := a.bytes[kind].Load() * a.node.replicas.Load()
@@ -134,8 +149,8 @@ func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 	return a.node.bytes[kind].Load() >= limit || (a.node.partial.Load() && ifAllWereAlike >= 2*limit)
 }
 
-// Budget returns the limits for the partition's next entry. id is the session of the write, or zero. Its
-// acknowledgement is recorded for TakeAcks.
+// Budget returns the limits for the partition's next entry. id identifies the write's session, and
+// is zero if there is none. The session's acknowledgement is recorded for TakeAcks.
 func (a *ClientAccount) Budget(id command.Session) command.ReplyBudget {
 	a.node.acks.record(id)
 	return a.budget(id)
@@ -161,13 +176,15 @@ func (a *ClientAccount) budget(id command.Session) (r command.ReplyBudget) {
 	return r
 }
 
-// withFairShare returns the replica's memory of a kind, plus its share of the free bytes. Entries that are
-// not applied yet have used an unknown part of those, so no partition gets all of them at a time.
+// withFairShare returns the replica's current usage of the given kind plus its share of the free
+// bytes. A single partition is never offered all of the free bytes, because entries that are still
+// in flight may already have used an unknown part of them.
 func (a *ClientAccount) withFairShare(kind int, free int64) int64 {
 	return a.bytes[kind].Load() + free/a.node.replicas.Load() + 1
 }
 
-// followerFull reports whether another node with a replica of the partition cannot store more large replies.
+// followerFull reports whether another node that hosts a replica of the partition has run out of
+// memory for large replies.
 func (a *ClientAccount) followerFull() bool {
 	others := a.node.peers
 	return others.AnyHasFlag(peers.RepliesFull) &&
@@ -176,19 +193,22 @@ func (a *ClientAccount) followerFull() bool {
 		})
 }
 
-// SetBudget writes the budget into an entry that has its timestamp, if the entry can add memory for clients.
+// SetBudget writes the current budget into entry, if the entry can add client memory. The entry's
+// timestamp must already be set.
 func (a *ClientAccount) SetBudget(entry []byte) {
 	if !command.HasSessions(entry) && !command.HasReplyBudget(entry) && !a.Keeps(statemachine.KeptChanges) {
 		return
 	}
 	id, ok := command.EntrySession(entry)
-	if ok && id.Acked < id.Seq { // otherwise the entry itself only forwards an acknowledgement
+	// Skip entries that merely forward an acknowledgement.
+	if ok && id.Acked < id.Seq {
 		a.node.acks.record(id)
 	}
 	command.SetReplyBudget(entry, a.budget(id))
 }
 
-// MustReclaim reports whether an entry would let the replica drop replies or sessions, if they are old enough.
+// MustReclaim reports whether the replica is over its budget, so that proposing an entry would make
+// it discard any replies or sessions that are old enough.
 func (a *ClientAccount) MustReclaim() bool {
 	r := a.budget(command.Session{})
 	largeFull := r.Large == command.NoReplyBudget && a.Keeps(statemachine.KeptLarge)

@@ -1,57 +1,89 @@
-// Package memory keeps the memory of a node within its limits. It has one type for each job:
+// Package memory enforces a node's memory limits. It decides whether a write may proceed, must
+// wait, or is rejected, and it evicts keys when the node is used as a cache. The design and its
+// rationale are described in docs/decisions/0168-memory.md.
 //
-//	Limiter        the setting memory-limit: decides whether a write may add data
-//	Admission      the limiter's view of one partition: what its proposed writes will add
-//	Backlog        what a search index will add for the writes so far
-//	Intake         stops a follower that returns to more data than it can hold
-//	Expiry         lets the sweeper delete expired keys before a write is refused or a key is evicted
-//	Evictor        the setting eviction: deletes keys at the limit
-//	ClientBudget   the setting buffer-limit: limits stored replies, sessions and watched keys
-//	ClientAccount  one partition's share of that budget
+// These decisions have to be made before a write enters the log, because applying a committed entry
+// is not allowed to fail. We call this step admission. The package does not depend on the
+// implementation of partitions or the log. It reaches the data through the [Partitions] and [Group]
+// interfaces, and learns about other nodes from package peers.
 //
-// The package knows no partitions and no log. [New] gets the data through the interfaces [Tables] and
-// [Partitions], and the state of the other nodes from package peers.
+// # Limits
 //
-// # The memory limit
+// A node has three limits:
+//   - The memory limit (the memory-limit setting, or maxmemory in Redis) applies to the data,
+//     including search indexes, as measured by store.Memory.Data. [Limiter] enforces it.
+//   - The buffer limit (the buffer-limit setting) applies to memory that is held on behalf of
+//     clients. [ClientBudget] enforces the part of it that replicas use.
+//   - The process budget (package footprint) applies to the whole process, and comes from the size
+//     of the container or machine. When it runs short, writes wait. If the shortage persists,
+//     [Limiter.Maintain] temporarily lowers the memory limit.
 //
-// The limit applies to store.Memory.Data. With a limit of 1,024 MiB, the thresholds are:
+// The memory limit is soft, and two further thresholds are derived from it (see [Slack] and
+// [Ceiling]). For example, with a limit of 1,024 MiB:
 //
-//	1,024 MiB  the limit          the evictor starts; without eviction, writes that add data are refused
-//	1,056 MiB  limit + slack      writes wait for the evictor, or help it
-//	1,280 MiB  the ceiling        no single write, and no copy for a split, may lead above it
+//	1,024 MiB  limit          eviction starts; if it is disabled, writes that add data are rejected
+//	1,056 MiB  limit + slack  writes wait for the evictor, or evict keys themselves
+//	1,280 MiB  ceiling        neither a single large write nor a split's copy may go beyond this
 //
-// The budget of the process (package footprint) can lower the ceiling, make writes wait, and
-// at last lower the limit itself: see [Limiter.Maintain].
+// The ceiling is lower if the process budget cannot accommodate that much data.
 //
-// A write that adds data passes these checks, in this order. A new check belongs into one of these functions:
+// # Admission
 //
-//	Limiter.Refuses            the data exceeds the limit, and no key can be deleted     refused
-//	Admission.AdmitProposal    a follower has reported that its memory is full           refused
-//	  or Limiter.Admit         expiry, eviction, a snapshot or upkeep lags behind        waits (wal.ErrBusy)
-//	                           proposals or indexes will use up the free memory          waits
-//	                           this write alone would lead above the ceiling             refused
+// A write that adds data passes two stages. Any new check belongs in one of them.
 //
-// As in Redis, the first check does not apply to a script with the flag allow-oom, nor after the first
-// write of a script. A cluster stops such scripts when a follower has 4/3 of its limit. Nor does it apply
-// to commands such as XREADGROUP. The budget stops all these writes: see overdraft.go.
+// First, [Limiter.ShouldReject] rejects the write if the data already exceeds the limit and neither
+// expiry nor eviction can free memory.
 //
-// A follower must apply every entry that it has taken, even above its own limit. So each
-// node broadcasts the state of its memory ([Limiter.Flags]), and a leader refuses, delays or evicts on
-// behalf of all replicas that keep up. Decision 0047 has the reasons for the way of evicting.
+// Second, [Admission.AdmitProposal] (for a Raft group) or [Limiter.Admit] (for standalone
+// partitions) considers the size of the write and the work in progress. The write:
+//   - is rejected with [ErrLimit] if a follower has reported that its memory is full;
+//   - waits if expiry, eviction, a snapshot or table maintenance has fallen behind;
+//   - waits if earlier proposals or pending search index updates (see [Backlog]) may use up the
+//     free memory;
+//   - is rejected with [ErrLimit] if it alone would take the data above the ceiling.
 //
-// # Memory for clients
+// Waiting means that the function returns an error that matches wal.ErrBusy, and the caller retries
+// later.
 //
-// A replica also keeps replies for retries, sessions, and the changes of watched keys. The leader writes
-// a budget for them into each entry, so that all replicas keep and drop the same ones (decision 0048).
+// As in Redis, some writes skip the first stage: scripts with the allow-oom flag, scripts that have
+// already written something, and commands such as XREADGROUP. They are still bounded by the process
+// budget (see overdraft.go). A cluster also stops such scripts once a follower's data reaches 4/3
+// of its limit.
+//
+// # Expiry and eviction
+//
+// When the data exceeds the limit, the node first deletes expired keys, and [Expiry] holds back
+// rejections and evictions while it does. If that is not enough and the eviction setting allows it,
+// [Evictor] samples the keys and deletes the ones that rank lowest under the policy. Evictions are
+// ordinary writes that a partition's leader proposes, so all replicas delete the same keys.
+//
+// # Followers
+//
+// A follower must apply every committed entry that it has accepted, even if that takes it above its
+// own limit. Leaders therefore enforce the limit on its behalf. Each node broadcasts the state of
+// its memory (see [Limiter.Flags]), and a leader rejects writes, delays them or evicts keys for any
+// follower that is short of memory.
+//
+// Leaders ignore followers that are down or stuck, so such a node may find more data than it can
+// hold when it returns. [FollowerAdmission] protects it by declining entries and snapshots that do
+// not fit.
+//
+// # Memory held for clients
+//
+// Each replica also stores replies for retried requests, client sessions, and changes to watched
+// keys. A [ClientAccount] tracks this memory for one partition. The leader writes a budget for it
+// into each log entry, so that all replicas retain and discard the same items (see decision 0048).
 //
 // # Goroutines and locks
 //
-// The node runs [Evictor.Run] and [Limiter.Maintain] on one goroutine each. The package has three locks:
+// The node runs [Evictor.Run] and [Limiter.Maintain] on one goroutine each. The package has three
+// locks:
+//   - Evictor.mu is held for a whole round of eviction, which calls into [Partitions]. It is
+//     therefore acquired before any partition's lock. Limiter.ShouldReject and Limiter.Full can run
+//     such a round, so their callers must not hold any lock.
+//   - recentAcks.mu and backlogs.mu each guard a few fields. No other lock is acquired while they
+//     are held.
 //
-//   - Evictor.mu is held during a round of eviction, which calls [Partitions]. So it is taken before the
-//     lock of any partition, and the callers of Limiter.Refuses and Limiter.Full must hold no lock.
-//   - recentAcks.mu and backlogs.mu guard a few fields each. No other lock is taken while they are held.
-//
-// An [Admission] has no lock of its own: it is guarded by the lock that orders the writes of its
-// partition. All other methods are safe for concurrent use, unless their comments say otherwise.
+// An [Admission] does not have its own lock, and is guarded by the lock that orders its partition's
+// writes. All other methods are safe for concurrent use unless their comments say otherwise.
 package memory

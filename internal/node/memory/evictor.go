@@ -16,87 +16,100 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Partitions gives a Limiter and its Evictor the data of a node.
+// Partitions gives a Limiter and its Evictor access to the node's data.
 type Partitions interface {
-	// Ready reports whether recovery has ended, and the tables are not closed yet.
+	// Ready reports whether recovery has finished and the tables have not been closed.
 	Ready() bool
-	// Tables returns the tables that can be locked without waiting for a long entry. It takes no lock of a partition.
+	// Tables returns the tables that can be locked without waiting for a long-running entry. It
+	// does not acquire any partition's lock.
 	Tables() []*store.Table
 	// Clustered reports whether deletions must be committed by Raft groups.
 	Clustered() bool
-	// IsStandby reports whether the node belongs to a standby, which deletes only what its source deletes.
+	// IsStandby reports whether the node belongs to a standby cluster. A standby never evicts, and
+	// deletes only the keys that its source deletes.
 	IsStandby() bool
-	// Now returns the time with which expiry times are compared, in unix ms.
+	// Now returns the time against which expiry times are compared, in Unix milliseconds.
 	Now() int64
-	// EvictionSources describes all partitions that are not stalled, and reports whether any are.
+	// EvictionSources returns the partitions that are not stalled (see Group.Stalled), and reports
+	// whether any were omitted because they are.
 	EvictionSources() (sources []Source, stalled bool)
-	// Evict deletes the victims with ordinary writes, and waits for them. It returns the number of deleted
-	// keys, and whether any write was applied. It may reorder victims.
+	// Evict deletes the victims by submitting ordinary writes, and waits for the results. It
+	// returns the number of keys that were deleted and whether any write was applied. It may
+	// reorder victims.
 	Evict(victims []Victim) (deleted int64, applied bool)
 }
 
-// Source is a partition from which keys can be evicted, as it is at the start of a round.
+// A Source describes a partition from which keys can be evicted, as of the start of an eviction
+// round.
 type Source struct {
 	Number        int
 	Table         *store.Table
-	Index         uint64 // of the last applied entry, and so the newest version of any key
+	Index         uint64 // last applied index, which bounds the version of any key
 	Configuration *raftgroup.Configuration
-	Leads         bool // only the leader evicts
-	HasMovedKeys  bool // the table still has keys that have moved to another partition
+	Leads         bool // whether this node is the leader; only leaders evict
+	HasMovedKeys  bool // the table still contains keys that a split has moved
 	// Protects reports whether a key must not be evicted now, for example because a transaction has locked it.
 	Protects func(key []byte) bool
 }
 
-// Evictor deletes keys when memory is short and the setting eviction allows it. A deletion is a write
-// like any other, so all replicas delete the same keys. The leader of a partition chooses them.
+// Evictor deletes keys when memory is short and the eviction setting allows it. Each partition's
+// leader chooses the keys and deletes them with ordinary writes, so all replicas evict the same
+// keys.
 //
-// It works in rounds: it computes the shortage in bytes, chooses keys of that size from a sample of all
-// partitions (sample.go), and waits until they are deleted.
+// Eviction proceeds in rounds. Each round computes the shortage in bytes, samples the keys of all
+// partitions (see sample.go), chooses enough victims to cover the shortage, and waits until they
+// have been deleted. The shortage is either this node's own (see ownShortage) or one that a peer
+// has reported (see peerShortage). When several nodes lead partitions, each one evicts a share in
+// proportion to the data that it leads.
 type Evictor struct {
-	Evicted    atomic.Uint64 // counts the keys that this node has evicted as a leader
+	Evicted    atomic.Uint64 // number of keys that this node has evicted as a leader
 	usage      *store.Memory
 	expiry     *Expiry
 	partitions Partitions
 	peers      *peers.States
-	view       func() *meta.State // the state of the meta group, or nil
+	view       func() *meta.State // returns the meta group's state, or nil
 
-	policy atomic.Pointer[evictionPolicy] // nil: noeviction
+	policy atomic.Pointer[evictionPolicy] // nil means noeviction
 	wake   chan struct{}
-	// exhausted is set if eviction cannot free memory. Then writes are refused.
+	// exhausted is set when eviction is unable to free memory. Writes at the limit are then
+	// rejected instead of delayed.
 	exhausted atomic.Bool
-	// indexedBytes is the size that the tables had when a search index last caught up with them. The
-	// current size of the indexes corresponds to that much data: see ownShortage.
+	// indexedBytes is the size of the tables at the time when a search index last caught up with
+	// them. The current size of the indexes reflects that amount of data. See ownShortage.
 	indexedBytes atomic.Int64
 
 	mu      sync.Mutex                 // held during a round; guards the fields below
-	sample  sample                     // kept for its buffers
-	targets map[ring.NodeID]peerTarget // of the peers that are above their limit
-	// surplus is how many bytes were evicted for peers beyond their targets, because only whole keys can be
-	// evicted. It is deducted from the next step. Otherwise a leader of few keys would lose as many as the others.
+	sample  sample                     // reused across rounds to avoid allocations
+	targets map[ring.NodeID]peerTarget // one for each peer that is above its limit
+	// surplus is the number of bytes that were evicted for peers in excess of their targets, which
+	// happens because keys can only be evicted whole. It is deducted from the next step. Otherwise,
+	// a node that leads very little data would evict as many keys as the other leaders.
 	surplus int64
-	idle    int // rounds in a row that have left the eviction to other leaders
+	idle    int // consecutive rounds that left eviction to other leaders
 }
 
-// evictionPolicy is the setting eviction.
+// evictionPolicy is the parsed form of the eviction setting.
 type evictionPolicy struct {
-	volatile bool   // only keys that expire
+	volatile bool   // evict only keys that have an expiry time
 	order    string // lru, lfu, ttl or random
 }
 
 const (
-	// EvictionPause is the pause after a round without a deletion.
+	// EvictionPause is how long the evictor sleeps after a round that did not delete anything.
 	EvictionPause = 10 * time.Millisecond
-	// maxRoundsPerWrite bounds how long one write may have to help the evictor.
+	// maxRoundsPerWrite is the maximum number of rounds that a single write runs on the evictor's
+	// behalf.
 	maxRoundsPerWrite = 64
-	// lfuNewAge is the age at which a new key starts under LFU, so that keys that were used only once are
-	// evicted before keys that were used again. The head start is about the size of the cache.
+	// lfuNewAge is the initial age, in generations, of a new key under LFU. Starting old makes keys
+	// that were used only once be evicted before keys that were used again. The value corresponds
+	// to roughly one turnover of the cache.
 	lfuNewAge = 12
-	// giveUpAfter is the number of idle rounds after which writes are refused instead of delayed.
+	// giveUpAfter is the number of idle rounds after which writes are rejected instead of delayed.
 	giveUpAfter = 300
 )
 
-// SetEviction sets which keys may be deleted when the memory limit is reached, by the name that
-// Redis has for the policy, such as allkeys-lru.
+// SetEviction sets the policy that determines which keys are evicted at the memory limit. It
+// accepts Redis's policy names, such as allkeys-lru.
 func (e *Evictor) SetEviction(name string) {
 	var policy *evictionPolicy
 	keys, order, ok := strings.Cut(name, "-")
@@ -110,13 +123,14 @@ func (e *Evictor) SetEviction(name string) {
 	} else {
 		e.usage.CountUses(order == "lru", 0)
 	}
-	e.Wake() // the limit may be lower, too
+	e.Wake() // the limit may have been lowered as well
 }
 
 // Wake makes Run check whether memory is short. It does not block.
 func (e *Evictor) Wake() { timeutil.Signal(e.wake) }
 
-// Needed reports whether keys should be evicted, because this node or another one has too little memory.
+// Needed reports whether keys should be evicted because this node or one of its peers is above its
+// limit.
 func (e *Evictor) Needed() bool {
 	return e.enabled() && (e.ownShortage() > 0 || e.peers.AnyHasFlag(peers.OverMemory))
 }
@@ -126,8 +140,9 @@ func (e *Evictor) enabled() bool { return e.policy.Load() != nil && !e.partition
 // CanEvict reports whether a write can expect eviction to free memory.
 func (e *Evictor) CanEvict() bool { return e.enabled() && !e.exhausted.Load() }
 
-// freesMemory reports whether eviction frees memory for a write, so that the write may continue at
-// the memory limit. On a single node, the caller evicts keys itself if Run lags behind.
+// tryEvict wakes the evictor and reports whether eviction can be expected to free memory, in which
+// case a write may proceed at the memory limit. On a single node, if Run has fallen behind by more
+// than the slack, tryEvict also runs eviction rounds on the calling goroutine.
 func (e *Evictor) freesMemory() bool {
 	if !e.enabled() {
 		return false
@@ -141,7 +156,8 @@ func (e *Evictor) freesMemory() bool {
 	return !e.exhausted.Load()
 }
 
-// Run evicts keys after each Wake for as long as that is Needed. It returns when ctx ends.
+// Run is the evictor's main loop. After each call to Wake, it evicts keys for as long as Needed
+// returns true. It returns when ctx is canceled.
 func (e *Evictor) Run(ctx context.Context) {
 	for {
 		select {
@@ -150,7 +166,8 @@ func (e *Evictor) Run(ctx context.Context) {
 		case <-e.wake:
 		}
 		for e.Needed() {
-			// With search indexes, pause after each round, because the next one needs their new size.
+			// If there are search indexes, pause even after a successful round. The indexes shrink
+			// asynchronously, and the next round needs their new size.
 			if e.round() && e.usage.IndexBytes() == 0 {
 				continue
 			}
@@ -162,8 +179,9 @@ func (e *Evictor) Run(ctx context.Context) {
 	}
 }
 
-// IndexCaughtUp reports that a search index has dropped all documents that were gone when the tables had a certain
-// size (store.Memory.TableBytes). The index may also have grown.
+// IndexCaughtUp tells the evictor that a search index has caught up with the tables as they were
+// when store.Memory.TableBytes returned tableBytes. The index no longer contains the documents that
+// had been deleted by then. It may also have grown, so the evictor is woken if necessary.
 func (e *Evictor) IndexCaughtUp(tableBytes int64) {
 	e.indexedBytes.Store(tableBytes)
 	if e.usage.Over() {
@@ -171,7 +189,7 @@ func (e *Evictor) IndexCaughtUp(tableBytes int64) {
 	}
 }
 
-// reset clears the state of a shortage that has ended.
+// reset clears the evictor's state once a shortage is over.
 func (e *Evictor) reset() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -180,12 +198,13 @@ func (e *Evictor) reset() {
 	clear(e.targets)
 }
 
-// ownShortage returns the bytes to evict for this node. It includes a margin, so that one round serves
-// many writes.
+// ownShortage returns the number of bytes to evict from the tables to bring this node below its
+// limit. It includes a margin, so that one round makes space for many writes.
 //
-// A search index drops a document some time after its key is evicted: milliseconds later, or when a slow query has
-// ended. Evicting more keys for these bytes could empty the cache. So the evictor assumes that the indexes will
-// shrink in proportion to the tables.
+// A search index removes a document only some time after its key is evicted, usually within
+// milliseconds, but later if a slow query is running. Evicting more keys to make up for these bytes
+// could empty the cache, so the calculation assumes that the indexes will shrink in proportion to
+// the tables.
 func (e *Evictor) ownShortage() int64 {
 	limit := e.usage.Limit()
 	tables := e.usage.TableBytes()
@@ -199,8 +218,9 @@ func (e *Evictor) ownShortage() int64 {
 	return int64(float64(shortage) * tableShare)
 }
 
-// round evicts one batch of keys, and returns false if it has evicted none. A shortage on this node comes
-// before that of a peer. round also sets exhausted, which decides whether writes at the limit are refused.
+// round runs one round of eviction and reports whether any deletions were applied. This node's own
+// shortage takes priority over a peer's. round also updates exhausted, which determines whether
+// writes at the limit are rejected.
 func (e *Evictor) round() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -210,7 +230,8 @@ func (e *Evictor) round() bool {
 	}
 	from, stalled := e.partitions.EvictionSources()
 
-	// Find the number of bytes to free. Evict nothing while deleting expired keys may be enough.
+	// Determine how many bytes to free. Do not evict anything while deleting expired keys might be
+	// enough.
 	need := e.ownShortage()
 	forSelf := need > 0
 	if !forSelf && !e.expiry.outdatesFlags() {
@@ -222,10 +243,10 @@ func (e *Evictor) round() bool {
 
 	// Choose the victims from a sample.
 	if !e.sample.refill(policy, from, need, e.partitions.Now()) {
-		e.exhausted.Store(!stalled) // a stalled partition may have keys for a later round
+		e.exhausted.Store(!stalled) // a stalled partition may offer keys in a later round
 		return false
 	}
-	if forSelf { // other deletions may have happened meanwhile
+	if forSelf { // keys may have been deleted during the sampling
 		need = min(need, e.ownShortage())
 	}
 	victims := e.sample.choose(need, e.usage.Limit(), e.idle)
@@ -235,7 +256,7 @@ func (e *Evictor) round() bool {
 		return false
 	}
 
-	// Delete the victims, and account for them.
+	// Delete the victims and update the counters.
 	var freed int64
 	for _, v := range victims {
 		freed += v.bytes
@@ -248,26 +269,31 @@ func (e *Evictor) round() bool {
 	deleted, applied := e.partitions.Evict(victims)
 	e.Evicted.Add(uint64(deleted))
 	if deleted > 0 && e.sample.led > 0 {
-		e.usage.CountEvicted(int64(float64(freed) / e.sample.led)) // the other leaders evict their shares
+		e.usage.CountEvicted(int64(float64(freed) / e.sample.led)) // include the shares of the other leaders
 	}
 	return applied
 }
 
-// peerTarget is the size to which this node shrinks the partitions that it shares with a peer above its limit.
+// A peerTarget is the size to which this node shrinks the partitions that it shares with a peer
+// that is above its limit.
 type peerTarget struct {
 	bytes     int64
-	setAt     int64 // peers.States.NowMs
-	reachedAt int64 // when the evictions for it were committed; 0: not yet
+	setAt     int64 // from peers.States.NowMs
+	reachedAt int64 // when the evictions were committed, or zero until then
 }
 
 const (
-	// lowerTargetAfterMs is how long a peer has to apply evictions and to report that they were enough.
+	// lowerTargetAfterMs is the time that a peer is given to apply evictions and report whether
+	// they were enough.
 	lowerTargetAfterMs = 200
-	// maxLagForStepMs is the lag above which a peer's first report may be about keys that are long gone.
+	// maxLagForStepMs is the maximum lag at which a peer's first report is trusted. A peer that
+	// lags further may be counting keys that were deleted long ago.
 	maxLagForStepMs = 1000
 )
 
-// mayStep reports whether a peer that is above its limit has all earlier evictions. t is its target, or zero.
+// mayStep reports whether another step may be evicted for a peer that is above its limit. That
+// requires the peer's report to reflect all earlier evictions. t is the peer's current target, or
+// the zero value if it has none.
 func (e *Evictor) mayStep(peer ring.NodeID, t peerTarget) bool {
 	syncedAt := e.peers.SyncedAt(peer)
 	if t.setAt == 0 {
@@ -277,13 +303,18 @@ func (e *Evictor) mayStep(peer ring.NodeID, t peerTarget) bool {
 	return hasEvictions && e.peers.LastHeard(peer) > t.setAt+lowerTargetAfterMs
 }
 
-// peerShortage returns the bytes to evict for another node, and the partitions of which it has a replica.
+// peerShortage returns the number of bytes to evict on behalf of another node, and the partitions
+// to evict them from, which are the ones that it shares with this node. If several peers are above
+// their limits, it picks the one with the greatest need.
 //
-// A peer's flag lags behind, so evicting until it clears could empty the cache. Instead, the leader keeps
-// these partitions one step below the size that they had when the flag appeared. It takes another step
-// only when the peer has the evictions of the last one, and is still above its limit.
+// A peer's OverMemory flag arrives with a delay, so evicting until the flag clears could empty the
+// cache. Instead, the leader evicts in steps whose size the peer requests (see stepOf). When the
+// flag appears, the leader sets a target one step below the current size of the shared partitions,
+// and holds them at that size. It lowers the target by another step only if the peer has received
+// the previous evictions and is still above its limit.
 func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need int64) {
-	// During a split, sizes count some keys twice. The size of a stalled partition cannot be read.
+	// The sizes are unreliable during a split, which counts some keys twice, and cannot be read
+	// from a stalled partition.
 	if stalled || slices.ContainsFunc(all, func(s Source) bool { return s.HasMovedKeys }) {
 		clear(e.targets)
 		return nil, 0
@@ -319,7 +350,8 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need 
 	return from, need
 }
 
-// sharedWith returns the partitions that have a replica here and on a peer, and the size of their data.
+// sharedWith returns the partitions that have replicas on both this node and peer, and the total
+// size of their data.
 func sharedWith(peer ring.NodeID, all []Source) (shared []Source, data int64) {
 	for _, s := range all {
 		if s.Configuration.ReplicaOn(peer) != 0 {

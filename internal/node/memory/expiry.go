@@ -8,45 +8,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Expiry makes expired keys go first at the memory limit. While some may exist, no live key is evicted, and writes
-// wait instead of being refused. Package sweeper deletes the keys, and calls Reclaim for that. The same holds for
-// flushed keys that are not freed yet, but Limiter.Maintain frees those.
+// Expiry ensures that a node at its memory limit reclaims expired keys before it does anything more
+// drastic. While expired keys may exist, no live key is evicted, and writes wait instead of being
+// rejected. Package sweeper does the actual deletion, from within Reclaim.
+//
+// Flushed keys whose memory has not been freed yet are treated the same way, except that
+// Limiter.Maintain frees them.
 type Expiry struct {
-	// Wanted receives when the sweeper should call Reclaim.
+	// Wanted is signaled when the sweeper should call Reclaim.
 	Wanted chan struct{}
 
 	usage      *store.Memory
 	partitions Partitions
 	running    atomic.Bool
-	// pausedUntil ends the pause after a sweep that has not freed enough. Without a pause, a few keys that expire
-	// all the time would delay writes forever.
+	// pausedUntil is the end of the pause that follows a sweep which did not free enough memory.
+	// Without this pause, a steady trickle of expiring keys would delay writes forever.
 	pausedUntil atomic.Pointer[time.Time]
-	// convergesAt is when the followers have probably deleted the same keys as the last successful sweep or flush,
-	// and have reported their memory.
+	// convergesAt is the time by which the followers should have deleted the same keys as the last
+	// successful sweep or flush, and reported their new memory state.
 	convergesAt atomic.Pointer[time.Time]
 }
 
-// minExpiryPause is the shortest pause after a sweep that has not freed enough.
+// minExpiryPause is the minimum pause after a sweep that did not free enough memory.
 const minExpiryPause = 100 * time.Millisecond
 
-// isAhead reports whether a time is set and has not come yet.
+// inFuture reports whether at is not nil and is later than the current time.
 func isAhead(at *time.Time) bool { return at != nil && time.Now().Before(*at) }
 
-// pending reports whether the data exceeds the limit, and expired keys may be the reason.
+// pending reports whether the data exceeds the limit and expired keys may be the cause.
 func (x *Expiry) pending() bool { return x.usage.Over() && x.due() }
 
-// due reports whether a sweep may free memory, and wakes the sweeper if so. Far above the limit, nothing waits for
-// the sweeper.
+// due reports whether a sweep might free memory, and if so wakes the sweeper. It returns false
+// above the ceiling, where writes no longer wait for the sweeper.
 func (x *Expiry) due() bool {
 	limit := x.usage.Limit()
-	// Flushed keys no longer count as data, but the segments of the hash table shrink only when they are purged.
+	// Flushed keys stop counting as data immediately, but the hash table's segments do not shrink
+	// until those keys are purged.
 	if limit >= MinLimit && x.usage.AwaitsPurge() {
 		return true
 	}
 	if limit < MinLimit || x.usage.Data() > Ceiling(x.usage) || x.partitions.IsStandby() {
 		return false
 	}
-	// A sweep resets the earliest time after it has set running, so they must be read in this order.
+	// The order of these two reads matters. A sweep sets running before it resets the earliest
+	// expiry time, so reading them in the opposite order ensures that we do not miss a sweep that
+	// is just starting.
 	due := x.usage.EarliestExpiry() < x.partitions.Now() || x.running.Load()
 	if !due || isAhead(x.pausedUntil.Load()) {
 		return false
@@ -55,22 +61,25 @@ func (x *Expiry) due() bool {
 	return true
 }
 
-// outdatesFlags reports whether a follower may report a full memory only because of expired or flushed keys.
+// peerFlagsMayBeStale reports whether a follower might be reporting full memory only because it has
+// not yet deleted expired or flushed keys.
 func (x *Expiry) outdatesFlags() bool {
 	x.noteFlushes()
 	return x.pending() || isAhead(x.convergesAt.Load())
 }
 
-// noteFlushes gives the followers time to report their memory after a large flush. Small flushes do not count,
-// because a series of them would delay eviction for the followers forever.
+// recordFlushes gives the followers time to report their memory state after a large flush. Small
+// flushes are ignored, because a steady series of them would postpone eviction on behalf of
+// followers forever.
 func (x *Expiry) noteFlushes() {
 	if x.usage.TakeFlushedBytes() > Slack(x.usage.Limit()) {
 		x.convergesAt.Store(new(time.Now().Add(flagsDelay)))
 	}
 }
 
-// Reclaim calls sweep if expired keys may keep the data above the limit. sweep returns whether it has brought
-// the data below the limit. If not, the sweeper pauses for three times as long as it has worked.
+// Reclaim calls sweep if expired keys may be holding the data above the limit. sweep reports
+// whether it brought the data below the limit. If it did not, further sweeps are suspended for
+// three times as long as this one took.
 func (x *Expiry) Reclaim(sweep func() (enough bool)) {
 	if !x.pending() {
 		return

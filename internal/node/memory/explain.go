@@ -6,12 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// Exhausted reports whether this node is at its limit, and eviction cannot help. Unlike Full, it evicts nothing.
+// Exhausted reports whether this node is at its limit and neither eviction nor expiry can help.
+// Unlike Full, it never evicts keys.
 func (l *Limiter) Exhausted() bool {
 	return l.TableFull() || (l.over() && !l.Evictor.CanEvict() && !l.Expiry.due())
 }
 
-// Explain says why this node's memory refuses writes, and what an operator can do.
+// Explain returns a message for operators that describes why this node is rejecting writes at its
+// memory limit, and what they can do about it.
 func (l *Limiter) Explain() string {
 	if l.TableFull() {
 		return "the memory is full in one partition, whose table is at its capacity: delete keys, or split the partition"
@@ -28,7 +30,8 @@ func (l *Limiter) Explain() string {
 	if l.Lowered() || usage.Limit() >= usage.Budget().MaxData() {
 		advice = "give the container or machine more memory (a higher memory-limit would not help)"
 	}
-	if indexes := usage.IndexBytes(); indexes > usage.Limit()/20 { // dropping smaller ones would hardly help
+	// Mention the indexes only if dropping them would make a real difference.
+	if indexes := usage.IndexBytes(); indexes > usage.Limit()/20 {
 		advice += fmt.Sprintf(", drop search indexes (%.1f MiB)", float64(indexes)/mib)
 	}
 	switch policy := l.Evictor.policy.Load(); {
@@ -41,10 +44,11 @@ func (l *Limiter) Explain() string {
 	return state + ": " + advice + ", or delete keys ('vega-client memory' finds the biggest)"
 }
 
-// Lowered reports whether Maintain has lowered the limit, because the process is short of memory.
+// Lowered reports whether Maintain has lowered the limit because the process is short of memory.
 func (l *Limiter) Lowered() bool { return l.Usage.Limit() < l.Usage.HighestLimit() }
 
-// FullPeer returns the name of another node whose full memory makes leaders refuse writes, or "".
+// FullPeer returns the name of a peer whose full memory is causing leaders to reject writes, or ""
+// if there is none.
 func (l *Limiter) FullPeer() string {
 	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || l.Evictor.CanEvict() {
 		return ""

@@ -10,36 +10,45 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Intake limits the entries and snapshots that a node takes from its leaders.
+// FollowerAdmission decides whether this node, as a follower, has enough memory to accept entries
+// and snapshots from its leaders.
 //
-// Leaders refuse writes on behalf of their followers, but not for one that is away or stuck. Such a node can
-// return to more data than it can hold. It then catches up only as far as the [Ceiling], and pauses. The leaders
-// keep offering the next entry and a current snapshot, so the node resumes as soon as one of them fits.
+// Normally it has nothing to do, because leaders reject writes on behalf of their followers. But
+// they ignore a follower that is down or stuck, so by the time that node returns, the cluster may
+// have more data than it can hold. The node then catches up only as far as the [Ceiling], and
+// pauses. Its leaders keep offering the next entry and a fresh snapshot, so it resumes as soon as
+// either one fits.
 type Intake struct {
-	usage       *store.Memory
-	reserved    atomic.Int64 // bytes for entries and snapshots that are taken, but not applied yet
+	usage *store.Memory
+	// reserved is the number of bytes set aside for entries and snapshots that have been accepted
+	// but not yet applied.
+	reserved    atomic.Int64
 	splits      atomic.Int32 // see BeginSplit
 	pausedUntil atomic.Pointer[time.Time]
-	// outdatedAt is the size of the data when the node became outdated, and at least 1. 0: it is not outdated.
+	// outdatedAt is the size of the data at the time when the node became outdated (see
+	// SetOutdated). It is at least 1 while the node is outdated, and zero otherwise.
 	outdatedAt atomic.Int64
 }
 
-// ErrNoRoom means that an entry or a snapshot would take the data too far above the memory limit.
+// ErrDoesNotFit is returned for an entry or snapshot that would take the data too far above the
+// memory limit.
 var ErrNoRoom = errors.New("the data does not fit into the memory-limit of this replica's node")
 
-// errReserved means that the decision depends on entries or snapshots that are not applied yet.
+// errReserved postpones the decision until the entries or snapshots that were accepted earlier have
+// been applied.
 const errReserved = wal.BusyError("earlier entries may use up memory-limit")
 
-// errSplitting means that the decision depends on memory that a split is about to free.
+// errSplitting postpones the decision until a split has freed its memory.
 const errSplitting = wal.BusyError("a split is freeing memory")
 
-// pauseAfterRefusal is how long a node counts as paused. Leaders repeat their offers more often than that.
+// pauseAfterRejection is how long a node counts as paused after it rejects an entry or snapshot.
+// Leaders retry more often than this, so the pause lasts until the data fits.
 const pauseAfterRefusal = 3 * time.Second
 
-// Limited reports whether there is a memory limit. Without one, Intake refuses nothing.
+// Limited reports whether a memory limit is in effect. Without one, there is no ceiling to enforce.
 func (in *Intake) Limited() bool { return in.usage.Limit() >= MinLimit }
 
-// Paused reports whether the node has recently refused an entry or a snapshot.
+// Paused reports whether the node has recently rejected an entry or snapshot.
 func (in *Intake) Paused() bool { return isAhead(in.pausedUntil.Load()) }
 
 func (in *Intake) refuse() error {
@@ -47,8 +56,10 @@ func (in *Intake) refuse() error {
 	return ErrNoRoom
 }
 
-// AdmitCommitted decides about a committed entry or a snapshot that adds at least some bytes. It returns
-// nil, ErrNoRoom, or wal.ErrBusy if the caller should ask again after the reservations or splits have ended.
+// AdmitCommitted decides whether to accept a committed entry or a snapshot that adds at least
+// growth bytes. It returns nil to accept it and ErrDoesNotFit to reject it. An error that matches
+// wal.ErrBusy means that the caller should retry after the current reservations or splits have
+// finished.
 func (in *Intake) AdmitCommitted(growth int64) error {
 	reserved := in.reserved.Load()
 	switch {
@@ -62,29 +73,35 @@ func (in *Intake) AdmitCommitted(growth int64) error {
 	return in.refuse()
 }
 
-// BeginSplit announces that a split is removing its moved keys from the old partition, until end is called. The
-// memory limit does not count these keys, but a container does.
+// BeginSplit records that a split is removing the moved keys from the parent partition. The caller
+// must call end when the removal is complete. These keys do not count against the memory limit, but
+// they do use the process budget, so incoming data may have to wait for them to be freed.
 func (in *Intake) BeginSplit() (end func()) {
 	in.splits.Add(1)
 	return func() { in.splits.Add(-1) }
 }
 
-// awaitsSplit reports whether a split must free memory before the budget has room for this many more bytes.
+// awaitsSplit reports whether a split has to free memory before the process budget can accommodate
+// growth more bytes.
 func (in *Intake) awaitsSplit(growth int64) bool {
 	return in.splits.Load() > 0 && in.reserved.Load()+growth > in.usage.Budget().Room()
 }
 
-// Reserve counts bytes as used until a call with the negative number.
+// Reserve sets aside memory for an accepted entry or snapshot. To release it, call Reserve again
+// with the negated amount.
 func (in *Intake) Reserve(bytes int64) { in.reserved.Add(bytes) }
 
-// AdmitUncommitted decides about a new write that adds data, with the results of AdmitCommitted. Its leader
-// has already considered this node's memory, unless the node is outdated.
+// AdmitUncommitted decides whether to accept a new, uncommitted write that adds data. Its results
+// have the same meaning as in AdmitCommitted. The check is more lenient, because the leader has
+// already taken this node's memory into account, unless the node is outdated.
 //
-// Even an outdated node takes another eighth, for the writes that were in flight. If a majority refused one
-// of them, it would block the deletions behind it in the log.
+// Even an outdated node lets its data grow by another eighth, to allow for writes that were already
+// in flight. If a majority rejected one of those writes, it would block all later entries in the
+// log, including the deletions that could free memory.
 //
-// applyLags means that the replica has committed entries left to apply, for example because its disk hangs. The
-// node's reports do not show their data, so new writes wait if there is a lot of it.
+// applyLags indicates that the replica has a backlog of committed entries to apply, for example
+// because its disk is stalled. The node's reports to its leaders do not include that data yet, so
+// new writes wait if the backlog is large.
 func (in *Intake) AdmitUncommitted(applyLags bool) error {
 	if in.awaitsSplit(0) {
 		return errSplitting
@@ -98,15 +115,18 @@ func (in *Intake) AdmitUncommitted(applyLags bool) error {
 	if in.Limited() && in.Outdated() && in.usage.Data() > bound+bound/8 {
 		return in.refuse()
 	}
-	// The leader also ignores the reports of a node that is stuck in another partition, and the node may not know that.
+	// The leader also ignores this node's reports if it is stuck in another partition, which the
+	// node may not be aware of. As a last resort, reject the write when the process budget is
+	// exhausted.
 	if in.usage.Budget().Level() == footprint.Exhausted && in.usage.Data() > Ceiling(in.usage) {
 		return in.refuse()
 	}
 	return nil
 }
 
-// SetOutdated records whether some replicas on this node cannot follow their leaders. The size of their data
-// then says nothing about the cluster's data, so the node reports no shortage of memory.
+// SetOutdated records whether the node is outdated, which means that some of its replicas cannot
+// keep up with their leaders. The size of its data then no longer reflects the cluster's current
+// data, so it stops reporting memory shortages to its peers.
 func (in *Intake) SetOutdated(outdated bool) {
 	if outdated {
 		in.outdatedAt.CompareAndSwap(0, max(in.usage.Data(), 1))
@@ -115,5 +135,5 @@ func (in *Intake) SetOutdated(outdated bool) {
 	}
 }
 
-// Outdated returns the argument of SetOutdated.
+// Outdated returns the value that was last passed to SetOutdated.
 func (in *Intake) Outdated() bool { return in.outdatedAt.Load() != 0 }

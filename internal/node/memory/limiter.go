@@ -15,20 +15,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// ErrLimit refuses a write that would add data to a node at its memory limit. Nothing was executed.
+// ErrLimit is returned for a write that would add data to a node that has reached its memory limit.
+// The write was not executed.
 var ErrLimit = errors.New(
 	"a node with a copy of this partition has reached its memory limit, or the partition its capacity; " +
 		"delete something, or raise memory-limit or the limit of the container there")
 
-// MinLimit is the smallest memory limit that allows any data, in bytes. Programs set less, such as
-// maxmemory 1, to refuse all writes.
+// MinLimit is the smallest memory limit, in bytes, that allows any data. Applications set a lower
+// value, as in "maxmemory 1", to make the server reject all writes that add data.
 const MinLimit = 1 << 20
 
-// Slack returns by how much the data may exceed a limit before writes wait for the evictor.
+// Slack returns the number of bytes by which the data may exceed limit before writes have to wait
+// for the evictor. A write of at most this size counts as small, and is exempt from most size
+// checks.
 func Slack(limit int64) int64 { return limit / 32 }
 
-// Ceiling returns the most data that a single large write may lead to without eviction: 5/4 of the limit, if
-// the budget has room for that. It is always above the slack, so that a follower can catch up with a full leader.
+// Ceiling returns the size up to which a single large write may grow the data without relying on
+// eviction. It is 5/4 of the limit, or less if the process budget cannot accommodate that. It is
+// always at least twice the slack above the limit, so that a follower can catch up with a leader
+// that is full.
 func Ceiling(usage *store.Memory) int64 {
 	limit := usage.Limit()
 	affordable := usage.Data() + usage.Budget().Room()
@@ -41,36 +46,44 @@ func farOver(usage *store.Memory) bool {
 	return limit > 0 && usage.Data() > limit+Slack(limit)
 }
 
-// Limiter decides whether a node has memory for more data.
+// Limiter decides whether a node has enough memory for more data. Each node has one Limiter, which
+// also holds the other components of this package. See the package documentation for the thresholds
+// and the order of the checks.
 type Limiter struct {
-	Usage   *store.Memory // the limit, and the size of the data
+	Usage   *store.Memory // the limit and the current size of the data
 	Expiry  *Expiry
 	Evictor *Evictor
 	Clients *ClientBudget
 	Intake  *Intake
-	// OnChange is called when Flags may have changed, so that the node broadcasts them immediately. It may be nil.
+	// OnChange, if not nil, is called when the result of Flags may have changed, so that the node
+	// can broadcast it immediately.
 	OnChange func()
 
-	// TableOccupancy is the highest store.Table.Occupancy on this node. The sweeper updates it.
+	// TableOccupancy is the highest store.Table.Occupancy of any table on this node, which is the
+	// percentage of its address space that the table uses. The sweeper updates it.
 	TableOccupancy atomic.Int64
-	Refused        atomic.Uint64 // counts the writes that were refused at the memory limit
+	Refused        atomic.Uint64 // number of writes rejected at the memory limit
 
 	tables   Partitions
 	room     wantedRoom // see EvictsFor
 	backlogs backlogs
 
-	// Bytes that writes will add: proposed entries, their computed results, and running scripts.
+	// These fields count the bytes that writes in progress are expected to add: the sizes of
+	// proposed entries, upper bounds for the results that those entries compute, and the claims of
+	// running scripts.
 	proposed, computed, scripts atomic.Int64
 
 	peers *peers.States
 	view  func() *meta.State
 
-	// flagsValidAt is when the peers have reported their memory after the limit was raised.
-	flagsValidAt atomic.Pointer[time.Time] // nil: its last change has lowered it
+	// flagsValidAt is the time by which the peers should have reported their memory state after the
+	// limit was raised.
+	flagsValidAt atomic.Pointer[time.Time] // nil if the last change lowered the limit
 }
 
-// New returns a Limiter that evicts nothing until SetEviction is called. others has the flags of the other nodes,
-// and view returns the state of the meta group, or nil.
+// New returns a Limiter for the given data. Eviction is disabled until Evictor.SetEviction is
+// called. others provides the flags that the other nodes have reported, and view returns the meta
+// group's state, or nil if it is not known.
 func New(usage *store.Memory, parts Partitions, others *peers.States, view func() *meta.State) *Limiter {
 	expiry := &Expiry{Wanted: make(chan struct{}, 1), usage: usage, partitions: parts}
 	evictor := &Evictor{
@@ -83,28 +96,29 @@ func New(usage *store.Memory, parts Partitions, others *peers.States, view func(
 	}
 }
 
-// over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
+// over reports whether this node has reached its memory limit or one of its tables is full.
 func (l *Limiter) over() bool { return l.Usage.Over() || l.TableFull() || l.belowMinimum() }
 
-// TableFull reports whether a table has reached its capacity. Eviction does not help then.
+// TableFull reports whether a table has reached its maximum size, which is determined by its
+// address space. Eviction does not help in that case.
 func (l *Limiter) TableFull() bool { return l.TableOccupancy.Load() >= store.FullOccupancy }
 
-// freeAddresses estimates how many bytes a single write may add to the fullest table. It includes a margin
-// beyond store.FullOccupancy, so that a script that has started to write can finish.
+// freeAddresses estimates how many bytes a single write may add to the fullest table. It allows a
+// margin beyond store.FullOccupancy, so that a script that has already started to write can finish.
 func (l *Limiter) freeAddresses() int64 {
 	const marginPercent = 2
 	return (store.FullOccupancy + marginPercent - l.TableOccupancy.Load()) * (store.Capacity / 100)
 }
 
-// belowMinimum reports whether the limit is below MinLimit. Such a limit refuses all growth,
-// whatever the size of the data.
+// belowMinimum reports whether a limit is set but is below MinLimit. Such a limit rejects all
+// growth, regardless of the size of the data.
 func (l *Limiter) belowMinimum() bool {
 	limit := l.Usage.Limit()
 	return limit > 0 && limit < MinLimit
 }
 
-// Full reports whether the node has reached its limit, and neither expiry nor eviction can help. It may evict
-// keys itself, so the caller must hold no lock.
+// Full reports whether the node has reached its limit and neither expiry nor eviction can help. It
+// may evict keys on the calling goroutine, so the caller must not hold any lock.
 func (l *Limiter) Full() bool {
 	if l.Usage.GenerationLate() && l.tables.Ready() {
 		l.Usage.NextGeneration(l.tables.Tables())
@@ -113,11 +127,11 @@ func (l *Limiter) Full() bool {
 		return false
 	}
 	freeing := !l.TableFull() && (l.Evictor.freesMemory() || l.Expiry.due())
-	return !freeing && l.over() // the sweeper may just have freed memory
+	return !freeing && l.over() // check again, as the sweeper may have just freed memory
 }
 
-// awaitsExpiry reports whether writes that add data must wait for the sweeper. With eviction, they may first use
-// the slack.
+// awaitsExpiry reports whether writes that add data must wait for the sweeper to delete expired
+// keys. If eviction is possible, they do not wait until the slack is used up.
 func (l *Limiter) awaitsExpiry() bool {
 	if !l.Usage.Over() {
 		return false
@@ -126,7 +140,9 @@ func (l *Limiter) awaitsExpiry() bool {
 	return !mayUseSlack && l.Expiry.pending()
 }
 
-// Refuses is Full for a caller that refuses a write if the result is true. It counts the refusal.
+// ShouldReject reports whether a write that adds data must be rejected because the node is full. It
+// is like Full, but also counts the rejection, so the caller must reject the write if it returns
+// true.
 func (l *Limiter) Refuses() bool {
 	full := l.Full()
 	if full {
@@ -135,15 +151,17 @@ func (l *Limiter) Refuses() bool {
 	return full
 }
 
-// RefusesReplay is Refuses for the writes that a standby gets from its source. They may lead up to the
-// ceiling, because the source may be at the same limit, and its next write may be the eviction.
+// ShouldRejectReplay is like ShouldReject, but for writes that a standby replays from its source.
+// These may grow the data up to the ceiling, because the source may be running at the same limit
+// and its next write may be the eviction that frees the memory.
 func (l *Limiter) RefusesReplay() bool {
 	atHardLimit := l.TableFull() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage)
 	return atHardLimit && l.Refuses()
 }
 
-// UnderPressure reports whether writes that add data must wait for the sweeper, the evictor, the search indexes or
-// the tables' upkeep. The callers of Full evict keys themselves, but only for a bounded time.
+// UnderPressure reports whether writes that add data must wait for the sweeper, the evictor, the
+// search indexes or table maintenance to catch up. Eviction can fall behind even though callers of
+// Full help with it, because they help only for a bounded time.
 func (l *Limiter) UnderPressure() bool {
 	limit := l.Usage.Limit()
 	if limit < MinLimit {
@@ -153,19 +171,22 @@ func (l *Limiter) UnderPressure() bool {
 	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags || l.awaitsIndexes(0)
 }
 
-// errFreeing delays a write while the evictor or the tables' upkeep lags behind.
+// errFreeing delays a write while the evictor or table maintenance is behind.
 const errFreeing = wal.BusyError(
 	"memory-limit is reached, or the limit of the container, and memory is being freed; try again, or raise it")
 
-// Admit returns wal.ErrBusy if a write to standalone partitions must wait, and ErrLimit if it is refused.
-// growth is the sum of Admission.Estimate for its entries.
+// Admit decides whether a write to standalone partitions may proceed. growth is the sum of
+// Admission.Estimate over the write's entries. Admit returns an error that matches wal.ErrBusy if
+// the write must wait, and ErrLimit if it is rejected.
 func (l *Limiter) Admit(growth command.Growth) error {
 	switch {
 	case l.Usage.CancelsViews() && !growth.Offered:
 		return errFreeing
 	case !growth.Adds:
 		return l.admitOverdraft(growth.Overdraft, nil)
-	case growth.Offered: // the offered value may itself cause the shortage, and only this write releases it
+	case growth.Offered:
+		// The write takes over a value that is already in memory. That value may be the cause of
+		// the shortage, and only this write can release it, so the write must not wait.
 		return nil
 	case l.awaitsIndexes(0):
 		return errIndexing
@@ -177,7 +198,8 @@ func (l *Limiter) Admit(growth command.Growth) error {
 	return nil
 }
 
-// awaitsPurge reports whether a large write must wait for the memory of flushed keys, because fits could reject it.
+// awaitsPurge reports whether a large write should wait until the memory of flushed keys has been
+// freed, because fits might otherwise reject it needlessly.
 func (l *Limiter) awaitsPurge(bytes int64) bool {
 	if bytes <= Slack(l.Usage.Limit()) {
 		return false
@@ -186,15 +208,17 @@ func (l *Limiter) awaitsPurge(bytes int64) bool {
 	return mayNotFit && l.Usage.AwaitsPurge()
 }
 
-// fits reports whether writes may add the given number of bytes together, and counts the refusal. With eviction, they
-// must leave a quarter of the limit to the other keys.
+// fits reports whether the data may grow by the given number of bytes, and counts a rejection if it
+// may not. A small amount fits unless a table is out of addresses. A larger amount must fit in the
+// process budget, and must either stay below the ceiling or be offset by eviction. In the latter
+// case, it must leave a quarter of the limit for other keys.
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
 	switch {
 	case bytes >= l.freeAddresses():
 	case bytes <= Slack(limit):
 		return true
-	case bytes > l.Usage.Budget().Room(): // eviction would come too late
+	case bytes > l.Usage.Budget().Room(): // eviction would free the memory too late
 	case l.Usage.Data()+bytes <= Ceiling(l.Usage):
 		return true
 	case l.Evictor.enabled() && bytes <= limit/4*3 && l.Evictable() >= l.Usage.Data()+bytes-limit:
@@ -204,7 +228,8 @@ func (l *Limiter) fits(bytes int64) bool {
 	return false
 }
 
-// Evictable estimates the bytes that the eviction policy allows to delete.
+// Evictable estimates the total size, in bytes, of the keys that the eviction policy allows to be
+// evicted.
 func (l *Limiter) Evictable() (bytes int64) {
 	policy := l.Evictor.policy.Load()
 	if policy == nil {
@@ -218,34 +243,36 @@ func (l *Limiter) Evictable() (bytes int64) {
 	return bytes
 }
 
-// growthWithoutLimit is what one write may add to the data beyond their current size, in bytes, if there is no memory
-// limit.
+// growthWithoutLimit applies when there is no memory limit. A single write may then add as many
+// bytes as the data currently occupies, plus this amount.
 const growthWithoutLimit = 1 << 30
 
-// MaxGrowth returns command.Limits.Growth for a write that is submitted now, in bytes. The data
-// may grow up to the ceiling. With eviction, the result of the write may also replace other keys.
+// MaxGrowth returns the number of bytes that a write submitted now may add, for use as
+// command.Limits.Growth. The data may grow up to the ceiling. If eviction is possible, the write
+// may add more, because its result can displace other keys.
 func (l *Limiter) MaxGrowth() int64 {
 	limit := l.Usage.Limit()
 	used := l.Usage.Data()
-	if limit < MinLimit { // no limit, or one that refuses all growth anyway
+	if limit < MinLimit { // either no limit, or one that rejects all growth anyway
 		return used + growthWithoutLimit
 	}
 	minGrowth := Slack(limit)
 	if l.Evictor.CanEvict() {
 		minGrowth = limit / 4 * 3
 	}
-	affordable := max(l.Usage.Budget().Room()/2, Slack(limit)) // a result is computed first, and then stored
+	// A result needs memory twice, because it is computed first and then stored.
+	affordable := max(l.Usage.Budget().Room()/2, Slack(limit))
 	affordable = min(affordable, max(l.freeAddresses()/2, MinLimit))
 	return min(max(Ceiling(l.Usage)-used, minGrowth), affordable)
 }
 
-// Claim is the memory that a running script or transaction will need when it commits. The zero value
-// claims nothing.
+// A Claim is memory that is set aside for the writes that a running script or transaction will
+// commit. The zero value is an empty claim.
 type Claim struct{ bytes int64 }
 
-// SetClaim sets a claim to a number of bytes; 0 ends it. It returns false if the claims of all
-// scripts together do not fit in the memory limit. A small claim always succeeds, so that the limit does
-// not stop an ordinary script halfway.
+// SetClaim changes the size of c to the given number of bytes. Zero releases the claim. SetClaim
+// returns false, and leaves c unchanged, if the claims of all scripts together would not fit. A
+// small claim always succeeds, so that the limit never aborts an ordinary script halfway through.
 func (l *Limiter) SetClaim(c *Claim, bytes int64) bool {
 	if limit := l.Usage.Limit(); limit < MinLimit || bytes <= Slack(limit) {
 		bytes = 0
@@ -263,14 +290,19 @@ func (l *Limiter) SetClaim(c *Claim, bytes int64) bool {
 }
 
 const (
-	// budgetTick is how often Maintain looks at the budget.
+	// budgetTick is how often Maintain checks the process budget.
 	budgetTick = 100 * time.Millisecond
-	// ticksBeforeLowering is how long writes wait for the budget before the limit is lowered.
+	// ticksBeforeLowering is the number of ticks for which the budget may stay short, with writes
+	// waiting, before the limit is lowered.
 	ticksBeforeLowering = 4
 )
 
-// Maintain returns free memory to the system as fast as writes take new memory, until ctx ends. If the budget stays
-// short all the same, it lowers the limit. A cache then evicts, and any other node refuses writes.
+// Maintain runs table maintenance until ctx is canceled. It returns free memory to the operating
+// system as fast as writes allocate new memory.
+//
+// If the process budget remains short despite this, Maintain lowers the memory limit. A node with
+// an eviction policy then evicts keys, and any other node rejects writes. The limit is restored
+// once the shortage is over.
 func (l *Limiter) Maintain(ctx context.Context) {
 	budget := l.Usage.Budget()
 	ticks := time.Tick(budgetTick)
@@ -297,7 +329,8 @@ func (l *Limiter) Maintain(ctx context.Context) {
 	}
 }
 
-// Compact returns the free memory of all tables to the system. During recovery, it does nothing.
+// Compact returns the free memory in all tables to the operating system. It does nothing during
+// recovery.
 func (l *Limiter) Compact() {
 	if !l.tables.Ready() {
 		return

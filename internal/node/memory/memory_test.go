@@ -24,7 +24,8 @@ const testLimit = 4 << 20
 
 var follower = raftgroup.Replica{ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Voter}
 
-// fakeNode leads one partition, whose table is real, and has one follower.
+// fakeNode is a node that leads a single partition with a real table and one follower. It
+// implements Partitions and Group.
 type fakeNode struct {
 	*Limiter
 	table   *store.Table
@@ -68,7 +69,8 @@ func (n *fakeNode) Evict(victims []Victim) (deleted int64, applied bool) {
 	return int64(len(victims)), true
 }
 
-// fill adds keys of 4 KB until the data has this size, and returns their number.
+// fill adds keys with 4 kB values until the data reaches the given size, and returns the number of
+// keys that it added.
 func (n *fakeNode) fill(prefix string, bytes int64) (keys int) {
 	for ; n.Usage.Data() < bytes; keys++ {
 		n.version++
@@ -82,7 +84,7 @@ func (n *fakeNode) fill(prefix string, bytes int64) (keys int) {
 	return keys
 }
 
-// count returns how many of the first keys with a prefix the table has.
+// count returns how many of the keys that fill added with the given prefix are still in the table.
 func (n *fakeNode) count(prefix string, keys int) (found int) {
 	for i := range keys {
 		if n.table.ValueBytes(fmt.Append(nil, prefix, i)) > 0 {
@@ -92,7 +94,7 @@ func (n *fakeNode) count(prefix string, keys int) (found int) {
 	return found
 }
 
-// followerReports makes the follower's flags arrive.
+// followerReports simulates the arrival of a memory report from the follower.
 func (n *fakeNode) followerReports(flags uint16) {
 	n.peers.Connected(follower.Node, 1)
 	n.peers.SetNewerFlags(follower.Node, 0, flags)
@@ -112,7 +114,7 @@ func TestLimiter_RefusesAtTheLimitUnlessItCanEvict(t *testing.T) {
 		{"noeviction", false, true},
 		{"allkeys-lru", false, false},
 		{"allkeys-lru", true, true},
-		{"volatile-lru", false, true}, // no key expires
+		{"volatile-lru", false, true}, // none of the keys has an expiry time
 	} {
 		n := newFakeNode(t, testLimit)
 		n.standby = c.standby
@@ -169,7 +171,7 @@ func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
 			t.Fatal("keys were evicted for a dead node")
 		}
 		n.peers.Connected(follower.Node, 1)
-		for n.Evictor.round() { // the follower stays silent, so its flag stays set
+		for n.Evictor.round() { // without a new report, the follower's flag stays set
 		}
 		if percent := n.Usage.Data() * 100 / testLimit; percent < 70 || percent > 76 {
 			t.Errorf("%d %% of the data are left, want three quarters", percent)
@@ -276,7 +278,7 @@ func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T
 			t.Fatalf("proposal %d: %v, want %v", i+1, err, want)
 		}
 	}
-	a.Applied(putEntry(2, 0)) // the first one was lost
+	a.Applied(putEntry(2, 0)) // implies that the first proposal was lost
 	if a.count.Load() != 2 || propose(6) != nil {
 		t.Errorf("%d reservations after the second entry was applied", a.count.Load())
 	}
@@ -329,6 +331,8 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 	})
 }
 
+// As a table's occupancy rises, each step must reject one more kind of write, in the order of
+// growths. Deletions must never be rejected.
 func TestLimiter_RejectsEveryKindOfGrowthBeforeATableRunsOutOfAddresses(t *testing.T) {
 	n := newFakeNode(t, 1<<40)
 	growths := []command.Growth{

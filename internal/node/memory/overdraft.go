@@ -7,22 +7,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Some writes may add data beyond the memory limit, as in Redis. The budget of the process stops them instead, in
-// this order as its free memory shrinks:
+// As in Redis, some writes may add data even when the node is above its memory limit. We call this
+// an overdraft. Such writes are bounded by the process budget instead. Each kind is stopped at a
+// different threshold, expressed as the part of the budget's headroom (see
+// footprint.Budget.Headroom) that is still free:
 //
-//	a quarter of the headroom   scripts that have written already, or have the flag allow-oom
-//	an eighth                   command.OrdinaryOverdraft, such as an XREADGROUP of new entries
-//	nothing                     command.RecoveryOverdraft, such as XAUTOCLAIM
+//	free headroom   writes that are stopped
+//	1/4             scripts that have already written something or have the allow-oom flag
+//	1/8             command.OrdinaryOverdraft, such as an XREADGROUP that reads new entries
+//	none            command.RecoveryOverdraft, such as XAUTOCLAIM
 //
-// Ordinary writes can fill a node up to the first threshold. The gaps let consumers drain a queue on such a node,
-// and recover the entries that they have failed to acknowledge.
+// Ordinary writes can fill a node up to the first threshold. The gaps between the thresholds ensure
+// that consumers can still drain a queue on such a node, and can recover the entries that they
+// failed to acknowledge.
 
-// ErrBudgetShort delays a write that adds data while the budget is short, here or on a follower. Maintenance often
-// frees memory, but may fail to. So the caller must return ErrLimit instead if this error persists.
+// ErrBudgetShort delays a write that adds data while the process budget is short, on this node or
+// on a follower. Maintenance often frees enough memory, but that is not guaranteed, so the caller
+// must return ErrLimit instead if this error persists.
 const ErrBudgetShort = wal.BusyError("a node is short of memory, and is trying to free some; try again, " +
 	"delete something, or raise memory-limit or the limit of the container")
 
-// waitReason returns the error for a write that must wait because of UnderPressure.
+// waitReason returns the error for a write that has to wait because UnderPressure is true.
 func (l *Limiter) waitReason() error {
 	if l.Usage.Budget().Room() < 0 {
 		return ErrBudgetShort
@@ -30,8 +35,9 @@ func (l *Limiter) waitReason() error {
 	return errFreeing
 }
 
-// overdrawn returns how many of the last two thresholds a node has passed. It considers this node and the replicas
-// of group, which may be nil.
+// overdrawn returns how many of the last two thresholds in the table above have been crossed (0, 1
+// or 2). The result is the maximum over this node and the nodes that host replicas of group. group
+// may be nil.
 func (l *Limiter) overdrawn(group Group) (thresholds int) {
 	budget := l.Usage.Budget()
 	switch room := budget.Room(); {
@@ -40,7 +46,7 @@ func (l *Limiter) overdrawn(group Group) (thresholds int) {
 	case room < -budget.Headroom()/8:
 		thresholds = 1
 	}
-	// A full table stops the same writes, at 93 and 96 percent of its addresses.
+	// A nearly full table stops the same two kinds of writes, at 93% and 96% of its address space.
 	thresholds = max(thresholds, min(int(l.TableOccupancy.Load()-store.FullOccupancy)/3, 2))
 	if group == nil || !l.peers.AnyHasFlag(peers.OverMemory) {
 		return thresholds
@@ -52,7 +58,8 @@ func (l *Limiter) overdrawn(group Group) (thresholds int) {
 	return thresholds
 }
 
-// admitOverdraft returns an error if the budget has no room for a write to which the memory limit does not apply.
+// admitOverdraft returns an error if the process budget cannot accommodate a write that is exempt
+// from the memory limit.
 func (l *Limiter) admitOverdraft(overdraft command.Overdraft, group Group) error {
 	switch {
 	case overdraft == command.NoOverdraft:
@@ -62,5 +69,7 @@ func (l *Limiter) admitOverdraft(overdraft command.Overdraft, group Group) error
 	case l.Evictor.CanEvict():
 		return errFreeing
 	}
-	return ErrBudgetShort // a burst of replies may have caused the shortage, and ends soon
+	// Delay the write rather than reject it, because the shortage may be due to a short burst of
+	// replies.
+	return ErrBudgetShort
 }

@@ -9,22 +9,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A node above its limit asks the leaders to evict a step: 2^n / stepsPerData of the data that they share
-// with it. Bits 4 to 7 of its flags are n.
+// A node that is above its limit asks its leaders to evict a certain amount, called a step. It
+// encodes the size of the step as an exponent n in bits 4 to 7 of its flags. The step is 2^n /
+// stepsPerData of the data that the node shares with the leader.
 const (
 	stepsPerData = 128
-	largestStep  = 5 // n for a quarter
+	largestStep  = 5 // the n that requests a quarter of the data
 
-	// n also shows how full the node is.
+	// Because n grows with the excess, leaders also use it to tell how full the node is.
 	laggingStep  = 1 // the data is at least 16/15 of the limit
-	overfullStep = 3 // 4/3
-	// The two values above largestStep report Limiter.overdrawn. Older releases read them as largestStep.
+	overfullStep = 3 // the data is at least 4/3 of the limit
+	// The two values above largestStep encode the result of Limiter.overdrawn. Older releases treat
+	// them as largestStep.
 )
 
-// stepOf returns n from the flags of a peer.
+// stepOf extracts the exponent n from a peer's flags.
 func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, largestStep) }
 
-// Flags returns the state of this node's memory, which the node broadcasts to its peers.
+// Flags returns the memory state that this node broadcasts to its peers. Leaders react to
+// peers.Pressure by delaying writes, to peers.OverMemory by evicting keys or rejecting writes, and
+// to peers.RepliesFull by not storing more large replies. An outdated node does not report
+// anything.
 func (l *Limiter) Flags() (flags uint16) {
 	if l.Intake.Outdated() {
 		return 0
@@ -46,33 +51,36 @@ func (l *Limiter) Flags() (flags uint16) {
 		return flags
 	}
 	data := max(l.Usage.Data(), 1)
-	steps := max((data-l.Usage.Limit())*stepsPerData/data/4, 1) // a quarter of the excess
+	steps := max((data-l.Usage.Limit())*stepsPerData/data/4, 1) // request a quarter of the excess
 	n := bits.Len64(uint64(steps)) - 1
 	return flags | peers.OverMemory | uint16(n)<<peers.StepShift
 }
 
-// SetMemoryLimit changes the memory limit, in bytes; 0: none.
+// SetMemoryLimit changes the memory limit, in bytes. Zero means no limit.
 func (l *Limiter) SetMemoryLimit(bytes int64) {
 	before := l.Usage.SetLimit(bytes)
 	if before > 0 && (bytes == 0 || bytes > before) {
 		l.flagsValidAt.Store(new(time.Now().Add(flagsDelay)))
 	} else if bytes != before {
-		l.flagsValidAt.Store(nil) // a peer that is full at a higher limit is also full at a lower one
+		l.flagsValidAt.Store(nil) // a peer that was full is still full at a lower limit
 	}
 	if l.OnChange != nil {
 		l.OnChange()
 	}
 }
 
-// flagsDelay is the time that the peers get to report their memory after a limit was raised.
+// flagsDelay is the time that peers are given to report their new memory state, for example after
+// the limit was raised.
 const flagsDelay = 500 * time.Millisecond
 
-// flagsOutdated reports whether the peers' flags may still be about a lower limit. CONFIG SET at a client
-// port raises the limit on all nodes together, and the client's next write may arrive before their new flags.
+// flagsOutdated reports whether the peers' flags may still reflect a previous, lower limit. CONFIG
+// SET on a client port raises the limit on all nodes together, but the client's next write can
+// arrive before their updated flags do.
 func (l *Limiter) flagsOutdated() bool { return isAhead(l.flagsValidAt.Load()) }
 
-// PlacementFull reports whether another node with a replica of a partition has reported that its
-// memory is full. A node without a replica can then refuse a write before the leader does.
+// PlacementFull reports whether another node that hosts a replica of the partition has reported
+// that its memory is full. It lets a node without a replica reject a write early, instead of
+// forwarding it to the leader.
 func (l *Limiter) PlacementFull(partition int) bool {
 	if !l.peers.AnyHasFlag(peers.OverMemory) || l.flagsOutdated() || l.Evictor.enabled() {
 		return false
@@ -89,14 +97,19 @@ func (l *Limiter) PlacementFull(partition int) bool {
 	return false
 }
 
-// FollowersRefuse is Refuses for the other replicas of a partition that this node leads.
+// ShouldRejectForFollowers is like ShouldReject, but checks the followers of a partition that this
+// node leads.
 func (l *Limiter) FollowersRefuse(group Group) bool {
 	return l.peers.AnyHasFlag(peers.OverMemory) && l.admitToFollowers(group.Replicas(), false) == ErrLimit
 }
 
-// admitToFollowers returns ErrLimit or wal.ErrBusy if some of the replicas cannot take more data.
-// checked is set for the commit of a script or transaction, which has passed FollowersRefuse or is exempt
-// from it. Such a write may exceed the limits of the followers by a third.
+// admitToFollowers checks whether the given replicas can accept more data, based on the flags that
+// their nodes have reported. It returns ErrLimit if the write is rejected, and an error that
+// matches wal.ErrBusy if it must wait.
+//
+// checked is true for the commit of a script or transaction, which has either passed
+// ShouldRejectForFollowers already or is exempt from that check. Such a write may exceed a
+// follower's limit by up to a third.
 func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (err error) {
 	if l.flagsOutdated() {
 		return nil

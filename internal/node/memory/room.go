@@ -5,20 +5,22 @@ import (
 	"time"
 )
 
-// A cache is always full, but must still take over the replicas of a lost node. So it first reports a
-// shortage, and the leaders evict keys until the new replica fits.
+// This file frees memory for a new replica. A node that is used as a cache is always full, yet it
+// must be able to take over replicas from a node that was lost. Before it accepts such a replica,
+// it therefore reports a shortage to its peers, and the leaders evict keys until the replica fits.
 
-// roomRequest is a wait for these evictions. It never changes.
+// An evictionRequest tracks a wait for those evictions. It is immutable.
 type roomRequest struct {
-	missing   int64     // the lowest number of missing bytes so far
-	giveUpAt  time.Time // unless that number falls again
-	expiresAt time.Time // unless a leader offers the replica again
+	missing   int64     // smallest shortfall seen so far, in bytes
+	giveUpAt  time.Time // extended whenever the shortfall decreases
+	expiresAt time.Time // extended whenever a leader offers the replica again
 }
 
-// roomTimeout is how long a node waits for evictions that free nothing, for example because no key expires.
+// evictionTimeout is how long a node waits if eviction is not reducing the shortfall, for example
+// because the policy is volatile and none of the keys has an expiry time.
 const roomTimeout = 10 * time.Second
 
-// wantedRoom holds the current roomRequest, or nil.
+// pendingEviction holds the current evictionRequest, or nil if there is none.
 type wantedRoom struct{ request atomic.Pointer[roomRequest] }
 
 func (w *wantedRoom) active() bool {
@@ -26,13 +28,15 @@ func (w *wantedRoom) active() bool {
 	return r != nil && isAhead(&r.giveUpAt) && isAhead(&r.expiresAt)
 }
 
-// EvictsFor reports whether a new replica of this many bytes should wait, because keys are being evicted
-// for it. Call it about once a second until it returns false. [Intake] then decides.
+// EvictsFor requests evictions to make space for a new replica of the given size, and reports
+// whether the replica should wait for them. The caller should call it about once per second until
+// it returns false. At that point, [FollowerAdmission] decides whether to accept the replica.
 func (l *Limiter) EvictsFor(bytes int64) bool {
 	if !l.Intake.Limited() || !l.Evictor.enabled() {
 		return false
 	}
-	// Half of the space below the ceiling stays free, for the entries that follow the snapshot.
+	// Leave half of the space between the limit and the ceiling free for the entries that follow
+	// the snapshot.
 	limit := l.Usage.Limit()
 	missing := l.Usage.Data() + bytes - (limit+Ceiling(l.Usage))/2
 	if missing <= 0 {

@@ -12,39 +12,46 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// sample is a fair sample of the keys on this node, from which the evictor chooses. It has the same
-// window of the hash space in each partition. So a partition with old keys loses many, and one with only
-// new keys none. Each sample continues where the last one has ended.
+// A sample is an unbiased selection of this node's keys, from which the evictor chooses its
+// victims.
+//
+// It covers the same window of the hash space in every partition, and ranks all of the keys
+// together. As a result, a partition with many old keys loses many of them, while a partition with
+// only new keys is left alone. Each window starts where the previous one ended.
 type sample struct {
 	window     store.Window
-	candidates []Victim // in the order of eviction
-	keys       []byte   // memory of their keys
-	led        float64  // the share of the data that this node leads
+	candidates []Victim // in eviction order
+	keys       []byte   // backing storage for the candidates' keys
+	led        float64  // fraction of the data that this node leads
 }
 
-// Victim is a key that may be deleted if it still has this version.
+// A Victim is a key that has been selected for eviction. It is deleted only if it still has the
+// given version.
 type Victim struct {
 	Partition int
 	Key       []byte
 	Version   uint64
 
 	bytes int64
-	rank  float64 // the lowest is evicted first
-	own   bool    // false: another node leads the partition, or the key is too long to keep; Key is nil
+	rank  float64 // lower ranks are evicted first
+	// own reports whether this node can evict the key. It is false, and Key is nil, if another node
+	// leads the partition or there was no space left to store the key.
+	own bool
 }
 
 const (
 	minSample         = 256
-	maxVictims        = 1024    // of one round
-	perVictim         = 8       // candidates in a sample
-	maxSampleKeyBytes = 4 << 20 // of the candidates
-	// A leader skips some rounds if other leaders have better candidates: see choose.
+	maxVictims        = 1024    // per round
+	perVictim         = 8       // candidates sampled for each victim
+	maxSampleKeyBytes = 4 << 20 // total size of the candidates' keys
+	// These are the numbers of rounds that a leader skips when other leaders have better
+	// candidates. See choose.
 	yieldLargeRounds = 3
 	yieldNewRounds   = 30
 )
 
-// refill replaces the sample by one from which need bytes can be evicted. It returns false if the policy
-// allows no key of these partitions.
+// refill takes a new sample that is large enough to evict need bytes. It returns false if the
+// partitions do not contain any key that the policy allows to be evicted.
 func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) bool {
 	var entries, eligible int
 	var data, led int64
@@ -73,14 +80,14 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 			switch {
 			case p.Protects(c.Key):
 				return
-			case database.IsStaging(c.Key): // its client is still writing it, or it expires soon
+			case database.IsStaging(c.Key): // a client is still writing it, or it expires soon
 				return
 			case !p.Leads:
 			case len(s.keys)+len(c.Key) <= maxSampleKeyBytes:
 				s.keys = append(s.keys, c.Key...)
 				add.own = true
 				add.Key = s.keys[len(s.keys)-len(c.Key):]
-			case add.rank < best: // of many long keys, only the best ones so far
+			case add.rank < best: // the buffer is full, so copy only the best keys so far
 				add.own = true
 				add.Key = bytes.Clone(c.Key)
 			}
@@ -94,7 +101,7 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 	return true
 }
 
-// eligible returns the number of entries of a table that may be evicted.
+// eligible returns the number of entries in a table that the policy allows to be evicted.
 func (p *evictionPolicy) eligible(st *store.Stats) int {
 	if p.volatile {
 		return st.Expiring
@@ -102,7 +109,8 @@ func (p *evictionPolicy) eligible(st *store.Stats) int {
 	return st.Entries
 }
 
-// rank orders the candidates. index is the newest version in the candidate's partition.
+// rank returns a candidate's position in the eviction order. Lower ranks are evicted first, and
+// expired keys come before all others. index is the newest version in the candidate's partition.
 func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float64 {
 	switch {
 	case command.Expired(c.ExpireAt, now):
@@ -112,22 +120,29 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 	case p.order == "ttl":
 		return float64(c.ExpireAt)
 	}
-	// Within a generation, the earliest write goes first. After a restart, only this order is known.
+	// LRU and LFU evict the oldest generation first, where a key's age is the number of generations
+	// since it was last used. Within a generation, the key that was written earliest goes first.
+	// After a restart, that is the only order that is known.
 	written := float64(c.Version) / float64(max(index, c.Version)+1)
 	return written - float64(c.Age)
 }
 
-// choose returns the first candidates that this node leads, up to its share of need bytes, because
-// the other leaders see the same shortage. idle is the number of rounds in which the other leaders
-// have not ended the shortage.
+// choose returns the lowest-ranked candidates in the partitions that this node leads. The other
+// leaders see the same shortage, so it selects only this node's share of the need bytes.
+//
+// choose may return nothing in order to let leaders with better candidates go first. idle is the
+// number of consecutive rounds in which it has done so without the shortage being resolved. Once
+// idle is large enough, this node stops yielding.
 func (s *sample) choose(need, limit int64, idle int) (victims []Victim) {
-	// A leader with only new keys does not evict them while other leaders have old keys.
+	// Consider only the better half at first, so that a leader with only new keys does not evict
+	// them while other leaders still have old ones.
 	considered := (len(s.candidates) + 1) / 2
 	if idle >= yieldNewRounds {
 		considered = len(s.candidates)
 	}
 	maxCount := min(max(len(s.candidates)/4, 1), maxVictims)
-	if s.led < 1 && limit > 0 { // the others' deletions arrive a round late, so large rounds overshoot
+	// The other leaders' deletions arrive a round late, so a large round would evict too much.
+	if s.led < 1 && limit > 0 {
 		need = min(need, max(limit/48, need/4))
 	}
 	need = int64(math.Ceil(float64(need) * s.led))
@@ -136,7 +151,8 @@ func (s *sample) choose(need, limit int64, idle int) (victims []Victim) {
 		if !c.own {
 			continue
 		}
-		// One large key is enough for all leaders, so the leader of the first candidate goes first.
+		// A single large key can resolve the shortage for everyone, so yield to the leader that has
+		// the best candidate.
 		if c.bytes > limit/64 && limit > 0 && !s.candidates[0].own && idle < yieldLargeRounds {
 			break
 		}

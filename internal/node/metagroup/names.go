@@ -8,11 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// The transport, Raft and the meta state machine know nodes only by their ids. Their texts get the names
-// here, on the way to a person: in the node's log, and in the refusal of a command.
+// The transport, Raft and the meta state machine identify nodes only by ID. This file substitutes
+// node names for the IDs just before a message reaches a person, either in the node's log or in the
+// error for a rejected command.
 
-// NameOf returns the name of a member, or of a node that was removed since this process has started. For
-// any other node it returns the first digits of the id.
+// NameOf returns the name of a current member, or of a member that was removed while this process
+// was running. For any other node, it returns the first eight digits of the ID.
 func (r *Replica) NameOf(id ring.NodeID) string {
 	if view := r.View(); view != nil && view.Member(id) != nil {
 		return view.NameOf(view.Member(id))
@@ -23,7 +24,8 @@ func (r *Replica) NameOf(id ring.NodeID) string {
 	return id.String()[:8]
 }
 
-// publish makes the state the view, and keeps the names of the members that have left. mu is held.
+// publish makes a copy of the current state available to View, and records the names of any members
+// that were removed. r.mu must be held.
 func (r *Replica) publish() {
 	if old := r.View(); old != nil && len(old.Members) != len(r.state.Members) {
 		for _, m := range old.Members {
@@ -38,19 +40,20 @@ func (r *Replica) publish() {
 	r.view.Store(r.state.Clone())
 }
 
-// nodeInText includes the word before the id, because an id elsewhere may be part of a path.
+// nodeInText matches a node ID in a message. It requires the preceding word "node", because an ID
+// in any other position may be part of a file path.
 var nodeInText = regexp.MustCompile(`node [0-9a-f]{32}`)
 
-// WithNames replaces each "node ID" in a text with "node NAME".
+// WithNames returns text with each "node ID" replaced by "node NAME".
 func (r *Replica) WithNames(text string) string {
 	return nodeInText.ReplaceAllStringFunc(text, func(match string) string {
-		id, _ := ring.ParseNodeID(match[len("node "):]) // the pattern has checked it
+		id, _ := ring.ParseNodeID(match[len("node "):]) // cannot fail, because the pattern matched
 		return "node " + r.NameOf(id)
 	})
 }
 
-// Logger returns a logger that writes to l, with names in place of the ids of nodes: in values of the type
-// ring.NodeID, in texts and in errors.
+// Logger returns a logger that writes to l after replacing node IDs with names. It rewrites
+// attributes whose values are strings, errors or ring.NodeIDs.
 func (r *Replica) Logger(l *slog.Logger) *slog.Logger { return slog.New(namingHandler{l.Handler(), r}) }
 
 type namingHandler struct {

@@ -138,7 +138,7 @@ func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testi
 	}
 }
 
-// supervisor is the owner of a loop that has only the meta group.
+// supervisor is a stub supervisor for a Raft loop that runs only the meta group.
 type supervisor struct{ raftgroup.DiskMonitor }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}
@@ -146,8 +146,8 @@ func (supervisor) Refusal(uint32) error            { return errors.New("no leade
 func (supervisor) Changed(uint32)                  {}
 func (supervisor) Maintain()                       {}
 
-// runAlone makes r the only replica of a meta group, and runs it with a log in memory until the test ends or
-// stop is called.
+// runAlone bootstraps r as the only replica of a meta group, and runs it on an in-memory log until
+// the test finishes or stop is called.
 func runAlone(t *testing.T, loop *raftgroup.Loop, r *Replica, state *meta.State) (stop func()) {
 	t.Helper()
 	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10, OnDurable: loop.Durable},

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Propose executes op in the meta group, and returns the result when this node has applied it. After an
-// error, op may still take effect.
+// Propose submits op to the meta group, waits until this node has applied it, and returns the
+// result. If Propose returns an error, op may still take effect.
 func (r *Replica) Propose(ctx context.Context, op meta.Op) (meta.Result, error) {
 	var id meta.RequestID
 	if _, err := io.ReadFull(r.rand, id[:]); err != nil {
@@ -23,15 +23,16 @@ func (r *Replica) Propose(ctx context.Context, op meta.Op) (meta.Result, error) 
 	return r.ProposeAs(ctx, id, op)
 }
 
-// TryPropose is Propose for background work that is repeated anyway: it gives up after five seconds.
+// TryPropose is like Propose, but gives up after five seconds. It is meant for background work that
+// will be retried anyway.
 func (r *Replica) TryPropose(ctx context.Context, op meta.Op) (meta.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return r.Propose(ctx, op)
 }
 
-// ProposeAs is Propose with an idempotency key: if the group has executed a command with this id,
-// it returns that result.
+// ProposeAs is like Propose, but uses id as the idempotency key. If the group has already executed
+// a command with that key, ProposeAs returns the earlier result.
 func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) (meta.Result, error) {
 	if err := r.checkVersion(op); err != nil {
 		return meta.Result{Code: meta.Invalid, Text: err.Error()}, nil
@@ -54,7 +55,8 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 		r.loop.Do(func() { r.loop.ProposeMeta(ctx, entry) })
 		select {
 		case <-time.After(time.Second):
-			// Propose it again, because a forwarded proposal can be lost. The id ensures that it counts only once.
+			// Propose the command again, because a forwarded proposal can be lost. The idempotency
+			// key ensures that it takes effect only once.
 		case result := <-outcome:
 			result.Text = r.WithNames(result.Text)
 			return result, nil
@@ -62,14 +64,15 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 			return meta.Result{}, fmt.Errorf(
 				"the meta group has not agreed to %s in time: has it a leader and a majority? %w",
 				meta.OpName(op), ctx.Err())
-		case <-r.loop.Done(): // the node is stopping or has failed
+		case <-r.loop.Done(): // the node is shutting down or has failed
 			return meta.Result{}, nodeapi.ErrClosed
 		}
 	}
 }
 
-// Commit is Propose for a command of an administrator. It returns the text of the result. A refusal is an
-// error, and each error has a status for the client.
+// Commit is like Propose, but is meant for an administrator's commands. It returns the text of the
+// result, and turns a rejection by the state machine into an error. Every error carries a status
+// for the client.
 func (r *Replica) Commit(ctx context.Context, op meta.Op) (string, error) {
 	result, err := r.Propose(ctx, op)
 	if err != nil {
@@ -81,8 +84,8 @@ func (r *Replica) Commit(ctx context.Context, op meta.Op) (string, error) {
 	return result.Text, nil
 }
 
-// Sync returns true when this node has applied all commands that the meta group had committed before the
-// call (ReadIndex). It returns false after the timeout.
+// Sync waits until this node has applied all commands that the meta group had committed before the
+// call, using Raft's ReadIndex. It returns false if that does not happen within the timeout.
 func (r *Replica) Sync(ctx context.Context, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -100,7 +103,8 @@ func (r *Replica) Sync(ctx context.Context, timeout time.Duration) bool {
 	}
 }
 
-// StartSync starts one attempt of Sync. The caller may ignore the channel with the outcome.
+// StartSync starts a single attempt at Sync, and returns a channel that receives whether it
+// succeeded. The caller may ignore the channel.
 func (r *Replica) StartSync() <-chan bool {
 	w := syncWaiter{r, make(chan bool, 1)}
 	if !r.loop.Read(raftgroup.Read{Waiter: w}) {
@@ -109,11 +113,12 @@ func (r *Replica) StartSync() <-chan bool {
 	return w.ok
 }
 
-// Current reports whether a Sync has succeeded since the node has started. Until then, View may be as old as
-// the node's last stop. For example, it may lack a replica that the node has been given since.
+// Current reports whether a Sync has succeeded since the node started. Until then, View may still
+// reflect the state at the node's last shutdown. For example, it may be missing a replica that has
+// since been assigned to the node.
 func (r *Replica) Current() bool { return r.current.Load() }
 
-// syncWaiter gets the outcome of a linearizable read.
+// syncWaiter receives the outcome of a linearizable read.
 type syncWaiter struct {
 	r  *Replica
 	ok chan bool
@@ -126,7 +131,8 @@ func (w syncWaiter) Done() {
 
 func (w syncWaiter) Failed(error) { w.ok <- false }
 
-// checkVersion returns an error if a member could not apply a command, or would ignore a setting.
+// checkVersion returns an error if op requires a newer cluster version, because some member would
+// then be unable to apply the command or would ignore the setting.
 func (r *Replica) checkVersion(op meta.Op) error {
 	if set, ok := op.(*meta.SetSetting); ok {
 		return r.Version.Check("the setting "+set.Key, newerSettings[set.Key])

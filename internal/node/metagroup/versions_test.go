@@ -9,7 +9,7 @@ import (
 )
 
 func TestDefinitions_EachSettingThatRelease030LacksHasAVersion(t *testing.T) {
-	// The settings of release 0.3.0.
+	// These are the settings that release 0.3.0 supports.
 	first := strings.Fields(`replicas move-rate max-moves replace-after auto-split split-bytes split-rate
 		partitions-per-node leaders keyspace-events archive archive-keep verify-interval min-replicas idle-time`)
 	for _, d := range Definitions() {

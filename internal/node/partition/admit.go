@@ -13,28 +13,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file decides whether a write may enter the log. Every write passes the method admit of its sequencer, also on
-// the shortcuts. So a new limit of a node or a partition goes here: into admitWriter if it holds in both modes.
-// After an error, nothing was executed. wal.ErrBusy is backpressure: the caller tries again soon.
+// This file decides whether a write may enter the log. Every write goes through its sequencer's
+// admit method, even on the fast paths, so this is the place for any new limit on a node or
+// partition. A limit that applies to both standalone and Raft partitions belongs in admitWriter. An
+// error from admit means that nothing was executed. wal.ErrBusy signals backpressure, and the
+// caller should retry shortly.
 //
-// A check is outside admit only if it needs information that admit lacks. In the order in which a write meets them:
+// A check is located elsewhere only if it needs information that admit does not have. In the order
+// in which a write encounters them, those checks are:
+//   - engine/admit.go checks what requires the request: the user's permissions, the sizes of the
+//     arguments, and keys that a job has reserved. It also makes early checks of leadership and
+//     memory.
+//   - engine/optimistic checks a job's commands as they run. It applies the same permissions and
+//     size limits (workspace.admit), and limits the memory for the job's copies and its stored
+//     reply.
+//   - sideloads.go checks the disk space for a large value, whose file is written before the
+//     partitions are locked.
+//   - On a standalone node, wal.Log.Append checks the log's queue, disk space and record size. All
+//     partitions share the log, so only the log's own lock can make the check and the append
+//     atomic.
+//   - Package raftgroup rechecks what may have changed while the proposal was waiting for the loop:
+//     leadership and a transaction's locks (propose.go), and disk space (full_disk.go, which calls
+//     NoSpace).
+//   - statemachine/apply.go rejects entries for reasons that depend on earlier entries in the log,
+//     so that all replicas reach the same decision.
 //
-//	engine/admit.go          needs the request: the user's rights, the sizes of arguments, a key that a job has
-//	                         reserved. It also checks leader and memory early
-//	engine/optimistic        needs a job's commands as they run: the same rights and sizes (workspace.admit), and
-//	                         the memory for the job's copies and for its stored reply
-//	sideloads.go             disk space for a large value, whose file is written before the partitions are locked
-//	wal.Log.Append           on a standalone node: the log's queue, disk and record size, which all partitions
-//	                         share. Only the log's own lock makes the check and the append one step
-//	raftgroup                what has changed while the proposal waited for the loop: the leader and a
-//	                         transaction's locks (propose.go), and disk space (full_disk.go, which calls NoSpace)
-//	statemachine/apply.go    depends on earlier entries of the log, so all replicas must decide alike: see refuse
-//
-// The caller holds the locks that order the writes of all partitions involved. So CloseTables cannot remove a
-// table during an admitted write.
+// The caller of admit holds the locks that order the writes of all partitions involved. This
+// prevents CloseTables from closing a table during an admitted write.
 
-// admitWriter has the rules of both modes about who may write: nobody on a node that is starting or closing, only
-// the source on a standby, and only the owner during a WriteLock. writes has the ops of the part.
+// admitWriter checks who is allowed to write, which is the same for standalone and Raft partitions.
+// A node that is starting or shutting down rejects all writes, a standby accepts only the writes
+// from its source, and a partition with a WriteLock accepts only those from the lock's owner.
+// writes contains the part's ops.
 func (s *Set) admitWriter(part *Part, writes []byte) error {
 	if !s.Ready() {
 		return wal.ErrClosed
@@ -54,8 +64,8 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 	return nil
 }
 
-// admit checks a write on a standalone node, which only needs memory. The log itself refuses a record that it
-// has no space for.
+// admit checks a write on a standalone node. Beyond admitWriter, it only has to check memory,
+// because the log itself rejects a record for which there is no space.
 func (w standaloneWriter) admit(parts []Part) error {
 	var growth command.Growth
 	for i := range parts {
@@ -75,19 +85,22 @@ func (w standaloneWriter) admit(parts []Part) error {
 	return err
 }
 
-// admitsInPlace reports whether a request may change a table before it is logged (inplace.go). The request may turn
-// out to write, and to need memory. It may also only read, so it must not set WriteLock.Wanted. If the answer is no,
-// the request takes the plain path, which gives the reason.
+// admitsInPlace reports whether a request may modify a table before it is logged (see inplace.go).
+// At this point we do not know what the request will do. It may write and need memory, so the node
+// must not be under memory pressure. It may also be read-only, so this check must not set
+// WriteLock.Wanted. If the result is false, the request falls back to the regular path, which
+// reports the reason.
 func (w standaloneWriter) admitsInPlace(p *Partition) bool {
 	return w.Ready() && !w.Standby.On() && p.writeLock == nil && !w.Limiter.UnderPressure()
 }
 
-// admit checks a write to a Raft group, which needs its leader, enough voters, space in the queue, and disk
-// space and memory on its replicas.
+// admit checks a write to a Raft group. This node must be the leader, the group must have enough
+// voters, the proposal queue must have space, and the replicas must have enough disk space and
+// memory.
 func (w raftWriter) admit(part *Part) (err error) {
 	p := part.Partition
 	writes := part.Entry
-	message, _ := part.Sink.(*messageWaiter) // nil unless Participate is the caller
+	message, _ := part.Sink.(*messageWaiter) // nil unless called from Participate
 	if message != nil {
 		writes = message.writes
 	}
@@ -102,7 +115,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 		return ErrClockBehind
 	case !p.raft.Leads() && !p.transferringLeadership():
 		return w.Reader.Leader(p)
-	case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
+	case message != nil && message.unlimited: // the message finishes a transaction and releases its locks
 		return nil
 	}
 	if !w.hasEnoughVoters(p) && isClientWrite(writes, part.Sink) {
@@ -129,19 +142,20 @@ func (w raftWriter) admit(part *Part) (err error) {
 	return p.limitMemoryWait(err)
 }
 
-// SetMinReplicas takes the number of voters that a write needs from a new state of the meta group.
-// It returns the previous meta.State.MinReplicas, or 0 at the first call.
+// SetMinReplicas updates the number of voters that a write requires from a new meta group state. It
+// returns the previous value of meta.State.MinReplicas, or 0 on the first call.
 func (s *Set) SetMinReplicas(view *meta.State) (previous int) {
 	s.forming.Store(view.Forming() > 0)
 	return int(s.minReplicas.Swap(int32(view.MinReplicas())))
 }
 
-// hasEnoughVoters reports whether a write to p would reach as many disks as the cluster promises.
+// hasEnoughVoters reports whether a write to p would be stored on as many replicas as the cluster
+// guarantees.
 func (s *Set) hasEnoughVoters(p *Partition) bool {
 	return !s.forming.Load() && len(p.raft.Configuration().Voters) >= int(s.minReplicas.Load())
 }
 
-// queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or to be applied.
+// queueSpaceFor returns a wal.BusyError if too much data is waiting to be committed or applied.
 func (w raftWriter) queueSpaceFor(p *Partition) error {
 	loop := w.raftLoop
 	switch pendingBytes := loop.PendingBytes(); {
@@ -152,25 +166,29 @@ func (w raftWriter) queueSpaceFor(p *Partition) error {
 		return wal.BusyError("the Raft logs in memory exceed their share by log-queue-bytes; " +
 			"try again, and look for a node that lags in vega-client cluster status")
 	case pendingBytes >= w.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
-		// A partition that makes no progress leaves the rest of the queue to the others.
+		// Do not let a partition that is not making progress fill the rest of the queue, which the
+		// other partitions need.
 		return wal.BusyError("the partition makes no progress, and half of log-queue-bytes is in use; " +
 			"try again, and see vega-client cluster status")
 	}
 	return nil
 }
 
-// isClientWrite reports whether an entry changes keys for a client. Three kinds of entries do not. The node's own
-// entries have no sink, and change only what has expired. Some messages of two-phase commit have no writes, such
-// as the empty transaction that marks the moment of a backup (its barrier). And the beginning of a watch changes
-// no key.
+// isClientWrite reports whether an entry modifies keys on behalf of a client. Three kinds of
+// entries do not:
+//   - The node's own entries, which have no sink and modify only expired data.
+//   - Two-phase commit messages without writes, such as the empty transaction (the barrier) that
+//     marks the point in time of a backup.
+//   - An entry that starts a watch.
 func isClientWrite(writes []byte, sink Waiter) bool {
 	_, watches := command.WatchOf(writes)
 	return writes != nil && sink != nil && !watches
 }
 
-// tooLarge reports whether an entry exceeds MaxRecordBytes. Stored replies may add as much again,
-// because a script can both write and return a value of the largest size. Only the
-// format limits the commit of a job, whose memory is reserved on all replicas: see transactions.Manager.ReserveMemory.
+// tooLarge reports whether an entry exceeds MaxRecordBytes. A stored reply may add up to the same
+// amount again, because a script can both write and return a value of the maximum size. A job's
+// commit is limited only by the log's format, because its memory has been reserved on all replicas
+// (see transactions.Manager.ReserveMemory).
 func (w raftWriter) tooLarge(entry []byte) bool {
 	size := int64(len(entry))
 	limit := w.MaxRecordBytes
@@ -178,14 +196,14 @@ func (w raftWriter) tooLarge(entry []byte) bool {
 		return false
 	}
 	if w.Commands.IsCommit(entry) {
-		const prepareBytes = 1 << 20 // for the other fields of a txn.Prepare
+		const prepareBytes = 1 << 20 // allowance for the other fields of a txn.Prepare
 		return size > wal.FormatRecordBytes-prepareBytes
 	}
 	return size-min(command.OnceBytes(entry), limit) > limit || size > wal.FormatRecordBytes
 }
 
-// spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks. lacks
-// means that the write does not fit into this node's log.
+// spaceFor returns an error if the replicas do not have enough disk space for a write to p (see
+// raftgroup.Disks). logFull indicates that the write does not fit in this node's log.
 func (w *Writer) spaceFor(p *Partition, lacks bool) error {
 	s := w.set
 	full := s.Own.HasFlag(peers.DiskFull)
@@ -196,7 +214,7 @@ func (w *Writer) spaceFor(p *Partition, lacks bool) error {
 		Self:       s.Leaders.Self(),
 		Full:       full || lacks,
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
-		// A silent node cannot store the write either.
+		// Treat a silent node like a full one, because it cannot store the write either.
 		PeerFull: func(node ring.NodeID) bool { return s.Peers.HasFlag(node, peers.DiskFull) || s.Peers.Silent(node) },
 	}
 	if full {
@@ -209,8 +227,8 @@ func (w *Writer) spaceFor(p *Partition, lacks bool) error {
 	return err
 }
 
-// NoSpace repeats admit's check of the disks for a proposal that still waits in the inbox. It implements that
-// method of raftgroup.DiskMonitor.
+// NoSpace implements raftgroup.DiskMonitor. It repeats admit's disk space check for a proposal that
+// is still waiting in the inbox.
 func (w *Writer) NoSpace(group uint32, lacks bool) error {
 	return w.spaceFor(w.set.all[group-1], lacks)
 }

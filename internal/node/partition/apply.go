@@ -11,24 +11,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 )
 
-// This file has the second half of a replicated write. When a majority of the replicas has its entry, the Raft
-// loop of each replica calls machine.Apply. On the leader, the write's Waiter gets the results during that call,
-// and the loop then calls its Done. That is the acknowledgement: now the reply may be sent.
+// This file contains the second half of the replicated write path, which starts in propose.go. Once
+// a majority of the replicas have stored an entry, each replica's Raft loop calls machine.Apply. On
+// the leader, the write's Waiter receives the results during that call. The loop then calls the
+// waiter's Done method, which acknowledges the write and allows the reply to be sent.
 
-// machine is the raftgroup.Machine of a partition.
+// machine adapts a partition to the raftgroup.Machine interface.
 type machine struct {
 	p       *Partition
 	onSplit func(parent *Partition, child *fork.Fork)
 }
 
-// Apply applies a write.
+// Apply applies a committed entry to the partition. If w is a command.Sink, it receives the
+// results.
 func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) error {
 	p := m.p
 	sink, _ := w.(command.Sink)
 	p.raft.BeginApply(index, command.MayTakeLong(entry))
 	p.mu.Lock()
 	if w != nil {
-		p.raft.Lap() // starts the first one
+		p.raft.Lap() // start timing the first command
 	}
 	f, err := p.apply(index, term, entry, sink)
 	if err == nil && command.IsVerify(entry) {
@@ -57,7 +59,7 @@ func (m *machine) logTime() int64 {
 	return m.p.group.Timestamp()
 }
 
-// Advance records an entry without data.
+// Advance records an applied entry that does not contain a write, such as a configuration change.
 func (m *machine) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	m.p.mu.Lock()
 	m.p.advance(index, term, conf)
@@ -65,7 +67,7 @@ func (m *machine) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	m.p.raft.SetApplied(index)
 }
 
-// Refusal returns the error for the client.
+// ClientError converts the reason why a proposal failed into the error that the client receives.
 func (m *machine) Refusal(err error) error {
 	if errors.Is(err, raftgroup.ErrUnknown) {
 		return ErrUnknownOutcome
@@ -77,16 +79,17 @@ func (m *machine) Refusal(err error) error {
 		return to
 	}
 	if errors.Is(err, statemachine.ErrMoved) {
-		return ErrNoLeader // the key's new partition is about to elect one
+		return ErrNoLeader // the key's new partition is about to elect a leader
 	}
 	return NoLeaderError(m.p.Number)
 }
 
-// apply applies an entry to p. f is the partition that the entry creates; nil: none. p.mu is held,
-// or no other goroutine uses p.
+// apply applies an entry to p. If the entry splits p, f describes the new partition, and otherwise
+// it is nil. The caller must hold p.mu or have exclusive access to p.
 //
-// The entry passes three layers: recorder.Track.Apply records its effects for the change log,
-// statemachine.Group.Apply advances the log time and detects retries, and command.Applier.Apply changes the table.
+// The entry passes through three layers. recorder.Track.Apply records its effects in the change
+// log, statemachine.Group.Apply advances the log time and detects retries, and
+// command.Applier.Apply modifies the table.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)

@@ -8,11 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ErrNoChangeLog is the error of a node that keeps no change log. Never change it.
+// ErrNoChangeLog is returned by a node that does not record a change log. Callers must not modify
+// it.
 var ErrNoChangeLog = wire.NewError(wire.Unsupported,
 	"this node keeps no change log: it needs a data directory, and a setting history other than 0")
 
-// Track returns the partition's change log; nil: the node records none.
+// Track returns the partition's change log, or nil if the node does not record one.
 func (p *Partition) Track() *recorder.Track {
 	if p.set.discarded.Load() {
 		return nil
@@ -25,22 +26,25 @@ func (p *Partition) Track() *recorder.Track {
 	return t
 }
 
-// applyAndRecord is statemachine.Group.Apply. p.mu is held, or no other goroutine uses p.
+// applyAndRecord calls statemachine.Group.Apply and records the entry's effects in the change log.
+// The caller must hold p.mu or have exclusive access to p.
 func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
 	e := &recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
 	p.joined = nil
 	return p.Track().Apply(p.group, p.Table, e, sink)
 }
 
-// advance is statemachine.Group.Advance. p.mu is held, or no other goroutine uses p.
+// advance calls statemachine.Group.Advance and advances the change log to match. The caller must
+// hold p.mu or have exclusive access to p.
 func (p *Partition) advance(index, term uint64, conf *raftgroup.Configuration) {
 	p.group.Advance(index, term, conf)
 	p.Track().Advance(p.group)
 }
 
-// ChangeLog returns the change log of this node's replica, also of one that was removed, and the position that the
-// replica has reached. Records may not be safe in the log yet: see Latest. It waits for an entry that is being
-// applied. The error is ErrNoChangeLog.
+// ChangeLog returns the change log of this node's replica, and the position that the replica has
+// reached. It works even if the replica has been removed. The newest records may not be safe in the
+// write-ahead log yet (see Latest). ChangeLog blocks while an entry is being applied. The only
+// possible error is ErrNoChangeLog.
 func (p *Partition) ChangeLog() (t *recorder.Track, end changelog.End, err error) {
 	if t = p.Track(); t == nil {
 		return nil, end, ErrNoChangeLog
@@ -59,15 +63,16 @@ func (p *Partition) ChangeLog() (t *recorder.Track, end changelog.End, err error
 	return t, end, nil
 }
 
-// Lineage returns the timelines of the log: see changelog.End.
+// Timelines returns the log's timeline history. See changelog.End.
 func (p *Partition) Lineage() changelog.Lineage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lineage()
 }
 
-// lineage returns the timelines of the log. On a restarted single node it includes the one that the next write will
-// start, because a position beyond the end of the log is from another one. p.mu is held.
+// timelines returns the log's timeline history. On a standalone node that has restarted, the
+// history includes the timeline that the next write will begin, because any position beyond the end
+// of the log must come from a different timeline. p.mu must be held.
 func (p *Partition) lineage() changelog.Lineage {
 	if p.Mode() != ModeStandalone || !p.needsTimeline() {
 		return p.group.Lineage()
@@ -75,8 +80,9 @@ func (p *Partition) lineage() changelog.Lineage {
 	return p.group.Lineage().With(changelog.Branch{Timeline: p.set.Timeline, From: p.group.Last() + 1})
 }
 
-// ReadChangeLog is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
-// is missing. The page has a lineage, unless it ends after the replica's last entry.
+// ReadChangeLog is like recorder.Track.Read, but fills in what the replica knows from its own state
+// when change log files are missing. As a result, it reports a gap only if an actual change is
+// missing. The page includes the timeline history, unless it ends beyond the replica's last entry.
 func (p *Partition) ReadChangeLog(
 	after uint64, search *changelog.Search,
 ) (page changelog.Page, atEnd bool, err error) {

@@ -8,9 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Confirm executes wire.AdminConfirm, on which WAIT and WAITAOF rely. Each replica with some of the slots passes a
-// read barrier (ReadIndex). After that it has applied every write that was acknowledged before the call, and a
-// replica applies only entries that are in its own log. With sync, that log is then synced under every policy.
+// Confirm implements wire.AdminConfirm, which WAIT and WAITAOF use to find out where earlier writes
+// are stored.
+//
+// Each local replica that serves any of the given slots passes a read barrier (ReadIndex). At that
+// point it has applied every write that was acknowledged before the call. Since a replica applies
+// only entries that are in its own log, the log contains those writes too. If sync is true, Confirm
+// then syncs the log, regardless of the fsync policy.
 func (s *Set) Confirm(ctx context.Context, slots ring.SlotSet, sync bool) (confirmed []wire.Confirmation) {
 	ctx, cancel := context.WithTimeout(ctx, wire.ConfirmTimeout)
 	defer cancel()
@@ -30,7 +34,7 @@ func (s *Set) Confirm(ctx context.Context, slots ring.SlotSet, sync bool) (confi
 			}
 			c = s.describeReplica(GroupID(number), sync)
 		}
-		c.First, c.Last = s.slots.Load().Range(number) // the replica may just have applied a split
+		c.First, c.Last = s.slots.Load().Range(number) // reload, as the replica may have just split
 		confirmed = append(confirmed, c)
 	}
 	if sync && (!s.Log.persistent || s.Log.wal.Sync(ctx) != nil) {
@@ -39,9 +43,10 @@ func (s *Set) Confirm(ctx context.Context, slots ring.SlotSet, sync bool) (confi
 	return confirmed
 }
 
-// describeReplica returns the role of a replica that has passed its barrier. A leader also counts the
-// acknowledgements of its followers, which may be slow to reply for themselves. An
-// acknowledgement does not prove a sync.
+// describeReplica returns the confirmation of a replica that has passed its read barrier. A leader
+// also counts the followers that have acknowledged its entries, because they may be slow to reply
+// themselves. It does not count them if sync is true, since an acknowledgement does not prove that
+// the follower has synced.
 func (s *Set) describeReplica(group uint32, sync bool) (c wire.Confirmation) {
 	s.raftLoop.DoAndWait(func() {
 		st, _ := s.raftLoop.Host().Status(group)

@@ -1,88 +1,106 @@
-// Package partition has a node's replicas of the partitions, and the way of each write and read to them.
+// Package partition implements a node's replicas of the partitions, and the paths that writes and
+// reads take to reach them.
 //
 //	set := partition.NewSet(config)
-//	…                                                         // recovery fills the partitions
+//	…                                                          // recovery loads the partitions
 //	set.SetReady(true)
 //	p := set.Partition(key)
-//	pos, err := set.Writer.Submit(p, set.Now(), entry, waiter) // a write
-//	grant, err := set.Reader.BeginRead(p, level, 0, waiter)    // a read barrier; then read p.Table
+//	pos, err := set.Writer.Submit(p, set.Now(), entry, waiter) // write
+//	grant, err := set.Reader.BeginRead(p, level, 0, waiter)    // read barrier; then read p.Table
 //
-// A Partition joins a table (package store) with its state machine (package statemachine). Config.Raft selects what
-// orders the writes of all partitions: a Raft group (package raftgroup), or on a standalone node a lock. Other
-// packages decide which replicas a node has, and when they are split, saved or replaced.
+// A [Partition] combines a table of keys (package store) with the state machine that modifies it
+// (package statemachine). A [Set] holds all partitions of a node. Config.Raft selects how writes
+// are ordered: by one Raft group per partition (package raftgroup), or, on a standalone node, by a
+// lock. Other packages decide which replicas a node hosts, and when they are split, saved or
+// replaced.
 //
-// # A replicated write
+// # Replicated writes
 //
-//  1. The client's goroutine calls raftWriter.Submit (propose.go). It takes Partition.proposing, and calls admit,
-//     which decides whether the write may enter the log. A new limit goes there (admit.go).
-//  2. raftWriter.propose gives the entry its timestamp, and puts it into the inbox of the Raft loop. Submit returns.
-//  3. The loop appends the entry to the log, and sends it to the followers. It is committed when a majority of the
-//     replicas has stored it as durably as the fsync policy requires.
-//  4. On each replica, the loop calls machine.Apply (apply.go), which takes Partition.mu and changes the table.
-//  5. On the leader, the write's Waiter has got the results by then, and the loop calls its Done. This is where the
-//     write is acknowledged.
+//  1. The client's goroutine calls raftWriter.Submit (propose.go), which locks Partition.proposing
+//     and calls admit to decide whether the write may enter the log. Any new limit on writes
+//     belongs there (admit.go).
+//  2. raftWriter.propose sets the entry's timestamp and adds the entry to the Raft loop's inbox.
+//     Submit then returns.
+//  3. The loop appends the entry to the log and sends it to the followers. The entry is committed
+//     once a majority of the replicas have stored it as durably as the fsync policy requires.
+//  4. On each replica, the loop calls machine.Apply (apply.go), which locks Partition.mu and
+//     modifies the table.
+//  5. On the leader, the write's [Waiter] receives the results during that call. The loop then
+//     calls the waiter's Done method, which acknowledges the write.
 //
-// Each Waiter is notified once, by Done or by Failed. ErrUnknownOutcome means that the write may still take effect;
-// after any other error it was not executed. A LeaderWaiter can choose to be acknowledged as soon as the leader's
-// own record is durable. A write to several partitions needs a transaction (participant.go).
+// Each Waiter is notified exactly once, through either Done or Failed. [ErrUnknownOutcome] means
+// that the write may still take effect, and any other error means that it was not executed. A
+// [LeaderWaiter] can opt to be acknowledged as soon as the leader's own log record is durable. A
+// write that spans several partitions requires a transaction, which uses two-phase commit
+// (participant.go).
 //
-// # A standalone write
+// # Standalone writes
 //
-// standaloneWriter.Submit takes Partition.mu, calls admit, appends the entry to the log, and applies it immediately
-// (standalone.go). That takes microseconds. Making the log safe takes longer, so only the reply waits for it:
+// standaloneWriter.Submit locks Partition.mu, calls admit, appends the entry to the log, and
+// applies it immediately (standalone.go). All of this takes microseconds. Persisting the log takes
+// much longer, so only the reply waits for it:
 //
-//	pos, err := writer.Submit(p, now, entry, sink)  // applied; sink has the results
-//	log.FlushLog(pos)                               // once for many writes: start to make the log safe
-//	log.Safe(pos)                                   // true: replies that depend on pos may be sent
-//	log.NotifyDurable(pos, f)                       // otherwise f is called later
+//	pos, err := writer.Submit(p, now, entry, sink)  // applies the entry and passes the results to sink
+//	log.FlushLog(pos)                               // starts persisting the log; one call covers many writes
+//	log.Safe(pos)                                   // if true, replies that depend on pos may be sent
+//	log.NotifyDurable(pos, f)                       // otherwise, wait for the call to f
 //
-// The fsync policy decides what safe means. With always, the log is durable up to pos. With everysec and
-// never, it has been passed to the operating system, so that a killed process loses no acknowledged write.
-// In memory, everything is safe.
+// A log position is safe once it is as persistent as the fsync policy promises. With the always
+// policy, the log must be durable up to that position. With everysec and never, it must have been
+// written to the operating system, so that acknowledged writes survive if the process is killed. On
+// an in-memory node, every position is safe.
 //
-// A read can find an entry that is not safe yet. Then its reply must wait, too: otherwise a client could see
-// a write that a power cut undoes. Partition.Found, Missing and Latest return the position that a reply
-// depends on (positions.go). The same holds for everything that contains a log index, such as versions and
-// session tokens: after a power cut, the index could belong to another write.
+// A read can observe an entry that is not safe yet. Its reply must then wait as well, because
+// otherwise a client could see a write that is later lost in a power failure. [Partition.Found],
+// [Partition.Missing] and [Partition.Latest] return the position that a reply depends on
+// (positions.go). The same rule applies to any reply that contains a log index, such as a version
+// or a session token, because after a power failure that index could be reused for a different
+// write.
 //
 // # Reads
 //
-// A read uses Partition.Table directly and locks one stripe. On a single node, nothing else is needed. In a
-// cluster, the caller first calls Reader.BeginRead, which does a ReadIndex round or checks the leader's lease. If
-// the result has Recheck set, it calls EndRead after the lookup and before the reply. raftstate.go lists what each
-// consistency level needs.
+// A read accesses Partition.Table directly and locks a single lock stripe. On a standalone node,
+// that is all it needs. In a cluster, the caller first calls [Reader.BeginRead], which performs a
+// ReadIndex round or checks the leader's lease. If the result has Recheck set, the caller must also
+// call [Reader.EndRead] between the lookup and the reply. raftstate.go lists the requirements of
+// each consistency level.
 //
 // # Goroutines and locks
 //
-// The package starts no goroutine. Its code runs on those of its callers, and on the Raft loop. Each partition
-// has two locks, which other packages reach only through methods such as Partition.Locked:
+// The package does not start any goroutines. Its code runs on its callers' goroutines and on the
+// Raft loop. Each partition has two locks, which other packages acquire only through methods such
+// as [Partition.Locked]:
 //
 //	mu          guards the state machine, and is held while an entry is applied
-//	proposing   orders the proposals of a Raft group, so that a long entry does not block new writes
+//	proposing   orders Raft proposals, so that a long-running entry does not block new writes
 //
-// No lock guards a partition's leader. The Raft state, with the role and the term, belongs to the goroutine of the
-// Raft loop. After each change, that goroutine publishes it in the atomic fields of RaftState, which requests read
-// without a lock. The copy can be out of date, and that is harmless: Raft itself refuses the proposal of a former
-// leader, and a read is confirmed by a ReadIndex round or a lease. The name of another node that leads is only a
-// hint for redirects; package peers keeps it under the lock of its Leaders.
+// A partition's leadership is not guarded by any lock. The Raft state, including the role and the
+// term, is owned by the Raft loop's goroutine. After each change, that goroutine publishes it in
+// the atomic fields of [RaftState], which requests read without locking. This copy can be stale,
+// but that is harmless: Raft itself rejects proposals from a deposed leader, and reads are
+// confirmed by a ReadIndex round or a lease. When another node is the leader, its identity is only
+// a hint for redirects, and is stored in peers.Leaders under that type's own lock.
 //
-// The order of locks is:
+// The lock order is:
 //
-//	memory.Evictor's lock → Partition.mu
-//	Partition.mu → pendingBatch.mu, the stripes of the table, the locks of the log
-//	Partition.mu, Partition.proposing → the inbox of the Raft loop, the lock of peers.Leaders
+//	memory.Evictor.mu → Partition.mu
+//	Partition.mu → preparedTracker.mu, the table's lock stripes, the log's locks
+//	Partition.mu, Partition.proposing → the Raft loop's inbox, the lock of peers.Leaders
 //
-// Several partitions are locked in ascending order. The loop may take Partition.mu, but not while the group
-// applies a long entry. No goroutine may wait for the loop while it holds Partition.mu.
+// Multiple partitions are locked in ascending order. The Raft loop may acquire Partition.mu, except
+// while that partition is applying a long-running entry. A goroutine must never wait for the loop
+// while it holds Partition.mu.
 //
 // # Invariants
 //
-//   - The records of a group are in the log in the order of their indexes.
-//   - No reply depends on an entry that a power cut could undo (fsync always). On a single node, replies wait
-//     until the log is durable. In a Raft group, an entry is applied only when it is durable on a majority.
-//   - The position of an entry is stored before the entry is applied. So no reader can find an entry and
-//     treat it as safe.
-//   - An entry that failed to be written or applied is never acknowledged. Such an error is fatal.
-//   - Set.Now is the time for timestamps, expiry times and reads. It never goes back, and is never before a
-//     timestamp that was applied here, unless a clock was wrong (package monoclock).
+//   - A group's records appear in the log in index order.
+//   - With fsync always, no reply depends on an entry that a power failure could undo. On a
+//     standalone node, replies wait until the log is durable. In a Raft group, an entry is applied
+//     only once it is durable on a majority.
+//   - An entry's log position is recorded before the entry is applied, so a reader can never
+//     observe the entry and wrongly conclude that it is safe.
+//   - An entry that could not be written or applied is never acknowledged. Such errors are fatal.
+//   - [Set.Now] is the clock for timestamps, expiry and reads. Unless a clock was wrong (see
+//     package monoclock), it never goes backward and is never earlier than a timestamp that this
+//     node has applied.
 package partition

@@ -12,13 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// NotLeaderError refuses a request that only the leader of a partition can execute. It was not executed and
-// will not be.
+// NotLeaderError is returned for a request that only the partition's leader can execute, when
+// another node is the leader. The request was not executed and never will be.
 type NotLeaderError struct {
 	Partition int
 	Leader    ring.NodeID // the leader, as far as this node knows
-	Addr      string      // the leader's address for clients, host:port
-	// RedisClusterAddr is its address for clients of Redis Cluster; "": it has none.
+	Addr      string      // the leader's client address, as host:port
+	// RedisClusterAddr is the leader's address for Redis Cluster clients, or "" if it does not have
+	// one.
 	RedisClusterAddr string
 }
 
@@ -26,11 +27,11 @@ func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("partition %d is led by the node at %s", e.Partition, e.Addr)
 }
 
-// ErrNoLeader refuses a request because this node knows no leader of the partition. For example, an
-// election is in progress, or there is no majority. The request was not executed and will not be.
+// ErrNoLeader is returned when this node does not know of a leader for the partition, for example
+// during an election or when there is no quorum. The request was not executed and never will be.
 var ErrNoLeader = errors.New("the partition has no leader at present; try again in a moment")
 
-// detailedError matches an error such as ErrNoLeader, but has a different text.
+// detailedError matches a sentinel error such as ErrNoLeader, but has a more specific message.
 type detailedError struct {
 	kind error
 	text string
@@ -39,33 +40,38 @@ type detailedError struct {
 func (e *detailedError) Error() string { return e.text }
 func (e *detailedError) Unwrap() error { return e.kind }
 
-// ErrTransferring is ErrNoLeader on a node that has just transferred its leadership. Submit accepts a write anyway,
-// and redirects it as soon as the next leader is known.
+// ErrTransferring is the form of ErrNoLeader that a node returns just after it has started to
+// transfer its leadership. Submit still accepts writes in that state, and redirects them as soon as
+// the new leader is known.
 var ErrTransferring error = &detailedError{
 	ErrNoLeader, "the partition is changing its leader, so nothing was executed; try again in a moment",
 }
 
-// NoLeaderError returns ErrNoLeader for a partition.
+// NoLeaderError returns an error that matches ErrNoLeader and names the partition.
 func NoLeaderError(partition int) error {
 	const format = "partition %d has no leader at present, so nothing was executed: it may have no majority"
 	return &detailedError{ErrNoLeader, fmt.Sprintf(format, partition)}
 }
 
-// ErrUnknownOutcome is the error of a write if its leader has changed or stalled before the write was known to be
-// committed. It may or may not take effect.
+// ErrUnknownOutcome is returned for a write if the leader changed or stalled before the write was
+// known to be committed. The write may or may not take effect.
 var ErrUnknownOutcome = errors.New("the leader has changed or stalled, and the write may or may not have taken effect")
 
-// ErrNotHere refuses a read of a partition if this node has no readable replica of it and knows no leader.
+// ErrNotHere is returned for a read if this node does not have a readable replica of the partition
+// and does not know its leader.
 var ErrNotHere = errors.New("this node has no readable replica of the partition")
 
-// ErrCheckFailed means that a write to several partitions was not executed, because a check in it failed.
+// ErrCheckFailed means that a write to several partitions was not executed because one of its
+// checks failed.
 var ErrCheckFailed = errors.New("a key has changed")
 
-// ErrLocked refuses a request that has waited too long for a pending batch. It was not executed.
+// ErrLocked is returned for a request that waited too long for a prepared transaction to release
+// its locks. The request was not executed.
 var ErrLocked = errors.New(
 	"a transaction across partitions has locked the key, and waits for a partition without a leader; try again")
 
-// LockedError returns ErrLocked for the batch that has these locks. They may be nil.
+// LockedError returns an error that matches ErrLocked and names the participants of the transaction
+// that holds l. l may be nil.
 func LockedError(l *Locks) error {
 	if l == nil {
 		return ErrLocked
@@ -75,15 +81,16 @@ func LockedError(l *Locks) error {
 	return &detailedError{ErrLocked, fmt.Sprintf(format, l.Participants)}
 }
 
-// ErrClockBehind refuses a txn.Prepare whose time is far ahead of this node's clock. Otherwise a wrong clock
-// would spread to other partitions.
+// ErrClockBehind is returned for a txn.Prepare whose timestamp is far ahead of this node's clock.
+// Rejecting it keeps a wrong clock from affecting other partitions.
 var ErrClockBehind = errors.New("the clock of a partition's leader is more than 10 s behind that of the transaction")
 
-// ErrAddressClaimed refuses a write while peers.Own.AddressClaimed is set.
+// ErrAddressClaimed is returned for writes while peers.Own.AddressClaimed is set.
 var ErrAddressClaimed = errors.New("members of another cluster expect one of their " +
 	"nodes at this node's peer address, so it takes no writes: see its log or /readyz")
 
-// NoReplicasError refuses a write that would reach too few disks. It was not executed.
+// NoReplicasError returns the error for a write that would be stored on too few replicas. The write
+// was not executed.
 func NoReplicasError(view *meta.State) error {
 	why := fmt.Sprintf("the partition has fewer voters than min-replicas (%d): see vega-client cluster status",
 		view.MinReplicas())
@@ -93,8 +100,8 @@ func NoReplicasError(view *meta.State) error {
 	return wire.NewError(wire.NoReplicas, "Not enough good replicas to write: "+why)
 }
 
-// StatusOf returns the status and the text with which a client gets an error of a node or its log. ok is false
-// for other errors, and for those that are a *wire.Error already.
+// StatusOf translates an error from the node or its log into the status and message that are sent
+// to a client. ok is false for any other error, including one that is already a *wire.Error.
 func StatusOf(err error) (status wire.Status, text string, ok bool) {
 	var elsewhere *NotLeaderError
 	switch {
@@ -124,7 +131,8 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 	return status, err.Error(), true
 }
 
-// WithStatus returns an error that matches err, and also the *wire.Error that a client gets for it.
+// WithStatus returns an error that matches both err and the *wire.Error that StatusOf derives from
+// it. It returns err unchanged if StatusOf does not recognize it.
 func WithStatus(err error) error {
 	status, text, ok := StatusOf(err)
 	if !ok {

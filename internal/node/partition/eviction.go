@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// IsStandby reports whether the cluster refuses the writes of clients.
+// IsStandby reports whether the cluster is a standby, which rejects writes from clients.
 func (s *Set) IsStandby() bool { return s.Standby.On() }
 
 // EvictionSources implements memory.Partitions.
@@ -23,7 +23,8 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 		locks := p.Locks()
 		source := memory.Source{Number: p.Number, Table: p.Table, Leads: p.Leads(), HasMovedKeys: p.Splits.HasMovedKeys()}
 		source.Protects = func(key []byte) bool {
-			moved := source.Leads && p.Splits.HasMovedKeys() && s.Partition(key) != p // the new partition has it, too
+			// Do not evict a key that a split has moved, because the new partition now owns it.
+			moved := source.Leads && p.Splits.HasMovedKeys() && s.Partition(key) != p
 			return moved || (locks != nil && locks.HasKey(key))
 		}
 		p.mu.Lock()
@@ -35,10 +36,12 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 	return sources, stalled
 }
 
-// Evict implements memory.Partitions. In a cluster, it waits until the deletions are committed.
+// Evict implements memory.Partitions. It groups the victims into entries by partition, and deletes
+// each key only if its version is unchanged. In a cluster, it waits until the deletions are
+// committed.
 func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 	flags := command.IfVersion | command.Evicted
-	maxEntryBytes := 256 << 10 // bytes of an entry, before its last key
+	maxEntryBytes := 256 << 10 // not counting the entry's last key
 	if s.MaxRecordBytes > 0 {
 		maxEntryBytes = min(maxEntryBytes, int(s.MaxRecordBytes/4))
 	}
@@ -75,7 +78,7 @@ func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 	return deleted, applied
 }
 
-// evictOutcome collects the results of one entry. It implements Waiter.
+// evictOutcome is the Waiter that collects the results of one eviction entry.
 type evictOutcome struct {
 	p       *Partition
 	done    chan struct{}
@@ -83,8 +86,9 @@ type evictOutcome struct {
 	applied atomic.Bool
 }
 
-// await waits until the entry is applied or has failed, but not behind a long entry or a lock:
-// the other partitions need the evictor meanwhile.
+// await waits until the entry has been applied or has failed. It gives up if the partition is
+// blocked by a long-running entry or an overdue transaction, because the other partitions still
+// need the evictor.
 func (o *evictOutcome) await() {
 	for {
 		select {

@@ -6,19 +6,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// A follower's read is only a shortcut, because the leader can execute the read, too. So the read never waits
-// for long, and after a failure the follower does not try again for a while. Package raftgroup has the
-// protocol (follower_reads.go).
+// This file lets a follower serve linearizable reads. The follower asks the leader for its commit
+// index, waits until it has applied that index, and then reads locally. The protocol is implemented
+// in package raftgroup (follower_reads.go).
+//
+// This is only an optimization, because the read can always be forwarded to the leader instead. A
+// follower read therefore never waits for long, and after a failure the follower stops attempting
+// such reads for a while.
 
 const (
-	// followerReadTimeout ends the wait for the leader's answer, and for the entries up to its index.
+	// followerReadTimeout limits the total wait for the leader's reply and for the entries up to
+	// the index that it returns.
 	followerReadTimeout = raftgroup.TickMs * time.Millisecond
-	// followerPauseMs is how long a follower forwards all reads after one has failed or was overdue.
+	// followerPauseMs is how long a follower forwards all reads after one has failed or timed out.
 	followerPauseMs = 500
 )
 
-// Follows reports whether BeginRead with wire.AtFollower is worth a try. With an LRU or LFU policy it is not:
-// the leader chooses the keys to evict, so it must see which ones are read. The same holds for idle times.
+// Follows reports whether it is worth calling BeginRead with wire.AtFollower. It returns false
+// under an LRU or LFU eviction policy, because the leader chooses the keys to evict and must
+// therefore see every read. The same is true when idle times are tracked.
 func (r *Reader) Follows(p *Partition) bool {
 	if !r.HasReplica(p) || p.Leads() || r.set.Memory.CountsUses() || r.set.Idle.ReadsAtLeader() {
 		return false
@@ -26,28 +32,31 @@ func (r *Reader) Follows(p *Partition) bool {
 	return p.raft.overdue.Load() == 0 && p.raft.nowMs() >= p.raft.pausedUntil.Load()
 }
 
-// LeaderTime returns the time by which a read with ReadGrant.AtFollower must judge expiry, in unix ms. Call
-// it after ReadWaiter.Done, and before the lookup. The leader's clock has shown this time during the read.
-// So the clock of this node can neither bring back a key that the leader has reported as expired, nor hide
-// one that the leader will show next.
+// LeaderTime returns the time, in Unix milliseconds, that a read with ReadGrant.AtFollower must use
+// to decide whether a key has expired. It must be called after ReadWaiter.Done and before the
+// lookup.
+//
+// The result is a time that the leader's clock showed at some point during the read. Using it
+// ensures that this node's clock can neither resurrect a key that the leader has reported as
+// expired, nor hide a key that the leader would still return.
 func (p *Partition) LeaderTime() int64 {
 	now := p.raft.shared.LeaderTime.Load()
 	logTime := p.raft.LogTime()
-	if logTime.Ahead(now) { // it comes from a wrong clock
+	if logTime.Ahead(now) { // the log time came from a wrong clock
 		return now
 	}
 	return max(now, int64(logTime))
 }
 
-// followerWaiter is a ReadWaiter with a timeout. It has its own timer, because the Raft loop does not tick while it
-// waits for a disk that hangs.
+// followerWaiter wraps a ReadWaiter with a timeout. It uses its own timer because the Raft loop
+// stops ticking while it is blocked on a stalled disk.
 type followerWaiter struct {
 	waiter ReadWaiter
 	p      *Partition
 	timer  *time.Timer
 }
 
-// readAtFollower passes a read with ReadGrant.AtFollower to the Raft loop. w is always called.
+// readAtFollower submits a read with ReadGrant.AtFollower to the Raft loop. w is always notified.
 func (r *Reader) readAtFollower(p *Partition, w ReadWaiter) {
 	group := GroupID(p.Number)
 	timed := &followerWaiter{waiter: w, p: p}
@@ -55,7 +64,8 @@ func (r *Reader) readAtFollower(p *Partition, w ReadWaiter) {
 		p.raft.overdue.Add(1)
 		w.Failed(r.Refusal(group))
 	})
-	r.set.raftLoop.Read(raftgroup.Read{Group: group, AtFollower: true, Waiter: timed}) // if it has ended, the timer fires
+	// If the loop has stopped, the timer notifies w.
+	r.set.raftLoop.Read(raftgroup.Read{Group: group, AtFollower: true, Waiter: timed})
 }
 
 // Done implements ReadWaiter.
@@ -68,7 +78,8 @@ func (f *followerWaiter) Done() {
 	}
 }
 
-// Failed implements ReadWaiter. After the timeout, the waiter has had its answer.
+// Failed implements ReadWaiter. If the timer has already fired, the wrapped waiter has been
+// notified and is not called again.
 func (f *followerWaiter) Failed(err error) {
 	r := &f.p.raft
 	r.pausedUntil.Store(r.nowMs() + followerPauseMs)

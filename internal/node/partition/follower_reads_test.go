@@ -13,7 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The Raft loop of this test never runs, like one that waits for its disk.
+// The Raft loop does not run during the read, as if it were blocked on the disk. The follower read
+// must still time out, and the node must stop serving reads at the follower until the loop has
+// caught up and a pause has passed.
 func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -44,7 +46,7 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer log.Close()
-		s.raftLoop.Run(stopped, raftgroup.Environment{Log: log}) // answers the read at last
+		s.raftLoop.Run(stopped, raftgroup.Environment{Log: log}) // finally completes the read
 		if len(answer) > 0 || r.Follows(p) {
 			t.Errorf("after the late answer: %d more answers, and Follows is %v", len(answer), r.Follows(p))
 		}

@@ -14,10 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// self and other are the nodes of these tests.
+// self is the ID of the node under test, and other is the ID of its only peer.
 var self, other = ring.NodeID{1}, ring.NodeID{2}
 
-// newSet returns two ready standalone partitions in memory. Their Raft loop does not run.
+// newSet returns a Set of two in-memory standalone partitions that are ready for requests. It does
+// not start their Raft loop. The adjust functions may modify the configuration first.
 func newSet(t *testing.T, adjust ...func(*Config)) *Set {
 	view := &meta.State{Members: []meta.Member{
 		{Describe: meta.Describe{ID: self}}, {Describe: meta.Describe{ID: other, Addr: "other:6379"}},

@@ -9,30 +9,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// IdleTimes decides how far the idle times in the tables can be trusted. Programs delete keys by OBJECT IDLETIME, so
-// it must never be too high. Reads are not replicated. So a replica counts only the time in which it has seen all of
-// them: as the leader of one term, in a cluster that is no standby and whose followers answer no reads.
-// See decision 0140.
+// IdleTimes determines how far the idle times in the tables can be trusted.
+//
+// Applications delete keys based on OBJECT IDLETIME, so the result must never be too high. However,
+// reads are not replicated, and a replica may have missed some of them. It therefore counts only
+// the period during which it is certain to have seen every read: while it has been the leader in a
+// single term, in a cluster that is not a standby and whose followers do not serve reads. See
+// decision 0140.
 type IdleTimes struct {
 	set *Set
-	// Only Tick uses these fields.
-	confirmed bool // all members have reported that they know the setting
+	// These fields are used only by Tick.
+	confirmed bool // all members have reported that they see the setting
 	counting  bool
 }
 
-// idleStart is the moment from which a leader has seen all uses of its keys.
+// idleStart is the point in time since which a leader has seen every access to its keys.
 type idleStart struct {
 	term uint64
 	at   store.AccessTime
 }
 
-// ReadsAtLeader reports whether the setting idle-time is on. Followers may then answer only at the level local.
+// ReadsAtLeader reports whether the idle-time setting is on. If it is, followers may serve reads
+// only at the local consistency level.
 func (t *IdleTimes) ReadsAtLeader() bool {
 	view := t.view()
 	return view != nil && view.Setting(meta.SettingIdleTime) == "on"
 }
 
-// Enabled reports whether idle times are kept.
+// Enabled reports whether idle times are tracked.
 func (t *IdleTimes) Enabled() bool { return t.isAlone() || t.ReadsAtLeader() }
 
 func (t *IdleTimes) isAlone() bool {
@@ -47,7 +51,9 @@ func (t *IdleTimes) view() *meta.State {
 	return t.set.View()
 }
 
-// Tick lets keys become idle. One goroutine calls it several times a second, with a monotonic clock.
+// Tick advances the clock that idle times are measured with, and starts or stops the counting for
+// each partition. A single goroutine must call it several times per second. elapsed must be a
+// monotonic clock.
 func (t *IdleTimes) Tick(elapsed func() time.Duration) {
 	s := t.set
 	s.Memory.AdvanceAccessTime(elapsed)
@@ -67,7 +73,9 @@ func (t *IdleTimes) Tick(elapsed func() time.Duration) {
 	}
 }
 
-// allKnowSetting returns false while a member is silent, because it may be cut off and still answer reads.
+// allKnowSetting reports whether all other members have confirmed that the idle-time setting is on.
+// It returns false while any member is silent, because that member may be isolated and still
+// serving reads.
 func (t *IdleTimes) allKnowSetting() bool {
 	view := t.view()
 	return view != nil && !slices.ContainsFunc(view.Members, func(m meta.Member) bool {
@@ -75,8 +83,8 @@ func (t *IdleTimes) allKnowSetting() bool {
 	})
 }
 
-// SecondsLocked returns a lower bound for the idle time of a key of p, whose stripe is locked. The caller must confirm
-// with a read barrier that this node leads p.
+// SecondsLocked returns a lower bound on the idle time of a key in p. The caller must hold the
+// key's lock stripe, and must confirm with a read barrier that this node leads p.
 func (t *IdleTimes) SecondsLocked(p *Partition, h uint64, key []byte) int64 {
 	start := p.idleStart.Load()
 	if start == nil || !p.Leads() || start.term != p.raft.Term() || !t.Enabled() {
@@ -86,8 +94,8 @@ func (t *IdleTimes) SecondsLocked(p *Partition, h uint64, key []byte) int64 {
 	return int64(idle / time.Second)
 }
 
-// Access returns the idle time of a key like SecondsLocked, but locks the stripe. With touch, it resets that time
-// first.
+// Access is like SecondsLocked, but locks the stripe itself. If touch is true, it resets the key's
+// idle time and returns 0.
 func (t *IdleTimes) Access(p *Partition, key []byte, touch bool) (seconds int64) {
 	stripe, h := p.Table.LockKey(key)
 	defer stripe.Unlock()

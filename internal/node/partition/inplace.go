@@ -4,18 +4,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// A single node can also change its tables first, and log the change afterwards. The caller keeps the
-// partitions and stripes locked in between, and undoes the change if the log refuses it:
+// This file lets a standalone node modify its tables first and log the change afterward. The caller
+// keeps the partitions and lock stripes locked in between, so that nobody else can observe the
+// change, and undoes it if the log rejects it:
 //
 //	index, ok := w.LockStandalone(p, now, true)
-//	…                                  // lock stripes, change keys with the version index
+//	…                                  // lock the stripes and modify keys, using index as their version
 //	pos, err := w.SubmitApplied(now, parts)
 //	…                                  // unlock the stripes
 //	p.UnlockStandalone()
 
-// LockStandalone locks a partition of a single node against all other writes, and returns the index of its next log
-// entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, if admitsInPlace refuses,
-// or if Submit would have to write an internal entry first. The caller must use Submit then.
+// LockStandalone locks a standalone partition against all other writes, and returns the index of
+// its next log entry.
+//
+// It fails, and the caller must use Submit instead, if the lock is busy and wait is false, if
+// admitsInPlace returns false, or if Submit would have to write an internal entry first.
 func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint64, ok bool) {
 	switch {
 	case p.Mode() != ModeStandalone:
@@ -32,24 +35,27 @@ func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint6
 	return p.group.Last() + 1, true
 }
 
-// UnlockStandalone ends LockStandalone.
+// UnlockStandalone releases the lock acquired by LockStandalone.
 func (p *Partition) UnlockStandalone() { p.mu.Unlock() }
 
-// Watches reports whether the change feed records a key. It compares the key before and after an entry
-// is applied, so SubmitApplied must not be used for that key. The caller has called LockStandalone.
+// Watches reports whether the change feed records changes to key. The feed compares the key before
+// and after an entry is applied, so SubmitApplied must not be used for such a key. The caller must
+// have called LockStandalone.
 func (p *Partition) Watches(key []byte) bool { return p.group.Watches(key) }
 
-// MayStoreReply reports whether a write is new, and the partition can store a reply of this many
-// bytes: see Outcome and CanStoreReply. The caller has called LockStandalone. now is the time that the entry will get,
-// because recovery checks the session again at that time.
+// MayStoreReply reports whether the session's write is new, rather than a retry, and the partition
+// can store a reply of the given size for it. It combines Outcome and CanStoreReply. now must be
+// the timestamp that the entry will have, because recovery checks the session again as of that
+// time. The caller must have called LockStandalone.
 func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool {
 	budget := p.Clients.Budget(id)
 	_, isNew := p.group.OutcomeAt(id, now)
 	return isNew && p.group.CanStoreReply(id, bytes, budget)
 }
 
-// SubmitApplied is SubmitAll for entries whose ops the caller has executed already. It has called
-// LockStandalone for each part. After an error the log has none of them, and the caller must undo the ops.
+// SubmitApplied is like SubmitAll, but for entries whose ops the caller has already executed. The
+// caller must have called LockStandalone for each part. If SubmitApplied returns an error, none of
+// the entries was logged, and the caller must undo the ops.
 func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		if err := w.set.admitWriter(&parts[i], nil); err != nil {

@@ -2,7 +2,7 @@ package partition
 
 import "cmp"
 
-// Leads is Partition.Leads, for callers whose tests replace the Reader.
+// Leads returns p.Leads(). It exists so that callers' tests can substitute a fake Reader.
 func (r *Reader) Leads(p *Partition) bool { return p.Leads() }
 
 // HasReplica reports whether this node has a readable replica of p.
@@ -12,7 +12,7 @@ func (r *Reader) HasReplica(p *Partition) bool {
 }
 
 // Leader returns nil if this node leads p. Otherwise it returns a *NotLeaderError with the leader's
-// address, or ErrNoLeader.
+// address or, if the leader is unknown, an error that matches ErrNoLeader.
 func (r *Reader) Leader(p *Partition) error {
 	if p.Leads() {
 		return nil
@@ -33,8 +33,8 @@ func (r *Reader) Leader(p *Partition) error {
 	return &NotLeaderError{Partition: p.Number, Leader: leader, Addr: m.Addr, RedisClusterAddr: m.RedisClusterAddr}
 }
 
-// Refusal returns the error for a request that a group on this node could not execute. It implements that method
-// of raftgroup.Supervisor.
+// RoutingError implements raftgroup.Supervisor. It returns the error for a request that the given
+// group could not execute on this node.
 func (r *Reader) Refusal(group uint32) error {
 	if group == 0 {
 		return ErrNoLeader

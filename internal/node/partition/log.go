@@ -7,26 +7,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Log tells the callers of a standalone node when their replies may be sent. Such a node applies a write immediately,
-// and the reply waits until the write-ahead log is safe up to the write's position. Position 0 is always safe: it is
-// used for a node without a disk, and for the writes of Raft groups, which are applied after their commit.
+// Log determines when a standalone node may send a reply. Such a node applies a write immediately,
+// but holds back the reply until the write-ahead log is safe up to the write's position (see Safe).
+//
+// Position 0 is always safe. It is used on in-memory nodes, and for writes to Raft groups, which
+// are applied only after they have been committed.
 type Log struct {
-	wal        *wal.Log // nil until Attach, and without a disk
+	wal        *wal.Log // nil before Attach, and on an in-memory node
 	persistent bool
 	policy     wal.SyncPolicy
 	fatal      func(doing string, err error)
 }
 
-// Attach sets the write-ahead log, which recovery has opened. Call it before Set.SetReady.
+// Attach sets the write-ahead log once recovery has opened it. It must be called before
+// Set.SetReady.
 func (l *Log) Attach(log *wal.Log) { l.wal = log }
 
-// FlushLog starts to make the log safe up to pos, which Submit or a read (Partition.Found) has
-// returned. Sessions call it once for a batch of requests, before they reply. With fsync always, it
-// wakes the log and returns: Safe reports the result, and NotifyDurable waits for it. With the
-// other policies, FlushLog itself passes the log's buffer to the operating system, so that a killed
-// process loses no acknowledged write.
+// FlushLog starts making the log safe up to pos, which is a position returned by Submit or by a
+// read (see Partition.Found). A session calls it once for a batch of requests, before it replies.
 //
-// After an error, which was reported as fatal, no reply may be sent.
+// With fsync always, FlushLog only wakes the log's goroutine. The caller then checks Safe, or waits
+// with NotifyDurable. With the other policies, FlushLog itself writes the log's buffer to the
+// operating system, so that acknowledged writes survive if the process is killed.
+//
+// An error has already been reported as fatal, and the caller must not send the replies.
 func (l *Log) FlushLog(pos uint64) error {
 	switch {
 	case l.Safe(pos):
@@ -42,10 +46,11 @@ func (l *Log) FlushLog(pos uint64) error {
 	return nil
 }
 
-// Safe reports whether the log is as safe up to pos as the fsync policy promises, so that replies
-// may depend on it: durable with always, and passed to the operating system with the other policies.
+// Safe reports whether the log is as persistent up to pos as the fsync policy promises, so that
+// replies may depend on it. With fsync always, the log must be durable. With the other policies, it
+// must have been written to the operating system.
 func (l *Log) Safe(pos uint64) bool {
-	if pos == 0 { // nothing in the log; it may not exist
+	if pos == 0 { // nothing was logged, and l.wal may be nil
 		return true
 	}
 	if l.policy == wal.Always {
@@ -54,15 +59,17 @@ func (l *Log) Safe(pos uint64) bool {
 	return l.wal.WrittenPos() >= pos
 }
 
-// SyncHere makes everything in the log durable in the caller's goroutine, which can be cheaper than FlushLog. It
-// returns false immediately if the log's own goroutine is busy. It is for fsync always.
+// SyncHere syncs the whole log on the calling goroutine, which can be cheaper than waking the log's
+// goroutine with FlushLog. If that goroutine is busy, SyncHere returns false immediately. It is
+// meant for use with fsync always.
 func (l *Log) SyncHere() bool { return l.wal.SyncHere() }
 
 // SyncTime returns how long a sync of the log usually takes.
 func (l *Log) SyncTime() time.Duration { return l.wal.SyncTime() }
 
-// NotifyDurable calls f on a goroutine of the log when the log is durable up to pos. It is for writes that
-// need more durability than the fsync policy. It needs a log.
+// NotifyDurable arranges for f to be called on one of the log's goroutines once the log is durable
+// up to pos. It also serves writes that request more durability than the fsync policy provides. It
+// must not be called on an in-memory node.
 func (l *Log) NotifyDurable(pos uint64, f func()) { l.wal.NotifyDurable(pos, f) }
 
 // AwaitSafe waits until the log is safe up to pos.
@@ -84,8 +91,8 @@ func (l *Log) DurabilityName() string {
 	return l.policy.String()
 }
 
-// append appends the records in one batch. Those of an internal entry may use the space that the log keeps in
-// reserve.
+// append appends the records as one log batch. The records of an internal entry may use the log's
+// reserved space.
 func (l *Log) append(first *Part, records ...*wal.Record) (pos uint64, err error) {
 	switch {
 	case first.Internal:

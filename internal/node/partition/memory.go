@@ -13,17 +13,19 @@ func (p *Partition) Replicas() []raftgroup.Replica {
 	return p.raft.Configuration().Replicas()
 }
 
-// OverMemoryLimitIn is memory.Limiter.Refuses for all replicas of p. If p is nil, or another node leads it,
-// only this node counts.
+// OverMemoryLimitIn is like memory.Limiter.ShouldReject, but considers all replicas of p. If p is
+// nil or is led by another node, it considers only this node.
 //
-// A caller that builds a command.Commit must decide with it whether a script or transaction may add
-// data. Submit cannot: the entry does not show whether a script has the flag allow-oom.
+// A caller that builds a command.Commit must use this method to decide whether a script or
+// transaction may add data. Submit cannot make that decision, because the entry does not show
+// whether a script has the allow-oom flag.
 func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
 	leadsGroup := p != nil && p.Mode() == ModeRaft && p.raft.Leads()
 	return w.set.Limiter.Refuses() || (leadsGroup && w.set.Limiter.FollowersRefuse(p))
 }
 
-// endReservations calls end with the lock of p.admission, if there are reservations.
+// endReservations calls end while holding the lock that guards p.admission. It does nothing if
+// there are no reservations.
 func (p *Partition) endReservations(end func()) {
 	if !p.HasReservations() {
 		return
@@ -33,15 +35,17 @@ func (p *Partition) endReservations(end func()) {
 	end()
 }
 
-// HasWatches reports whether p records the changes of some keys for clients.
+// HasWatches reports whether p is recording changes to any keys on behalf of clients.
 func (p *Partition) HasWatches() bool { return p.Clients.Keeps(statemachine.KeptChanges) }
 
-// UpdateMemory counts the memory that the replica keeps for clients, and ends the reservations of lost proposals.
-// The sweeper calls it, because the replica may have been loaded, replaced or removed.
+// UpdateMemory recounts the memory that the replica holds for clients, and releases the
+// reservations of lost proposals. The sweeper calls it periodically, because the replica may have
+// been loaded, replaced or removed without applying an entry.
 func (p *Partition) UpdateMemory() {
 	p.Locked(func(g *statemachine.Group) { p.Clients.Update(g.Kept()) })
 	p.endReservations(func() { p.admission.Expire(p.set.Now(), p.Leads()) })
 }
 
-// HasReservations reports whether proposals that are not applied yet have reserved memory.
+// HasReservations reports whether any memory is reserved for proposals that have not been applied
+// yet.
 func (p *Partition) HasReservations() bool { return p.admission.HasReservations() }

@@ -14,19 +14,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 )
 
-// The node's partitions as participants of transactions across partitions. Package txn describes the
-// messages, and package statemachine applies them and delays the writes that meet a lock.
+// This file lets a partition participate in transactions that span partitions. These use two-phase
+// commit: a txn.Prepare locks the keys, and a txn.Finish commits or aborts the writes and releases
+// the locks. In between, the transaction is prepared. A partition has at most one prepared
+// transaction at a time, although that transaction may carry a batch of client requests.
+//
+// Package txn defines the messages. Package statemachine applies them, and delays writes that
+// conflict with the locks.
 
-// Locks are the keys and sessions that a pending batch protects in a partition.
+// Locks are the keys and sessions that a prepared transaction has locked in a partition.
 type Locks = statemachine.Locks
 
-// Participate proposes a message to p, which this node must lead. It copies the message.
+// Participate proposes a two-phase commit message to p, which this node must lead. The message is
+// copied. lock has the same meaning as Part.WriteLock.
 //
-// After an error, which is one of Submit or ErrClockBehind, the message was not proposed. Otherwise done
-// is called once, under the rules of Waiter.Done and Waiter.Failed. An error is never a vote.
+// If Participate returns an error, the message was not proposed. It can return ErrClockBehind or
+// any of Submit's errors. Otherwise done is called exactly once, under the same rules as
+// Waiter.Done and Waiter.Failed. An error never counts as a vote.
 //
-// Only a txn.Prepare is refused for lack of memory, disk space or space in the queue, or because of a WriteLock.
-// lock is as Part.WriteLock.
+// Only a txn.Prepare can be rejected because memory, disk space or queue space is short, or because
+// of a WriteLock.
 func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done func(txn.Answer, error)) error {
 	now := w.set.Now()
 	prepare, prepares := m.(*txn.Prepare)
@@ -45,19 +52,21 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 		message.writes = prepare.Body
 		message.aheadMs = body.Time - now
 		part.Replayed = body.Time == standby.ReplayTime
-		now = max(now, body.Time) // the checks must not find a key alive that has expired for the jobs
+		// The transaction's checks must not see a key as live if its jobs saw that key as expired.
+		now = max(now, body.Time)
 	}
 	return raftWriter{w.set}.submit(part, now, true)
 }
 
-// messageWaiter is the Waiter of Participate.
+// messageWaiter is the Waiter for a message that was proposed by Participate.
 type messageWaiter struct {
-	// For admit: the writes in a txn.Prepare, or nil; and how far their time is ahead of this node's clock.
+	// These fields are inputs for admit. writes holds the writes of a txn.Prepare, or is nil, and
+	// aheadMs is how far their timestamp is ahead of this node's clock.
 	writes  []byte
 	aheadMs int64
-	// unlimited exempts the message from the limits of queue, size, disk and memory. It is set for txn.Finish
-	// and txn.Fence, which are small and are needed to end a transaction. If a limit refused them, the
-	// transaction's keys would stay locked.
+	// unlimited exempts the message from the limits on queue length, entry size, disk space and
+	// memory. It is set for txn.Finish and txn.Fence, which are small and are needed to complete a
+	// transaction. If a limit rejected them, the transaction's keys would remain locked.
 	unlimited bool
 
 	done   func(txn.Answer, error)
@@ -65,28 +74,32 @@ type messageWaiter struct {
 	err    error
 }
 
-// Result decodes the answer.
+// Result decodes the partition's reply to the message.
 func (w *messageWaiter) Result(_ int, r *command.Result) { w.answer, w.err = txn.DecodeAnswer(r.Bytes) }
 
-// Done passes the answer on.
+// Done passes the reply to the callback.
 func (w *messageWaiter) Done() { w.done(w.answer, w.err) }
 
-// Failed passes the error on.
+// Failed passes the error to the callback.
 func (w *messageWaiter) Failed(err error) { w.done(txn.Answer{}, err) }
 
-// pendingBatch shows the pending batch of a replica to readers, and to those that wait for its end.
+// preparedTracker publishes a replica's prepared transaction. It lets readers check the
+// transaction's locks without acquiring Partition.mu, and lets other goroutines wait for the
+// transaction to finish.
 type pendingBatch struct {
 	statemachine.PublishedLocks
-	firstEpoch func() // is called when the replica has seen its first coordinator; may be nil
-	// The number of batches that have ended, and the time for which they were pending.
+	firstEpoch func() // called when the replica first sees a coordinator; may be nil
+	// locks counts the transactions that have finished, and lockedMicros is the total time for
+	// which they were prepared.
 	locks, lockedMicros atomic.Uint64
 
-	mu    sync.Mutex    // taken after Partition.mu
+	mu    sync.Mutex    // acquired after Partition.mu
 	since time.Time     // guarded by mu
-	ended chan struct{} // guarded by mu; nil: no batch is pending
+	ended chan struct{} // guarded by mu; nil if no transaction is prepared
 }
 
-// update copies the state of the partition's group. Partition.mu is held.
+// update publishes the current state of g. If the previously prepared transaction has finished, it
+// wakes the goroutines that are waiting for it. Partition.mu must be held.
 func (b *pendingBatch) update(g *statemachine.Group) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -112,23 +125,24 @@ func (b *pendingBatch) update(g *statemachine.Group) {
 	}
 }
 
-// Locks returns the locks of the batch that is pending in this replica; nil: none. It costs one atomic load.
-// A reader must call it while it holds the stripes of its keys.
+// Locks returns the locks of this replica's prepared transaction, or nil if there is none. It
+// performs a single atomic load. A reader must call it while holding the lock stripes for its keys.
 func (p *Partition) Locks() *Locks { return p.batch.Pending() }
 
-// High returns the highest id that this replica has seen: see txn.Answer.Before.
+// High returns the highest transaction ID that this replica has seen. See txn.Answer.Before.
 func (p *Partition) High() txn.ID { return p.batch.High() }
 
-// PendingBatch is a batch between its txn.Prepare and its txn.Finish.
+// A PreparedTransaction is a cross-partition transaction whose txn.Prepare this replica has
+// applied, but whose txn.Finish it has not.
 type PendingBatch struct {
-	*Locks           // has the id and the participants; nil: no batch is pending
-	Since  time.Time // when this replica has applied or loaded the Prepare
-	// Ended is closed when this replica has applied the Finish, or was replaced or removed. Without a
-	// pending batch, it is closed already.
+	*Locks           // includes the ID and participants; nil if there is no transaction
+	Since  time.Time // when this replica applied or loaded the Prepare
+	// Ended is closed when this replica applies the Finish, or is replaced or removed. If there is
+	// no prepared transaction, it is already closed.
 	Ended <-chan struct{}
 }
 
-// Wait returns when Ended is closed, or with the cause for which ctx has ended.
+// Wait blocks until Ended is closed. If ctx is done first, it returns the context's cause.
 func (b PendingBatch) Wait(ctx context.Context) error {
 	select {
 	case <-b.Ended:
@@ -138,14 +152,15 @@ func (b PendingBatch) Wait(ctx context.Context) error {
 	}
 }
 
-// noBatch is PendingBatch.Ended without a pending batch.
+// alreadyEnded is the value of PreparedTransaction.Ended when there is no prepared transaction.
 var noBatch = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// Pending returns the batch that is pending in this replica.
+// Prepared returns this replica's prepared transaction. If there is none, the result's Locks field
+// is nil.
 func (p *Partition) Pending() PendingBatch {
 	b := &p.batch
 	b.mu.Lock()
@@ -153,15 +168,17 @@ func (p *Partition) Pending() PendingBatch {
 	return PendingBatch{Locks: b.Pending(), Since: b.since, Ended: cmp.Or(b.ended, noBatch)}
 }
 
-// MaxLockWait is how long a request waits for a pending batch, as in package statemachine.
+// MaxLockWait is the longest time that a request waits for a prepared transaction. It is the same
+// limit that package statemachine uses.
 const MaxLockWait = statemachine.MaxLockWaitMs * time.Millisecond
 
-// BatchOverdue reports whether a batch has been pending for so long that a partition probably has no leader.
+// TransactionOverdue reports whether a transaction has been prepared for so long that one of the
+// partitions involved has probably lost its leader.
 func (p *Partition) BatchOverdue() bool {
 	b := p.Pending()
 	return b.Locks != nil && time.Since(b.Since) > time.Second
 }
 
-// OnFirstEpoch sets a function that is called, with p locked, when the replica has seen its first coordinator.
-// Call it before other goroutines use p.
+// OnFirstEpoch sets a function to be called when the replica first sees a transaction coordinator.
+// f is called with p locked. OnFirstEpoch must be called before other goroutines use p.
 func (p *Partition) OnFirstEpoch(f func()) { p.batch.firstEpoch = f }

@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// TestPositions_EachReadDependsOnTheWriteThatItSees compares the positions of a partition with those of all its entries: a reply
-// may wait for a later entry than necessary, but never for an earlier one.
+// The test records a series of entries and compares the log positions that the partition reports
+// with the true position of every entry. A reply may wait for a later position than necessary, but
+// never for an earlier one. For recent entries, the position must be exact.
 func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 	var p Partition
 	entry := map[bool][]byte{

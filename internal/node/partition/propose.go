@@ -10,18 +10,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file has the first half of a replicated write: submit locks the partition, admit decides whether the write may
-// proceed, and propose passes it to the Raft loop. apply.go has the second half.
+// This file contains the first half of the replicated write path. submit locks the partition, admit
+// decides whether the write may proceed, and propose passes it to the Raft loop. The second half is
+// in apply.go.
 
-// raftWriter is the sequencer of a node with a peer address.
+// raftWriter is the sequencer for a node that has a peer address. It orders writes by proposing
+// them to Raft groups.
 type raftWriter struct{ *Set }
 
-// errSeveralGroups is a mistake of the caller.
+// errSeveralGroups indicates a bug in the caller.
 var errSeveralGroups = errors.New("a write to several Raft groups needs a transaction")
 
 func (w raftWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	large := len(entry) > buffers.Small && p.Leads()
-	if large { // copied before the lock is taken, because other writes must not wait while 64 MiB are copied
+	// Copy a large entry before acquiring the lock, so that other writes do not have to wait for a
+	// copy of up to 64 MiB.
+	if large {
 		entry = buffers.Clone(entry)
 	}
 	return 0, w.submit(&Part{Partition: p, Entry: entry, Sink: sink}, now, large)
@@ -34,10 +38,11 @@ func (w raftWriter) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 	return 0, w.submit(&parts[0], now, false)
 }
 
-// submit proposes a write, unless admit refuses it. If owned is set, the Raft group keeps the entry without a copy.
+// submit proposes a write, unless admit rejects it. If owned is true, the Raft group takes
+// ownership of the entry instead of copying it.
 func (w raftWriter) submit(part *Part, now int64, owned bool) error {
 	p := part.Partition
-	p.proposing.Lock() // so that the entries reach the loop in the order of their timestamps
+	p.proposing.Lock() // ensures that entries reach the loop in timestamp order
 	defer p.proposing.Unlock()
 	if err := w.admit(part); err != nil {
 		return err
@@ -45,7 +50,7 @@ func (w raftWriter) submit(part *Part, now int64, owned bool) error {
 	return w.propose(part, now, owned)
 }
 
-// propose passes an admitted write to its Raft group. Partition.proposing is held.
+// propose passes an admitted write to its Raft group. Partition.proposing must be held.
 func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	p := part.Partition
 	entry := part.Entry
@@ -53,7 +58,7 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	logTime.SetTimestamp(entry, w.Standby.Timestamp(logTime, now))
 	message, _ := part.Sink.(*messageWaiter)
 	if message != nil {
-		message.writes = nil // they belong to the caller, and may be large
+		message.writes = nil // do not retain the caller's buffer, which may be large
 	}
 	if message == nil || !message.unlimited {
 		p.Clients.SetBudget(entry)
@@ -69,14 +74,14 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	if _, flushesLater := part.Sink.(StreamWaiter); !flushesLater {
 		w.raftLoop.Flush()
 	}
-	if part.Sink != nil && message == nil { // the request of a client
+	if part.Sink != nil && message == nil { // count only client requests
 		p.writes.Add(1)
 	}
 	return nil
 }
 
-// FlushProposals lets the Raft groups start on the entries that were submitted with a StreamWaiter. Otherwise these
-// may wait until the next tick.
+// FlushProposals tells the Raft loop to start processing the entries that were submitted with a
+// StreamWaiter. Without this call, they may wait until the loop's next tick.
 func (w *Writer) FlushProposals() {
 	if loop := w.set.raftLoop; loop != nil {
 		loop.Flush()

@@ -18,7 +18,8 @@ func atReadTime() int64 { return readTime }
 func unled() bool       { return true }
 func led() bool         { return false }
 
-// followerStatus, leaderStatus and emptyStatus are statuses of a replica with a state, and of one without.
+// followerStatus and leaderStatus describe a replica that holds data. emptyStatus describes a
+// replica that has not received any state yet.
 var (
 	oneVoter       = raftgroup.Alone(ring.NodeID{1})
 	followerStatus = &raftgroup.Status{Term: 3, Conf: oneVoter}
@@ -26,7 +27,8 @@ var (
 	emptyStatus    = &raftgroup.Status{Term: 3, Conf: raftgroup.Among()}
 )
 
-// stateWith returns the state of a replica that knows of no other leader. Its clock stands at readTime.
+// stateWith returns the RaftState of a replica that has the given status and does not know of
+// another leader. Its clock is fixed at readTime.
 func stateWith(status *raftgroup.Status) *RaftState {
 	r := &RaftState{nowMs: atReadTime, leaderUnknown: unled}
 	r.now = func() raftgroup.Instant { return instant(readTime) }
@@ -38,7 +40,7 @@ func stateWith(status *raftgroup.Status) *RaftState {
 
 func instant(ms int64) raftgroup.Instant { return raftgroup.Instant{Monotonic: ms, Wall: ms} }
 
-// leaderWithLease returns the state of a leader whose lease has started at readTime.
+// leaderWithLease returns the RaftState of a leader whose lease started at readTime.
 func leaderWithLease(t testing.TB) *RaftState {
 	r := stateWith(leaderStatus)
 	host := raftgroup.NewHost(raftgroup.Options{Leases: func() bool { return true }}, readTime)
@@ -47,7 +49,9 @@ func leaderWithLease(t testing.TB) *RaftState {
 		Hard: raftgroup.HardState{Replica: oneVoter.Voters[0]}, Conf: oneVoter, Machine: appliedIndex{r},
 		Reads: &r.shared, Campaign: true,
 	})
-	for i := 0; i < 10 && err == nil; i++ { // the election, the first entry and the round
+	// Run enough iterations to complete the election, commit the first entry and finish a read
+	// round.
+	for i := 0; i < 10 && err == nil; i++ {
 		host.Read(0, make(entryWaiter, 1))
 		var fx raftgroup.Effects
 		err = host.Work(&fx)
@@ -59,14 +63,14 @@ func leaderWithLease(t testing.TB) *RaftState {
 	return r
 }
 
-// appliedIndex is a raftgroup.Machine without data.
+// appliedIndex is a raftgroup.Machine that stores no data and only tracks the applied index.
 type appliedIndex struct{ *RaftState }
 
 func (appliedIndex) Apply(_, _ uint64, _ []byte, _ raftgroup.Waiter) error { return nil }
 func (appliedIndex) Refusal(err error) error                               { return err }
 func (m appliedIndex) Advance(index, _ uint64, _ *raftgroup.Configuration) { m.SetApplied(index) }
 
-// readOutcome has the results of RaftState.Begin.
+// readOutcome holds the results of RaftState.Begin.
 type readOutcome struct {
 	answer readAnswer
 	grant  ReadGrant
@@ -84,7 +88,7 @@ func checkBegin(t *testing.T, r *RaftState, level wire.Consistency, arg uint64, 
 	t.Helper()
 	answer, grant := r.Begin(level, arg)
 	if answer == readNow {
-		grant.mark = 0 // only End uses it
+		grant.mark = 0 // used only by End
 	}
 	if got := (readOutcome{answer, grant}); got != want {
 		t.Errorf("Begin(%v, %d) = %+v, want %+v", level, arg, got, want)
@@ -168,7 +172,8 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 }
 
 func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
-	// check lets events happen to a leader during a read.
+	// check begins a read on a leader, applies the events while the read is in progress, and
+	// verifies the result of End.
 	check := func(level wire.Consistency, want bool, events ...func(*RaftState)) {
 		t.Helper()
 		r := leaderWithLease(t)

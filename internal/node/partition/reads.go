@@ -13,48 +13,56 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Reader decides whether this node may answer a read, and names the node that may. It has no lock of its own,
-// and its methods are safe for concurrent use.
+// Reader decides whether this node may serve a read and, if it may not, identifies the node that
+// can. It does not have a lock of its own, and its methods are safe for concurrent use.
 type Reader struct{ set *Set }
 
-// ReadWaiter is called once when a read that had to wait may continue or has failed. The call comes from a
-// goroutine of the node, without locks. The methods must not block.
+// A ReadWaiter is notified exactly once, when a read that had to wait can either proceed or has
+// failed. It is called on one of the node's goroutines with no locks held. Its methods must not
+// block.
 type ReadWaiter interface {
 	// Done is called when the read may be executed.
 	Done()
-	// Failed is called when the read may not be executed, with a NotLeaderError or ErrNoLeader.
+	// Failed is called if the read may not be executed. The error is a *NotLeaderError or matches
+	// ErrNoLeader.
 	Failed(err error)
 }
 
 // ReadGrant is the result of BeginRead.
 type ReadGrant struct {
-	// If Wait is set, the ReadWaiter will be called. Otherwise the read may be executed now.
+	// Wait indicates that the read must wait until the ReadWaiter is called. If it is false, the
+	// read may be executed immediately.
 	Wait bool
-	// If Recheck is set, the caller must call EndRead after it has read the entry and before it sends the
-	// reply.
+	// Recheck indicates that the caller must call EndRead after it has read the entry and before it
+	// sends the reply.
 	Recheck bool
-	// AtFollower is set with Wait if the read must judge expiry by Partition.LeaderTime.
+	// AtFollower indicates that the read must use Partition.LeaderTime to decide whether a key has
+	// expired. It is set only together with Wait.
 	AtFollower bool
-	// Level is the actual consistency of the read, at least the requested one. It is for receipts.
+	// Level is the consistency that the read actually has, which is at least as strong as the
+	// requested level. It is reported in receipts.
 	Level wire.Consistency
-	// With Wait, mark is the index that must be applied; 0 means that a ReadIndex round is needed.
-	// Otherwise it is for EndRead: the number of times that the replica's data has been replaced.
+	// If Wait is set, mark is the index that must be applied first, or 0 if a ReadIndex round is
+	// needed. Otherwise it is the number of times that the replica's data has been replaced, which
+	// EndRead checks.
 	mark uint64
 }
 
-// BeginRead checks whether p may be read at a consistency level. arg depends on the level. For SessionReads
-// it is the lowest index that must have been applied. For Bounded it is the maximum age in ms. For
-// Linearizable and Lease it may be wire.AtFollower. BeginRead keeps w only if the result has Wait set; then
-// Recheck is not needed.
+// BeginRead checks whether p may be read at the given consistency level. The meaning of arg depends
+// on the level:
+//   - For SessionReads, it is the minimum index that must have been applied.
+//   - For Bounded, it is the maximum age in milliseconds.
+//   - For Linearizable and Lease, it may be wire.AtFollower.
 //
-// If w is nil, the read is not counted. Only level Local allows that.
+// BeginRead retains w only if the result has Wait set, and in that case no recheck is needed. w may
+// be nil only at the Local level, and the read is then not counted in the statistics.
 //
-// Errors: *NotLeaderError, ErrNoLeader, ErrNotHere, wal.ErrClosed.
+// The possible errors are *NotLeaderError, ErrNoLeader, ErrNotHere and wal.ErrClosed.
 func (r *Reader) BeginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error) {
 	if level == wire.ConsistencyDefault {
 		level = wire.Linearizable
 	}
-	// single node: every applied write is visible
+	// On a standalone node, every read is linearizable, because all applied writes are visible.
 	grant := ReadGrant{Level: wire.Linearizable}
 	var err error
 	if !p.IsStandalone() {
@@ -66,7 +74,8 @@ func (r *Reader) BeginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	return grant, err
 }
 
-// CountRead adds a read to the statistics. BeginRead calls it. So does a read that shares the grant of another.
+// CountRead adds a read to the statistics. BeginRead does this automatically, so other callers need
+// it only for a read that shares another read's grant.
 func (p *Partition) CountRead(level wire.Consistency, grant ReadGrant) {
 	p.reads.byLevel[level].Add(1)
 	switch {
@@ -98,6 +107,8 @@ func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	return g, nil
 }
 
+// leaderOr returns a *NotLeaderError if another node is known to lead p, and the given error
+// otherwise.
 func (r *Reader) leaderOr(p *Partition, otherwise error) error {
 	if err := r.Leader(p); err != nil && !errors.Is(err, ErrNoLeader) {
 		return err
@@ -105,8 +116,8 @@ func (r *Reader) leaderOr(p *Partition, otherwise error) error {
 	return otherwise
 }
 
-// EndRead checks a read with Recheck. If it returns an error, the caller must discard the value and return
-// the error to the client.
+// EndRead validates a read whose grant has Recheck set. If it returns an error, the caller must
+// discard the value and return the error to the client.
 func (r *Reader) EndRead(p *Partition, g ReadGrant) error {
 	if p.raft.End(g) {
 		return nil
@@ -115,17 +126,18 @@ func (r *Reader) EndRead(p *Partition, g ReadGrant) error {
 	return r.leaderOr(p, ErrNotHere)
 }
 
-// Applied returns a committed log index that includes everything that a caller can have read from p's
-// table. Clients keep it as the token of their session. Do not call Applied while holding p.mu or a
-// stripe's lock.
+// Applied returns a committed log index that covers everything the caller could have read from p's
+// table. Clients use it as their session token. The caller must not hold p.mu or any lock stripe.
 func (r *Reader) Applied(p *Partition) uint64 {
 	if p.Mode() == ModeRaft {
 		return p.raft.Visible()
 	}
-	return p.State().Index // p.mu is held from before an entry changes the table until its index counts
+	// State acquires p.mu, which a write holds from before it modifies the table until the index
+	// has been updated.
+	return p.State().Index
 }
 
-// Term returns the term of p's group, for receipts.
+// Term returns the current term of p's group, for use in receipts.
 func (r *Reader) Term(p *Partition) uint64 {
 	if p.Mode() == ModeRaft {
 		return p.raft.Term()
@@ -135,7 +147,8 @@ func (r *Reader) Term(p *Partition) uint64 {
 	return p.group.Term()
 }
 
-// AwaitAcknowledged waits until p has all writes that were acknowledged before the call.
+// AwaitAcknowledged waits until p reflects all writes that were acknowledged before the call,
+// including the writes of a transaction that is still prepared here.
 func (r *Reader) AwaitAcknowledged(ctx context.Context, p *Partition) error {
 	if err := r.AwaitRead(ctx, p); err != nil {
 		return err
@@ -151,12 +164,12 @@ func (r *Reader) AwaitRead(ctx context.Context, p *Partition) error {
 	return err
 }
 
-// ReadGranter is a Reader, or the substitute of a test.
+// ReadGranter is implemented by Reader, and by fakes in tests.
 type ReadGranter interface {
 	BeginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error)
 }
 
-// AwaitGrant is BeginRead for a caller that can block. It returns when p may be read, or when ctx ends.
+// AwaitGrant is a blocking version of BeginRead. It returns when p may be read or ctx is done.
 func AwaitGrant(
 	ctx context.Context, r ReadGranter, p *Partition, level wire.Consistency, arg uint64,
 ) (ReadGrant, error) {
@@ -168,10 +181,10 @@ func AwaitGrant(
 	return grant, err
 }
 
-// ReadMark is a moment on the clock of the Raft loop.
+// ReadMark is a point in time on the Raft loop's clock.
 type ReadMark int64
 
-// MarkRead returns the current moment, for ConfirmedSince.
+// MarkRead returns the current time, for a later call to ConfirmedSince.
 func (p *Partition) MarkRead() ReadMark {
 	if p.Mode() != ModeRaft {
 		return math.MaxInt64
@@ -179,13 +192,14 @@ func (p *Partition) MarkRead() ReadMark {
 	return ReadMark(p.raft.nowMs())
 }
 
-// ConfirmedSince reports whether this node leads p, and has completed a read round that began after mark. That
-// round is a valid read barrier for any request that had arrived at mark.
+// ConfirmedSince reports whether this node leads p and has completed a ReadIndex round that started
+// after mark. Such a round is a valid read barrier for every request that had arrived by mark.
 func (p *Partition) ConfirmedSince(mark ReadMark) bool {
 	return p.raft.Leads() && p.raft.shared.FreshAt.Monotonic() > int64(mark)
 }
 
-// LedForMs returns how long this node has led p's Raft group without interruption, or 0 if it does not lead.
+// LedForMs returns how long this node has continuously led p's Raft group, or 0 if it is not the
+// leader.
 func (p *Partition) LedForMs() int64 {
 	if !p.raft.Leads() {
 		return 0
@@ -193,11 +207,12 @@ func (p *Partition) LedForMs() int64 {
 	return p.raft.nowMs() - p.raft.ledSince.Load()
 }
 
-// Complete returns an index up to which all entries are in p's table. Unlike Applied, it is never too
-// high. p must be a Raft replica.
+// Complete returns an index up to which all entries have been fully applied to p's table. Unlike
+// the result of Applied, it is never too high. p must be a Raft replica.
 func (p *Partition) Complete() uint64 { return p.raft.Applied() }
 
-// BoundRemovals gives the table of a leader what it needs for store.Stripe.HighestRemoved.
+// BoundRemovals establishes the bound that store.Stripe.HighestRemoved returns for a leader's
+// table.
 func (p *Partition) BoundRemovals() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -206,9 +221,10 @@ func (p *Partition) BoundRemovals() {
 	}
 }
 
-// readCounters are the stats.Reads of one partition.
+// readCounters holds one partition's contribution to stats.Reads.
 type readCounters struct {
-	// separate cache lines for data that is written often and data that is read often
+	// The padding keeps these frequently written counters off the cache lines of frequently read
+	// fields.
 	_ [64]byte
 
 	byLevel                    [wire.Local + 1]atomic.Uint64
@@ -216,7 +232,7 @@ type readCounters struct {
 	atFollower                 atomic.Uint64
 }
 
-// AddReadStats adds the reads of p to s, whose map must exist.
+// AddReadStats adds p's read counters to s. s.ByLevel must not be nil.
 func (p *Partition) AddReadStats(s *stats.Reads) {
 	for level := wire.Linearizable; level <= wire.Local; level++ {
 		s.ByLevel[level.Name()] += p.reads.byLevel[level].Load()

@@ -10,25 +10,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The methods of this file are for recovery, to which the partitions belong until Set.SetReady publishes
-// them. Only Replay takes locks.
+// The methods in this file are used by recovery, which has exclusive access to the partitions until
+// it publishes them with Set.SetReady. Of these methods, only Replay acquires locks.
 
-// RecoveredSplits are the splits that recovery has found in the log. They continue when the Raft groups run.
+// RecoveredSplits describes the splits that recovery has found in the log. They resume once the
+// Raft groups are running.
 type RecoveredSplits struct {
-	Forks  []*fork.Fork // the children that Replay has made
-	Parent *Partition   // set if this partition was made from its parent's log, and has no snapshot yet
+	Forks []*fork.Fork // the child partitions that Replay has created
+	// Parent is set if this partition was rebuilt from its parent's log and does not have a
+	// snapshot yet.
+	Parent *Partition
 }
 
-// Group returns the state machine. After recovery, use Locked.
+// Group returns the state machine without locking. After recovery, use Locked instead.
 func (p *Partition) Group() *statemachine.Group { return p.group }
 
-// SetGroup replaces the state machine, for example with that of a snapshot.
+// SetGroup replaces the state machine, for example with one that was restored from a snapshot.
 func (p *Partition) SetGroup(g *statemachine.Group) { p.group = g }
 
-// SetJoined tells the change log that the next entry is one part of a standalone write to several partitions.
+// SetJoined tells the change log that the next entry is part of a standalone write that spans
+// several partitions.
 func (p *Partition) SetJoined(parts []changelog.Member) { p.joined = parts }
 
-// Reset empties the partition, which is open. No other goroutine may use it.
+// Reset empties the partition. The partition must be open, and no other goroutine may be using it.
 func (p *Partition) Reset() {
 	for _, f := range p.Recovered.Forks {
 		f.View.Close()
@@ -42,8 +46,9 @@ func (p *Partition) Reset() {
 	p.batch.update(p.group)
 }
 
-// Replay applies a committed entry of any type. Different partitions may be replayed in parallel. Now and then
-// it locks and sweeps each of them, so meanwhile Reset must be called inside Locked.
+// Replay applies a committed entry of any type. Different partitions may be replayed in parallel.
+// Replay periodically locks and sweeps every partition, so while any replay is in progress, Reset
+// must be called from within Locked.
 func (p *Partition) Replay(e raftgroup.Entry) error {
 	err := p.replay(e)
 	p.set.replayUpkeep.runIfDue(p.set)
@@ -73,7 +78,8 @@ func (p *Partition) replay(e raftgroup.Entry) (err error) {
 	return nil
 }
 
-// ReplaceTable gives the partition an empty table for about the given number of keys.
+// ReplaceTable replaces the partition's table with an empty one that is sized for about the given
+// number of keys.
 func (p *Partition) ReplaceTable(keys int) *store.Table {
 	p.Table.Close()
 	p.Table = p.newTable(keys)

@@ -9,22 +9,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// refusalStreak is a series of refused writes without a similar write that was accepted. A bulk load meets
-// backpressure all the time, but it makes progress, so its streaks stay short.
+// A rejectionStreak is a run of rejected writes during which no comparable write was accepted. It
+// distinguishes a partition that is stuck from one that is merely busy. A bulk load runs into
+// backpressure all the time, but it also makes progress, so its streaks stay short.
 type refusalStreak struct {
-	err    error // of the first write
-	grows  bool  // that write adds data, so an accepted deletion does not end the streak
+	err error // the error for the first write
+	// grows reports whether the first write adds data. If so, an accepted deletion does not end the
+	// streak.
+	grows  bool
 	began  time.Time
-	length atomic.Int64 // from began to the last refusal, as a time.Duration
+	length atomic.Int64 // time.Duration from began to the last rejection
 }
 
 const (
-	// minStreak is the length from which on a streak is reported.
+	// minStreak is the duration after which Backpressure reports a streak.
 	minStreak = 500 * time.Millisecond
-	// maxStreakGap ends a streak when no client tries any more.
+	// maxStreakGap is the time without a rejection after which a streak is over, because clients
+	// have stopped trying.
 	maxStreakGap = 2 * time.Second
-	// maxMemoryWait is how long writes wait for memory without any progress. It is below the default timeout of a
-	// request, so that the client learns the reason.
+	// maxMemoryWait is how long writes wait for memory if none of them succeeds. It is shorter than
+	// the default request timeout, so that the client receives the actual reason.
 	maxMemoryWait = 2 * time.Second
 )
 
@@ -32,19 +36,21 @@ func (s *refusalStreak) isCurrent() bool {
 	return s != nil && time.Since(s.began)-time.Duration(s.length.Load()) < maxStreakGap
 }
 
-// limitMemoryWait replaces memory.ErrBudgetShort with memory.ErrLimit if no write has obtained memory for
-// maxMemoryWait. The caller holds the lock that orders the writes of p.
+// limitMemoryWait replaces memory.ErrBudgetShort with memory.ErrLimit if no write has obtained
+// memory for maxMemoryWait. The caller must hold the lock that orders p's writes.
 func (p *Partition) limitMemoryWait(err error) error {
 	s := p.streak.Load()
 	if err != memory.ErrBudgetShort || !s.isCurrent() || time.Since(s.began) < maxMemoryWait {
 		return err
 	}
-	s.length.Store(int64(time.Since(s.began))) // so the next write does not have to wait again
+	// Extend the streak, so that the next write does not have to wait again.
+	s.length.Store(int64(time.Since(s.began)))
 	p.set.Limiter.Refused.Add(1)
 	return memory.ErrLimit
 }
 
-// noteOutcome records whether a write was accepted. The caller holds the lock that orders the writes of p.
+// recordOutcome records whether a write was accepted. The caller must hold the lock that orders p's
+// writes.
 func (p *Partition) noteOutcome(writes []byte, err error) {
 	if err != nil || p.streak.Load() != nil {
 		p.updateStreak(writes, err)
@@ -66,7 +72,8 @@ func (p *Partition) updateStreak(writes []byte, err error) {
 	}
 }
 
-// Backpressure returns the error with which p keeps refusing writes, or nil. It takes no lock.
+// Backpressure returns the error with which p has been persistently rejecting writes, or nil if
+// there is none. It does not lock.
 func (p *Partition) Backpressure() error {
 	if s := p.streak.Load(); s.isCurrent() && time.Duration(s.length.Load()) >= minStreak {
 		return s.err
@@ -74,5 +81,6 @@ func (p *Partition) Backpressure() error {
 	return nil
 }
 
-// LacksVoters reports whether this node leads p, and refuses writes because of min-replicas.
+// HasTooFewVoters reports whether this node leads p and is rejecting writes because of the
+// min-replicas setting.
 func (p *Partition) LacksVoters() bool { return p.raft.Leads() && !p.set.hasEnoughVoters(p) }

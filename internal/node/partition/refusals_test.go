@@ -37,6 +37,8 @@ func TestBackpressure_IsReportedOnlyWithoutProgress(t *testing.T) {
 	})
 }
 
+// A write that is waiting for memory must fail with memory.ErrLimit after maxMemoryWait, even
+// though deletions keep succeeding in the meantime.
 func TestBackpressure_WaitForMemoryEndsInAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &Partition{set: &Set{Limiter: new(memory.Limiter)}}

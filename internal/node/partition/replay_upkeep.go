@@ -8,15 +8,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// replayUpkeep frees memory during recovery, when neither the sweeper nor Limiter.Maintain runs. Without it, a start
-// would hold every key that has expired and every collection that was deleted since the last snapshot.
+// replayMaintenance frees memory during recovery, when neither the sweeper nor Limiter.Maintain is
+// running. Without it, a starting node would retain every key that has expired and every collection
+// that has been deleted since the last snapshot.
 type replayUpkeep struct {
-	mu    sync.Mutex   // taken before the locks of partitions
-	dueAt atomic.Int64 // a value of store.Memory.Taken
+	mu    sync.Mutex   // acquired before any partition's lock
+	dueAt atomic.Int64 // value of store.Memory.Taken at which to run next
 }
 
-// runIfDue frees the memory of all partitions whenever the tables have grown by 1/32. The other goroutines of the
-// replay wait here meanwhile, so they cannot outrun it.
+// runIfDue sweeps and compacts all partitions each time the tables have grown by 1/32. The other
+// replay goroutines block here until it has finished, so they cannot allocate memory faster than it
+// is freed.
 func (u *replayUpkeep) runIfDue(s *Set) {
 	const growthShare, minGrowth = 32, 2 << 20
 	if s.Memory.Taken() <= u.dueAt.Load() {
@@ -28,7 +30,7 @@ func (u *replayUpkeep) runIfDue(s *Set) {
 		return
 	}
 	var tables []*store.Table
-	for _, p := range s.all { // Present does not have the children of splits yet
+	for _, p := range s.all { // Present does not include the children of splits yet
 		if p.sweepReplayed() {
 			tables = append(tables, p.Table)
 		}
@@ -41,7 +43,7 @@ func (u *replayUpkeep) runIfDue(s *Set) {
 	u.dueAt.Store(s.Memory.Taken() + max(s.Memory.Used()/growthShare, minGrowth))
 }
 
-// CompactReplayed frees all memory that recovery does not need, however little that is.
+// CompactReplayed frees all memory that recovery no longer needs, however small the amount.
 func (s *Set) CompactReplayed() {
 	for _, p := range s.all {
 		if p.sweepReplayed() {
@@ -50,8 +52,8 @@ func (s *Set) CompactReplayed() {
 	}
 }
 
-// DiscardReplayed empties all tables during recovery, after which the node must not start. The replay may continue,
-// but its results are wrong, so the change log no longer records them.
+// DiscardReplayed empties all tables during recovery. The node must not start after that. Replay
+// may continue, but its results are incorrect, so they are no longer recorded in the change log.
 func (s *Set) DiscardReplayed() {
 	s.discarded.Store(true)
 	for _, p := range s.all {
@@ -68,8 +70,9 @@ func (s *Set) DiscardReplayed() {
 	s.CompactReplayed()
 }
 
-// sweepReplayed removes the keys that the sweeper may remove at this point of the log: those that have expired by
-// the log time, and are not watched. It reports whether the partition is open.
+// sweepReplayed removes the keys that the sweeper would be allowed to remove at this point in the
+// log, which are the unwatched keys that have expired as of the log time. It reports whether the
+// partition is open.
 func (p *Partition) sweepReplayed() (open bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// replayAt replays the next entry of a partition with a log time.
+// replayAt stamps entry with logTime and replays it as the partition's next entry.
 func replayAt(t *testing.T, p *Partition, logTime int64, entry []byte) {
 	command.SetTimestamp(entry, logTime)
 	e := raftgroup.Entry{Type: raftgroup.RecordEntry, Index: p.State().Index + 1, Term: 1, Payload: entry}
@@ -39,7 +39,7 @@ func TestReplay_FreesMemoryAsItGoes(t *testing.T) {
 			var replays sync.WaitGroup
 			for _, p := range newSet(t).Present() {
 				replays.Go(func() {
-					for now := int64(1); now <= 800; now++ { // 16 MB
+					for now := int64(1); now <= 800; now++ { // 16 MB in total
 						replayAt(t, p, now, entryAt(now))
 					}
 					if s := p.Table.Stats(); s.Held+s.Dirty > 6<<20 {
@@ -52,6 +52,8 @@ func TestReplay_FreesMemoryAsItGoes(t *testing.T) {
 	}
 }
 
+// Replay removes expired keys according to each partition's own log time, even when another
+// partition is far ahead. An expired key that is being watched must stay in the table.
 func TestReplay_KeepsWatchedKeysAndUsesTheLogTimeOfEachPartition(t *testing.T) {
 	all := newSet(t).Present()
 	behind := all[0]
@@ -69,7 +71,8 @@ func TestReplay_KeepsWatchedKeysAndUsesTheLogTimeOfEachPartition(t *testing.T) {
 	}
 }
 
-// Release 0.3.0 created 16 partitions on a machine with many CPUs.
+// Release 0.3.0 created 16 partitions on machines with many CPUs. Even with that many tables,
+// unused space in their spans must not consume much of a small memory limit.
 func TestTables_WasteLittleOfASmallLimitWithAnyNumberOfPartitions(t *testing.T) {
 	const limit = 256 << 20
 	value := make([]byte, 32<<10)

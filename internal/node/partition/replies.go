@@ -7,15 +7,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The stored replies of sessions, for callers that execute a write before they submit it: see command.AppendOnce.
+// A partition stores the replies to a session's writes, so that a retried write returns its
+// original reply instead of being executed twice. This file exposes those replies to callers that
+// execute a write before they submit it, such as scripts. See command.AppendOnce.
 
-// Outcome returns the result of a session's write with command.AppendOnce if p has executed it, or
-// SessionExpired if p can no longer tell. isNew is true if the write may be executed.
+// Outcome looks up a session's write that was submitted with command.AppendOnce. It returns the
+// stored result if p has already executed the write, or a result with status SessionExpired if p
+// can no longer tell. isNew is true if the write has not been executed and may run now.
 func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, isNew bool) {
-	p.mu.Lock() // once for both lookups: each script of a session comes here
+	// Lock only once for both lookups, because every script in a session goes through this method.
+	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, isNew = p.group.OutcomeAt(id, 0)
-	// By the time of the last entry, an expired session may look valid, and a new one may seem to start in the future.
+	// The first lookup uses the time of the last entry. As of that time, an expired session can
+	// look valid, and a new one can appear to start in the future, so check an apparent expiry
+	// again at the current time.
 	if r.Status == wire.SessionExpired {
 		r, isNew = p.group.OutcomeAt(id, p.nextTimestamp(w.set.Now()))
 	}
@@ -23,19 +29,22 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 	return r, isNew
 }
 
-// CanStoreReply reports whether p can store a reply of this many bytes for a write with command.AppendOnce.
-// If not, it advances the log time of p, so that the replies of dead clients are dropped soon.
+// CanStoreReply reports whether p can store a reply of the given size for a write that uses
+// command.AppendOnce. If it cannot, CanStoreReply advances p's log time, so that the replies of
+// dead clients are discarded soon.
 func (w *Writer) CanStoreReply(p *Partition, id command.Session, bytes int) bool {
 	p.mu.Lock()
 	ok := p.group.CanStoreReply(id, bytes, p.Clients.Budget(id))
 	p.mu.Unlock()
 	if !ok {
-		_, _ = w.Submit(p, w.set.Now(), command.AppendClock(command.Begin(nil)), nil) // the next attempt tries again
+		// An error can be ignored, because the next call tries again.
+		_, _ = w.Submit(p, w.set.Now(), command.AppendClock(command.Begin(nil)), nil)
 	}
 	return ok
 }
 
-// OutcomeAt is Writer.Outcome for an entry with the time now (unix ms), which may be long after the last one.
+// OutcomeAt is like Writer.Outcome, but for an entry with the timestamp now (in Unix milliseconds),
+// which may be much later than the last applied entry.
 func (p *Partition) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,8 +53,8 @@ func (p *Partition) OutcomeAt(id command.Session, now int64) (r command.Result, 
 	return r, isNew
 }
 
-// nextTimestamp returns the time by which an entry that is written now is judged. On a standby, that is earlier than
-// now. p.mu is held.
+// nextTimestamp returns the timestamp for an entry that is written at time now. On a standby, it is
+// earlier than now. p.mu must be held.
 func (p *Partition) nextTimestamp(now int64) int64 {
 	return p.set.Standby.Timestamp(p.group.LogTime(), now)
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Sideload is a large collection that a write stores under a key without putting it into the log:
-// see package sideload.
+// A Sideload is a large collection that a write stores under a key without including it in the log.
+// See package sideload.
 type Sideload struct {
 	sideload.Value
 	to, from *Partition
 	source   []byte
 }
 
-// NewSideload returns the value of e for a key of partition to. The write needs command.AppendTake
-// with its Number. The caller must Close it.
+// NewSideload returns a Sideload of e's value, to be stored under a key in partition to. The write
+// must refer to it by passing its Number to command.AppendTake. The caller must close the Sideload.
 func (w *Writer) NewSideload(to *Partition, e *store.Entry) *Sideload {
 	return &Sideload{
 		to: to,
@@ -31,16 +31,16 @@ func (w *Writer) NewSideload(to *Partition, e *store.Entry) *Sideload {
 	}
 }
 
-// CopyOf declares that the value is that of a key in partition from. The write must check the key's
-// version. It then need not wait for a file.
+// CopyOf declares that the value is a copy of key in partition from. The write then does not have
+// to wait for the value to be written to a file, but it must include a check of the key's version.
 func (s *Sideload) CopyOf(from *Partition, key []byte) {
 	s.Lent = true
 	s.from = from
 	s.source = key
 }
 
-// SubmitAtomic is SubmitAll for a write that may take sideloaded values. With those, it can wait for the disk, and
-// it needs a standalone node.
+// SubmitAtomic is like SubmitAll, but for a write that may refer to sideloaded values. If loads is
+// not empty, it may block on disk I/O, and the node must be standalone.
 func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {
@@ -63,7 +63,8 @@ func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sidelo
 	return pos, err
 }
 
-// lendAndTake appends an entry for each value that a key lends, and then the write.
+// lendAndTake appends a command.AppendLend entry for each value that is a copy of an existing key
+// (see CopyOf), followed by the write itself.
 func (w *Writer) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err error) {
 	for _, s := range loads {
 		if !s.Lent {

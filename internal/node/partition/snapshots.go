@@ -13,15 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file has what snapshots and backups need of a partition: a consistent view of its state, and the
-// replacement of that state by a snapshot from the leader.
+// This file provides what snapshots and backups need from a partition: a consistent view of its
+// state, and a way to replace that state with a snapshot from the leader.
 
-// NoSnapshot is the argument of Capture for a view that does not become one of this node's snapshots.
+// NoSnapshot is passed to Capture for a view that will not be stored as one of this node's
+// snapshots.
 const NoSnapshot = math.MaxUint64
 
-// Capture returns a copy-on-write view of the table, which the caller closes, and the state that belongs to it.
-// known is the index of the partition's newest snapshot, or NoSnapshot. The view is nil if the partition is still
-// at that index, or while it is being replaced or split.
+// Capture returns a copy-on-write view of the table and the matching snapshot metadata. The caller
+// must close the view. known is the index of the partition's newest snapshot, or NoSnapshot. The
+// view is nil if the partition is still at that index, or is being replaced or split.
 func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -33,22 +34,24 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 	if known != NoSnapshot {
 		p.Track().Cut()
 	}
-	// At the index of its split, the first hard state of a new replica may not be in the log yet.
+	// While a new replica is still at the index of the split that created it, its first hard state
+	// may not be in the log yet, so do not mark the snapshot as belonging to a Raft group.
 	m.Raft = p.Mode() == ModeRaft && (m.Index != p.forkedAt || known == NoSnapshot)
 	m.State = p.group.AppendState(nil)
 	m.KeepExpired = p.group.Watched() != nil
 	return m, p.Table.NewView()
 }
 
-// position returns the last applied entry, in the form that a snapshot has. p.mu is held.
+// position returns snapshot metadata that describes the last applied entry. p.mu must be held.
 func (p *Partition) position() snapshot.Meta {
 	state := p.group.State()
 	return snapshot.Meta{Group: GroupID(p.Number), Term: state.Term, Index: state.Index, Timestamp: state.Timestamp}
 }
 
-// AcceptSnapshot reports whether a snapshot from the leader may replace the replica's log. It may not while a
-// partition that was split off depends on that log. index is that of the snapshot, or NoSnapshot if it is not
-// known yet. Call it on the Raft loop.
+// AcceptSnapshot reports whether a snapshot from the leader may replace the replica's log. That is
+// not allowed while a partition that was split from p still depends on the log. index is the
+// snapshot's index, or NoSnapshot if it is not known yet. AcceptSnapshot must be called on the Raft
+// loop.
 func (p *Partition) AcceptSnapshot(index uint64) bool {
 	if p.Splits.LogNeeded() {
 		return false
@@ -59,14 +62,17 @@ func (p *Partition) AcceptSnapshot(index uint64) bool {
 	return true
 }
 
-// ReceivedUpTo returns the highest index for which AcceptSnapshot has returned true. Call it on the Raft loop.
+// ReceivedUpTo returns the highest index for which AcceptSnapshot has returned true. It must be
+// called on the Raft loop.
 func (p *Partition) ReceivedUpTo() uint64 { return p.receivedUpTo }
 
-// Replacing reports whether Replace is at work, so that the table is incomplete. Call it inside Locked.
+// Replacing reports whether Replace is in progress, in which case the table is incomplete. It must
+// be called from within Locked.
 func (p *Partition) Replacing() bool { return p.replacing }
 
-// Replace replaces the table and the state with those of a snapshot. load fills the emptied table. addSplit gets
-// each split that the snapshot has applied. After an error the partition stays unusable.
+// Replace replaces the table and the state machine with the contents of a snapshot. It clears the
+// table, calls load to fill it, and calls addSplit for each split that the snapshot includes. If
+// Replace returns an error, the partition remains unusable.
 func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(command.Split)) error {
 	p.mu.Lock()
 	p.replacing = true
@@ -80,7 +86,9 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	if err != nil {
 		return err
 	}
-	for _, split := range g.Splits() { // first, so that requests for the moved slots find their new partition
+	// Add the splits before publishing the state, so that requests for the moved slots find their
+	// new partitions.
+	for _, split := range g.Splits() {
 		addSplit(split)
 	}
 	p.mu.Lock()
@@ -94,44 +102,47 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	return nil
 }
 
-// StateOf returns the last entry that a snapshot includes.
+// StateOf returns the position of the last entry that a snapshot includes.
 func StateOf(m snapshot.Meta) statemachine.State {
 	return statemachine.State{Index: m.Index, Term: m.Term, Timestamp: m.Timestamp}
 }
 
-// RestoreGroup decodes the replicated state in a snapshot. commands may be nil if no entry will be applied.
+// RestoreGroup decodes the replicated state in a snapshot. commands may be nil if no entries will
+// be applied to the result.
 func RestoreGroup(commands *command.Table, m snapshot.Meta) (*statemachine.Group, error) {
 	return statemachine.RestoreGroup(commands, m.Group, StateOf(m), m.State)
 }
 
-// Clear empties the partition after its replica was removed from this node.
+// Clear empties the partition after its replica has been removed from this node.
 func (p *Partition) Clear() {
 	p.mu.Lock()
 	p.Reset()
 	p.mu.Unlock()
-	// The next replica starts at a later index, so readers that lag may still need this change log.
+	// Seal the change log rather than discard it. The next replica will start at a later index, so
+	// lagging readers may still need these records.
 	p.track.Load().Seal(context.Background())
 }
 
-// OldestCopy returns the log time of the oldest stored reply or watched change. Both can contain a value that
-// the table no longer has.
+// OldestCopy returns the log time of the oldest stored reply or watched change. Either can contain
+// a copy of a value that has since been removed from the table.
 func (p *Partition) OldestCopy() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.group.OldestCopy()
 }
 
-// BackupView is a copy-on-write view of the keys that a partition serves, at the moment of a backup. Its Len also
-// counts the keys that Next omits. The receiver closes it.
+// A BackupView is a copy-on-write view of the keys that a partition served at the time of a backup.
+// Its Len method also counts the keys that Next skips. Whoever receives the view must close it.
 type BackupView struct {
 	*store.TableView
 	Partition int
-	Meta      snapshot.Meta      // has the group, term, index and timestamp
-	Timeline  changelog.Timeline // of Meta.Index
+	Meta      snapshot.Meta      // the group, term, index and timestamp are set
+	Timeline  changelog.Timeline // the timeline at Meta.Index
 	moved     func(key []byte) bool
 }
 
-// Next is store.TableView.Next without staging keys, and without the keys that a split has moved away.
+// Next is like store.TableView.Next, but skips staging keys and keys that a split has moved to
+// another partition.
 func (v *BackupView) Next(dst []store.Entry) []store.Entry {
 	for {
 		dst = v.TableView.Next(dst)
@@ -145,7 +156,8 @@ func (v *BackupView) Next(dst []store.Entry) []store.Entry {
 	}
 }
 
-// backupView must not be called while the table is being replaced. p.mu is held.
+// backupView returns a view of the partition's current state. p.mu must be held, and the table must
+// not be in the middle of a replacement.
 func (p *Partition) backupView() *BackupView {
 	return &BackupView{
 		TableView: p.Table.NewView(),
@@ -156,8 +168,8 @@ func (p *Partition) backupView() *BackupView {
 	}
 }
 
-// BackupViews returns views of all partitions of a standalone node at one moment. It locks them together for an
-// instant. Raft groups need a barrier instead.
+// BackupViews returns views of all partitions of a standalone node as of a single point in time, by
+// briefly locking them all. Raft groups must use a barrier instead (see Config.AtBarrier).
 func (s *Set) BackupViews() (views []*BackupView) {
 	all := s.Present()
 	for _, p := range all {

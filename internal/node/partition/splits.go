@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// SetFork gives a new partition its first state.
+// SetFork initializes a new partition with the state that it inherits from a split.
 func (p *Partition) SetFork(f *fork.Fork) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -15,17 +15,21 @@ func (p *Partition) SetFork(f *fork.Fork) {
 	p.forkedAt = f.First.Index
 }
 
-// Databases returns the number of the partition's keys in each database, with expired ones that are not
-// deleted yet. It includes keys that a split has moved, unless Splits.CountIsExact.
+// Databases returns the number of keys that the partition stores in each database, including
+// expired keys that have not been deleted yet. Unless Splits.CountIsExact returns true, the counts
+// also include keys that a split has moved.
 func (p *Partition) Databases() [database.Count]store.Count {
 	all := p.Splits.Databases(p.Table)
 	for _, db := range p.WithDefinitions() {
-		all[db].Entries = max(all[db].Entries-1, 0) // a flush may have come between the two lookups
+		// Do not count the hidden key. The result could go negative if a flush ran between the two
+		// lookups.
+		all[db].Entries = max(all[db].Entries-1, 0)
 	}
 	return all
 }
 
-// WithDefinitions returns the databases whose hidden key with the definitions of indexes is in this partition.
+// WithDefinitions returns the databases for which this partition stores the hidden key that
+// contains the search index definitions.
 func (p *Partition) WithDefinitions() []int {
 	if p.set.Partition(database.IndexKey(0)) != p {
 		return nil
@@ -33,19 +37,20 @@ func (p *Partition) WithDefinitions() []int {
 	return p.Table.WithDefinitions()
 }
 
-// SweepTable is store.Table.SweepUntil that keeps the count of moved keys right.
+// SweepTable is like store.Table.SweepUntil, but also keeps the count of moved keys accurate.
 func (p *Partition) SweepTable(limit store.SweepLimit, now int64, most int) store.SweepResult {
 	p.mu.Lock()
 	moved := p.group.Moved()
 	p.mu.Unlock()
 	if !p.Splits.HasMovedKeys() {
-		limit.Moved = moved // a split leaves the moved keys that have already expired to the sweeper
+		// A split leaves it to the sweeper to remove moved keys that had already expired.
+		limit.Moved = moved
 		return p.Table.SweepUntil(limit, now, most)
 	}
 	return p.Splits.Sweep(p.Table, moved, limit, now, most)
 }
 
-// Len returns the sum of the entries in Databases.
+// Len returns the total number of keys in all databases, as counted by Databases.
 func (p *Partition) Len() (keys int) {
 	for _, count := range p.Databases() {
 		keys += count.Entries

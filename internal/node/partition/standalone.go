@@ -11,14 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file has the writes to partitions without Raft. An admitted write is appended to the log and applied
-// immediately. Only its reply waits until the log is safe: see Log.
+// This file implements writes to partitions that do not use Raft. An admitted write is appended to
+// the log and applied immediately, and only its reply waits until the log is safe. See Log.
 
-// standaloneWriter is the sequencer of a node without a peer address. Partition.mu orders the writes.
+// standaloneWriter is the sequencer for a node that has no peer address. It orders writes with
+// Partition.mu.
 type standaloneWriter struct{ *Set }
 
 func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
-	var parts [1]Part // a literal would be copied here, which stalls the processor
+	// Set the fields one by one. A composite literal would be copied here, which stalls the
+	// processor.
+	var parts [1]Part
 	part := &parts[0]
 	part.Partition = p
 	part.Entry = entry
@@ -55,13 +58,15 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 	return w.writeAll(parts, now)
 }
 
-// needsTimeline reports whether the next standalone entry of p must start a timeline. That happens at the first write
-// after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
+// needsTimeline reports whether p's next standalone entry must start a new timeline. The timeline
+// is started by the first write after a restart, rather than by the restart itself, so that startup
+// does not write anything or require disk space. p.mu must be held.
 func (p *Partition) needsTimeline() bool {
 	return p.set.Restarted && p.group.Lineage().Newest() != p.set.Timeline
 }
 
-// beginTimeline writes the entry that must precede a part, if any. The partition is locked.
+// beginTimeline writes the entry that starts a new timeline, if one has to precede part. The
+// partition must be locked.
 func (w standaloneWriter) beginTimeline(part *Part) error {
 	p := part.Partition
 	if !p.needsTimeline() {
@@ -72,26 +77,27 @@ func (w standaloneWriter) beginTimeline(part *Part) error {
 	return err
 }
 
-// write appends one part to the log, and applies it. The partition is locked.
+// write appends one part to the log and applies it. The partition must be locked.
 func (w standaloneWriter) write(part *Part, now int64) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
 	if w.Log.wal != nil {
 		pos, err = w.Log.append(part, &p.rec)
-		p.rec.Payload = nil // the payload belongs to the caller and may be large
+		p.rec.Payload = nil // do not retain the caller's buffer, which may be large
 		if err != nil {
 			return 0, err
 		}
 		p.positions.record(p.rec.Index, pos, part.Entry)
 	}
-	if command.MayTakeLong(part.Entry) { // for Stalled
+	if command.MayTakeLong(part.Entry) { // let Stalled detect the entry
 		p.raft.BeginApply(p.rec.Index, true)
 		defer p.raft.EndApply(p.group.LogTime())
 	}
 	return pos, p.applyPrepared(part.Entry, part.Sink)
 }
 
-// writeAll executes all parts with one append, and lets readers see them together. The partitions are locked.
+// writeAll executes all parts atomically. They are appended as one log batch, and become visible to
+// readers together. The partitions must be locked.
 func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err error) {
 	for _, part := range parts {
 		p := part.Partition
@@ -99,7 +105,8 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 			return 0, err
 		}
 		if p.group.LogTime().Ahead(now) {
-			// setting log time back locks the whole table, so it needs a separate entry
+			// Moving the log time backward locks the whole table, so it has to be done in a
+			// separate entry.
 			clock := &Part{Partition: p, Entry: command.AppendClock(command.Begin(nil)), Internal: part.Internal}
 			if _, err := w.write(clock, now); err != nil {
 				return 0, err
@@ -115,7 +122,8 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	if !passed {
 		return 0, ErrCheckFailed
 	}
-	// Recovery applies each part on its own, so a limit must reject the write before it is logged.
+	// Check the limits before logging anything. Recovery applies each part independently, so it
+	// could not reject the write as a whole.
 	var replied int64
 	for _, part := range parts {
 		if exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, &replied); exceeded != nil {
@@ -127,7 +135,8 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 		return 0, err
 	}
 	if slices.ContainsFunc(parts, func(part Part) bool { return command.MayTakeLong(part.Entry) }) {
-		for _, part := range parts { // one long entry stalls all, because all stay locked
+		// One long-running entry stalls all of the partitions, because they all stay locked.
+		for _, part := range parts {
 			part.Partition.raft.BeginApply(part.Partition.rec.Index, true)
 		}
 		defer endApplying(parts)
@@ -138,9 +147,10 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	return pos, err
 }
 
-// appendAll appends the prepared records of all parts in one batch. The partitions are locked.
+// appendAll appends the prepared records of all parts as one log batch. The partitions must be
+// locked.
 func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
-	var few [64]*wal.Record // enough for most nodes, without an allocation
+	var few [64]*wal.Record // avoids an allocation on most nodes
 	records := few[:0]
 	for i := range parts {
 		records = append(records, &parts[i].Partition.rec)
@@ -153,8 +163,9 @@ func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 		pos, err = log.append(&parts[0], records...)
 	}
 	for i, record := range records {
-		record.Payload = nil              // the payload belongs to the caller and may be large
-		if log.wal != nil && err == nil { // all, before a reader can see any part
+		record.Payload = nil // do not retain the caller's buffer
+		// Record all positions before a reader can see any of the parts.
+		if log.wal != nil && err == nil {
 			parts[i].Partition.positions.record(record.Index, pos, parts[i].Entry)
 		}
 	}
@@ -170,8 +181,8 @@ func endApplying(parts []Part) {
 	}
 }
 
-// lockTables locks the stripes that the entries of all parts need, and reports whether all their
-// checks pass.
+// lockTables locks the stripes that the parts' entries access, and reports whether all of the
+// entries' checks pass.
 func lockTables(parts []Part) (passed bool, err error) {
 	passed = true
 	for i, part := range parts {
@@ -191,35 +202,40 @@ func unlockTables(parts []Part) {
 	}
 }
 
-// prepare sets the timestamp of the entry, and p.rec to its record. p.mu is held.
+// prepare sets the entry's timestamp and builds its log record in p.rec. p.mu must be held.
 func (p *Partition) prepare(now int64, entry []byte) {
 	p.group.Prepare(&p.rec, p.nextTimestamp(now), entry)
 	p.Clients.SetBudget(entry)
 	if invariants.Enabled {
-		// Check the entry now, because every later start must be able to apply it.
+		// Validate the entry before it is logged, because every future startup must be able to
+		// replay it.
 		err := p.set.Commands.Validate(entry)
 		invariants.Check(err == nil, "an entry that cannot be applied is never proposed: %v", err)
 	}
 }
 
-// applyPrepared applies the entry of the last call of prepare, which the log has accepted. p.mu is held. If it
-// returns an error, which was reported as fatal, the write must not be acknowledged.
+// applyPrepared applies the entry that was last passed to prepare, once the log has accepted it.
+// p.mu must be held. An error has already been reported as fatal, and the write must not be
+// acknowledged.
 func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
 	p.group.Accept(entry)
 	if err := p.applyAndRecord(p.rec.Index, p.group.Term(), entry, sink); err != nil {
-		// This node has encoded the entry itself. So its memory is probably damaged, and continuing could
-		// cause more damage.
+		// This node encoded the entry itself, so a failure suggests that its memory is corrupt.
+		// Continuing could spread the corruption.
 		err = fmt.Errorf("partition %d: %w", p.Number, err)
 		p.set.Fatal("apply an entry", err)
 		return err
 	}
-	if command.HasSessions(entry) { // the sweeper counts the effects of other entries: watches and purged sessions
+	// Other entries can change the client memory too, through watches and purged sessions, but the
+	// sweeper accounts for those.
+	if command.HasSessions(entry) {
 		p.Clients.Update(p.group.Kept())
 	}
 	return nil
 }
 
-// join links the records of a single node's write to several partitions. These are locked and prepared.
+// join tells the change log of each partition that its next entry is part of a standalone write
+// that spans several partitions. The partitions must be locked and their records prepared.
 func join(parts []Part) {
 	if len(parts) < 2 {
 		return

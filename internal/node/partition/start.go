@@ -9,9 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 )
 
-// StartRaft makes p a replica of a Raft group, with the state that it has now. Of start, it uses Hard, Entries,
-// OnDisk, Diverged, Parent and Campaign. onSplit is called after each entry that has split p. Call StartRaft on the
-// Raft loop, or before that runs.
+// StartRaft turns p, with its current state, into a replica of a Raft group. It uses the Hard,
+// Entries, OnDisk, Diverged, Parent and Campaign fields of start. onSplit is called after each
+// entry that splits p. StartRaft must be called on the Raft loop, or before the loop starts.
 func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partition, *fork.Fork)) error {
 	p.mu.Lock()
 	st := p.group.State()
@@ -41,12 +41,13 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 		Refusal:     m.Refusal,
 	})
 	if slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && !conf.Joint() {
-		start.Campaign = true // the only voter need not wait for an election timeout
+		start.Campaign = true // a sole voter does not need to wait for an election timeout
 	}
 	return p.set.raftLoop.Host().Add(start)
 }
 
-// history is the raftgroup.History of a partition. It keeps a copy of the lineage, because a long entry holds p.mu.
+// history implements raftgroup.History for a partition. It caches the timeline history, because
+// reading it requires p.mu, which a long-running entry may be holding.
 type history struct {
 	p       *Partition
 	lineage changelog.Lineage
@@ -59,5 +60,5 @@ func (h *history) Contradicts(summary []byte, applied uint64) bool {
 	return h.lineage.Contradicts(changelog.DecodeLineage(summary), applied)
 }
 
-// entryTimestampAt is the position of the log time in an entry of package command.
+// entryTimestampAt is the byte offset of the log time in an entry encoded by package command.
 const entryTimestampAt = 8

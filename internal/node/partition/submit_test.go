@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// outcome is a Waiter that keeps the last result of a write.
+// outcome is a Waiter that records the last result of a write.
 type outcome struct {
 	entryWaiter
 	result command.Result
@@ -28,7 +28,7 @@ func incr(key string) []byte {
 	return command.AppendIncr(command.Begin(nil), []byte(key), 1, 0)
 }
 
-// attachLog gives s a log in memory.
+// attachLog attaches an in-memory log to s and returns it.
 func attachLog(t *testing.T, s *Set) *wal.Log {
 	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", OnDurable: s.raftLoop.Durable}, nil)
 	if err != nil {
@@ -38,7 +38,8 @@ func attachLog(t *testing.T, s *Set) *wal.Log {
 	return log
 }
 
-// pretendRaft makes partition 0 look like a replica of a Raft group. The loop never takes its proposals.
+// pretendRaft makes partition 0 look like a replica of a Raft group. The loop is not running, so
+// proposals stay in its queue.
 func pretendRaft(s *Set, leads bool) {
 	s.Writer.sequencer = raftWriter{s}
 	s.all[0].SetMode(ModeRaft)
@@ -160,7 +161,7 @@ func TestSubmit_StandaloneWriteIsAppliedImmediatelyAndDurableLater(t *testing.T)
 
 func TestSubmit_StandaloneWriteAllocatesNothing(t *testing.T) {
 	if invariants.Enabled {
-		return // the checks allocate
+		return // invariant checks allocate
 	}
 	s := newSet(t)
 	p := s.all[0]
@@ -212,7 +213,8 @@ func TestWriteLock_AdmitsOnlyItsOwnerUntilItEnds(t *testing.T) {
 	}
 }
 
-// supervisor publishes the role of each group, which is all that the partitions need of a raftgroup.Supervisor.
+// supervisor is a minimal raftgroup.Supervisor. It only publishes each group's status to the
+// partition.
 type supervisor struct{ *Reader }
 
 func (supervisor) UnknownGroup(*raftgroup.Message) {}

@@ -12,40 +12,43 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Waiter gets the result of a write.
+// A Waiter receives the outcome of a write.
 type Waiter interface {
 	command.Sink
-	// Done is called once after a Raft group has applied the entry, on a goroutine of the node. Locks of the node
-	// may be held. So Result, Done and Failed must not block and must not call the node. A standalone node only
-	// calls Result, during Submit.
+	// Done is called once, on one of the node's goroutines, after a Raft group has applied the
+	// entry. The node may be holding locks, so Result, Done and Failed must not block or call back
+	// into the node. A standalone node never calls Done. It only calls Result, during Submit.
 	Done()
-	// Failed is called instead of Result and Done if an accepted write has failed. ErrUnknownOutcome means
-	// that the write may still take effect. All other errors, such as *NotLeaderError, ErrNoLeader and
-	// those of Submit, mean that it was not executed and will not be.
+	// Failed is called instead of Result and Done if a write fails after Submit has accepted it.
+	// ErrUnknownOutcome means that the write may still take effect. Any other error, such as
+	// *NotLeaderError, ErrNoLeader or one of Submit's errors, means that the write was not executed
+	// and never will be.
 	Failed(err error)
 }
 
-// LeaderWaiter is a Waiter that can accept an acknowledgement by only the leader. That is possible only for
-// a put without conditions and session, because only its result is known before it is applied.
+// A LeaderWaiter is a Waiter that can opt to be acknowledged by the leader alone, before the write
+// is committed. This is possible only for an unconditional put without a session, because that is
+// the only write whose result is known before it is applied.
 type LeaderWaiter interface {
 	Waiter
 	statemachine.EarlyWaiter
 	LeaderAcks() bool
 }
 
-// OrderedWaiter is a Waiter that learns the index of its entry before the entry is committed. Its
-// methods must not block and must not call the node. A partition without Raft does not call them.
+// An OrderedWaiter is a Waiter that is told the index of its entry before the entry is committed.
+// Its methods must not block or call back into the node. A standalone partition does not call them.
 type OrderedWaiter interface {
 	Waiter
 	raftgroup.OrderedWaiter
 }
 
-// StreamWaiter is the Waiter of a client's write. Its entry waits for Writer.FlushProposals, so that the writes
-// of a pipeline reach their group together.
+// A StreamWaiter is the Waiter for a client's write. Its entry is held back until
+// Writer.FlushProposals is called, so that pipelined writes reach their Raft group together.
 type StreamWaiter = statemachine.StreamWaiter
 
-// SubmitAndWait submits the node's own entries and waits until they are applied and safe in the
-// log. If the log's queue is full, it tries again. It sets the sinks of the parts.
+// SubmitAndWait submits entries that the node itself has generated, and waits until they are
+// applied and safe in the log. It retries while the write is rejected with wal.ErrBusy. It
+// overwrites the Sink of each part.
 func (w *Writer) SubmitAndWait(ctx context.Context, parts ...Part) error {
 	done := make(entryWaiter, len(parts))
 	for i := range parts {
@@ -67,19 +70,20 @@ func (w *Writer) SubmitAndWait(ctx context.Context, parts ...Part) error {
 	return done.wait(ctx) // with Raft, there is only one part
 }
 
-// entryWaiter is the Waiter of the node's own entries. Its capacity is the number of entries.
+// entryWaiter is the Waiter for the node's own entries, and also serves as a ReadWaiter. The
+// channel's capacity must equal the number of entries.
 type entryWaiter chan error
 
-// Result does nothing; these entries have no results.
+// Result does nothing, because these entries do not produce results.
 func (entryWaiter) Result(int, *command.Result) {}
 
-// Done is called when an entry was applied.
+// Done is called when an entry has been applied.
 func (w entryWaiter) Done() { w <- nil }
 
-// Failed is called when an entry will not be applied, because another node leads now.
+// Failed is called when an entry fails, typically because another node has become the leader.
 func (w entryWaiter) Failed(err error) { w <- err }
 
-// wait returns the outcome of one entry or read, or the error of ctx.
+// wait returns the outcome of one entry or read, or ctx.Err() if ctx is done first.
 func (w entryWaiter) wait(ctx context.Context) error {
 	select {
 	case err := <-w:

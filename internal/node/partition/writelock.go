@@ -12,21 +12,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// WriteLock reserves some partitions for one writer. Submit refuses other writes with wal.ErrBusy, so
-// that their clients wait. Reads, eviction and Raft's own messages continue. A transaction that
-// lists keys needs a WriteLock, because no version of a key shows that another key was created (a phantom).
+// A WriteLock reserves a set of partitions for a single writer. While it is held, Submit rejects
+// other writes with wal.ErrBusy, which makes their clients wait. Reads, eviction and Raft's own
+// messages are not affected.
 //
-// The owner writes with Part.WriteLock. The methods are safe for concurrent use.
+// A transaction that lists keys needs a WriteLock to prevent phantoms, because checking the
+// versions of existing keys cannot reveal that a new key was created.
+//
+// The owner identifies its writes by setting Part.WriteLock. The methods are safe for concurrent
+// use.
 type WriteLock struct {
 	set        *Set
 	partitions []*Partition
 	slots      *ring.Table
-	term       uint64 // of the partition's leader; 0 without Raft
+	term       uint64 // Raft term when the lock was acquired; 0 without Raft
 	refused    atomic.Bool
 }
 
-// LockWrites returns when the tables of the partitions have all earlier writes. partitions are in
-// ascending order; in a cluster, there is only one. A new WriteLock of a partition makes an earlier one invalid.
+// LockWrites acquires a WriteLock on the given partitions, and returns once all earlier writes have
+// been applied to their tables. The partitions must be in ascending order, and in a cluster there
+// must be exactly one. The new lock invalidates any earlier WriteLock on the same partitions.
 func (w *Writer) LockWrites(ctx context.Context, partitions []*Partition) (*WriteLock, error) {
 	l := &WriteLock{
 		set:        w.set,
@@ -42,11 +47,11 @@ func (w *Writer) LockWrites(ctx context.Context, partitions []*Partition) (*Writ
 	return l, nil
 }
 
-// AwaitProposed waits until this leader has applied all writes that were proposed before. It writes
-// nothing to the log, because the owner of a WriteLock may only read.
+// AwaitProposed waits until this leader has applied all writes that were proposed before the call.
+// It does not write to the log, because the owner of a WriteLock may turn out to be read-only.
 func (w *Writer) AwaitProposed(ctx context.Context, p *Partition) error {
 	if p.IsStandalone() {
-		return nil // its writes are applied immediately
+		return nil // standalone writes are applied immediately
 	}
 	last, err := w.lastProposed(ctx, p)
 	if err != nil || last <= p.raft.Applied() {
@@ -56,10 +61,11 @@ func (w *Writer) AwaitProposed(ctx context.Context, p *Partition) error {
 	if !w.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: last, Waiter: done}) {
 		return wal.ErrClosed
 	}
-	return <-done // the Raft loop always answers, also when it ends
+	return <-done // the Raft loop always replies, even when it stops
 }
 
-// lastProposed returns the end of p's log, as soon as all earlier proposals have an index.
+// lastProposed waits until all earlier proposals have been assigned an index, and returns the last
+// index of p's log.
 func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
 	group := GroupID(p.Number)
 	for pause := time.Duration(0); ; pause = time.Millisecond {
@@ -86,23 +92,23 @@ func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error)
 // Covers reports whether p is one of the lock's partitions.
 func (l *WriteLock) Covers(p *Partition) bool { return slices.Contains(l.partitions, p) }
 
-// Wanted reports whether another write has had to wait.
+// Wanted reports whether another write has had to wait for the lock.
 func (l *WriteLock) Wanted() bool { return l.refused.Load() }
 
-// Valid reports whether the owner has been the only writer since LockWrites. A WriteLock ends with
-// Release, an election or a split.
+// Valid reports whether the owner has been the only writer since LockWrites. A WriteLock becomes
+// invalid when it is released, and after an election or a split.
 func (l *WriteLock) Valid() bool {
 	valid := true
 	l.eachLocked(func(p *Partition) { valid = valid && l.protects(p) })
 	return valid
 }
 
-// protects is Valid for one partition, which is locked.
+// protects is like Valid, but checks a single partition, which must be locked.
 func (l *WriteLock) protects(p *Partition) bool {
 	return p.writeLock == l && l.set.slots.Load() == l.slots && p.raft.Term() == l.term
 }
 
-// Release ends the WriteLock, and reports whether it has delayed another write.
+// Release releases the WriteLock and reports whether it delayed any other write.
 func (l *WriteLock) Release() (wanted bool) {
 	l.eachLocked(func(p *Partition) {
 		if p.writeLock == l {
@@ -112,7 +118,8 @@ func (l *WriteLock) Release() (wanted bool) {
 	return l.refused.Load()
 }
 
-// eachLocked calls f for each partition. It unlocks none before it has locked all.
+// eachLocked calls f for each partition with that partition locked. It does not release any of the
+// locks until it has acquired them all.
 func (l *WriteLock) eachLocked(f func(*Partition)) {
 	for _, p := range l.partitions {
 		defer p.lockForWrite().Unlock()
@@ -122,32 +129,35 @@ func (l *WriteLock) eachLocked(f func(*Partition)) {
 
 const errWriteLocked = wal.BusyError("a script or transaction has locked the partition; try again in a moment")
 
-// refuseWrite returns the error for a write that does not come from the owner.
+// rejectWrite records that the lock is wanted, and returns the error for a write that does not come
+// from the owner.
 func (l *WriteLock) refuseWrite() error {
 	l.refused.Store(true)
 	return errWriteLocked
 }
 
-// WriteLocked reports whether a WriteLock refuses other writes to p.
+// WriteLocked reports whether p has a WriteLock.
 func (p *Partition) WriteLocked() bool {
 	defer p.lockForWrite().Unlock()
 	return p.writeLock != nil
 }
 
-// DelaysWrite is WriteLocked for a write that will wait if so. WriteLock.Wanted is true from then on.
+// DelaysWrite is like WriteLocked, but for a caller whose write will wait if the result is true. In
+// that case, it also causes WriteLock.Wanted to return true.
 func (p *Partition) DelaysWrite() bool {
 	defer p.lockForWrite().Unlock()
 	return p.writeLock != nil && p.writeLock.refuseWrite() != nil
 }
 
-// AwaitUnlocked is AwaitProposed that also waits for the end of a pending batch, and for the writes that the
-// batch has delayed. The error is ErrLocked if that takes too long. The caller has a WriteLock, so that no
-// further batch is prepared.
+// AwaitUnlocked is like AwaitProposed, but also waits for any prepared transaction to finish, and
+// for the writes that it has delayed. It returns ErrLocked if that takes longer than MaxLockWait.
+// The caller should hold a WriteLock, so that no further transaction can be prepared.
 func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, MaxLockWait, ErrLocked)
 	defer cancel()
 	for {
-		// A Finish during AwaitProposed may release writes that it does not wait for.
+		// Check the locks both before and after, because a Finish that is applied during
+		// AwaitProposed may release writes that AwaitProposed does not wait for.
 		before := p.Locks()
 		if err := w.AwaitProposed(ctx, p); err != nil || (before == nil && p.Locks() == nil) {
 			return err
@@ -158,11 +168,12 @@ func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
 	}
 }
 
-// FinishWrites waits for the writes that p has admitted so far.
+// FinishWrites waits for all writes that p has admitted so far. The caller uses it after changing a
+// setting that affects admission.
 func (w *Writer) FinishWrites(ctx context.Context, p *Partition) error {
-	p.lockForWrite().Unlock() // a write may have seen the old setting
+	p.lockForWrite().Unlock() // wait for any write that saw the old setting
 	if !p.Leads() {
-		return nil // the next leader decides about these writes before it answers a read
+		return nil // the next leader resolves these writes before it serves reads
 	}
 	if err := w.AwaitUnlocked(ctx, p); p.Leads() {
 		return err

@@ -4,55 +4,66 @@ import (
 	"sync/atomic"
 )
 
-// Writer executes the writes to the partitions of a Set. Its methods are safe for concurrent use.
+// Writer executes writes to the partitions of a Set. Its methods are safe for concurrent use.
 type Writer struct {
-	sequencer // a standaloneWriter or a raftWriter, for the life of the process
+	sequencer // a standaloneWriter or a raftWriter; never changes
 	set       *Set
 
-	// The writes to Raft groups that were refused because the queue was full, and because disks were.
+	// RejectedBusy and RejectedNoSpace count the writes to Raft groups that were rejected because
+	// the queue was full and because the disks were full, respectively.
 	RefusedBusy, RefusedNoSpace atomic.Uint64
 }
 
-// sequencer gives each write its position in the order of its partition, and writes it to the log. There is one
-// implementation for each mode of a node: standaloneWriter (standalone.go) and raftWriter (propose.go).
+// A sequencer assigns each write its place in its partition's order and writes it to the log. There
+// is one implementation for each kind of node: standaloneWriter (standalone.go) and raftWriter
+// (propose.go).
 type sequencer interface {
-	// Submit writes an entry (encoded by package command) to partition p. now is the node's time, see Set.Now.
+	// Submit writes an entry, encoded by package command, to partition p. now is the node's current
+	// time (see Set.Now).
 	//
-	// A standalone node applies the entry immediately, and sink gets its results before Submit returns. The
-	// caller calls FlushLog after the last write at hand, and sends no reply that depends on the write before
-	// the log is Safe(pos). With Raft, Submit copies entry, and pos is 0. sink gets the results and Done, or
-	// Failed, later.
+	// A standalone node applies the entry immediately, and passes the results to sink before Submit
+	// returns. The caller must call FlushLog once it has submitted all the writes that it has
+	// ready, and must not send any reply that depends on this write until Log.Safe(pos) returns
+	// true.
 	//
-	// After one of these errors, the write was not executed and will not be:
+	// With Raft, Submit copies the entry and returns a pos of 0. Later, sink either receives the
+	// results followed by a call to Done, or receives a call to Failed.
+	//
+	// The following errors mean that the write was not executed and never will be:
 	//
 	//	*NotLeaderError, ErrNoLeader, ErrTransferring                   this node does not lead p
-	//	wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, memory.ErrLimit   a limit is reached
-	//	wal.ErrClosed, ErrAddressClaimed, standby.ErrReadOnly           the node takes no writes
+	//	wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, memory.ErrLimit   a limit has been reached
+	//	wal.ErrClosed, ErrAddressClaimed, standby.ErrReadOnly           the node is not accepting writes
 	//	NoReplicasError                                                 p has too few voters
 	//
-	// If the log or the node has failed, Submit returns that error: the process is about to end.
+	// If the log or the node has failed, Submit returns the cause of the failure, and the process
+	// is about to exit.
 	Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error)
 
-	// SubmitAll is like Submit for a write to several partitions. parts must have one part per partition, in
-	// ascending order. With Raft, there must be exactly one part: several need a transaction (participant.go).
+	// SubmitAll is like Submit, but for a write that spans several partitions. parts must contain
+	// one part per partition, in ascending order. With Raft, there must be exactly one part,
+	// because a write to several groups requires a transaction (see participant.go).
 	//
-	// The write is atomic: either all parts are on disk or none, and readers that lock what they need of all
-	// partitions see all parts or none. If a check (command.AppendCheck) in any part does not hold on a
-	// standalone node, nothing is executed, and the error is ErrCheckFailed. If a limit rejects an atomic
-	// part (command.AppendAtomic), nothing is executed either, and the error is a *resp.Error.
+	// The write is atomic. Either all parts reach the disk or none does, and a reader that locks
+	// its keys in all of the partitions sees either all parts or none. On a standalone node, if a
+	// check (command.AppendCheck) in any part fails, nothing is executed and the error is
+	// ErrCheckFailed. If an atomic part (command.AppendAtomic) exceeds a limit, nothing is executed
+	// and the error is a *resp.Error.
 	SubmitAll(now int64, parts []Part) (pos uint64, err error)
 }
 
-// Part is the part of a write for one partition.
+// A Part is the portion of a write that applies to one partition.
 type Part struct {
 	Partition *Partition
-	Entry     []byte // each part needs its own, because each gets its own timestamp
+	Entry     []byte // must not be shared, as each part has its own timestamp
 	Sink      Waiter
-	WriteLock *WriteLock // if it is no longer valid, the error is ErrCheckFailed; may be nil
-	Replayed  bool       // it comes from the source of a standby
-	// Internal marks an entry of the node itself, such as an eviction. It may use the log's reserve, because it
-	// helps to free space, and it does not wait for a WriteLock.
+	WriteLock *WriteLock // optional; if no longer valid, the write fails with ErrCheckFailed
+	Replayed  bool       // whether the write comes from a standby's source
+	// Internal marks an entry that the node itself has generated, such as an eviction. Such an
+	// entry may use the log's reserved space, because it helps to free space, and it is not blocked
+	// by a WriteLock.
 	Internal bool
-	// Large lets a write to a standalone node exceed Config.MaxRecordBytes. The caller has reserved its memory.
+	// Large allows a write on a standalone node to exceed Config.MaxRecordBytes. The caller must
+	// have reserved the memory for it.
 	Large bool
 }

@@ -1,35 +1,49 @@
-// Package peers connects a node to the other nodes of its cluster, and holds what the nodes tell each other
-// about themselves. That is soft state: it is lost when the node stops, and the peers repeat it each second
-// (docs/decisions/0017-soft-state.md). The facts on which all nodes agree are in the meta group.
+// Package peers connects a node to the other nodes in its cluster and tracks the status that they
+// report about themselves, such as whether their disk is full and which Raft groups they lead.
 //
-//	Network   calls and frames. Each part of the node registers a handler for its own kinds (kinds.go)
-//	States    the other nodes: when each was last heard, its address, its flags, its damaged replicas
-//	Own       the flags of this node, such as DiskFull
-//	Leaders   the last known leader of each Raft group
-//	Gossip    sends Own and the groups that this node leads to the peers, and fills States and Leaders from
-//	          their frames. In a large cluster, the leader of the meta group relays the frames (relay.go).
-//	          It also finds links that are broken between two running nodes (links.go), and proves that
-//	          this node reaches a working leader (probe.go)
-//	Starts    refuses a peer that was set back to an old copy of its data directory. Only this state is on disk
-//	Trust     gives the peers the newest users, and disconnects those that lack them or were removed
+// This status is soft state: it is lost when the node stops, and it is rebuilt from reports that
+// the peers resend every second (docs/decisions/0017-soft-state.md). Facts that all nodes must
+// agree on, such as the member list, are stored in the meta group, the Raft group for cluster
+// metadata.
 //
-// Outdated reports decide nothing: [States.Flags] omits those of a peer that is silent or stuck. Only Starts and
-// the version gate remember an absent node (docs/decisions/0121-outdated-reports.md).
+// Nodes exchange two types of messages. A frame is a one-way message, and a call is a request that
+// receives a reply. The main types are:
 //
-// For example, a part adds a call with a number in kinds.go and these lines:
+//   - [Network] sends frames and calls. Each component of the node registers handlers for its own
+//     message kinds (kinds.go).
+//   - [States] tracks every other node: when it was last heard from, its address, its flags and its
+//     corrupt replicas.
+//   - [Own] holds this node's flags, such as DiskFull.
+//   - [Leaders] records the last known leader of each Raft group.
+//   - [Gossip] broadcasts this node's flags and the groups it leads, and updates States and Leaders
+//     from the peers' broadcasts. In a large cluster, the meta group's leader relays these frames
+//     (relay.go). Gossip also detects broken links between two running nodes (links.go) and
+//     verifies that this node can reach a working leader (probe.go).
+//   - [Starts] rejects a peer that was rolled back to an old copy of its data directory. It is the
+//     only type in this package that stores its state on disk.
+//   - [Trust] distributes the latest user definitions, and disconnects peers that do not have them
+//     or that were removed from the cluster.
 //
-//	network.HandleCall(CallUsage, answer)            // in its constructor
-//	replies := network.CallAll(ctx, CallUsage, nil)  // later: the answers of all reachable nodes
+// Decisions are never based on stale reports: [States.Flags] omits the flags of a peer that is
+// silent or stuck. Only Starts and the version gate take absent nodes into account
+// (docs/decisions/0121-outdated-reports.md).
+//
+// To add a new call, assign it a number in kinds.go, and then register and use it like this:
+//
+//	network.HandleCall(CallUsage, handler)           // in the component's constructor
+//	replies := network.CallAll(ctx, CallUsage, nil)  // later: one reply per reachable node
 //
 // # Goroutines and locks
 //
-// The node runs Starts.Run and Trust.Run. The goroutines of the transport call the handlers. Only
-// the Raft loop writes Own and sends gossip. A write can check Own.HasFlag and States.AnyHasFlag without a
-// lock.
+// The node runs Starts.Run and Trust.Run in the background. Handlers are called on the transport's
+// goroutines. Only the Raft loop modifies Own and sends gossip. Own.HasFlag and States.AnyHasFlag
+// do not lock, so they are cheap enough for the write path.
+//
+// The lock order is:
 //
 //	relayer.receiving → Leaders.mu, States.mu
 //	relayer.mu → States.mu, the transport's locks
 //
-// No lock is taken while Leaders.mu or States.mu is held, so any caller may use these two types under its own
-// locks.
+// No other lock is acquired while Leaders.mu or States.mu is held, so callers may use these two
+// types while holding their own locks.
 package peers

@@ -11,33 +11,38 @@ import (
 
 var le = binary.LittleEndian
 
-// A frame of leaders, after its kind:
+// A leaders frame (FrameLeaders) announces the sender's flags, its peer address and the groups that
+// it leads. After the kind byte, its layout is:
 //
-//	flags u16 | number u64 | length u8, the sender's peer address | for each group that it leads: group u32, term u64
+//	flags u16 | sequence u64 | address length u8 | address | for each group led: group u32, term u64
 //
-// The number counts the sender's different frames, because a relayed frame can arrive after a newer one.
+// The sender increments the sequence number whenever the content changes. This lets a receiver
+// ignore an old frame that arrives through the relay after a newer one.
 const (
 	leadersAddrAt = 11 // offset of the address
 	leaderBytes   = 12
 )
 
-// GossipConfig has the dependencies of a Gossip.
+// GossipConfig holds the dependencies and settings of a Gossip.
 type GossipConfig struct {
 	Network *Network
 	Loop    *raftgroup.Loop
 	Leaders *Leaders
 	Own     *Own
-	// LargeFrom is the number of members from which the cluster uses a relay; 0: 13.
+	// LargeFrom is the member count at which the cluster starts to use a relay. Zero selects the
+	// default of 13.
 	LargeFrom int
-	// NoProbes makes the node assume that it reaches a leader: see probe.go.
+	// NoProbes disables probing (see probe.go), so the node assumes that it can always reach a
+	// leader.
 	NoProbes bool
 
-	// LeadersChanged is called after each change of Leaders, and PeerOverMemory for each frame with the flag
-	// OverMemory. They must not block.
+	// LeadersChanged is called after every change to Leaders. PeerOverMemory is called for every
+	// received frame in which the OverMemory flag is set. Neither callback may block.
 	LeadersChanged, PeerOverMemory func()
 }
 
-// Gossip exchanges the flags of nodes and the leaders of groups with the peers.
+// Gossip tells the peers about this node's flags and the groups it leads, and records the same
+// information from them in States and Leaders.
 type Gossip struct {
 	GossipConfig
 	states *States
@@ -45,16 +50,19 @@ type Gossip struct {
 	links  links
 	prober prober
 
-	beganMs        int64       // see Begin
-	knewLeader     atomic.Bool // the replica of some partition here has had a leader since the start
+	beganMs int64 // States.NowMs when Begin was called
+	// knewLeader is set once any partition replica on this node has seen a leader since startup.
+	knewLeader     atomic.Bool
 	overdueScripts atomic.Int32
 
-	// The last frame that this node has broadcast, and its number. Only used by the loop.
+	// frame is the last leaders frame that this node broadcast, and sequence is its sequence
+	// number. Only the Raft loop accesses them.
 	frame    []byte
 	sequence uint64
 }
 
-// NewGossip registers the handlers of its frames, so call it before Network.Listen.
+// NewGossip returns a Gossip and registers its frame handlers. It must be called before
+// Network.Listen.
 func NewGossip(c GossipConfig) *Gossip {
 	n := c.Network
 	g := &Gossip{GossipConfig: c, states: n.states}
@@ -72,16 +80,20 @@ func NewGossip(c GossipConfig) *Gossip {
 	return g
 }
 
-// Maintain runs the relay and the probes, and reports overdue scripts. The loop calls it in each iteration.
+// Maintain drives the relay and the probes, and updates the ScriptOverdue flag. The Raft loop calls
+// it on every iteration.
 func (g *Gossip) Maintain() {
 	g.relay.maintain()
 	g.prober.maintain()
 	g.SetFlag(ScriptOverdue, g.overdueScripts.Load() > 0)
 }
 
-// CountOverdueScripts adds delta to the number of this node's scripts that have exceeded the setting
-// busy-reply-threshold. Clients notice such a script by the error BUSY. The clients of a proxy cannot know which
-// node runs the script, so the nodes tell each other. Any goroutine may call it, also with a nil Gossip.
+// CountOverdueScripts adds delta to the number of scripts on this node that have run longer than
+// busy-reply-threshold. Clients learn of such a script through a BUSY error. A client behind a
+// proxy cannot know which node is running the script, so nodes report overdue scripts to each
+// other.
+//
+// It may be called from any goroutine, and does nothing if g is nil.
 func (g *Gossip) CountOverdueScripts(delta int32) {
 	if g != nil {
 		g.overdueScripts.Add(delta)
@@ -89,13 +101,14 @@ func (g *Gossip) CountOverdueScripts(delta int32) {
 	}
 }
 
-// PeerHasOverdueScript reports whether another node has reported such a script. g may be nil.
+// PeerHasOverdueScript reports whether another node is running a script that has exceeded
+// busy-reply-threshold. g may be nil.
 func (g *Gossip) PeerHasOverdueScript() bool {
 	return g != nil && g.states.AnyHasFlag(ScriptOverdue)
 }
 
-// SetFlags gives the bits of mask in Own the values that they have in flags. If that is a change, it informs
-// the peers and returns true. On the loop.
+// SetFlags replaces the bits of Own that are selected by mask with flags. If any bit changes, it
+// notifies the peers and returns true. It must run on the Raft loop.
 func (g *Gossip) SetFlags(mask, flags uint16) (changed bool) {
 	before := uint16(g.Own.flags.Load())
 	after := before&^mask | flags
@@ -110,7 +123,7 @@ func (g *Gossip) SetFlags(mask, flags uint16) (changed bool) {
 	return true
 }
 
-// SetFlag is SetFlags for one flag.
+// SetFlag is like SetFlags, but sets or clears a single flag.
 func (g *Gossip) SetFlag(flag uint16, on bool) (changed bool) {
 	if on {
 		return g.SetFlags(flag, flag)
@@ -118,7 +131,7 @@ func (g *Gossip) SetFlag(flag uint16, on bool) (changed bool) {
 	return g.SetFlags(flag, 0)
 }
 
-// GroupChanged records the leader that a replica on this node knows. On the loop.
+// GroupChanged updates Leaders from the status of a local replica. It must run on the Raft loop.
 func (g *Gossip) GroupChanged(st *raftgroup.Status) {
 	if st.Group > 0 && st.Leader != 0 {
 		g.knewLeader.Store(true)
@@ -138,20 +151,23 @@ func (g *Gossip) GroupChanged(st *raftgroup.Status) {
 	}
 }
 
-// Begin records that the node's groups are starting. Call it before the node is ready.
+// Begin records the time at which the node starts its Raft groups. It must be called before the
+// node becomes ready.
 func (g *Gossip) Begin() { g.beganMs = g.states.NowMs() }
 
-// isolatedAfterMs is the time in which a node that has loaded its data would hear from a leader.
+// isolatedAfterMs is the time within which a node normally hears from a leader after it has loaded
+// its data.
 const isolatedAfterMs = 1000
 
-// Isolated reports whether the node has loaded its data, and has not found a leader of any partition since.
-// Its replicas then have only writes from before its start. g may be nil.
+// Isolated reports whether the node has loaded its data but has not found a leader for any
+// partition since then. In that case its replicas contain only writes from before startup. g may be
+// nil.
 func (g *Gossip) Isolated() bool {
 	return g != nil && g.Network.ready() && !g.knewLeader.Load() && g.states.NowMs()-g.beganMs > isolatedAfterMs
 }
 
-// Broadcast makes this node's flags and the groups that it leads known to all other members: directly, or
-// through the relay. On the loop.
+// Broadcast sends this node's flags and the groups it leads to all other members, either directly
+// or through the relay. It must run on the Raft loop.
 func (g *Gossip) Broadcast() {
 	view := g.Network.meta.View()
 	if view == nil {
@@ -170,8 +186,9 @@ func (g *Gossip) Broadcast() {
 	g.relay.report(g.frame[1:])
 }
 
-// greet sends this node's frame of leaders after a connection in either direction was made. The frame has this
-// node's address, without which a peer cannot connect to a node that has moved.
+// greet sends this node's leaders frame to a peer after a connection is established in either
+// direction. The frame includes this node's address, which the peer needs in order to connect back
+// if the address has changed.
 func (g *Gossip) greet(to ring.NodeID) {
 	if !g.Network.ready() {
 		return // the node calls Broadcast when it becomes ready
@@ -187,7 +204,8 @@ func (g *Gossip) greet(to ring.NodeID) {
 	})
 }
 
-// encode returns this node's frame of leaders, with the current number. On the loop.
+// encode builds this node's leaders frame with the current sequence number. It must run on the Raft
+// loop.
 func (g *Gossip) encode() []byte {
 	frame := le.AppendUint16([]byte{FrameLeaders}, g.Own.reported())
 	frame = le.AppendUint64(frame, g.sequence)
@@ -204,7 +222,8 @@ func (g *Gossip) encode() []byte {
 	return frame
 }
 
-// senderAddress returns the peer address in a frame of leaders. It returns false if the frame is malformed.
+// senderAddress extracts the sender's peer address from the body of a leaders frame. It returns
+// false if the frame is malformed.
 func senderAddress(b []byte) (string, bool) {
 	if len(b) < leadersAddrAt {
 		return "", false
@@ -216,7 +235,8 @@ func senderAddress(b []byte) (string, bool) {
 	return string(b[leadersAddrAt:end]), true
 }
 
-// receive processes a frame of leaders. It returns false if the frame is malformed or outdated.
+// receive applies the body of a leaders frame to States and Leaders. It returns false if the frame
+// is malformed or outdated.
 func (g *Gossip) receive(from ring.NodeID, b []byte) bool {
 	addr, ok := senderAddress(b)
 	if !ok {

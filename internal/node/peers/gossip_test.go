@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// newGossip returns the gossip of a node that has no meta state and does not listen.
+// newGossip returns the Gossip of a node that has no meta state and is not listening.
 func newGossip() *Gossip {
 	yes := func() bool { return true }
 	network := NewNetwork(meta.Describe{}, metagroup.New(nil, nil, nil), NewStates(), yes, yes)

@@ -4,12 +4,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
-// Kinds of frames, which get no answer. The kind is the first byte of a frame.
+// Frame kinds. A frame is a one-way message whose first byte is its kind.
 const (
-	FrameMessages = 1 // messages of Raft groups
+	FrameMessages = 1 // Raft messages
 	FrameLeaders  = 2 // see gossip.go
-	FrameDamaged  = 3 // the damaged replicas of the sender
-	FrameExchange = 4 // messages of transactions across partitions
+	FrameDamaged  = 3 // the sender's corrupt replicas
+	FrameExchange = 4 // cross-partition transaction messages
 	FrameReport   = 8 // see package relay
 	FrameUpdate   = 9
 
@@ -20,50 +20,53 @@ const (
 	FrameProof       = 21
 )
 
-// Kinds of calls.
+// Call kinds. A call is a request that receives a reply.
 const (
-	CallInfo      = 1 // from a node outside the cluster: which cluster is this?
+	CallInfo      = 1 // lets a non-member identify the cluster
 	CallJoin      = 2
-	CallAnnounce  = 3 // from a member: its current addresses
-	CallStatus    = 4 // the node's part of the cluster's status
-	CallTransfer  = 5 // to the leader of a partition: transfer the leadership
-	CallPinLeader = 6 // to the next leader: keep the leadership, although another replica is preferred
+	CallAnnounce  = 3 // announces a member's current addresses
+	CallStatus    = 4 // returns the node's part of the cluster status
+	CallTransfer  = 5 // asks a partition's leader to transfer leadership
+	CallPinLeader = 6 // asks the next leader to stay leader even if another replica is preferred
 	CallCatchUp   = 9 // see Network.AwaitPeers
 
-	CallReport          = 10 // a request of the console
-	CallChangeDatabases = 11 // to the coordinator: flush or swap databases
-	CallWrites          = 12 // the node's recent stats.TransactionCounts
-	CallSplitReady      = 13 // has the node copied the keys for a split?
-	CallUsage           = 16 // the sizes and request rates of the node's partitions
-	CallStandby         = 17 // the node's state as part of a standby cluster
-	CallForget          = 20 // remove deleted values from the node's files
-	CallHash            = 21 // the hash of a replica at a log index
-	CallSnapshotRoom    = 26 // does the node have memory for a snapshot?
-	CallEntryMemory     = 29 // reserve memory for large entries, or release it
-	CallProgress        = 34 // how far has the node loaded its data? The only call that a starting node handles
+	CallReport          = 10 // carries a request from the console
+	CallChangeDatabases = 11 // asks the coordinator to flush or swap databases
+	CallWrites          = 12 // returns the node's recent stats.TransactionCounts
+	CallSplitReady      = 13 // checks whether the node has copied the keys for a split
+	CallUsage           = 16 // returns the sizes and request rates of the node's partitions
+	CallStandby         = 17 // returns the node's state as a member of a standby cluster
+	CallForget          = 20 // erases deleted values from the node's files
+	CallHash            = 21 // returns a replica's hash at a log index
+	CallSnapshotRoom    = 26 // checks whether the node has enough memory for a snapshot
+	CallEntryMemory     = 29 // reserves or releases memory for large entries
+	CallProgress        = 34 // returns loading progress; the only call handled during startup
 )
 
-// The cluster version of each kind that is newer than clusterversion.Oldest. Read only.
+// newerFrames and newerCalls map each kind that was added after clusterversion.Oldest to the
+// cluster version that introduced it. They are read-only.
 var (
 	newerFrames = [256]clusterversion.Version{}
 	newerCalls  = [256]clusterversion.Version{CallProgress: clusterversion.V4}
 )
 
-// Flags that a node reports about itself, as 16 bits.
+// Flags that a node reports about itself. They are sent as a 16-bit field.
 const (
-	Declining     = 1 // it should lead no group
+	Declining     = 1 // the node should not lead any group
 	DiskFull      = 2
-	OverMemory    = 4 // it has reached its memory limit
-	Pressure      = 8 // writes should wait until it has freed memory
-	StepShift     = 4 // the position of the four bits that encode how far it is above its memory limit
+	OverMemory    = 4 // the node has reached its memory limit
+	Pressure      = 8 // writes should wait until the node has freed memory
+	StepShift     = 4 // offset of 4 bits that encode how far the node is over its memory limit
 	MemoryStep    = 15 << StepShift
-	RepliesFull   = 1 << 8 // it has no memory for large stored replies
-	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold
-	// NotServing is Own.NotServing. In Own, this bit is a flag that is never sent.
+	RepliesFull   = 1 << 8 // the node has no memory left for large stored replies
+	ScriptOverdue = 1 << 9 // a script has exceeded busy-reply-threshold
+	// NotServing carries Own.NotServing on the wire. Within Own's flags, the same bit is used for a
+	// local flag that is never sent.
 	NotServing = 1 << 10
-	// ReadsAtLeader is Own.ReadsAtLeader, in the same way.
+	// ReadsAtLeader carries Own.ReadsAtLeader on the wire. Its bit is also shared with a local
+	// flag.
 	ReadsAtLeader = 1 << 11
 
-	// MemoryFlags are the flags that describe the memory.
+	// MemoryFlags is the mask of all flags that describe the node's memory.
 	MemoryFlags = OverMemory | Pressure | MemoryStep | RepliesFull
 )

@@ -7,28 +7,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Leaders stores the last known leader of each group. Each node broadcasts the groups that it leads, and the
-// highest term counts. A wrong entry only costs a redirect. Leaders is safe for concurrent use.
+// Leaders records the last known leader of each Raft group. Every node broadcasts the groups that
+// it leads, and the claim with the highest term wins. The entries are only routing hints: a wrong
+// entry causes nothing worse than a redirect. Leaders is safe for concurrent use.
 type Leaders struct {
 	self    ring.NodeID
 	mu      sync.RWMutex
-	byGroup []leadership // index: group; guarded by mu
+	byGroup []leadership // indexed by group; guarded by mu
 }
 
 type leadership struct {
 	term uint64
-	node ring.NodeID // zero: none
+	node ring.NodeID // zero if no leader is known
 }
 
-// NewLeaders returns the table of the node self for the groups below a number. No leader is known.
+// NewLeaders returns an empty leader table for the node self, covering group IDs from 0 to
+// groups-1.
 func NewLeaders(self ring.NodeID, groups int) *Leaders {
 	return &Leaders{self: self, byGroup: make([]leadership, groups)}
 }
 
-// Self returns the id of this node.
+// Self returns this node's ID.
 func (l *Leaders) Self() ring.NodeID { return l.self }
 
-// Set records that node leads group in term, and reports whether that is new.
+// Set records that node leads group in term, and reports whether the table changed. It ignores
+// unknown groups and terms older than the recorded one.
 func (l *Leaders) Set(group uint32, term uint64, node ring.NodeID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,7 +46,8 @@ func (l *Leaders) Set(group uint32, term uint64, node ring.NodeID) bool {
 	return true
 }
 
-// Clear records that there is no known leader after term, and reports whether that is new.
+// Clear records that group has no known leader as of term, unless a later term is already recorded.
+// It reports whether the table changed.
 func (l *Leaders) Clear(group uint32, term uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,14 +59,15 @@ func (l *Leaders) Clear(group uint32, term uint64) bool {
 	return true
 }
 
-// Get returns the leader of a group, or zero, and its term. Group 0 is the meta group.
+// Get returns a group's leader and term. The node ID is zero if no leader is known. Group 0 is the
+// meta group.
 func (l *Leaders) Get(group uint32) (ring.NodeID, uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.byGroup[group].node, l.byGroup[group].term
 }
 
-// leadsPartition reports whether a node is known to lead a partition.
+// leadsPartition reports whether node is known to lead at least one partition.
 func (l *Leaders) leadsPartition(node ring.NodeID) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -75,7 +80,7 @@ func (l *Leaders) IsSelf(group uint32) bool {
 	return leader == l.self
 }
 
-// NoOther reports whether no node except this one is known to lead group.
+// NoOther reports whether the leader of group is either unknown or this node.
 func (l *Leaders) NoOther(group uint32) bool {
 	leader, _ := l.Get(group)
 	return leader.IsZero() || leader == l.self

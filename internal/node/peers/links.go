@@ -9,48 +9,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A link is broken if two nodes cannot reach each other, although a third node reaches both. From
-// either end, that looks like the failure of the other node, so the third node has to tell them.
-// This is the indirect probe of SWIM (Das, Gupta and Motivala, 2002):
+// A link is broken when two nodes cannot reach each other although a third node can reach both. To
+// each end, this looks as if the other node had failed, so only the third node can tell them the
+// difference. Detection follows the indirect probe of SWIM (Das, Gupta and Motivala, 2002):
 //
-//  1. Once a second, a node sends its peers the members that it cannot reach (FrameUnreachable).
-//  2. A peer that reaches such a member tells both ends (FrameBrokenLink).
-//  3. After several seconds of such reports, both ends decline leadership. So the leaders move to
-//     nodes that everyone reaches, and the coordinator moves with partition 0.
+//  1. Once a second, each node sends its peers the list of members that it cannot reach
+//     (FrameUnreachable).
+//  2. A peer that can reach one of these members notifies both ends of the link (FrameBrokenLink).
+//  3. After several seconds of such reports, both ends decline leadership. Leadership then moves to
+//     nodes that everyone can reach. The transaction coordinator moves as well, because it follows
+//     the leader of partition 0.
 //
-// See docs/decisions/0104-ready-means-useful.md. The frames, after their kind:
+// See docs/decisions/0104-ready-means-useful.md. After the kind byte, the frames contain:
 //
-//	FrameUnreachable   the ids of the members
-//	FrameBrokenLink    the id of the other end | u8: 1 if that node leads a partition
+//	FrameUnreachable   the IDs of the unreachable members
+//	FrameBrokenLink    the ID of the other end | u8: 1 if that node leads a partition
 const (
-	// confirmLinkMs is how long the reports must last. Peers still hear a node that has just died,
-	// for SilentMs and up to another second through the relay.
+	// confirmLinkMs is how long reports must keep arriving before a link is considered broken. The
+	// delay rules out a node that has just crashed, which its peers still consider alive for
+	// SilentMs, plus up to one second if they hear of it through the relay.
 	confirmLinkMs = SilentMs + 1500
-	// linkRepairedMs is the time without a report after which a link counts as repaired.
+	// linkRepairedMs is how long reports must be absent before a link is considered repaired.
 	linkRepairedMs = 2500
-	// declineMs is how long a node declines leadership after the repair. The leaders would otherwise
-	// move back and forth with a link that keeps failing.
+	// declineMs is how long a node continues to decline leadership after the link is repaired.
+	// Without this delay, a flapping link would move leaders back and forth.
 	declineMs = 30_000
 )
 
 const idBytes = len(ring.NodeID{})
 
-// links has the reports of broken links that end at this node.
+// links tracks reports of broken links between this node and its peers.
 type links struct {
 	mu      sync.Mutex
-	reports map[ring.NodeID]linkReport // by the other end; guarded by mu
+	reports map[ring.NodeID]linkReport // keyed by the other end; guarded by mu
 
-	declineUntil int64 // States.NowMs; used by the loop
+	declineUntil int64 // a States.NowMs time; accessed only by the Raft loop
 }
 
-// linkReport sums up an unbroken series of reports about one link.
+// linkReport summarizes an uninterrupted series of reports about one link.
 type linkReport struct {
 	firstMs, lastMs int64
-	leads           bool // the other end leads a partition
+	leads           bool // whether the other end leads a partition
 }
 
-// CheckLinks reports the members that this node cannot reach, and declines leadership while a
-// link is broken. The loop must call it once a second.
+// CheckLinks tells the peers which members this node cannot reach, and makes the node decline
+// leadership while one of its links is broken. The Raft loop must call it once a second.
 func (g *Gossip) CheckLinks() {
 	members := g.Network.meta.View().Members
 	frame := []byte{FrameUnreachable}
@@ -73,7 +76,8 @@ func (g *Gossip) CheckLinks() {
 	g.SetFlag(LinkBroken, now < g.links.declineUntil)
 }
 
-// sendToContacts sends an urgent frame to the members that this node has heard from recently.
+// sendToContacts sends an urgent frame to each member that this node has recently heard from
+// directly.
 func (g *Gossip) sendToContacts(members []meta.Member, frame []byte) {
 	for _, m := range members {
 		if g.states.inContact(m.ID) {
@@ -82,26 +86,29 @@ func (g *Gossip) sendToContacts(members []meta.Member, frame []byte) {
 	}
 }
 
-// TrustLinks lets the node lead again without delay, unless a link is still broken. On the loop.
+// TrustLinks cancels the waiting period that follows a link repair, so that the node can lead again
+// immediately unless a link is still broken. It must run on the Raft loop.
 func (g *Gossip) TrustLinks() {
 	g.links.declineUntil = 0
 	g.CheckLinks()
 }
 
-// reaches reports whether nothing is known to be wrong between this node and a member. In a large
-// cluster, most nodes have nothing to send to each other, so silence means nothing there.
+// reaches reports whether the link to a member appears to be working. When the relay is in use,
+// most pairs of nodes do not exchange messages, so silence alone does not indicate a problem.
 func (g *Gossip) reaches(id ring.NodeID) bool {
 	expectsGossip := !g.relay.works()
 	return !g.Network.CannotConnect(id) && (!expectsGossip || g.states.inContact(id))
 }
 
-// isRefusal reports whether a member is unreachable on purpose, because it or this node was set back.
+// isRejected reports whether a member is unreachable by design, because either that member or this
+// node was rolled back to an old copy of its data directory.
 func (g *Gossip) isRefusal(id ring.NodeID) bool {
 	starts := g.Network.Starts
 	return g.Own.HasFlag(SetBack) || (starts != nil && starts.refuses(id))
 }
 
-// receiveUnreachable notifies both ends of each link that this node can bridge.
+// receiveUnreachable handles a peer's list of unreachable members. For each member that this node
+// can reach, it tells both the peer and the member that their link is broken.
 func (g *Gossip) receiveUnreachable(from ring.NodeID, b []byte) {
 	for ; len(b) >= idBytes; b = b[idBytes:] {
 		other := ring.NodeID(b)
@@ -112,7 +119,7 @@ func (g *Gossip) receiveUnreachable(from ring.NodeID, b []byte) {
 	}
 }
 
-// reportLink tells a node that its link to another node is broken.
+// reportLink notifies the node to that its link to other is broken.
 func (g *Gossip) reportLink(to, other ring.NodeID) {
 	leads := byte(0)
 	if g.Leaders.leadsPartition(other) {
@@ -121,14 +128,15 @@ func (g *Gossip) reportLink(to, other ring.NodeID) {
 	g.Network.SendUrgent(to, slices.Concat([]byte{FrameBrokenLink}, other[:], []byte{leads}))
 }
 
-// receiveBrokenLink records a frame of reportLink.
+// receiveBrokenLink records a report that a peer sent with reportLink.
 func (g *Gossip) receiveBrokenLink(_ ring.NodeID, b []byte) {
 	view := g.Network.meta.View()
 	if len(b) != idBytes+1 || view == nil || view.Member(ring.NodeID(b)) == nil {
 		return
 	}
 	other := ring.NodeID(b)
-	// The transport stops dialing a peer without frames. Keep it dialing, to notice the repair.
+	// The transport stops dialing a peer when there is nothing to send. Queue an empty report so
+	// that it keeps dialing and notices when the link is repaired.
 	g.Network.Send(other, []byte{FrameUnreachable})
 
 	g.links.mu.Lock()
@@ -143,8 +151,8 @@ func (g *Gossip) receiveBrokenLink(_ ring.NodeID, b []byte) {
 	g.links.reports[other] = report
 }
 
-// BrokenLinks returns the nodes that this node cannot reach although other nodes can, in ascending
-// order. leader is one of them that leads a partition, or zero.
+// BrokenLinks returns, in ascending order, the peers that this node cannot reach although other
+// nodes can. If any of them leads a partition, leader is one such peer. Otherwise leader is zero.
 func (g *Gossip) BrokenLinks() (ends []ring.NodeID, leader ring.NodeID) {
 	g.links.mu.Lock()
 	defer g.links.mu.Unlock()

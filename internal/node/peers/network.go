@@ -26,33 +26,36 @@ import (
 )
 
 const (
-	// CallTimeout is the usual time limit of a call to another node, and of a proposal to the meta group.
+	// CallTimeout is the default timeout for a call to another node and for a proposal to the meta
+	// group.
 	CallTimeout = 5 * time.Second
 	// CatchUpTimeout is how long AwaitPeers waits for the other nodes.
 	CatchUpTimeout = time.Second
 )
 
-// The handlers of messages from peers. transport.Handler describes their arguments.
+// Handlers for messages from peers. See transport.Handler for the meaning of their arguments.
 type (
-	// FrameHandler gets a frame without its kind.
+	// FrameHandler processes a frame. The body excludes the kind byte.
 	FrameHandler func(from ring.NodeID, body []byte)
-	// CallHandler returns the answer to a call.
+	// CallHandler processes a call and returns the reply.
 	CallHandler func(ctx context.Context, body []byte) ([]byte, error)
-	// SnapshotHandler reads a snapshot.
+	// SnapshotHandler reads an incoming snapshot from body.
 	SnapshotHandler func(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error
 )
 
-// NoReply returns the handler of a call whose only answer is success or an error.
+// NoReply adapts handle to a CallHandler that replies only with success or an error.
 func NoReply(handle func(body []byte) error) CallHandler {
 	return func(_ context.Context, body []byte) ([]byte, error) { return nil, handle(body) }
 }
 
-// ReplyJSON returns the handler of a call without a body. Its answer is the result of get, as JSON.
+// ReplyJSON returns a CallHandler that ignores the request body and replies with the JSON encoding
+// of the value that get returns.
 func ReplyJSON[T any](get func() T) CallHandler {
 	return func(context.Context, []byte) ([]byte, error) { return json.Marshal(get()) }
 }
 
-// HandleJSON returns the handler of a call whose request and reply are JSON. Network.CallJSON makes such calls.
+// HandleJSON adapts handle to a CallHandler whose request and reply are encoded as JSON. Use
+// Network.CallJSON to make such a call.
 func HandleJSON[Request any](handle func(context.Context, *Request) (reply any, err error)) CallHandler {
 	return func(ctx context.Context, body []byte) ([]byte, error) {
 		var request Request
@@ -67,8 +70,8 @@ func HandleJSON[Request any](handle func(context.Context, *Request) (reply any, 
 	}
 }
 
-// Local has the parts that every piece of a node's cluster code needs: its identity, its view of the cluster, and
-// its connections.
+// Local bundles the dependencies that most of a node's cluster components share: the node's
+// identity, its view of the cluster and its connections.
 type Local struct {
 	Dir     *datadir.Dir
 	Loop    *raftgroup.Loop
@@ -82,7 +85,8 @@ type Local struct {
 	Logger  *slog.Logger
 }
 
-// OnLoop runs f on the Raft loop, and returns its error. It returns nodeapi.ErrClosed if the loop has stopped.
+// OnLoop runs f on the Raft loop, waits for it and returns its error. It returns nodeapi.ErrClosed
+// if the loop has stopped.
 func (l *Local) OnLoop(f func() error) (err error) {
 	if !l.Loop.DoAndWait(func() { err = f() }) {
 		return nodeapi.ErrClosed
@@ -90,20 +94,22 @@ func (l *Local) OnLoop(f func() error) (err error) {
 	return err
 }
 
-// Network is a node's transport with the handlers of its messages. Register all handlers before Listen.
-// Afterwards, it is safe for concurrent use.
+// Network wraps a node's transport and dispatches incoming messages to their handlers. All handlers
+// must be registered before Listen is called. After that, a Network is safe for concurrent use.
 type Network struct {
 	*transport.Transport // set by Listen
-	// Starts is set before Listen. Without it, no peer is refused for an old copy of its data directory.
+	// Starts must be set before Listen. If it is nil, peers are not checked for a rolled-back data
+	// directory.
 	Starts *Starts
-	// Trust is set before Listen. Only a node without clients may lack it.
+	// Trust must be set before Listen. It may be nil only on a node that does not serve clients.
 	Trust *Trust
-	// ReceiveSnapshot is set before Listen.
+	// ReceiveSnapshot handles incoming snapshots. It must be set before Listen.
 	ReceiveSnapshot SnapshotHandler
-	// Admission is how other nodes prove that they belong to the cluster; "": the node has no port for them. Listen
-	// sets it.
+	// Admission names the method by which other nodes prove that they belong to the cluster. It is
+	// set by Listen, and is empty if the node has no peer port.
 	Admission string
-	// NewestVersion is the newest version of the peer protocol that this node supports. Listen sets it.
+	// NewestVersion is the newest peer protocol version that this node supports. It is set by
+	// Listen.
 	NewestVersion uint8
 
 	meta           *metagroup.Replica
@@ -112,16 +118,17 @@ type Network struct {
 	ready, joining func() bool
 	logger         *slog.Logger
 
-	self meta.Describe // PeerAddr is "" without a peer port
+	self meta.Describe // PeerAddr is empty if there is no peer port
 
-	frames [256]FrameHandler // index: kind
-	calls  [256]CallHandler  // index: kind
+	frames [256]FrameHandler // indexed by kind
+	calls  [256]CallHandler  // indexed by kind
 }
 
-// NewNetwork returns the network of the node self. Its PeerAddr may be empty; then Listen sets it.
+// NewNetwork returns the Network for the node self. If self.PeerAddr is empty, Listen fills it in.
 //
-// Calls reach their handlers only while ready returns true and the node has the meta state. Frames and
-// snapshots also do while joining returns true, because a node that joins gets the meta state through them.
+// Calls other than CallProgress are dispatched only while ready returns true and the node has the
+// meta state. Frames and snapshots are dispatched while either ready or joining returns true,
+// because a joining node receives the meta state through them.
 func NewNetwork(self meta.Describe, m *metagroup.Replica, states *States, ready, joining func() bool) *Network {
 	n := &Network{self: self, meta: m, states: states, ready: ready, joining: joining}
 	if m != nil && m.Version != nil {
@@ -130,14 +137,14 @@ func NewNetwork(self meta.Describe, m *metagroup.Replica, states *States, ready,
 	return n
 }
 
-// HandleFrame sets the handler of a kind of frames.
+// HandleFrame registers the handler for frames of the given kind.
 func (n *Network) HandleFrame(kind uint8, h FrameHandler) { n.frames[kind] = h }
 
-// HandleCall sets the handler of a kind of calls.
+// HandleCall registers the handler for calls of the given kind.
 func (n *Network) HandleCall(kind uint8, h CallHandler) { n.calls[kind] = h }
 
-// Listen creates the transport. It adds to o this node's identity, the handlers, and all options that depend
-// on the meta state or on States. NewGossip must have been called.
+// Listen creates the transport. It completes o with this node's identity, the message handlers, and
+// every option that depends on the meta state or on States. NewGossip must be called first.
 func (n *Network) Listen(o transport.Options) (err error) {
 	o.Node = n.self.ID
 	o.Boot = n.self.Boot
@@ -162,7 +169,7 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
 		return err
 	}
-	host, _, _ := net.SplitHostPort(n.Addr()) // the listener has formatted it
+	host, _, _ := net.SplitHostPort(n.Addr()) // the listener's address is always well formed
 	if net.ParseIP(host).IsUnspecified() {
 		n.Close()
 		return fmt.Errorf("peer address %s is every address of this machine: "+
@@ -184,7 +191,8 @@ func admission(o *transport.Options) string {
 	return wire.AdmitAnyone
 }
 
-// admit refuses removed members, and processes that run on an old copy of their data directory.
+// admit rejects connections from removed members and from processes that are running on an old copy
+// of their data directory.
 func (n *Network) admit(node ring.NodeID, boot uint64) error {
 	if view := n.meta.View(); view != nil && view.Tombstoned(node) {
 		return fmt.Errorf("the node %s was removed from the cluster: "+
@@ -196,15 +204,17 @@ func (n *Network) admit(node ring.NodeID, boot uint64) error {
 	return n.Starts.admit(node, boot)
 }
 
-// Self returns the id of this node.
+// Self returns this node's ID.
 func (n *Network) Self() ring.NodeID { return n.self.ID }
 
-// Reaches reports whether a peer has been heard recently, and accepts this node's connections.
+// Reaches reports whether a peer has been heard from recently and accepts connections from this
+// node.
 func (n *Network) Reaches(node ring.NodeID) bool {
 	return !n.states.Silent(node) && !n.CannotConnect(node)
 }
 
-// PeerAddr returns the address at which other nodes reach this one, or "" without a peer port. n may be nil.
+// PeerAddr returns the address at which other nodes can reach this node, or "" if it has no peer
+// port. n may be nil.
 func (n *Network) PeerAddr() string {
 	if n == nil {
 		return ""
@@ -212,36 +222,38 @@ func (n *Network) PeerAddr() string {
 	return n.self.PeerAddr
 }
 
-// Advertise sets the addresses for clients, for clients of Redis Cluster and for the admin page. Call it
-// before the node loads its data.
+// Advertise sets the addresses that this node publishes for regular clients, Redis Cluster clients
+// and the admin page. It must be called before the node loads its data.
 func (n *Network) Advertise(addr, redisClusterAddr, adminAddr string) {
 	n.self.Addr = addr
 	n.self.RedisClusterAddr = redisClusterAddr
 	n.self.AdminAddr = adminAddr
 }
 
-// JustLost reports whether the connection to a node has broken, in the seconds before that node counts as silent.
+// JustLost reports whether the connection to a node broke so recently that the node is not yet
+// considered silent.
 func (n *Network) JustLost(node ring.NodeID) bool {
 	return n.states.inContact(node) && n.CannotConnect(node)
 }
 
-// AdvertiseSentinel is Advertise for the discovery port.
+// AdvertiseSentinel is like Advertise, but sets the address of the Sentinel discovery port.
 func (n *Network) AdvertiseSentinel(addr string) { n.self.SentinelAddr = addr }
 
-// Describe returns this node's entry in the list of members. A member must have a peer address, so
-// a node without a peer port uses its address for clients.
+// Describe returns this node's entry for the member list. Every member must have a peer address, so
+// a node without a peer port reports its client address instead.
 func (n *Network) Describe() meta.Describe {
 	d := n.self
 	d.PeerAddr = cmp.Or(d.PeerAddr, d.Addr)
 	return d
 }
 
-// DialMember connects to the member whose clients use an address, to forward requests to it.
+// DialMember opens a connection for forwarding requests to the member whose client address is addr.
 func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error) {
 	var found *meta.Member
 	if view := n.meta.View(); view != nil {
 		for _, m := range view.Members {
-			// A dead member shares its address with its successor for a while.
+			// A dead member and its replacement may briefly share an address. Prefer the live
+			// member.
 			if m.Addr == addr && (found == nil || m.Up()) {
 				found = &m
 			}
@@ -252,25 +264,29 @@ func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error)
 	}
 	conn, err := n.DialRequests(ctx, found.ID)
 	if err != nil {
-		n.Send(found.ID, []byte{FrameUnreachable}) // in a large cluster, nothing else may test this link
+		// Make the transport dial the member, because in a large cluster there may be no other
+		// traffic that would reveal a broken link.
+		n.Send(found.ID, []byte{FrameUnreachable})
 	}
 	return conn, err
 }
 
-// CallAll calls all other reachable members in parallel, and returns their replies. A node that fails, or does
-// not answer within 2 s, is missing. The node must have the meta state.
+// CallAll calls all other reachable members in parallel and returns their replies. Members that
+// fail or do not reply within 2 seconds are omitted. The node must have the meta state.
 func (n *Network) CallAll(ctx context.Context, kind uint8, body []byte) map[ring.NodeID][]byte {
 	return n.CallEach(ctx, 2*time.Second, kind, body, func(m *meta.Member) bool { return n.states.Alive(m.ID, m.Boot) })
 }
 
-// AwaitPeers waits until the other nodes have applied the same commands of the meta group as this one. A
-// client can then call a new function at each of them. It gives up after
-// CatchUpTimeout: a node that does not answer cannot lead a partition for long either.
+// AwaitPeers waits until the other nodes have applied all meta group commands that this node has
+// applied. After that, for example, a client can call a newly loaded function on any of them.
+// AwaitPeers gives up after CatchUpTimeout, since an unresponsive node cannot remain a partition
+// leader for long anyway.
 func (n *Network) AwaitPeers(ctx context.Context) {
 	n.CallEach(ctx, CatchUpTimeout, CallCatchUp, strconv.AppendUint(nil, n.meta.View().Index, 10), (*meta.Member).Up)
 }
 
-// CallEach calls the other members for which include returns true, and returns the replies that arrive in time.
+// CallEach calls, in parallel, every other member for which include returns true. It returns the
+// successful replies that arrive within timeout.
 func (n *Network) CallEach(
 	ctx context.Context, timeout time.Duration, kind uint8, body []byte, include func(*meta.Member) bool,
 ) map[ring.NodeID][]byte {
@@ -298,7 +314,8 @@ func (n *Network) CallEach(
 	return replies
 }
 
-// AskAll is CallAll for a call that ReplyJSON answers. The result also has own, as the answer of this node.
+// QueryAll is like CallAll, but decodes the replies of a call that is handled by ReplyJSON. The
+// result includes own as this node's reply.
 func AskAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.NodeID]T {
 	answers := map[ring.NodeID]T{n.Self(): own}
 	for id, reply := range n.CallAll(ctx, kind, nil) {
@@ -310,9 +327,10 @@ func AskAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.
 	return answers
 }
 
-// HandleCatchUp answers AwaitPeers of other nodes. When this node has applied the commands, and before it
-// answers, it calls publish. Otherwise the answer could overtake the function of metagroup.Replica.OnChange,
-// which runs a moment after the view has changed.
+// HandleCatchUp registers the handler for AwaitPeers calls from other nodes. The handler waits
+// until this node has applied the requested commands, calls publish, and then replies. Calling
+// publish is necessary because the metagroup.Replica.OnChange callback runs slightly after the view
+// changes, so the reply could otherwise arrive before the change has taken effect.
 func (n *Network) HandleCatchUp(publish func()) {
 	n.HandleCall(CallCatchUp, func(ctx context.Context, body []byte) ([]byte, error) {
 		index, err := strconv.ParseUint(string(body), 10, 64)
@@ -333,7 +351,8 @@ func (n *Network) HandleCatchUp(publish func()) {
 
 var errStarting = errors.New("this node is still starting")
 
-// dispatcher implements transport.Handler. It passes each message to the handler of its kind.
+// dispatcher implements transport.Handler by passing each message to the handler registered for its
+// kind.
 type dispatcher struct{ *Network }
 
 func (d dispatcher) running() bool { return d.ready() || d.joining() }
@@ -348,8 +367,8 @@ func (d dispatcher) Frame(from ring.NodeID, frame []byte) {
 	if handle := d.frames[kind]; handle != nil && d.running() {
 		handle(from, body)
 	} else if kind == FrameLeaders {
-		// A peer that has moved and finds no leader may repeat its address only after many seconds. So keep
-		// the address, although this node is still loading its data.
+		// Record the sender's address even though this node is still loading its data. A peer that
+		// has moved and cannot find a leader may not send its address again for many seconds.
 		if addr, ok := senderAddress(body); ok {
 			d.states.setAddr(from, addr)
 		}

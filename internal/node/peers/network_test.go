@@ -19,20 +19,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// testNode is a network with its gossip, and a loop without groups.
+// testNode is a minimal node that consists of a Network, a Gossip and an initially empty Raft loop.
 type testNode struct {
 	*Gossip
 	ready atomic.Bool
 }
 
-// idle is the owner of a loop without groups.
+// idle is a raftgroup.Supervisor that does nothing.
 type idle struct{ raftgroup.Supervisor }
 
 func (idle) Maintain()      {}
 func (idle) Changed(uint32) {}
 
-// startNodes returns connected nodes that are ready. Node i leads the standalone partition i. register may add
-// handlers.
+// startNodes starts count nodes and waits until they are ready and know each other's leaders. Node
+// i is the only voter and the leader of partition i. register is called for each node before it
+// listens, and may add handlers.
 func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 	state := &meta.State{}
 	var nodes []*testNode
@@ -74,12 +75,12 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 	return nodes
 }
 
-// emptyMachine is the state machine of a group that gets no writes.
+// emptyMachine is a stub state machine for a group that receives no writes.
 type emptyMachine struct{ raftgroup.Machine }
 
 func (emptyMachine) Advance(uint64, uint64, *raftgroup.Configuration) {}
 
-// lead makes the node the only voter of a group, and notifies the peers.
+// lead creates a group with n as its only voter, waits until n leads it, and notifies the peers.
 func (n *testNode) lead(t *testing.T, group uint32) {
 	var status raftgroup.Status
 	n.Loop.DoAndWait(func() {
@@ -160,8 +161,9 @@ func TestLeaders_HighestTermCounts(t *testing.T) {
 	}
 }
 
-// A leader does not notice immediately that its other voters are gone. Its proposal would stay in its log, and remove
-// a replica after the replica's files have been restored.
+// A corruption report must take effect only after CorruptionReportDelay. A leader does not notice
+// immediately that its other voters are gone. If it proposed removing the replica right away, the
+// proposal would stay in its log and remove the replica after its files had been restored.
 func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewStates()
@@ -170,7 +172,7 @@ func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T)
 		s.SetDamaged(r.Node, map[uint32]uint64{1: 7})
 		time.Sleep(DamageReportDelay - time.Millisecond)
 		s.Connected(r.Node, 1)
-		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // it is broadcast every second
+		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // reports are repeated every second
 		if s.IsDamaged(1, r) {
 			t.Error("IsDamaged = true too early")
 		}

@@ -8,34 +8,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A probe proves that this node reaches a working leader. It starts on this node's Raft loop, travels to the
-// leader of some group, passes a read barrier there, and returns. So it fails if a loop hangs, if the network
-// is cut in either direction, or if the leader has no majority. See docs/decisions/0123.
+// A probe verifies that this node can reach a working leader. It starts on this node's Raft loop,
+// travels to the leader of some group, passes a read barrier there, and is then acknowledged. It
+// therefore fails if either node's loop is stuck, if the network is down in either direction, or if
+// the leader has lost its majority. See docs/decisions/0123.
 //
-// FrameProbe and its answer FrameProof have the same body:
+// FrameProbe and its reply, FrameProbeAck, have the same body:
 //
-//	group u32 | the boot number of the probing process u64 | its States.NowMs at the start u64
+//	group u32 | prober's boot ID u64 | prober's States.NowMs when the probe started u64
 const (
 	probeBytes = 20
-	// probeEveryMs is the age at which a proof is renewed, with one probe. Until that succeeds, a round of
-	// up to probesPerRetry probes follows every probeRetryMs.
+	// When the last successful probe is probeEveryMs old, the node sends a single new probe. Until
+	// a probe succeeds, it then retries every probeRetryMs with up to probesPerRetry probes to
+	// different groups.
 	probeEveryMs   = 1000
 	probeRetryMs   = 250
 	probesPerRetry = 32
 )
 
-// prober keeps the proof of a node up to date.
+// prober periodically sends probes and records the most recent success.
 type prober struct {
 	*Gossip
-	provenAt atomic.Int64 // States.NowMs at the start of the newest successful probe; 0: none
+	// succeededAt is the States.NowMs time at which the newest successful probe started, or 0 if no
+	// probe has succeeded.
+	provenAt atomic.Int64
 
-	// Used by the loop.
-	probedAt int64  // States.NowMs of the last round
-	next     uint32 // the group with which the next retry starts
+	// The following fields are accessed only by the Raft loop.
+	probedAt int64  // States.NowMs when probes were last sent
+	next     uint32 // the first group to probe in the next retry
 }
 
-// ProofAge returns how long ago this node has last reached a working leader. If it never has, the age counts
-// from Begin, and proven is false.
+// SinceLastProbe returns the time since this node last reached a working leader. If it never has,
+// the time is measured from the call to Begin and the second result is false.
 func (g *Gossip) ProofAge() (age time.Duration, proven bool) {
 	if g.NoProbes {
 		return 0, true
@@ -44,7 +48,7 @@ func (g *Gossip) ProofAge() (age time.Duration, proven bool) {
 	return time.Duration(g.states.NowMs()-max(at, g.beganMs)) * time.Millisecond, at != 0
 }
 
-// maintain starts the probes that are due. On the loop.
+// maintain sends any probes that are due. It must run on the Raft loop.
 func (p *prober) maintain() {
 	view := p.Network.meta.View()
 	if p.NoProbes || view == nil {
@@ -69,8 +73,10 @@ func (p *prober) maintain() {
 	}
 }
 
-// nearestGroup returns the group whose probe costs least: one that this node leads, or else one whose leader
-// it is connected to anyway. The meta group is the last choice, because all nodes share its leader.
+// nearestGroup returns the group that is cheapest to probe: a group that this node leads or,
+// failing that, a group with a local replica, since the node is already connected to its leader.
+// The meta group is the last resort, because its leader would have to handle the probes of every
+// node.
 func (p *prober) nearestGroup() (nearest uint32) {
 	leadsNearest := false
 	p.Loop.Host().Groups(func(group uint32) {
@@ -82,7 +88,8 @@ func (p *prober) nearestGroup() (nearest uint32) {
 	return nearest
 }
 
-// probe starts a probe of a group. It returns false if no leader could answer. On the loop.
+// probe starts a probe of one group. It returns false if the group has no known leader that could
+// respond. It must run on the Raft loop.
 func (p *prober) probe(group uint32) bool {
 	startedAt := p.probedAt
 	leader, _ := p.Leaders.Get(group)
@@ -99,7 +106,7 @@ func (p *prober) probe(group uint32) bool {
 	return p.Loop.Host().Read(group, onSuccess(func() { p.recordProof(startedAt) }))
 }
 
-// receiveProbe answers a probe if a majority confirms that this node leads the group.
+// receiveProbe acknowledges a probe once a majority has confirmed that this node leads the group.
 func (p *prober) receiveProbe(from ring.NodeID, b []byte) {
 	if len(b) != probeBytes {
 		return
@@ -119,10 +126,10 @@ func (p *prober) receiveProof(_ ring.NodeID, b []byte) {
 	}
 }
 
-// recordProof records a successful probe. On the loop.
+// recordSuccess records that the probe sent at startedAt succeeded. It must run on the Raft loop.
 func (p *prober) recordProof(startedAt int64) { p.provenAt.Store(max(p.provenAt.Load(), startedAt)) }
 
-// onSuccess is a raftgroup.Waiter that ignores a failure.
+// onSuccess is a raftgroup.Waiter that calls the function on success and ignores failures.
 type onSuccess func()
 
 func (f onSuccess) Done()      { f() }

@@ -10,48 +10,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Large clusters. In a small cluster, each node sends its frame of leaders to each other node once a second. In a
-// large one, it sends the frame to the leader of the meta group, which relays changes to all nodes, and reports which
-// members are silent. Only the nodes that are in contact anyway get a change directly. A node without answers from
-// the relay behaves as in a small cluster. So leaders and failures become known without the meta group too. See
-// docs/decisions/0071.
+// This file reduces gossip traffic in large clusters.
+//
+// In a small cluster, every node sends its leaders frame to every other node once a second. In a
+// large cluster, a node sends the frame to the meta group's leader instead. That leader acts as the
+// relay: it forwards changes to all nodes and reports which members are silent. A node sends a
+// change directly only to the peers that it is already in contact with.
+//
+// If the relay stops responding, a node falls back to the small-cluster behavior, so leader changes
+// and failures still propagate while the meta group is unavailable. See docs/decisions/0071.
 
 const (
-	// defaultLargeFrom is the number of members from which a cluster is large.
+	// defaultLargeFrom is the member count at which a cluster is considered large.
 	defaultLargeFrom = 13
-	// relayTimeoutMs is how long a node relies on the relay after its last update. It covers the second
-	// between two reports, and an election of the meta group.
+	// relayTimeoutMs is how long a node keeps relying on the relay after receiving its last update.
+	// It allows for the one-second interval between reports plus a meta group election.
 	relayTimeoutMs = 2500
-	// relayNewsMs is the minimum time between two updates to all nodes.
+	// relayNewsMs is the minimum interval between updates that the relay broadcasts to all nodes.
 	relayNewsMs = 50
 )
 
-// relayer is this node's part in the relay: as a sender of reports, and as the relay while it leads the
-// meta group.
+// relayer implements both sides of the relay protocol. It always sends this node's reports, and it
+// also acts as the relay while this node leads the meta group.
 type relayer struct {
 	*Gossip
-	large atomic.Bool // only the loop writes it
+	large atomic.Bool // written only by the Raft loop
 
-	// Used by the loop.
-	view     *meta.State // large was computed from it
-	reportTo ring.NodeID // the leader of the meta group at the last report
-	relied   bool        // the result of works at that time
-	newsAt   int64       // States.NowMs of the last look for news
+	// The following fields are accessed only by the Raft loop.
+	view     *meta.State // the view from which large was computed
+	reportTo ring.NodeID // the meta group's leader at the time of the last report
+	relied   bool        // the result of works at the time of the last report
+	newsAt   int64       // States.NowMs of the last check for changes to broadcast
 
 	mu    sync.Mutex
 	table *relay.Table // guarded by mu; see lockTable
 
-	receiving sync.Mutex   // held while an update is applied
+	receiving sync.Mutex   // held while an update is being applied
 	cursor    relay.Cursor // guarded by receiving
-	updatedAt atomic.Int64 // States.NowMs of the last update
+	updatedAt atomic.Int64 // States.NowMs when the last update was applied
 }
 
-// works reports whether this node can rely on the relay.
+// works reports whether the cluster is large and this node can currently rely on the relay.
 func (r *relayer) works() bool {
 	return r.large.Load() && (r.leads() || r.states.NowMs()-r.updatedAt.Load() < relayTimeoutMs)
 }
 
-// sendsDirectly reports whether a member gets this node's frame of leaders from this node itself.
+// sendsDirectly reports whether this node should send its leaders frame directly to a member
+// instead of leaving delivery to the relay. changed indicates that the frame differs from the
+// previous broadcast.
 func (r *relayer) sendsDirectly(to ring.NodeID, changed bool) bool {
 	switch {
 	case !r.works():
@@ -59,14 +65,17 @@ func (r *relayer) sendsDirectly(to ring.NodeID, changed bool) bool {
 	case r.states.inContact(to):
 		return changed
 	}
-	return r.leads() // a member that was down for long may not know the relay, or its address
+	// The relay itself contacts the remaining members, because a member that was down for a long
+	// time may not know which node is the relay or what its address is.
+	return r.leads()
 }
 
 // leads reports whether this node is the relay.
 func (r *relayer) leads() bool { return r.Leaders.IsSelf(0) }
 
-// lockTable locks mu and returns the table for the current term of the meta group. The entries of an earlier term may
-// be those of processes that have ended, so each term starts with an empty table.
+// lockTable locks mu and returns the table for the meta group's current term. The caller must
+// unlock mu. Each term starts with an empty table, because entries from an earlier term may
+// describe processes that have since exited.
 func (r *relayer) lockTable() *relay.Table {
 	_, term := r.Leaders.Get(0)
 	r.mu.Lock()
@@ -76,8 +85,8 @@ func (r *relayer) lockTable() *relay.Table {
 	return r.table
 }
 
-// maintain reacts to a new size of the cluster and to a new relay, and sends the news of this node's table.
-// The loop calls it in each iteration.
+// maintain adapts to changes in the cluster size and to a change of relay. If this node is the
+// relay, it also broadcasts recent changes to its table. The Raft loop calls it on every iteration.
 func (r *relayer) maintain() {
 	if view := r.Network.meta.View(); view != r.view && view != nil {
 		r.view = view
@@ -101,7 +110,8 @@ func (r *relayer) maintain() {
 	}
 }
 
-// report sends this node's frame of leaders, without its kind, to the relay. On the loop.
+// report sends state, which is this node's leaders frame without the kind byte, to the relay. It
+// must run on the Raft loop.
 func (r *relayer) report(state []byte) {
 	r.reportTo, _ = r.Leaders.Get(0)
 	r.relied = r.works()
@@ -120,15 +130,17 @@ func (r *relayer) report(state []byte) {
 	}
 }
 
-// ReloadLeaders makes the next report ask the relay for all entries. A replica forgets its leader when the
-// group has removed it, and that leader's entry may never change again.
+// ReloadLeaders makes the next report request all entries from the relay. This is needed when a
+// replica is removed from its group: the node then loses track of the group's leader, and the relay
+// would not resend that leader's entry unless it changed.
 func (g *Gossip) ReloadLeaders() {
 	g.relay.receiving.Lock()
 	defer g.relay.receiving.Unlock()
 	g.relay.cursor = relay.Cursor{}
 }
 
-// silentMembers returns the members without a recent sign of life. On the loop.
+// silentMembers returns the members that have not been heard from recently. It must run on the Raft
+// loop.
 func (r *relayer) silentMembers() (silent []ring.NodeID) {
 	for _, m := range r.view.Members {
 		if m.ID != r.Leaders.self && r.states.Silent(m.ID) {
@@ -138,16 +150,18 @@ func (r *relayer) silentMembers() (silent []ring.NodeID) {
 	return silent
 }
 
-// sendNews sends the changes of the table to all members that can be reached. On the loop.
+// sendNews broadcasts the table's unpublished changes to all members that this node is in contact
+// with. It must run on the Raft loop.
 func (r *relayer) sendNews() {
 	table := r.lockTable()
-	defer r.mu.Unlock() // updates leave in the order of their versions
+	defer r.mu.Unlock() // held while sending, so that updates are sent in version order
 	if news, ok := table.News(); ok {
 		r.sendToContacts(r.view.Members, news.Append([]byte{FrameUpdate}))
 	}
 }
 
-// receiveReport processes a report, and answers it if this node is the relay.
+// receiveReport applies a peer's report. If this node is the relay, it replies with the changes
+// that the peer has not seen yet.
 func (r *relayer) receiveReport(from ring.NodeID, b []byte) {
 	report, err := relay.DecodeReport(b)
 	contact := r.states.contactWith(from)
@@ -162,7 +176,7 @@ func (r *relayer) receiveReport(from ring.NodeID, b []byte) {
 	r.Network.SendUrgent(from, update.Append([]byte{FrameUpdate}))
 }
 
-// receiveUpdate processes an update of the relay.
+// receiveUpdate applies an update from the relay.
 func (r *relayer) receiveUpdate(from ring.NodeID, b []byte) {
 	update, err := relay.DecodeUpdate(b)
 	view := r.Network.meta.View()
@@ -174,7 +188,7 @@ func (r *relayer) receiveUpdate(from ring.NodeID, b []byte) {
 	var complete bool
 	r.cursor, complete = r.cursor.After(&update)
 	if !complete {
-		return // the answer to the next report has everything
+		return // the reply to the next report will include the missed changes
 	}
 	for _, e := range update.Entries {
 		if e.Node != r.Leaders.self && r.states.relayed(e.Node, e.Boot) {

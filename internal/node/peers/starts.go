@@ -14,33 +14,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
-// A node that was set back to an old copy of its data directory has forgotten votes and writes. It cannot know
-// that, but a peer that has seen it later can.
+// This file detects nodes that were rolled back to an old copy of their data directory. Such a node
+// has lost votes and writes. It cannot detect this itself, but a peer that has seen it in a later
+// state can.
 //
-// Each node keeps a history with one mark for each of its starts. The count in the newest mark rises while the
-// log grows, so a copy of a running node becomes old, too. The node sends its history as the first frame of
-// each connection, and again after each change. A peer stores the newest mark, and refuses a process whose
-// history lacks it.
+// Each node keeps a history with one mark for every time it has started. The counter in the newest
+// mark increases as the log grows, so that a copy taken from a running node also becomes
+// recognizably old. The node sends its history as the first frame on every connection, and again
+// after every change. Each peer stores the newest mark it has seen, and rejects a process whose
+// history does not include that mark.
 //
-// An honest node is never refused, because it sends only a history that is durable on its own disk. If it has
-// to give up its history, it starts a new era. See decision 0105.
+// A node that was not rolled back is never rejected, because it only sends a history that is
+// already durable on its own disk. If a node has to discard its history, because the history is
+// unreadable or full, it starts a new era, which supersedes all marks of earlier eras. See decision 0105.
 
-// mark records the progress of one process of a node.
+// mark records how far one process of a node has progressed.
 type mark struct {
-	Era   int64  `json:"era"`  // the same for all marks of a history
-	Boot  uint64 `json:"boot"` // the random id of the process
+	Era   int64  `json:"era"`  // shared by all marks in a history
+	Boot  uint64 `json:"boot"` // random ID of the process
 	Count uint64 `json:"count"`
 }
 
-// includes reports whether a node with this mark in its history knows everything that it knew at another.
+// includes reports whether m supersedes other, meaning that a node with m in its history still has
+// all the state that it had at other.
 func (m mark) includes(other mark) bool {
 	return m.Era > other.Era || (m.Boot == other.Boot && m.Count >= other.Count)
 }
 
 const (
-	maxMarks = 256 // in a history
-	// markInterval is the time between two writes of the file. A copy that is at least two intervals older than a
-	// write to the log is noticed after any restart.
+	maxMarks = 256 // maximum length of a history
+	// markInterval is the interval between writes of the starts file. A rollback is detected after
+	// any restart if the copy was taken at least two intervals before a write to the log.
 	markInterval = 400 * time.Millisecond
 )
 
@@ -48,31 +52,34 @@ const (
 type startsFile struct {
 	Era     int64           `json:"era"`
 	History []mark          `json:"history"` // oldest first
-	Seen    map[string]mark `json:"seen"`    // by the id of the peer
-	// Abstains is set if a peer has refused this node, and no replica of that peer has halted.
+	Seen    map[string]mark `json:"seen"`    // newest mark of each peer, by peer ID
+	// Abstains is set if this node was rejected by a peer that has no halted replicas. See
+	// Starts.Rejected.
 	Abstains bool `json:"abstains,omitempty"`
 }
 
-// Starts keeps the marks of this node, and checks those of its peers. It is safe for concurrent use.
+// Starts maintains this node's startup history and checks the histories of its peers for rollbacks.
+// It is safe for concurrent use.
 type Starts struct {
 	Local
-	logEnd func() uint64 // the position of the end of the node's log; only Run calls it
-	wake   chan struct{} // lets Run store an important change immediately
+	logEnd func() uint64 // returns the log's end position; called only by Run
+	wake   chan struct{} // wakes Run to store an important change immediately
 
 	mu      sync.Mutex
-	frame   []byte                 // guarded by mu; the durable history, as a frame; nil: unknown
+	frame   []byte                 // guarded by mu; the encoded durable history, or nil if unknown
 	file    startsFile             // guarded by mu
-	dirty   bool                   // guarded by mu; file has changes that are not durable
-	refused map[ring.NodeID]uint64 // guarded by mu; the boot of each peer that was set back
+	dirty   bool                   // guarded by mu; whether file has unsaved changes
+	refused map[ring.NodeID]uint64 // guarded by mu; boot ID of each rolled-back peer
 }
 
-// NewStarts reads the file, and registers the handler of its frames. Call it before Network.Listen.
+// NewStarts loads the starts file and registers the handler for FrameStarts. It must be called
+// before Network.Listen.
 func NewStarts(c Local, logEnd func() uint64) *Starts {
 	s := &Starts{Local: c, logEnd: logEnd, wake: make(chan struct{}, 1), refused: map[ring.NodeID]uint64{}}
 	s.file.Seen = map[string]mark{}
 	if err := c.Dir.Load(datadir.StartsFile, &s.file); err != nil {
 		c.Logger.Warn("cannot read the record of starts: old copies of data directories may go unnoticed", "err", err)
-		s.file.Era = time.Now().UnixMilli() // later than the lost era
+		s.file.Era = time.Now().UnixMilli() // greater than the era that was lost
 		s.file.History = []mark{{Era: s.file.Era}}
 	} else {
 		s.frame = startsFrame(s.file.History)
@@ -86,25 +93,25 @@ func startsFrame(history []mark) []byte {
 	return append([]byte{FrameStarts}, body...)
 }
 
-// greeting is transport.Options.Greeting.
+// greeting implements transport.Options.Greeting.
 func (s *Starts) greeting() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.frame
 }
 
-// record keeps the newest mark of a peer's history. If the history lacks the mark that this node has seen, it
-// returns that one instead.
+// record checks a peer's history and stores its newest mark. If the history does not include the
+// mark that this node last saw from the peer, record stores nothing and returns the missing mark.
 func (s *Starts) record(from ring.NodeID, body []byte) (missing mark) {
 	var history []mark
-	_ = json.Unmarshal(body, &history) // a malformed history proves nothing
+	_ = json.Unmarshal(body, &history) // a malformed history is treated as empty
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	seen, known := s.file.Seen[from.String()]
 	if known && !slices.ContainsFunc(history, func(m mark) bool { return m.includes(seen) }) {
 		return seen
 	}
-	delete(s.refused, from) // the operator has put the right directory back
+	delete(s.refused, from) // the operator may have restored the correct directory
 	if n := len(history); n > 0 && history[n-1] != seen {
 		s.file.Seen[from.String()] = history[n-1]
 		s.dirty = true
@@ -115,8 +122,9 @@ func (s *Starts) record(from ring.NodeID, body []byte) (missing mark) {
 	return mark{}
 }
 
-// checkGreeting is transport.Options.CheckGreeting. A process cannot be older than itself, but a frame on
-// another of its connections may have overtaken the greeting.
+// checkGreeting implements transport.Options.CheckGreeting. A missing mark is tolerated if it
+// belongs to the connecting process itself. A running process cannot have been rolled back, so this
+// only means that a newer frame on another connection overtook the greeting.
 func (s *Starts) checkGreeting(from ring.NodeID, boot uint64, frame []byte) error {
 	if missing := s.record(from, frame[1:]); missing != (mark{}) && missing.Boot != boot {
 		s.Logger.Error("refusing a peer that was set back to an old copy of its data directory", "peer", from)
@@ -127,7 +135,8 @@ func (s *Starts) checkGreeting(from ring.NodeID, boot uint64, frame []byte) erro
 	return s.admit(from, boot)
 }
 
-// admit returns the refusal for a process whose greeting was too old.
+// admit returns a rejection if an earlier greeting showed that this process of the node was rolled
+// back.
 func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,17 +150,19 @@ func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 	return &transport.RefusedError{Code: transport.SetBack, Text: text}
 }
 
-// refuses reports whether this node refuses a peer.
+// rejects reports whether this node currently rejects a peer as rolled back.
 func (s *Starts) refuses(node ring.NodeID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.refused[node] != 0
 }
 
-// Refused records that a peer has refused this node with that text. The node then abstains from
-// elections, also after a restart: with a node that has missed the same writes, it could elect a
-// leader without them. If the peer has halted, that has happened already, and the cluster may need
-// this node's votes until the peer is replaced.
+// Rejected records that a peer has rejected this node as rolled back, with text as the reason. From
+// then on, even after a restart, the node abstains from elections. Otherwise it could join with
+// another node that missed the same writes and elect a leader that does not have them.
+//
+// The exception is a rejection from a peer with halted replicas. In that case such a leader has
+// already been elected, and the cluster may need this node's votes until the peer is replaced.
 func (s *Starts) Refused(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,22 +173,24 @@ func (s *Starts) Refused(text string) {
 	}
 }
 
-// Abstains reports whether this node must stay out of elections: see Refused.
+// Abstains reports whether this node must stay out of elections. See Rejected.
 func (s *Starts) Abstains() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.file.Abstains
 }
 
-// setBackButNeededText replaces SetBackText at a peer with halted replicas. It belongs to the peer protocol.
+// setBackButNeededText is sent instead of SetBackText by a peer that has halted replicas. Receivers
+// compare it exactly, so it is part of the peer protocol and must not change.
 const setBackButNeededText = "this node was set back to an old copy of its data directory, and the cluster has " +
 	"gone on without some writes: keep it running for now, and see docs/recovery.md#a-replica-has-halted"
 
-// SetBackText explains to the operator of a refused node what has happened, and what to do.
+// SetBackText tells the operator of a rejected node what happened and what to do about it.
 const SetBackText = "this node was set back to an old copy of its data directory, so it has forgotten votes and " +
 	"writes: follow docs/recovery.md#a-node-was-set-back before you stop it or delete anything"
 
-// SetBack returns the ids of the members that this node refuses, in no order, and its own if a peer refuses it.
+// SetBack returns, in no particular order, the IDs of the members that this node rejects as rolled
+// back. The result includes this node's own ID if a peer has rejected it.
 func (s *Starts) SetBack() (ids []string) {
 	if s.Own.HasFlag(SetBack) {
 		ids = append(ids, s.Network.Self().String())
@@ -193,11 +206,11 @@ func (s *Starts) SetBack() (ids []string) {
 	return ids
 }
 
-// Run raises this node's mark when its log has grown, stores all changes, and notifies the peers. It returns when ctx
-// ends.
+// Run advances this node's mark whenever the log has grown, saves changes to disk, and sends the
+// new history to the peers. It returns when ctx is done.
 func (s *Starts) Run(ctx context.Context) {
 	defer s.store()
-	var marked uint64 // the end of the log at the last mark
+	var marked uint64 // the log's end position at the last mark
 	for ctx.Err() == nil {
 		if end := s.logEnd(); end != marked && s.Dir.HadPeers() {
 			marked = end
@@ -214,7 +227,7 @@ func (s *Starts) Run(ctx context.Context) {
 	}
 }
 
-// advance raises the count of this process.
+// advance increments the counter in this process's mark, adding the mark first if necessary.
 func (s *Starts) advance() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -231,13 +244,14 @@ func (s *Starts) advance() {
 	s.dirty = true
 }
 
-// store writes the file if it has changed. It returns the frame for the peers if that has changed, too. After an
-// error, such as a full disk, the peers keep the older history, and the next call tries again.
+// store writes the starts file if it has unsaved changes. If this node's own history has changed,
+// store returns the new frame to send to the peers. If the write fails, for example because the
+// disk is full, the peers keep the older history and the next call retries.
 func (s *Starts) store() (frame []byte) {
 	s.mu.Lock()
 	file := s.file
 	dirty := s.dirty
-	file.Seen = maps.Clone(file.Seen) // only Run changes the history
+	file.Seen = maps.Clone(file.Seen) // History needs no copy, since only Run modifies it
 	s.dirty = false
 	s.mu.Unlock()
 	if !dirty {
@@ -255,7 +269,8 @@ func (s *Starts) store() (frame []byte) {
 	return frame
 }
 
-// broadcast sends a frame to the peers that are in contact. The others get a greeting when they connect.
+// broadcast sends frame to the peers that this node is in contact with. Other peers receive the
+// history as a greeting when they next connect.
 func (s *Starts) broadcast(frame []byte) {
 	for node := range s.Peers.heard.Range {
 		if id := node.(ring.NodeID); s.Peers.inContact(id) {

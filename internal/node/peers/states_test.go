@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Two nodes have moved, one after the other. This node knows the other's new address only from the meta state, and
-// has received messages from an earlier run at the old address.
+// Two nodes have changed address, one after the other. This node knows the peer's new address only
+// from the meta state, and has received messages from an earlier process at the old address. Once
+// that process falls silent, resolve must try both addresses.
 func TestResolve_UsesTheAddressOfThePeersLatestRun(t *testing.T) {
 	t.Parallel()
 	s := NewStates()

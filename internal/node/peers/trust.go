@@ -17,23 +17,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A node trusts its peers to check the rights of their clients. So it has connections only with members whose
-// users are current:
+// A node trusts its peers to check the permissions of their own clients. It therefore stays
+// connected only to members whose user definitions are up to date:
 //
-//  1. Each connection starts with a comparison of the users, and the node with the newer ones sends them.
-//  2. After a change, a node calls each peer with which it has connections. A call is a new connection.
-//  3. If a peer's users expire before that succeeds, the node closes all connections with the peer.
+//  1. Every connection begins by comparing the revisions of the two nodes' users. The node with the
+//     newer revision sends its users to the other.
+//  2. After the users change, a node calls every peer that it is connected to. Each call opens a
+//     new connection and so repeats the comparison.
+//  3. If a peer's revision expires before such a call succeeds, the node closes all connections to
+//     that peer.
 //
-// None of this needs a disk, the Raft loop or a majority. See docs/decisions/0122.
+// None of these steps depends on the disk, the Raft loop or a majority. See docs/decisions/0122.
 
 const (
-	// trustInterval is the time between two checks of the peers.
+	// trustInterval is how often Run checks the peers.
 	trustInterval = 200 * time.Millisecond
-	// confirmPause is the time between two calls to a peer for which a client waits.
+	// confirmPause is the delay between calls to a peer while a client is waiting for its
+	// confirmation.
 	confirmPause = 50 * time.Millisecond
 )
 
-// Users is a node's copy of the cluster's users. auth.Manager implements it, and describes the methods.
+// Users is a node's copy of the cluster's user definitions. It is implemented by auth.Manager,
+// which documents the methods.
 type Users interface {
 	Changed(document string, revision uint64)
 	Receive(wire.UsersUpdate)
@@ -43,23 +48,24 @@ type Users interface {
 	Epoch() context.Context
 }
 
-// Trust keeps the users of the peers current, and disconnects the peers that are outdated or removed. It is safe
-// for concurrent use.
+// Trust keeps the peers' user definitions up to date, and disconnects peers that are outdated or
+// have been removed from the cluster. It is safe for concurrent use.
 type Trust struct {
 	Local
 	users Users
 
 	mu        sync.Mutex
-	revisions map[ring.NodeID]uint64 // that the peers have confirmed; guarded by mu
-	calling   map[ring.NodeID]bool   // the peers with a call of Run in progress; guarded by mu
+	revisions map[ring.NodeID]uint64 // guarded by mu; newest revision confirmed by each peer
+	calling   map[ring.NodeID]bool   // guarded by mu; peers that Run is currently calling
 }
 
-// NewTrust returns the value for Network.Trust.
+// NewTrust returns a Trust to be assigned to Network.Trust.
 func NewTrust(local Local, users Users) *Trust {
 	return &Trust{Local: local, users: users, revisions: map[ring.NodeID]uint64{}, calling: map[ring.NodeID]bool{}}
 }
 
-// revisionOf returns the newest revision that a peer has confirmed. No node has older users than the first.
+// revisionOf returns the newest revision that a peer has confirmed. The result is at least 1,
+// because no node can have users older than the first revision.
 func (t *Trust) revisionOf(peer ring.NodeID) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +78,8 @@ func (t *Trust) recordRevision(peer ring.NodeID, revision uint64) {
 	t.revisions[peer] = max(t.revisions[peer], revision)
 }
 
-// introduce is transport.Options.Introduce.
+// introduce implements transport.Options.Introduce. It exchanges user revisions with the peer
+// during the handshake and brings the older side up to date.
 func (t *Trust) introduce(in transport.Introduction) error {
 	if view := t.Meta.View(); view != nil && view.Tombstoned(in.Peer) {
 		return errors.New("the node was removed from the cluster")
@@ -83,7 +90,8 @@ func (t *Trust) introduce(in transport.Introduction) error {
 		return err
 	}
 	if own.Revision != other.Revision {
-		// One side sends its users. The empty update then confirms that they apply.
+		// In the first exchange, the newer side sends its users. The second, empty exchange
+		// confirms that they have been applied.
 		for _, update := range []wire.UsersUpdate{own.For(other.Revision), {}} {
 			if _, err := t.swap(in, update); err != nil {
 				return err
@@ -94,9 +102,9 @@ func (t *Trust) introduce(in transport.Introduction) error {
 	return nil
 }
 
-// swap sends an update, and applies and returns that of the peer.
+// swap sends own to the peer, and then applies and returns the peer's update.
 func (t *Trust) swap(in transport.Introduction, own wire.UsersUpdate) (other wire.UsersUpdate, err error) {
-	message, _ := json.Marshal(own) // no field can fail
+	message, _ := json.Marshal(own) // cannot fail for this type
 	message, err = in.Swap(message)
 	if err == nil {
 		err = json.Unmarshal(message, &other)
@@ -108,7 +116,8 @@ func (t *Trust) swap(in transport.Introduction, own wire.UsersUpdate) (other wir
 	return other, nil
 }
 
-// call makes one attempt to get a peer's confirmation of the users. The handshake of the call does the work.
+// call makes one attempt to have a peer confirm the current users. The call itself is a no-op: the
+// users are exchanged during its connection handshake.
 func (t *Trust) call(ctx context.Context, peer ring.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
@@ -116,12 +125,14 @@ func (t *Trust) call(ctx context.Context, peer ring.NodeID) error {
 	return err
 }
 
-// Run checks the peers until ctx ends. The node must have the meta state.
+// Run keeps the peers up to date until ctx is done. The node must have the meta state.
 func (t *Trust) Run(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for {
-		view := t.Meta.View() // from before the pause, in which a removed node can apply its own removal
+		// Read the view before waiting, which gives a removed node time to apply its own removal
+		// before it is disconnected.
+		view := t.Meta.View()
 		select {
 		case <-ctx.Done():
 			return
@@ -129,7 +140,8 @@ func (t *Trust) Run(ctx context.Context) {
 		case <-t.Clock.Next(trustInterval):
 		}
 		newest := t.users.Newest().Revision
-		for _, peer := range t.Network.Introduced() { // the others get the users with their next connection
+		// Peers that are not connected receive the users when they next connect.
+		for _, peer := range t.Network.Introduced() {
 			switch {
 			case view.Tombstoned(peer):
 				t.Network.Disconnect(peer)
@@ -153,16 +165,17 @@ func (t *Trust) startCall(ctx context.Context, calls *sync.WaitGroup, peer ring.
 	}
 	t.calling[peer] = true
 	calls.Go(func() {
-		_ = t.call(ctx, peer) // Run tries again
+		_ = t.call(ctx, peer) // Run retries on failure
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		delete(t.calling, peer)
 	})
 }
 
-// Confirm waits until all members have a revision of the users, or ctx ends. It returns the names of those that
-// may still use an earlier one, and of those that seem to be stopped. A node that starts lets no client in until a
-// majority has confirmed its users.
+// Confirm waits until every member has confirmed the given revision of the users, or until ctx is
+// done. It returns the names of the members that may still be using an earlier revision and,
+// separately, of the members that appear to be stopped. Stopped members are harmless, because a
+// starting node does not admit clients until a majority has confirmed its users.
 func (t *Trust) Confirm(ctx context.Context, revision uint64) (unconfirmed, stopped []string) {
 	view := t.Meta.View()
 	errs := make([]error, len(view.Members))
@@ -184,7 +197,8 @@ func (t *Trust) Confirm(ctx context.Context, revision uint64) (unconfirmed, stop
 	return unconfirmed, stopped
 }
 
-// await calls a peer until it has confirmed a revision. It returns an error if ctx ends or the peer is absent.
+// await calls a peer repeatedly until it has confirmed revision. It returns an error if ctx is done
+// or the peer is not running.
 func (t *Trust) await(ctx context.Context, peer ring.NodeID, revision uint64) error {
 	for t.revisionOf(peer) < revision {
 		if err := ctx.Err(); err != nil {
@@ -201,7 +215,8 @@ func (t *Trust) await(ctx context.Context, peer ring.NodeID, revision uint64) er
 	return nil
 }
 
-// isAbsent reports whether a call has found no process, or another node, at the address of a peer.
+// isAbsent reports whether err shows that nothing is listening at a peer's address, or that a
+// different node is.
 func isAbsent(err error) bool {
 	if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
 		return refused.Code == transport.WrongNode || refused.Code == transport.OwnAddress

@@ -14,9 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// RaiseVersion returns the command that stores a higher version of the peer protocol, if all members
-// support one; otherwise nil. The version of a member that this node has not heard from since its start
-// is unknown. The result is at least clusterversion.Oldest, because this node already uses that version.
+// RaiseVersion returns a meta group command that raises the agreed peer protocol version to the
+// highest version that all members support, or nil if the version cannot be raised. A member that
+// this node has not heard from since startup has an unknown version. It is assumed to support
+// clusterversion.Oldest, because this node already uses that version with it.
 func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 	all := n.NewestVersion
 	for i := range view.Members {
@@ -30,8 +31,9 @@ func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 	return &meta.SetSetting{Key: metagroup.SettingAgreedVersion, Value: strconv.Itoa(int(all))}
 }
 
-// Supports reports whether a member is known to support a cluster version. If not, the member cannot
-// take part in a mechanism of that version, and the caller must conclude nothing from its silence.
+// Supports reports whether a member is known to support cluster version v. If it is not, the member
+// cannot take part in features of that version, and the caller must not draw conclusions from its
+// silence.
 func (n *Network) Supports(node ring.NodeID, v clusterversion.Version) bool {
 	if node == n.self.ID {
 		return v <= n.NewestVersion
@@ -46,7 +48,9 @@ func (n *Network) nodesBehind(needed clusterversion.Version) (names []string) {
 		return nil
 	}
 	for _, m := range view.Members {
-		// In a large cluster, most nodes never connect to each other.
+		// In a large cluster, most nodes never connect to each other and so never learn each
+		// other's protocol version. Assume that a live member running the same build supports the
+		// same versions.
 		sameBuild := n.Version(m.ID) == 0 && m.Version == n.self.Version && m.Up()
 		if m.State != meta.Removed && !n.Supports(m.ID, needed) && !sameBuild {
 			names = append(names, view.NameOf(&m))
@@ -56,10 +60,10 @@ func (n *Network) nodesBehind(needed clusterversion.Version) (names []string) {
 	return names
 }
 
-// ErrUnsupported means that a call was not sent, because the peer may be too old for it.
+// ErrUnsupported indicates that a call was not sent because the peer may be too old to support it.
 var ErrUnsupported = errors.New("the node is not known to support this call")
 
-// CallJSON is CallNode for a call whose request and reply are JSON.
+// CallJSON is like CallNode, but encodes the request and decodes the reply as JSON.
 func (n *Network) CallJSON(ctx context.Context, to ring.NodeID, kind uint8, request, reply any) error {
 	body, err := json.Marshal(request)
 	if err == nil {
@@ -71,8 +75,8 @@ func (n *Network) CallJSON(ctx context.Context, to ring.NodeID, kind uint8, requ
 	return json.Unmarshal(body, reply)
 }
 
-// CallNode is transport.Transport.CallNode, but returns ErrUnsupported for a call that is too new. A call to this
-// node goes directly to its handler.
+// CallNode is like transport.Transport.CallNode, but returns ErrUnsupported if the call is too new
+// for the peer. A call to this node invokes the handler directly.
 func (n *Network) CallNode(ctx context.Context, to ring.NodeID, kind uint8, body []byte) ([]byte, error) {
 	if to == n.self.ID {
 		return n.calls[kind](ctx, body)
@@ -83,12 +87,13 @@ func (n *Network) CallNode(ctx context.Context, to ring.NodeID, kind uint8, body
 	return n.Transport.CallNode(ctx, to, kind, body)
 }
 
-// Send is transport.Transport.Send, but returns false for a frame that is too new for the peer.
+// Send is like transport.Transport.Send, but returns false if the frame kind is too new for the
+// peer.
 func (n *Network) Send(to ring.NodeID, frame []byte) bool {
 	return n.Supports(to, newerFrames[frame[0]]) && n.Transport.Send(to, frame)
 }
 
-// SendUrgent is Send for transport.Transport.SendUrgent.
+// SendUrgent is like Send, but uses transport.Transport.SendUrgent.
 func (n *Network) SendUrgent(to ring.NodeID, frame []byte) bool {
 	return n.Supports(to, newerFrames[frame[0]]) && n.Transport.SendUrgent(to, frame)
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
+// The test parses kinds.go and checks that every kind added after release 0.3.0 is assigned a
+// cluster version, which keeps it from being sent to nodes that do not understand it.
 func TestKinds_EachOneThatRelease030LacksHasAVersion(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "kinds.go", nil, 0)
 	if err != nil {
@@ -19,7 +21,7 @@ func TestKinds_EachOneThatRelease030LacksHasAVersion(t *testing.T) {
 	}
 	for _, kinds := range []struct {
 		prefix string
-		first  []int // the kinds of release 0.3.0
+		first  []int // kinds that exist in release 0.3.0
 		newer  *[256]clusterversion.Version
 	}{
 		{"Frame", []int{1, 2, 3, 4, 8, 9, 12, 14, 15, 20, 21}, &newerFrames},

@@ -12,26 +12,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// The base snapshots are the node's ordinary snapshots. When the node no longer needs one, it moves to the
-// change log's directory, and counts for the change log's share of the disk. So bases cost no writes.
+// This file manages base snapshots, from which a restore starts. They are the node's regular
+// snapshots, so they require no extra writes. When the node no longer needs a snapshot, the
+// snapshot is retired: it is moved to the change log's directory and counts toward the change log's
+// share of the disk.
 
-// baseSnapshot is a snapshot file.
+// baseSnapshot describes a snapshot file that a restore can start from.
 type baseSnapshot struct {
 	changelog.BaseSnapshot
 	name       string
 	bytes      int64
-	retired    bool  // it is in Options.Dir
+	retired    bool  // whether the file has been moved to Options.Dir
 	oldestCopy int64 // see Options.Describe
 }
 
-// baseSnapshots returns the base snapshots in ascending order of indexes. The caller must not change them.
+// baseSnapshots returns the base snapshots, sorted by index. The caller must not modify the slice.
 func (r *Recorder) baseSnapshots() []baseSnapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.bases
 }
 
-// ScanSnapshots notices new and removed snapshots. It reads only the new ones. r may be nil.
+// ScanSnapshots updates the list of base snapshots from the files on disk. It opens only snapshots
+// that it has not seen before. r may be nil.
 func (r *Recorder) ScanSnapshots() {
 	if r == nil {
 		return
@@ -55,7 +58,7 @@ func (r *Recorder) ScanSnapshots() {
 			}
 			b.retired = dir == r.Dir
 			if ok {
-				r.Track(b.Partition) // so that the base snapshot expires
+				r.Track(b.Partition) // ensure that a track exists, so that the snapshot can expire
 				found = append(found, b)
 			}
 		}
@@ -77,7 +80,8 @@ func (r *Recorder) setBases(all []baseSnapshot) {
 	r.bases = all
 }
 
-// describe reads the beginning of a snapshot. It deletes a retired one that is damaged or of another cluster.
+// describe reads a snapshot's header, and reports whether the snapshot is usable. It deletes a
+// retired snapshot that is corrupt or belongs to another cluster.
 func (r *Recorder) describe(dir, name string) (b baseSnapshot, ok bool) {
 	path := filepath.Join(dir, name)
 	info, err := snapshot.ReadInfo(r.FS, path)
@@ -93,8 +97,9 @@ func (r *Recorder) describe(dir, name string) (b baseSnapshot, ok bool) {
 	return b, err == nil
 }
 
-// Retire takes a snapshot that the node would delete. If the change log exceeds its limit, the oldest files are gone
-// when Retire returns.
+// Retire takes over a snapshot that the node would otherwise delete, or deletes it if it cannot be
+// moved. If this pushes the change log over its limit, Retire deletes the oldest files before it
+// returns.
 func (r *Recorder) Retire(path string) error {
 	if r.makeDir() != nil || r.FS.Rename(path, filepath.Join(r.Dir, filepath.Base(path))) != nil {
 		return r.FS.Remove(path)
@@ -104,7 +109,7 @@ func (r *Recorder) Retire(path string) error {
 	return r.FS.SyncDir(r.Dir)
 }
 
-// removeBase deletes a retired base snapshot. r.trimming is held.
+// removeBase deletes a retired base snapshot. r.trimming must be held.
 func (r *Recorder) removeBase(old baseSnapshot) error {
 	r.setBases(slices.DeleteFunc(slices.Clone(r.baseSnapshots()), func(b baseSnapshot) bool {
 		return b.retired && b.name == old.name
@@ -117,10 +122,12 @@ func (r *Recorder) removeBase(old baseSnapshot) error {
 	return err
 }
 
-// ReadBaseSnapshot reads a part of the base snapshot at an index, and returns its size. The error is os.ErrNotExist
-// without one.
+// ReadBaseSnapshot reads into p, starting at offset, from a partition's base snapshot at index. It
+// returns the number of bytes read and the total size of the snapshot. The error is os.ErrNotExist
+// if there is no such snapshot or it has expired.
 func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offset int64) (n int, size int64, err error) {
-	// The node may keep an older snapshot for long, in case the newest one is damaged.
+	// The node may keep an older snapshot for a long time as a fallback in case the newest one is
+	// corrupt. Do not serve it once a later snapshot covers the whole retention period.
 	expired := r.cutoff(r.Keep) - marginMs
 	replaces := func(b baseSnapshot) bool { return b.Partition == partition && b.Index > index && b.Time < expired }
 	if slices.ContainsFunc(r.baseSnapshots(), replaces) {
@@ -144,7 +151,8 @@ func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offse
 	return n, size, err
 }
 
-// Inventory returns the base snapshots, spans and requests.
+// Inventory describes everything that this node can contribute to a restore: its base snapshots,
+// spans, holds, stalls and recorded requests.
 func (r *Recorder) Inventory() changelog.Inventory {
 	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.Requests(), Stalls: r.Stalls()}
 	all.Oldest = r.oldestTarget()
@@ -155,8 +163,8 @@ func (r *Recorder) Inventory() changelog.Inventory {
 	return all
 }
 
-// Spans returns the ranges of indexes that can be restored, as they were at most a second ago. It never waits
-// for the disk. r may be nil.
+// Spans returns the index ranges that can be restored. The result is cached, so Spans never waits
+// for the disk, but may be up to a second old. r may be nil.
 func (r *Recorder) Spans() []changelog.Span {
 	if r == nil {
 		return nil
@@ -166,13 +174,15 @@ func (r *Recorder) Spans() []changelog.Span {
 	return r.spans
 }
 
+// findSpans computes the gapless index ranges of every partition, determines from the base
+// snapshots how far back in time each range can restore, and caches the result for Spans.
 func (r *Recorder) findSpans() (all []changelog.Span) {
 	for _, t := range r.all() {
 		t.mu.Lock()
 		end := t.newest.last
 		t.mu.Unlock()
 		ranges := t.Ranges()
-		if n := len(ranges); n == 0 || ranges[n-1].Last < end { // the last entries were not recorded
+		if n := len(ranges); n == 0 || ranges[n-1].Last < end { // the most recent entries were not recorded
 			ranges = append(ranges, Range{end, end})
 		}
 		for _, in := range ranges {

@@ -19,7 +19,8 @@ func describe(m snapshot.Meta) (changelog.BaseSnapshot, int64, error) {
 	return changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: m.Index}, Time: m.Timestamp}, math.MaxInt64, nil
 }
 
-// snapshot simulates a snapshot round of a node that keeps one snapshot.
+// snapshot writes a snapshot and retires the previous one, like a node that is configured to keep a
+// single snapshot.
 func (g *rig) snapshot() {
 	g.track.Cut()
 	g.track.Seal(g.Context())
@@ -51,6 +52,8 @@ func (g *rig) expectBases(want ...uint64) {
 	}
 }
 
+// The recorder must keep enough base snapshots to cover the retention period, also across a
+// restart, but must delete the retired ones when it runs out of space.
 func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	begun := g.now
@@ -67,7 +70,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 		t.Errorf("the change log reaches back to minute %d, want one hour before the last step", (since-begun)/60_000)
 	}
 
-	for range 3 { // days without a snapshot
+	for range 3 { // days pass without a snapshot
 		g.put(10, key)
 		g.track.Seal(t.Context())
 		g.now += 100 * step
@@ -91,7 +94,8 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	}
 }
 
-// steps writes 40 KiB and a snapshot, so many times, with a pause after each.
+// steps performs n iterations, each of which writes 40 KiB, takes a snapshot, advances the clock by
+// pause, and trims.
 func (g *rig) steps(n int, pause time.Duration) {
 	for range n {
 		g.put(1, make([]byte, 40<<10))
@@ -101,6 +105,8 @@ func (g *rig) steps(n int, pause time.Duration) {
 	}
 }
 
+// With a tiny DiskPercent, the recorder still keeps the last minute of changes. It nevertheless
+// leaves part of the disk free, and deletes old files for a large record or on request.
 func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.DiskPercent = 1 })
 	g.fs.SetLimit(1 << 20)
@@ -113,7 +119,7 @@ func TestTrim_KeepsTheLastMinuteBeyondItsShareButLeavesRoom(t *testing.T) {
 		t.Errorf("undo reaches %d ms back and lacks %v, with %d bytes", reach, lacking, g.fs.Used())
 	}
 
-	g.put(1, make([]byte, 300<<10)) // more than is free
+	g.put(1, make([]byte, 300<<10)) // larger than the free space
 	g.track.Flush()
 	if gaps := g.Stats().Gaps; gaps > 0 {
 		t.Errorf("%d gaps after a large write", gaps)
@@ -132,7 +138,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), change)
 	g.fs.SetLimit(1 << 20)
 	g.steps(2, 20*time.Second)
-	hold := changelog.RetentionHold{Time: g.now - 25_000} // between the base snapshots
+	hold := changelog.RetentionHold{Time: g.now - 25_000} // between the two base snapshots
 	g.Hold(hold, true)
 	now := g.now
 
@@ -140,7 +146,7 @@ func TestHold_OutlivesARestartAndAFullDiskButNotAnHour(t *testing.T) {
 	g.now = now
 	g.group.Advance(1, 1, nil)
 	g.group.Advance(2, 1, nil)
-	g.steps(30, 0) // the undo's own writes
+	g.steps(30, 0) // simulates the undo's own writes
 	g.steps(59, time.Minute)
 	g.Hold(hold, true)
 	all := g.Inventory()
@@ -162,7 +168,7 @@ func TestErase_LeavesWhatUndoNeedsAfterThatTime(t *testing.T) {
 	if err := g.Erase(upTo); err != nil {
 		t.Fatal(err)
 	}
-	g.expectBases(2, 3, 4) // nothing has changed from base 2 until then
+	g.expectBases(2, 3, 4) // nothing changed between base 2 and upTo
 	g.expect(Range{2, 4})
 }
 

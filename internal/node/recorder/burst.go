@@ -7,23 +7,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// burst measures the largest transaction in the buffers, which does not count against Options.BufferBytes.
-// Otherwise one large script would fill them, and the next write would leave a gap however fast the disk is.
+// burst tracks the size of the largest transaction in the buffers, which is exempt from
+// Options.BufferBytes. Without this exemption, a single large script could fill the buffers, and
+// the next write would leave a gap no matter how fast the disk is.
 type burst struct {
-	largest atomic.Int64 // bytes
+	largest atomic.Int64 // in bytes
 
 	mu    sync.Mutex
-	batch batchName // guarded by mu; the latest one with a large record
-	bytes int64     // guarded by mu; its large records in all partitions
+	batch batchName // guarded by mu; the latest transaction with a large record
+	bytes int64     // guarded by mu; total size of its large records in all partitions
 }
 
-// batchName is the same for all records of a transaction across partitions.
+// transactionKey identifies a cross-partition transaction. It is the same for all of the
+// transaction's records.
 type batchName struct {
 	id    changelog.BatchID
-	first changelog.Member // on a single node, which has no ids
+	first changelog.Member // used on a standalone node, where transactions have no IDs
 }
 
-// chargeLarge is charge for a large record.
+// chargeLarge is like charge, but for a large record. It also updates the size of the largest
+// buffered transaction.
 func (t *Track) chargeLarge(batch changelog.Batch, size int64) bool {
 	b := &t.r.burst
 	bytes := size
@@ -41,7 +44,7 @@ func (t *Track) chargeLarge(batch changelog.Batch, size int64) bool {
 	return t.charge(size)
 }
 
-// releaseLarge forgets a transaction that the buffers no longer contain.
+// releaseLarge shrinks the exemption after a large record has left the buffers.
 func (r *Recorder) releaseLarge() {
 	b := &r.burst
 	b.mu.Lock()
@@ -49,7 +52,7 @@ func (r *Recorder) releaseLarge() {
 	b.largest.Store(min(b.largest.Load(), r.buffered.Load()))
 }
 
-// hasSpace reports whether the buffers may grow by some bytes.
+// hasSpace reports whether the buffers may grow by the given number of bytes.
 func (r *Recorder) hasSpace(bytes int64) bool {
 	excess := r.buffered.Load() - r.BufferBytes
 	return excess < 0 || excess+bytes < r.burst.largest.Load()

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// Erase deletes each file that may have a value which was deleted up to a log time, even if undo
-// needs it. The node has first written new snapshots, and retired the others. r may be nil.
+// Erase deletes every file that may contain a value that was deleted at or before the log time
+// upTo, even if undo still needs the file. Before calling it, the node must have written new
+// snapshots and retired the old ones. r may be nil.
 func (r *Recorder) Erase(upTo int64) (err error) {
 	if r == nil {
 		return nil
@@ -24,27 +25,30 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 		err = errors.Join(err, failed)
 	}
 	for _, b := range r.baseSnapshots() {
-		// An old base snapshot is harmless only if nothing has changed from there up to that time.
+		// An older base snapshot is safe to keep only if nothing changed between the snapshot and
+		// upTo.
 		harmless := b.Time > upTo || b.Index >= cleanFrom[b.Partition]
 		if b.retired && (!harmless || b.oldestCopy <= upTo) {
 			err = errors.Join(err, r.removeBase(b))
 		}
 	}
-	// This also syncs the directory.
+	// Discard the holds that can no longer be honored. Saving them also syncs the directory, which
+	// makes the deletions durable.
 	lost := func(h changelog.RetentionHold) bool { return h.Time <= upTo }
 	return errors.Join(err, r.setHolds(slices.DeleteFunc(r.Holds(), lost)))
 }
 
-// erase deletes the files that begin with a record up to a log time, or cannot be read. The other files
-// show that nothing has changed from the index cleanFrom up to that time.
+// erase deletes the track's files that are unreadable or whose first record is not later than the
+// log time upTo. It returns an index, cleanFrom, for which the remaining files prove that nothing
+// changed between that index and upTo. If there is no such index, it returns math.MaxUint64.
 func (t *Track) erase(upTo int64) (cleanFrom uint64, err error) {
 	t.io.Lock()
 	defer t.io.Unlock()
 	cleanFrom = math.MaxUint64
-	var from, last uint64 // of the kept files since the last gap
+	var from, last uint64 // index range of the files kept since the last gap
 	for _, f := range slices.Clone(t.files) {
 		page := changelog.Page{After: f.name.After, Last: f.name.After}
-		_ = t.readFile(f, &page, nil) // the page has the records before an error
+		_ = t.readFile(f, &page, nil) // on error, page holds the records read so far
 		isEmpty := len(page.Records) == 0
 		unreadable := isEmpty && page.Last < f.last
 		if unreadable || (!isEmpty && page.Records[0].Time <= upTo) {

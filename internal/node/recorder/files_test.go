@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// largeHash returns a hash with the given number of fields. It is not closed.
+// largeHash creates a hash with the given number of fields and returns it as a detached value,
+// which the caller must close.
 func (g *rig) largeHash(name string, fields int) *store.DetachedValue {
 	hash := g.table.Hash([]byte(name))
 	stripe := g.table.Stripe(hash)
@@ -30,6 +31,8 @@ func (g *rig) largeHash(name string, fields int) *store.DetachedValue {
 	return store.DetachValue(&e)
 }
 
+// An entry that mixes ordinary ops with references to sideloaded values must be recorded with each
+// value inlined at its original position.
 func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	var entry, want []byte
@@ -46,7 +49,7 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 	}
 	entry = command.Begin(nil)
 	put([]byte("before"))
-	take(1, "a", 20_000) // several steps of the checksum
+	take(1, "a", 20_000) // large enough to be checksummed in several steps
 	take(2, "b", 1000)
 	put(make([]byte, 5000))
 	take(3, "c", 1000)
@@ -71,7 +74,8 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 	}
 }
 
-// A copy of a huge value stops all clients if a garbage collection starts meanwhile.
+// Encoding must not copy a sideloaded value a second time, because a garbage collection that starts
+// during a huge copy would pause all clients.
 func TestEncode_DoesNotCopyATakenValue(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	value := g.largeHash("a", 50_000)

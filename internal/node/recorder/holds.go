@@ -11,13 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
+// This file implements retention holds. A hold keeps the files that are needed to restore a
+// particular time from expiring while an undo is running. It lasts for at most holdFor and survives
+// restarts.
+
 const (
 	holdsFile = "holds.json"
 	holdFor   = time.Hour
 	maxHolds  = 64
 )
 
-// Holds returns a copy of the holds that have not ended, in the order in which they started. r may be nil.
+// Holds returns a copy of the active holds, in the order in which they began. r may be nil.
 func (r *Recorder) Holds() []changelog.RetentionHold {
 	if r == nil {
 		return nil
@@ -26,12 +30,13 @@ func (r *Recorder) Holds() []changelog.RetentionHold {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(r.holds), func(h changelog.RetentionHold) bool {
-		return h.Until <= now || h.Until > now+holdFor.Milliseconds()+marginMs // the clock was set back
+		return h.Until <= now || h.Until > now+holdFor.Milliseconds()+marginMs // the clock went backward
 	})
 }
 
-// Hold starts or ends a hold, whose Until is ignored. Starting it again does not prolong it. A hold cannot bring back
-// a time that is already too old. r may be nil.
+// Hold begins the hold h if begin is true, and releases it otherwise. h.Until is ignored, and
+// beginning an active hold again does not extend it. A hold for a time that has already expired has
+// no effect. r may be nil.
 func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	if r == nil {
 		return
@@ -53,7 +58,7 @@ func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	}
 }
 
-// setHolds replaces the holds, also in their file. r.trimming is held.
+// setHolds replaces the holds in memory and on disk. r.trimming must be held.
 func (r *Recorder) setHolds(all []changelog.RetentionHold) error {
 	r.mu.Lock()
 	r.holds = all
@@ -65,7 +70,8 @@ func (r *Recorder) setHolds(all []changelog.RetentionHold) error {
 	return vfs.ReplaceFile(r.FS, filepath.Join(r.Dir, holdsFile), string(text))
 }
 
-// cutoff returns the time so long ago, or that of an older hold, in unix ms.
+// cutoff returns the current time minus age, in Unix milliseconds, or the time of the oldest hold
+// if that is earlier.
 func (r *Recorder) cutoff(age time.Duration) int64 {
 	oldest := r.Now() - age.Milliseconds()
 	for _, h := range r.Holds() {
@@ -74,7 +80,8 @@ func (r *Recorder) cutoff(age time.Duration) int64 {
 	return oldest
 }
 
-// oldestTarget returns changelog.Inventory.Oldest.
+// oldestTarget returns the earliest time that retention allows a restore to target, or 0 if
+// retention covers the data directory's whole lifetime. See changelog.Inventory.Oldest.
 func (r *Recorder) oldestTarget() int64 {
 	if oldest := r.cutoff(r.Keep); oldest > r.Created {
 		return oldest

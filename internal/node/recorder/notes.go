@@ -14,17 +14,20 @@ import (
 )
 
 const (
-	// These files hold notes as JSON. They are not synced, so a power cut may lose the newest notes.
+	// These files store notes as JSON. They are not synced, so a power failure may lose the newest
+	// notes.
 	requestsFile = "requests.json"
 	stallsFile   = "stalls.json"
 
 	maxRequests = 200
 	maxStalls   = 32
-	// maxRequestsBytes is more than maxRequests can have, because callers limit their texts.
+	// maxRequestsBytes is an upper bound on the encoded size of maxRequests requests, given that
+	// callers limit the length of their strings.
 	maxRequestsBytes = 2 << 20
 )
 
-// notes is a short list that is kept in a file next to the change log.
+// notes is a short list of annotations to the change log, such as client requests or stalls, that
+// is saved in a file of its own.
 type notes[T any] struct {
 	mu      sync.Mutex
 	all     []T // guarded by mu
@@ -37,7 +40,7 @@ func (n *notes[T]) update(r *Recorder, change func([]T) []T) {
 	defer n.mu.Unlock()
 	n.all = change(n.all)
 	n.unsaved.Store(true)
-	timeutil.Signal(r.due) // so that a kill rarely loses the note
+	timeutil.Signal(r.due) // save soon, so that a crash is unlikely to lose the note
 }
 
 func (n *notes[T]) list() []T {
@@ -65,18 +68,19 @@ func (r *Recorder) saveNotes() {
 	r.stalls.save(r, stallsFile)
 }
 
-// load reads a small file with JSON, if there is one.
+// load decodes the named JSON file into the given value, if the file exists.
 func (r *Recorder) load(name string, into any) {
 	f, err := r.FS.Open(filepath.Join(r.Dir, name))
 	if err != nil {
 		return
 	}
 	defer f.Close()
-	_ = json.NewDecoder(io.LimitReader(f, maxRequestsBytes)).Decode(into) // a crash may have cut it short
+	// Ignore errors, because a crash may have truncated the file.
+	_ = json.NewDecoder(io.LimitReader(f, maxRequestsBytes)).Decode(into)
 }
 
-// NoteRequest remembers a client's request to flush or swap, whose texts have at most a kilobyte. It does not block.
-// r may be nil.
+// RecordRequest records a client's request to flush or swap databases. The strings in request must
+// not exceed one kilobyte. RecordRequest does not block. r may be nil.
 func (r *Recorder) NoteRequest(request changelog.Request) {
 	if r == nil {
 		return
@@ -86,7 +90,7 @@ func (r *Recorder) NoteRequest(request changelog.Request) {
 	})
 }
 
-// Requests returns the last requests, oldest first. r may be nil.
+// Requests returns the most recently recorded requests, oldest first. r may be nil.
 func (r *Recorder) Requests() []changelog.Request {
 	if r == nil {
 		return nil
@@ -94,8 +98,9 @@ func (r *Recorder) Requests() []changelog.Request {
 	return r.requests.list()
 }
 
-// noteStall remembers a stall. Stalls matter only around a base snapshot, which may still be on its way to the disk
-// or be on another node, so the recorder keeps the longest ones within the retention period.
+// recordStall records a stall (see Stalls). A stall matters only if it is close in time to a base
+// snapshot, but that snapshot may not be on disk yet or may be on another node. The recorder
+// therefore keeps the longest stalls within the retention period.
 func (r *Recorder) noteStall(stall changelog.Stall) {
 	expired := stall.To - r.Keep.Milliseconds()
 	r.stalls.update(r, func(all []changelog.Stall) []changelog.Stall {
@@ -104,8 +109,8 @@ func (r *Recorder) noteStall(stall changelog.Stall) {
 	})
 }
 
-// Stalls returns the periods in which a transaction across partitions waited unusually long for its commit entry in
-// a partition of this node. r may be nil.
+// Stalls returns the periods during which a cross-partition transaction waited unusually long for
+// its commit entry in one of this node's partitions. r may be nil.
 func (r *Recorder) Stalls() []changelog.Stall {
 	if r == nil {
 		return nil

@@ -13,17 +13,19 @@ import (
 )
 
 const (
-	pageBytes = 256 << 10 // from which a page ends
-	markBytes = 64 << 10  // between two marks
+	pageBytes = 256 << 10 // a page is completed once it reaches this size
+	markBytes = 64 << 10  // approximate distance between marks
 )
 
-// mark is the offset of the block after an index.
+// mark is an entry in a file's sparse index. It holds the offset of the block whose records follow
+// the index after.
 type mark struct {
 	after  uint64
 	offset int64
 }
 
-// addMark notes the newest known block. It replaces the last mark if that is close to the one before it.
+// addMark adds a mark for the newest known block. To keep the index sparse, it replaces the last
+// mark if that mark is less than markBytes from its predecessor.
 func (f *file) addMark(m mark) {
 	if n := len(f.marks); n >= 2 && f.marks[n-1].offset-f.marks[n-2].offset < markBytes {
 		f.marks = f.marks[:n-1]
@@ -31,7 +33,8 @@ func (f *file) addMark(m mark) {
 	f.marks = append(f.marks, m)
 }
 
-// locate returns the offset of the block with the index after+1, which is in the file.
+// locate returns the offset of the block that covers index after+1, which must be within the file.
+// It scans forward from the nearest mark and adds marks along the way.
 func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 	if len(f.marks) == 0 {
 		if err := changelog.CheckHeader(in, f.name.Partition); err != nil {
@@ -55,10 +58,14 @@ func (f *file) locate(in io.ReaderAt, after uint64) (int64, error) {
 	}
 }
 
-// Read returns the next records after an index: about 256 KiB, or one larger record. They may not be safe in
-// the log yet. If the change log ends at that index or before it, Page.Last is the index. Otherwise Page.Last is
-// higher, or the error is a *changelog.GapError. atEnd is true if the page has all that was recorded before.
-// Large ops stay in the file: see changelog.Record.Unread. search may be nil.
+// Read returns a page of the records that follow the index after. A page holds about 256 KiB, or a
+// single larger record. The corresponding entries may not be safe in the write-ahead log yet.
+//
+// If the change log does not extend beyond after, Page.Last equals after. Otherwise either
+// Page.Last is greater than after or the error is a *changelog.GapError. atEnd is true if the page
+// extends to the last entry recorded before the call.
+//
+// Large ops are not read into memory (see changelog.Record.Unread). search may be nil.
 func (t *Track) Read(after uint64, search *changelog.Search) (page changelog.Page, atEnd bool, err error) {
 	t.lockToFlush()
 	defer t.io.Unlock()
@@ -79,7 +86,8 @@ func (t *Track) Read(after uint64, search *changelog.Search) (page changelog.Pag
 	return page, page.Last == end, nil
 }
 
-// readFile extends an empty page by blocks of a file, unless a change between the two is missing. t.io is held.
+// readFile fills an empty page with blocks from f. It leaves the page empty if a change between
+// page.After and the start of the file is missing. t.io must be held.
 func (t *Track) readFile(f *file, page *changelog.Page, search *changelog.Search) (err error) {
 	in, err := t.r.FS.Open(t.r.path(f.name))
 	if err != nil {
@@ -114,7 +122,8 @@ func (t *Track) readFile(f *file, page *changelog.Page, search *changelog.Search
 	return err
 }
 
-// fileReader opens a file for each read, because the track may rename or delete it in between.
+// fileReader is an io.ReaderAt that reopens the file for every read, because the track may rename
+// or delete the file between reads.
 type fileReader struct {
 	track *Track
 	file  *file
@@ -135,10 +144,10 @@ func (r fileReader) ReadAt(b []byte, offset int64) (int, error) {
 	return n, cmp.Or(err, in.Close())
 }
 
-// Range is a part of a change log without a gap: the indexes above After, up to Last.
+// Range is a gapless part of a change log that covers the indexes in (After, Last].
 type Range struct{ After, Last uint64 }
 
-// Ranges returns what Read can return, oldest first.
+// Ranges returns the index ranges that are available to Read, oldest first.
 func (t *Track) Ranges() (ranges []Range) {
 	t.lockToFlush()
 	defer t.io.Unlock()

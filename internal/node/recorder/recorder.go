@@ -24,72 +24,78 @@ import (
 type Options struct {
 	FS  vfs.FS
 	Dir string
-	// Keep is the time for which the change log is kept: see trim.go.
+	// Keep is the retention period of the change log. See trim.go.
 	Keep time.Duration
-	// DiskPercent limits the files to a share of the space that is free or theirs, without Reserved.
-	// Those for the last minute may have more.
+	// DiskPercent limits the change log to a percentage of the available space, which is the free
+	// disk space plus the change log's own size, minus Reserved. The files that cover the last
+	// minute may exceed this limit.
 	DiskPercent int
-	Reserved    func() int64 // bytes that the node will need
-	// SnapshotDir has the node's snapshots. Describe returns a snapshot as a base snapshot, and the log time of
-	// the oldest reply or watched change in it.
+	Reserved    func() int64 // returns the disk space that the node will need, in bytes
+	// SnapshotDir is the directory that contains the node's snapshots. Describe converts a
+	// snapshot's metadata to a base snapshot. It also returns the log time of the oldest stored
+	// reply or watched change in the snapshot, since these may contain copies of deleted values.
 	SnapshotDir string
 	Describe    func(snapshot.Meta) (b changelog.BaseSnapshot, oldestCopy int64, err error)
-	Removed     func(partition int) bool // reports whether the node has no replica; may be nil
-	Created     int64                    // when the data directory was, unix ms
+	// Removed reports whether the node no longer has a replica of a partition. It may be nil.
+	Removed func(partition int) bool
+	Created int64 // creation time of the data directory in Unix ms
 
-	Now     func() int64                    // unix ms
-	Ago     func(age time.Duration) int64   // the time before which files are older than age: see monoclock.Clock.Ago
-	SyncLog func(ctx context.Context) error // makes the log durable
+	Now func() int64 // returns the time in Unix ms
+	// Ago returns the time before which files are certain to be older than age. See
+	// monoclock.Clock.Ago.
+	Ago     func(age time.Duration) int64
+	SyncLog func(ctx context.Context) error // makes the write-ahead log durable
 	Logger  *slog.Logger
 
-	BufferBytes int64 // for records that are not written yet; default 128 MiB
-	FileBytes   int64 // the size at which a new file starts; default 16 MiB
+	BufferBytes int64 // memory limit for unwritten records; default 128 MiB
+	FileBytes   int64 // size at which a new file is started; default 16 MiB
 }
 
 const (
 	writeEvery = time.Second
-	writeBytes = 1 << 20 // this many buffered bytes trigger a write
+	writeBytes = 1 << 20 // amount of buffered data that triggers a write
 	sealEvery  = 5 * time.Second
-	trimEvery  = 5 * time.Second // while the disk has enough space
+	trimEvery  = 5 * time.Second // applies while the disk has enough space
 	warnEvery  = time.Minute
 )
 
-// Recorder has the change log of all partitions of a node. Its methods are safe for concurrent use.
+// Recorder manages the change log for all of a node's partitions. Its methods are safe for
+// concurrent use.
 type Recorder struct {
 	Options
 
 	mu     sync.Mutex
-	tracks []*Track         // guarded by mu; in ascending order of partitions. Only copies are changed
-	bases  []baseSnapshot   // guarded by mu; likewise
-	spans  []changelog.Span // guarded by mu; likewise
+	tracks []*Track         // guarded by mu; copy-on-write; sorted by partition
+	bases  []baseSnapshot   // guarded by mu; copy-on-write
+	spans  []changelog.Span // guarded by mu; copy-on-write
 
-	holds []changelog.RetentionHold // guarded by mu; likewise. Changes also need trimming
+	holds []changelog.RetentionHold // guarded by mu; copy-on-write; writers also hold trimming
 
 	requests notes[changelog.Request]
 	stalls   notes[changelog.Stall]
 	burst    burst
 
-	running   atomic.Bool  // recovery is over
-	buffered  atomic.Int64 // bytes
-	onDisk    atomic.Int64 // bytes
-	baseBytes atomic.Int64 // of the retired base snapshots
-	space     atomic.Int64 // that both could have, if they filled the disk
-	writable  atomic.Int64 // limits onDisk until the next trim
-	grown     atomic.Bool  // since the last trim
+	running   atomic.Bool  // set when recovery is complete
+	buffered  atomic.Int64 // bytes charged for unwritten blocks
+	onDisk    atomic.Int64 // bytes occupied by record files
+	baseBytes atomic.Int64 // bytes occupied by retired base snapshots
+	space     atomic.Int64 // disk space available to record files and retired snapshots together
+	writable  atomic.Int64 // limit for onDisk until the next trim
+	grown     atomic.Bool  // whether anything was written since the last trim
 	lost      atomic.Uint64
-	warnedAt  atomic.Int64 // unix ms
+	warnedAt  atomic.Int64 // time of the last gap warning in Unix ms
 
 	due      chan struct{}
 	trimming sync.Mutex
 }
 
-// Open finds the sealed files in a directory, and deletes the open ones.
+// Open opens the change log in o.Dir. It registers the sealed files and deletes the unsealed ones.
 func Open(o Options) (*Recorder, error) {
 	o.BufferBytes = cmp.Or(o.BufferBytes, 128<<20)
 	o.FileBytes = cmp.Or(o.FileBytes, 16<<20)
 	r := &Recorder{Options: o, due: make(chan struct{}, 1)}
 	entries, err := o.FS.List(o.Dir)
-	if errors.Is(err, os.ErrNotExist) { // it is created with the first file
+	if errors.Is(err, os.ErrNotExist) { // the directory is created with the first file
 		err = nil
 	}
 	for _, entry := range entries {
@@ -118,7 +124,7 @@ func Open(o Options) (*Recorder, error) {
 
 func (r *Recorder) path(name changelog.FileName) string { return filepath.Join(r.Dir, name.String()) }
 
-// Track returns the change log of a partition.
+// Track returns a partition's change log, creating it if necessary.
 func (r *Recorder) Track(partition int) *Track {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,7 +144,7 @@ func (r *Recorder) all() []*Track {
 // EndRecovery switches to normal operation, in which Apply never waits for the disk. Call Run next.
 func (r *Recorder) EndRecovery() { r.running.Store(true) }
 
-// Run writes, seals and deletes files until ctx ends.
+// Run writes buffered records, seals files and deletes old files until ctx is done.
 func (r *Recorder) Run(ctx context.Context) {
 	var sealer sync.WaitGroup
 	defer sealer.Wait()
@@ -171,8 +177,9 @@ func (r *Recorder) Run(ctx context.Context) {
 	}
 }
 
-// checkFiles keeps the status from promising an undo whose files are gone, as after a cleanup of the disk.
-// The node treats that as any other gap, and writes new snapshots.
+// checkFiles detects files that were removed externally, for example by a disk cleanup, so that the
+// status does not advertise an undo that is no longer possible. The node treats a missing file like
+// any other gap and writes new snapshots.
 func (r *Recorder) checkFiles() {
 	r.ScanSnapshots()
 	for _, t := range r.all() {
@@ -180,7 +187,8 @@ func (r *Recorder) checkFiles() {
 	}
 }
 
-// sealRegularly has its own goroutine, so that a slow fsync does not fill the buffers.
+// sealRegularly seals closed files periodically. It runs on its own goroutine so that the buffers
+// do not fill up during a slow fsync.
 func (r *Recorder) sealRegularly(ctx context.Context) {
 	for range timeutil.Ticks(ctx.Done(), sealEvery) {
 		for _, t := range r.all() {
@@ -189,7 +197,8 @@ func (r *Recorder) sealRegularly(ctx context.Context) {
 	}
 }
 
-// Close writes the buffers, for programs that read the files. Call it after the last Apply.
+// Close writes any buffered records, for the benefit of tools that read the files directly. It must
+// be called after the last Apply.
 func (r *Recorder) Close() {
 	r.saveNotes()
 	for _, t := range r.all() {
@@ -197,7 +206,7 @@ func (r *Recorder) Close() {
 	}
 }
 
-// countGap counts a gap, and logs its cause unless that was done recently.
+// countGap counts a gap in the change log and logs its cause, at most once every warnEvery.
 func (r *Recorder) countGap(partition int, cause error) {
 	r.lost.Add(1)
 	now := r.Now()

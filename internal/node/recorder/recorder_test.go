@@ -20,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// rig is a recorder with one replica. Tests call the work of its goroutines themselves.
+// rig is a test fixture that consists of a Recorder and one replica. It starts no background
+// goroutines, so tests call Flush, Seal and trim directly.
 type rig struct {
 	*testing.T
 	*Recorder
@@ -59,7 +60,7 @@ func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
 
 var key = []byte("key")
 
-// put applies n writes of a value.
+// put applies n writes that each store value under the same key.
 func (g *rig) put(n int, value []byte) {
 	for range n {
 		g.entry = command.AppendPut(command.Begin(g.entry[:0]), key, value, command.PutOp{})
@@ -70,7 +71,8 @@ func (g *rig) put(n int, value []byte) {
 	}
 }
 
-// read returns the index up to which the change log has a record for each index after one, and the error there.
+// read reads the change log from the index after onward and checks that the records are
+// consecutive. It returns the last index that it reached and the error that stopped it, if any.
 func (g *rig) read(after uint64) (last uint64, err error) {
 	for {
 		page, _, err := g.track.Read(after, nil)
@@ -88,7 +90,8 @@ func (g *rig) read(after uint64) (last uint64, err error) {
 	}
 }
 
-// expect checks the ranges of the change log, and that a read crosses no gap between them.
+// expect checks that the change log consists of the given ranges, and that reading reports a gap
+// between each pair of them.
 func (g *rig) expect(want ...Range) {
 	g.Helper()
 	if got := g.track.Ranges(); !slices.Equal(got, want) {
@@ -180,7 +183,7 @@ func TestGap_DoesNotFollowOneWriteThatExceedsTheBuffers(t *testing.T) {
 	large := make([]byte, 4*largeBytes)
 	g.put(1, large)
 	g.put(3, key)
-	g.put(1, large) // the buffers still have a limit
+	g.put(1, large) // dropped, since only one large write is exempt
 	g.track.Flush()
 	g.put(1, key)
 	g.expect(Range{0, 4}, Range{5, 6})
@@ -238,7 +241,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	}
 	g.trim()
 	g.expect(Range{1, 5})
-	g.fs.SetLimit(1500 << 10) // a tenth is enough for three files
+	g.fs.SetLimit(1500 << 10) // 10% of this holds three files
 	g.trim()
 	g.expect(Range{2, 5})
 	g.Keep = time.Hour
@@ -283,7 +286,7 @@ func TestRewind_LetsNewWritesTakeTheIndexesOfACutLog(t *testing.T) {
 func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	changed := g.track.Changed(0)
-	for range 2 { // both buffers get their size
+	for range 2 { // let both buffers grow to full size
 		g.put(2000, key)
 		g.track.Flush()
 	}
@@ -294,7 +297,8 @@ func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
 	}
 }
 
-// The recorder's goroutine asks for the ranges after each write of the buffers.
+// The recorder's goroutine calls Ranges after every flush. Neither call may discard the spare
+// buffer, which is freed only once the partition is idle.
 func TestFlush_KeepsTheBuffersUntilThePartitionIsIdle(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	g.put(10, []byte("value"))

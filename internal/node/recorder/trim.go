@@ -10,41 +10,48 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// A restore needs a base snapshot and all records from there to its target. So a file is needed until the time
-// of the next base snapshot of its partition, and files are deleted in the order of these times:
+// This file decides which change log files to delete.
 //
-//	needed until                                      deleted
+// A restore needs a base snapshot and every record between that snapshot and the target time. A
+// file is therefore needed for targets up to the time of its partition's next base snapshot. Files
+// are deleted in order of that time, under these conditions:
+//
+//	file is needed for targets up to                  file is deleted
 //	more than Options.Keep ago                        always
-//	more than a minute ago                            above the share of Options.DiskPercent
-//	later, or until the partition's newest snapshot   only above Capacity
+//	more than a minute ago                            when usage exceeds Options.DiskPercent
+//	a later time, or the partition's newest snapshot  only when usage exceeds Capacity
 //
-// A hold moves both limits back to its time. The files for exactly that time go last.
+// A retention hold moves both age thresholds back to the held time. The files that are needed to
+// restore exactly that time are deleted last.
 
 const (
-	// recent is how far back undo reaches on any disk with enough free space.
+	// recent is how far back undo can reach regardless of Options.DiskPercent, provided that the
+	// disk has enough free space.
 	recent = time.Minute
-	// marginMs allows for clocks that differ, and for a base snapshot with a part of a later transaction.
+	// marginMs is a safety margin that allows for clock skew and for a base snapshot that contains
+	// part of a later transaction.
 	marginMs = 10_000
-	// freePart is the part of the space that the change log leaves free.
+	// The change log always leaves 1/freePart of the available space free.
 	freePart = 8
-	// always is the time until which the records after the newest base snapshot are needed.
+	// always is the neededFile.until value for records that follow the newest base snapshot.
 	always = math.MaxInt64
 )
 
-// used returns the bytes of the files and the retired base snapshots.
+// used returns the disk space occupied by record files and retired base snapshots.
 func (r *Recorder) used() int64 { return r.onDisk.Load() + r.baseBytes.Load() }
 
-// share returns the bytes that Options.DiskPercent allows.
+// share returns the disk space, in bytes, that Options.DiskPercent allows.
 func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.DiskPercent) }
 
-// Capacity returns the most bytes that the change log may have.
+// Capacity returns the maximum size of the change log in bytes.
 func (r *Recorder) Capacity() int64 { return r.space.Load() / freePart * (freePart - 1) }
 
-// measure looks at the disk, and returns the new Capacity. r.trimming is held: a file that is being deleted
-// would count neither as used nor as free.
+// measure queries the free disk space, updates the limits, and returns the new Capacity. r.trimming
+// must be held, because a file that was being deleted concurrently would count as neither used nor
+// free.
 func (r *Recorder) measure() int64 {
 	free, err := r.FS.Free(filepath.Dir(r.Dir))
-	if err != nil { // some systems cannot tell
+	if err != nil { // some systems cannot report free space
 		const guess = 10 << 30
 		free = guess
 	}
@@ -58,7 +65,8 @@ func (r *Recorder) measure() int64 {
 	return r.Capacity()
 }
 
-// FreeSpace deletes files of the given total size, because the log needs the space. r may be nil.
+// FreeSpace deletes files totaling the given number of bytes, to make space for the write-ahead
+// log. r may be nil.
 func (r *Recorder) FreeSpace(bytes int64) {
 	if r == nil {
 		return
@@ -68,15 +76,16 @@ func (r *Recorder) FreeSpace(bytes int64) {
 	r.trimTo(min(r.measure(), r.used()-bytes))
 }
 
-// Expect deletes old files if the disk has no space for a snapshot of that size, which the node writes next. r
-// may be nil.
+// Expect announces that the node is about to write a snapshot of the given size, and deletes old
+// files if the snapshot would not fit otherwise. r may be nil.
 func (r *Recorder) Expect(bytes int64) {
 	if r != nil && r.running.Load() {
 		r.trimFor(max(bytes-r.Reserved(), 0))
 	}
 }
 
-// trimFor trims unless the given number of additional bytes fit into Capacity.
+// trimFor deletes old files if necessary, so that the given number of additional bytes fits within
+// Capacity.
 func (r *Recorder) trimFor(bytes int64) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
@@ -85,17 +94,17 @@ func (r *Recorder) trimFor(bytes int64) {
 	}
 }
 
-// trim deletes the files that are too old, or exceed the limit.
+// trim deletes files that have expired or that exceed the space limits.
 func (r *Recorder) trim() {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	r.trimTo(r.measure())
 }
 
-// trimTo is trim with a limit in bytes instead of Capacity. r.trimming is held.
+// trimTo is like trim, but uses maxBytes as the limit instead of Capacity. r.trimming must be held.
 func (r *Recorder) trimTo(most int64) {
 	defer r.measure()
-	expired := min(r.cutoff(r.Keep), r.Ago(r.Keep)) - marginMs // a jump of the clock must delete nothing
+	expired := min(r.cutoff(r.Keep), r.Ago(r.Keep)) - marginMs // a clock jump must not expire any files
 	lastMinute := min(r.cutoff(recent), r.Ago(recent)) - marginMs
 	for _, old := range r.inDeletionOrder() {
 		limit := most
@@ -109,32 +118,36 @@ func (r *Recorder) trimTo(most int64) {
 			continue
 		}
 		if old.file == nil {
-			_ = r.removeBase(old.base) // it has logged the error
+			_ = r.removeBase(old.base) // removeBase logs the error
 		} else {
 			old.track.removeOld(old.file)
 		}
-		timeutil.Signal(r.due) // so that Spans no longer claims it
+		timeutil.Signal(r.due) // make Run refresh Spans
 	}
 }
 
-// neededFile is a file of a track, or else a retired base snapshot.
+// neededFile is a candidate for deletion: either a track's record file or, if file is nil, a
+// retired base snapshot.
 type neededFile struct {
 	track *Track
 	file  *file
 	base  baseSnapshot
-	// It is needed for the targets between these log times.
+	// The file is needed to restore targets between the log times from and until.
 	from, until int64
-	inLog       bool // no snapshot but the newest follows it, so the log has its writes, too
-	held        int  // 0: no hold needs it
+	// inLog is set if at most the newest snapshot follows the file, which means that the
+	// write-ahead log also contains its writes.
+	inLog bool
+	held  int // 0 if no hold needs the file
 }
 
 // Values of neededFile.held.
 const (
-	heldInCase = iota + 1 // it is within marginMs of a hold
+	heldInCase = iota + 1 // the file is within marginMs of a hold
 	heldForCertain
 )
 
-// inDeletionOrder returns all files in the order in which they are deleted.
+// inDeletionOrder returns all record files and retired base snapshots in the order in which they
+// should be deleted.
 func (r *Recorder) inDeletionOrder() (all []neededFile) {
 	bases := map[int][]baseSnapshot{}
 	for _, b := range r.baseSnapshots() {
@@ -159,7 +172,8 @@ func (r *Recorder) inDeletionOrder() (all []neededFile) {
 	return all
 }
 
-// needs returns the retired base snapshots of a track and then its files, each oldest first.
+// needs returns the track's retired base snapshots followed by its record files, each oldest first,
+// along with the period for which they are needed.
 func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 	end := int64(always)
 	if removed := t.r.Removed; removed != nil && removed(t.partition) {
@@ -175,7 +189,7 @@ func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 		f.until = end
 		for _, b := range bases {
 			if b.Index >= next {
-				f.until = min(f.until, b.Time) // a clock may have gone back
+				f.until = min(f.until, b.Time) // use the minimum, in case the clock went backward
 				later++
 			}
 		}
@@ -197,7 +211,7 @@ func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 	return all
 }
 
-// removeOld deletes a file, unless it is gone.
+// removeOld deletes f unless it has already been removed from the track.
 func (t *Track) removeOld(f *file) {
 	t.io.Lock()
 	defer t.io.Unlock()

@@ -1,34 +1,41 @@
-// Package replicas makes the replicas of Raft groups on this node match the placement in the meta state. The
-// controller of package members decides where replicas and leaders should be. This package gets them there.
+// Package replicas reconciles the Raft replicas on this node with the placement in the meta state,
+// which is the cluster's replicated metadata. The controller in package members decides where
+// replicas and leaders should be, and this package carries out those decisions.
 //
-//	Supervisor   the Raft loop calls it. It creates an empty replica when a group first contacts this node, and
-//	             regularly passes over all groups. It also tells the peers when this node's disk or memory is
-//	             in trouble
-//	Mover        for groups that this node leads: adds and removes replicas, and transfers the leadership
-//	Remover      deletes the replicas that their groups have removed, and replaces damaged ones
-//	Lost         the damaged and the removed replicas of this node
+//   - [Supervisor] is called by the Raft loop. It creates an empty replica when a group first
+//     contacts this node, and makes periodic maintenance passes over the groups. It also tells the
+//     peers when this node has a disk or memory problem.
+//   - [Mover] adds and removes replicas and transfers leadership in the groups that this node
+//     leads.
+//   - [Remover] deletes replicas that were removed from their groups, and arranges for corrupt
+//     replicas to be replaced.
+//   - [Lost] tracks this node's corrupt and removed replicas.
 //
-// For example, a replica moves from node A to node C in these steps:
+// For example, a replica moves from node A to node C as follows:
 //
-//  1. The Mover of the group's leader adds a learner on C.
-//  2. C gets a message for a group that it does not have, and its Supervisor creates an empty replica. The leader
-//     sends a snapshot (package snapshots).
-//  3. The Mover makes the learner a voter, removes the replica on A, and reports that to the meta group.
-//  4. A sees the report in its meta state. Its Remover writes the removal to the log, and deletes the data.
+//  1. The Mover on the group's leader adds a learner on C.
+//  2. C receives a message for a group that it does not know, so its Supervisor creates an empty
+//     replica. The leader then sends a snapshot (see package snapshots).
+//  3. The Mover promotes the learner to voter, removes the replica on A from the group, and reports
+//     the new configuration to the meta group.
+//  4. A sees the report in its meta state. Its Remover records the removal in the log and deletes
+//     the data.
 //
 // # Goroutines and locks
 //
-// Nearly everything runs on the Raft loop, and needs no lock. Work that waits runs on a short-lived goroutine:
-// one for each report to the meta group, and one for each replica that is deleted. Lost.mu is the only lock, and
-// no other lock is taken while it is held.
+// Almost everything runs on the Raft loop and therefore needs no locking. Blocking work runs on
+// short-lived goroutines, one for each report to the meta group and one for each replica being
+// deleted. The only lock is Lost.mu, and no other lock is acquired while it is held.
 //
 // # Invariants
 //
-//   - A partition gets peers only when all of its entries are safe in the log.
-//   - A node removes a replica only after it has confirmed that its meta state is current.
-//   - The files of a removed replica are deleted only after the log durably records the removal. A node never
-//     uses the id of a removed replica again.
-//   - The files of a damaged replica do not change until its group has removed it.
-//   - A halted replica is never removed. No replica is removed while the node refuses a member that was set back,
-//     because any of them may have writes that the other nodes have lost.
+//   - Replicas on other nodes are added to a partition only after all of its entries are safe in
+//     the log.
+//   - A node removes a replica only after confirming that its meta state is current.
+//   - A removed replica's files are deleted only after the removal is durable in the log. A node
+//     never reuses the ID of a removed replica.
+//   - A corrupt replica's files are not modified until its group has removed it.
+//   - A halted replica, whose committed entries contradict its leader's, is never removed. While
+//     the node rejects a member that was rolled back to an old data directory, no replica at all is
+//     removed, because any of them may hold writes that the other nodes have lost.
 package replicas

@@ -5,10 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// The state of this node's disk, memory and network decides whether it should lead groups and take more data.
-// The functions of this file pass each change on to the peers.
+// The health of this node's disk, memory and network determines whether it should lead groups and
+// accept more data. The functions in this file report changes in that health to the peers.
 
-// reportMemory informs the peers when the state of this node's memory has changed.
+// reportMemory notifies the peers and wakes the evictor if this node's memory flags have changed.
 func (s *Supervisor) reportMemory() {
 	limiter := s.Partitions.Limiter
 	if s.Gossip.SetFlags(peers.MemoryFlags, limiter.Flags()) {
@@ -16,7 +16,9 @@ func (s *Supervisor) reportMemory() {
 	}
 }
 
-// checkProgress decides whose reports are outdated: those of stuck followers, and this node's own.
+// checkProgress determines which nodes' reports must be treated as stale. This applies to stuck
+// followers, and to this node if it has stopped making progress. It also sets the OutOfMemory flag
+// while this node's replicas are paused waiting for memory.
 func (s *Supervisor) checkProgress() {
 	host := s.Loop.Host()
 	s.Peers.SetLags(host.Lags())
@@ -36,14 +38,14 @@ func (s *Supervisor) checkProgress() {
 	}
 }
 
-// Full is called when this node's disk becomes full or has space again.
+// Full is called when this node's disk becomes full and when space becomes available again.
 func (s *Supervisor) Full(full bool, freeBytes int64) {
 	s.Logger.Debug("disk space", "full", full, "freeBytes", freeBytes) // package status logs the warning
 	s.Gossip.SetFlag(peers.DiskFull, full)
 	s.Mover.schedule.soon.Store(true)
 }
 
-// Stalled is called when this node's disk stops responding or responds again.
+// Stalled is called when this node's disk stops responding and when it recovers.
 func (s *Supervisor) Stalled(stalled bool) {
 	if stalled {
 		s.Logger.Error("the disk does not respond, so other nodes will lead", "after", raftgroup.StallTimeout)
@@ -54,8 +56,8 @@ func (s *Supervisor) Stalled(stalled bool) {
 	s.Mover.schedule.soon.Store(true)
 }
 
-// checkImpeded informs the peers when this node's entries stop reaching a majority, and when they
-// reach it again.
+// checkImpeded notifies the peers when this node's entries stop reaching a majority, and again when
+// they recover.
 func (s *Supervisor) checkImpeded() {
 	impeded := s.Loop.Host().Impeded()
 	if !s.Gossip.SetFlag(peers.Impeded, impeded) {

@@ -8,21 +8,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// backlog is the memory that is reserved for some entries of one group, until they are applied.
+// backlog is a memory reservation for entries of one group that have been admitted but not yet
+// applied.
 type backlog struct {
 	bytes int64
-	upTo  uint64 // index of the last entry
+	upTo  uint64 // index of the last entry covered
 }
 
-// AdmitEntries implements that function of raftgroup.Environment, by the rules of memory.Intake.
+// AdmitEntries implements raftgroup.Environment.AdmitEntries. It returns how many of the entries
+// that a leader has sent fit in this follower's memory, following the rules of
+// memory.FollowerAdmission. Memory for the admitted writes is reserved until they are applied.
 func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit uint64, delayed bool) int {
 	intake := s.Partitions.Limiter.Intake
 	if !intake.Limited() {
 		return len(entries)
 	}
 	if delayed {
-		// The entries may look new, although the others have committed them without regard to this node. Raft
-		// now rejects the appends behind this one too, and the leader repeats all with its current commit index.
+		// A delayed append may make the entries look uncommitted although the other replicas have
+		// since committed them without regard to this node's memory. If it is dropped, Raft also
+		// rejects the appends behind it, and the leader resends them all with its current commit
+		// index.
 		return 0
 	}
 	st, _ := s.Loop.Host().Status(group)
@@ -55,14 +60,16 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 		if err != nil {
 			return i
 		}
-		// A computed result is usually no larger than its sources. The factor is for the table's overhead.
+		// A computed result is usually no larger than its inputs. The factor of 2 allows for the
+		// table's overhead.
 		likely := 2 * max(int64(len(e.Data)), growth.Least, growth.Computed/command.StoreFactor)
 		s.reserve(group, backlog{likely, e.GetIndex()})
 	}
 	return len(entries)
 }
 
-// maxBacklogs limits the reservations of one group. Further entries share the last one.
+// maxBacklogs limits the number of reservations per group. Beyond that, new reservations are merged
+// into the last one.
 const maxBacklogs = 256
 
 func (s *Supervisor) reserve(group uint32, b backlog) {
@@ -80,11 +87,12 @@ func (s *Supervisor) reserve(group uint32, b backlog) {
 	last.upTo = b.upTo
 }
 
-// estimate returns what the writes in a log entry would add to a partition. While the partition applies a
-// long entry, sized is false, and only sum.Adds is valid.
+// estimate returns how much the writes in a log entry would grow a partition. If the partition is
+// busy applying a long entry, its table cannot be consulted. In that case sized is false and only
+// sum.Adds is valid.
 func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command.Growth, sized bool) {
 	if encoded, ok := command.TransactionOf(entry); ok {
-		message, _ := txn.Decode(encoded) // applying the entry reports an error
+		message, _ := txn.Decode(encoded) // any error is reported when the entry is applied
 		prepare, ok := message.(*txn.Prepare)
 		if !ok {
 			return sum, true
@@ -106,7 +114,8 @@ func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command
 	return sum, sized
 }
 
-// releaseBacklogs ends the reservations for entries that are applied, or that Raft has rejected.
+// releaseBacklogs releases the reservations for entries that have been applied or that Raft has
+// rejected.
 func (s *Supervisor) releaseBacklogs() {
 	for group, queue := range s.backlogs {
 		st, here := s.Loop.Host().Status(group)

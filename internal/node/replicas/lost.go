@@ -10,23 +10,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Lost are the replicas of this node that it does not run: damaged ones, until their groups
-// have replaced them (remover.go), and removed ones, whose ids must never come back. It is safe
-// for concurrent use.
+// Lost tracks the replicas on this node that are no longer running: corrupt replicas that are
+// waiting to be replaced (see remover.go), and removed replicas, whose IDs must never be reused. It
+// is safe for concurrent use.
 type Lost struct {
 	mu      sync.Mutex
 	damaged map[uint32]*damagedReplica // by group; guarded by mu
-	gone    map[uint32]uint64          // by group: highest id of a removed replica; guarded by mu
+	gone    map[uint32]uint64          // highest removed replica ID, by group; guarded by mu
 
-	Dropped, Replaced atomic.Uint64 // replicas that were removed since the start, and the damaged ones among them
+	// Dropped counts the replicas removed since startup. Replaced counts those among them that were
+	// corrupt.
+	Dropped, Replaced atomic.Uint64
 }
 
-// NewLost returns an empty list.
+// NewLost returns an empty Lost.
 func NewLost() *Lost {
 	return &Lost{damaged: make(map[uint32]*damagedReplica), gone: make(map[uint32]uint64)}
 }
 
-// Damaged returns the last hard state of the group's damaged replica. Its Replica is 0 if there is none.
+// Corrupt returns the last hard state of the group's corrupt replica. If there is no such replica,
+// the Replica field of the result is 0.
 func (l *Lost) Damaged(group uint32) (hard raftgroup.HardState) {
 	if damaged := l.damagedIn(group); damaged != nil {
 		hard = damaged.hard
@@ -34,21 +37,21 @@ func (l *Lost) Damaged(group uint32) (hard raftgroup.HardState) {
 	return hard
 }
 
-// damagedIn returns the group's damaged replica on this node, or nil.
+// corruptIn returns the group's corrupt replica on this node, or nil if there is none.
 func (l *Lost) damagedIn(group uint32) *damagedReplica {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.damaged[group]
 }
 
-// DamagedGroups returns the groups with a damaged replica here, in ascending order.
+// CorruptGroups returns, in ascending order, the groups that have a corrupt replica on this node.
 func (l *Lost) DamagedGroups() []uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Sorted(maps.Keys(l.damaged))
 }
 
-// setDamaged records the damaged replica of a group; nil: there is none any more.
+// setCorrupt records r as the group's corrupt replica. A nil r clears the record.
 func (l *Lost) setDamaged(group uint32, r *damagedReplica) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -59,27 +62,29 @@ func (l *Lost) setDamaged(group uint32, r *damagedReplica) {
 	l.damaged[group] = r
 }
 
-// GoneUpTo returns the highest id of a removed replica of the group; 0: none.
+// GoneUpTo returns the highest ID among the group's removed replicas, or 0 if none was removed.
 func (l *Lost) GoneUpTo(group uint32) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.gone[group]
 }
 
-// MayCreate implements split.Replicas.
+// MayCreate implements split.Replicas. It reports whether a replica with the given ID may be
+// created on this node.
 func (l *Lost) MayCreate(group uint32, id uint64) bool {
 	return id > l.GoneUpTo(group) && l.damagedIn(group) == nil
 }
 
-// SetGone records that a replica was removed.
+// SetGone records that the group's replica with the given ID was removed.
 func (l *Lost) SetGone(group uint32, id uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.gone[group] = max(l.gone[group], id)
 }
 
-// Records returns the log records about these replicas that must survive a truncation of the log. runs reports
-// whether the node runs a replica of a group, which writes its own records.
+// Records returns the log records for corrupt and removed replicas that must be appended again to
+// survive log truncation. runs reports whether the node is running a replica of a group. A running
+// replica writes its own records, so no removal record is needed for its group.
 func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,7 +95,7 @@ func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	}
 	for group, id := range l.gone {
 		if damaged := l.damaged[group]; damaged != nil && id < damaged.hard.Replica {
-			continue // treat it like a normal replica
+			continue // superseded by the newer replica's state record
 		}
 		if id > 0 && !runs(group) {
 			recs = append(recs, raftgroup.GoneRecord(group, id))
@@ -99,5 +104,5 @@ func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	return recs
 }
 
-// IsDamaged reports whether a group's replica is in quarantine.
+// IsCorrupt reports whether the group's replica is quarantined because it is corrupt.
 func (l *Lost) IsDamaged(group uint32) bool { return l.damagedIn(group) != nil }

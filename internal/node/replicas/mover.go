@@ -12,15 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// Mover moves the replicas and the leadership of the groups that this node leads to where the meta state wants
-// them. Package reconfig decides the next step for each group, and the Mover executes it.
+// Mover moves the replicas and leadership of the groups that this node leads toward the placement
+// in the meta state. Package reconfig decides the next step for each group, and the Mover executes
+// it.
 type Mover struct {
 	Config
-	Steps    *reconfig.Mover // decides the next step of each move; only the loop uses it
+	Steps    *reconfig.Mover // decides each step; used only by the Raft loop
 	schedule schedule
 }
 
-// NewMover registers the handlers of the calls for leader transfers, so call it before Network.Listen.
+// NewMover returns a Mover and registers the call handlers for leadership transfers. It must be
+// called before Network.Listen.
 func NewMover(c Config, steps *reconfig.Mover) *Mover {
 	m := &Mover{Config: c, Steps: steps}
 	c.Network.HandleCall(peers.CallTransfer, peers.NoReply(m.handleTransfer))
@@ -28,20 +30,22 @@ func NewMover(c Config, steps *reconfig.Mover) *Mover {
 	return m
 }
 
-// minPassInterval is the minimum time between two passes over the groups, before reconfig.ScalePause.
+// minPassInterval is the minimum interval between passes over the groups. reconfig.ScalePause
+// increases it with the number of partitions.
 const minPassInterval = 5 * time.Millisecond
 
-// schedule decides when the loop makes its next pass over the groups: after reconfig.Every, or sooner if
-// something has changed.
+// schedule decides when the Raft loop makes its next pass over the groups. Passes normally run
+// every reconfig.Every, but start sooner after a change.
 type schedule struct {
-	last time.Time   // of the last pass; used by the loop
-	soon atomic.Bool // a change needs a pass
+	last time.Time   // time of the last pass; used only by the Raft loop
+	soon atomic.Bool // set when a change requires an early pass
 }
 
-// due makes the next iteration of the loop do a pass. On the loop.
+// due forces a pass in the next iteration of the Raft loop. It must run on the Raft loop.
 func (s *schedule) due() { s.last = time.Time{} }
 
-// begin reports whether a pass is due, and if so records it. On the loop.
+// begin reports whether a pass is due and, if so, records that it has started. It must run on the
+// Raft loop.
 func (s *schedule) begin(now time.Time, partitions int) bool {
 	passed := now.Sub(s.last)
 	if passed < reconfig.Every && (!s.soon.Load() || passed < reconfig.ScalePause(minPassInterval, partitions)) {
@@ -52,7 +56,8 @@ func (s *schedule) begin(now time.Time, partitions int) bool {
 	return true
 }
 
-// peerView returns the state of the other nodes for package reconfig.
+// peerView returns the information about this node and its peers that package reconfig needs to
+// plan a step.
 func (m *Mover) peerView() *reconfig.View {
 	return &reconfig.View{
 		Progress: m.Loop.Host().Progress, Declines: m.Own.DeclinesLeadership(), PeerDeclines: m.peerDeclinesLeadership,
@@ -64,22 +69,23 @@ func (m *Mover) peerView() *reconfig.View {
 	}
 }
 
-// isEmpty reports whether a group is a partition without keys.
+// isEmpty reports whether a group is a partition that is known to have no keys.
 func (m *Mover) isEmpty(group uint32) bool {
 	if group == 0 {
 		return false
 	}
 	p := m.Partitions.OfGroup(group)
-	return !p.Stalled() && p.Table.Len() == 0 // counting would wait for a long entry
+	return !p.Stalled() && p.Table.Len() == 0 // Len would block while a long entry is applied
 }
 
-// peerDeclinesLeadership reports whether a peer should lead no group.
+// peerDeclinesLeadership reports whether a peer has announced that it should not lead any group.
 func (m *Mover) peerDeclinesLeadership(node ring.NodeID) bool {
 	return m.Peers.HasFlag(node, peers.Declining)
 }
 
-// advanceMove executes the next step for a group that this node leads. It returns the group's configuration if
-// the meta state does not have it yet.
+// advanceMove executes the next reconfiguration step for a group that this node leads. If the meta
+// state does not yet reflect the group's configuration, it returns a report to send to the meta
+// group.
 func (m *Mover) advanceMove(
 	st *raftgroup.Status, pl *meta.Placement, others *reconfig.View, now time.Time,
 ) *meta.GroupReport {
@@ -103,7 +109,7 @@ func (m *Mover) advanceMove(
 	return a.Report
 }
 
-// transfer transfers a group's leadership to another replica.
+// transfer starts transferring a group's leadership to the replica with the ID to.
 func (m *Mover) transfer(group uint32, to uint64) {
 	if group > 0 {
 		m.Partitions.OfGroup(group).Raft().BeginTransfer(m.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
@@ -111,8 +117,8 @@ func (m *Mover) transfer(group uint32, to uint64) {
 	m.Loop.Host().Transfer(group, to)
 }
 
-// report sends the configurations of groups to the meta group. It tries only once. If the report is
-// lost, the next pass repeats it.
+// report proposes the groups' current configurations to the meta group in the background. It makes
+// a single attempt. If that fails, the next pass sends the report again.
 func (m *Mover) report(groups []meta.GroupReport) {
 	m.Go(func(ctx context.Context) {
 		if _, err := m.Meta.TryPropose(ctx, &meta.Report{Groups: groups}); err != nil {

@@ -18,47 +18,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Replacement of damaged replicas. If all snapshots of a partition are damaged and the log does not
-// contain the same data, this node cannot restore the replica. Other nodes with a replica can:
+// This file removes unwanted replicas and replaces corrupt ones.
 //
-//  1. At the start, the damaged replica goes into quarantine: the node does not load it and does
-//     not change its files. For its group, the replica is a silent member.
-//  2. This node reports the damage to its peers (BroadcastDamaged). The group's leader removes the replica
-//     from the group and reports that (reconfig.View.Damaged). The meta group assigns a new id to the next
-//     replica (meta.Report).
-//  3. When this node sees the removal, it discards the old replica (discard). It marks the damaged
-//     files and writes a RecordGone to the log. When that is durable, it moves the damaged files to damaged/
-//     and deletes the replica's other files.
-//  4. The node gets a new, empty replica. It starts as a learner and receives a snapshot.
+// If all of a partition's snapshots are corrupt and the log does not contain the same data, this
+// node cannot rebuild its replica. The other replicas can replace it as follows:
 //
-// If the node restarts in between, it finds the same damage again: the damaged files keep names that mark
-// them, until the removal is durable. If a group has lost too many replicas to change its configuration, it
-// removes none of them. After an operator has restored their files, all data is back.
+//  1. At startup, the corrupt replica is quarantined: the node neither loads it nor modifies its
+//     files. To its group, it looks like an unresponsive member.
+//  2. This node reports the corruption to its peers (BroadcastCorrupt). The group's leader removes
+//     the replica from the group (see reconfig.View.Corrupt) and reports the change to the meta
+//     group, which assigns a new ID for the replacement (see meta.Report).
+//  3. When this node sees the removal, it discards the old replica (discard). It marks the corrupt
+//     files and writes a RecordGone to the log. Once that record is durable, it moves the corrupt
+//     files to the damaged/ directory and deletes the replica's other files.
+//  4. The node is assigned a new, empty replica, which starts as a learner and receives a snapshot.
+//
+// If the node restarts during this process, it detects the same corruption again, because the
+// corrupt files stay marked by their names until the removal is durable. A group that has lost too
+// many replicas to change its configuration does not remove any of them, so an operator can recover
+// all the data by restoring their files.
 
-// damagedReplica is a damaged replica that was not loaded.
+// corruptReplica describes a quarantined replica.
 type damagedReplica struct {
 	hard       raftgroup.HardState
-	unreadable []string // snapshots that could not be read and are not marked yet; used by discard
-	discarding bool     // used by the loop
+	unreadable []string // unreadable snapshots that discard has yet to mark
+	discarding bool     // accessed only by the Raft loop
 }
 
-// Remover deletes replicas that this node must not or cannot run any more: damaged ones, and those
-// that their groups have removed. Set its exported fields before use.
+// Remover deletes replicas that this node can no longer run, either because they are corrupt or
+// because their group has removed them. Its exported fields must be set before use.
 type Remover struct {
 	Config
 	FS vfs.FS
 
-	// DropFiles deletes the snapshots of a partition, and empties its table.
+	// DropFiles deletes a partition's snapshots and clears its table.
 	DropFiles func(*partition.Partition) error
-	// SyncLog makes everything durable that was appended to the node's log.
+	// SyncLog makes all records appended to the node's log durable.
 	SyncLog func(context.Context) error
 
-	badFiles int // number of damaged files that must be moved to damaged/; used by Quarantine
+	badFiles int // number of corrupt files to be moved to damaged/; used by Quarantine
 }
 
-// Quarantine records the replica of a group as damaged, if other nodes can replace it. Otherwise it returns the
-// reason why the node cannot start. hard is the replica's last hard state, and why and problems describe the
-// damage. Recovery calls Quarantine before the loop runs.
+// Quarantine records a group's replica as corrupt and returns "", provided that other nodes can
+// replace it. Otherwise it returns the reason why the node cannot start. hard is the replica's last
+// hard state, and why and problems describe the corruption. Recovery calls Quarantine before the
+// Raft loop starts.
 func (r *Remover) Quarantine(
 	group uint32, hard raftgroup.HardState, why error, problems []snapshot.Problem,
 ) (refusal string) {
@@ -88,12 +92,12 @@ func (r *Remover) Quarantine(
 	return ""
 }
 
-// checkReplaceable returns "" if the other replicas of the group can replace this one, as far as this node
-// knows. Otherwise it returns the reason.
+// checkReplaceable returns "" if, according to this node's meta state, the group's other replicas
+// can replace the local one. Otherwise it returns the reason why they cannot.
 func (r *Remover) checkReplaceable(group uint32) string {
 	view := r.Meta.View()
 	if view == nil || view.Group(uint64(group)) == nil {
-		// the meta group's log here may end before the split that made the partition
+		// This node's meta group log may end before the split that created the partition.
 		return "this node does not know where the group's other replicas are"
 	}
 	voters := view.Group(uint64(group)).Voters()
@@ -110,10 +114,11 @@ func (r *Remover) checkReplaceable(group uint32) string {
 	return ""
 }
 
-// A frame about damaged replicas contains for each of them: group u32, replica u64.
+// corruptEntryBytes is the size of one entry in a peers.FrameCorrupt frame. Each entry consists of
+// a group (u32) and a replica ID (u64).
 const damagedBytes = 12
 
-// BroadcastDamaged sends the list of this node's damaged replicas to all other members.
+// BroadcastCorrupt sends the list of this node's corrupt replicas to all other members.
 func (r *Remover) BroadcastDamaged() {
 	groups := r.Lost.DamagedGroups()
 	view := r.Meta.View()
@@ -134,7 +139,8 @@ func (r *Remover) BroadcastDamaged() {
 	}
 }
 
-// removeDamaged starts to discard a damaged replica after its group has removed it. On the loop.
+// removeCorrupt starts discarding the group's corrupt replica, if it has one and the group has
+// removed it. It must run on the Raft loop.
 func (r *Remover) removeDamaged(group uint32, pl *meta.Placement) {
 	damaged := r.Lost.damagedIn(group)
 	if damaged == nil || damaged.discarding || !r.Meta.Current() ||
@@ -145,7 +151,7 @@ func (r *Remover) removeDamaged(group uint32, pl *meta.Placement) {
 	r.Go(func(ctx context.Context) { r.discard(ctx, r.Partitions.OfGroup(group), damaged) })
 }
 
-// discard deletes a damaged replica after its group has removed it.
+// discard deletes a corrupt replica after its group has removed it.
 func (r *Remover) discard(ctx context.Context, p *partition.Partition, damaged *damagedReplica) {
 	group := partition.GroupID(p.Number)
 	done := r.retry(ctx, p, func() error { return r.markBad(damaged) }) &&
@@ -162,8 +168,8 @@ func (r *Remover) discard(ctx context.Context, p *partition.Partition, damaged *
 	r.Loop.Wake()
 }
 
-// markBad renames files that could not be read, so that no later start uses them, even if they become
-// readable again.
+// markBad renames the replica's unreadable files, so that they are not used after a restart even if
+// they become readable again.
 func (r *Remover) markBad(damaged *damagedReplica) error {
 	for len(damaged.unreadable) > 0 {
 		if _, err := snapshot.SetAside(r.FS, damaged.unreadable[0]); err != nil {
@@ -174,7 +180,7 @@ func (r *Remover) markBad(damaged *damagedReplica) error {
 	return nil
 }
 
-// recordGone writes to the log that the replica is gone, and waits until that is durable.
+// recordGone records the replica's removal in the log and waits until the record is durable.
 func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) error {
 	err := r.OnLoop(func() error {
 		err := r.Loop.Record(raftgroup.GoneRecord(group, id))
@@ -193,19 +199,19 @@ func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) error
 	return r.SyncLog(ctx)
 }
 
-// RemoveUnwanted removes a replica that its group has removed, and reports whether it has stopped the replica.
-// On the loop.
+// RemoveUnwanted stops a replica if its group has removed it, and then deletes its files in the
+// background. It reports whether it stopped the replica. It must run on the Raft loop.
 func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (removed bool) {
 	p := r.Partitions.OfGroup(st.Group)
 	if !reconfig.Unwanted(st, pl, r.Dir.Node) || st.Applying || p.Splits.HasMovedKeys() || p.Splits.LogNeeded() {
 		return false
 	}
 	if len(r.Network.Starts.SetBack()) > 0 {
-		return false // the replica may have writes that its group has lost
+		return false // the replica may hold writes that its group has lost
 	}
 	err := r.Loop.Record(raftgroup.GoneRecord(st.Group, st.Replica))
 	if errors.Is(err, wal.ErrNoSpace) {
-		return false // try again later
+		return false // the next pass retries
 	}
 	r.Logger.Info("a replica is no longer needed here and is dropped", "partition", p.Number, "replica", st.Replica)
 	r.Lost.Dropped.Add(1)
@@ -217,7 +223,8 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 		return true
 	}
 	r.Go(func(ctx context.Context) {
-		// The data may go only when the removal is durable. If the node stops before, its next start deletes them.
+		// The files may be deleted only once the removal is durable. If the node stops before they
+		// are deleted, the next startup deletes them.
 		if r.SyncLog(ctx) == nil && r.retry(ctx, p, func() error { return r.DropFiles(p) }) {
 			p.SetMode(partition.ModeAbsent)
 			r.Loop.Wake()
@@ -226,8 +233,10 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 	return true
 }
 
-// retry repeats a step of a removal each second until it succeeds, for example after a disk error. Until then,
-// the partition cannot come back to this node. It returns false if the node stops; its next start continues.
+// retry calls one step of a removal every second until it succeeds, so that the removal survives
+// temporary problems such as disk errors. Until the removal completes, the partition cannot be
+// placed on this node again. retry returns false if the node is stopping, in which case the removal
+// resumes at the next startup.
 func (r *Remover) retry(ctx context.Context, p *partition.Partition, step func() error) bool {
 	for {
 		err := step()

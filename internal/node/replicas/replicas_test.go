@@ -27,7 +27,7 @@ import (
 
 var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 
-// fakeSplits records the requests for votes that it gets.
+// fakeSplits is a Splits that counts the vote requests it receives.
 type fakeSplits struct {
 	copying bool
 	votes   int
@@ -38,8 +38,9 @@ func (*fakeSplits) Maintain(int, *meta.Placement, time.Time) {}
 func (f *fakeSplits) KeepVote(*raftgroup.Message)            { f.votes++ }
 func (f *fakeSplits) Copying() bool                          { return f.copying }
 
-// newSupervisor returns the supervisor of a node that knows the placements, and has a replica of none. Its loop
-// does not run, so the test may call it directly.
+// newSupervisor returns the Supervisor of a node whose meta state contains the given placements,
+// but which has no partition replicas. The Raft loop is not running, so tests may call the
+// Supervisor's methods directly.
 func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	clock := &monoclock.Clock{Wall: time.Now, Start: time.Now()}
@@ -120,9 +121,9 @@ func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.
 func TestLost_RecordsKeepWhatNoRunningReplicaWrites(t *testing.T) {
 	l := NewLost()
 	hard := raftgroup.HardState{Replica: 9, Term: 3}
-	l.SetGone(1, 4) // replaced by a replica that runs
+	l.SetGone(1, 4) // replaced by a running replica
 	l.SetGone(2, 4)
-	l.SetGone(3, 4) // replaced by a replica that is damaged
+	l.SetGone(3, 4) // replaced by a corrupt replica
 	l.setDamaged(3, &damagedReplica{hard: hard})
 	want := []wal.Record{raftgroup.StateRecord(3, hard), raftgroup.GoneRecord(2, 4)}
 	if got := l.Records(func(group uint32) bool { return group == 1 }); !reflect.DeepEqual(got, want) {
@@ -140,7 +141,7 @@ func TestReceiveDamaged_PassesWellFormedFramesOn(t *testing.T) {
 		s.Peers.Connected(third, 1)
 		s.ReceiveDamaged(second, frame)
 		s.ReceiveDamaged(third, frame[1:])
-		time.Sleep(peers.DamageReportDelay) // on the simulated clock
+		time.Sleep(peers.DamageReportDelay) // advances the simulated clock
 		if !s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: second}) || s.Peers.IsDamaged(1, raftgroup.Replica{ID: 7, Node: third}) {
 			t.Error("the whole frame does not count, or the short one does")
 		}

@@ -19,60 +19,66 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
 )
 
-// Splits is the part of the node that splits partitions. All methods are called on the loop.
+// Splits is the component that splits partitions. All of its methods are called on the Raft loop.
 type Splits interface {
-	// Begin is called when a partition has applied a split.
+	// Begin is called when a partition has applied a split entry.
 	Begin(parent *partition.Partition, f *fork.Fork)
-	// Maintain does the next step of the split that makes the partition into.
+	// Maintain performs the next step of the split that creates the partition numbered into.
 	Maintain(into int, pl *meta.Placement, now time.Time)
-	// KeepVote gets a request for a vote in a group without a replica here, which a split may be about to make.
+	// KeepVote is given vote requests for groups that have no replica on this node, since a split
+	// may be about to create one.
 	KeepVote(m *raftgroup.Message)
 	// Copying reports whether keys are being copied for a split.
 	Copying() bool
 }
 
-// Config has the dependencies that the Supervisor, the Mover and the Remover have in common.
+// Config holds the dependencies shared by the Supervisor, the Mover and the Remover.
 type Config struct {
 	peers.Local
 	Partitions *partition.Set
 	Lost       *Lost
-	// Go runs a task on a new goroutine. Its context ends when the node stops.
+	// Go runs task on a new goroutine, with a context that is canceled when the node stops.
 	Go func(task func(context.Context))
 }
 
-// Supervisor creates and removes this node's replicas, and does their periodic work. Except for Refusal and
-// NoSpace, which package partition has, it implements raftgroup.Supervisor and raftgroup.DiskMonitor. Set its
-// exported fields before use. All methods except for Wake and ReceiveDamaged run on the loop.
+// Supervisor creates and removes this node's replicas and performs their periodic maintenance. It
+// implements raftgroup.Supervisor and raftgroup.DiskMonitor, except for the methods RoutingError
+// and NoSpace, which package partition provides.
+//
+// Its exported fields must be set before use. All methods other than Wake and ReceiveCorrupt must
+// run on the Raft loop.
 type Supervisor struct {
 	Config
 	Mover   *Mover
 	Remover *Remover
 	Splits  Splits
 
-	// OfferSnapshot is called in each pass for each replica that a split has made. If the group has no leader,
-	// it sends a snapshot to the replicas that have missed the split.
+	// OfferSnapshot is called on every pass for each replica of a partition that was created by a
+	// split. If the group has no leader, it sends a snapshot to the replicas that missed the split.
 	OfferSnapshot func(st *raftgroup.Status, now time.Time)
-	// OfferCatchUp is called in each pass for each partition that this node leads. It sends a snapshot to
-	// followers that have memory for the current data, but not for the entries that lead there.
+	// OfferCatchUp is called on every pass for each partition that this node leads. It sends a
+	// snapshot to followers that have enough memory for the current data, but not enough to apply
+	// the intervening entries.
 	OfferCatchUp func(st *raftgroup.Status)
-	// Estimator is for AdmitEntries.
+	// Estimator is used by AdmitEntries to predict how much memory a write needs.
 	Estimator *command.Estimator
-	// Fatal reports an error after which the process must end.
+	// Fatal reports an unrecoverable error, after which the process must exit.
 	Fatal func(doing string, err error)
 
-	backlogs  map[uint32][]backlog      // by group, in the order of the log
-	parents   map[uint32]parentProgress // by child: see awaitsParent
-	view      *meta.State               // at the last pass
-	splitting bool                      // view has a split that has not happened yet
+	backlogs  map[uint32][]backlog      // by group, in log order
+	parents   map[uint32]parentProgress // by child group; see awaitsParent
+	view      *meta.State               // the meta state at the last pass
+	splitting bool                      // whether view contains a pending split
 }
 
-// Wake asks for a pass over the groups soon, for example because the meta state has changed.
+// Wake requests an early pass over the groups, for example because the meta state has changed.
 func (s *Supervisor) Wake() {
 	s.Mover.schedule.soon.Store(true)
 	s.Loop.Wake()
 }
 
-// Changed makes a group's new role, leader or configuration known to requests and to the peers.
+// Changed publishes a change in a group's role, leader or configuration to the request path and to
+// the peers.
 func (s *Supervisor) Changed(group uint32) {
 	st, ok := s.Loop.Host().Status(group)
 	if !ok {
@@ -86,8 +92,9 @@ func (s *Supervisor) Changed(group uint32) {
 	s.Loop.Host().Redirect(group)
 }
 
-// Maintain is called in each iteration of the loop. It reports this node's state to the peers. When a pass is due, it
-// also does the periodic work of all groups: splits, moves, leader transfers, and the removal of replicas.
+// Maintain is called on every iteration of the Raft loop, and reports this node's state to the
+// peers. When a pass is due, it also performs the periodic work for all groups: splits, replica
+// moves, leadership transfers and replica removal.
 func (s *Supervisor) Maintain() {
 	s.Gossip.Maintain()
 	s.releaseBacklogs()
@@ -105,7 +112,7 @@ func (s *Supervisor) Maintain() {
 	s.maintainGroups(view, now)
 }
 
-// maintainGroups is one pass over the groups.
+// maintainGroups makes one maintenance pass over the groups.
 func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 	others := s.Mover.peerView()
 	var reports []meta.GroupReport
@@ -118,7 +125,7 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 		}
 		st, here := s.Loop.Host().Status(group)
 		if !here {
-			s.Remover.removeDamaged(group, pl) // the replica of the meta group is never in quarantine
+			s.Remover.removeDamaged(group, pl) // the meta group's replica is never quarantined
 			continue
 		}
 		if splitOff && !st.Halted {
@@ -128,7 +135,8 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 			s.OfferCatchUp(&st)
 		}
 		s.excuseVoters(&st, pl, view)
-		// A partition without Actual is new, and the meta state does not have its replicas yet.
+		// An empty Actual means that the partition is new and its replicas are not recorded in the
+		// meta state yet.
 		placementKnown := s.Meta.Current() && len(pl.Actual) > 0
 		switch {
 		case st.Halted:
@@ -146,14 +154,16 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 		s.Mover.report(reports)
 	}
 	if moving {
-		s.Mover.schedule.soon.Store(true) // poll, because no event reports that a replica has caught up
+		s.Mover.schedule.soon.Store(true) // poll, since no event signals that a replica has caught up
 	}
 }
 
-// excuseVoters keeps a replica from waiting after a power cut for voters that will never answer.
+// excuseVoters tells a replica that is recovering from a power failure to stop waiting for voters
+// that will never respond.
 func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view *meta.State) {
-	// A replica that has missed a change of members may know only former voters. It needs none of them: that change
-	// has made all earlier entries durable on a majority, and the replica has synced all later ones.
+	// A replica that missed a membership change may know only former voters. It does not need to
+	// hear from any of them, because the change made all earlier entries durable on a majority, and
+	// the replica has synced all later entries.
 	missedChange := pl.ActualIndex > st.Conf.Index
 	for _, voter := range st.Awaited {
 		if missedChange || view.Tombstoned(voter.Node) || s.Peers.IsDamaged(st.Group, voter) {
@@ -162,8 +172,9 @@ func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view
 	}
 }
 
-// keepHalted stops the reads of a halted replica. The first time, it also reports the replica, and marks it in
-// the data directory, which protects its files.
+// keepHalted stops a halted replica from serving reads. The first time it sees the replica halted,
+// it also logs an error and records the halt in the data directory, which protects the replica's
+// files from deletion.
 func (s *Supervisor) keepHalted(st *raftgroup.Status) {
 	if st.Group > 0 {
 		s.Partitions.OfGroup(st.Group).Raft().SetStatus(st)
@@ -179,8 +190,10 @@ func (s *Supervisor) keepHalted(st *raftgroup.Status) {
 	}
 }
 
-// groupsToMaintain returns the groups with a replica on this node, which are few in a large cluster. It
-// returns all groups while one without a replica can need work: a split or a damaged replica.
+// groupsToMaintain returns the groups that a pass must visit. Normally these are only the groups
+// with a replica on this node, which in a large cluster is a small fraction. During a split or
+// while a replica is quarantined, groups without a running replica may need work too, so it returns
+// all groups.
 func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 	if view != s.view {
 		s.view = view
@@ -189,7 +202,7 @@ func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 	all := s.Partitions.Partitions()
 	last := uint32(min(len(view.Placements), len(all)))
 	add := func(group uint32) {
-		if group <= last { // the meta state here may not have a new partition yet
+		if group <= last { // the local meta state may not list a new partition yet
 			groups = append(groups, group)
 		}
 	}
@@ -203,8 +216,8 @@ func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 	return groups
 }
 
-// UnknownGroup creates an empty replica when a group first contacts this node, if the
-// group's placement includes this node. On the loop.
+// UnknownGroup handles a message for a group that has no replica on this node. If the group's
+// placement includes this node, it creates an empty replica. It must run on the Raft loop.
 func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 	view := s.Meta.View()
 	to := m.Raft.GetTo()
@@ -230,15 +243,17 @@ func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 	}
 }
 
-// parentProgress is the applied index of a partition, and the time at which it was first seen.
+// parentProgress records a parent partition's applied index and when that index was first observed.
 type parentProgress struct {
 	applied uint64
-	since   int64 // ms
+	since   int64 // in ms, on the Raft loop's clock
 }
 
-// awaitsParent reports whether this node has missed the split that created a group, and is about to reach it in the
-// parent's log. The split then creates the replica with this id, which saves a snapshot. The wait ends if the parent
-// stops advancing, because the parent may itself be waiting for a majority of the child.
+// awaitsParent reports whether creating the child group's replica should be postponed, because this
+// node's replica of the parent partition has not yet applied the split and is still catching up.
+// Applying the split will create the replica with the given ID, which avoids a snapshot transfer.
+// The wait ends if the parent stops making progress, because the parent may itself be waiting for
+// the child to reach a majority.
 func (s *Supervisor) awaitsParent(child uint32, number int, id uint64) bool {
 	st, ok := s.Loop.Host().Status(partition.GroupID(number))
 	if !ok || st.Replica != id || st.Installing {
@@ -254,7 +269,7 @@ func (s *Supervisor) awaitsParent(child uint32, number int, id uint64) bool {
 	}
 	parent := s.Partitions.OfGroup(st.Group)
 	isSplit := false
-	if !parent.Stalled() { // otherwise the lock would block the loop
+	if !parent.Stalled() { // locking a stalled partition would block the loop
 		parent.Locked(func(g *statemachine.Group) {
 			isSplit = slices.ContainsFunc(g.Splits(), func(at command.Split) bool { return at.Into == int(child)-1 })
 		})
@@ -262,7 +277,7 @@ func (s *Supervisor) awaitsParent(child uint32, number int, id uint64) bool {
 	return !isSplit && s.Loop.NowMs()-last.since < raftgroup.StuckMs
 }
 
-// ReceiveDamaged processes a frame of Remover.BroadcastDamaged.
+// ReceiveCorrupt handles a frame sent by Remover.BroadcastCorrupt.
 func (s *Supervisor) ReceiveDamaged(from ring.NodeID, b []byte) {
 	if len(b)%damagedBytes != 0 || len(b) > damagedBytes*len(s.Partitions.Partitions()) {
 		return

@@ -17,19 +17,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Leader transfers that an administrator asks for, and those before a node stops.
+// This file implements leadership transfers that are requested by an administrator or triggered by
+// a graceful shutdown.
 
-// transferRequest asks the leader of a partition to transfer the leadership to another node.
+// transferRequest asks a partition's leader to transfer leadership to another node.
 type transferRequest struct {
 	Partition int         `json:"partition"`
 	Node      ring.NodeID `json:"node"`
 }
 
-// Transfer makes a node the leader of a partition, and keeps it that for pinLeaderFor. It returns when this node
-// knows of the new leader. changed is false if the node was the leader already.
+// Transfer makes node the leader of a partition and pins the leadership there for pinLeaderFor. It
+// returns once this node has learned of the new leader. changed is false if node was already the
+// leader.
 //
-// Clients repeat a request with the status Unavailable until their deadline. So a node that is down, or has no
-// replica, is an invalid argument: only an operator can change that.
+// A target node that is down or has no replica is reported as InvalidArgument rather than
+// Unavailable. Clients retry Unavailable until their deadline, which would be pointless for a
+// problem that only an operator can fix.
 func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (changed bool, err error) {
 	if number >= len(m.Partitions.Present()) {
 		return false, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(m.Partitions.Present())-1)
@@ -45,7 +48,7 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	if err != nil {
 		return false, err
 	}
-	// Pin the new leader first. Otherwise it would transfer the leadership back immediately.
+	// Pin the leadership on the new leader first. Otherwise it would immediately transfer it back.
 	pinning, cancel := context.WithTimeout(ctx, pinTimeout)
 	defer cancel()
 	if _, err := m.Network.CallNode(pinning, node, peers.CallPinLeader, body); err != nil {
@@ -77,14 +80,15 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	return true, nil
 }
 
-// pinTimeout is how long Transfer waits for a silent node. It is shorter than a client's default timeout, so that
-// the client gets the cause.
+// pinTimeout is how long Transfer waits for the target node to respond. It is shorter than the
+// default client timeout, so that the client receives the actual cause.
 const pinTimeout = 2 * time.Second
 
-// noVoter is part of an error of handleTransfer. Only the text of an error reaches another node.
+// noVoter is part of an error message from handleTransfer. Transfer matches on it, because errors
+// cross the network only as text.
 const noVoter = "has no voting replica"
 
-// decodeTransfer decodes a transferRequest.
+// decodeTransfer decodes and validates a transferRequest.
 func (m *Mover) decodeTransfer(body []byte) (r transferRequest, err error) {
 	if err := json.Unmarshal(body, &r); err != nil || r.Partition < 0 || r.Partition >= len(m.Partitions.Present()) {
 		return r, fmt.Errorf("not a valid transfer request: %.100s", body)
@@ -92,27 +96,28 @@ func (m *Mover) decodeTransfer(body []byte) (r transferRequest, err error) {
 	return r, nil
 }
 
-// handlePinLeader lets this node keep the leadership that it is about to get, even if the placement
-// prefers another replica.
+// handlePinLeader makes this node keep the leadership that it is about to receive, even if the
+// placement prefers another replica.
 func (m *Mover) handlePinLeader(body []byte) error {
 	r, err := m.decodeTransfer(body)
 	if err != nil {
 		return err
 	}
 	return m.OnLoop(func() error {
-		m.Gossip.TrustLinks() // the operator knows better whether the network is repaired
+		m.Gossip.TrustLinks() // trust the operator that the network has been repaired
 		m.pinLeader(partition.GroupID(r.Partition))
 		return nil
 	})
 }
 
-// pinLeader suspends the balancing of a group's leadership for pinLeaderFor. On the loop.
+// pinLeader suspends leadership balancing for a group for pinLeaderFor. It must run on the Raft
+// loop.
 func (m *Mover) pinLeader(group uint32) {
 	m.Steps.PinLeader(group, time.Now().Add(pinLeaderFor))
 }
 
-// handleTransfer starts the leader transfer of a partition that this node leads. The new leader
-// keeps the partition for pinLeaderFor.
+// handleTransfer starts transferring the leadership of a partition that this node leads. The new
+// leader keeps it for pinLeaderFor.
 func (m *Mover) handleTransfer(body []byte) error {
 	r, err := m.decodeTransfer(body)
 	if err != nil {
@@ -141,15 +146,15 @@ func (m *Mover) handleTransfer(body []byte) error {
 	})
 }
 
-// pinLeaderFor is how long a partition stays with a leader that an operator has chosen.
+// pinLeaderFor is how long leadership stays on a node that an operator has chosen.
 const pinLeaderFor = time.Minute
 
-// handOverTimeout limits the time of HandOver.
+// handOverTimeout limits how long HandOver waits.
 const handOverTimeout = 5 * time.Second
 
-// HandOver transfers the leadership of all groups to other nodes before this node stops, so that
-// clients need not wait for elections. It returns when that is done, when all other nodes decline
-// leadership (because all stop at the same time), or after handOverTimeout.
+// HandOver transfers the leadership of all groups to other nodes before a shutdown, so that clients
+// do not have to wait for elections. It returns when the transfers are complete, when no other node
+// can take over (for example because all nodes are shutting down), or after handOverTimeout.
 func (m *Mover) HandOver(ctx context.Context) {
 	m.Loop.Do(func() { m.Gossip.SetFlag(peers.Stopping, true) })
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
@@ -169,7 +174,8 @@ func (m *Mover) HandOver(ctx context.Context) {
 	}
 }
 
-// toHandOver returns the number of groups led here whose leadership another node can take. On the loop.
+// toHandOver counts the groups that this node leads and that another node could take over. It must
+// run on the Raft loop.
 func (m *Mover) toHandOver() (count int) {
 	m.Loop.Host().Groups(func(group uint32) {
 		st, ok := m.Loop.Host().Status(group)

@@ -15,37 +15,38 @@ import (
 type Directory struct {
 	Path       string
 	Node       ring.NodeID
-	Meta       *Copy // nil: none
+	Meta       *Copy // nil if there is no meta group replica
 	Partitions []*Copy
 }
 
-// Copy describes the replica of one group, after all entries of its log were applied.
+// Copy describes one group's replica in a Directory, as it is after applying every entry in its
+// log.
 type Copy struct {
 	Dir             *Directory
 	Partition       int
 	Committed, Last Point
-	Term            uint64 // the highest one that the replica has seen
+	Term            uint64 // the highest term that the replica has seen
 	Halted          bool
-	Complete        bool // it has all entries that the replica has acknowledged
+	Complete        bool // whether the log still contains every entry that it acknowledged
 	Voters          []ring.NodeID
-	Unconfirmed     []uint64 // the indexes of the writes after Committed
+	Unconfirmed     []uint64 // indexes of the writes after Committed
 	Splits          []command.Split
 
-	// The state of transactions across partitions: see statemachine.Group.
+	// The remaining fields hold the state of cross-partition transactions. See statemachine.Group.
 	Pending      txn.ID
 	Participants []int
 	Shared       map[int]txn.ID
 }
 
-// Point is a position in a log, with the history that has led there.
+// Point is a position in a log, together with the history that led to it.
 type Point struct {
 	Term, Index uint64
-	Lineage     changelog.Lineage // of a partition
-	Meta        *meta.State       // of the meta group
+	Lineage     changelog.Lineage // set for a partition
+	Meta        *meta.State       // set for the meta group
 }
 
-// diverge reports whether neither of two points is in the past of the other. known is false if they are too far
-// apart to tell.
+// diverge reports whether two points lie on different histories, so that neither is an ancestor of
+// the other. known is false if they are too far apart to compare.
 func diverge(a, b Point) (differ, known bool) {
 	if a.Index > b.Index {
 		a, b = b, a
@@ -63,26 +64,29 @@ func diverge(a, b Point) (differ, known bool) {
 	return known && timeline != a.Lineage.At(a.Index), known
 }
 
-// overrules reports whether the log of other differs from the committed entries of c.
+// overrules reports whether the log of other disagrees with the entries that c has committed.
 func (c *Copy) overrules(other *Copy) bool {
 	differ, known := diverge(c.Committed, other.Last)
 	return differ || (!known && c.Halted && !other.Halted)
 }
 
-// contradicts reports whether c overrules entries of other that may have been committed too.
+// contradicts reports whether c overrules entries of other that may also have been committed.
 func (c *Copy) contradicts(other *Copy) bool {
 	if differ, _ := diverge(c.Committed, other.Committed); differ {
 		return true
 	}
-	// Raft replaces only the entries of earlier leaders. A log may not have recorded its last commits.
+	// The overruled entries may have been committed anyway, because a log does not always record
+	// its latest commits. They are safe to discard only if Raft could have overwritten them, which
+	// requires that they come from an earlier leader.
 	replacedByRaft := other.Last.Term < c.Term && !c.Halted && !other.Halted
 	return c.overrules(other) && !replacedByRaft
 }
 
 func conflict(a, b *Copy) bool { return a.contradicts(b) || b.contradicts(a) }
 
-// consistent returns the copies that share the valid history. If the preferred directories do not decide which
-// one that is, it returns the paths of two directories in conflict instead.
+// consistent returns the copies that agree on the valid history. Conflicts are resolved in favor of
+// the directories in prefer. If a conflict remains, consistent returns no copies, and rivals names
+// the two conflicting directories.
 func consistent(copies []*Copy, prefer []string) (valid []*Copy, rivals string) {
 	copies = slices.Clone(copies)
 	for _, path := range prefer {
@@ -107,15 +111,16 @@ func consistent(copies []*Copy, prefer []string) (valid []*Copy, rivals string) 
 	return valid, ""
 }
 
-// Choice is the newest copy of a partition or of the meta group.
+// Choice is the copy that was selected for a partition or for the meta group.
 type Choice struct {
-	*Copy // nil: there is none
-	// Behind is set if the voters without a copy were a majority, so they could commit further writes.
+	*Copy // nil if no copy is available
+	// Behind is set if the copy may be missing committed writes, either because the voters whose
+	// copies are unavailable formed a majority or because the copy predates the partition's split.
 	Behind    bool
-	committed uint64 // the highest index that any valid copy knows to be committed
+	committed uint64 // the highest commit index among the valid copies
 }
 
-// choose returns the newest of the valid copies. all includes the others.
+// choose selects the newest of the valid copies. all lists every copy, including the invalid ones.
 func choose(partition int, valid, all []*Copy) (choice Choice) {
 	if len(valid) == 0 {
 		return choice

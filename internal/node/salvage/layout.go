@@ -9,10 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Layout has the origin of each partition: nil for those with which the cluster began.
+// Layout records, for each partition, the split that created it. The entries for the cluster's
+// initial partitions are nil.
 type Layout []*meta.SplitFrom
 
-// layoutOf joins the splits that any directory knows.
+// layoutOf merges the splits that are recorded in all directories. founding is the cluster's
+// initial number of partitions.
 func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 	l := make(Layout, ring.MaxPartitionsFor(founding))
 	count := founding
@@ -47,8 +49,8 @@ func layoutOf(founding int, dirs []*Directory) (Layout, error) {
 	return l[:count], err
 }
 
-// complete adds the origins that only the newest state of the meta group has, which may be nil. It returns the
-// slots of all partitions.
+// complete fills in the splits that are recorded only in newest, the most recent meta state, which
+// may be nil. It returns the resulting assignment of slots to partitions.
 func (l Layout) complete(founding int, newest *meta.State) (slots *ring.Table, err error) {
 	slots = ring.Even(founding)
 	for i := founding; i < len(l) && err == nil; i++ {
@@ -63,7 +65,7 @@ func (l Layout) complete(founding int, newest *meta.State) (slots *ring.Table, e
 	return slots, err
 }
 
-// SplitsOf returns the splits of a partition, oldest first.
+// SplitsOf returns the splits that a partition has undergone, oldest first.
 func (l Layout) SplitsOf(partition int) (splits []command.Split) {
 	for into, from := range l {
 		if from != nil && from.Partition == partition {
@@ -73,7 +75,8 @@ func (l Layout) SplitsOf(partition int) (splits []command.Split) {
 	return splits
 }
 
-// covers reports whether a copy has the slots of a partition, perhaps from the time before a split.
+// covers reports whether c contains the slots of a partition, either as a replica of that partition
+// or as a replica of an ancestor that has not applied the split.
 func (l Layout) covers(c *Copy, partition int) bool {
 	for partition != c.Partition {
 		from := l[partition]

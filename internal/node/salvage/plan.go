@@ -12,20 +12,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// Plan says where the data of the new cluster comes from.
+// Plan describes which copies supply the data for the new cluster.
 type Plan struct {
 	Layout     Layout
 	Slots      *ring.Table
 	Meta       Choice
 	Partitions []Choice
-	Commits    map[txn.ID]bool // the outcome of each pending batch
+	Commits    map[txn.ID]bool // whether each prepared transaction commits
 }
 
-// ErrContradiction is matched by the error for directories with different committed entries.
+// ErrContradiction is wrapped by the error that Choose returns when directories have conflicting
+// committed entries.
 var ErrContradiction = errors.New("committed writes contradict each other")
 
-// Choose makes the plan for directories of one cluster, which began with founding partitions. In a contradiction,
-// the directory that comes first in prefer wins.
+// Choose builds a Plan from the directories of one cluster, which was created with founding
+// partitions. If directories contradict each other, the one whose path appears first in prefer
+// wins.
 func Choose(founding int, dirs []*Directory, prefer []string) (*Plan, error) {
 	layout, err := layoutOf(founding, dirs)
 	if err != nil {
@@ -65,7 +67,7 @@ func Choose(founding int, dirs []*Directory, prefer []string) (*Plan, error) {
 	return p, err
 }
 
-// State returns the newest state of the meta group, or nil.
+// State returns the newest state of the meta group, or nil if no directory has a copy of it.
 func (p *Plan) State() *meta.State {
 	if p.Meta.Copy == nil {
 		return nil
@@ -73,7 +75,7 @@ func (p *Plan) State() *meta.State {
 	return p.Meta.Last.Meta
 }
 
-// copyOf returns the chosen copy of a partition, or nil.
+// copyOf returns the chosen copy of a partition, or nil if there is none.
 func (p *Plan) copyOf(partition int) *Copy {
 	if partition >= len(p.Partitions) {
 		return nil
@@ -81,6 +83,8 @@ func (p *Plan) copyOf(partition int) *Copy {
 	return p.Partitions[partition].Copy
 }
 
+// mayCommit reports whether a prepared transaction should be committed. That is the case if any
+// copy has already committed it, or if the chosen copy of every participant has prepared it.
 func (p *Plan) mayCommit(batch txn.ID, participants []int, copies []*Copy) bool {
 	hasCommitted := func(c *Copy) bool { return slices.Contains(slices.Collect(maps.Values(c.Shared)), batch) }
 	lacksIt := func(partition int) bool {
@@ -90,7 +94,8 @@ func (p *Plan) mayCommit(batch txn.ID, participants []int, copies []*Copy) bool 
 	return slices.ContainsFunc(copies, hasCommitted) || !slices.ContainsFunc(participants, lacksIt)
 }
 
-// Torn returns the partitions that are known to lack their part of a committed batch, in ascending order.
+// Torn returns, in ascending order, the partitions that are known to be missing their part of a
+// committed cross-partition transaction.
 func (p *Plan) Torn() []int {
 	torn := map[int]bool{}
 	for _, c := range p.Partitions {
@@ -107,7 +112,8 @@ func (p *Plan) Torn() []int {
 	return slices.Sorted(maps.Keys(torn))
 }
 
-// Unconfirmed counts the writes that are kept, although no copy knows that they were committed.
+// Unconfirmed returns the number of writes that the plan keeps although no copy has recorded them
+// as committed.
 func (p *Plan) Unconfirmed() (writes int) {
 	counted := map[*Copy]bool{}
 	for _, c := range p.Partitions {

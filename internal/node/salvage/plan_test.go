@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// pointAfter returns the end of a log that has one digit for the term of each entry.
+// pointAfter returns the Point at the end of a log that is written as one digit per entry, each
+// giving the entry's term. For example, "112" is two entries of term 1 followed by one of term 2.
 func pointAfter(terms string) (p Point) {
 	for _, digit := range terms {
 		p.Index++
@@ -21,7 +22,8 @@ func pointAfter(terms string) (p Point) {
 	return p
 }
 
-// replica returns a copy of a group with three voters, which has seen a term.
+// replica returns a Copy from a three-voter group that has seen term. committed and tail describe
+// its committed and uncommitted entries in the notation of pointAfter.
 func replica(term uint64, committed, tail string) *Copy {
 	return &Copy{
 		Term: term, Committed: pointAfter(committed), Last: pointAfter(committed + tail),
@@ -29,7 +31,7 @@ func replica(term uint64, committed, tail string) *Copy {
 	}
 }
 
-// onNodes puts each copy into a directory of its own.
+// onNodes places each copy in a separate directory.
 func onNodes(copies ...*Copy) (dirs []*Directory) {
 	for i, c := range copies {
 		c.Dir = &Directory{Path: fmt.Sprint(i), Node: ring.NodeID{byte(i)}, Partitions: []*Copy{c}}
@@ -43,7 +45,7 @@ func TestChoose_TakesTheNewestValidLog(t *testing.T) {
 	halted.Halted = true
 	for name, c := range map[string]struct {
 		winner, loser *Copy
-		contradict    bool // the winner must be preferred
+		contradict    bool // Choose must fail unless the winner is preferred
 	}{
 		"longer log":                      {winner: replica(1, "1", "11"), loser: replica(1, "11", "")},
 		"later term":                      {winner: replica(2, "1", "2"), loser: replica(1, "1", "111")},

@@ -16,21 +16,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// maxUnwritten limits the values that wait for their files. Each keeps its nodes in memory, also if
-// its key is deleted.
+// maxUnwritten limits the number of values that are waiting to be written to files. Each of them
+// pins its memory, even if its key has been deleted.
 const maxUnwritten = 16
 
-// Value is a collection that an entry of a group takes.
+// Value is a sideloaded collection that a log entry in Group stores with a "take" op.
 type Value struct {
 	Number uint64
 	Group  uint32
-	Held   *store.DetachedValue // nil: closed, or Files has taken it over
-	Lent   bool                 // an earlier entry of the log lends it
-	Index  uint64               // index of the entry that takes it, or a later one
-	bound  int64                // Held.MaxBytes, while the value waits for its file
+	Held   *store.DetachedValue // nil after Close, or once Files owns the data
+	Lent   bool                 // whether an earlier log entry lends the value
+	Index  uint64               // index of the entry that takes the value, or a later index
+	bound  int64                // Held.MaxBytes, while the value is waiting to be written
 }
 
-// Close frees a value that was not committed. After Commit has succeeded, it does nothing.
+// Close frees a value that was not committed. It has no effect after a successful Commit.
 func (v *Value) Close() {
 	if v.Held != nil {
 		v.Held.Close()
@@ -41,45 +41,48 @@ func (v *Value) Close() {
 // Options configure Files.
 type Options struct {
 	FS      vfs.FS
-	Dir     string                       // is created with the first file
-	Write   func() snapshot.WriteOptions // for one file
-	Written func(bytes int64)            // is called for each new file
+	Dir     string                       // created when the first file is written
+	Write   func() snapshot.WriteOptions // returns the options for writing one file
+	Written func(bytes int64)            // called with the size of each new file
 }
 
-// Files are the sideloaded values of a node. Its methods are safe for concurrent use.
+// Files manages a node's sideloaded values and their files. Its methods are safe for concurrent
+// use.
 type Files struct {
 	Options
-	// Due has a message if Flush has work to do.
+	// Due is signaled when there are values for Flush to write.
 	Due chan struct{}
 
-	last      atomic.Uint64 // the last number that Next has returned
-	unwritten atomic.Int64  // values in waiting, and commits in progress
-	reserved  atomic.Int64  // sum of their bounds
+	last      atomic.Uint64 // the last number returned by Next
+	unwritten atomic.Int64  // len(waiting) plus the commits in progress
+	reserved  atomic.Int64  // sum of Value.bound over waiting
 
-	writing    chan struct{} // a lock; held by Flush
+	writing    chan struct{} // a cancelable lock, held by Flush and Close
 	committing sync.Mutex
 	waiting    []Value // guarded by committing
 	closed     bool    // guarded by committing
 
 	mu     sync.Mutex
-	stored []Value // values with files; guarded by mu
+	stored []Value // values that have files; guarded by mu
 }
 
-// New returns Files without values. Set its Options before a Replay.
+// New returns an empty Files. Its Options must be set before Replay is called.
 func New() *Files { return &Files{Due: make(chan struct{}, 1), writing: make(chan struct{}, 1)} }
 
-// Next returns the number for a new value.
+// Next allocates the number for a new value.
 func (f *Files) Next() uint64 { return f.last.Add(1) }
 
-// Reserved returns how many bytes the missing files take at most.
+// Reserved returns an upper bound on the disk space, in bytes, that the unwritten files will need.
 func (f *Files) Reserved() int64 { return f.reserved.Load() }
 
 func (f *Files) path(v *Value) string {
 	return filepath.Join(f.Dir, snapshot.FileName(v.Group, v.Number))
 }
 
-// Commit calls submit, which appends the entries that lend and take the values to the log, and sets
-// their Index. If submit returns an error, no entry takes them.
+// Commit performs a write that sideloads values. It first writes the files for any values that are
+// not lent, and then calls submit. submit must append the entries that lend and take the values to
+// the log, and set each value's Index. If submit returns an error, it must not have appended an
+// entry that takes them.
 func (f *Files) Commit(ctx context.Context, values []*Value, submit func() error) (err error) {
 	if f.unwritten.Load() >= maxUnwritten {
 		err = f.Flush(ctx)
@@ -94,7 +97,7 @@ func (f *Files) Commit(ctx context.Context, values []*Value, submit func() error
 	}
 	for _, v := range values {
 		if !v.Lent && err != nil {
-			_ = f.FS.Remove(f.path(v)) // or the next start removes it
+			_ = f.FS.Remove(f.path(v)) // if this fails, the next startup removes the file
 		}
 	}
 	return err
@@ -118,7 +121,8 @@ func (f *Files) commit(values []*Value, submit func() error) error {
 	return nil
 }
 
-// queue takes over a value that needs a file. committing is held, or a Replay calls it.
+// queue takes ownership of a value and schedules its file to be written. f.committing must be held,
+// except during a Replay.
 func (f *Files) queue(v *Value) {
 	v.bound = v.Held.MaxBytes()
 	f.reserved.Add(v.bound)
@@ -128,7 +132,7 @@ func (f *Files) queue(v *Value) {
 	timeutil.Signal(f.Due)
 }
 
-// keep frees a value that has a file, and remembers the file.
+// keep frees the memory of a value whose file already exists, and starts tracking the file.
 func (f *Files) keep(v *Value) {
 	v.Close()
 	f.mu.Lock()
@@ -136,7 +140,7 @@ func (f *Files) keep(v *Value) {
 	f.stored = append(f.stored, *v)
 }
 
-// Flush writes the missing files of all entries that were appended before the call.
+// Flush writes the outstanding files for all entries that were appended before the call.
 func (f *Files) Flush(ctx context.Context) error {
 	select {
 	case f.writing <- struct{}{}:
@@ -176,7 +180,8 @@ func (f *Files) write(ctx context.Context, v *Value) error {
 	return err
 }
 
-// Release removes the files of the entries up to each group's low watermark, which must be durable.
+// Release removes the files that belong to entries at or below their group's low watermark. The low
+// watermarks must already be durable.
 func (f *Files) Release(lowWatermarks map[uint32]uint64) (err error) {
 	var obsolete []Value
 	f.mu.Lock()
@@ -196,7 +201,8 @@ func (f *Files) Release(lowWatermarks map[uint32]uint64) (err error) {
 	return err
 }
 
-// Close frees the values without files. The next start finds them in the log.
+// Close frees the values that have not been written yet. The next startup reconstructs them from
+// the log.
 func (f *Files) Close() {
 	f.writing <- struct{}{}
 	defer func() { <-f.writing }()

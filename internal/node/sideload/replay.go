@@ -10,28 +10,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Replay finds the values that the entries of the log take, at a start. One goroutine calls it for
-// all entries with such ops, in the order of the log:
+// Replay supplies sideloaded values to the log entries that take them during recovery. A single
+// goroutine must call it, in log order, for every entry that contains sideload ops:
 //
-//	err := r.Before(group, table, ops) // only if the entry is applied
-//	…                                  // apply it
-//	r.After(group, index, table, ops)  // also if a snapshot contains it
+//	err := r.Before(group, table, ops) // only if the entry will be applied
+//	…                                  // apply the entry
+//	r.After(group, index, table, ops)  // even if a snapshot already contains the entry
 type Replay struct {
-	// Reserve is called with the size of each part of a value before it is loaded. An error stops the load.
+	// Reserve is called with the size of each part of a value before that part is loaded. Returning
+	// an error aborts the load.
 	Reserve func(bytes int64) error
 
 	files *Files
-	held  map[uint64]*store.DetachedValue // by number
+	held  map[uint64]*store.DetachedValue // keyed by Value.Number
 }
 
-// Replay starts a replay. Nothing else may use f before its Close.
+// Replay starts a replay. f must not be used for anything else until the Replay is closed.
 func (f *Files) Replay() *Replay {
 	unlimited := func(int64) error { return nil }
 	return &Replay{Reserve: unlimited, files: f, held: map[uint64]*store.DetachedValue{}}
 }
 
-// Before holds the values that an entry lends, and offers t those that it takes. The error means
-// that a value is lost.
+// Before prepares for applying an entry. It retains the values that the entry lends, and offers the
+// values that it takes to t, loading them from their files if necessary. An error means that a
+// value could not be recovered.
 func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) error {
 	for _, op := range ops {
 		if op.Lend {
@@ -62,13 +64,14 @@ func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) er
 func (r *Replay) lend(t *store.Table, op command.Sideload) {
 	s, h := t.LockKey(op.Key)
 	defer s.Unlock()
-	// If another write came first, the key has another value or none. Then no entry takes this number.
+	// If another write got there first, the key now holds a different value or no longer exists. In
+	// that case no entry takes this number.
 	if e := new(store.Entry); s.Find(h, op.Key, e) && e.Large() && r.held[op.Number] == nil {
 		r.held[op.Number] = store.DetachValue(e)
 	}
 }
 
-// After records which files an entry needs, and which of them are still to be written.
+// After records the files that an entry depends on, and schedules any missing ones to be written.
 func (r *Replay) After(group uint32, index uint64, t *store.Table, ops []command.Sideload) {
 	f := r.files
 	for _, op := range ops {
@@ -87,7 +90,7 @@ func (r *Replay) After(group uint32, index uint64, t *store.Table, ops []command
 	}
 }
 
-// Close frees the values that no entry has taken.
+// Close frees the lent values that no entry has taken.
 func (r *Replay) Close() {
 	for _, v := range r.held {
 		v.Close()
@@ -95,8 +98,9 @@ func (r *Replay) Close() {
 	clear(r.held)
 }
 
-// Clean removes the files that no entry takes, after the whole log was replayed. It syncs the
-// directory, because a killed process may not have.
+// Clean removes the files that no entry refers to. It must be called after the whole log has been
+// replayed. It also syncs the directory, because the previous process may have been killed before
+// doing so.
 func (f *Files) Clean() error {
 	names, err := f.FS.List(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {

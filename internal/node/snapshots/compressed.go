@@ -6,15 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// storedPayload estimates the bytes that the keys and values of a snapshot file would take in this node's tables. With
-// compression, it reads the file and compresses a sample. The sender's size would not do, because the sender may have
-// other settings.
+// storedPayload estimates how many bytes the keys and values in a snapshot file would occupy in
+// this node's tables. If compression is enabled, it reads the file and compresses a sample of the
+// values. The size on the sender cannot be used, because the sender may have different compression
+// settings.
 func (s *Store) storedPayload(info snapshot.Info) int64 {
 	const samples = 1024
 	if !s.Memory.Compresses() {
 		return info.Payload
 	}
-	// Each sample is taken at a multiple of step bytes, and stands for that many.
+	// Sample the entry at every multiple of step bytes. Each sample represents step bytes of the
+	// payload.
 	step := info.Payload/samples + 1
 	var passed, saved int64
 	sink := snapshot.Each(func(e *store.Entry) error {
@@ -28,12 +30,12 @@ func (s *Store) storedPayload(info snapshot.Info) int64 {
 	})
 	_, err := snapshot.Load(s.FS, info.Path, func(snapshot.Meta) (snapshot.Sink, error) { return sink, nil })
 	if err != nil {
-		return info.Payload // the real load reports the error
+		return info.Payload // the actual load will report the error
 	}
 	return max(info.Payload-saved, info.Payload/compression.MaxRatio)
 }
 
-// savedBy returns the bytes that compression saves in an entry of a snapshot.
+// savedBy returns the number of bytes that compression saves for one snapshot entry.
 func (s *Store) savedBy(e store.Entry) int64 {
 	table := store.New(store.Options{Stripes: 1, Memory: s.Memory})
 	defer table.Close()

@@ -1,10 +1,13 @@
-// Package snapshots keeps the snapshots of a node's replicas, and truncates the log behind them. Package
-// storage/snapshot has the format of the files. This package decides when a file is written, sent, and deleted.
+// Package snapshots manages the snapshots of a node's replicas and truncates the log that they make
+// redundant. It decides when snapshot files are written, sent and deleted. The file format is
+// defined by package storage/snapshot.
 //
-//	Store       the files, the index of each group's newest one, and the disk space that the next ones need
-//	Scheduler   rounds of snapshots with a truncation of the log; erasing of deleted values (erase.go)
-//	Sender      snapshots for replicas on other nodes
-//	Receiver    snapshots from other nodes
+//   - [Store] manages the files. It tracks the index of each group's newest snapshot and the disk
+//     space that future snapshots will need.
+//   - [Scheduler] runs rounds, each of which writes snapshots and then truncates the log. It also
+//     erases deleted values from disk on request (erase.go).
+//   - [Sender] sends snapshots to replicas on other nodes.
+//   - [Receiver] receives and installs snapshots from other nodes.
 //
 // A node without peers needs only the first two:
 //
@@ -14,48 +17,60 @@
 //	go rounds.Run(ctx)
 //	err := rounds.Write(ctx)
 //
-// # A round
+// # Rounds
 //
-// All groups share one log, so a segment can be deleted only when no group needs it.
+// All Raft groups on a node share one log, so a log segment can be deleted only when no group needs
+// it. Each group has a low watermark, the index up to which it no longer needs the log. A round has
+// three steps:
 //
-//  1. Write a snapshot of every group that has changed since its newest snapshot, the meta group first.
-//  2. Raise each group's low watermark to its oldest kept snapshot, and delete the segments below all of them.
-//     Segments that other replicas still need are kept, up to a limit (retain.go).
-//  3. If only idle groups need the oldest segment, append an entry without effect to each of them, and write
-//     another snapshot. Repeat this as long as it frees a segment.
+//  1. Write a snapshot of every group that has changed since its newest snapshot, starting with the
+//     meta group.
+//  2. Raise each group's low watermark to its oldest retained snapshot, and delete the segments
+//     that are below all watermarks. Segments that other replicas still need are retained, up to a
+//     limit (retain.go).
+//  3. If only idle groups need the oldest segment, append a no-op entry to each of them and write
+//     another snapshot. Repeat this step as long as it frees a segment.
 //
-// # Snapshots between nodes
+// # Transferring snapshots between nodes
 //
-// If a replica needs entries that are no longer in the leader's log, the Sender gives it a snapshot on a
-// separate connection: an existing file, or a temporary new one. The Receiver writes and checks the file, and puts
-// it in place unless the replica was removed or is already newer. When the Raft group has accepted the snapshot,
-// Install loads it into the table. In the meantime the partition cannot be read, and no snapshot of it can be
-// written. offer.go has the one case in which a replica that does not lead sends a snapshot.
+// When a replica needs entries that are no longer in the leader's log, the Sender sends it a
+// snapshot over a separate connection, using either an existing file or a new temporary one. The
+// Receiver writes and verifies the file. It then publishes the file by renaming it into place,
+// unless the replica has been removed or is already newer. Once the Raft group has accepted the
+// snapshot, Receiver.Install loads it into the table. While it is loading, the partition cannot be
+// read or snapshotted. offer.go covers the only case in which a replica other than the leader sends
+// a snapshot.
 //
-// Snapshots have a lower priority than requests, so writing, checking and loading them pause regularly.
+// Snapshots have lower priority than client requests, so writing, verifying and loading them all
+// pause regularly.
 //
 // # Invariants
 //
-//   - A snapshot is put in place only when the log is durable up to its index. So an older snapshot and the log
-//     always fit together.
-//   - The log starts at the oldest kept snapshot or earlier, so the node can start even if all snapshots but one
-//     are damaged. While a group has fewer snapshots than StoreOptions.Keep, its log is not truncated. The
-//     exceptions are an idle Raft replica, which can get a snapshot from its peers, and erasing.
-//   - A new low watermark is durable before any record is deleted. So a start can distinguish truncated records
-//     from missing ones.
-//   - The Raft hard states and the list of removed replicas survive a truncation. They are appended again and
-//     synced first, and nothing after that position is deleted.
-//   - If the log cannot become shorter, a truncation appends nothing, because the disk may be full.
+//   - A snapshot is published only after the log is durable up to its index. An older snapshot can
+//     therefore always be continued from the log without a gap.
+//   - The log reaches back at least to the oldest retained snapshot, so the node can start even if
+//     all but one of its snapshots are corrupt. A group's log is not truncated while it has fewer
+//     snapshots than StoreOptions.Keep. There are two exceptions: an idle Raft replica, which can
+//     obtain a snapshot from its peers, and a round that erases deleted values.
+//   - A new low watermark is made durable before any record is deleted, so that recovery can
+//     distinguish truncated records from lost ones.
+//   - The Raft hard states and the list of removed replicas survive truncation. They are first
+//     appended again and synced, and nothing after that position is deleted.
+//   - If no segment can be deleted, truncation does not append anything, because the disk may be
+//     full.
 //
 // # Goroutines and locks
 //
-// The node runs Scheduler.Run and Store.WriteSideloaded, each on a goroutine, until their context ends. Sender and
-// Receiver start a goroutine for each snapshot that they send or install. Receive runs on the goroutine of its
-// connection.
+// The node runs Scheduler.Run and Store.WriteSideloaded on their own goroutines until their context
+// is canceled. The Sender and the Receiver start a goroutine for each snapshot that they send or
+// install. Receiver.Receive runs on the connection's goroutine.
+//
+// The lock order is:
 //
 //	groupState.writing → groupState.publishing → the partition's locks
 //	groupState.writing → groupState.publishing → Store.truncating
 //
-// A goroutine that holds one of these three locks may wait for the Raft loop, so the loop must never take them. No
-// lock of another package is taken while Scheduler.mu or rateLimiter.mu is held.
+// A goroutine that holds writing, publishing or truncating may wait for the Raft loop, so the loop
+// must never acquire these locks. No lock from another package is acquired while Scheduler.mu or
+// rateLimiter.mu is held.
 package snapshots

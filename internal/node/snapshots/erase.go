@@ -16,29 +16,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// BGREWRITEAOF removes deleted values from all files of this node, for example after a request to forget a person.
-// It applies to the values that were deleted longer ago than the setting history. An ordinary round does not remove
-// them: it leaves an older snapshot, the log since then, and the log's newest segment.
+// This file implements BGREWRITEAOF, which erases deleted values from all of this node's files, for
+// example to honor a request to delete personal data. It covers values that were deleted longer ago
+// than the history setting. An ordinary round is not sufficient, because it leaves behind an older
+// snapshot, the log since that snapshot, and the log's newest segment.
 
 const (
-	// Each step that depends on other nodes or on a split is tried for half a minute.
+	// A step that depends on other nodes or on a split is retried for 30 seconds.
 	eraseAttempts = 150
 	erasePause    = 200 * time.Millisecond
 )
 
-// erase is a round that erases. It returns the bytes of the snapshots that it has written.
+// erase runs a round that also erases deleted values. It returns the total size of the snapshots
+// that it wrote.
 func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	log := s.store.log
 	partitions := s.store.Partitions
 	upTo := partitions.Now() - s.History.Milliseconds()
-	// Stored replies and watched changes can contain old values, and would get into the new snapshots.
+	// Stored replies and watched changes can contain old values. Discard them first, or they would
+	// end up in the new snapshots.
 	err = retryErase(ctx, "a leader has not dropped old replies", func() (bool, error) {
 		return s.dropCopies(ctx, upTo)
 	})
 	if err != nil {
 		return 0, err
 	}
-	// Only complete segments can be deleted.
+	// Close the current segment, because only complete segments can be deleted.
 	var segment uint64
 	err = retryErase(ctx, "the log is busy", func() (_ bool, err error) {
 		segment, err = log.EndSegment()
@@ -66,7 +69,8 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 		err = errors.Join(err, s.store.prune(group, 1))
 	}
 	err = errors.Join(err, s.store.recorder.Erase(upTo))
-	// A replica without peers needs a second snapshot again, in case one is damaged.
+	// Pruning left only one snapshot. A replica without peers needs a second one as a fallback in
+	// case the first becomes corrupt.
 	for _, group := range s.groups.list() {
 		if index, hasPeers, _ := s.groups.idle(group); index > 0 && t.keep > 1 && !hasPeers {
 			size, failed := s.groups.appendEmpty(ctx, group)
@@ -77,7 +81,8 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-// retryErase repeats a step until it is done or fails. reason explains why it may never be done.
+// retryErase calls step until it reports done or returns an error. If it runs out of attempts, it
+// returns an error that gives reason as the cause.
 func retryErase(ctx context.Context, reason string, step func() (done bool, err error)) error {
 	for range eraseAttempts {
 		if done, err := step(); done || err != nil {
@@ -90,14 +95,15 @@ func retryErase(ctx context.Context, reason string, step func() (done bool, err 
 	return fmt.Errorf("deleted values are not erased, because %s: repeat BGREWRITEAOF when the cluster is healthy", reason)
 }
 
-// dropCopies reports whether no replica on this node has replies or watched changes up to a log time.
-// Otherwise it asks the leaders to drop them, because they are replicated state.
+// dropCopies reports whether this node's replicas are free of stored replies and watched changes
+// from the log time upTo or earlier. If they are not, it asks the partition leaders to discard
+// them. They cannot be discarded locally, because they are part of the replicated state.
 func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err error) {
 	partitions := s.store.Partitions
 	if len(s.withCopies(upTo)) == 0 {
 		return true, nil
 	}
-	if partitions.Now()-upTo < statemachine.ProtectedMs { // a client may still repeat its write
+	if partitions.Now()-upTo < statemachine.ProtectedMs { // a client may still retry its write
 		return false, nil
 	}
 	if s.Cluster != nil {
@@ -107,13 +113,14 @@ func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err 
 	return false, nil
 }
 
-// withCopies returns the partitions that have replies or watched changes up to a log time.
+// withCopies returns the partitions that hold stored replies or watched changes from the log time
+// upTo or earlier.
 func (s *Scheduler) withCopies(upTo int64) []*partition.Partition {
 	all := slices.Clone(s.store.Partitions.Present())
 	return slices.DeleteFunc(all, func(p *partition.Partition) bool { return p.OldestCopy() > upTo })
 }
 
-// handleForget answers peers.CallForget, whose body is a log time as a decimal number.
+// handleForget handles peers.CallForget. The body is a log time in decimal.
 func (s *Scheduler) handleForget(_ context.Context, body []byte) ([]byte, error) {
 	upTo, err := strconv.ParseInt(string(body), 10, 64)
 	if err == nil {
@@ -122,8 +129,9 @@ func (s *Scheduler) handleForget(_ context.Context, body []byte) ([]byte, error)
 	return nil, err
 }
 
-// forget submits an entry that drops the replies and watched changes up to a log time, to each partition that has
-// some. It ignores errors: the node that erases asks again if this node is busy, or does not lead the partition.
+// forget submits an entry to each affected partition that discards its stored replies and watched
+// changes up to the log time upTo. Submitting fails if this node is busy or does not lead the
+// partition. Such errors are ignored, because the erasing node retries.
 func (s *Scheduler) forget(upTo int64) {
 	partitions := s.store.Partitions
 	for _, p := range s.withCopies(upTo) {

@@ -11,21 +11,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// This file opens snapshots that leave the node: for another replica, for a backup and for the archive. An existing
-// file serves if it is recent enough. Otherwise the Store writes a temporary file, which is deleted when it is closed.
+// This file opens snapshots that are to be sent off the node, whether to another replica, a backup
+// or the archive. An existing file is used if it is recent enough. Otherwise the Store writes a
+// temporary file, which is deleted when it is closed.
 
-// pathOf returns the path of a group's snapshot at an index.
+// pathOf returns the path of a group's snapshot at the given index.
 func (s *Store) pathOf(group uint32, index uint64) string {
 	return filepath.Join(s.path, snapshot.FileName(group, index))
 }
 
-// open opens an existing snapshot. Of its Info, only Meta and Bytes are set.
+// open opens an existing snapshot. Only the Meta and Bytes fields of the returned Info are set.
 func (s *Store) open(path string) (io.ReadCloser, snapshot.Info, error) {
 	file, size, m, err := snapshot.OpenForSend(s.FS, path)
 	return file, snapshot.Info{Meta: m, Bytes: size}, err
 }
 
-// openForReplica opens a snapshot of the group from which a log that begins at index first can continue.
+// openForReplica opens a snapshot of the group whose index is at least first, so that the receiver
+// can continue from a log that begins at that index.
 func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) (io.ReadCloser, snapshot.Info, error) {
 	infos, err := snapshot.ListGroup(s.FS, s.path, group)
 	if err != nil {
@@ -62,23 +64,24 @@ func (s *Store) writeTemporary(
 	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.forView())
 }
 
-// OpenForBackup returns a file with the state of a partition at m.Index, which entries must have.
+// OpenForBackup opens a snapshot of a partition at m.Index. If there is no such file, it writes a
+// temporary one from entries, which must supply the partition's state at that index.
 func (s *Store) OpenForBackup(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
 	if newest := s.Newest(m.Group); newest != 0 && newest == m.Index {
-		if file, info, err := s.open(s.pathOf(m.Group, newest)); err == nil { // or it was just pruned
+		if file, info, err := s.open(s.pathOf(m.Group, newest)); err == nil { // may have just been pruned
 			return file, info, nil
 		}
 	}
-	if err := s.log.Sync(ctx); err != nil { // a power cut must not undo a write that a backup has
+	if err := s.log.Sync(ctx); err != nil { // a power failure must not undo a write that is in a backup
 		return nil, snapshot.Info{}, err
 	}
 	return s.writeTemporary(ctx, m, entries)
 }
 
-// VerifyNewest checks the whole file of p's newest snapshot, and describes it. It first writes a snapshot if the
-// newest one has an index below atLeast.
+// VerifyNewest verifies the entire file of p's newest snapshot and returns its description. If that
+// snapshot's index is below atLeast, it writes a new snapshot first.
 func (s *Store) VerifyNewest(ctx context.Context, p *partition.Partition, atLeast uint64) (snapshot.Info, error) {
 	group := partition.GroupID(p.Number)
 	if s.Newest(group) < atLeast {

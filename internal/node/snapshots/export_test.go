@@ -20,7 +20,8 @@ func TestStore_BackupIsNotOlderThanItsBeginning(t *testing.T) {
 			t.Errorf("the backup at index %d is a snapshot at index %d", index, info.Index)
 		}
 	}
-	// The partition has no snapshot, then a current one, then an old one, and a current one again.
+	// The four checks cover a partition with no snapshot, a current snapshot, an outdated snapshot,
+	// and a current snapshot again.
 	for index := uint64(1); index <= 2; index++ {
 		put(t, s.Partitions, "key", "value")
 		wantBackupAt(index)

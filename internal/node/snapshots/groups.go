@@ -16,30 +16,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// LostReplicas knows the replicas that this node no longer runs.
+// LostReplicas describes the corrupt and removed replicas that this node no longer runs.
 type LostReplicas interface {
-	// IsDamaged reports whether a group's replica is in quarantine. Its files must not change.
+	// IsCorrupt reports whether a group's replica is quarantined, in which case its files must not
+	// be modified.
 	IsDamaged(group uint32) bool
-	// Records returns the log records that prove the removal of replicas. It leaves out the groups for which runs
-	// is true, because these have a later replica.
+	// Records returns the log records that document the removal of replicas. It omits the groups
+	// for which runs returns true, because those have a newer replica.
 	Records(runs func(group uint32) bool) []wal.Record
 }
 
-// ClusterParts are what a Scheduler needs on a node that can have peers.
+// ClusterParts holds the additional dependencies of a Scheduler on a node that can have peers.
 type ClusterParts struct {
 	Loop    *raftgroup.Loop
 	Network *peers.Network
 	Lost    LostReplicas
 }
 
-// localGroups are the replicas on this node, as the truncator needs them.
+// localGroups implements truncatedGroups for the replicas on this node.
 type localGroups struct {
 	store   *Store
-	cluster *ClusterParts // nil: the node cannot have peers, and has no meta group
+	cluster *ClusterParts // nil if the node cannot have peers and so has no meta group
 }
 
-// list returns the groups that need snapshots, in ascending order. It leaves out damaged and halted replicas,
-// so their snapshots and their part of the log stay as they are.
+// list returns the groups that need snapshots, in ascending order. It omits corrupt and halted
+// replicas, so that their snapshots and their part of the log are left untouched.
 func (g *localGroups) list() (groups []uint32) {
 	if g.cluster != nil {
 		groups = append(groups, 0)
@@ -52,8 +53,9 @@ func (g *localGroups) list() (groups []uint32) {
 	return slices.DeleteFunc(groups, g.store.Dir.IsHalted)
 }
 
-// idle reports whether a group's newest snapshot contains all its data. index is the group's last applied index.
-// hasPeers means that the group has other replicas, which can send another snapshot.
+// idle reports whether a group's newest snapshot contains all of its data. It also returns the
+// group's last applied index, and whether the group has other replicas that could supply a
+// snapshot.
 func (g *localGroups) idle(group uint32) (index uint64, hasPeers, idle bool) {
 	if group == 0 {
 		state, _ := g.store.Meta.SnapshotState()
@@ -66,7 +68,7 @@ func (g *localGroups) idle(group uint32) (index uint64, hasPeers, idle bool) {
 	return index, hasPeers, index == g.store.Newest(group)
 }
 
-// writeSnapshot writes a snapshot of a group, unless the newest one contains all its data.
+// writeSnapshot writes a snapshot of a group, unless its newest snapshot is up to date.
 func (g *localGroups) writeSnapshot(ctx context.Context, group uint32) (bytes int64, err error) {
 	if group == 0 {
 		return 0, g.store.WriteMeta(ctx)
@@ -74,8 +76,9 @@ func (g *localGroups) writeSnapshot(ctx context.Context, group uint32) (bytes in
 	return g.store.Write(ctx, g.store.Partitions.OfGroup(group))
 }
 
-// recordStates appends the records again that must survive a truncation, and syncs them: the hard states of Raft
-// groups, and the removals of replicas. pos is a position before them, so no record after pos may be deleted.
+// recordStates appends and syncs fresh copies of the records that must survive truncation, namely
+// the Raft hard states and the replica removals. It returns a position that precedes these copies.
+// No record after that position may be deleted.
 func (g *localGroups) recordStates(ctx context.Context) (pos uint64, err error) {
 	if g.cluster == nil {
 		return math.MaxUint64, nil // standalone partitions have no hard states
@@ -98,12 +101,12 @@ func (g *localGroups) recordStates(ctx context.Context) (pos uint64, err error) 
 	return pos, g.store.log.Sync(ctx)
 }
 
-// appendEmpty appends an entry without effect to an idle group, and then writes a snapshot. It returns
-// errCannotAppend if the meta group has no majority.
+// appendEmpty appends a no-op entry to an idle group and then writes a snapshot. It returns
+// errCannotAppend if the group is the meta group and has no majority.
 func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int64, err error) {
 	logger := g.store.Logger
 	if group == 0 {
-		// This repeats the node's entry in the meta state, so it changes nothing.
+		// Proposing this node's current member entry again is a no-op.
 		op := &meta.UpdateMember{Node: g.cluster.Network.Describe()}
 		if _, err := g.store.Meta.TryPropose(ctx, op); err != nil {
 			logger.Debug("the log cannot be truncated further now", "err", err)
@@ -113,7 +116,7 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 	}
 	p := g.store.Partitions.OfGroup(group)
 	if len(p.Replicas()) > 1 || !p.Leads() {
-		return 0, nil // a replica with peers has already given up its log: see truncator.releaseIdle
+		return 0, nil // a replica with peers has already released its log; see truncator.releaseIdle
 	}
 	entry := command.AppendClock(command.Begin(nil))
 	err = g.store.Partitions.Writer.SubmitAndWait(ctx, partition.Part{Partition: p, Entry: entry, Internal: true})

@@ -24,7 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// newSet returns two ready standalone partitions.
+// newSet returns a set of two standalone partitions that are ready to accept writes.
 func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
@@ -39,7 +39,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	return set
 }
 
-// put sets a key in partition 0, whatever its slot is.
+// put writes a key to partition 0, regardless of the key's slot.
 func put(t *testing.T, set *partition.Set, key, value string) {
 	t.Helper()
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
@@ -53,7 +53,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// newStore returns a Store for new partitions and a log on a disk in memory.
+// newStore returns a Store for two empty partitions, together with its options and its log. All
+// files are on an in-memory file system.
 func newStore(t *testing.T) (*Store, StoreOptions, *wal.Log) {
 	o := StoreOptions{
 		FS: vfs.NewMem(), Memory: store.NewMemory(0), Sideloaded: sideload.New(), Keep: 2, Clock: time.Now,
@@ -73,14 +74,14 @@ func newStore(t *testing.T) (*Store, StoreOptions, *wal.Log) {
 	return NewStore(o), o, log
 }
 
-// begunStore is newStore after Begin.
+// startedStore returns a new Store on which Begin has already been called.
 func begunStore(t *testing.T) *Store {
 	s, _, log := newStore(t)
 	s.Begin(log, nil, 0)
 	return s
 }
 
-// indexesOnDisk returns the indexes of the snapshots of partition 0, newest first.
+// indexesOnDisk returns the log indexes of partition 0's snapshot files, newest first.
 func indexesOnDisk(t *testing.T, s *Store) (indexes []uint64) {
 	infos, err := snapshot.ListGroup(s.FS, s.path, 1)
 	check(t, err)

@@ -16,27 +16,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// Offered snapshots. A node that has missed a split is a voter of the new partition, but has no replica of it.
-// Usually the new partition's leader sends it a snapshot. But if another of three nodes is lost first, no leader can
-// be elected. So a replica without a leader offers its newest snapshot to the other voters, and a node that never had
-// its replica starts from that snapshot. A snapshot has only committed entries, so the result is the same as if the
-// node had applied the split and these entries itself.
+// This file lets a replica offer a snapshot when its group has no leader.
+//
+// A node that missed a split is a voter in the new partition, but has no replica of it. Normally
+// the new partition's leader sends it a snapshot. However, if one of the other two voters fails
+// first, no leader can be elected. A leaderless replica therefore offers its newest snapshot to the
+// other voters, and a node that never created its replica starts from that snapshot. This is safe
+// because a snapshot contains only committed entries, so the result is the same as if the node had
+// applied the split and those entries itself.
 
 const (
-	// offerTerm in the header of a snapshot marks it as offered. No leader has this term.
+	// offerTerm is the term in a transferHeader that marks the snapshot as an offer. No leader can
+	// have this term.
 	offerTerm = 0
-	// offerAfter is the time without a leader before each offer: more than an election takes.
+	// offerAfter is how long a group must be without a leader before each offer. It is longer than
+	// an election takes.
 	offerAfter = 2 * time.Second
 )
 
-// offerState belongs to the offers of one partition.
+// offerState tracks the snapshot offers for one partition.
 type offerState struct {
-	quietSince time.Time // when the replica last had a leader or made an offer; only the Raft loop uses it
+	// quietSince is when the replica last had a leader or made an offer. Only the Raft loop
+	// accesses it.
+	quietSince time.Time
 	inFlight   atomic.Int32
 }
 
-// Offer offers a snapshot of a partition that was split off, if it has had no leader for two seconds. Call it
-// regularly, on the Raft loop.
+// Offer offers a snapshot of a partition that was created by a split to the other voters, if the
+// partition has had no leader for offerAfter. It must be called regularly on the Raft loop.
 func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
 	state := &s.offers[st.Group]
 	readable := s.store.Partitions.OfGroup(st.Group).Raft().Readable()
@@ -55,21 +62,24 @@ func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
 		state.inFlight.Add(1)
 		s.Go(func() {
 			defer state.inFlight.Add(-1)
-			if err := s.send(what); err != nil { // this is usual, because most nodes have their replica
+			if err := s.send(what); err != nil { // expected, since most nodes already have the replica
 				s.store.Logger.Debug("an offered snapshot was not taken", "group", what.Group, "to", r.Node, "err", err)
 			}
 		})
 	}
 }
 
-// errLoaded prevents the publication of an offered snapshot that is in the table.
+// errLoaded signals that an offered snapshot was loaded successfully. It is returned as an error to
+// keep the file from being published.
 var errLoaded = errors.New("the snapshot is loaded")
 
-// ReceiveOffer starts the replica with this id from an offered snapshot, if this node lacks that replica.
+// ReceiveOffer starts the replica with the given ID from an offered snapshot, provided that this
+// node does not have the replica yet.
 //
-// The offered file is not kept, because it may have snapshot.Meta.Raft set. After a crash before the replica's first
-// hard state, recovery would treat such a file as proof of lost votes, and refuse to start. So the node writes its
-// own first snapshot, as after a split.
+// The offered file is not kept, because it may have snapshot.Meta.Raft set. If the node crashed
+// before writing the replica's first hard state, recovery would take such a file as evidence of
+// lost votes and fail to start. Instead, the node writes its own first snapshot, as it does after a
+// split.
 func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
 	if group == 0 || uint64(group) >= uint64(len(r.store.groups)) {
 		return r.unwantedError(group, id)
@@ -101,11 +111,13 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	if !reserved {
 		return err
 	}
-	if !errors.Is(err, errLoaded) { // the parent may already rely on the reservation; a restart undoes it
+	// The failure is fatal, because the parent partition may already rely on the reservation, and
+	// only a restart can undo it.
+	if !errors.Is(err, errLoaded) {
 		r.Fatal("begin a new partition", fmt.Errorf("offered snapshot of partition %d: %w", p.Number, err))
 		return err
 	}
-	r.store.SetNewest(group, 0) // load has counted the offered file
+	r.store.SetNewest(group, 0) // load recorded the offered file, which is not kept
 	if !r.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
 		return nodeapi.ErrClosed
 	}
@@ -114,8 +126,9 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	return nil
 }
 
-// hasRoomForOffer reports whether the container can hold this many more bytes, and logs a refusal. The memory limit
-// does not apply, because the partition may have no other way to a majority.
+// offerFits reports whether the container has enough memory for the given number of additional
+// bytes, and logs a warning if not. It ignores the node's memory limit, because accepting the offer
+// may be the partition's only way to regain a majority.
 func (r *Receiver) hasRoomForOffer(p *partition.Partition, bytes int64) bool {
 	budget := r.store.Memory.Budget()
 	if budget.Used()+bytes <= budget.Size() {
@@ -126,8 +139,8 @@ func (r *Receiver) hasRoomForOffer(p *partition.Partition, bytes int64) bool {
 	return false
 }
 
-// reserve ensures that neither the split nor a leader creates the replica too. It returns false if
-// one of them was first.
+// reserve claims the replica for an offered snapshot, so that it is not also created by the split
+// or by a message from a leader. It returns false if one of those has already created it.
 func (r *Receiver) reserve(group uint32, id uint64) bool {
 	lacks := false
 	return r.Loop.DoAndWait(func() {

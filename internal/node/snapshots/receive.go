@@ -24,17 +24,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Splitter is what a Receiver needs of the splits of partitions.
+// Splitter is the interface through which a Receiver coordinates with partition splits.
 type Splitter interface {
-	// AddSplit adds a partition to the table of slots, unless the table has it.
+	// AddSplit adds a new partition to the slot table if it is not already there.
 	AddSplit(command.Split)
-	// StopCopy ends the copying of keys to a new partition, and waits for that.
+	// StopCopy cancels the copying of keys into a new partition and waits until it has stopped.
 	StopCopy(into int)
-	// Misses reports whether this node should have the replica with this id of a partition that was split off, and
-	// has never started it. It is called on the Raft loop.
+	// Misses reports whether this node should have the replica with the given ID in a partition
+	// that was created by a split, but has never started it. It is called on the Raft loop.
 	Misses(group uint32, id uint64) bool
-	// Adopt writes the first snapshot of a new partition, and starts its replica. It returns false if the node
-	// closes.
+	// Adopt writes the first snapshot of a new partition and starts its replica. It returns false
+	// if the node is shutting down.
 	Adopt(p *partition.Partition, hard raftgroup.HardState) bool
 }
 
@@ -42,20 +42,22 @@ type Splitter interface {
 type ReceiverOptions struct {
 	Loop      *raftgroup.Loop
 	Splitter  Splitter
-	Clock     *monoclock.Clock   // must not stay behind the timestamp of an installed snapshot
-	Installed func(group uint32) // is called on the Raft loop, because the group may have a new configuration
-	Context   context.Context    // ends when the node closes
-	Go        func(func())       // starts a goroutine for which the node waits when it closes
+	Clock     *monoclock.Clock   // advanced to the timestamp of each installed snapshot
+	Installed func(group uint32) // called on the Raft loop, since the configuration may have changed
+	Context   context.Context    // canceled when the node shuts down
+	Go        func(func())       // starts a goroutine that the node waits for at shutdown
 	Fatal     func(doing string, err error)
 }
 
-// Receiver stores the snapshots that other nodes send, and loads them into the tables.
+// Receiver stores the snapshots that other nodes send and loads them into the partitions' tables.
 type Receiver struct {
 	ReceiverOptions
 	store *Store
-	// accepted has the snapshots that a group has accepted, and will install next. Only the Raft loop uses it.
+	// accepted holds, by group, the snapshot that Raft has accepted and will install next. Only the
+	// Raft loop accesses it.
 	accepted map[uint32]snapshot.Info
-	// announced has the size in the last RoomRequest of each group, until its snapshot arrives.
+	// announced holds, by group, the size from the last MemoryRequest until the corresponding
+	// snapshot arrives.
 	announced []atomic.Int64
 	loading   []atomic.Pointer[loadProgress] // by group; nil unless a snapshot is being installed
 	reserving longlock.Mutex                 // held by reserveMemory
@@ -63,7 +65,7 @@ type Receiver struct {
 	received, failed, receivedBytes, installed atomic.Uint64
 }
 
-// NewReceiver returns the Receiver of a node with a data directory.
+// NewReceiver returns a Receiver. The node must have a data directory.
 func NewReceiver(files *Store, o ReceiverOptions) *Receiver {
 	return &Receiver{
 		ReceiverOptions: o, store: files, accepted: map[uint32]snapshot.Info{},
@@ -72,13 +74,13 @@ func NewReceiver(files *Store, o ReceiverOptions) *Receiver {
 	}
 }
 
-// loadProgress counts the bytes of keys and values of a snapshot that is being loaded.
+// loadProgress tracks how many bytes of keys and values have been loaded from a snapshot.
 type loadProgress struct {
 	done  atomic.Int64
 	total int64
 }
 
-// Loading returns the partitions whose received snapshots are being loaded.
+// Loading returns the progress of each partition that is loading a received snapshot.
 func (r *Receiver) Loading() (list []wire.LoadStatus) {
 	for number := range r.loading[1:] {
 		if p := r.loading[partition.GroupID(number)].Load(); p != nil {
@@ -89,8 +91,9 @@ func (r *Receiver) Loading() (list []wire.LoadStatus) {
 	return list
 }
 
-// Receive is the peers.SnapshotHandler of a node. It puts the file in place only if the replica needs it. The
-// replica cannot be dropped between that decision and the rename, so no file of a removed replica remains.
+// Receive is the node's peers.SnapshotHandler. It writes the incoming snapshot to disk, publishes
+// the file only if the replica needs it, and passes it to the Raft group. The replica cannot be
+// dropped between that check and the rename, so a removed replica never leaves a file behind.
 func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
 	var h transferHeader
 	if read, _ := binary.Decode(header, binary.LittleEndian, &h); read == 0 || read != len(header) {
@@ -127,21 +130,25 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			return err
 		}
 		if h.Group > 0 {
-			// A start will not replay the entries before this snapshot.
+			// Seal the change log, because recovery will no longer replay the entries before this
+			// snapshot.
 			r.store.Partitions.OfGroup(h.Group).Track().Seal(ctx)
 		}
-		// The snapshot may need the memory that the last entries of other groups have freed. Recovery applies
-		// those entries only if the log shows that they are committed.
+		// The snapshot may fit only because recent entries in other groups have freed memory.
+		// Record the current commit indexes, because recovery applies those entries only if the log
+		// shows that they are committed.
 		r.Loop.DoAndWait(func() { err = r.Loop.Record(r.Loop.Host().StateRecords()...) })
 		if err != nil {
 			return err
 		}
-		// The replica's first hard state was appended before the Raft loop answered. It must be durable now:
-		// recovery takes a snapshot of a Raft group without a hard state as proof of lost votes.
+		// The replica's first hard state was appended before the Raft loop returned, and must be
+		// durable before the file is published. Recovery treats a Raft group that has a snapshot
+		// but no hard state as having lost its votes.
 		return r.store.log.Sync(ctx)
 	})
 	if errors.Is(err, errUpToDate) {
-		// After a success the leader continues behind the snapshot. After an error it would send the same one again.
+		// Report success, so that the leader continues with the entries after the snapshot. An
+		// error would make it send the same snapshot again.
 		return nil
 	}
 	if err != nil {
@@ -153,7 +160,7 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 	taken := false
 	r.Loop.DoAndWait(func() {
 		taken = r.Loop.Host().SnapshotArrived(from, h.Group, h.To, h.From, h.Term, info.Index, info.Term, conf)
-		if taken { // not earlier, because another snapshot may be about to be installed
+		if taken { // record it only now, because another snapshot may be about to be installed
 			r.accepted[h.Group] = info
 		}
 	})
@@ -163,8 +170,8 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 	return nil
 }
 
-// save writes a snapshot of a group to disk and checks it. It puts the file in place unless beforePublish returns
-// an error.
+// save writes a group's incoming snapshot to disk and verifies it. It then publishes the file,
+// unless beforePublish returns an error.
 func (r *Receiver) save(
 	ctx context.Context,
 	group uint32,
@@ -187,16 +194,16 @@ func (r *Receiver) save(
 		snapshot.ReceiveOptions{DutyCycle: snapshot.NewDutyCycle(time.Now), BeforePublish: beforePublish})
 }
 
-// errUpToDate means that the replica already has everything in the snapshot. The leader's information about it
-// was outdated.
+// errUpToDate means that the replica already has everything in the snapshot, because the leader
+// acted on outdated information.
 var errUpToDate = errors.New("the replica has all of it already")
 
-// checkWanted returns an error if a snapshot up to index is not useful for the replica here, or cannot be used
-// yet. It cannot be used while records wait for disk space, because they may contain state that must be on
-// disk first.
+// checkWanted returns an error if the local replica does not need a snapshot at index, or cannot
+// use it yet. A snapshot cannot be used while log records are waiting for disk space, because those
+// records may contain state that must reach the disk first.
 func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
 	self := r.store.Dir.Node
-	err := r.unwantedError(h.Group, h.To) // also if the Raft loop has ended
+	err := r.unwantedError(h.Group, h.To) // also returned if the Raft loop has stopped
 	r.Loop.DoAndWait(func() {
 		st, ok := r.Loop.Host().Status(h.Group)
 		running := ok && st.Replica == h.To && !st.Halted
@@ -222,7 +229,7 @@ func (r *Receiver) unwantedError(group uint32, to uint64) error {
 		to, group, r.store.Dir.Node)
 }
 
-// groupOf returns the state of the Raft group in a snapshot.
+// groupOf decodes the state of the Raft group from a snapshot's metadata.
 func groupOf(m snapshot.Meta) (*statemachine.Group, error) {
 	if m.Group > 0 {
 		return partition.RestoreGroup(nil, m)
@@ -231,8 +238,8 @@ func groupOf(m snapshot.Meta) (*statemachine.Group, error) {
 	return g, err
 }
 
-// Install loads an accepted snapshot in the background, and then reports that to the Raft group. Call it on the
-// Raft loop.
+// Install loads an accepted snapshot in the background, and notifies the Raft group when it is
+// done. It must run on the Raft loop.
 func (r *Receiver) Install(in raftgroup.Install) {
 	info := r.accepted[in.Group]
 	delete(r.accepted, in.Group)
@@ -262,7 +269,8 @@ func (r *Receiver) Install(in raftgroup.Install) {
 	})
 }
 
-// load replaces the state of a replica with that of a snapshot file. It adds the loaded bytes to done.
+// load replaces a replica's state with the contents of a snapshot file. It adds the number of bytes
+// loaded to done as it proceeds.
 func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	s := r.store
 	m := info.Meta
@@ -272,7 +280,7 @@ func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	}
 	p := s.Partitions.OfGroup(m.Group)
 	err := p.Replace(m, func() error {
-		// The load cannot be cancelled, because the table must not stay half loaded.
+		// The load cannot be canceled, because the table must not be left partially loaded.
 		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), r.loadWithinBudget(p.Table, done))
 		_, err := snapshot.Load(vfs.WaitingForDescriptors(r.Context, s.FS), info.Path,
 			func(snapshot.Meta) (snapshot.Sink, error) { return put, nil })
@@ -293,7 +301,7 @@ func (r *Receiver) load(info snapshot.Info, done *atomic.Int64) error {
 	return nil
 }
 
-// AddStats adds the snapshots that were received.
+// AddStats fills in the statistics for received snapshots.
 func (r *Receiver) AddStats(to *stats.Transfers) {
 	to.Received = r.received.Load()
 	to.ReceiveFailed = r.failed.Load()

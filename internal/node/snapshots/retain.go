@@ -8,11 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A replica that lags catches up from its leader's log on disk, and a replica that receives a snapshot needs the log
-// from that snapshot on. So a truncation keeps the part of the log that other replicas still need, up to a limit.
-// The meta group does not count: its snapshot is small, and every node is a member of it.
+// This file retains log segments for the benefit of other replicas.
+//
+// A lagging replica catches up from its leader's on-disk log, and a replica that is receiving a
+// snapshot needs the log from that snapshot onward. Truncation therefore retains the part of the
+// log that other replicas still need, up to a limit. The meta group is excluded, because its
+// snapshot is small and every node is a member.
 
-// retention says for which replicas a truncation keeps the log. A higher value keeps less.
+// retention specifies the replicas for which truncation retains the log. Higher values retain less.
 type retention int
 
 const (
@@ -21,11 +24,13 @@ const (
 	forNobody                          // BGREWRITEAOF, which must erase old values
 )
 
-// minRetainedBytes is the lowest limit for the retained log on a large disk.
+// minRetainedBytes is the minimum default limit on the retained log, provided that the disk is
+// large enough.
 const minRetainedBytes = 1 << 30
 
-// retainedBytes returns how much of the end of the log may be kept for other replicas. Twice the data covers the
-// writes during a snapshot transfer, even if they are faster than the transfer. Beyond that, a snapshot is cheaper.
+// retainedBytes returns the maximum size of the log tail that may be retained for other replicas.
+// Twice the data size is enough to cover the writes that arrive during a snapshot transfer, even if
+// they outpace the transfer. Beyond that, sending a snapshot is cheaper than replaying the log.
 func (s *Scheduler) retainedBytes() int64 {
 	if s.logFull() {
 		return 0
@@ -38,8 +43,8 @@ func (s *Scheduler) retainedBytes() int64 {
 	return limit
 }
 
-// retain protects the log that other replicas need from the next truncation. marks are the low watermarks of that
-// truncation. Call finish afterwards.
+// retain protects the part of the log that other replicas need from the next truncation, whose low
+// watermarks are given by marks. The caller must call finish after the truncation.
 func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func()) {
 	if s.Cluster == nil {
 		return func() {}
@@ -56,16 +61,18 @@ func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func
 				needed[group] = after
 				upTo = min(upTo, after)
 			}
-			if mode != forAllMembers { // the effect of a command must not depend on where the segments end
+			if mode != forAllMembers { // a command's effect must not depend on segment boundaries
 				host.LogTruncated(group, upTo)
 			}
 		})
 	})
 	from := wal.Position(math.MaxUint64)
 	for group, after := range needed {
-		at, ok := log.Locate(group, after) // a restart needs the term of this entry
+		at, ok := log.Locate(group, after) // this entry's term is needed after a restart
 		if !ok {
-			at, _ = log.Locate(group, after+1) // if this one is gone too, other replicas may need the later ones
+			// Try the next entry. If that is gone too, other replicas may still need the later
+			// ones.
+			at, _ = log.Locate(group, after+1)
 		}
 		from = min(from, at)
 	}

@@ -17,31 +17,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A snapshot must fit into the memory of its receiver (see memory.Intake). So the leader first sends the size
-// of the partition, and writes and sends the file only if the follower agrees.
+// This file ensures that a snapshot fits in the receiver's memory (see memory.FollowerAdmission).
+// The leader first announces the partition's size, and writes and sends the file only if the
+// follower agrees.
 //
-// A leader also offers snapshots that Raft does not need. Suppose that the data grew to 10 GiB while a follower
-// with 2 GiB was away, and was then deleted. That follower could never get through the log.
+// A leader also offers snapshots that Raft does not strictly need. Suppose that the data grew to 10
+// GiB and was then deleted again while a follower with 2 GiB of memory was down. That follower
+// could never catch up by applying the log, but it can install a snapshot of the current data.
 
-// RoomRequest is the body of peers.CallSnapshotRoom, as JSON.
+// MemoryRequest is the JSON body of peers.CallSnapshotMemory. It asks a follower whether it can
+// accept a snapshot.
 type RoomRequest struct {
 	Group    uint32 `json:"group"`
-	Bytes    int64  `json:"bytes"`    // of the leader's table: store.Stats.Data
-	Optional bool   `json:"optional"` // the leader still has the entries that the follower lacks
+	Bytes    int64  `json:"bytes"`    // size of the leader's table (store.Stats.Data)
+	Optional bool   `json:"optional"` // set if the follower could also catch up from the log
 }
 
-// roomReply is the answer to a RoomRequest.
+// memoryReply is the reply to a MemoryRequest.
 type roomReply struct {
-	Send  bool `json:"send"`
-	Fresh bool `json:"fresh"` // an existing file may be too large, because it has keys that were deleted since
+	Send bool `json:"send"`
+	// Fresh requests a new snapshot, because an existing file may be too large if keys were deleted
+	// since it was written.
+	Fresh bool `json:"fresh"`
 }
 
-// sendIfItFits sends a snapshot, or returns memory.ErrNoRoom if the follower declines it.
+// sendIfItFits sends a snapshot if the follower accepts it, and returns memory.ErrDoesNotFit
+// otherwise.
 func (s *Sender) sendIfItFits(what raftgroup.SendSnapshot, optional bool) error {
 	if what.Group == raftgroup.MetaGroup {
 		return s.send(what)
 	}
-	// A follower that does not reply gets the snapshots that Raft needs.
+	// If the follower does not reply, send the snapshot only if Raft needs it.
 	reply := roomReply{Send: !optional}
 	p := s.store.Partitions.OfGroup(what.Group)
 	if !p.Stalled() {
@@ -59,8 +65,8 @@ func (s *Sender) sendIfItFits(what raftgroup.SendSnapshot, optional bool) error 
 	return s.send(what)
 }
 
-// OfferCatchUp offers a snapshot to the stuck followers of a partition that this node leads, about once a second.
-// Call it regularly, on the Raft loop.
+// OfferCatchUp offers a snapshot, about once a second, to the stuck followers of a partition that
+// this node leads. It must be called regularly on the Raft loop.
 func (s *Sender) OfferCatchUp(st *raftgroup.Status) {
 	inFlight := &s.offers[st.Group].inFlight
 	if inFlight.Load() > 0 {
@@ -83,7 +89,7 @@ func (s *Sender) OfferCatchUp(st *raftgroup.Status) {
 	})
 }
 
-// HandleRoom answers peers.CallSnapshotRoom.
+// HandleMemoryRequest handles peers.CallSnapshotMemory.
 func (r *Receiver) HandleRoom(_ context.Context, request *RoomRequest) (any, error) {
 	partitions := r.store.Partitions
 	isPartition := request.Group > 0 && uint64(request.Group) <= uint64(len(partitions.Partitions()))
@@ -92,7 +98,7 @@ func (r *Receiver) HandleRoom(_ context.Context, request *RoomRequest) (any, err
 	}
 	paused := partitions.Limiter.Intake.Paused()
 	if request.Optional && !paused {
-		return roomReply{}, nil // a snapshot does not help with a bad disk
+		return roomReply{}, nil // stuck for another reason, such as a bad disk
 	}
 	isNew := !partitions.OfGroup(request.Group).Raft().Readable()
 	if isNew && partitions.Limiter.EvictsFor(request.Bytes) {
@@ -105,7 +111,8 @@ func (r *Receiver) HandleRoom(_ context.Context, request *RoomRequest) (any, err
 	return roomReply{Send: true, Fresh: paused}, nil
 }
 
-// admit is memory.Intake.AdmitCommitted for a snapshot whose data needs this many bytes.
+// admit is like memory.FollowerAdmission.AdmitCommitted, but for replacing a group's data with a
+// snapshot that needs the given number of bytes.
 func (r *Receiver) admit(group uint32, bytes int64) error {
 	intake := r.store.Partitions.Limiter.Intake
 	p := r.store.Partitions.OfGroup(group)
@@ -116,8 +123,9 @@ func (r *Receiver) admit(group uint32, bytes int64) error {
 		return wal.ErrBusy
 	}
 	current := p.Table.Stats().Data
-	// A snapshot that needs no more memory is harmless. But a paused node would need another one after
-	// each write, so it takes only those that free a good part.
+	// A snapshot that needs no additional memory is harmless. A paused node, however, would then
+	// need another snapshot after every write, so it treats a snapshot as harmless only if it frees
+	// at least 1/16 of the current size.
 	harmless := current
 	if intake.Paused() {
 		harmless -= current / 16
@@ -128,11 +136,11 @@ func (r *Receiver) admit(group uint32, bytes int64) error {
 	return intake.AdmitCommitted(bytes - current)
 }
 
-// reservePause is the time between two attempts to reserve memory for a snapshot.
+// reservePause is the polling interval while waiting for memory to be reserved or freed.
 const reservePause = 10 * time.Millisecond
 
-// reserveMemory reserves the memory for a received snapshot, and returns the number of bytes. It waits if
-// the decision depends on other snapshots that are being loaded.
+// reserveMemory reserves memory for a received snapshot and returns the number of bytes reserved.
+// If the outcome depends on other snapshots that are still being loaded, it waits for them.
 func (r *Receiver) reserveMemory(ctx context.Context, info snapshot.Info) (bytes int64, err error) {
 	intake := r.store.Partitions.Limiter.Intake
 	if info.Group == raftgroup.MetaGroup || !intake.Limited() {
@@ -153,7 +161,8 @@ func (r *Receiver) reserveMemory(ctx context.Context, info snapshot.Info) (bytes
 	return bytes, nil
 }
 
-// releaseMemory ends a reservation in the background, when the replica has installed or dropped the snapshot.
+// releaseMemory releases a reservation in the background, once the replica has installed or
+// discarded the snapshot.
 func (r *Receiver) releaseMemory(group uint32, bytes int64) {
 	if bytes == 0 {
 		return
@@ -170,9 +179,11 @@ func (r *Receiver) releaseMemory(group uint32, bytes int64) {
 	})
 }
 
-// loadWithinBudget returns a sink that fills a cleared table no faster than its old content is freed. A view keeps that
-// content until it is written. The pauses are limited, because the memory may also belong to a split that waits for
-// this replica. The sink adds the bytes of all keys and values to done.
+// loadWithinBudget returns a sink that fills a cleared table no faster than the table's old
+// contents are freed. An open view of the table keeps the old contents in memory until the view has
+// been written out. The total waiting time is limited, because the memory may also be held by a
+// split that is itself waiting for this replica. The sink adds the size of every key and value to
+// done.
 func (r *Receiver) loadWithinBudget(table *store.Table, done *atomic.Int64) snapshot.Sink {
 	usage := r.store.Memory
 	timeLeft := 30 * time.Second

@@ -14,25 +14,29 @@ import (
 const (
 	// checkEvery is the interval at which the Scheduler checks the size of the log.
 	checkEvery = time.Second
-	// retryAfter is the pause after a failed round, because the disk may be full.
+	// retryAfter is the delay after a failed round. It is long because the disk may be full.
 	retryAfter = 30 * time.Second
-	// noSpaceRetryAfter is the pause after rounds that did not free enough space for the log.
+	// noSpaceRetryAfter is the delay after a series of rounds that did not free enough space for
+	// the log.
 	noSpaceRetryAfter = 5 * time.Second
-	// retryFreeBytes ends the pause after a full disk early, if so much more space is free than at the failure.
+	// retryFreeBytes is how much additional disk space must become free to cut short the delay
+	// after a round failed on a full disk.
 	retryFreeBytes = 1 << 20
 )
 
-// roundPause delays the next round of snapshots after rounds that have failed or have not helped.
+// roundPause implements the backoff after rounds that failed or did not free enough disk space.
 type roundPause struct {
-	keep      int                    // number of snapshots that each group keeps
-	freeBytes func() (uint64, error) // of the disk
+	keep      int                    // number of snapshots retained per group
+	freeBytes func() (uint64, error) // returns the free disk space
 
-	untilMs       int64
-	futileRounds  int    // number of rounds that did not help a log without space
-	freeAtFailure uint64 // free bytes when the last round failed on a full disk; math.MaxUint64 after other rounds
+	untilMs      int64
+	futileRounds int // consecutive rounds after which the log was still out of space
+	// freeAtFailure is the free disk space at the time the last round failed on a full disk. After
+	// any other outcome, it is math.MaxUint64.
+	freeAtFailure uint64
 }
 
-// over reports whether a round may start.
+// over reports whether the backoff has ended, so that a round may start.
 func (p *roundPause) over(nowMs int64) bool {
 	if nowMs >= p.untilMs {
 		return true
@@ -41,8 +45,9 @@ func (p *roundPause) over(nowMs int64) bool {
 	return err == nil && free > p.freeAtFailure && free-p.freeAtFailure >= retryFreeBytes
 }
 
-// roundEnded records the result of a round. again means that the next round should start immediately. A log on a full
-// disk may need as many rounds as there are kept snapshots, because it is truncated only up to the oldest of them.
+// roundEnded records the result of a round, and reports whether the next round should start
+// immediately. When the disk is full, freeing log space may take as many rounds as there are
+// retained snapshots, because the log is truncated only up to the oldest of them.
 func (p *roundPause) roundEnded(nowMs int64, err error, logFull bool) (again bool) {
 	p.futileRounds++
 	p.freeAtFailure = math.MaxUint64
@@ -50,7 +55,7 @@ func (p *roundPause) roundEnded(nowMs int64, err error, logFull bool) (again boo
 		p.freeAtFailure, _ = p.freeBytes()
 	}
 	switch {
-	case errors.Is(err, snapshot.ErrNoMemory): // closing the view has freed the memory
+	case errors.Is(err, snapshot.ErrNoMemory): // closing the view has already freed the memory
 		p.untilMs = nowMs + checkEvery.Milliseconds()
 	case err != nil:
 		p.untilMs = nowMs + retryAfter.Milliseconds()
@@ -63,8 +68,9 @@ func (p *roundPause) roundEnded(nowMs int64, err error, logFull bool) (again boo
 	return false
 }
 
-// LogHasGrown reports whether the log has grown since the last round by more than SchedulerOptions.LogBytes, and
-// by more than the size of the data. So snapshots write at most about as much as the log does.
+// LogHasGrown reports whether the log's growth since the last round exceeds both
+// SchedulerOptions.LogBytes and the size of the data. The second condition ensures that snapshots
+// do not write much more to disk than the log does.
 func (s *Scheduler) LogHasGrown() bool {
 	return s.LogBytes > 0 && s.store.growth.bytes(s.store.recordBytes()) > max(s.LogBytes, s.store.Memory.Data())
 }
@@ -75,7 +81,7 @@ func (s *Scheduler) logFull() bool {
 	return limited
 }
 
-// due reports whether a round should start without a request.
+// due reports whether an automatic round should start.
 func (s *Scheduler) due() bool {
 	now := s.store.Clock()
 	if (s.LogHasGrown() || s.logFull()) && s.pause.over(now.UnixMilli()) {
@@ -84,20 +90,22 @@ func (s *Scheduler) due() bool {
 	return s.store.recorder != nil && now.UnixMilli() >= s.pause.untilMs && s.changeLogNeedsSnapshots(now)
 }
 
-// gapRoundEvery is the least time between two rounds that follow a gap in the change log. A slow disk causes gaps,
-// so such rounds also take at most a tenth of the time.
+// gapRoundEvery is the minimum interval between rounds that are triggered by a gap in the change
+// log. Because a slow disk is one cause of gaps, these rounds are also limited to a tenth of the
+// elapsed time.
 const gapRoundEvery = 10 * time.Second
 
-// changeLogNeedsSnapshots reports whether the change log needs new base snapshots. It needs them after a gap,
-// because a restore cannot cross one. It also needs them regularly, because it can delete old records only up to a
-// base snapshot.
+// changeLogNeedsSnapshots reports whether the change log needs new base snapshots, from which a
+// restore can start. It needs them after a gap, because a restore cannot cross a gap. It also needs
+// them periodically, because it can delete old records only up to a base snapshot.
 func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	r := s.store.recorder
 	all := s.store.Partitions.Partitions()
 	changed := false
 	hasGap := false
 	for number, span := range changelog.NewestSpans(r.Spans()) {
-		if number < len(all) && all[number].Mode() != partition.ModeAbsent { // a stray file may have any number
+		// Check the partition number, because the span may come from a stray file.
+		if number < len(all) && all[number].Mode() != partition.ModeAbsent {
 			changed = changed || span.Last > s.store.Newest(partition.GroupID(number))
 			hasGap = hasGap || (span.Since == changelog.NoBaseSnapshot && span.Last > 0)
 		}
@@ -117,12 +125,14 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	return true
 }
 
-// stepBytes returns after how many bytes of log a round is due, given the space that the log and the change log share
-// and the bytes that a round writes. On a large disk, LogHasGrown starts a round earlier.
+// stepBytes returns the step, which is the amount of log growth after which the change log needs
+// another round. space is the disk space shared by the log and the change log, and round is the
+// number of bytes that a round writes. On a large disk, LogHasGrown triggers a round sooner.
 func stepBytes(space, round int64) int64 {
-	// Steps that are shorter than a round would fill the change log with snapshots. But the log and the change log
-	// each need space for three steps, beside the next round.
+	// A step smaller than a round would fill the change log with snapshots, so prefer a step of
+	// that size. However, the log and the change log must each fit three steps, in addition to the
+	// next round.
 	fitting := min(round, (space-round)/6)
-	// The last term limits the writes of snapshots on a disk that is too small.
+	// The last term limits how often snapshots are written on a disk that is too small.
 	return max(space/16, fitting, round/8)
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// Each case reports the results of some snapshot rounds to a roundPause, and then checks at which
+// times, and with how much free disk space, the next round may start.
 func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 	const free, ended = 10 << 20, 1000
 	retry := ended + retryAfter.Milliseconds()
@@ -21,7 +23,7 @@ func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 		name    string
 		rounds  []error
 		logFull bool
-		again   bool // after the last round
+		again   bool // expected result of the last roundEnded call
 		steps   []step
 	}{
 		{"after none", nil, false, false, []step{{0, free, true}}},

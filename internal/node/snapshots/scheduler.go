@@ -12,41 +12,42 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// ErrCancelled is the result of a round after Scheduler.Cancel.
+// ErrCanceled is the result of a round that was aborted by Scheduler.Cancel.
 var ErrCancelled = errors.New("the snapshot was cancelled")
 
 // SchedulerOptions configure a Scheduler.
 type SchedulerOptions struct {
-	Cluster  *ClusterParts // nil: the node cannot have peers
-	LogBytes int64         // growth of the log that starts a round; 0: growth starts none
-	// RetainBytes replaces the limit of the log that is kept for other replicas, unless it is zero: see retain.go.
+	Cluster  *ClusterParts // nil if the node cannot have peers
+	LogBytes int64         // log growth that triggers a round; 0 disables this trigger
+	// RetainBytes, if nonzero, overrides the limit on the log that is retained for other replicas.
+	// See retain.go.
 	RetainBytes int64
-	History     time.Duration // how long the change log is kept
+	History     time.Duration // retention period of the change log
 }
 
-// Scheduler runs rounds of snapshots, each of which ends with a truncation of the log. It starts a round on
-// request, when the log has grown, when the disk is full, and when the change log needs base snapshots. It
-// implements nodeapi.Snapshots.
+// Scheduler runs rounds, each of which writes snapshots and then truncates the log. A round starts
+// on request, when the log has grown enough, when the disk is full, or when the change log needs
+// base snapshots. Scheduler implements nodeapi.Snapshots.
 type Scheduler struct {
 	SchedulerOptions
 	store  *Store
 	groups *localGroups
 
-	// Only the goroutine of Run uses these.
+	// The following fields are accessed only by the goroutine that executes Run.
 	pause       roundPause
-	unchangedAt time.Time // the newest snapshots had all writes at this time
-	filledGapAt time.Time // start of the last round that followed a gap in the change log
+	unchangedAt time.Time // when the newest snapshots were last known to be up to date
+	filledGapAt time.Time // start of the last round triggered by a change log gap
 	roundTook   time.Duration
 
 	mu          sync.Mutex
 	status      stats.Snapshot     // guarded by mu
-	queued      []chan error       // guarded by mu; they get the result of the next round
+	queued      []chan error       // guarded by mu; waiters for the result of the next round
 	cancelRound context.CancelFunc // guarded by mu; nil between rounds
-	next        retention          // guarded by mu; of the next round, which erases if it is forNobody
+	next        retention          // guarded by mu; mode of the next round; forNobody also erases
 	closed      bool               // guarded by mu
 }
 
-// NewScheduler returns a Scheduler that queues requests until Run is called.
+// NewScheduler returns a Scheduler. Requests are queued until Run is called.
 func NewScheduler(files *Store, o SchedulerOptions) *Scheduler {
 	s := &Scheduler{
 		SchedulerOptions: o,
@@ -60,7 +61,8 @@ func NewScheduler(files *Store, o SchedulerOptions) *Scheduler {
 	return s
 }
 
-// truncator must be called after Store.Begin.
+// truncator returns a truncator that uses the given retention mode. It must not be called before
+// Store.Begin.
 func (s *Scheduler) truncator(mode retention) *truncator {
 	return &truncator{
 		groups: s.groups, files: s.store, log: s.store.log, growth: &s.store.growth, keep: s.store.Keep,
@@ -68,20 +70,24 @@ func (s *Scheduler) truncator(mode retention) *truncator {
 	}
 }
 
-// Truncate deletes the part of the log that the existing snapshots allow. The node calls it after recovery, because
-// it may have stopped in the middle of a round.
+// Truncate deletes the part of the log that the existing snapshots make redundant. The node calls
+// it after recovery, because the previous process may have stopped in the middle of a round.
 func (s *Scheduler) Truncate(ctx context.Context) error {
 	return s.truncator(forAllMembers).truncate(ctx, s.store.Keep)
 }
 
-// Start requests a snapshot of every group, and returns immediately. wait returns the result of a round that has
-// started after the call; call it at most once. The errors of Start match nodeapi.ErrNotPersistent or
-// nodeapi.ErrClosed. The round does not keep the log for absent members.
+// Start requests a snapshot of every group and returns immediately. The round does not retain the
+// log for absent members.
+//
+// The returned wait function, which may be called at most once, waits for a round that started
+// after the call to Start and returns its result. An error from Start itself matches
+// nodeapi.ErrNotPersistent or nodeapi.ErrClosed.
 func (s *Scheduler) Start() (wait func(context.Context) error, err error) {
 	return s.request(forPresentMembers)
 }
 
-// Erase requests a round that also removes deleted values from all files: see erase.go. Status has its result.
+// Erase requests a round that also erases deleted values from all files (see erase.go). It does not
+// wait for the round, whose result is available from Status.
 func (s *Scheduler) Erase() error {
 	_, err := s.request(forNobody)
 	return err
@@ -110,10 +116,10 @@ func (s *Scheduler) request(mode retention) (wait func(context.Context) error, e
 	}, nil
 }
 
-// Write is Start that waits for the result.
+// Write is like Start, but waits for the result.
 func (s *Scheduler) Write(ctx context.Context) error { return s.write(ctx, forPresentMembers) }
 
-// Checkpoint is Write, except that it keeps the log for absent members, as an automatic round does.
+// Checkpoint is like Write, but retains the log for absent members, as an automatic round does.
 func (s *Scheduler) Checkpoint(ctx context.Context) error { return s.write(ctx, forAllMembers) }
 
 func (s *Scheduler) write(ctx context.Context, mode retention) error {
@@ -124,8 +130,9 @@ func (s *Scheduler) write(ctx context.Context, mode retention) error {
 	return wait(ctx)
 }
 
-// Cancel ends the current round, and fails the requests for the next one. It reports whether there were any. Complete
-// snapshots stay. If the log is long, a round starts again after half a minute.
+// Cancel aborts the current round and fails all queued requests. It reports whether there was
+// anything to cancel. Snapshots that are already complete are kept. If the log is still too long,
+// an automatic round starts 30 seconds later.
 func (s *Scheduler) Cancel() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +148,7 @@ func (s *Scheduler) Cancel() bool {
 	return found
 }
 
-// Close fails all queued and future requests. Run must not be running.
+// Close fails all queued and future requests. It must not be called while Run is running.
 func (s *Scheduler) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +156,7 @@ func (s *Scheduler) Close() {
 	s.failQueued(nodeapi.ErrClosed)
 }
 
-// failQueued fails the requests for the next round. s.mu is held.
+// failQueued fails all queued requests with err. s.mu must be held.
 func (s *Scheduler) failQueued(err error) {
 	for _, done := range s.queued {
 		done <- err
@@ -159,8 +166,8 @@ func (s *Scheduler) failQueued(err error) {
 	s.next = forAllMembers
 }
 
-// Status returns the current state and the results of the last rounds. A requested round counts as running, even if
-// it has not started yet.
+// Status returns the current state and the results of recent rounds. A round that has been
+// requested is reported as running even if it has not started yet.
 func (s *Scheduler) Status() stats.Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,10 +177,11 @@ func (s *Scheduler) Status() stats.Snapshot {
 	return status
 }
 
-// Unsaved returns how many entries the readable replicas have applied since their newest snapshots.
+// Unsaved returns the number of entries that this node's readable replicas have applied since their
+// newest snapshots.
 func (s *Scheduler) Unsaved() (entries uint64) {
 	if !s.store.Partitions.Ready() {
-		return 0 // recovery uses the partitions without their locks
+		return 0 // recovery accesses the partitions without locking
 	}
 	for _, p := range s.store.Partitions.Present() {
 		if s.store.Partitions.Reader.HasReplica(p) {
@@ -184,7 +192,7 @@ func (s *Scheduler) Unsaved() (entries uint64) {
 	return entries
 }
 
-// Run executes rounds until ctx ends. Call it after Store.Begin.
+// Run executes rounds until ctx is done. It must not be called before Store.Begin.
 func (s *Scheduler) Run(ctx context.Context) {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
@@ -205,7 +213,8 @@ func (s *Scheduler) Run(ctx context.Context) {
 	}
 }
 
-// round executes one round, and gives its result to the requests that were queued at its start.
+// round executes one round and delivers the result to the requests that were queued when it
+// started.
 func (s *Scheduler) round(ctx context.Context) (err error) {
 	began := s.store.Clock()
 	roundCtx, cancel := context.WithCancel(ctx)
@@ -233,7 +242,8 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 	return err
 }
 
-// begin marks a round as running, and takes the queued requests.
+// begin marks a round as running. It dequeues and returns the waiting requests and their retention
+// mode.
 func (s *Scheduler) begin(cancel context.CancelFunc) (waiters []chan error, mode retention) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -253,7 +263,8 @@ func (s *Scheduler) setProgress(fraction float64) {
 	s.status.Progress = fraction
 }
 
-// finish records the result of a round. A round that was interrupted does not count as a failure.
+// finish records the result of a round. A round that was canceled or interrupted by shutdown is not
+// counted as a failure.
 func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// run starts a Scheduler that ends with the test.
+// run starts a Scheduler that stops when the test finishes.
 func run(t *testing.T, files *Store) *Scheduler {
 	s := NewScheduler(files, SchedulerOptions{})
 	var running sync.WaitGroup
@@ -38,7 +38,8 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 	if got := files.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
 		t.Errorf("low watermark %d, first segment %d", got, files.log.FirstSegment())
 	}
-	// The partition was idle in the second round, so it has got an empty entry and a second snapshot.
+	// The partition was idle in the second round, so the scheduler appended an empty entry in order
+	// to write a second snapshot.
 	if got := indexesOnDisk(t, files); !slices.Equal(got, []uint64{101, 100}) || s.Unsaved() != 0 {
 		t.Errorf("snapshots %v, %d unsaved entries", got, s.Unsaved())
 	}

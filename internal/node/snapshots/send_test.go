@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// fakeTransport keeps the last snapshot.
+// fakeTransport records the last snapshot that was sent.
 type fakeTransport struct{ header, file []byte }
 
 func (f *fakeTransport) SendSnapshot(
@@ -26,9 +26,12 @@ func (f *fakeTransport) SendSnapshot(
 	return err
 }
 
-// knownSplits is a Splitter on a node without splits.
+// knownSplits is a stub Splitter for a node on which no partition has been split.
 type knownSplits struct{ Splitter }
 
+// A snapshot goes from one store to another through a fake transport. The receiver must reject it
+// while the cluster IDs differ. Once they match, the snapshot must replace the receiver's existing
+// keys.
 func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 	from := begunStore(t)
 	to := begunStore(t)

@@ -13,15 +13,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Reserved disk space. The log grows until it is truncated, and truncation needs new snapshots. So the log
-// must leave space for them: if it used the last byte, it could never become shorter again. Reserving the
-// space with a file of zeros would also protect it from other programs, but that file would have to be as
-// large as the data; see docs/decisions/0019.
+// This file reserves disk space for snapshots.
+//
+// The log grows until it is truncated, and truncation requires new snapshots. The log must
+// therefore leave enough free space for them. If it filled the disk completely, it could never
+// shrink again. Reserving the space with a placeholder file would also protect it from other
+// programs, but the file would have to be as large as the data. See docs/decisions/0019.
 
 // snapshotSizes holds the sizes of the snapshots on disk, as of the last truncation.
 type snapshotSizes struct {
-	newest atomic.Int64 // bytes of the newest snapshots of all groups
-	all    atomic.Int64 // bytes of all snapshots
+	newest atomic.Int64 // total size of each group's newest snapshot
+	all    atomic.Int64 // total size of all snapshots
 }
 
 func (s *snapshotSizes) record(infos []snapshot.Info) {
@@ -36,38 +38,44 @@ func (s *snapshotSizes) record(infos []snapshot.Info) {
 	s.all.Store(all)
 }
 
-// logGrowth measures by how much the log has grown since the last successful round of snapshots.
+// logGrowth measures how much the log has grown since the last successful round.
 type logGrowth struct {
-	// mark is the log's RecordBytes at the start of that round: snapshots contain everything before it. After a
-	// start of the node it is negative, by the size of the replayed records.
+	// mark is the log's RecordBytes at the start of that round, so everything before it is covered
+	// by snapshots. After startup, it is the negated size of the replayed records, which makes
+	// those records count as growth.
 	mark       atomic.Int64
-	sideloaded atomic.Int64 // bytes of the sideloaded files since then, which count as a part of the log
+	sideloaded atomic.Int64 // size of the sideloaded files written since then, counted as log growth
 }
 
-// bytes returns the growth if the log has taken recordBytes since it was opened.
+// bytes returns the growth, given that recordBytes have been appended to the log since it was
+// opened.
 func (g *logGrowth) bytes(recordBytes int64) int64 {
 	return recordBytes - g.mark.Load() + g.sideloaded.Load()
 }
 
 func (g *logGrowth) addSideloaded(bytes int64) { g.sideloaded.Add(bytes) }
 
-// ReservedBytesAt returns how much disk space the log must leave free when it has taken recordBytes since it was
-// opened. That is the space for as many new snapshots of every partition as the node keeps, because only with all
-// of them can the log before them be deleted. A new snapshot is written before the oldest one is removed, so an
-// eighth of a round is added. The log may call ReservedBytesAt before Begin.
+// ReservedBytesAt returns how much disk space the log must leave free, given that recordBytes have
+// been appended to it since it was opened.
+//
+// The reservation covers StoreOptions.Keep snapshots of every partition, because the log cannot be
+// truncated until all of them exist. It includes an extra eighth of a round, because each new
+// snapshot is written before the oldest one is removed. The log may call ReservedBytesAt before
+// Begin.
 func (s *Store) ReservedBytesAt(recordBytes int64) int64 {
 	const minBytes = 64 << 10
 	round := s.roundBytes(recordBytes)
 	return max(0, int64(s.Keep)*round-s.sizes.all.Load()) + round/8 + minBytes + s.Sideloaded.Reserved()
 }
 
-// ReservedBytes is ReservedBytesAt for the current size of the log.
+// ReservedBytes returns ReservedBytesAt for the log's current size.
 func (s *Store) ReservedBytes() int64 { return s.ReservedBytesAt(s.recordBytes()) }
 
 func (s *Store) recordBytes() int64 { return int64(s.log.Stats().RecordBytes) }
 
-// roundBytes returns how large a round of snapshots can be. It is at most as large as the data in memory without
-// compression, and at most as large as the last round with everything that was written since.
+// roundBytes returns an upper bound on the size of one round of snapshots. A round cannot exceed
+// the uncompressed size of the data in memory, nor the size of the previous round plus everything
+// written since.
 func (s *Store) roundBytes(recordBytes int64) int64 {
 	plain := s.Memory.Data()
 	if s.Memory.Compresses() {
@@ -76,11 +84,12 @@ func (s *Store) roundBytes(recordBytes int64) int64 {
 	return min(plain, s.sizes.newest.Load()+max(0, s.growth.bytes(recordBytes)))
 }
 
-// freeBytes returns the free space of the disk.
+// freeBytes returns the free disk space.
 func (s *Store) freeBytes() (uint64, error) { return s.FS.Free(s.path) }
 
-// freeSpaceFor lets the change log delete old files if the disk has no space for a snapshot of p. Keeping that
-// space free all the time would shorten the period that undo can reach.
+// freeSpaceFor makes the change log delete old files if a snapshot of p would not fit on the disk.
+// The space is freed on demand, because keeping it free at all times would shorten the period that
+// undo can cover.
 func (s *Store) freeSpaceFor(p *partition.Partition) {
 	if s.recorder != nil {
 		table := p.Table.Stats()
@@ -88,10 +97,11 @@ func (s *Store) freeSpaceFor(p *partition.Partition) {
 	}
 }
 
-// RequestRound asks the Scheduler for a round of snapshots, which may free disk space. It does not block.
+// RequestRound asks the Scheduler to start a round, which may free disk space. It does not block.
 func (s *Store) RequestRound() { timeutil.Signal(s.roundWanted) }
 
-// CheckSpace returns wal.ErrNoSpace if the files of sideloaded values could take the space that snapshots need.
+// CheckSpace returns wal.ErrNoSpace if writing the files for the given sideloaded values could use
+// disk space that is reserved for snapshots.
 func (s *Store) CheckSpace(ctx context.Context, values []*sideload.Value) error {
 	fits := func() bool {
 		need := s.ReservedBytes()
@@ -104,14 +114,16 @@ func (s *Store) CheckSpace(ctx context.Context, values []*sideload.Value) error 
 	if fits() {
 		return nil
 	}
-	if err := s.Sideloaded.Flush(ctx); err != nil || fits() { // files are smaller than their reservations
+	// Writing the pending files may help, because they are smaller than their reservations.
+	if err := s.Sideloaded.Flush(ctx); err != nil || fits() {
 		return err
 	}
 	s.RequestRound()
 	return wal.ErrNoSpace
 }
 
-// WriteSideloaded writes the files of sideloaded values soon after their entries, until ctx ends.
+// WriteSideloaded writes the files for sideloaded values shortly after their entries are appended.
+// It runs until ctx is done.
 func (s *Store) WriteSideloaded(ctx context.Context) {
 	var retry <-chan time.Time
 	for {

@@ -23,13 +23,13 @@ import (
 // StoreOptions configure a Store.
 type StoreOptions struct {
 	FS         vfs.FS
-	Dir        *datadir.Dir // nil: the node has no disk, and nothing may be written
+	Dir        *datadir.Dir // nil if the node has no data directory and must not write files
 	Partitions *partition.Set
 	Meta       *metagroup.Replica
-	Memory     *store.Memory   // its size is the upper bound for a round of snapshots
-	Sideloaded *sideload.Files // the Store sets their options, and writes and deletes their files
-	Keep       int             // number of snapshots to keep of each group, at least 1
-	Pacer      *snapshot.Pacer // limits the speed of writes; nil: no limit
+	Memory     *store.Memory   // the data size is an upper bound on the size of a round
+	Sideloaded *sideload.Files // the Store sets its Options, and writes and deletes its files
+	Keep       int             // number of snapshots to retain per group; at least 1
+	Pacer      *snapshot.Pacer // limits the write rate; nil means no limit
 	Clock      func() time.Time
 	Logger     *slog.Logger
 }
@@ -38,39 +38,40 @@ type StoreOptions struct {
 // concurrent use.
 type Store struct {
 	StoreOptions
-	path string // the directory of the snapshots
+	path string // the snapshot directory
 
-	// Begin sets these two.
+	// log and recorder are set by Begin.
 	log      *wal.Log
-	recorder *recorder.Recorder // nil: the node keeps no change log
+	recorder *recorder.Recorder // nil if the change log is disabled
 
-	groups []groupState // index: group
+	groups []groupState // indexed by group
 	sizes  snapshotSizes
 	growth logGrowth
 
-	// roundWanted has a message if the Scheduler should start a round immediately.
+	// roundWanted is signaled when the Scheduler should start a round immediately.
 	roundWanted chan struct{}
 
-	// truncating is held while the log's low watermarks are computed from the snapshots, and while the snapshots
-	// and the low watermark of a removed replica are deleted. Otherwise a truncation could set a watermark again
-	// for a replica that is gone.
+	// truncating is held while the log's low watermarks are computed from the snapshots, and while
+	// a removed replica's snapshots and low watermark are deleted. Without it, a concurrent
+	// truncation could recreate the watermark of a replica that has just been removed.
 	truncating longlock.Mutex
 }
 
-// groupState belongs to the snapshots of one group.
+// groupState holds the snapshot state of one group.
 type groupState struct {
-	// writing is held while a snapshot is written.
+	// writing is held while a snapshot is being written.
 	writing longlock.Mutex
-	// publishing is held from just before a received snapshot is put in place until the Raft group has decided
-	// whether to use it.
+	// publishing is held from just before a received snapshot is renamed into place until the Raft
+	// group has decided whether to use it.
 	publishing longlock.Mutex
 	// newest is the index of the newest snapshot on disk.
 	newest atomic.Uint64
-	// lackedMemory is set if the last snapshot was cancelled for lack of memory. Guarded by writing.
+	// outOfMemory is set if the last snapshot was canceled for lack of memory. The next snapshot is
+	// then written at full speed. It is guarded by writing.
 	lackedMemory bool
 }
 
-// NewStore returns a Store that knows no snapshots yet. It does not touch the disk.
+// NewStore returns a Store that is not aware of any snapshots yet. It does not access the disk.
 func NewStore(o StoreOptions) *Store {
 	s := &Store{
 		StoreOptions: o,
@@ -86,8 +87,9 @@ func NewStore(o StoreOptions) *Store {
 	return s
 }
 
-// Begin passes the recovered log and the recorder of the change log, which may be nil. replayed is the size of the
-// log's records that no snapshot contains. Write must not be called before Begin.
+// Begin gives the Store the recovered log and the change log's recorder, which may be nil. replayed
+// is the total size of the log records that are not covered by a snapshot. Write must not be called
+// before Begin.
 func (s *Store) Begin(log *wal.Log, r *recorder.Recorder, replayed int64) {
 	s.log = log
 	s.recorder = r
@@ -97,22 +99,24 @@ func (s *Store) Begin(log *wal.Log, r *recorder.Recorder, replayed int64) {
 // Newest returns the index of a group's newest snapshot, or 0 if it has none.
 func (s *Store) Newest(group uint32) uint64 { return s.groups[group].newest.Load() }
 
-// SetNewest records the index of the snapshot that recovery has loaded; 0: none.
+// SetNewest records the index of the snapshot that a group was loaded from. An index of 0 means
+// that the group has no snapshot.
 func (s *Store) SetNewest(group uint32, index uint64) { s.groups[group].newest.Store(index) }
 
-// lowPriority returns the options for a write that leaves most of the disk and of a CPU to clients.
+// lowPriority returns write options that leave most of the disk bandwidth and CPU time to clients.
 func (s *Store) lowPriority() snapshot.WriteOptions {
 	return snapshot.WriteOptions{Pacer: s.Pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: s.Clock}
 }
 
-// forView is lowPriority for the view of a partition, which grows while clients write.
+// forView is like lowPriority, but for writing a partition's view. It also monitors memory, because
+// a view grows as clients write to the partition.
 func (s *Store) forView() snapshot.WriteOptions {
 	o := s.lowPriority()
 	o.Memory = s.Memory
 	return o
 }
 
-// capture is Partition.Capture, with the fields that tie a snapshot to this cluster.
+// capture calls Partition.Capture and fills in the metadata that ties the snapshot to this cluster.
 func (s *Store) capture(p *partition.Partition, known uint64) (snapshot.Meta, *store.TableView) {
 	m, view := p.Capture(known)
 	m.Partitions = uint32(s.Dir.Partitions)
@@ -123,11 +127,11 @@ func (s *Store) capture(p *partition.Partition, known uint64) (snapshot.Meta, *s
 	return m, view
 }
 
-// NewSpill returns the temporary file for the view of a partition at m.Index.
+// NewSpill returns a temporary file into which the view of a partition at m.Index can overflow.
 func (s *Store) NewSpill(m snapshot.Meta) store.Spill { return snapshot.NewSpill(s.FS, s.path, m) }
 
-// Write writes a snapshot of p and returns its size in bytes. It writes nothing if p has not changed since its
-// newest snapshot, or while p is being replaced or split.
+// Write writes a snapshot of p and returns its size in bytes. It writes nothing if p has not
+// changed since its newest snapshot, or if p is being replaced or split.
 func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error) {
 	state := &s.groups[partition.GroupID(p.Number)]
 	state.writing.Lock()
@@ -141,8 +145,9 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	if !clientsWait {
 		view.AllowCancel() // the disk may hang before the first entry is read
 	}
-	// A replay of p's log could recreate a collection that was renamed to another partition. The snapshot
-	// cannot, so the collection needs its own file first.
+	// Replaying p's log can recreate a collection that was renamed into another partition, but
+	// loading the snapshot cannot. Such collections must therefore be written to their own files
+	// first.
 	if err := s.Sideloaded.Flush(ctx); err != nil {
 		return 0, err
 	}
@@ -156,9 +161,9 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		o.Memory = nil
 	}
 	o.BeforePublish = func(ctx context.Context) error {
-		p.Track().Seal(ctx) // a start will not replay these entries, so it could not record them again
-		// A snapshot must not be newer than the durable log. Otherwise, after a power cut, the log would have
-		// a gap after the previous snapshot.
+		p.Track().Seal(ctx) // recovery will no longer replay these entries, so it cannot record them again
+		// A snapshot must not be ahead of the durable log. Otherwise a power failure could leave a
+		// gap in the log after the previous snapshot.
 		return s.log.Sync(ctx)
 	}
 	info, err := snapshot.Write(ctx, s.FS, s.path, m, view, o)
@@ -170,14 +175,14 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	return info.Bytes, s.prune(m.Group, s.Keep)
 }
 
-// Save is Write that reports whether p has a snapshot afterwards.
+// Save is like Write, but reports whether p has a snapshot afterward.
 func (s *Store) Save(ctx context.Context, p *partition.Partition) (saved bool, err error) {
 	_, err = s.Write(ctx, p)
 	return err == nil && s.Newest(partition.GroupID(p.Number)) > 0, err
 }
 
-// WriteImported writes the first snapshot of an imported partition at full speed, before the log exists. It
-// describes the file in loaded, as if recovery had loaded it.
+// WriteImported writes the first snapshot of an imported partition. It runs at full speed, before
+// the log exists. It describes the file in loaded, as if recovery had loaded the partition from it.
 func (s *Store) WriteImported(ctx context.Context, p *partition.Partition, loaded *snapshot.Loaded) error {
 	m, view := s.capture(p, partition.NoSnapshot)
 	defer view.Close()
@@ -216,14 +221,15 @@ func (s *Store) WriteMeta(ctx context.Context) error {
 	return s.prune(0, s.Keep)
 }
 
-// noEntries is the table of the meta group, which has only a state.
+// noEntries is an empty snapshot.Source. It is used for the meta group, whose snapshot contains a
+// state but no keys.
 type noEntries struct{}
 
 // Next returns no entries.
 func (noEntries) Next([]store.Entry) []store.Entry { return nil }
 
-// prune removes the snapshots of a group, except the newest keep. If the node has a change log, that takes the
-// snapshots of partitions over as its base snapshots.
+// prune removes all but the newest keep snapshots of a group. If the change log is enabled, a
+// partition's old snapshots are transferred to it as base snapshots instead of being deleted.
 func (s *Store) prune(group uint32, keep int) error {
 	remove := s.FS.Remove
 	if s.recorder != nil && group > 0 {
@@ -233,8 +239,8 @@ func (s *Store) prune(group uint32, keep int) error {
 	return snapshot.Prune(s.FS, s.path, group, keep, remove)
 }
 
-// Drop empties a partition and deletes its files. It waits for a snapshot that is being written or put in place.
-// The log must already record durably that the replica is gone.
+// Drop clears a partition and deletes its files, after waiting for any snapshot that is being
+// written or published. The replica's removal must already be durable in the log.
 func (s *Store) Drop(p *partition.Partition) error {
 	group := partition.GroupID(p.Number)
 	state := &s.groups[group]
@@ -254,11 +260,11 @@ func (s *Store) Drop(p *partition.Partition) error {
 	if err := s.Dir.KeepDamaged(damaged...); err != nil {
 		return err
 	}
-	_ = s.prune(group, 0) // snapshot.Drop deletes the files that the change log could not take
+	_ = s.prune(group, 0) // snapshot.Drop deletes any files that the change log did not take over
 	if err := snapshot.Drop(s.FS, s.path, group); err != nil {
 		return err
 	}
-	// The next replica of the group may start at a lower index.
+	// Remove the low watermark, because a future replica of the group may start at a lower index.
 	if err := s.Dir.DropLowWatermark(group); err != nil {
 		return err
 	}
@@ -266,7 +272,7 @@ func (s *Store) Drop(p *partition.Partition) error {
 	return s.Sideloaded.Release(map[uint32]uint64{group: math.MaxUint64})
 }
 
-// withSnapshots calls f with the list of all snapshots. No replica is dropped until f returns.
+// withSnapshots calls f with the list of all snapshots. No replica can be dropped until f returns.
 func (s *Store) withSnapshots(f func([]snapshot.Info) error) error {
 	s.truncating.Lock()
 	defer s.truncating.Unlock()

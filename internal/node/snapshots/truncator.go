@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Log truncation, also called log compaction. This file decides how much of the log the node can delete, and
-// schedule.go decides when. The package comment has the steps of a round and their invariants.
+// This file implements log truncation, also known as log compaction. It decides how much of the log
+// can be deleted, while schedule.go decides when. See the package documentation for the steps of a
+// round and their invariants.
 
 // truncatedLog is the part of *wal.Log that a truncator needs.
 type truncatedLog interface {
@@ -29,7 +30,8 @@ type truncatedFiles interface {
 	saveLowWatermarks(map[uint32]uint64) error
 }
 
-// truncatedGroups are the groups that share the log. Type localGroups implements and documents the methods.
+// truncatedGroups provides access to the groups that share the log. It is implemented by
+// localGroups, which documents the methods.
 type truncatedGroups interface {
 	list() []uint32
 	idle(group uint32) (index uint64, hasPeers, idle bool)
@@ -38,22 +40,23 @@ type truncatedGroups interface {
 	recordStates(ctx context.Context) (pos uint64, err error)
 }
 
-// errCannotAppend means that the group currently accepts no entries.
+// errCannotAppend means that a group cannot accept entries at the moment.
 var errCannotAppend = errors.New("the group accepts no entry now")
 
-// truncator writes the snapshots of a node and truncates its log. Only one goroutine may use it.
+// truncator writes a node's snapshots and truncates its log. It is not safe for concurrent use.
 type truncator struct {
 	groups truncatedGroups
 	files  truncatedFiles
 	log    truncatedLog
 	growth *logGrowth
-	keep   int // number of snapshots to keep of each group
-	// retain protects the log that other replicas need: see Scheduler.retain.
+	keep   int // number of snapshots to retain per group
+	// retain protects the part of the log that other replicas need. See Scheduler.retain.
 	retain func(marks map[uint32]uint64) (finish func())
 }
 
-// round writes a snapshot of each group that has changed since its last one, and then truncates the log. It
-// returns the number of bytes written. progress gets the fraction of the groups that have their snapshot.
+// round writes a snapshot of each group that has changed since its last snapshot, and then
+// truncates the log. It returns the number of bytes written. After each group, it calls progress
+// with the fraction of groups completed.
 func (t *truncator) round(ctx context.Context, progress func(float64)) (bytes int64, err error) {
 	mark := int64(t.log.Stats().RecordBytes)
 	sideloaded := t.growth.sideloaded.Load()
@@ -73,7 +76,7 @@ func (t *truncator) round(ctx context.Context, progress func(float64)) (bytes in
 	return bytes + size, nil
 }
 
-// writeAll writes a snapshot of each group that has changed since its last one.
+// writeAll writes a snapshot of each group that has changed since its last snapshot.
 func (t *truncator) writeAll(ctx context.Context, progress func(float64)) (bytes int64, err error) {
 	groups := t.groups.list()
 	for i, group := range groups {
@@ -95,8 +98,8 @@ func groupTitle(group uint32) string {
 	return fmt.Sprintf("partition %d", group-1)
 }
 
-// truncate deletes the log up to the oldest of the newest keep snapshots of each group, except for the part that
-// other replicas need.
+// truncate deletes the log records that precede the newest keep snapshots of each group, except for
+// those that other replicas still need.
 func (t *truncator) truncate(ctx context.Context, keep int) error {
 	return t.files.withSnapshots(func(infos []snapshot.Info) error {
 		groups := t.groups.list()
@@ -128,8 +131,9 @@ func (t *truncator) truncate(ctx context.Context, keep int) error {
 	})
 }
 
-// releaseIdle returns the groups whose newest snapshot contains all their data. Those with peers give up their
-// whole log: if their snapshot proves damaged, a peer can send another one.
+// releaseIdle returns the idle groups, whose newest snapshot contains all of their data. For idle
+// groups with peers, it also releases the entire log, because a peer can send a new snapshot if the
+// local one turns out to be corrupt.
 func (t *truncator) releaseIdle() (groups []uint32) {
 	for _, group := range t.groups.list() {
 		index, hasPeers, idle := t.groups.idle(group)
@@ -144,12 +148,14 @@ func (t *truncator) releaseIdle() (groups []uint32) {
 	return groups
 }
 
-// unblock frees the oldest segments of the log if only idle groups need them. For example, a partition that got one
-// write and one snapshot has fewer snapshots than the node keeps, and would need its segment forever. It gets an
-// entry without effect, and a second snapshot.
+// unblock frees the oldest log segments when only idle groups still need them. For example, a
+// partition that received one write and then one snapshot has fewer snapshots than the node
+// retains, so it would pin its segment forever. unblock appends a no-op entry to such a group and
+// writes a second snapshot.
 //
-// If an active group needs the same segment, the idle groups can wait, because the next round writes a snapshot of
-// the active group. Each group is written at most once per round. If no segment is blocked, nothing is written.
+// If an active group needs the same segment, unblock does nothing, because the segment cannot be
+// freed until a later round has snapshotted the active group. Each group is snapshotted at most
+// once per call, and nothing is written if no segment is blocked.
 func (t *truncator) unblock(ctx context.Context, idle []uint32) (bytes int64, err error) {
 	for {
 		blocking := t.log.GroupsBlockingTruncation()
@@ -160,7 +166,7 @@ func (t *truncator) unblock(ctx context.Context, idle []uint32) (bytes int64, er
 		for _, group := range blocking {
 			size, err := t.groups.appendEmpty(ctx, group)
 			if errors.Is(err, errCannotAppend) || errors.Is(err, wal.ErrNoSpace) {
-				return bytes, nil // the next round will do it
+				return bytes, nil // the next round retries
 			}
 			if err != nil {
 				return bytes, fmt.Errorf("%s: %w", groupTitle(group), err)

@@ -14,12 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// fakeNode plays the groups, the files and the log of a truncator, and records their calls.
+// fakeNode implements a truncator's three dependencies (the Raft groups, the snapshot files and the
+// log) and records the calls to them as events.
 type fakeNode struct {
-	events      []string
-	infos       []snapshot.Info
-	idleGroups  map[uint32]bool
-	blocking    [][]uint32 // at each look; the last stays
+	events     []string
+	infos      []snapshot.Info
+	idleGroups map[uint32]bool
+	// blocking lists the results of successive GroupsBlockingTruncation calls. The last result is
+	// repeated indefinitely.
+	blocking    [][]uint32
 	truncatable bool
 	fails       map[string]error
 	recordBytes uint64
@@ -76,7 +79,8 @@ func (w *fakeNode) truncator() *truncator {
 
 func noProgress(float64) {}
 
-// snapshotInfos returns so many snapshots of a group, the newest at index.
+// snapshotInfos describes count snapshots of a group. The newest is at index, and the others
+// precede it in steps of 5.
 func snapshotInfos(group uint32, index uint64, count int) (infos []snapshot.Info) {
 	for i := range count {
 		infos = append(infos, snapshot.Info{Meta: snapshot.Meta{Group: group, Index: index - 5*uint64(i)}})
@@ -89,7 +93,8 @@ func TestTruncator_SavesWatermarksAndStatesBeforeItDeletes(t *testing.T) {
 	if err := w.truncator().truncate(t.Context(), 2); err != nil {
 		t.Fatal(err)
 	}
-	// Group 2 has fewer snapshots than are kept: all of its log stays.
+	// Group 2 has fewer snapshots than the truncator retains, so its low watermark is not set and
+	// its whole log is preserved.
 	want := []string{"(", "save map[0:5 1:15]", "mark 0 5", "mark 1 15", "record", "truncate before 77", ")"}
 	if !slices.Equal(w.events, want) {
 		t.Errorf("truncate did %q, want %q", w.events, want)
@@ -119,11 +124,13 @@ func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) 
 	w := &fakeNode{idleGroups: map[uint32]bool{0: true, 2: true}, blocking: [][]uint32{{0, 2}, {0}}}
 	bytes, err := w.truncator().round(t.Context(), noProgress)
 	want := []string{
-		"mark 2 30", // it can get another snapshot from its peers
+		// Group 2 is idle and can fetch another snapshot from its peers, so its watermark advances
+		// first.
+		"mark 2 30",
 		"write 0", "write 1", "write 2",
 		"(", "save map[]", ")",
 		"move 0", "move 2", "(", "save map[]", ")",
-	} // and group 0, which pins the log again, waits for another round
+	} // group 0 still pins the log, but waits for the next round
 	if err != nil || bytes != 320 || !slices.Equal(w.events, want) {
 		t.Errorf("%d bytes, %v, %q", bytes, err, w.events)
 	}
@@ -152,7 +159,7 @@ func TestTruncator_GroupThatCannotAdvanceIsNotAnError(t *testing.T) {
 func TestTruncator_OnlyASuccessfulRoundResetsTheGrowth(t *testing.T) {
 	w := &fakeNode{fails: map[string]error{"write 1": syscall.ENOSPC}, recordBytes: 400}
 	k := w.truncator()
-	k.growth.mark.Store(-600) // replayed
+	k.growth.mark.Store(-600) // as if 600 bytes were replayed at startup
 	k.growth.addSideloaded(1)
 	grown := func(want int64) {
 		t.Helper()

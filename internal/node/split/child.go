@@ -11,17 +11,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// applied is a split whose entry this node has applied. It goes through phases 3 to 5.
+// appliedSplit is a split whose entry this node has applied. It goes through phases 3 to 5 (see the
+// package documentation).
 type applied struct {
 	*fork.Fork
 	parent, child *partition.Partition
-	hard          raftgroup.HardState // with which the child's replica starts
+	hard          raftgroup.HardState // initial Raft state of the child's replica
 }
 
-// Begin is called when the parent has applied the entry of a split. It starts the child's replica, immediately if the
-// early copy is complete, and routes the moved slots to it. On the loop, or before it runs.
+// Begin is called when the parent has applied a split entry. It routes the moved slots to the child
+// and starts the child's replica: immediately if the early copy is complete, and otherwise once the
+// keys have been moved and saved. It must be called on the loop, or before the loop runs.
 func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
-	// The child's replica has the id of the parent's replica on this node.
+	// The child's replica inherits the ID of the parent's replica on this node.
 	id := f.Group.Configuration().ReplicaOn(s.Network.Self())
 	a := &applied{f, parent, s.all[f.Into], raftgroup.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}}
 	a.child.Open()
@@ -34,13 +36,15 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	late := false
 	creates := !f.Restored && s.mayCreate(f.Into, id)
 	switch {
-	// A snapshot of the parent that is about to be installed would replace the log that the child needs.
+	// The child may start without a snapshot only if the parent's log stays intact. A snapshot of
+	// the parent that is about to be installed would replace that log.
 	case creates && f.Filled && parent.ReceivedUpTo() < f.First.Index:
 		s.startAtOnce(a, vote)
 	case creates:
 		a.child.SetMode(partition.ModeForming)
 		late = true
-	case f.Filled: // this node has had the child's replica before, so the copy is of no use
+	case f.Filled:
+		// This node already had the child's replica, so the copy is not needed.
 		a.child.Table.Clear()
 		f.SetDuplicateBytes(0)
 	}
@@ -56,10 +60,12 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	})
 }
 
-// divideTable removes the moved keys from the parent's table. If late is set, the child has yet to get them, and to
-// start. It returns false if the node closes.
+// divideTable removes the moved keys from the parent's table. If late is set, the child has not
+// started yet, so divideTable first fills the child's table if necessary and starts its replica in
+// the background. It returns false if the node is shutting down.
 //
-// Entries and snapshots may wait for the memory that this frees, so it must not wait for other nodes.
+// divideTable must not wait for other nodes, because incoming entries and snapshots may be waiting
+// for the memory that it frees.
 func (s *Splitter) divideTable(a *applied, late bool) bool {
 	defer s.Partitions.Limiter.Intake.BeginSplit()()
 	ok := !late || a.Filled || s.fill(a)
@@ -80,13 +86,14 @@ func (s *Splitter) divideTable(a *applied, late bool) bool {
 	return true
 }
 
-// startAtOnce starts the replica of a child whose table is filled, before it has a snapshot. vote is a
-// request that has arrived for it; nil: none. On the loop.
+// startNow starts the replica of a child whose table is already filled, without waiting for its
+// first snapshot. If vote is not nil, it is a vote request that arrived early, and is delivered to
+// the new replica. startNow must be called on the loop.
 func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 	a.child.SetFork(a.Fork)
 	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
 	a.parent.Table.AnnounceSplit(a.child.Number)
-	// As during a leader transfer, requests wait for the election instead of failing.
+	// Treat the election like a leader transfer, so that requests wait for it instead of failing.
 	a.child.Raft().BeginTransfer(s.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
 	start := raftgroup.RaftConfig{Hard: a.hard, Parent: partition.GroupID(a.parent.Number), Campaign: a.parent.Leads()}
 	if !s.startRaft(a.child, start) {
@@ -101,9 +108,11 @@ func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 	}
 }
 
-// fill moves the keys to a child without an early copy. It returns false if the node closes.
+// fill moves the keys to a child that has no early copy. It returns false if the node is shutting
+// down.
 func (s *Splitter) fill(a *applied) bool {
-	a.child.Table.FreeGarbage() // of an early copy that was too late
+	// Free whatever is left of an early copy that did not finish in time.
+	a.child.Table.FreeGarbage()
 	err := a.Fill(a.child.Table, s.Context.Err)
 	if err != nil && s.Context.Err() == nil {
 		s.Fatal("copy the entries of a new partition", err)
@@ -111,15 +120,16 @@ func (s *Splitter) fill(a *applied) bool {
 	return err == nil
 }
 
-// startLate saves a child whose table is filled, and then starts its replica.
+// startLate writes a snapshot of a child whose table is filled, and then starts its replica.
 func (s *Splitter) startLate(a *applied) {
 	if s.save(a.child) {
 		s.Loop.Do(func() { s.startRaft(a.child, raftgroup.RaftConfig{Hard: a.hard, Campaign: a.parent.Leads()}) })
 	}
 }
 
-// Adopt saves a child that has loaded an offered snapshot (see Misses), and starts its replica. It returns false if
-// the node closes. It must not be called on the loop.
+// Adopt saves a child that has loaded a snapshot offered by another replica (see Misses), and then
+// starts the child's replica. It returns false if the node is shutting down. It must not be called
+// on the loop.
 func (s *Splitter) Adopt(child *partition.Partition, hard raftgroup.HardState) bool {
 	return s.save(child) && s.Loop.Do(func() { s.startRaft(child, raftgroup.RaftConfig{Hard: hard}) })
 }
@@ -133,7 +143,8 @@ func (s *Splitter) startRaft(child *partition.Partition, start raftgroup.RaftCon
 	return err == nil
 }
 
-// saveLater writes the first snapshot of a child that is running. The parent keeps its log until then.
+// saveLater writes the first snapshot of a running child in the background. The parent retains its
+// log until that snapshot exists.
 func (s *Splitter) saveLater(parent, child *partition.Partition) {
 	parent.Splits.AddUnsaved(1)
 	s.Group.Go(func() {
@@ -143,8 +154,9 @@ func (s *Splitter) saveLater(parent, child *partition.Partition) {
 	})
 }
 
-// saveParent writes a snapshot without the moved keys. Until then, a restart would load
-// these keys with the parent, so their memory stays reserved.
+// saveParent writes a snapshot of the parent without the moved keys, as soon as that is allowed.
+// Until then, a restart would load these keys into the parent as well, which is why their memory
+// stays reserved.
 func (s *Splitter) saveParent(parent *partition.Partition) {
 	for parent.Splits.LogNeeded() || parent.Splits.HasMovedKeys() {
 		if !timeutil.Sleep(s.Context, longPause) {
@@ -154,14 +166,16 @@ func (s *Splitter) saveParent(parent *partition.Partition) {
 	s.save(parent)
 }
 
-// save waits until a partition has a snapshot, or is removed. It returns false if the node closes.
+// save tries to write a snapshot of p until one exists or the replica is removed. It returns false
+// if the node is shutting down.
 func (s *Splitter) save(p *partition.Partition) bool {
 	for {
 		saved, err := s.Snapshots.Save(s.Context, p)
 		if (err == nil && saved) || p.Mode() == partition.ModeAbsent {
 			return true
 		}
-		pause := longPause // it is being replaced, or is split itself
+		// Without an error, the table is being replaced or p is itself being split.
+		pause := longPause
 		if err != nil && s.Context.Err() == nil {
 			s.Logger.Error("cannot write a snapshot after a split; it is tried again",
 				"partition", p.Number, "err", err)
@@ -173,9 +187,11 @@ func (s *Splitter) save(p *partition.Partition) bool {
 	}
 }
 
-// awaitMajority waits until a majority of the replicas has started the child. It returns false if the node closes.
+// awaitMajority waits until a majority of the replicas have started the child. It returns false if
+// the node is shutting down.
 //
-// The proof is any committed entry after the split's index. The removal of this node's replica is such an entry.
+// Any committed entry after the split's index is sufficient evidence. That includes an entry that
+// removes this node's replica.
 func (s *Splitter) awaitMajority(a *applied) bool {
 	for a.child.Raft().Applied() <= a.First.Index && a.child.Mode() != partition.ModeAbsent {
 		if !timeutil.Sleep(s.Context, shortPause) {
@@ -185,7 +201,8 @@ func (s *Splitter) awaitMajority(a *applied) bool {
 	return true
 }
 
-// dropMoved deletes the moved keys from the parent's table. An error means that the node closes.
+// dropMoved deletes the moved keys from the parent's table. It returns an error only if the node is
+// shutting down.
 func (s *Splitter) dropMoved(a *applied) error {
 	if s.BeforeDrop != nil {
 		s.BeforeDrop(s.Context)
@@ -203,7 +220,8 @@ func (s *Splitter) dropMoved(a *applied) error {
 	}
 	return a.parent.Splits.DropMoved(a.parent.Table, moved, func() error {
 		a.SetDuplicateBytes(int64(bytes * max(1-dropped/keys, 0)))
-		if s.Partitions.Memory.Budget().Level() >= footprint.Short { // writes are waiting
+		// Writes are waiting for this memory, so do not throttle the deletion.
+		if s.Partitions.Memory.Budget().Level() >= footprint.Short {
 			return s.Context.Err()
 		}
 		return duty.Rest(s.Context)

@@ -1,22 +1,27 @@
-// Package split executes the splits of partitions on one node. Package meta decides which partition is split,
-// and package fork divides its table.
+// Package split carries out partition splits on one node. Package meta decides which partition to
+// split, and package fork divides the partition's table.
 //
-// A split gives the upper slots of a partition, the parent, to a new one, the child. Both are Raft groups on the
-// same nodes. The split itself is one entry in the parent's log: a replica that applies it at index i starts a
-// replica of the child, whose log begins after i. So all replicas agree on the child's first state, and no key
-// passes through the log or the network.
+// A split transfers the upper slots of an existing partition, the parent, to a new partition, the
+// child. Both are Raft groups on the same nodes. The split itself is a single entry in the parent's
+// log, the split entry. A replica that applies it at index i starts a replica of the child, whose
+// log begins after i. All replicas therefore agree on the child's initial state, and no key has to
+// pass through the log or the network.
 //
-// # The phases, and what happens to a write
+// In this package, "the loop" is the node's Raft loop (raftgroup.Loop), the goroutine that drives
+// all Raft groups.
 //
-// The picture shows one node, and a write to a key that moves. Writes to the other keys notice nothing, except
-// that they wait for the entry of the split like for any other.
+// # Phases of a split
+//
+// The diagram shows one node, and what happens to a write to a key that is moving to the child.
+// Writes to other keys are unaffected, except that they queue behind the split entry as they would
+// behind any other entry.
 //
 //	       reserved in     entry           entry applied    child has       child has applied
 //	       the meta group  proposed        at index i       a leader        an entry after i
 //	time   ──┼───────────────┼───────────────┼────────────────┼───────────────┼────────────────────▶
 //	phase    │ 1. copy       │ 2. commit     │ 3. election    │ 4. save       │ 5. end
 //	         │               │               │                │               │
-//	parent   │ serves the key                │ refuses the key, and deletes it in the background
+//	parent   │ serves the key                │ rejects the key, and deletes it in the background
 //	child    │ is a table with copies        │ is a Raft group│ serves the key
 //	         │               │               │                │               │
 //	write    │ executed by   │ before i: same│ waits for the  │ executed by the child
@@ -24,48 +29,63 @@
 //
 // The phases in detail:
 //
-//  1. Copy. The meta group has reserved the child's number. Each replica copies the moving keys to the child's
-//     table in small steps (earlycopy.go). The parent executes a write as usual, and its key is copied again.
-//  2. Commit. When all reachable replicas have their copy, the parent's leader proposes the entry. A write goes
-//     into the parent's log, and its index decides. Before i, the parent executes it, and the child inherits the
-//     result. After i, every replica refuses it (statemachine.ErrMoved): nothing was executed, and the client or
-//     its proxy sends it again.
-//  3. Election. A replica that applies the entry copies the keys that have changed last, starts the child's
-//     replica, and routes the moved slots to it (Splitter.Begin). The node of the parent's leader starts the
-//     election. A write waits in the child's queue, and is then proposed, or redirected to the winner. This is
-//     the only phase in which the moved keys are unavailable.
-//  4. Save. The child executes writes, and the node writes the child's first snapshot in the background.
-//  5. End. An applied entry after i proves that a majority has the child. When the parent has also deleted the
-//     moved keys from its table, it may write snapshots again. The node saves it immediately.
-//     Phases 4 and 5 overlap, and delay writes only while memory is short.
+//  1. Copy. The meta group has reserved a partition number for the child. Each replica copies the
+//     moving keys to the child's table in small steps; this is called the early copy (see
+//     earlycopy.go). The parent executes writes as usual, and each key that changes is copied
+//     again.
+//  2. Commit. Once all reachable replicas have finished their copy, the parent's leader proposes
+//     the split entry. Writes still go into the parent's log, where their index determines the
+//     outcome. The parent executes a write before i, and the child inherits the result. Every
+//     replica rejects a write after i with statemachine.ErrMoved, without executing it, and the
+//     client or its proxy retries.
+//  3. Election. A replica that applies the split entry copies the most recently changed keys,
+//     starts its replica of the child, and routes the moved slots to it (see Splitter.Begin). The
+//     node that leads the parent starts the election. Writes wait in the child's queue, and are
+//     then either proposed or redirected to the winner. This is the only phase in which the moved
+//     keys are unavailable.
+//  4. Save. The child executes writes while the node writes the child's first snapshot in the
+//     background.
+//  5. End. Once the child has applied an entry after i, a majority of the nodes is known to have
+//     started it. When the parent has also deleted the moved keys from its table, it may write
+//     snapshots again, and the node writes one immediately. Phases 4 and 5 overlap, and they delay
+//     writes only while memory is short.
 //
-// The child inherits the parent's sessions. So a retry of a write that the parent has executed gets the stored
-// result from the child, and takes effect only once. Versions do not go back, because the child's indexes
-// continue at i.
+// The child inherits the parent's client sessions. If a client retries a write that the parent
+// already executed, the child returns the stored result, so the write takes effect only once. Key
+// versions never decrease, because the child's log indexes continue from i.
 //
-// A replica can meet the entry without a copy, after a restart, if it lags, or if its memory has run out. Then it
-// moves the keys (fork.Fork.Fill), and saves the child before it starts the child's replica. Only this replica is
-// delayed. A replica that skips the entry, because it gets a snapshot of the parent, also gets a snapshot of the
-// child: from the child's leader, or from any replica if there is none (Splitter.Misses).
+// A replica can reach the split entry without an early copy if it has restarted, is lagging, or ran
+// out of memory. It then moves the keys after the entry (see fork.Fork.Fill) and writes the child's
+// snapshot before starting its replica of the child. The other replicas are not delayed.
+//
+// A replica can also skip the split entry altogether by installing a later snapshot of the parent.
+// It then needs a snapshot of the child too, which it receives from the child's leader or, if there
+// is no leader, from any replica (see Splitter.Misses).
 //
 // # Invariants
 //
-//   - Whatever a replica of the child has voted for or acknowledged, a restart finds the data before it: in
-//     a snapshot of the child, or in the parent's snapshot and log. So until the end of phase 4, the parent
-//     neither writes nor accepts a snapshot, and is not removed (fork.Parent.LogNeeded).
-//   - The parent writes and sends no snapshot from the entry until the end of phase 5. So a replica that skips
-//     the entry can get the child's keys from a majority.
-//   - After the entry, a moved key in the parent's table changes only by SWAPDB or a deletion, and this node knows the
-//     child by then. A read that has chosen the parent before the split checks afterwards that the parent still
-//     has its slots (ring.Keeps), so it never returns a value that the child has replaced.
+//   - If a replica of the child has voted or acknowledged an entry, the data that precedes that
+//     point survives a restart, either in a snapshot of the child or in the parent's snapshot and
+//     log. To guarantee this, the parent does not write or accept a snapshot, and is not removed,
+//     until phase 4 has finished (see fork.Parent.LogNeeded).
+//   - The parent does not write or send a snapshot between the split entry and the end of phase 5.
+//     This ensures that a replica that skips the entry can obtain the child's keys from a majority
+//     of the nodes.
+//   - After the split entry, only SWAPDB or a deletion can change a moved key in the parent's
+//     table, and by then this node knows about the child. A read that was routed to the parent
+//     before the split checks afterward that the parent still owns its slots (see ring.Keeps), so
+//     it never returns a value that the child has overwritten.
 //
 // # Goroutines and locks
 //
-// A [Splitter] has no lock: its state belongs to the Raft loop, and the comments say which methods run there.
-// It starts goroutines that end with Config.Context, and that Config.Group waits for:
+// A [Splitter] does not need a lock, because its state belongs to the loop. The method comments
+// state which methods must run there. The Splitter starts the following goroutines, which exit when
+// Config.Context is canceled and are tracked by Config.Group:
 //
-//	for each copy           waits for memory, copies, and keeps the copy up to date. It holds the parent's lock
-//	                        for one step at a time, and never while it waits for the loop
-//	for each finished copy  asks the other replicas whether they are ready, if this node leads the parent
-//	for each applied split  one for phase 4, and one that deletes the moved keys and waits for phase 5
+//   - One for each early copy. It waits for memory, copies the keys, and keeps the copy up to date.
+//     It holds the parent's lock for one step at a time, and never while waiting for the loop.
+//   - One for each finished copy. If this node leads the parent, it polls the other replicas until
+//     they are ready.
+//   - Two for each applied split. One runs phase 4, and the other deletes the moved keys and waits
+//     for phase 5.
 package split

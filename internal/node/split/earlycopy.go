@@ -17,48 +17,56 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// earlyCopy is phase 1 of a split on this node: it copies the moving keys while the parent still serves them. This
-// is local work that changes no replicated state. If it fails or is too late, the replica copies after the split,
-// and only its own start is delayed.
+// earlyCopy tracks phase 1 of a split on this node, in which the moving keys are copied to the
+// child's table while the parent still serves them. The copy is local work and does not change
+// replicated state. If it fails or does not finish in time, the keys are copied after the split
+// instead, which delays only this node's replica of the child.
 type earlyCopy struct {
 	command.Split
 	parent, child *partition.Partition
-	previous      *earlyCopy // gets memory first; nil: none. Used by the copy's goroutine
-	expectedBytes int64      // of the copy. Used by its goroutine
+	// previous is the copy that must reserve its memory before this one, or nil. Only this copy's
+	// goroutine uses it.
+	previous *earlyCopy
+	// expectedBytes is the estimated size of the copy. Only this copy's goroutine uses it.
+	expectedBytes int64
 
 	cancel   context.CancelFunc
-	admitted chan struct{} // closed when the copy no longer waits for memory
-	done     chan struct{} // closed when the goroutine has ended; nil: it was never started
-	ready    atomic.Bool   // the split would take no time here
-	allReady atomic.Bool   // the same on all replicas that answer
+	admitted chan struct{} // closed when the copy stops waiting for memory
+	done     chan struct{} // closed when the goroutine exits; nil if it never started
+	ready    atomic.Bool   // this node can apply the split without delay
+	allReady atomic.Bool   // all reachable replicas are ready too
 	asking   sync.Once     // starts awaitPeers
 
-	// Used by the loop.
-	ownsChild     bool               // the child is in ModeForming for this copy
-	reservedBytes int64              // its part of Splitter.reserved
-	overdueAt     time.Time          // when it is given up, because the split has happened elsewhere
-	vote          *raftgroup.Message // the newest request for a vote of the child's replica; nil: none
+	// The remaining fields are accessed only on the loop.
+	ownsChild     bool               // this copy has put the child in ModeForming
+	reservedBytes int64              // this copy's share of Splitter.reserved
+	overdueAt     time.Time          // when to give up after the split happened on other nodes
+	vote          *raftgroup.Message // latest vote request for the child's replica, or nil
 }
 
 const (
-	// maxAttempts is the maximum number of attempts to copy. FLUSHDB and SWAPDB make it start over.
+	// maxAttempts limits how often the copy is attempted. FLUSHDB and SWAPDB force it to start
+	// over.
 	maxAttempts = 4
-	// shortPause is the least pause between two rounds over the changed keys.
+	// shortPause is the minimum pause between two passes over the changed keys.
 	shortPause = 10 * time.Millisecond
-	// longPause is the pause while a split waits for memory, for a snapshot or for other replicas.
+	// longPause is the polling interval while a split waits for memory, a snapshot or other
+	// replicas.
 	longPause = 250 * time.Millisecond
-	// overdueAfter is how long a copy is kept for a replica that lags behind the split. Meanwhile the child's
-	// leader cannot send a snapshot.
+	// overdueAfter is how long a lagging replica retains its copy after the split has happened on
+	// other nodes. The child's leader cannot send it a snapshot during that time.
 	overdueAfter = 2 * time.Second
 )
 
-// mayCopy reports whether this node should copy for a reserved split. On the loop.
+// mayCopy reports whether this node should make an early copy for a reserved split. It must be
+// called on the loop.
 func (s *Splitter) mayCopy(parent *partition.Partition, child int) bool {
 	return parent.Mode() == partition.ModeRaft &&
 		s.mayCreate(child, parent.Raft().Configuration().ReplicaOn(s.Network.Self()))
 }
 
-// startCopy starts the copy for a reserved split, unless it has been started. On the loop.
+// startCopy starts the early copy for a reserved split, unless it has already been started. It must
+// be called on the loop.
 func (s *Splitter) startCopy(parent *partition.Partition, split command.Split) {
 	if s.copies[split.Into] != nil || !s.mayCopy(parent, split.Into) {
 		return
@@ -91,7 +99,8 @@ func (s *Splitter) startCopy(parent *partition.Partition, split command.Split) {
 	})
 }
 
-// release gives up the child, and returns the bytes that were reserved. On the loop.
+// release cancels the copy, gives up ownership of the child, and returns the number of bytes that
+// were reserved for it. It must be called on the loop.
 func (c *earlyCopy) release() (bytes int64) {
 	c.cancel()
 	if c.ownsChild {
@@ -103,7 +112,9 @@ func (c *earlyCopy) release() (bytes int64) {
 	return bytes
 }
 
-// expireCopy ends the copy for a split that has happened on other nodes. On the loop.
+// expireCopy cleans up the copy for a split that the meta group has recorded as done. If this
+// replica has not applied the split yet, the copy is canceled after overdueAfter. expireCopy must
+// be called on the loop.
 func (s *Splitter) expireCopy(child int, now time.Time) {
 	switch c := s.copies[child]; {
 	case c == nil:
@@ -116,7 +127,8 @@ func (s *Splitter) expireCopy(child int, now time.Time) {
 	}
 }
 
-// StopCopy ends the copy for a child and waits for that, or prevents its start. It must not be called on the loop.
+// StopCopy cancels the early copy for a child and waits for it to stop. If the copy has not
+// started, StopCopy prevents it from starting. It must not be called on the loop.
 func (s *Splitter) StopCopy(child int) {
 	var c *earlyCopy
 	ran := s.Loop.DoAndWait(func() {
@@ -131,8 +143,9 @@ func (s *Splitter) StopCopy(child int) {
 	}
 }
 
-// KeepVote keeps a request for a vote until the child's replica starts. The leader's node applies a split first, so
-// its request nearly always arrives too early. On the loop.
+// KeepVote holds on to a vote request until the child's replica starts. The leader's node applies a
+// split before the other nodes do, so its vote request nearly always arrives too early. KeepVote
+// must be called on the loop.
 func (s *Splitter) KeepVote(m *raftgroup.Message) {
 	if c := s.copies[int(m.Group)-1]; c != nil && len(m.Raft.GetEntries()) == 0 {
 		c.vote = m.Clone()
@@ -145,7 +158,8 @@ var (
 	errNoMemory = errors.New("the budget is exhausted")
 )
 
-// copy copies the moving keys, and keeps the copies up to date until the split is applied.
+// copy copies the moving keys to the child's table and keeps them up to date until the split is
+// applied. It returns errBroken if the copy was invalidated and may be attempted again.
 func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	c.ready.Store(false)
 	m, err := c.beginMirror(ctx)
@@ -154,7 +168,8 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	}
 	defer func() {
 		c.parent.Locked(func(*statemachine.Group) { c.parent.Splits.AbortMirror(m) })
-		c.child.Table.FreeGarbage() // the sweeper may not know the partition yet
+		// The sweeper, which normally frees garbage, may not know about this partition yet.
+		c.child.Table.FreeGarbage()
 	}()
 	budget := s.Partitions.Memory.Budget()
 	steps := copySteps{ctx, c.parent, m, snapshot.NewDutyCycle(time.Now), budget}
@@ -170,12 +185,13 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	for err == nil {
 		began := time.Now()
 		err = steps.copyChanged()
-		// A large string that changes all the time must not take much of the partition's time.
+		// Pause for twice as long as the pass took, so that a large, frequently changing string
+		// cannot take up most of the partition's time.
 		rest := max(2*time.Since(began), shortPause)
 		if err == nil && !c.ready.Swap(true) {
 			c.asking.Do(func() { s.Group.Go(func() { s.awaitPeers(ctx, c) }) })
 		}
-		timeutil.Sleep(ctx, rest) // the next step reports the end of ctx
+		timeutil.Sleep(ctx, rest) // the next step notices if ctx was canceled
 	}
 	if err == errNoMemory {
 		s.Logger.Warn("the container has no memory left for the copy of a split; the keys are moved after the split",
@@ -184,8 +200,8 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	return err
 }
 
-// beginMirror starts copying the parent's table. It waits while a snapshot replaces that table, and while the replica
-// lags behind an earlier split.
+// beginMirror starts mirroring the parent's table into the child's. It waits while a snapshot is
+// replacing the parent's table, and while this replica has yet to apply an earlier split.
 func (c *earlyCopy) beginMirror(ctx context.Context) (m *fork.Mirror, err error) {
 	for {
 		c.parent.Locked(func(g *statemachine.Group) {
@@ -206,7 +222,8 @@ func (c *earlyCopy) beginMirror(ctx context.Context) (m *fork.Mirror, err error)
 	}
 }
 
-// copySteps divides the work of a mirror into steps, between which the parent applies entries.
+// copySteps divides a mirror's work into short steps, so that the parent can apply entries in
+// between.
 type copySteps struct {
 	ctx    context.Context
 	parent *partition.Partition
@@ -215,7 +232,8 @@ type copySteps struct {
 	budget *footprint.Budget
 }
 
-// do calls work with the parent's lock, and then rests.
+// do calls work with the parent's lock held, and then pauses as the duty cycle requires. If the
+// copy cannot continue, it returns an error without calling work.
 func (s copySteps) do(work func()) (err error) {
 	s.parent.Locked(func(*statemachine.Group) {
 		err = s.ctx.Err()
@@ -223,7 +241,8 @@ func (s copySteps) do(work func()) (err error) {
 		case err != nil:
 		case !s.parent.Splits.Mirrors(s.mirror), s.parent.Replacing():
 			err = errBroken
-		case s.budget.Level() == footprint.Exhausted: // leaders cannot hold back writes for a follower that lags
+		case s.budget.Level() == footprint.Exhausted:
+			// Give up the copy, because leaders cannot hold back writes for a lagging follower.
 			err = errNoMemory
 		default:
 			work()
@@ -235,7 +254,8 @@ func (s copySteps) do(work func()) (err error) {
 	return s.duty.Rest(s.ctx)
 }
 
-// copyChanged copies as many keys as are pending now. So it ends, however fast clients write.
+// copyChanged copies changed keys, but only as many as are pending when it is called. This bound
+// guarantees that it returns no matter how fast clients write.
 func (s copySteps) copyChanged() error {
 	for left := s.mirror.Pending(); ; {
 		copied := 0

@@ -11,11 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// The parent's leader asks the other replicas whether they have their copies (peers.CallSplitReady). The request
-// is the number of the child as a uvarint. The answer is one byte: 1 if the split need not wait for the node.
+// Before proposing a split, the parent's leader asks the other replicas whether their early copies
+// are complete (peers.CallSplitReady). The request is the child's partition number as a uvarint.
+// The response is a single byte, which is 1 if the split does not need to wait for the responding
+// node.
 
-// awaitPeers sets allReady when this node leads the parent, and no other replica is still copying. A replica
-// that does not answer, or is stuck, cannot delay the split.
+// awaitPeers waits until this node leads the parent and no other replica is still copying, and then
+// sets c.allReady. Replicas that do not respond or are stuck are ignored, so that they cannot delay
+// the split.
 func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	request := binary.AppendUvarint(nil, uint64(c.Into))
 	copying := func(r raftgroup.Replica) bool {
@@ -37,7 +40,7 @@ func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	s.MaintainSoon()
 }
 
-// handleReady answers the leader's question.
+// handleReady handles a peers.CallSplitReady request from the parent's leader.
 func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 	child, size := binary.Uvarint(body)
 	if size <= 0 || child >= uint64(len(s.all)) {

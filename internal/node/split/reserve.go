@@ -15,33 +15,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// From the start of its copy until the parent has deleted them, a node has the moving keys twice. It
-// reserves that memory first: the data and the copies of all splits together must stay below the ceiling of
-// the memory limit. All nodes serve splits in the order of their numbers, so two splits cannot wait for
-// each other.
+// From the start of an early copy until the parent has deleted the moved keys, a node stores those
+// keys twice. It reserves that memory in advance: the data plus the copies for all splits must stay
+// below the memory limit's ceiling (see memory.Ceiling). All nodes grant reservations in order of
+// the child's partition number, so two splits cannot deadlock by waiting for each other's memory.
 
 const (
-	// entryOverhead is about what a table needs for an entry beside its key and value, in bytes.
+	// entryOverhead is the approximate number of bytes that a table uses per entry in addition to
+	// the key and value.
 	entryOverhead = 24
-	// measureEvery is how often a split that waits for memory measures its keys again.
+	// measureEvery is how often a split that is waiting for memory measures its keys again.
 	measureEvery = 10 * time.Second
 )
 
-// ReservedBytes returns the memory that is reserved for the copies of all splits.
+// ReservedBytes returns the total memory reserved for the copies of all splits.
 func (s *Splitter) ReservedBytes() int64 { return s.reserved.Load() }
 
-// fits reports whether a further copy of this size stays below the ceiling.
+// fits reports whether an additional copy of the given size would stay below the ceiling.
 func (s *Splitter) fits(bytes int64) bool {
 	usage := s.Partitions.Limiter.Usage
 	limit := usage.Limit()
 	return limit < memory.MinLimit || usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(usage)
 }
 
-// reserve waits for the memory for a copy, and reserves it. It returns false if ctx ends first.
+// reserve waits until there is enough memory for a copy, and reserves it. It returns false if ctx
+// is canceled first.
 func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	defer close(c.admitted)
 	previous := c.previous
-	c.previous = nil // otherwise each copy would keep all earlier ones in memory
+	// Clear the link, or each copy would keep all earlier ones reachable.
+	c.previous = nil
 	for previous != nil && !s.blocksRepair(c) {
 		select {
 		case <-previous.admitted:
@@ -51,8 +54,10 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 			return false
 		}
 	}
-	need := c.parent.Table.Stats().Data // nearly always, even a copy of all keys would fit
-	var huge int64                      // the part of need that is in huge collections
+	// Start with the size of the whole table. It nearly always fits, which avoids a scan to measure
+	// the keys.
+	need := c.parent.Table.Stats().Data
+	var huge int64 // the part of need that is in huge collections
 	var measuredAt time.Time
 	budget := s.Partitions.Limiter.Usage.Budget()
 	mayExceedLimit := func() bool { return need <= budget.Room() && (s.blocksRepair(c) || s.fits(need-huge)) }
@@ -81,15 +86,16 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	return ctx.Err() == nil
 }
 
-// pendingCopy counts the part of a copy that is not made yet against the budget, so that writes cannot take its memory.
+// pendingCopy charges the memory budget for the part of a copy that has not been made yet, so that
+// writes cannot use up the memory that the copy needs.
 type pendingCopy struct {
 	budget   *footprint.Budget
 	child    *store.Table
-	expected int64 // bytes of the whole copy
+	expected int64 // estimated size of the whole copy, in bytes
 	counted  int64
 }
 
-// update is called before each step of the copy.
+// update adjusts the charge to the copy's progress. It is called before each step.
 func (p *pendingCopy) update() {
 	left := max(p.expected-p.child.Stats().Data, 0)
 	p.budget.AddTables(left - p.counted)
@@ -98,8 +104,9 @@ func (p *pendingCopy) update() {
 
 func (p *pendingCopy) end() { p.budget.AddTables(-p.counted) }
 
-// blocksRepair reports whether a node of the partition is down or leaves. Its replica cannot be
-// replaced before the split has ended, and that is more urgent than the memory limit.
+// blocksRepair reports whether one of the partition's nodes is down or leaving. That node's replica
+// cannot be replaced until the split has finished, which is more urgent than respecting the memory
+// limit.
 func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 	view := s.View()
 	return slices.ContainsFunc(view.Placements[c.Into].Target, func(r meta.Replica) bool {
@@ -108,9 +115,10 @@ func (s *Splitter) blocksRepair(c *earlyCopy) bool {
 	})
 }
 
-// measure returns the bytes that the copies can take, and how many of them are in huge collections. Both
-// tables normally share large collections, but these count too, because a replica that lags or restarts has to
-// copy them.
+// measure scans the parent's table and returns the number of bytes that the copy may need, and how
+// many of them are in huge collections (see fork.IsHuge). Large collections are included even
+// though the two tables normally share them, because a replica that lags or restarts has to copy
+// them.
 func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 	var moves func(key []byte) bool
 	c.parent.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
@@ -131,6 +139,6 @@ func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 	for cursor := table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Rest(ctx) == nil; {
 		cursor = table.Scan(cursor, fork.ScanBatch, add)
 	}
-	scale := float64(table.Stats().Data) / float64(max(all, 1)) // for the rounding of the allocator
+	scale := float64(table.Stats().Data) / float64(max(all, 1)) // accounts for allocator rounding
 	return int64(scale * float64(copied)), int64(scale * float64(huge))
 }

@@ -30,8 +30,9 @@ import (
 
 const keys = 400
 
-// fixture is a Raft group with one voter and 400 keys, whose split in the middle is reserved. It runs on the clock
-// of package synctest. It is the splitter's Replicas and Snapshots, and the loop's Supervisor.
+// fixture is a single-voter Raft group with 400 keys, for which the meta group has reserved a split
+// at the middle slot. It runs on the fake clock of package synctest. It also implements the
+// Splitter's Replicas and Snapshots interfaces, and backs the loop's Supervisor.
 type fixture struct {
 	*Splitter
 	t             *testing.T
@@ -39,7 +40,7 @@ type fixture struct {
 	parent, child *partition.Partition
 	view          *meta.State
 	diskFull      atomic.Bool
-	savedKeys     [2]atomic.Int64 // of the newest snapshot, by partition
+	savedKeys     [2]atomic.Int64 // key count in each partition's newest snapshot
 }
 
 func newFixture(t *testing.T) *fixture { return newFixtureWithin(t, nil) }
@@ -112,7 +113,8 @@ func (s supervisor) Changed(group uint32) {
 	s.f.all[group-1].Raft().SetStatus(&st)
 }
 
-// step calls Maintain, and lets three seconds pass. The first step copies, and the second one splits.
+// step calls Maintain and advances the clock by three seconds. The first step makes the early copy,
+// and the second performs the split.
 func (f *fixture) step() {
 	f.Loop.DoAndWait(func() { f.Maintain(1, &f.view.Placements[1], time.Now()) })
 	time.Sleep(3 * time.Second)
@@ -134,7 +136,8 @@ func (f *fixture) putAll(route func(key []byte) *partition.Partition, bytes int)
 	}
 }
 
-// expectDivided checks that each key is only in the table of its slot, with a value of this size.
+// expectDivided checks that each key is only in the table of the partition that owns its slot, and
+// that its value has the given size.
 func (f *fixture) expectDivided(bytes int) {
 	f.t.Helper()
 	if f.parent.Splits.HasMovedKeys() || f.child.Table.Len() == 0 || f.parent.Table.Len()+f.child.Table.Len() != keys {
@@ -207,7 +210,8 @@ func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		usage := f.set.Limiter.Usage
-		usage.SetLimit(usage.Data()) // a quarter more is allowed, but half of the keys move
+		// The ceiling is 25% above the limit, which is not enough to copy half of the keys.
+		usage.SetLimit(usage.Data())
 		f.step()
 		f.step()
 		f.parent.Locked(func(g *statemachine.Group) {
@@ -225,6 +229,8 @@ func TestSplitter_WaitsForTheMemoryForItsCopy(t *testing.T) {
 	})
 }
 
+// Until both partitions have new snapshots, a restart would load the moved keys twice. The memory
+// for the copy must therefore stay reserved, even though the split is otherwise finished.
 func TestSplitter_InAContainerKeepsMemoryReservedUntilARestartWouldLoadEachKeyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixtureWithin(t, footprint.NewBudget(256<<20, footprint.HostProcess{}))
@@ -258,6 +264,9 @@ func TestSplitter_GivesUpItsCopyWhenTheBudgetIsExhausted(t *testing.T) {
 	})
 }
 
+// While the moved keys are waiting to be deleted, a full container must hold back incoming entries,
+// because the deletion is about to free memory. Once the split has finished, entries are admitted
+// again.
 func TestSplitter_EntriesWaitForTheMemoryOfMovedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		budget := footprint.NewBudget(256<<20, footprint.HostProcess{})

@@ -14,53 +14,58 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// Replicas remembers the replicas that a node has lost.
+// Replicas tracks the replicas that this node has lost.
 type Replicas interface {
-	// MayCreate reports whether the node may start a replica with an id: it has never had one with this or a higher
-	// id in the group, and keeps no damaged one.
+	// MayCreate reports whether the node may start a replica with the given ID. That requires that
+	// the node has never had a replica of the group with this or a higher ID, and is not retaining
+	// a corrupt one.
 	MayCreate(group uint32, id uint64) bool
 }
 
 // Snapshots writes snapshots to the node's disk.
 type Snapshots interface {
-	// Save writes a snapshot of a partition if that is possible now, and reports whether one exists.
+	// Save writes a snapshot of p if that is currently possible, and reports whether p has a
+	// snapshot.
 	Save(ctx context.Context, p *partition.Partition) (saved bool, err error)
 }
 
-// Config has what a Splitter depends on.
+// Config holds the dependencies of a Splitter.
 type Config struct {
 	peers.Local
 	Partitions *partition.Set
-	View       func() *meta.State // the state of the meta group; nil: none yet
+	View       func() *meta.State // returns the meta group's state, or nil if there is none yet
 	Replicas   Replicas
 	Snapshots  Snapshots
 
-	SlotsChanged func() // is called when a new partition has got its slots
-	MaintainSoon func() // makes the loop call Splitter.Maintain without its usual pause
-	// BeforeDrop is called before the moved keys are deleted, so that tests can delay that. It may be nil.
+	SlotsChanged func() // called after slots have been routed to a new partition
+	MaintainSoon func() // makes the loop call Splitter.Maintain without the usual delay
+	// BeforeDrop, if not nil, is called before the moved keys are deleted. Tests use it to delay
+	// the deletion.
 	BeforeDrop func(ctx context.Context)
 
-	Context context.Context // ends when the node closes
+	Context context.Context // canceled when the node shuts down
 	Group   *sync.WaitGroup
-	Fatal   func(doing string, err error) // reports an error after which the process must end
+	Fatal   func(doing string, err error) // reports an error after which the process must exit
 }
 
-// Splitter executes the splits that the meta group has reserved.
+// A Splitter carries out, on one node, the splits that the meta group has reserved. See the package
+// documentation for the phases of a split.
 type Splitter struct {
 	Config
 	all      []*partition.Partition
-	reserved atomic.Int64 // bytes for the copies of all splits: see reserve.go
+	reserved atomic.Int64 // bytes reserved for all early copies; see reserve.go
 
-	// Used by the loop.
-	copies    map[int]*earlyCopy // by the number of the child
+	// The remaining fields are accessed only on the loop.
+	copies    map[int]*earlyCopy // keyed by the child's partition number
 	newest    *earlyCopy
-	notBefore map[int]time.Time // by the number of the parent; see Postpone
+	notBefore map[int]time.Time // keyed by the parent's partition number; see Postpone
 }
 
-// retryAfter is the pause after a failure: the disk may be full, or the leader may have changed.
+// retryAfter is the delay before a failed step is retried, for example when the disk is full or the
+// leader has changed.
 const retryAfter = time.Second
 
-// New returns a Splitter, which answers peers.CallSplitReady from now on.
+// New returns a Splitter and registers it as the handler for peers.CallSplitReady.
 func New(c Config) *Splitter {
 	s := &Splitter{
 		Config: c, all: c.Partitions.Partitions(), copies: map[int]*earlyCopy{}, notBefore: map[int]time.Time{},
@@ -69,8 +74,8 @@ func New(c Config) *Splitter {
 	return s
 }
 
-// Resume continues the splits that recovery has found in the log. Call it after the replicas of all
-// partitions are set up, and before the loop runs.
+// Resume continues the splits that recovery found in the log. It must be called after the replicas
+// of all partitions have been set up, and before the loop runs.
 func (s *Splitter) Resume() {
 	s.AddSplitsFrom(s.View())
 	for _, p := range s.all {
@@ -84,7 +89,8 @@ func (s *Splitter) Resume() {
 	}
 }
 
-// AddSplit routes the slots of a split to the child, unless that is done. Any goroutine may call it.
+// AddSplit routes a split's slots to the child, unless they are already routed there. It may be
+// called from any goroutine.
 func (s *Splitter) AddSplit(split command.Split) {
 	isNew, err := s.Partitions.AddSplit(split)
 	if err != nil {
@@ -95,8 +101,9 @@ func (s *Splitter) AddSplit(split command.Split) {
 	}
 }
 
-// AddSplitsFrom calls AddSplit for all splits that have happened according to the meta group. A node without
-// a replica of the parent learns of a split only in this way. view may be nil.
+// AddSplitsFrom calls AddSplit for every split that the meta group has recorded as done. This is
+// the only way in which a node without a replica of the parent learns about a split. If view is
+// nil, AddSplitsFrom does nothing.
 func (s *Splitter) AddSplitsFrom(view *meta.State) {
 	if view == nil {
 		return
@@ -108,7 +115,9 @@ func (s *Splitter) AddSplitsFrom(view *meta.State) {
 	}
 }
 
-// Maintain does the next step of phases 1 and 2 for a child, whose placement has From set. On the loop.
+// Maintain advances phases 1 and 2 for a child: it starts the early copy, and proposes the split
+// entry once the copies are ready. pl is the child's placement, and pl.From must be set. Maintain
+// must be called on the loop.
 func (s *Splitter) Maintain(child int, pl *meta.Placement, now time.Time) {
 	if !pl.AwaitsSplit() {
 		s.expireCopy(child, now)
@@ -122,28 +131,30 @@ func (s *Splitter) Maintain(child int, pl *meta.Placement, now time.Time) {
 	}
 }
 
-// Copying reports whether Maintain has work left even if no split is reserved. On the loop.
+// Copying reports whether any early copies remain, in which case Maintain has work to do even if no
+// split is reserved. It must be called on the loop.
 func (s *Splitter) Copying() bool { return len(s.copies) > 0 }
 
-// maySwitch reports whether the split of a copy would now delay no request. Splits take effect in the
-// order of their numbers, because a scan or a count would wait for a partition that is left out.
+// maySwitch reports whether c's split can take effect now without delaying requests. Splits take
+// effect in order of partition number, because a scan or a key count would have to wait for a
+// partition that was skipped.
 func (s *Splitter) maySwitch(c *earlyCopy) bool {
 	copied := c.ready.Load() && c.allReady.Load()
 	return copied && (len(s.Partitions.Present()) >= c.Into || s.blocksRepair(c))
 }
 
-// propose proposes the entry of a split, if this node leads the parent. On the loop.
+// propose proposes the split entry if this node leads the parent. It must be called on the loop.
 func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 	if !parent.Raft().Leads() || time.Now().Before(s.notBefore[parent.Number]) {
 		return
 	}
 	if st, _ := s.Loop.Host().Status(partition.GroupID(parent.Number)); st.Applying {
-		return // the parent's lock may be held for seconds
+		return // do not block the loop: the parent's lock may be held for seconds
 	}
 	var may bool
 	parent.Locked(func(g *statemachine.Group) { may = g.MaySplit(split) })
 	if !may {
-		return // it has happened, or a replica is being replaced
+		return // the split is already done, or a replica is being replaced
 	}
 	s.Postpone(parent.Number, retryAfter)
 	part := partition.Part{Partition: parent, Entry: command.AppendSplit(command.Begin(nil), split), Internal: true}
@@ -152,17 +163,20 @@ func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 	}
 }
 
-// Postpone keeps this node from proposing a split of a partition for some time. On the loop.
+// Postpone prevents this node from proposing a split of the given partition for the given duration.
+// It must be called on the loop.
 func (s *Splitter) Postpone(parent int, by time.Duration) { s.notBefore[parent] = time.Now().Add(by) }
 
-// mayCreate reports whether this node has never had the replica of a child with this id. On the loop, or before
-// it runs.
+// mayCreate reports whether this node may start the child's replica with the given ID, which it
+// must never have had before. It must be called on the loop, or before the loop runs.
 func (s *Splitter) mayCreate(child int, id uint64) bool {
 	return s.all[child].Mode() == partition.ModeAbsent && s.Replicas.MayCreate(partition.GroupID(child), id)
 }
 
-// Misses reports whether this node should have the replica with this id of a partition that was split off, and has
-// never started it. Such a node may take a snapshot that another replica offers, and pass it to Adopt. On the loop.
+// Misses reports whether this node is missing a replica that a split should have created: group was
+// split off from another partition, and this node should have its replica with the given ID but has
+// never started it. Such a node may accept a snapshot offered by another replica, and then call
+// Adopt. Misses must be called on the loop.
 func (s *Splitter) Misses(group uint32, id uint64) bool {
 	view := s.View()
 	if view == nil || group == 0 || uint64(group) > uint64(len(s.all)) {

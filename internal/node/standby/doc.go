@@ -1,9 +1,12 @@
-// Package standby has a node's view of whether its cluster is a standby. A standby refuses the writes of clients. It
-// takes only the writes that a follower (vega-client follow) replays from another cluster: see decision 0076.
+// Package standby tracks, on each node, whether the cluster is a standby. A standby rejects client
+// writes. It accepts only the writes that a follower process (vega-client follow) replays from
+// another cluster, the source. See decision 0076.
 //
-// The log time of a standby stays behind the replayed writes. Otherwise the standby could delete an expired key
-// while an EXPIRE that prolongs its life is still on the way. Reads compare expiry times with the clock as always,
-// so no client sees such a key.
+// Replicas delete expired keys according to log time, the timestamp recorded in the log. On a
+// standby, log time is held back behind the replayed writes. Otherwise the standby could delete an
+// expired key while an EXPIRE that extends its lifetime is still in transit. Reads compare expiry
+// times with the clock as usual, so clients never see such a key.
 //
-// The package has no goroutines and no locks. State consists of atomic values, because every write reads it.
+// The package does not use goroutines or locks. The fields of [State] are atomic because every
+// write reads them.
 package standby

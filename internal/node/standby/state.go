@@ -11,40 +11,46 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ReplayTime is the argument of command.Commit.Execute that marks replayed writes. They have times of their own.
+// ReplayTime is the value of command.Commit.Execute that marks writes as replayed. Such writes
+// carry their own timestamps.
 const ReplayTime = 1
 
-// marginMs is how far log time stays behind the follower. A write that the follower has not seen yet may
-// have an earlier time, from a slow commit or from another clock.
+// marginMs is how far log time stays behind the follower's reported position. A write that the
+// follower has not seen yet may have an earlier timestamp, because it committed slowly or was
+// stamped by a different clock.
 const marginMs = monoclock.Tolerance + 5000
 
-// The errors of this file are shared, so never change them.
+// These error values are shared and must not be modified.
 var (
-	// ErrReadOnly refuses the write of a client.
+	// ErrReadOnly is returned for a client's write to a standby.
 	ErrReadOnly = wire.NewError(wire.ReadOnly,
 		"You can't write against a read only replica: this cluster is a standby.")
-	// ErrNotStandby refuses a replayed write.
+	// ErrNotStandby is returned for a replayed write to a cluster that is not a standby.
 	ErrNotStandby = wire.NewError(wire.Unsupported, "only a standby takes replayed writes")
 )
 
-// State is the node's view of the setting meta.SettingStandby. The zero value is a cluster that is no standby.
+// State holds the node's view of the meta.SettingStandby setting and of the follower's progress.
+// The zero value describes a cluster that is not a standby.
 type State struct {
 	on atomic.Bool
-	// complete is the follower's last report: the cluster has all writes that its source has acknowledged before this
-	// time, unix ms. It is 0 after a start, which is safe: log time then does not advance.
+	// complete is the progress that the follower last reported, in Unix milliseconds: this cluster
+	// has every write that the source acknowledged before that time. It is 0 after startup, which
+	// is safe because log time then does not advance.
 	complete atomic.Int64
-	// problem is why the follower cannot keep the standby usable; nil: it has made progress since it said so.
+	// problem is the follower's explanation of why it cannot keep the standby usable. It is reset
+	// to nil when the follower makes progress.
 	problem atomic.Pointer[string]
-	view    atomic.Pointer[meta.State] // is not nil while on is set
+	view    atomic.Pointer[meta.State] // never nil while on is set
 }
 
-// maxLag is the lag from which a standby counts as unusable. A failover at either site takes less.
+// maxLag is the lag above which a standby is reported as unusable. It is longer than a failover at
+// either site takes.
 const maxLag = 10 * time.Second
 
 // On reports whether the cluster is a standby.
 func (s *State) On() bool { return s.on.Load() }
 
-// Update takes the setting from the meta state, which may be nil.
+// Update reads the standby setting from the meta group's state, which may be nil.
 func (s *State) Update(view *meta.State) {
 	if view != nil {
 		s.view.Store(view)
@@ -56,7 +62,8 @@ func (s *State) Update(view *meta.State) {
 	}
 }
 
-// Report takes a follower's report.
+// Report records a follower's progress, in Unix milliseconds, and its current problem, if any. The
+// recorded progress never moves backward.
 func (s *State) Report(complete int64, problem string) {
 	switch {
 	case problem != "":
@@ -69,7 +76,8 @@ func (s *State) Report(complete int64, problem string) {
 	}
 }
 
-// Status returns nil unless the cluster is a standby. now is in unix ms.
+// Status returns the standby's status at the time now, in Unix milliseconds. It returns nil if the
+// cluster is not a standby.
 func (s *State) Status(now int64) *wire.StandbyStatus {
 	if !s.on.Load() {
 		return nil
@@ -89,7 +97,8 @@ func (s *State) Status(now int64) *wire.StandbyStatus {
 	return status
 }
 
-// ExpiryTime returns the time up to which expired keys may be deleted. Both times are unix ms.
+// ExpiryTime returns the time up to which expired keys may be deleted, which is now unless the
+// cluster is a standby. Both times are in Unix milliseconds.
 func (s *State) ExpiryTime(now int64) int64 {
 	if !s.on.Load() {
 		return now
@@ -97,7 +106,7 @@ func (s *State) ExpiryTime(now int64) int64 {
 	return max(min(now, s.complete.Load()-marginMs), ReplayTime)
 }
 
-// Timestamp returns the timestamp for a new entry.
+// Timestamp returns the timestamp for a new log entry.
 func (s *State) Timestamp(logTime statemachine.LogTime, now int64) int64 {
 	if !s.on.Load() || logTime.Ahead(now) {
 		return now
@@ -105,8 +114,9 @@ func (s *State) Timestamp(logTime statemachine.LogTime, now int64) int64 {
 	return max(s.ExpiryTime(now), int64(logTime))
 }
 
-// Admit returns an error unless a write fits the cluster's role. The caller holds the lock that orders the
-// partition's writes.
+// Admit returns an error if the cluster's role does not allow the write: a standby accepts only
+// replayed writes, and any other cluster accepts only client writes. The caller must hold the lock
+// that orders the partition's writes.
 func (s *State) Admit(replayed bool) error {
 	switch on := s.on.Load(); {
 	case on && !replayed:

@@ -31,7 +31,7 @@ func TestState_KeysExpireOnlyBehindTheFollower(t *testing.T) {
 		t.Errorf("without a report: keys expire up to %d, status %+v", got, s.Status(now))
 	}
 	s.Report(complete, "")
-	s.Report(complete-1, "") // a late report
+	s.Report(complete-1, "") // an out-of-order report, which must be ignored
 	if got := s.ExpiryTime(now); got != complete-marginMs {
 		t.Errorf("keys expire up to %d", got)
 	}

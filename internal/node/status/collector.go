@@ -19,25 +19,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Collector has the parts of a node that it reads. Set the fields before the node is ready.
+// A Collector builds statistics and status reports from a node's components. Its fields must be set
+// before the node becomes ready.
 type Collector struct {
-	Identity   stats.Node // has the ids, the start and the durability
+	Identity   stats.Node // the node's IDs, start time and durability mode
 	Partitions *partition.Set
 	Sweeper    *sweeper.Sweeper
 	Snapshots  *snapshots.Scheduler
 	ChangeLog  *changes.Log
-	Log        *wal.Log // nil: the node keeps nothing on disk
-	Cluster    *Cluster // nil: the node cannot have peers
+	Log        *wal.Log // nil if the node stores nothing on disk
+	Cluster    *Cluster // nil if the node cannot have peers
 
-	// Indexes returns wire.NodeStatus.Indexes. The engine sets it.
+	// Indexes holds a function that returns the value for wire.NodeStatus.Indexes. It is set by the
+	// engine.
 	Indexes atomic.Pointer[func() map[string]string]
 
-	writes atomic.Pointer[writeMonitor] // nil unless WatchWrites runs
+	writes atomic.Pointer[writeMonitor] // nil unless WatchWrites is running
 }
 
-// Cluster has the parts of a node that can have peers.
+// Cluster holds the components that exist only on a node that can have peers.
 type Cluster struct {
-	*members.Member // with the meta replica, the network, the loop and the state of the peers
+	*members.Member // provides the meta replica, network, Raft loop and peer states
 	Topology        *members.TopologyCache
 	Lost            *replicas.Lost
 	Sender          *snapshots.Sender
@@ -45,23 +47,27 @@ type Cluster struct {
 	Splits          *traffic.SplitMeter
 	Transactions    *traffic.TransactionMeter
 
-	// What the program around the node reports. Each may be nil.
+	// The following are provided by the program that embeds the node. Each may be nil.
 	Archiver     Archive
-	Settings     func() map[string]string // the settings that should be equal on all nodes
+	Settings     func() map[string]string // returns the settings that should match on all nodes
 	UsersProblem func() string
 
 	DictionaryProblem string // see wire.NodeStatus
 
-	lacks atomic.Pointer[string] // the last result of AwaitReplicas; nil: none yet
+	// notReady is the reason why AwaitReplicas is still waiting. It is nil before the first result,
+	// and points to an empty string once the wait is over.
+	lacks atomic.Pointer[string]
 }
 
-// Archive uploads the change log.
+// Archive is the component that uploads the change log to the archive.
 type Archive interface {
-	// Status does not block. It returns nil if the cluster has no archive.
+	// Status returns the state of the uploads, or nil if the cluster has no archive. It does not
+	// block.
 	Status() *wire.ArchiveStatus
 }
 
-// Stats returns the node's statistics. It is fast enough to be called every second, also while the node loads.
+// Stats returns the node's statistics. It is cheap enough to call every second, and may be called
+// while the node is loading its data.
 func (c *Collector) Stats() stats.Facts {
 	limiter := c.Partitions.Limiter
 	f := stats.Facts{
@@ -71,7 +77,7 @@ func (c *Collector) Stats() stats.Facts {
 			AllocatedBytes: limiter.Usage.Used(), TableBytes: limiter.Usage.Resident(),
 			IndexBytes: limiter.Usage.IndexBytes(), Decompressions: limiter.Usage.Decompressions(),
 		},
-		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // not null in JSON
+		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // encode as [], not null
 		Snapshot: c.Snapshots.Status(),
 		Cluster:  c.clusterStats(),
 	}
@@ -100,7 +106,7 @@ func (c *Collector) Stats() stats.Facts {
 	return f
 }
 
-// addPartitions adds the sums over all partitions.
+// addPartitions adds the totals over all partitions to s and memory.
 func (c *Collector) addPartitions(s *stats.Node, memory *stats.Memory) {
 	s.Types = map[string]int64{}
 	for _, p := range c.Partitions.Present() {
@@ -127,7 +133,7 @@ func (c *Collector) addPartitions(s *stats.Node, memory *stats.Memory) {
 	}
 }
 
-// archive returns nil if the node uploads nothing.
+// archive returns the status of this node's archive uploads, or nil if it does not upload.
 func (c *Collector) archive() *wire.ArchiveStatus {
 	if c.Cluster == nil || c.Cluster.Archiver == nil {
 		return nil
@@ -135,7 +141,8 @@ func (c *Collector) archive() *wire.ArchiveStatus {
 	return c.Cluster.Archiver.Status()
 }
 
-// clusterStats returns nil if the node cannot have peers.
+// clusterStats returns the statistics about replication and peers, or nil if the node cannot have
+// peers.
 func (c *Collector) clusterStats() *stats.Cluster {
 	k := c.Cluster
 	if k == nil {
@@ -175,7 +182,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	return s
 }
 
-// addView adds the statistics that come from the state of the meta group.
+// addView adds the statistics that are derived from the meta group's state.
 func (k *Cluster) addView(s *stats.Cluster, view *meta.State) {
 	s.Member = view.Member(k.Leaders.Self()) != nil && !k.Removed()
 	s.Epoch = view.Epoch

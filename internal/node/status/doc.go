@@ -1,19 +1,24 @@
-// Package status describes a node and its cluster to people and to monitoring. It only reads: each part of the
-// node offers a small value about itself, and a [Collector] puts these values together.
+// Package status reports the state of a node and its cluster to operators and monitoring systems.
+// It does not change that state: each component of the node exposes a small summary of itself, and
+// a [Collector] combines the summaries. There are two main entry points:
 //
-//	c.Stats()              the node's statistics for INFO and the metrics. It asks no other node
-//	c.ClusterStatus(ctx)   the answer to `vega-client cluster status`. It asks all nodes for their reports
+//   - [Collector.Stats] returns the node's statistics for INFO and the metrics. It does not contact
+//     other nodes.
+//   - [Collector.ClusterStatus] returns the data for `vega-client cluster status`. It requests a
+//     [Report] from every node.
 //
-// The work has two steps. collector.go and report.go read the parts. The other files compute from plain values:
-// the state of the meta group, and the reports of the nodes that have answered. Package cluster/status then
-// judges the result, on the side of the client.
+// The code is organized in two layers. The functions in collector.go and report.go read from the
+// components. The other files compute results from plain values, namely the meta group's state and
+// the reports of the nodes that responded. Package cluster/status then evaluates the cluster's
+// health on the client side.
 //
-// A status is not a consistent snapshot, because each node reports at its own time. If two nodes report that they
-// lead a partition, the one with the higher term counts. A node that does not answer is shown as down.
+// A cluster status is not a consistent snapshot, because each node reports at a slightly different
+// time. If two nodes both claim to lead a partition, the one with the higher term wins. A node that
+// does not respond is shown as down.
 //
 // # Goroutines and locks
 //
-// Only [Collector.WatchWrites] needs a goroutine, and has state and a lock. A Collector is safe for concurrent use. It
-// takes the lock of one partition at a time. A report waits for the Raft loop, but Stats does not. Both are
-// available while the disk hangs.
+// A Collector is safe for concurrent use, and locks at most one partition at a time. Only
+// [Collector.WatchWrites] needs a goroutine, and it maintains its own state under a lock. Report
+// waits for the Raft loop, but Stats does not. Both keep working while the disk is stalled.
 package status

@@ -9,7 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// SeesAsDown implements nodeapi.Admin. If half of the members are silent, this node may be the one that is cut off.
+// SeesAsDown implements nodeapi.Admin. It reports whether this node considers the given node to be
+// down. It returns false unless this node is in contact with a majority of the members, because
+// otherwise this node may be the one that is isolated.
 func (c *Collector) SeesAsDown(nodeID string) bool {
 	k := c.Cluster
 	if k == nil || k.Meta.View() == nil {
@@ -31,7 +33,8 @@ func (c *Collector) SeesAsDown(nodeID string) bool {
 	return 2*heard > members
 }
 
-// MemberNames returns the name of this node, and those of the other members by their ids. Both may be empty.
+// MemberNames returns this node's name and the other members' names, keyed by node ID. Both results
+// may be empty.
 func (c *Collector) MemberNames() (self string, others map[string]string) {
 	if c.Cluster == nil || c.Cluster.Meta.View() == nil {
 		return "", nil
@@ -48,8 +51,8 @@ func (c *Collector) MemberNames() (self string, others map[string]string) {
 	return self, others
 }
 
-// addMembers adds the members to the statistics, and counts the partitions that lack a leader or replicas. t has the
-// leaders that this node reports to its clients.
+// addMembers adds the cluster's members to s, and counts the partitions that are missing a leader
+// or replicas. The leaders are taken from t, the topology that this node reports to its clients.
 func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 	shares := sharesOf(o.view)
 	up := map[ring.NodeID]bool{}
@@ -81,7 +84,8 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 	for p, pl := range o.view.Placements {
 		if p >= len(t.Partitions) || t.Partitions[p].Leader == wire.NoLeader {
 			s.Partitions.WithoutLeader++
-		} else if i := int(t.Partitions[p].Leader); i < len(s.Members) { // a single node has only one member
+		} else if i := int(t.Partitions[p].Leader); i < len(s.Members) {
+			// Check the index, because a standalone node has only one member.
 			s.Members[i].Leads++
 		}
 		if len(pl.Suspects()) > 0 {
@@ -103,7 +107,7 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 	}
 }
 
-// fromUnixMs returns the zero time for 0.
+// fromUnixMs converts Unix milliseconds to a UTC time. It maps 0 to the zero Time.
 func fromUnixMs(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}

@@ -14,17 +14,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// observer is what a node knows of its cluster without asking the other nodes.
+// observer holds the information about the cluster that a node has locally, without contacting
+// other nodes.
 type observer struct {
 	view    *meta.State
 	leaders *peers.Leaders
 	peers   *peers.States
 }
 
-// reports has the reports of the nodes that have answered.
+// reports maps each node that responded to its report.
 type reports = map[ring.NodeID]Report
 
-// merge combines the reports of all nodes.
+// merge combines the nodes' reports with the meta group's state into a cluster status.
 func (o observer) merge(all reports) *wire.ClusterStatus {
 	view := o.view
 	s := &wire.ClusterStatus{
@@ -60,7 +61,8 @@ func (o observer) merge(all reports) *wire.ClusterStatus {
 	return s
 }
 
-// leaderOf returns the last known leader of a group and its term; "" and 0 if there is none.
+// leaderOf returns a group's last known leader and that leader's term. It returns "" and 0 if no
+// leader is known.
 func (o observer) leaderOf(group uint32) (node string, term uint64) {
 	if leader, term := o.leaders.Get(group); !leader.IsZero() {
 		return leader.String(), term
@@ -68,8 +70,9 @@ func (o observer) leaderOf(group uint32) (node string, term uint64) {
 	return "", 0
 }
 
-// partitions returns the status of each partition as its leader has reported it. If two nodes believe that they
-// lead, the higher term counts. Without a report, the status is that of the meta state.
+// partitions returns the status of each partition as reported by its leader. If two nodes claim to
+// lead a partition, the one with the higher term wins. If no leader reported, the status is derived
+// from the meta group's state.
 func (o observer) partitions(all reports) []wire.PartitionStatus {
 	slots := o.view.Slots()
 	parts := make([]wire.PartitionStatus, slots.Len())
@@ -92,7 +95,7 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 		}
 		if len(p.Replicas) == 0 {
 			p.Leader, p.Term = o.leaderOf(partition.GroupID(i))
-			p.Replicas = []wire.ReplicaStatus{} // not null in JSON
+			p.Replicas = []wire.ReplicaStatus{} // encode as [], not null
 			for _, r := range pl.Actual {
 				replica := wire.ReplicaStatus{Node: r.Node.String(), ID: r.ID, Role: r.Role.String()}
 				p.Replicas = append(p.Replicas, replica)
@@ -110,7 +113,7 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 	return parts
 }
 
-// votersOf returns the nodes that vote in a group.
+// votersOf returns the IDs of the nodes that have a voting replica of a group.
 func votersOf(pl *meta.Placement) (nodes []string) {
 	for _, node := range pl.Voters() {
 		nodes = append(nodes, node.String())
@@ -134,7 +137,7 @@ func verificationOf(pl *meta.Placement) wire.Verification {
 	return s
 }
 
-// nodes returns the status of each member, in the order of their names.
+// nodes returns the status of each member, sorted by name.
 func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 	shares := sharesOf(o.view)
 	for _, m := range o.view.Members {
@@ -158,10 +161,10 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 	return nodes
 }
 
-// shares is what the placement gives to each node.
+// assignments summarizes which replicas the meta group has placed on each node.
 type shares struct {
 	metaRoles         map[ring.NodeID]string
-	replicas, targets map[ring.NodeID]int // the current and the desired number of its replicas
+	replicas, targets map[ring.NodeID]int // current and desired number of replicas per node
 }
 
 func sharesOf(view *meta.State) shares {
@@ -180,9 +183,9 @@ func sharesOf(view *meta.State) shares {
 	return s
 }
 
-// describeMember adds the node's data from the meta state. A node that does not answer is shown as
-// down, even before the cluster has marked it as down. Otherwise `cluster status --wait` could
-// report a healthy cluster too early.
+// describeMember fills in the fields of s that come from the meta group's state. A node that did
+// not respond is shown as down even if the cluster has not marked it as down yet. Otherwise
+// `cluster status --wait` could report a healthy cluster too early.
 func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers bool) {
 	s.ID = m.ID.String()
 	s.Addr = m.Addr
@@ -204,14 +207,15 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers boo
 	}
 	s.State = memberState(m, s.Replicas, answers)
 	if s.State == wire.NodeDown {
-		s.Since = max(m.DownSinceMs-peers.SilentMs, 1) // it was silent for some time before it was marked as down
+		// The node had already been silent for some time when it was marked as down.
+		s.Since = max(m.DownSinceMs-peers.SilentMs, 1)
 		if m.Up() {
 			s.Since = o.peers.LastHeardUnix(m.ID)
 		}
 	}
 }
 
-// memberState returns the state of a member for users.
+// memberState returns a member's state as it is displayed to users.
 func memberState(m *meta.Member, replicas int, answers bool) string {
 	switch {
 	case m.State == meta.Removed:

@@ -6,9 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// moveStatus describes the progress of a move. It uses the bytes of the snapshot that the leader has sent,
-// or the part of the log that the new replica has. Bytes are converted to memory size, because the
-// snapshot's file may have another size.
+// moveStatus describes the progress of a replica move. Progress is the fraction of the snapshot
+// that the leader has sent or, later, the fraction of the log that the new replica has received.
+// The fraction is scaled to the partition's size in memory, because the snapshot file may have a
+// different size.
 func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.MoveStatus {
 	s := wire.MoveStatus{Partition: m.Partition, SecondsLeft: -1, BytesTotal: part.Bytes}
 	s.From = nodeName(m.From)
@@ -28,7 +29,8 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.Move
 		}
 		for _, r := range part.Replicas {
 			if r.Node == s.To && r.State == "loading" {
-				s.BytesDone = part.Bytes // the copy is complete, and NodeStatus.Loading has the rest
+				// The transfer is complete. NodeStatus.Loading reports the progress of loading it.
+				s.BytesDone = part.Bytes
 			} else if r.Node == s.To && part.Commit > 0 && r.Match > 0 {
 				s.BytesDone = scale(part.Bytes, int64(min(r.Match, part.Commit)), int64(part.Commit))
 			}
@@ -47,7 +49,8 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.Move
 	return s
 }
 
-// scale returns value × numerator ÷ denominator without overflow; 0 if the denominator is 0.
+// scale returns value × numerator ÷ denominator without overflowing. It returns 0 if the
+// denominator is not positive.
 func scale(value, numerator, denominator int64) int64 {
 	if denominator <= 0 {
 		return 0
@@ -55,7 +58,7 @@ func scale(value, numerator, denominator int64) int64 {
 	return int64(float64(value) * float64(numerator) / float64(denominator))
 }
 
-// nodeName returns a node's id as shown to people, or "" for the zero id.
+// nodeName returns a node ID in its display form, or "" for the zero ID.
 func nodeName(id ring.NodeID) string {
 	if id.IsZero() {
 		return ""

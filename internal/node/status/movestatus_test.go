@@ -14,7 +14,8 @@ func TestMove_ProgressIsWhatItsLeaderHasSent(t *testing.T) {
 	other := ring.NodeID{5}
 	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}
 	copying := &meta.Move{Partition: 7, To: to, Step: meta.Copying}
-	// The file is a fifth of the data's size in memory. Another node sends it.
+	// The snapshot file is a fifth of the data's size in memory. Only the last of these three
+	// transfers belongs to the move.
 	all := reports{{1}: {Sends: []snapshots.SendReport{
 		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: other, Sent: 1, Total: 2, TookMs: 1},
 		{Partition: 7, To: to, Sent: 500_000, Total: 2_000_000, TookMs: 2000},

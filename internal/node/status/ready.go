@@ -14,20 +14,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// readyPause is the time between two checks of AwaitReplicas, for each member that a check has to ask.
+// readyPause, multiplied by the number of members, is the interval between checks in AwaitReplicas.
+// The interval grows with the cluster because each check queries every member.
 const readyPause = 50 * time.Millisecond
 
-// definitionsTimeout is how long a node with current replicas gets to read the definitions of search indexes.
+// definitionsTimeout is how long a node whose replicas have caught up waits for the search index
+// definitions to be read.
 const definitionsTimeout = 5 * time.Second
 
-// AwaitReplicas watches the status of the cluster until this node has the replicas and search indexes that it should
-// have: see WhyNotReady and AwaitedIndex of status.View. Call it once, when the node has loaded its data.
+// AwaitReplicas polls the cluster status until this node has all the replicas and search indexes
+// that it should have (see the WhyNotReady and AwaitedIndex methods of status.View). It must be
+// called once, after the node has loaded its data.
 //
-// The check then ends permanently. Later moves must not take a working node out of a load balancer.
+// Once the check has passed, it is never repeated, because later replica moves must not take a
+// working node out of a load balancer.
 func (c *Collector) AwaitReplicas(ctx context.Context) {
 	k := c.Cluster
-	// A new node stays new if it restarts while it copies its replicas. If the file fails, it only
-	// waits for more or less than usual.
+	// A marker file records that the node is new, so that it still counts as new if it restarts
+	// while copying its replicas. Errors are ignored, because they only make the node wait for more
+	// or fewer replicas than usual.
 	joined := k.Dir.Created && !k.Dir.Joined.IsZero()
 	if joined {
 		_ = k.Dir.Store(datadir.JoiningFile, true)
@@ -48,7 +53,8 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 			if why == "" && index != "" {
 				why = "this node is building the search index " + index
 			}
-			// Other nodes may only seem to be down, because they have not connected yet.
+			// Right after startup, other nodes may appear to be down only because they have not
+			// connected yet.
 			justStarted := time.Since(started).Milliseconds() < peers.SilentMs
 			tooEarly := justStarted && status.Judge(st).Verdict != status.Healthy
 			if why == "" && !tooEarly && ctx.Err() == nil {
@@ -68,7 +74,7 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 	}
 }
 
-// Starting reports whether the node is loading its data, or AwaitReplicas has not ended.
+// Starting reports whether the node is still loading its data or waiting in AwaitReplicas.
 func (c *Collector) Starting() bool {
 	if !c.Partitions.Ready() {
 		return true
@@ -80,7 +86,8 @@ func (c *Collector) Starting() bool {
 	return why == nil || *why != ""
 }
 
-// WhyNotServing returns why the requests of clients may fail at this node but not at others, or "".
+// WhyNotServing explains why client requests may fail on this node although they would succeed on
+// others. It returns "" if there is no such problem.
 func (c *Collector) WhyNotServing() string {
 	k := c.Cluster
 	if why := c.Detached(); why != "" || k == nil || !c.Partitions.Clustered() {
@@ -93,14 +100,16 @@ func (c *Collector) WhyNotServing() string {
 	return ""
 }
 
-// WhyNotReady returns why clients should not be sent to a node that has loaded its data, or "".
+// WhyNotReady explains why clients should not be sent to this node, which must have loaded its
+// data. It returns "" if the node is ready.
 func (c *Collector) WhyNotReady() string {
 	k := c.Cluster
 	if why := c.WhyNotServing(); why != "" || k == nil || !c.Partitions.Clustered() {
 		return why
 	}
 	for _, l := range k.Receiver.Loading() {
-		// This also applies after the first check, because the node cannot stand in for another voter now.
+		// This applies even after AwaitReplicas has finished, because a voter that is loading a
+		// snapshot cannot make up for the loss of another voter.
 		if slices.ContainsFunc(c.Partitions.Partitions()[l.Partition].Replicas(), func(r raftgroup.Replica) bool {
 			return r.Node == k.Network.Self() && r.Role == raftgroup.Voter
 		}) {
@@ -119,7 +128,8 @@ func (c *Collector) WhyNotReady() string {
 	return "this node is checking whether its replicas are current"
 }
 
-// Detached is members.Member.Detached, and also reports a disk that hangs. It returns "" while the node loads.
+// Detached is like members.Member.Detached, but also reports a stalled disk. It returns "" while
+// the node is loading its data.
 func (c *Collector) Detached() string {
 	if !c.Partitions.Ready() || c.Log == nil {
 		return ""
@@ -133,8 +143,9 @@ func (c *Collector) Detached() string {
 	return c.Cluster.Detached()
 }
 
-// ProofAge returns how long ago the node was last known to work: it has reached a working leader, and its disk
-// has answered. It returns 0 while the node loads, or if it cannot have peers.
+// SinceLastProbe returns how long ago the node was last known to be working, meaning that it
+// reached a working leader and its disk responded. It returns 0 while the node is loading its data,
+// or if the node cannot have peers.
 func (c *Collector) ProofAge() time.Duration {
 	if c.Cluster == nil || !c.Partitions.Ready() {
 		return 0

@@ -12,9 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file describes the means of recovery: the change log (for undo), the archive, and a standby.
+// This file reports on the recovery features: the change log (which undo relies on), the archive,
+// and standby replication.
 
-// changeLogStatus returns how far back the change logs of all nodes together reach; nil: no node keeps one.
+// changeLogStatus returns how far back the combined change logs of all nodes reach. It returns nil
+// if no node has a change log.
 func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	var spans []changelog.Span
 	var holds []changelog.RetentionHold
@@ -33,7 +35,8 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
 	}
-	// A partition without any entry is being split off, or none of its nodes answers.
+	// A partition with no records at all is not a problem of the change log. Either it is being
+	// split off, or none of its nodes responded.
 	newest := changelog.NewestSpans(spans)
 	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
 		s.Problem = "the change log has lost records, and has no snapshot since. " +
@@ -42,7 +45,8 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	return s
 }
 
-// archiveStatus returns the worst of the nodes' reports; nil: the cluster has no archive.
+// archiveStatus combines the nodes' archive reports, using the worst value of each field. It
+// returns nil if the cluster has no archive.
 func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all reports) *wire.ArchiveStatus {
 	s := &wire.ArchiveStatus{Place: view.Setting(metagroup.SettingArchive)}
 	if s.Place == "" {
@@ -72,7 +76,8 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 	return s
 }
 
-// unusable returns stats.Node.Unusable. An argument is nil if the node does not have that means of recovery.
+// unusable returns the value for stats.Node.Unusable, which maps each recovery feature in use to 1
+// if it is unusable and to 0 otherwise. An argument is nil if the node does not use that feature.
 func unusable(log *stats.ChangeLog, archive *wire.ArchiveStatus, standby *wire.StandbyStatus) map[string]int64 {
 	means := map[string]int64{}
 	value := map[bool]int64{true: 1}

@@ -13,12 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Report is one node's part of the cluster's status. It is the answer to peers.CallStatus.
+// A Report is one node's contribution to the cluster status. It is the response to
+// peers.CallStatus.
 type Report struct {
 	Node       wire.NodeStatus        `json:"node"`
 	Partitions []wire.PartitionStatus `json:"partitions"` // partitions that the node leads
 	Sends      []snapshots.SendReport `json:"sends,omitempty"`
-	// Starters has the percentage that each starting node has loaded. Only the leader of the meta group reports it.
+	// Starters maps the ID of each node that is starting up to the percentage of its data that it
+	// has loaded. Only the meta group's leader reports it.
 	Starters map[string]float64 `json:"starters,omitempty"`
 
 	Transactions *wire.TransactionStatus   `json:"transactions,omitempty"`
@@ -29,8 +31,8 @@ type Report struct {
 	Archive      *wire.ArchiveStatus       `json:"archive,omitempty"`
 }
 
-// ClusterStatus asks all reachable nodes for their reports, and combines them. The node must be ready, and able to
-// have peers.
+// ClusterStatus requests a report from every reachable node and combines the reports. The node must
+// be ready, and c.Cluster must not be nil.
 func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	k := c.Cluster
 	o := observer{k.Meta.View(), k.Leaders, k.Peers}
@@ -40,7 +42,7 @@ func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	return s
 }
 
-// Report returns this node's report, under the same conditions as ClusterStatus.
+// Report returns this node's report. It has the same preconditions as ClusterStatus.
 func (c *Collector) Report() Report {
 	k := c.Cluster
 	recorder := c.ChangeLog.Recorder()
@@ -90,7 +92,9 @@ func (c *Collector) Report() Report {
 	node.SetBack = k.Network.Starts.SetBack()
 	all := c.Partitions.Present()
 	sizes := make([]wire.PartitionStatus, len(all))
-	for i, p := range all { // not on the loop: a long entry may hold a stripe
+	// Read the sizes outside the Raft loop, because a long-running entry may be holding a lock
+	// stripe.
+	for i, p := range all {
 		table := p.Table.Stats()
 		keys := table.Entries - table.Staging - len(p.WithDefinitions())
 		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(keys), Bytes: table.Data}
@@ -103,7 +107,8 @@ func (c *Collector) Report() Report {
 	return r
 }
 
-// addReplica adds this node's replica of a partition, if it has one. s has its size. On the loop.
+// addReplica adds this node's replica of p, if there is one, to the report. s holds the partition's
+// size. addReplica must be called on the Raft loop.
 func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.PartitionStatus) {
 	mode := p.Mode()
 	if mode == partition.ModeAbsent {
@@ -133,7 +138,8 @@ func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.Partition
 	r.Partitions = append(r.Partitions, s)
 }
 
-// addDoubt adds what the replica of a partition lacks after a power cut.
+// addRecovering records whether a replica is still recovering from a power failure and, if it has
+// no leader, which voters it is waiting for.
 func addDoubt(node *wire.NodeStatus, number int, st *raftgroup.Status) {
 	if !st.InDoubt {
 		return
@@ -151,7 +157,8 @@ func addDoubt(node *wire.NodeStatus, number int, st *raftgroup.Status) {
 	}
 }
 
-// describeGroup adds the leader's view of a Raft group. progress has the other replicas by their ids.
+// describeGroup fills in s from the leader's view of a Raft group. progress holds the progress of
+// the other replicas, keyed by replica ID.
 func describeGroup(s *wire.PartitionStatus, st *raftgroup.Status, progress map[uint64]raftgroup.Progress) {
 	s.Term = st.Term
 	s.Commit = st.Commit
@@ -167,7 +174,9 @@ func describeGroup(s *wire.PartitionStatus, st *raftgroup.Status, progress map[u
 			replica.Match = st.Last
 		case p.Loading:
 			replica.State = "loading"
-			replica.Match = 0 // release 0.3.0 counts any replica as current that has all entries
+			// Release 0.3.0 treats any replica that has all entries as up to date, even one that is
+			// still loading.
+			replica.Match = 0
 		case p.Snapshot:
 			replica.State = "snapshot"
 		case p.CaughtUp:

@@ -17,8 +17,8 @@ import (
 
 var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 
-// threeNodes returns the first of three nodes that all have a replica of two partitions. It has had no contact with
-// its peers.
+// threeNodes returns an observer for the first node of a three-node cluster, in which every node
+// has a replica of both partitions. The node has not heard from its peers yet.
 func threeNodes() observer {
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self, Name: "db1"}}, 2, 3)
 	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second, Name: "db2"}},
@@ -30,7 +30,7 @@ func threeNodes() observer {
 	return observer{view, peers.NewLeaders(self, 4), peers.NewStates()}
 }
 
-// leading returns the report of a node that leads partitions in a term.
+// leading returns the report of a node that leads the given partitions in the given term.
 func leading(node ring.NodeID, term uint64, partitions ...int) Report {
 	r := Report{Node: wire.NodeStatus{Replicas: 2}}
 	for _, p := range partitions {

@@ -18,31 +18,34 @@ import (
 
 const (
 	sampleInterval = time.Second
-	// samplesToChange is how many samples in a row must agree before a condition starts or ends.
+	// samplesToChange is the number of consecutive samples that must agree before a condition turns
+	// on or off.
 	samplesToChange = 3
 )
 
-// FrontEnd has the causes of refused writes that only the server knows.
+// FrontEnd exposes the causes of rejected writes that only the client-facing server knows about.
 type FrontEnd struct {
-	Paused         func() bool // by CLIENT PAUSE
+	Paused         func() bool // reports whether CLIENT PAUSE is in effect
 	BufferRefusals *atomic.Uint64
 }
 
-// writeMonitor finds out why a node refuses writes for more than a moment. The status, the statistics and the log
-// all get their answer from it, so a new cause needs only a line in causes.
+// writeMonitor determines why a node is rejecting writes, ignoring brief episodes. The status
+// report, the statistics and the log all use its result, so a new cause only has to be added to the
+// causes method.
 type writeMonitor struct {
 	*Collector
 	front FrontEnd
 
 	mu                             sync.Mutex           // guards the fields below
-	conditions                     map[string]condition // by cause
+	conditions                     map[string]condition // keyed by cause
 	memoryRefusals, bufferRefusals counter
 }
 
-// condition is a state that ignores short changes.
+// condition is a debounced boolean. It changes only after samplesToChange consecutive samples
+// disagree with it.
 type condition struct {
 	holds    bool
-	contrary int // samples in a row that differ from holds
+	contrary int // number of consecutive samples that differ from holds
 }
 
 func (c *condition) sample(holds bool) (changed bool) {
@@ -57,7 +60,7 @@ func (c *condition) sample(holds bool) (changed bool) {
 	return true
 }
 
-// counter tells whether a count has grown between the last two samples.
+// counter tracks whether a count increased between the last two samples.
 type counter struct {
 	last  uint64
 	grows bool
@@ -65,13 +68,16 @@ type counter struct {
 
 func (c *counter) sample(count uint64) { *c = counter{last: count, grows: count > c.last} }
 
-// WatchWrites logs when the node starts and stops refusing writes, until ctx ends. The node must be ready.
+// WatchWrites logs whenever the node starts or stops rejecting writes, and runs until ctx is
+// canceled. The node must be ready.
 func (c *Collector) WatchWrites(ctx context.Context, front FrontEnd, logger *slog.Logger) {
 	m := &writeMonitor{Collector: c, front: front, conditions: map[string]condition{}}
 	c.writes.Store(m)
 	defer c.writes.Store(nil)
 	limiter := c.Partitions.Limiter
-	var lowered condition // it refuses nothing by itself: a cache just evicts more
+	// A lowered memory limit is tracked separately because it does not necessarily reject writes. A
+	// cache just evicts more keys.
+	var lowered condition
 	for timeutil.Sleep(ctx, sampleInterval) {
 		for cause, why := range m.sample() {
 			if why != "" {
@@ -89,7 +95,8 @@ func (c *Collector) WatchWrites(ctx context.Context, front FrontEnd, logger *slo
 	}
 }
 
-// sample returns the causes that have started, with their texts, and those that have ended, with "".
+// sample takes a sample and returns the causes whose state changed. A cause that has started maps
+// to its description, and a cause that has cleared maps to "".
 func (m *writeMonitor) sample() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,7 +118,8 @@ func (m *writeMonitor) sample() map[string]string {
 	return changes
 }
 
-// refusesWrites returns wire.NodeStatus.RefusesWrites. A cause that was just fixed is gone before the log says so.
+// writeRejections returns the value for wire.NodeStatus.RefusesWrites. A cause that has just been
+// fixed is omitted immediately, even before WatchWrites logs that it has cleared.
 func (c *Collector) refusesWrites() map[string]string {
 	m := c.writes.Load()
 	if m == nil {
@@ -124,7 +132,8 @@ func (c *Collector) refusesWrites() map[string]string {
 	return current
 }
 
-// causes returns why writes are refused at this moment, and what to do. It waits for no disk and no partition.
+// causes returns the reasons why writes are currently being rejected, each with advice for the
+// operator. It never blocks on the disk or on a partition.
 func (m *writeMonitor) causes() map[string]string {
 	found := map[string]string{}
 	set := m.Partitions
@@ -149,7 +158,9 @@ func (m *writeMonitor) causes() map[string]string {
 			"start the missing nodes, and check the network"
 	}
 	for _, p := range set.Present() {
-		if err := p.Backpressure(); err != nil && len(found) == 0 { // otherwise it is probably a consequence
+		// Report backpressure only if there is no other cause, because it is probably a consequence
+		// of that cause.
+		if err := p.Backpressure(); err != nil && len(found) == 0 {
 			found[wire.CauseBackpressure] = err.Error()
 		}
 	}
@@ -170,10 +181,13 @@ func (m *writeMonitor) diskIsFull() bool {
 		return false
 	}
 	log := m.Log.Stats()
-	return log.NoSpace && log.RefusedNoSpace > 0 // the current segment still takes writes for a while
+	// NoSpace alone is not enough, because the current log segment continues to accept writes for a
+	// while.
+	return log.NoSpace && log.RefusedNoSpace > 0
 }
 
-// lacksQuorum is false in a new cluster, which is expected to wait for its nodes.
+// quorumLost reports whether any partition has no leader or too few voters. It returns false while
+// a new cluster is forming, because such a cluster is expected to wait for its nodes.
 func (m *writeMonitor) lacksQuorum() bool {
 	if view := m.Cluster.Meta.View(); view == nil || view.Forming() > 0 {
 		return false

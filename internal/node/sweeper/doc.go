@@ -1,31 +1,39 @@
-// Package sweeper deletes expired keys that no client touches (active expiry), and does the other periodic upkeep
-// of the partitions.
+// Package sweeper deletes expired keys that no client accesses (Redis calls this active expiry),
+// and performs other periodic maintenance on a node's partitions.
 //
 //	s := sweeper.New(set, config)
 //	go s.Run(ctx)
 //
-// Ten times a second, a round visits the replicas on this node, until its time budget is used up. The next round
-// resumes where it stopped. Partitions with expired keys get the rest of the budget, and up to a quarter of a
-// processor if many keys have expired, fields of hashes have expired, a table has compaction debt
-// (store.Table.CompactStep), or memory is full. A visit frees the memory of expired keys on any replica.
-// What must be the same on all replicas is done by the leader, with ordinary writes:
+// The sweeper works in rounds, ten per second. A round visits the replicas on this node until its
+// time budget is spent, and the next round resumes where it stopped. Any remaining budget goes to
+// the partitions that still have expired keys. A round may exceed the budget, using up to a quarter
+// of one CPU, if many keys have expired, hash fields have expired, a table needs compaction (see
+// store.Table.CompactStep), or memory is full.
 //
-//   - it advances the log time if keys wait for that, because no client writes
-//   - it deletes expired keys that clients watch, and expired fields of hashes
-//   - it lets the group drop stored replies that are old or acknowledged
+// Every replica removes its own expired keys, without a log entry. Changes that must be identical
+// on all replicas are made by the leader, using ordinary writes:
 //
-// At the memory limit, the sweeper does not wait for the next round. Writes and the evictor wait while it deletes
-// enough expired keys and fields from any partition, or finds that there are none (reclaim.go, memory.Expiry).
+//   - It advances the log time (the latest timestamp in the partition's log) when keys are due to
+//     expire but no client writes are advancing it.
+//   - It deletes expired keys that clients are watching, and expired hash fields.
+//   - It lets the group discard stored replies that are old or have been acknowledged.
+//
+// At the memory limit, the sweeper does not wait for the next round. Writes and the evictor wait
+// until it has either deleted enough expired keys and fields from any partition, or found that
+// there are none (see reclaim.go and memory.Expiry).
 //
 // # Goroutines and locks
 //
-// Run is one goroutine, and all state except the two counters belongs to it. The package has no lock. It takes
-// that of a partition through Partition.Locked, and skips a partition that is applying a long entry.
+// Run uses a single goroutine, which owns all state except the two exported counters. The package
+// has no locks of its own. It locks partitions through Partition.Locked, and skips any partition
+// that is applying a long-running entry.
 //
 // # Invariants
 //
-//   - A key is removed without an entry only if it has expired by the log time, not just by this node's clock.
-//     So no later write finds it on some replicas but not on others.
-//   - A key is removed only when the entries that it depends on are safe in the log. So a read that misses it
-//     depends on nothing that a power cut could undo.
+//   - A key is removed without a log entry only if it has expired according to the log time, and
+//     not merely according to this node's clock. This ensures that a later write cannot find the
+//     key on some replicas but not on others.
+//   - A key is removed only once the entries that it depends on are safe in the log. This ensures
+//     that a read that does not find the key never depends on something that a power failure could
+//     undo.
 package sweeper

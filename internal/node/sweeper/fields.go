@@ -8,21 +8,25 @@ import (
 )
 
 const (
-	// A step writes once to each hash with expired fields, and extraFieldWrites more times to those with many.
+	// extraFieldWrites is the number of additional writes that one step may spend on hashes with
+	// many expired fields, beyond the one write that each hash gets.
 	extraFieldWrites = 64
-	// fieldWritesPerRound keeps the sweeper from filling the queue of proposals, which costs it almost no time.
+	// fieldWritesPerRound prevents the sweeper from flooding the proposal queue. The time budget
+	// cannot do that, because submitting a write takes almost no time.
 	fieldWritesPerRound = 8192
 )
 
-// sweepFields removes expired fields of hashes, and a hash with its last field. The partition's leader does it with
-// writes, because the fields of a hash must be the same on all replicas.
+// sweepFields removes expired hash fields, and removes a hash along with its last field. The
+// partition's leader does this with log writes, because a hash must have the same fields on all
+// replicas.
 //
-// It is one short step, and reports whether the round should continue the search. A round never starts a second
-// lap, which would find the hashes again whose writes are not committed yet.
+// Each call performs one short step and reports whether the round should continue searching. A
+// round never starts a second pass over the table, because it would find the same hashes again
+// while their writes are still uncommitted.
 func (s *Sweeper) sweepFields(p *partition.Partition) (more bool) {
 	defer s.flush()
 	now := s.set.Now()
-	var keys [][]byte // one for each write
+	var keys [][]byte // one element per write
 	spare := extraFieldWrites
 	wrapped := p.Table.ExpiredFields(s.set.Standby.ExpiryTime(now), sweepBatch, func(key []byte, fields int) {
 		extra := min((fields-1)/command.ExpiredAtOnce, spare)
@@ -33,7 +37,8 @@ func (s *Sweeper) sweepFields(p *partition.Partition) (more bool) {
 	if wrapped {
 		s.states[p.Number].fieldLaps++
 	}
-	if !p.Leads() { // a follower searches only to know that the leader will free memory
+	// A follower searches only to find out whether the leader is about to free memory.
+	if !p.Leads() {
 		return false
 	}
 	for _, key := range withoutLocked(p, keys) {

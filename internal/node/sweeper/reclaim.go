@@ -8,14 +8,15 @@ import (
 )
 
 const (
-	// maxReclaimTime limits how long writes wait for one search for expired keys.
+	// maxReclaimTime limits how long writes wait for a single search for expired keys.
 	maxReclaimTime = 500 * time.Millisecond
-	// reclaimPause gives the sweeper's own writes time to be committed.
+	// reclaimPause gives the sweeper's own writes time to commit.
 	reclaimPause = time.Millisecond
 )
 
-// reclaim sweeps all partitions until the data is below the memory limit, and reports whether it got there.
-// It gives up when everything is gone that had expired at its start, or after maxReclaimTime.
+// reclaim sweeps all partitions until the data size is below the memory limit, and reports whether
+// it succeeded. It gives up after maxReclaimTime, or once all keys that had expired when it started
+// have been removed.
 func (s *Sweeper) reclaim() (enough bool) {
 	usage := s.set.Limiter.Usage
 	start := s.set.Now()
@@ -24,15 +25,17 @@ func (s *Sweeper) reclaim() (enough bool) {
 		if usage.EarliestExpiry() >= start {
 			return !usage.Over()
 		}
-		time.Sleep(reclaimPause) // the remaining keys wait for the log's time
+		time.Sleep(reclaimPause) // the remaining keys are waiting for log time to advance
 	}
-	usage.NoteExpiry(start - 1) // some keys were not visited
-	// Writes may already have used the memory again, so Over would not tell why the sweep has stopped.
+	// Some keys were not visited, so assume that they may have expired.
+	usage.NoteExpiry(start - 1)
+	// Use the deadline to tell why the sweep stopped. Calling usage.Over would be misleading,
+	// because writes may already have reused the freed memory.
 	return time.Now().Before(deadline)
 }
 
-// sweepAll visits every key once, and so finds the earliest expiry time. It returns false if it has stopped early,
-// at the deadline or because the data is below the memory limit.
+// sweepAll visits every key, which also recomputes the earliest expiry time. It returns false if it
+// stopped early, either at the deadline or because the data size fell below the memory limit.
 func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
 	usage := s.set.Limiter.Usage
 	began := s.Clock.Wall()
@@ -49,18 +52,19 @@ func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
 		p := unfinished[0]
 		unfinished = unfinished[1:]
 		if p.Stalled() {
-			usage.NoteExpiry(1) // unknown
+			usage.NoteExpiry(1) // the partition may contain expired keys
 			continue
 		}
 		s.Sweep(p, began)
 		s.sweepFields(p)
-		// The first lap has started in the middle of the table.
+		// The first pass started in the middle of the table, so full coverage requires reaching the
+		// end twice.
 		if state := &s.states[p.Number]; min(state.keyLaps, state.fieldLaps) < 2 {
 			unfinished = append(unfinished, p)
 		}
 		if s.foundFields {
 			s.foundFields = false
-			usage.NoteExpiry(1) // they are not removed yet
+			usage.NoteExpiry(1) // the expired fields have not been removed yet
 			time.Sleep(reclaimPause)
 		}
 		scheduler.Yield()

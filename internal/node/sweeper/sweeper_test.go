@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// sweepBench is one standalone partition in memory, with a clock that the test moves.
+// fixture is a Sweeper for one standalone in-memory partition, with a clock that the test advances.
 type sweepBench struct {
 	*Sweeper
 	t   *testing.T
@@ -63,13 +63,14 @@ func (b *sweepBench) call(format string, args ...any) {
 	b.write(command.AppendCall(command.Begin(nil), bytes.Fields(fmt.Appendf(nil, format, args...))))
 }
 
-// putExpiring writes "key", which expires after 100 ms.
+// putExpiring writes "key" with a TTL of 100 ms.
 func (b *sweepBench) putExpiring() {
 	b.t.Helper()
 	b.write(command.AppendPut(command.Begin(nil), []byte("key"), []byte("1"), command.PutOp{ExpireAt: b.set.Now() + 100}))
 }
 
-// sweepAfter lets time pass and sweeps once. It returns the number of entries that the sweeper has written.
+// sweepAfter advances the clock by d and sweeps once. It returns the number of log entries that the
+// sweeper wrote.
 func (b *sweepBench) sweepAfter(d time.Duration) (entries uint64) {
 	b.now = b.now.Add(d)
 	before := b.p.State().Index
@@ -96,7 +97,8 @@ func TestSweeper_AdvancesLogTimeWithoutWrites(t *testing.T) {
 	}
 }
 
-// Expired fields of a hash are removed without a write to it. The hash is removed with its last field.
+// The sweeper removes expired hash fields even if no client writes to the hash, and removes the
+// hash along with its last field.
 func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	b := newSweepBench(t)
 	b.call("hsetex key px 100 fields 1 field value")
@@ -113,7 +115,7 @@ func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	}
 }
 
-// round lets time pass, and does all the work of a round.
+// round advances the clock by one sweep interval and performs the sweeps of a full round.
 func (b *sweepBench) round() {
 	b.now = b.now.Add(sweepEvery)
 	b.catchUp(b.sweepEach(b.set.Present(), b.now), b.now)
@@ -166,6 +168,8 @@ func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 	}
 }
 
+// In a cluster with 900 partitions, the sweep list must contain a partition only while its replica
+// is on this node and for lingerRounds rounds afterward.
 func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	set := partition.NewSet(partition.Config{Memory: store.NewMemory(0), Founding: 1, MaxPartitions: 900})
 	set.Partitions()[0].SetMode(partition.ModeAbsent)
@@ -194,10 +198,13 @@ func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	expect("during a split", 1, 0, 0)
 	all = set.Partitions()
 	expect("after the split", 1, 1, 1)
-	clear(all) // a look at any of them would panic
+	// The cached list must be used now. Accessing any partition in all would panic.
+	clear(all)
 	expect("at rest", 10, 10, 1)
 }
 
+// The fake clock advances by 1 ms each time it is read, so the duration of a round shows which
+// budget the sweeper applied.
 func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T) {
 	const keys, stepTakes = 20_000, time.Millisecond
 	for _, c := range []struct {
@@ -217,7 +224,7 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 			}
 			b.write(command.AppendPut(command.Begin(nil), fmt.Append(nil, i), nil, op))
 		}
-		b.sweepAfter(time.Second) // advances the log's time
+		b.sweepAfter(time.Second) // advances log time
 		began := b.now
 		b.Budget = c.budget
 		b.Clock = &monoclock.Clock{Wall: func() time.Time {

@@ -1,17 +1,20 @@
-// Package traffic measures the requests of a node, and adds up those of the cluster for two decisions of the
-// meta group's leader:
+// Package traffic measures the requests that a node executes, and aggregates the measurements
+// across the cluster. The leader of the meta group uses the results for two decisions:
 //
-//   - [SplitMeter] samples the requests and the keys of each partition by their slots. From the sums, meta.Plan
-//     decides which partition is split, and where. A partition whose transactions would cross the new border
-//     stays as it is, for example.
-//   - [TransactionMeter] counts the writes that cross partitions. With the setting "leaders auto", the leaders of
-//     all partitions move to the coordinator's node while there are many such writes.
+//   - Which partition to split, and at which slot. [SplitMeter] samples each partition's requests
+//     and keys by slot, and meta.Plan decides based on the totals. For example, a partition is not
+//     split if its transactions would cross the new boundary.
+//   - Where to place partition leaders. [TransactionMeter] counts cross-partition writes. With the
+//     setting "leaders auto", the leaders of all partitions move to the transaction coordinator's
+//     node while such writes are frequent.
 //
-// Package crosspartition has the counters and the policy. This package adds the clock, the partitions and the
-// calls to other nodes. All results are estimates: no promise about data depends on them.
+// Package crosspartition implements the counters and the policy. This package connects them to the
+// clock, the partitions and the other nodes. All results are estimates, and no data guarantee
+// depends on them.
 //
 // # Goroutines and locks
 //
-// The node calls the method Run of each meter in a separate goroutine. All other methods are safe for concurrent use.
-// The only locks are those of package crosspartition, under which no other lock is taken.
+// The node runs each meter's Run method in its own goroutine. All other methods are safe for
+// concurrent use. The only locks are in package crosspartition, and no other lock is acquired while
+// they are held.
 package traffic

@@ -15,31 +15,32 @@ import (
 const (
 	// quantiles is the length of meta.Usage.Slots.
 	quantiles = 256
-	// maxMeasurementAge is how long a measurement stays valid while the size of its table hardly changes.
+	// maxMeasurementAge is how long a measurement remains valid if its table's size barely changes.
 	maxMeasurementAge = 10 * time.Minute
 )
 
-// slotSizes measures how the bytes of a partition are distributed over its slots. It visits every key, because a
-// sample would miss the one huge key that makes a split useless. Only one table is scanned at a time.
+// slotSizes measures how a partition's bytes are distributed over its slots. It scans every key,
+// because sampling could miss a single huge key that would make a split useless. Only one table is
+// scanned at a time.
 type slotSizes struct {
-	requests chan *measurement // to run
-	newest   sync.Map          // *measurement by the first slot of its partition
+	requests chan *measurement // consumed by run
+	newest   sync.Map          // maps a partition's first slot to its latest *measurement
 }
 
-// measurement is one scan of a partition's table.
+// measurement holds the parameters and results of one scan of a partition's table.
 type measurement struct {
 	table       *store.Table
 	first, last uint16
 	done        chan struct{} // closed once the fields below are set
 
-	bytes     int64 // of the keys from slot first to last
+	bytes     int64 // total size of the keys in slots first through last
 	slots     []uint16
 	shared    []uint16
 	tableSize int64 // Stats.Data at the end of the scan
 	at        time.Time
 }
 
-// run executes the requested measurements until ctx ends.
+// run performs the requested measurements until ctx is canceled.
 func (s *slotSizes) run(ctx context.Context) {
 	for {
 		select {
@@ -51,8 +52,9 @@ func (s *slotSizes) run(ctx context.Context) {
 	}
 }
 
-// fill sets u.Slots, and corrects u.Bytes for keys that a split has moved away. It starts a new measurement if the
-// previous one is outdated. If ctx ends before the result is ready, it leaves u unchanged.
+// fill sets u.Slots and u.Shared, and corrects u.Bytes to exclude keys that a split has moved away.
+// It starts a new measurement if the previous one is outdated. If ctx is done before the result is
+// ready, u is left unchanged.
 func (s *slotSizes) fill(ctx context.Context, u *meta.Usage, table *store.Table, first, last uint16) {
 	stored, _ := s.newest.Load(first)
 	m, _ := stored.(*measurement)
@@ -86,7 +88,8 @@ func (m *measurement) finished() bool {
 	}
 }
 
-// outdated reports whether a finished measurement is old, or whether the table's size has changed substantially.
+// outdated reports whether a finished measurement is too old, or the table's size has since changed
+// by more than an eighth.
 func (m *measurement) outdated(tableSize int64) bool {
 	if !m.finished() {
 		return false
@@ -95,6 +98,9 @@ func (m *measurement) outdated(tableSize int64) bool {
 	return change > m.tableSize/8 || time.Since(m.at) > maxMeasurementAge
 }
 
+// scan adds up the size of each slot and converts the sizes to quantiles. Each element of m.slots
+// represents an equal share of the bytes, so a large slot appears several times. m.shared lists the
+// elements that represent huge collections.
 func (m *measurement) scan(ctx context.Context) {
 	defer close(m.done)
 	sizes := make([]int64, ring.Slots)

@@ -13,7 +13,8 @@ import (
 
 var first, second = ring.NodeID{1}, ring.NodeID{2}
 
-// twoNodes returns a cluster with one partition that has a replica on both nodes.
+// twoNodes returns the meta state of a two-node cluster with one partition that is replicated on
+// both nodes.
 func twoNodes() *meta.State {
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: first}}, 1, 2)
 	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second}})

@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// TransactionMeter counts the writes that cross partitions on this node.
+// A TransactionMeter counts the cross-partition writes on this node. Such writes are committed in
+// transaction batches, each of which contains one or more client requests.
 type TransactionMeter struct {
 	Config
 	batches          func() coordinator.Stats
@@ -26,28 +27,29 @@ type TransactionMeter struct {
 	meter            crosspartition.Meter
 }
 
-// NewTransactionMeter returns a meter that answers peers.CallWrites from now on. batches returns the counters of
-// this node's coordinator.
+// NewTransactionMeter returns a TransactionMeter and registers it as the handler for
+// peers.CallWrites. batches returns the counters of this node's transaction coordinator.
 func NewTransactionMeter(c Config, batches func() coordinator.Stats) *TransactionMeter {
 	m := &TransactionMeter{Config: c, batches: batches}
 	c.Network.HandleCall(peers.CallWrites, peers.ReplyJSON(m.lastPeriod))
 	return m
 }
 
-// CountAttempt counts the requests of a batch, whatever its outcome.
+// CountAttempt counts the requests in a transaction batch, regardless of its outcome.
 func (m *TransactionMeter) CountAttempt(requests int) { m.attempts.Add(uint64(requests)) }
 
-// CountCommit counts the requests of a committed batch. Only one of them is described, because that takes
-// time: describe gets its position in the batch.
+// CountCommit counts the requests in a committed transaction batch. Describing a request is
+// expensive, so CountCommit samples only one, by calling describe with its position in the batch.
 func (m *TransactionMeter) CountCommit(requests int, describe func(sample int) wire.CrossPartitionRequest) {
-	// The multiplication scatters the samples, so that they do not follow a rhythm of the clients.
+	// The multiplicative hash scatters the samples, so that they do not line up with a periodic
+	// pattern in the clients' requests.
 	total := m.across.Add(uint64(requests))
 	sample := describe(int((total * 0x9e3779b97f4a7c15 >> 32) % uint64(requests)))
 	sample.Writes = uint64(requests)
 	m.meter.Note(sample)
 }
 
-// totals returns the counters since the start of the node.
+// totals returns the counters accumulated since the node started.
 func (m *TransactionMeter) totals() stats.TransactionCounts {
 	batches := m.batches()
 	counts := stats.TransactionCounts{
@@ -60,11 +62,11 @@ func (m *TransactionMeter) totals() stats.TransactionCounts {
 	return counts
 }
 
-// lastPeriod returns the counts of the last complete period and of the current one.
+// lastPeriod returns the combined counts for the last complete period and the current one.
 func (m *TransactionMeter) lastPeriod() stats.TransactionCounts { return m.meter.Recent(m.totals(), 1) }
 
-// Report returns this node's part of the cluster's status. Only leaders report pending batches, because a follower
-// that is cut off would do so forever.
+// Report returns this node's contribution to the cluster's transaction status. Only leaders report
+// pending transactions, because an isolated follower would keep reporting them forever.
 func (m *TransactionMeter) Report() *wire.TransactionStatus {
 	s := &wire.TransactionStatus{
 		Recent:         m.meter.Recent(m.totals(), crosspartition.Minute),
@@ -84,7 +86,7 @@ func (m *TransactionMeter) Report() *wire.TransactionStatus {
 	return s
 }
 
-// Stats returns this node's statistics.
+// Stats returns this node's transaction statistics.
 func (m *TransactionMeter) Stats() stats.Transactions {
 	report := m.Report()
 	t := stats.Transactions{
@@ -102,7 +104,8 @@ func (m *TransactionMeter) Stats() stats.Transactions {
 	return t
 }
 
-// addPending adds a batch, or further partitions of a batch that s has. The oldest batch comes first.
+// addPending adds a pending transaction to s, or merges it with the existing entry for the same
+// transaction. It keeps s.Pending sorted with the oldest first.
 func addPending(s *wire.TransactionStatus, b wire.PendingStatus) {
 	if i := slices.IndexFunc(s.Pending, func(have wire.PendingStatus) bool { return have.ID == b.ID }); i >= 0 {
 		have := &s.Pending[i]
@@ -116,7 +119,7 @@ func addPending(s *wire.TransactionStatus, b wire.PendingStatus) {
 	})
 }
 
-// MergeTransactions adds up the results of Report on several nodes. It skips nil.
+// MergeTransactions combines the results of Report from several nodes, ignoring nil reports.
 func MergeTransactions(view *meta.State, reports []*wire.TransactionStatus) *wire.TransactionStatus {
 	s := &wire.TransactionStatus{LeadersTogether: metagroup.LeadersTogether(view)}
 	for _, r := range reports {
@@ -133,8 +136,9 @@ func MergeTransactions(view *meta.State, reports []*wire.TransactionStatus) *wir
 	return s
 }
 
-// Run ends the periods of the meter until ctx ends. On the leader of the meta group, it also decides about the
-// setting "leaders auto". The decision is stored in the meta group, so only its timers restart with a new leader.
+// Run advances the meter's periods until ctx is canceled. On the leader of the meta group, it also
+// decides whether "leaders auto" should keep the partition leaders together. The decision is stored
+// in the meta group, so a change of leader resets only the policy's timers.
 func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 	var policy crosspartition.Policy
 	for range timeutil.Ticks(ctx.Done(), crosspartition.Period) {
@@ -161,7 +165,8 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 	}
 }
 
-// storeDecision tries once. After a failure, the next period has the same result.
+// storeDecision makes one attempt to store the decision in the meta group. If it fails, the next
+// period reaches the same decision and tries again.
 func (m *TransactionMeter) storeDecision(ctx context.Context, together bool) error {
 	op := &meta.SetSetting{Key: metagroup.SettingLeadersTogether}
 	if together {

@@ -10,15 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// UsageReport is what one node has measured. It is the answer to peers.CallUsage.
+// A UsageReport holds one node's measurements. It is the response to peers.CallUsage.
 type UsageReport struct {
 	FreeBytes  int64            `json:"room"` // see meta.Usage
 	SpareBytes int64            `json:"spare,omitempty"`
 	Partitions []partitionUsage `json:"partitions"`
 }
 
-// partitionUsage has the requests that a node has executed in a range of slots. Only the leader adds the
-// size and the sample of keys.
+// partitionUsage describes the requests that a node has executed in a range of slots. Only the
+// partition's leader fills in the size and the slot distribution.
 type partitionUsage struct {
 	First uint16 `json:"first"`
 	Last  uint16 `json:"last"`
@@ -26,8 +26,9 @@ type partitionUsage struct {
 	meta.Usage
 }
 
-// mergeUsage returns the usage of the partitions whose leader and other replicas have reported. It counts
-// the requests of all nodes, because leaders change and followers can read.
+// mergeUsage returns the usage of each partition for which the leader and all other replicas have
+// reported. It sums the requests of all nodes, because leadership changes and followers can serve
+// reads.
 func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]*meta.Usage {
 	slots := view.Slots()
 	sums := make([]meta.Usage, slots.Len())
@@ -40,7 +41,7 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 		for _, u := range r.Partitions {
 			p := slots.OfSlot(u.First)
 			if first, last := slots.Range(p); u.First != first || u.Last != last {
-				continue // only one of the two nodes knows of a split
+				continue // the two nodes disagree about a split
 			}
 			sums[p].Recent.Add(u.Recent)
 			sums[p].Minute.Add(u.Minute)
@@ -71,7 +72,7 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 	return usage
 }
 
-// SplitStatus describes the splits that are due, and those that something prevents.
+// SplitStatus summarizes the splits that are due and the splits that are blocked.
 func SplitStatus(view *meta.State, reports map[ring.NodeID]*UsageReport) wire.SplitStatus {
 	rules := metagroup.SplitRules(view)
 	s := wire.SplitStatus{Auto: rules.Auto}

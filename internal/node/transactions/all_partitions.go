@@ -18,28 +18,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// In a cluster, FLUSHALL, FLUSHDB, SWAPDB and the barrier of a backup are each one batch that locks all keys of all
-// partitions. Such a batch reads nothing, so it needs no reservation and no check.
+// In a cluster, FLUSHALL, FLUSHDB, SWAPDB and a backup's barrier are each committed as one
+// transaction batch that locks all keys in all partitions. Such a batch does not read anything, so
+// it needs neither a reservation nor validation.
 
 const (
-	// While a vote is missing, the batch stops all writes of the cluster. So its first attempt waits only for
-	// firstVoteTimeout. Each further attempt waits twice as long, up to lastVoteTimeout.
+	// While the coordinator waits for a vote, the batch blocks every write in the cluster. The
+	// first attempt therefore waits only for firstVoteTimeout. The timeout doubles with each
+	// further attempt, up to lastVoteTimeout.
 	firstVoteTimeout, lastVoteTimeout = 200 * time.Millisecond, 2 * time.Second
-	// electionTimeout is how long a flush, a swap or a barrier waits for partitions without a leader.
+	// electionTimeout is how long a flush, swap or barrier waits for partitions that have no
+	// leader.
 	electionTimeout = 10 * time.Second
 )
 
-// retryPauses are the pauses between two attempts, during which other writes proceed. Read only.
+// retryPauses bounds the backoff between attempts, during which other writes can proceed. It must
+// not be modified.
 var retryPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}
 
-// errSplitting refuses a batch for all partitions while the coordinator does not know the new partition
-// of a split yet. It is shared, so do not modify it.
+// errSplitting is returned for a batch that covers all partitions when the coordinator has not yet
+// learned about a partition created by a split. It is shared and must not be modified.
 var errSplitting = wire.NewError(wire.Unavailable,
 	"a partition is being split, and nothing was executed; try again")
 
-// commitInAll commits a batch in all partitions, and repeats it after temporary errors until ctx ends. This node
-// must be the coordinator. body returns the part of the batch for one partition. done is called after a partition
-// has voted no. If done returns true, the batch is no longer needed, and commitInAll returns the zero ID.
+// commitInAll commits a batch in all partitions, retrying after temporary errors until ctx is done.
+// This node must be the coordinator.
+//
+// body returns the batch's part for the given partition. done is called whenever a partition has
+// voted no. If it returns true, the batch is no longer needed, and commitInAll returns the zero ID
+// and no error.
 func (m *Manager) commitInAll(ctx context.Context, body func(number int) []byte, done func() bool) (txn.ID, error) {
 	var pause backoff.Pause
 	for timeout := firstVoteTimeout; ; {
@@ -64,8 +71,8 @@ func (m *Manager) commitInAll(ctx context.Context, body func(number int) []byte,
 	}
 }
 
-// attemptInAll makes one attempt for commitInAll, and waits up to timeout for the votes. It first takes the
-// semaphore AllPartitions.
+// attemptInAll makes one attempt on behalf of commitInAll, waiting up to timeout for the votes. It
+// holds the AllPartitions semaphore during the attempt.
 func (m *Manager) attemptInAll(
 	ctx context.Context, body func(number int) []byte, timeout time.Duration,
 ) (id txn.ID, err error) {
@@ -86,9 +93,9 @@ func (m *Manager) attemptInAll(
 	return id, err
 }
 
-// CommitBarrier commits a batch that changes nothing, but has one position in the log of every partition. A backup
-// takes each partition at that position, and so is a consistent point-in-time snapshot of the cluster.
-// This node must be the coordinator.
+// CommitBarrier commits a batch that changes nothing, but marks one position in every partition's
+// log. A backup captures each partition at that position, which makes it a consistent point-in-time
+// snapshot of the cluster. This node must be the coordinator.
 func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
@@ -103,8 +110,8 @@ func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int,
 	return id, partitions, err
 }
 
-// changeDatabases sends a change to the coordinator, and retries if the coordinator fails. Partition 0
-// stores the change's session, so the change takes effect only once.
+// changeDatabases sends a flush or swap to the coordinator, and retries if the coordinator fails.
+// Partition 0 stores the change's session, so the change takes effect only once.
 func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 	deadline := time.Now().Add(electionTimeout)
 	uncertain := false
@@ -115,7 +122,8 @@ func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 			return nil
 		}
 		uncertain = uncertain || err.Status == wire.UnknownOutcome
-		// The caller retries NoReplicas itself, and needs to get it before its deadline.
+		// Do not retry NoReplicas here. The caller retries it itself, and needs to see the error
+		// before its deadline.
 		temporary := err.Status.Retry() != wire.RetryNone && err.Status != wire.NoReplicas
 		mayRetry := temporary && time.Now().Before(deadline) && m.Partitions.Ready()
 		if mayRetry && pause.Sleep(ctx, retryPauses) {
@@ -132,7 +140,7 @@ func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 	}
 }
 
-// changeAtCoordinator makes one attempt, on this node or on another one.
+// changeAtCoordinator makes one attempt to commit c on the coordinator, which may be this node.
 func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wire.Error {
 	leader := m.leaders.of(0)
 	switch {
@@ -153,7 +161,8 @@ func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wi
 	return &result
 }
 
-// handleChange answers peers.CallChangeDatabases with a wire.Error, whose status is OK after a success.
+// handleChange handles peers.CallChangeDatabases. The response is a wire.Error, with status OK on
+// success.
 func (m *Manager) handleChange(ctx context.Context, c *databaseChange) (any, error) {
 	exists := func(db int) bool { return db >= 0 && db < database.Count }
 	flushesAll := !c.Swap && c.A == database.All
@@ -163,7 +172,7 @@ func (m *Manager) handleChange(ctx context.Context, c *databaseChange) (any, err
 	return cmp.Or(WireError(m.commitChange(ctx, *c)), &wire.Error{Status: wire.OK}), nil
 }
 
-// commitChange commits a change. This node must be the coordinator.
+// commitChange commits a flush or swap. This node must be the coordinator.
 func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
 	set := m.Partitions
 	if !set.Ready() {
@@ -177,7 +186,8 @@ func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
 		commit.Execute(0, c.appendOp(nil), 1) // neither op depends on the time
 		return commit.Entry()
 	}
-	// Partition 0 votes no if the session is not new: an earlier attempt was committed, or the session has expired.
+	// Partition 0 votes no if the session is not new, which means either that an earlier attempt
+	// was committed or that the session has expired.
 	var earlier command.Result
 	repeated := func() bool {
 		result, isNew := set.Writer.Outcome(set.Partitions()[0], c.Session)

@@ -12,18 +12,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Keyspace changes whole databases, on a single node or in a cluster. Each change takes effect in all partitions
-// at one moment, or not at all. Its methods wait until the change is as durable as the fsync policy requires.
+// A Keyspace flushes and swaps whole databases, on a standalone node or in a cluster. Each change
+// takes effect atomically across all partitions. The methods return once the change is as durable
+// as the fsync policy requires.
 type Keyspace struct {
 	Partitions *partition.Set
-	Cluster    *Manager  // is nil if the node can have no peers
-	Rand       io.Reader // for the sessions of changes whose clients have none
+	Cluster    *Manager  // nil if the node cannot have peers
+	Rand       io.Reader // generates session IDs for clients that have none
 }
 
-// databaseChange is a flush or a swap. It is also the body of peers.CallChangeDatabases.
+// databaseChange describes a flush or a swap. It is also the request body of
+// peers.CallChangeDatabases.
 type databaseChange struct {
 	Swap    bool
-	A, B    int // a flush has only A, which may be database.All
+	A, B    int // a flush uses only A, which may be database.All
 	Session command.Session
 }
 
@@ -34,17 +36,19 @@ func (c *databaseChange) appendOp(entry []byte) []byte {
 	return command.AppendFlush(entry, c.A)
 }
 
-// errExpiredSession refuses a write that may be a retry. Never change it.
+// errExpiredSession is returned for a write that might be a retry, if its session is too old to
+// tell. It is shared and must not be modified.
 var errExpiredSession = wire.NewError(wire.SessionExpired, "the session is too old to recognize a retry")
 
-// Flush deletes the keys of one database, or of all (database.All). If by is not nil, the first partition stores the
-// result for that session, so that a retry does not delete newer keys.
+// Flush deletes the keys in database db, or in all databases if db is database.All. If by is not
+// nil, partition 0 stores the result for that session, so that a retry does not delete keys that
+// were written in the meantime.
 func (k *Keyspace) Flush(ctx context.Context, db int, by *command.Session) error {
 	return k.change(ctx, databaseChange{A: db}, by)
 }
 
-// SwapDatabases exchanges the keys of two databases. If by is not nil, the first partition stores the result for
-// that session, so that a retry does not swap them back.
+// SwapDatabases exchanges the contents of two databases. If by is not nil, partition 0 stores the
+// result for that session, so that a retry does not swap them back.
 func (k *Keyspace) SwapDatabases(ctx context.Context, a, b int, by *command.Session) error {
 	return k.change(ctx, databaseChange{Swap: true, A: a, B: b}, by)
 }
@@ -55,7 +59,9 @@ func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Ses
 	}
 	if by != nil {
 		c.Session = *by
-	} else { // this node itself repeats the change if the coordinator fails, so it needs its own session
+	} else {
+		// This node retries the change itself if the coordinator fails, so it needs a session of
+		// its own.
 		c.Session.Seq = 1
 		binary.BigEndian.PutUint64(c.Session.ID[:], uint64(k.Partitions.Now()))
 		if _, err := io.ReadFull(k.Rand, c.Session.ID[8:]); err != nil {
@@ -65,7 +71,8 @@ func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Ses
 	return k.Cluster.changeDatabases(ctx, c)
 }
 
-// changeStandalone writes one entry for each partition. The log appends them together.
+// changeStandalone applies c on a standalone node by writing one entry per partition. The entries
+// are appended to the log together.
 func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, by *command.Session) error {
 	set := k.Partitions
 	all := k.Partitions.Present()
@@ -80,7 +87,8 @@ func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, by *c
 	if by == nil || !errors.Is(err, partition.ErrCheckFailed) {
 		return err
 	}
-	// This is a retry. The first attempt may not be durable yet.
+	// This is a retry. If the first attempt succeeded, wait for it, because it may not be durable
+	// yet.
 	if first, _ := set.Writer.Outcome(all[0], *by); first.Status != wire.OK {
 		return errExpiredSession
 	}

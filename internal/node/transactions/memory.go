@@ -15,28 +15,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A follower cannot refuse an entry. So before a job proposes large entries, it reserves their memory on the
-// nodes of all replicas.
+// A follower cannot reject a log entry. Before a job proposes large entries, it therefore reserves
+// memory for them on every node that has a replica.
 
-// memoryTimeout is how long a node gets to answer CallEntryMemory.
+// memoryTimeout is how long to wait for a node's response to peers.CallEntryMemory.
 const memoryTimeout = 2 * time.Second
 
-// MemoryReserver reserves the memory that a node needs to log and apply entries of some size in bytes.
+// A MemoryReserver reserves the memory that a node needs in order to log and apply entries with the
+// given total size.
 type MemoryReserver func(entryBytes int) (release func(), err error)
 
-// memoryRequest is the body of CallEntryMemory. The reply is the reason for a refusal, or "".
+// memoryRequest is the request body of peers.CallEntryMemory. The response is the reason for
+// rejecting the request, or "" on success.
 type memoryRequest struct {
 	ID    string `json:"id"`
-	Bytes int    `json:"bytes"` // 0 ends the reservation
+	Bytes int    `json:"bytes"` // 0 releases the reservation
 }
 
-// entryMemory holds the reservations that other nodes have made on this one.
+// entryMemory holds the memory reservations that other nodes have made on this node.
 type entryMemory struct {
 	reserve  atomic.Pointer[MemoryReserver]
-	releases syncmap.Map // memoryRequest.ID → func()
+	releases syncmap.Map // maps memoryRequest.ID to its release func
 }
 
-// SetMemoryReserver sets the receiver of other nodes' calls of ReserveMemory.
+// SetMemoryReserver sets the function that handles ReserveMemory calls from other nodes.
 func (m *Manager) SetMemoryReserver(r MemoryReserver) { m.memory.reserve.Store(&r) }
 
 func (e *entryMemory) handle(_ context.Context, r *memoryRequest) (refusal any, err error) {
@@ -50,7 +52,8 @@ func (e *entryMemory) handle(_ context.Context, r *memoryRequest) (refusal any, 
 		return WireError(err).Text, nil
 	}
 	e.releases.Store(r.ID, release)
-	time.AfterFunc(memoryTimeout+exchange.TravelTime(r.Bytes), func() { e.release(r.ID) }) // the caller may die
+	// Release the memory after a timeout, in case the caller crashes.
+	time.AfterFunc(memoryTimeout+exchange.TravelTime(r.Bytes), func() { e.release(r.ID) })
 	return "", nil
 }
 
@@ -60,8 +63,9 @@ func (e *entryMemory) release(id string) {
 	}
 }
 
-// ReserveMemory reserves memory for the parts on all other nodes with their replicas. A node that does not reply
-// cannot stop the write. Call release after the commit, and also after an error.
+// ReserveMemory reserves memory for the parts on all other nodes that have a replica of their
+// partitions. A node that does not respond does not block the write. The caller must call release
+// after the commit, and also if ReserveMemory returns an error.
 func (m *Manager) ReserveMemory(ctx context.Context, parts []partition.Part) (release func(), err error) {
 	shares := map[ring.NodeID]int{}
 	for _, part := range parts {
@@ -74,11 +78,11 @@ func (m *Manager) ReserveMemory(ctx context.Context, parts []partition.Part) (re
 		for node := range shares {
 			shares[node] = 0
 		}
-		_ = m.requestMemory(ctx, id, shares) // no node refuses that
+		_ = m.requestMemory(ctx, id, shares) // a release is never rejected
 	}, m.requestMemory(ctx, id, shares)
 }
 
-// nodesOf returns the other nodes that have a replica of a partition, or are about to get one.
+// nodesOf returns the other nodes that have a replica of p or are about to receive one.
 func (m *Manager) nodesOf(p *partition.Partition) map[ring.NodeID]bool {
 	nodes := map[ring.NodeID]bool{}
 	for _, r := range p.Replicas() {
@@ -93,7 +97,8 @@ func (m *Manager) nodesOf(p *partition.Partition) map[ring.NodeID]bool {
 	return nodes
 }
 
-// requestMemory calls the nodes in parallel, and returns one of their refusals.
+// requestMemory sends a memoryRequest to the nodes in parallel. If any of them reject it,
+// requestMemory returns the first rejection.
 func (m *Manager) requestMemory(ctx context.Context, id string, shares map[ring.NodeID]int) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryTimeout)
 	defer cancel()

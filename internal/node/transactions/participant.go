@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A partition's leader proposes the messages of the coordinator to its Raft group, and answers when they are applied.
-// The functions that take an exchange.Answer do not call it if they return an error.
+// This file implements the participant's side of two-phase commit. A partition's leader proposes
+// the coordinator's messages to its Raft group, and replies once they have been applied. A function
+// that takes an exchange.ReplyFunc does not call it if the function returns an error.
 
 func (m *Manager) finishOrFence(p *partition.Partition, body []byte, answer exchange.Answer) error {
 	message, err := txn.Decode(body)
@@ -24,12 +25,13 @@ func (m *Manager) finishOrFence(p *partition.Partition, body []byte, answer exch
 	})
 }
 
-// prepare proposes a PREPARE, unless an earlier copy is still on its way through the log. The coordinator repeats a
-// request whose answer takes long, and logging each copy would slow down a large batch even more. All copies
-// belong to one exchange.Call, so the vote on the first one answers them all.
+// prepare proposes a PREPARE message, unless an earlier copy of it is still making its way through
+// the log. The coordinator resends a request when the reply is slow, and logging every copy would
+// slow down a large batch even more. All copies belong to the same exchange.Call, so the vote on
+// the first copy serves as the reply to all of them.
 func (m *Manager) prepare(p *partition.Partition, body []byte, answer exchange.Answer) error {
 	head, encoded := coordinator.CutPrepareHead(body)
-	if len(encoded) == 0 { // see announceIfLarge
+	if len(encoded) == 0 { // only the head was sent; see announceIfLarge
 		m.prepares.announce(p.Number, head, m.Partitions.Now())
 		return nil
 	}
@@ -54,7 +56,7 @@ func (m *Manager) prepare(p *partition.Partition, body []byte, answer exchange.A
 	return err
 }
 
-// admit calls propose if the clocks and the reservations allow a batch.
+// admit calls propose if the clock check and the reservations allow the batch.
 func (m *Manager) admit(
 	p *partition.Partition, head coordinator.PrepareHead, propose func(*partition.WriteLock) error,
 ) error {
@@ -67,16 +69,18 @@ func (m *Manager) admit(
 	return propose(nil)
 }
 
-// unreservedSkewMs is how far the time of a batch without a reservation may be behind a leader's clock. If it is
-// further behind, the batch is repeated with a reservation, and the answer to that carries the leader's clock.
+// unreservedSkewMs is how far the timestamp of a batch without a reservation may lag behind a
+// leader's clock. If it lags further, the batch is retried with a reservation, and the reply to the
+// reservation carries the leader's current time.
 const unreservedSkewMs = 250
 
-// checkClock refuses a batch whose time would give its keys wrong expiry times. For example, SET k v EX 10 from a
-// coordinator whose clock is a minute behind would write a key that has expired already.
+// checkClock rejects a batch whose timestamp would give its keys the wrong expiry times. For
+// example, SET k v EX 10 from a coordinator whose clock is a minute behind would write a key that
+// has already expired.
 func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHead) error {
 	ahead := m.prepares.arrival(p.Number, head, m.Partitions.Now()) - head.Now
 	switch skew := max(ahead, -ahead); {
-	case head.Owner == coordinator.Urgent: // a flush, a swap or a barrier does not depend on the time
+	case head.Owner == coordinator.Urgent: // flushes, swaps and barriers do not depend on the time
 		return nil
 	case skew > monoclock.Tolerance:
 		return wire.Errorf(wire.InvalidArgument,
@@ -89,20 +93,21 @@ func (m *Manager) checkClock(p *partition.Partition, head coordinator.PrepareHea
 	return nil
 }
 
-// prepareTracker remembers the PREPARE requests that are under way. It is safe for concurrent use.
+// prepareTracker tracks the PREPARE requests that are in flight. It is safe for concurrent use.
 type prepareTracker struct {
 	mu        sync.Mutex
-	announced map[int]announcement // the last one of each partition; guarded by mu
+	announced map[int]announcement // latest announcement for each partition; guarded by mu
 	voting    map[pendingVote]bool // guarded by mu
 }
 
-// announcement is the head of a large batch, which the coordinator sends ahead of the batch.
+// announcement records the head of a large batch, which the coordinator sends ahead of the batch,
+// and its arrival time.
 type announcement struct {
 	head      coordinator.PrepareHead
 	arrivedMs int64
 }
 
-// pendingVote identifies a PREPARE that this node has proposed and not yet applied.
+// pendingVote identifies a PREPARE that this node has proposed but not yet applied.
 type pendingVote struct {
 	partition int
 	batch     txn.ID
@@ -118,7 +123,7 @@ func (t *prepareTracker) announce(partition int, head coordinator.PrepareHead, n
 	t.announced[partition] = announcement{head, nowMs}
 }
 
-// arrival returns the time at which a head was announced, or nowMs if it was not.
+// arrival returns the time at which head was announced, or nowMs if it was not announced.
 func (t *prepareTracker) arrival(partition int, head coordinator.PrepareHead, nowMs int64) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,7 +133,8 @@ func (t *prepareTracker) arrival(partition int, head coordinator.PrepareHead, no
 	return nowMs
 }
 
-// begin returns false if the vote is pending already. Otherwise the caller must call end.
+// begin marks a vote as pending. It returns false if the vote was already pending. If it returns
+// true, the caller must call end.
 func (t *prepareTracker) begin(vote pendingVote) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

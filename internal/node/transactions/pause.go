@@ -9,15 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A search that keeps meeting transactions across partitions asks the coordinator to start no new batch until the
-// search has fixed its view of all partitions. Nothing depends on the pause for correctness: see package
+// A search that repeatedly conflicts with cross-partition transactions can ask the coordinator to
+// hold back new transaction batches until the search has fixed its view of all partitions. The
+// pause only helps the search make progress, and is not needed for correctness. See package
 // engine/search.
 
-// maxPause limits a pause. Afterwards, batches get as much time as the pause has taken.
+// maxPause limits the length of a pause. After a pause, batches may run for at least as long as the
+// pause lasted before the next one starts.
 const maxPause = 200 * time.Millisecond
 
-// Pause returns when the coordinator has committed its running batches, and holds back new ones. The pause ends when
-// Resume has been called for the given number of partitions, or after maxPause. owner must be unique in the cluster.
+// Pause asks the coordinator to hold back new batches, and returns once the running batches have
+// finished. The pause ends when Resume has been called for the given number of partitions in total,
+// or after maxPause. owner must be unique across the cluster.
 func (m *Manager) Pause(ctx context.Context, owner uint64, partitions int) error {
 	call := m.Exchange.Start(pauseRequest(exchange.Pause, owner, partitions))
 	defer call.Drop()
@@ -25,12 +28,13 @@ func (m *Manager) Pause(ctx context.Context, owner uint64, partitions int) error
 	return err
 }
 
-// Resume tells the coordinator that some partitions no longer need a pause. Any node may call it. It does not block.
+// Resume informs the coordinator that the given number of partitions no longer need owner's pause.
+// It may be called on any node, and does not block.
 func (m *Manager) Resume(owner uint64, partitions int) {
 	m.Exchange.Notify(pauseRequest(exchange.Resume, owner, partitions))
 }
 
-// Leader returns the known leader of a partition, or the zero ID.
+// Leader returns a partition's leader, or the zero ID if none is known.
 func (m *Manager) Leader(partition int) ring.NodeID { return m.leaders.of(partition) }
 
 func pauseRequest(kind exchange.Kind, owner uint64, partitions int) exchange.Request {
@@ -40,21 +44,22 @@ func pauseRequest(kind exchange.Kind, owner uint64, partitions int) exchange.Req
 	return exchange.Request{Kind: kind, Body: body}
 }
 
-// gate lets batches pass, except during a pause. Searches that wait at the same time share one pause.
+// gate blocks transaction batches during a pause, and lets them through otherwise. Searches that
+// request a pause at the same time share it.
 type gate struct {
 	mu      sync.Mutex
-	changed sync.Cond // on mu, which guards the fields below
-	batches int       // those that have passed, and are still running
+	changed sync.Cond // uses mu, which guards the fields below
+	batches int       // number of batches that have entered and not yet left
 	owners  map[uint64]*pauseOwner
-	pause   *time.Timer // ends the current pause; nil: there is none
-	since   time.Time   // the start of the current pause
-	resting bool        // the last pause has just ended, so the next one must wait
+	pause   *time.Timer // ends the current pause; nil if not paused
+	since   time.Time   // start of the current pause
+	resting bool        // a pause has just ended, so the next one must wait
 }
 
-// pauseOwner is a search that has a pause, or waits for one.
+// pauseOwner represents a search that holds a pause or is waiting for one.
 type pauseOwner struct {
-	partitions int             // how many still need the pause
-	answer     exchange.Answer // nil: it has been called
+	partitions int             // number of partitions that still need the pause
+	answer     exchange.Answer // nil once it has been called
 }
 
 func newGate() *gate {
@@ -63,7 +68,8 @@ func newGate() *gate {
 	return g
 }
 
-// enter waits for the end of a pause. The batch must call leave.
+// enter waits until no pause is in effect, and registers a running batch. The caller must call
+// leave when the batch has finished.
 func (g *gate) enter() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -80,7 +86,7 @@ func (g *gate) leave() {
 	g.update()
 }
 
-// handle is the exchange.Handler for Pause and Resume.
+// handle is the exchange.Handler for Pause and Resume requests.
 func (g *gate) handle(r exchange.Request, answer exchange.Answer) {
 	in := exchange.NewReader(r.Body)
 	id := in.Number()
@@ -99,7 +105,8 @@ func (g *gate) handle(r exchange.Request, answer exchange.Answer) {
 	g.update()
 }
 
-// update starts or ends the pause as its owners need, and notifies them when no batch is running. mu is held.
+// update starts or ends the pause according to whether there are owners, and notifies the owners
+// once no batch is running. The caller must hold g.mu.
 func (g *gate) update() {
 	switch {
 	case g.pause != nil && len(g.owners) == 0:
@@ -127,7 +134,7 @@ func (g *gate) startPause() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if g.pause == timer {
-			g.answerOwners() // those that still wait try their luck without a pause
+			g.answerOwners() // owners that are still waiting proceed without a pause
 			clear(g.owners)
 			g.endPause()
 		}

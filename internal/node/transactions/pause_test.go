@@ -9,14 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// askPause returns a channel that is closed when the gate has answered.
+// requestPause requests a pause, and returns a channel that is closed when the gate replies.
 func askPause(g *gate, owner uint64, partitions int) <-chan struct{} {
 	paused := make(chan struct{})
 	g.handle(pauseRequest(exchange.Pause, owner, partitions), func([]byte, *wire.Error) { close(paused) })
 	return paused
 }
 
-// waitOfBatch returns how long the gate holds a batch back.
+// batchDelay returns how long the gate blocks a batch.
 func waitOfBatch(g *gate) time.Duration {
 	start := time.Now()
 	g.enter()

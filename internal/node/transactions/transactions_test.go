@@ -30,8 +30,8 @@ import (
 
 var self, other = ring.NodeID{1}, ring.NodeID{2}
 
-// newManager returns a Manager with two standalone partitions in memory. The clock is stopped, and neither the Raft
-// loop nor the network runs.
+// newManager returns a Manager with two standalone in-memory partitions. Its clock is frozen, and
+// neither the Raft loop nor the network is running.
 func newManager(t *testing.T) *Manager {
 	start := time.Now()
 	loop := raftgroup.NewLoop(raftgroup.Options{})
@@ -52,16 +52,16 @@ func newManager(t *testing.T) *Manager {
 	return NewManager(Config{Config: traffic.Config{Partitions: set, Meta: replica, Leaders: leaders, Network: network}})
 }
 
-// recordingService is a LeaderService that remembers its calls.
+// recordingService is a LeaderService that records its calls.
 type recordingService struct {
 	LeaderService
 	served      []int
 	coordinator ring.NodeID
 	prepares    int
-	refusal     error // of Prepare
+	refusal     error // returned by Prepare
 }
 
-// Prepare proposes nothing, so the vote stays pending.
+// Prepare does not call propose, so the vote stays pending.
 func (s *recordingService) Prepare(*partition.Partition, uint64, func(*partition.WriteLock) error) error {
 	s.prepares++
 	return s.refusal
@@ -114,7 +114,7 @@ func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 }
 
 func TestManager_RefusesABatchFromAWrongClock(t *testing.T) {
-	const reserved, slack = 77, 5000 // the slack covers the time that the test takes on a busy machine
+	const reserved, slack = 77, 5000 // slack allows for the test's run time on a busy machine
 	m := newManager(t)
 	check := func(owner uint64, behindMs int64) error {
 		head := coordinator.PrepareHead{Owner: owner, Now: m.Partitions.Now() - behindMs}

@@ -14,22 +14,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// The messages in the log for the results of a comparison. The simulator looks for them.
+// These are the log messages for the results of a comparison. The simulator searches the logs for
+// them.
 const (
 	LogEqual  = "the replicas of a partition are equal"
 	LogDiffer = "the replicas of a partition hold different data: see vega-client cluster status"
 )
 
-// checkEvery is how often the coordinator looks at the schedule. That sends no message.
+// checkEvery is how often the coordinator checks whether a comparison is due. The check is local
+// and does not send any messages.
 const checkEvery = 250 * time.Millisecond
 
-// Coordinator runs the comparisons. Every node has one, but only the leader of the meta group acts.
+// A Coordinator schedules and runs the comparisons. Every node has one, but it is active only on
+// the leader of the meta group.
 type Coordinator struct {
 	peers.Local
 	Hasher *Hasher
 }
 
-// Run is the coordinator's goroutine. It returns when ctx ends.
+// Run runs comparisons as they become due, until ctx is canceled.
 func (c *Coordinator) Run(ctx context.Context) {
 	for {
 		select {
@@ -46,7 +49,8 @@ func (c *Coordinator) active(ctx context.Context) bool {
 	return ctx.Err() == nil && c.Leaders.IsSelf(0)
 }
 
-// step does the next work that is due, and reports whether it has made progress.
+// step compares the next partition or starts a new round, if either is due. It reports whether it
+// made progress.
 func (c *Coordinator) step(ctx context.Context) bool {
 	view := c.Meta.View()
 	now := c.Hasher.Partitions.Now()
@@ -69,7 +73,8 @@ func (c *Coordinator) propose(ctx context.Context, op meta.Op) bool {
 	return err == nil && result.Code == meta.OK
 }
 
-// compare collects the hashes of one partition, and reports whether it has stored them.
+// compare collects the hashes of a partition's replicas and stores them in the meta group. It
+// reports whether they were stored.
 func (c *Coordinator) compare(ctx context.Context, view *meta.State, number int) bool {
 	pl := &view.Placements[number]
 	marker := skipped(errOnlyMember)
@@ -96,14 +101,15 @@ func (c *Coordinator) compare(ctx context.Context, view *meta.State, number int)
 		TimeMs: c.Hasher.Partitions.Now(), Index: marker.Index, Hashes: hashes,
 	}
 	if !c.active(ctx) {
-		return false // the next coordinator repeats the comparison
+		return false // the next coordinator will redo the comparison
 	}
 	c.log(ctx, record)
 	return c.propose(ctx, record)
 }
 
-// appendMarker asks the leader of a partition for a marker. It allows some time for an election,
-// also after a call that has timed out because a change of the leader has dropped its marker.
+// appendMarker asks a partition's leader to append a checksum marker. It keeps retrying for long
+// enough to cover an election, even if one call times out because a change of leader discarded its
+// marker.
 func (c *Coordinator) appendMarker(ctx context.Context, number int) hashReply {
 	for deadline := time.Now().Add(peers.CallTimeout + maxWait); ; {
 		reply := skipped(partition.ErrNoLeader)
@@ -119,7 +125,7 @@ func (c *Coordinator) appendMarker(ctx context.Context, number int) hashReply {
 	}
 }
 
-// ask sends a request to a node, which may be this one.
+// call sends a hash request to a node, which may be this one.
 func (c *Coordinator) ask(ctx context.Context, node ring.NodeID, r hashRequest) (reply hashReply) {
 	if m := c.Meta.View().Member(node); m == nil || !m.Up() {
 		return skipped(errNoAnswer)
@@ -132,7 +138,8 @@ func (c *Coordinator) ask(ctx context.Context, node ring.NodeID, r hashRequest) 
 	return reply
 }
 
-// log writes the answers of all replicas to the node's log.
+// log logs the result of a comparison, including each replica's hash or the reason why it was
+// skipped.
 func (c *Coordinator) log(ctx context.Context, r *meta.RecordHashes) {
 	attrs := []any{"partition", r.Partition, "index", r.Index}
 	distinct := map[uint64]bool{}

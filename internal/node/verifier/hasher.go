@@ -15,14 +15,16 @@ import (
 )
 
 const (
-	// maxWait is how long a call waits for the marker or the hash. It is below peers.CallTimeout.
+	// maxWait is how long a call waits for the checksum marker or the hash. It must be less than
+	// peers.CallTimeout.
 	maxWait = 3 * time.Second
-	// keepView is how long a view waits for the first request for its hash.
+	// keepView is how long a view is retained while waiting for the first request for its hash.
 	keepView  = 10 * time.Second
 	pollEvery = 5 * time.Millisecond
 )
 
-// The reasons why a replica was not checked.
+// These errors are the reasons why a replica was not checked. In their messages, "it" is the
+// replica.
 var (
 	errBehind     = errors.New("it is behind the log")
 	errMissed     = errors.New("it has restarted, received a snapshot, or started another check")
@@ -31,38 +33,43 @@ var (
 	errOnlyMember = errors.New("it is the only replica")
 )
 
-// hashRequest is the body of peers.CallHash, as JSON.
+// hashRequest is the JSON request body of peers.CallHash.
 type hashRequest struct {
-	Partition int    `json:"partition"`
-	Index     uint64 `json:"index"` // of the marker; 0: append one, and answer with its index
+	Partition int `json:"partition"`
+	// Index is the log index of the checksum marker. Zero asks the leader to append a marker and
+	// reply with its index.
+	Index uint64 `json:"index"`
 }
 
-// hashReply answers a hashRequest.
+// hashReply is the response to a hashRequest. If neither Done nor Skipped is set, the hash is not
+// ready yet and the caller should ask again.
 type hashReply struct {
 	Index   uint64 `json:"index"`
-	Done    bool   `json:"done"` // Hash is valid. Otherwise ask again, unless Skipped is set
+	Done    bool   `json:"done"` // Hash is valid
 	Hash    uint64 `json:"hash"`
-	Skipped string `json:"skipped"` // why there will be no hash
+	Skipped string `json:"skipped"` // why no hash will be computed
 }
 
-// Hasher hashes the replicas on this node. Its methods are safe for concurrent use.
+// A Hasher computes the hashes of the replicas on this node. Its methods are safe for concurrent
+// use.
 type Hasher struct {
 	Partitions *partition.Set
-	// Go runs a task on a new goroutine. Its context ends when the node stops.
+	// Go runs a task in a new goroutine. The task's context is canceled when the node shuts down.
 	Go func(task func(context.Context))
 
 	latest atomic.Pointer[job]
 }
 
-// job is the hash of one replica at one marker.
+// job is the computation of one replica's hash at one checksum marker.
 type job struct {
 	partition int
 	index     uint64
 	asked     atomic.Bool
-	result    atomic.Pointer[hashReply] // nil: not finished yet
+	result    atomic.Pointer[hashReply] // nil until the job has finished
 }
 
-// AtMarker takes over the view of a replica that has just applied a marker. It does not block.
+// AtMarker takes ownership of the view of a replica that has just applied a checksum marker. It
+// does not block.
 func (h *Hasher) AtMarker(view *partition.BackupView) {
 	j := &job{partition: view.Partition, index: view.Meta.Index}
 	h.latest.Store(j)
@@ -81,6 +88,8 @@ func (h *Hasher) AtMarker(view *partition.BackupView) {
 	})
 }
 
+// hash waits for the first request for j's result, and then hashes the view. It gives up if no
+// request arrives within keepView, a newer job replaces j, or memory runs low.
 func (h *Hasher) hash(ctx context.Context, j *job, view *partition.BackupView) (uint64, error) {
 	duty := snapshot.NewDutyCycle(time.Now)
 	pause := func() error {
@@ -103,7 +112,7 @@ func (h *Hasher) hash(ctx context.Context, j *job, view *partition.BackupView) (
 	return store.Checksum(view.Next, view.Meta.Timestamp, pause)
 }
 
-// Handle answers peers.CallHash.
+// Handle handles a peers.CallHash request.
 func (h *Hasher) Handle(ctx context.Context, r *hashRequest) (any, error) {
 	all := h.Partitions.Partitions()
 	if r.Partition < 0 || r.Partition >= len(all) {
@@ -117,11 +126,12 @@ func (h *Hasher) Handle(ctx context.Context, r *hashRequest) (any, error) {
 	return h.awaitHash(ctx, all[r.Partition], r.Index), nil
 }
 
-// appendMarker proposes a marker, and waits until this node has applied one.
+// appendMarker proposes a checksum marker, and waits until this node has applied a new marker for
+// p.
 func (h *Hasher) appendMarker(ctx context.Context, p *partition.Partition) hashReply {
 	before := p.Raft().Applied()
 	entry := command.AppendVerify(command.Begin(nil))
-	// Without a waiter, this is an entry of the node itself, which a standby accepts too.
+	// Submitting without a waiter marks the entry as the node's own, which even a standby accepts.
 	if _, err := h.Partitions.Writer.Submit(p, h.Partitions.Now(), entry, nil); err != nil {
 		return skipped(err)
 	}
@@ -133,10 +143,13 @@ func (h *Hasher) appendMarker(ctx context.Context, p *partition.Partition) hashR
 	return skipped(errors.New("its log entry was not committed in time"))
 }
 
-// awaitHash waits for the marker at an index and for its hash, until ctx ends.
+// awaitHash waits until the marker at the given index has been applied and its hash is ready, or
+// until ctx is done.
 func (h *Hasher) awaitHash(ctx context.Context, p *partition.Partition, index uint64) hashReply {
 	for {
-		applied := p.Raft().Applied() // first, because the job exists before its index counts as applied
+		// Read the applied index first. A marker's job is created before its index counts as
+		// applied, so if the index is applied and there is no job for it, the marker was missed.
+		applied := p.Raft().Applied()
 		j := h.latest.Load()
 		reply := skipped(errBehind)
 		if j != nil && j.partition == p.Number && j.index == index {

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// replica is a Hasher with one partition, whose log the test simulates.
+// replica is a Hasher with a single partition, whose log is simulated by the test.
 type replica struct {
 	*Hasher
 	t *testing.T
@@ -64,6 +64,8 @@ func (r replica) wantSkipped(index uint64, why error) {
 	}
 }
 
+// The hash must reflect the table at the moment when the marker was applied. It must ignore staging
+// keys, and writes made after the marker.
 func TestHasher_AnswersForTheMomentOfTheMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, 0)
@@ -90,7 +92,7 @@ func TestHasher_GivesNoHashForAnotherIndex(t *testing.T) {
 		r := newReplica(t, 0)
 		r.applyMarker(5)
 		r.wantSkipped(6, errBehind)
-		r.p.Raft().SetApplied(9) // as by a snapshot
+		r.p.Raft().SetApplied(9) // as if a snapshot had been installed
 		r.wantSkipped(6, errMissed)
 		if _, err := peers.HandleJSON(r.Handle)(t.Context(), []byte(`{"partition":1}`)); err == nil {
 			t.Error("a request for an unknown partition gets no error")

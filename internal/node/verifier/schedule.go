@@ -10,19 +10,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// A comparison that has missed a replica is repeated, with a backoff between these limits. The
-// first retry is early because the round after an upgrade often finds the last node still starting.
+// A comparison that skipped a replica is retried with a backoff between these limits. The first
+// retry comes early, because the round that follows an upgrade often finds the last node still
+// starting up.
 const (
 	minBackoff = 30 * time.Second
 	maxBackoff = 5 * time.Minute
 )
 
-// NewRound returns the command that starts a round at the time now, in unix ms.
+// NewRound returns the meta group command that starts a round at the time now, in Unix
+// milliseconds.
 func NewRound(view *meta.State, now int64) meta.Op {
 	return &meta.StartVerification{TimeMs: now, Builds: buildsOf(view)}
 }
 
-// Builds returns a value for meta.SettingVerifiedBuilds.
+// Builds encodes a cluster version and the members' builds as a value for
+// meta.SettingVerifiedBuilds.
 func Builds(version clusterversion.Version, builds ...string) string {
 	slices.Sort(builds)
 	return fmt.Sprintf("%d %.1000s", version, fmt.Sprint(slices.Compact(builds)))
@@ -36,13 +39,15 @@ func buildsOf(view *meta.State) string {
 	return Builds(metagroup.AgreedVersion(view), builds...)
 }
 
-// roundDue returns the reason to start a round now, or "".
+// roundDue returns the reason why a new round should start now, or "" if none is due.
 func roundDue(view *meta.State, now int64) string {
 	if buildsOf(view) != view.Setting(meta.SettingVerifiedBuilds) {
 		return "upgrade"
 	}
 	last := view.VerifyStartedMs
-	if last == 0 { // the first interval starts when the cluster gets its second node
+	// There has been no round yet, so measure the interval from the time when the second node
+	// joined.
+	if last == 0 {
 		last = now
 		for _, m := range view.Members {
 			if m.JoinedMs != 0 {
@@ -56,8 +61,9 @@ func roundDue(view *meta.State, now int64) string {
 	return ""
 }
 
-// nextPartition returns the partition to compare now. The one with the oldest round goes first, so
-// that frequent requests cannot starve any.
+// nextPartition returns the next partition to compare, if any is due. The partition that was last
+// compared in the oldest round goes first, so that frequently requested rounds cannot starve any
+// partition.
 func nextPartition(view *meta.State, now int64) (next int, ok bool) {
 	for number := range view.Placements {
 		pl := &view.Placements[number]
@@ -70,6 +76,8 @@ func nextPartition(view *meta.State, now int64) (next int, ok bool) {
 	return next, ok
 }
 
+// comparisonDue reports whether a partition should be compared now, either as part of the current
+// round or as a follow-up to its last comparison.
 func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 	v := &pl.Verification
 	switch {
@@ -79,7 +87,9 @@ func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 		return true
 	case !pl.Converged() || len(pl.Actual) < 2:
 		return false
-	case len(pl.Suspects()) < len(v.Suspects): // its successor may be a copy of the wrong data
+	case len(pl.Suspects()) < len(v.Suspects):
+		// A divergent replica has been removed, and its replacement may have been copied from the
+		// wrong data.
 		return true
 	case v.Complete():
 		return false
@@ -89,19 +99,19 @@ func comparisonDue(view *meta.State, pl *meta.Placement, now int64) bool {
 		m := view.Member(r.Node)
 		return m == nil || !m.Up()
 	})
-	// Waiting for as long as the round has lasted doubles the backoff each time.
+	// Waiting for as long as the round has lasted so far doubles the backoff with each retry.
 	backoff := min(max(elapsed(view.VerifyStartedMs, v.TimeMs), minBackoff), maxBackoff)
 	return scheduled && !anyDown && elapsed(v.TimeMs, now) >= backoff
 }
 
-// intervalOf returns the setting verify-interval. on is false if it is "off".
+// intervalOf returns the value of the verify-interval setting. on is false if the setting is "off".
 func intervalOf(view *meta.State) (interval time.Duration, on bool) {
 	interval, err := time.ParseDuration(metagroup.Setting(view, metagroup.SettingVerifyInterval))
 	return interval, err == nil
 }
 
-// elapsed returns the distance between two times in unix ms. A time in the future comes from a
-// wrong clock, and must not postpone the checks until then.
+// elapsed returns the absolute difference between two times in Unix milliseconds. A start time in
+// the future comes from a wrong clock, and must not postpone the checks until that time arrives.
 func elapsed(since, now int64) time.Duration {
 	return (time.Duration(now-since) * time.Millisecond).Abs()
 }

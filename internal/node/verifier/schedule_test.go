@@ -14,7 +14,8 @@ const (
 	day   = int64(24 * time.Hour / time.Millisecond)
 )
 
-// verifiedCluster has two nodes and three partitions, which were all found equal at start.
+// verifiedCluster returns the meta state of a cluster with two nodes and three partitions, whose
+// replicas were all found equal at the time start.
 func verifiedCluster() *meta.State {
 	a := ring.NodeID{1}
 	b := ring.NodeID{2}

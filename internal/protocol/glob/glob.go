@@ -7,48 +7,53 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Pattern is a pattern that is ready to be matched with many keys: * stands for any bytes, ? for
-// one, [a-c] and [^a] for one of a set, and \ makes the next byte stand for itself.
+// A Pattern is a compiled glob pattern. In a pattern, * matches any sequence of bytes, ? matches
+// any single byte, [a-c] and [^a] match one byte in or not in a set, and \ escapes the next byte. A
+// Pattern is safe for concurrent use.
 //
-// The pattern is divided at its stars. The first and the last part have fixed places in a key.
-// Those between are searched for one after another, each at the first place behind the one before
-// it: a later place could gain nothing. So the time to match is proportional to the length of the
-// key. Literal bytes are compared 8 at a time. Shared use is safe.
+// The pattern is split at its stars into parts. A part is a sequence of elements, each of which (a
+// literal, ? or set) matches exactly one byte. The first part must match at the start of the text,
+// and the last part at the end. The middle parts are searched for in order, each at the earliest
+// position after the previous one. Choosing a later position could never help, so there is no
+// backtracking, and matching takes time linear in the length of the text. Literal bytes are
+// compared eight at a time.
 type Pattern struct {
 	head word // the first 8 elements of the first part
-	// A match has from least to least+spare bytes.
+	// A matching text is between least and least+spare bytes long.
 	least, spare uint
-	// Decided is true if Begins is all that is needed, as for user:* or a pattern without special bytes.
+	// Decided reports that Begins alone decides the match, as it does for user:* or a pattern
+	// without special characters.
 	Decided bool
 
-	// If each part behind the first is literal and fits into a word, as in app:*:cache:*, these words are all
-	// that is compared. Otherwise general is set.
+	// If every part after the first is literal and fits in a word, as in app:*:cache:*, matching
+	// uses a fast path that compares only tail and short. Otherwise general is set.
 	general bool
-	tail    word // the last part, in the high bytes
+	tail    word // the last part, aligned to the high bytes
 	short   []shortPart
 
 	first  part
 	middle []part
-	last   part // empty if the pattern has no star, or ends with one
+	last   part // empty if the pattern has no star or ends with one
 }
 
-// part is a part of a pattern without a star.
+// part is a section of a pattern that contains no star.
 type part struct {
-	size int // the number of its elements
-	// words has the literal bytes of the first or last part. The last word may overlap the one before,
-	// so that it ends with the part. The first part lacks its first word, which is Pattern.head.
+	size int // number of elements
+	// words holds the literal bytes of the first or last part. The final word may overlap its
+	// predecessor, so that it ends exactly where the part ends. The first part omits its first
+	// word, which is stored in Pattern.head.
 	words []placedWord
-	sets  []placedSet // the elements [...]
+	sets  []placedSet // the [...] elements
 
-	// A part between two stars has one of these.
-	text  []byte     // its elements, if all are literal
-	masks *[256]mask // for each byte, a bit for each element that it matches
+	// A middle part uses exactly one of the following fields.
+	text  []byte     // the elements, if they are all literal
+	masks *[256]mask // for each byte value, one bit per element that matches it
 }
 
-// shortPart is a literal part of at most 8 bytes between two stars.
+// shortPart is a literal middle part of at most 8 bytes.
 type shortPart struct {
 	word
-	firsts uint64 // its first byte, 8 times
+	firsts uint64 // the first byte, repeated 8 times
 	size   int
 }
 
@@ -57,7 +62,7 @@ const (
 	ones      = 0x0101010101010101 // 1 in each byte of a word
 )
 
-// word is up to 8 elements in little-endian order. mask selects the literal ones.
+// word packs up to 8 elements in little-endian order. mask selects the bytes that are literals.
 type word struct{ bytes, mask uint64 }
 
 type placedWord struct {
@@ -75,8 +80,7 @@ type (
 	mask    [maxSearched / 64]uint64
 )
 
-// maxSearched is how many elements the parts between two stars may have together, of those in which
-// ? or sets occur.
+// maxSearched limits the total number of elements in the middle parts that contain ? or a set.
 const maxSearched = 256
 
 var errPattern = resp.Errf(
@@ -90,7 +94,8 @@ func (s *byteSet) add(low, high byte) {
 
 func (s *byteSet) has(c byte) bool { return s[c>>6]>>(c&63)&1 != 0 }
 
-// Compile prepares a pattern, of which it keeps nothing.
+// Compile parses a pattern. It returns an error if the pattern is too complex to match in linear
+// time. The result does not retain the pattern slice.
 func Compile(pattern []byte) (*Pattern, *resp.Error) {
 	first, rest := parsePart(pattern)
 	p := beginWith(first, len(rest) > 0)
@@ -118,12 +123,13 @@ func Compile(pattern []byte) (*Pattern, *resp.Error) {
 	return p, nil
 }
 
-// Prefix returns the Pattern for all texts that begin with a prefix.
+// Prefix returns a Pattern that matches every text that begins with prefix.
 func Prefix(prefix []byte) *Pattern {
 	return beginWith(elements{text: prefix, literal: bytes.Repeat([]byte{0xff}, len(prefix))}, true)
 }
 
-// beginWith returns the Pattern with only a first part, and perhaps a star behind it.
+// beginWith returns a Pattern that consists of the given first part, followed by a star if star is
+// set.
 func beginWith(first elements, star bool) *Pattern {
 	p := &Pattern{first: first.placed(), least: uint(len(first.text)), Decided: first.sets == nil}
 	if len(first.text) > 0 {
@@ -136,25 +142,25 @@ func beginWith(first elements, star bool) *Pattern {
 	return p
 }
 
-// PatternBytes returns an upper bound of the memory that Compile keeps for a pattern. It
-// allocates nothing.
+// PatternBytes returns an upper bound on the memory used by the compiled form of pattern. It does
+// not allocate.
 func PatternBytes(pattern []byte) int {
 	const partBytes, literalBytes, setBytes, maskBytes = 160, 3, 40, 256 * maxSearched / 8
-	const growth = 2 // append may double a slice
+	const growth = 2 // append may double a slice's capacity
 	stars := bytes.Count(pattern, []byte("*"))
 	sets := bytes.Count(pattern, []byte("["))
 	searched := min(sets+bytes.Count(pattern, []byte("?")), max(stars-1, 0), maxSearched)
 	return growth*((stars+1)*partBytes+literalBytes*len(pattern)+setBytes*sets) + searched*maskBytes
 }
 
-// elements is a parsed part. Both slices of bytes have one for each element.
+// elements is a part as it is parsed. text and literal each hold one byte per element.
 type elements struct {
-	text    []byte // 0 for ? and [...]
-	literal []byte // 0 for these, otherwise 0xff
+	text    []byte // the literal byte, or 0 for ? and [...]
+	literal []byte // 0xff for a literal, or 0 for ? and [...]
 	sets    []placedSet
 }
 
-// parsePart parses up to the first star, with which rest begins.
+// parsePart parses pattern up to its first star. rest is the remainder, starting with that star.
 func parsePart(pattern []byte) (e elements, rest []byte) {
 	for len(pattern) > 0 && pattern[0] != '*' {
 		c := pattern[0]
@@ -179,8 +185,8 @@ func parsePart(pattern []byte) (e elements, rest []byte) {
 	return e, pattern
 }
 
-// parseSet parses the set at the front of a pattern and returns its length. As in Redis a set that
-// is not closed ends with the pattern, and a range may be given backwards.
+// parseSet parses the set at the start of pattern, and returns it along with its length in bytes.
+// As in Redis, an unterminated set extends to the end of the pattern, and a range may be reversed.
 func parseSet(pattern []byte) (set byteSet, i int) {
 	i = 1
 	not := i < len(pattern) && pattern[i] == '^'
@@ -213,7 +219,7 @@ func (e *elements) wordAt(at int) placedWord {
 	return placedWord{word{Head(e.text[at:]), Head(e.literal[at:])}, at}
 }
 
-// placed returns the part for a fixed place.
+// placed converts e to a part that is matched at a fixed position, that is, a first or last part.
 func (e *elements) placed() part {
 	p := part{size: len(e.text), sets: e.sets}
 	for next := 0; next < p.size; next += wordBytes {
@@ -222,7 +228,7 @@ func (e *elements) placed() part {
 	return p
 }
 
-// masks returns the table for a search.
+// masks returns the lookup table for the Shift-And search in part.find.
 func (e *elements) masks() *[256]mask {
 	masks := new([256]mask)
 	sets := e.sets
@@ -240,14 +246,15 @@ func (e *elements) masks() *[256]mask {
 	return masks
 }
 
-// Match matches a pattern with one string. A pattern that is too complex matches nothing.
+// Match reports whether s matches pattern, which it compiles on each call. A pattern that is too
+// complex matches nothing.
 func Match(pattern, s []byte) bool {
 	p, err := Compile(pattern)
 	return err == nil && p.Match(s)
 }
 
-// LiteralPrefix returns what every name that matches a pattern begins with, up to 1,024 bytes.
-// Example: "user:" for user:*.
+// LiteralPrefix returns a prefix, up to 1,024 bytes long, that every text matching the pattern must
+// begin with. For example, it returns "user:" for user:*.
 func LiteralPrefix(pattern []byte) []byte {
 	const enough = 1024
 	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {

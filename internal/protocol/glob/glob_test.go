@@ -33,7 +33,8 @@ func TestGlob_PatternsMatchAsInRedis(t *testing.T) {
 	}
 }
 
-// matchOne matches c with the first element of a pattern, which is not *, and returns the element's length.
+// matchOne matches c against the first element of pattern, which must not be *. It also returns the
+// element's length.
 func matchOne(pattern []byte, c byte) (n int, ok bool) {
 	switch pattern[0] {
 	case '?':
@@ -48,8 +49,8 @@ func matchOne(pattern []byte, c byte) (n int, ok bool) {
 	return 1, pattern[0] == c
 }
 
-// matchSet matches c with the set at the start of a pattern. As in Redis, a set without closing bracket
-// ends with the pattern, and a range may be reversed.
+// matchSet matches c against the set at the start of pattern. As in Redis, an unterminated set
+// extends to the end of the pattern, and a range may be reversed.
 func matchSet(pattern []byte, c byte) (n int, ok bool) {
 	i := 1
 	not := i < len(pattern) && pattern[i] == '^'
@@ -77,7 +78,8 @@ func matchSet(pattern []byte, c byte) (n int, ok bool) {
 	}
 }
 
-// recursive is matching by its definition: exponential, and obvious.
+// recursive is the reference matcher. It follows the definition directly, which makes it obviously
+// correct but exponentially slow.
 func recursive(pattern, s []byte) bool {
 	if len(pattern) == 0 {
 		return len(s) == 0
@@ -104,7 +106,8 @@ func TestGlob_WideningTheLastStarIsEnough(t *testing.T) {
 	})
 }
 
-// Patterns that make a matcher start over at each byte take time in proportion to the key's length all the same.
+// These patterns would force a naive matcher to restart at every byte. Matching them must still
+// take time linear in the length of the key.
 func TestGlob_TimeToMatchDoesNotDependOnThePattern(t *testing.T) {
 	const length, keys = 60_000, 200
 	s := []byte(strings.Repeat("a", length))
@@ -121,7 +124,8 @@ func TestGlob_TimeToMatchDoesNotDependOnThePattern(t *testing.T) {
 				t.Fatal("there is no b")
 			}
 		}
-		// 12 MB: a second at most. Starting over at each byte would take minutes.
+		// Scanning 12 MB takes at most a second, whereas restarting at every byte would take
+		// minutes.
 		if elapsed := time.Since(start); elapsed > 20*time.Second {
 			t.Errorf("%.20q took %v", pattern, elapsed)
 		}

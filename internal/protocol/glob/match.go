@@ -6,22 +6,25 @@ import (
 	"math/bits"
 )
 
-// Match reports whether the whole of s matches. A nil Pattern matches everything. A caller with several
-// patterns can take these steps itself, and compute Head once: the compiler inlines Begins, where most texts
-// that do not match fail.
+// Match reports whether all of s matches the pattern. A nil Pattern matches everything.
+//
+// A caller that tests one text against several patterns can call Begins and MatchRest itself, and
+// compute Head only once. The compiler inlines Begins, which rejects most texts that do not match.
 func (p *Pattern) Match(s []byte) bool {
 	return p == nil || (p.Begins(s, Head(s)) && (p.Decided || p.MatchRest(s)))
 }
 
-// MayMatch is a quick look at the beginning of a key: false means that Match would say so, too.
+// MayMatch is a fast check of the length and beginning of s. If it returns false, Match would
+// return false too.
 func (p *Pattern) MayMatch(s []byte) bool { return p == nil || p.Begins(s, Head(s)) }
 
-// Head returns the first 8 bytes of a text as a little-endian number. Missing ones are zero.
+// Head returns the first 8 bytes of s as a little-endian integer, padded with zeros if s is
+// shorter.
 func Head(s []byte) (head uint64) {
 	switch n := len(s); {
 	case n >= 8:
 		return binary.LittleEndian.Uint64(s)
-	case n >= 4: // the two halves overlap
+	case n >= 4: // two overlapping 4-byte loads
 		return uint64(binary.LittleEndian.Uint32(s)) | uint64(binary.LittleEndian.Uint32(s[n-4:]))<<(8*(n-4)&63)
 	}
 	for i, c := range s {
@@ -30,8 +33,8 @@ func Head(s []byte) (head uint64) {
 	return head
 }
 
-// Begins reports whether a text has a possible length, and the literal bytes before the first star.
-// head is Head(s).
+// Begins reports whether s has an acceptable length and matches the literal bytes before the
+// pattern's first star. head must be Head(s).
 func (p *Pattern) Begins(s []byte, head uint64) bool {
 	if head&p.head.mask != p.head.bytes || uint(len(s))-p.least > p.spare {
 		return false
@@ -44,7 +47,7 @@ func (p *Pattern) Begins(s []byte, head uint64) bool {
 	return true
 }
 
-// MatchRest reports whether a text matches. Begins must have returned true for it.
+// MatchRest completes the match of s. It may be called only if Begins returned true for s.
 func (p *Pattern) MatchRest(s []byte) bool {
 	if !p.first.hasSets(s, 0) {
 		return false
@@ -53,7 +56,7 @@ func (p *Pattern) MatchRest(s []byte) bool {
 		return p.matchLaterParts(s[p.first.size:])
 	}
 	lastAt := len(s) - wordBytes
-	var last uint64 // the last 8 bytes; if there are fewer, the low ones are zero
+	var last uint64 // the last 8 bytes of s, with the low bytes zero if s is shorter
 	if lastAt >= 0 {
 		last = binary.LittleEndian.Uint64(s[lastAt:])
 	} else {
@@ -78,7 +81,9 @@ func (p *Pattern) MatchRest(s []byte) bool {
 			if next&m.mask == m.bytes {
 				break
 			}
-			// Skip to the next byte that begins the part: the lowest zero byte of others.
+			// Skip to the next occurrence of the part's first byte. The XOR turns each occurrence
+			// into a zero byte, and the OR excludes the current position. The next line finds the
+			// lowest zero byte.
 			others := next ^ m.firsts | 0xff
 			at += bits.TrailingZeros64((others-ones)&^others&(0x80*ones)) / 8
 		}
@@ -87,7 +92,8 @@ func (p *Pattern) MatchRest(s []byte) bool {
 	return true
 }
 
-// matchLaterParts reports whether s, the text behind the first part, has all other parts in their order.
+// matchLaterParts reports whether s, the text after the first part, contains the middle parts in
+// order and ends with the last part.
 func (p *Pattern) matchLaterParts(s []byte) bool {
 	end := len(s) - p.last.size
 	for _, w := range p.last.words {
@@ -109,7 +115,7 @@ func (p *Pattern) matchLaterParts(s []byte) bool {
 	return true
 }
 
-// hasSets reports whether the sets of a part match, if it begins at a place of s.
+// hasSets reports whether all of the part's sets match when the part starts at offset at in s.
 func (p *part) hasSets(s []byte, at int) bool {
 	for i := range p.sets {
 		if set := &p.sets[i]; !set.has(s[at+set.at]) {
@@ -119,9 +125,11 @@ func (p *part) hasSets(s []byte, at int) bool {
 	return true
 }
 
-// find returns where the first match of the part ends in s, or -1. With sets it is the Shift-And
-// algorithm (Baeza-Yates and Gonnet, A New Approach to Text Searching, 1992): bit i of state is set
-// when the last i+1 bytes match the first i+1 elements.
+// find returns the offset in s just past the part's first match, or -1 if there is none.
+//
+// For parts that contain ? or sets, it uses the Shift-And algorithm (Baeza-Yates and Gonnet, A New
+// Approach to Text Searching, 1992). Bit i of state is set when the last i+1 bytes match the first
+// i+1 elements.
 func (p *part) find(s []byte) int {
 	if p.masks == nil {
 		if i := bytes.Index(s, p.text); i >= 0 {

@@ -7,7 +7,8 @@ import (
 	"unsafe"
 )
 
-// randomMatch returns a pattern, and a text that matches it unless it has an empty set.
+// randomMatch returns a random pattern and a text that matches it, unless the pattern contains an
+// empty set.
 func randomMatch(random *rand.Rand) (pattern, s []byte) {
 	const letters = "ab:\x00\x01\x80\xff"
 	letter := func() byte { return letters[random.IntN(len(letters))] }
@@ -35,8 +36,8 @@ func randomMatch(random *rand.Rand) (pattern, s []byte) {
 	return pattern, s
 }
 
-// byTable is the function recursive without its exponential time. ends[i] says whether the elements so far
-// match s[:i].
+// byTable is a reference matcher like recursive, but uses dynamic programming to avoid exponential
+// time. ends[i] records whether the elements processed so far match s[:i].
 func byTable(pattern, s []byte) bool {
 	ends := make([]bool, len(s)+1)
 	ends[0] = true
@@ -61,6 +62,8 @@ func byTable(pattern, s []byte) bool {
 	return ends[len(s)]
 }
 
+// Random long patterns exercise the word-at-a-time comparisons. Each is checked against a matching
+// text, and against variants that are truncated or have one byte added, removed or changed.
 func TestMatch_AgreesWithTheDefinitionOnLongPatterns(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 400 {
@@ -91,7 +94,7 @@ func TestMatch_AgreesWithTheDefinitionOnLongPatterns(t *testing.T) {
 	}
 }
 
-// Rights and subscriptions are charged with PatternBytes.
+// Memory accounting for permissions and subscriptions relies on PatternBytes never being too low.
 func TestPatternBytes_IsAnUpperBound(t *testing.T) {
 	for _, piece := range []string{"a", "?", "[a]", "*a", "*?", "*[a]", "*abcdefghi", "a*"} {
 		for _, n := range []int{1, 3, 100} {

@@ -1,13 +1,15 @@
-// Package keystats adds up the memory of keys in a fixed amount of memory, and encodes the native operation MEMORY.
-// A node fills one [Tally] for each page of a scan, and the client merges the pages (package memscan).
+// Package keystats summarizes the memory usage of keys, using a fixed amount of memory itself, and
+// encodes the native protocol's MEMORY operation. A node fills one [Tally] for each page of a scan,
+// and the client merges the pages (see package memscan).
 //
 //	t := keystats.NewTally()
 //	t.AddKey(&request, key)    // on the node
 //	total.Merge(t.Append(nil)) // in the client
 //
-// The sums by database, type and expiry are exact, and so is the list of the biggest keys. There may be as many
-// prefixes as keys, so a Tally keeps only the heaviest ones of each depth. A prefix's figures are never too high,
-// and they are exact unless [Prefix.AtLeast] is set.
+// The totals by database, type and expiry are exact, as is the list of the biggest keys. There can
+// be as many prefixes as keys, however, so a Tally retains only the heaviest prefixes at each depth
+// (the number of separators in the prefix). The figures for a prefix are never too high, and they
+// are exact unless [Prefix.AtLeast] is set.
 //
-// docs/protocol.md specifies the encoding.
+// The encoding is specified in docs/protocol.md.
 package keystats

@@ -15,7 +15,8 @@ import (
 const (
 	// Slots is the number of hash slots.
 	Slots = 16384
-	// CursorEnd is above all cursors. A cursor's share of it is the share of the partition that has been scanned.
+	// CursorEnd is greater than every cursor. Dividing a cursor by CursorEnd gives the fraction of
+	// the partition that has been scanned.
 	CursorEnd = 1 << 48
 
 	maxRequestBytes = 2 << 20
@@ -23,30 +24,33 @@ const (
 	maxRules        = 4
 )
 
-// DefaultSeparators are the characters that commonly end a prefix, as in user:1, celery-task-meta-…,
-// views/home, app.cache.1, session_7 and tenant|7. The console's memory page has the same default.
+// DefaultSeparators are the characters that commonly end a key prefix, as in user:1,
+// celery-task-meta-…, views/home, app.cache.1, session_7 and tenant|7. The console's memory page
+// uses the same default.
 const DefaultSeparators = ":-/._|"
 
-// Request is the body of MEMORY, as JSON.
+// Request is the JSON body of a MEMORY request.
 type Request struct {
-	Slot uint16 `json:"slot"` // the first one of a partition
-	// Table and Cursor are those of the partition's previous page, or 0.
+	Slot uint16 `json:"slot"` // first slot of the partition to scan
+	// Table and Cursor are copied from the partition's previous Page. They are 0 for the first
+	// page.
 	Table      uint32 `json:"table"`
 	Cursor     uint64 `json:"cursor"`
-	Limit      uint32 `json:"limit"`      // about how many keys to visit; 0: the server decides
-	Prefix     []byte `json:"prefix"`     // count only the keys that start with it
+	Limit      uint32 `json:"limit"`      // approximate number of keys to visit; 0 lets the server decide
+	Prefix     []byte `json:"prefix"`     // only keys with this prefix are counted
 	Separators string `json:"separators"` // each of these characters ends a prefix
-	// Rules narrow the sender's rights to those of its own client: see auth.User.Delegation.
+	// Rules restrict the request to the permissions of the client on whose behalf the sender is
+	// acting. See auth.User.Delegation.
 	Rules [][]byte `json:"rules"`
 }
 
-// Encode returns the body.
+// Encode returns the encoded request body.
 func (r *Request) Encode() []byte {
 	body, _ := json.Marshal(r) // cannot fail for these types
 	return body
 }
 
-// Decode reads and validates the body. r keeps no reference to it.
+// Decode parses and validates a request body. It does not retain body.
 func (r *Request) Decode(body []byte) error {
 	if len(body) > maxRequestBytes || json.Unmarshal(body, r) != nil || r.Slot >= Slots || len(r.Rules) > maxRules {
 		return wire.NewError(wire.InvalidArgument, "the body is not a valid request for a memory scan")
@@ -58,20 +62,21 @@ func (r *Request) Decode(body []byte) error {
 	return nil
 }
 
-// Page is the start of the reply to MEMORY. An encoded Tally follows.
+// Page is the header of a MEMORY reply. It is followed by an encoded Tally.
 type Page struct {
-	LastSlot uint16 // of the partition
-	// Table identifies the replica and its slots. If the request had another one, the partition has started again.
+	LastSlot uint16 // last slot of the partition
+	// Table identifies the replica and its slot range. If it differs from the request's Table, the
+	// scan of the partition has restarted from the beginning.
 	Table  uint32
-	Cursor uint64 // 0: the partition is complete
+	Cursor uint64 // 0 when the scan of the partition is complete
 }
 
-// Append appends the page.
+// Append appends the encoding of p to dst.
 func (p Page) Append(dst []byte) []byte {
 	return appendNumbers(dst, int64(p.LastSlot), int64(p.Table), int64(p.Cursor))
 }
 
-// DecodePage splits a reply.
+// DecodePage splits a reply body into its Page and the encoded tally that follows.
 func DecodePage(body []byte) (p Page, tally []byte, err error) {
 	r := reader{varint.Reader{Unread: body}}
 	p.LastSlot = uint16(r.AtMost(Slots - 1))
@@ -80,7 +85,7 @@ func DecodePage(body []byte) (p Page, tally []byte, err error) {
 	return p, r.Unread, r.err()
 }
 
-// sums returns the exact sums in the order of their encoding.
+// sums returns pointers to the exact totals, in the order in which they are encoded.
 func (t *Tally) sums() (all []*Usage) {
 	for i := range t.Databases {
 		all = append(all, &t.Databases[i])
@@ -91,7 +96,7 @@ func (t *Tally) sums() (all []*Usage) {
 	return append(all, &t.Expiring)
 }
 
-// Append appends the encoded tally.
+// Append appends the encoding of t to dst.
 func (t *Tally) Append(dst []byte) []byte {
 	for _, u := range t.sums() {
 		dst = appendNumbers(dst, u.Keys, u.Bytes)
@@ -117,7 +122,8 @@ func (t *Tally) Append(dst []byte) []byte {
 	return dst
 }
 
-// Merge adds an encoded tally of other keys. After an error, t has a part of it.
+// Merge adds an encoded tally, which must cover different keys, to t. If it returns an error, t may
+// have been partially updated.
 func (t *Tally) Merge(encoded []byte) error {
 	r := reader{varint.Reader{Unread: encoded}}
 	for _, u := range t.sums() {

@@ -8,19 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// The limits of a Tally. They keep it, and its encoding, below 1 MiB.
+// These limits keep both a Tally and its encoding below 1 MiB.
 const (
 	MaxBiggest = 100 // keys in Tally.Biggest
 	MaxDepth   = 4   // separators in a prefix
 
 	maxKinds       = 16
-	maxNameBytes   = 512 // of a key in Tally.Biggest
+	maxNameBytes   = 512 // length of a key name in Tally.Biggest
 	maxPrefixBytes = 80
-	prefixSlots    = 2048 // for each depth
-	probedSlots    = 16   // in which one prefix can be
+	prefixSlots    = 2048 // table slots per depth
+	probedSlots    = 16   // candidate slots for each prefix
 )
 
-// Usage is the number of some keys, and their memory.
+// Usage holds the number of keys in some group and the memory that they use.
 type Usage struct {
 	Keys  int64 `json:"keys"`
 	Bytes int64 `json:"bytes"`
@@ -35,30 +35,31 @@ func (u *Usage) Add(other Usage) {
 // Key describes one key.
 type Key struct {
 	Database  int
-	Name      []byte // Tally.Biggest has only the start of a long name
-	NameBytes int    // the length of the whole name
-	Kind      uint8  // see package store
-	ExpireAt  int64  // unix ms; 0: never
+	Name      []byte // truncated in Tally.Biggest if it is long
+	NameBytes int    // length of the full name
+	Kind      uint8  // the value's type; see package store
+	ExpireAt  int64  // Unix milliseconds, or 0 if the key does not expire
 	Bytes     int64
 }
 
-// Prefix is the usage of the keys that start with Request.Prefix and then Name.
+// Prefix holds the usage of the keys that start with Request.Prefix followed by Name.
 type Prefix struct {
 	Database int
 	Name     []byte
 	Usage
-	AtLeast bool // some of its keys may not be counted
+	AtLeast bool // Usage is only a lower bound
 }
 
-// Tally has the sums of some keys. It is not safe for concurrent use.
+// A Tally accumulates memory statistics for a set of keys. It is not safe for concurrent use.
 type Tally struct {
 	Databases [database.Count]Usage
 	Kinds     [maxKinds]Usage
 	Expiring  Usage
-	Biggest   []Key // in descending order
+	Biggest   []Key // in descending order of size
 
 	seed maphash.Seed
-	// Each depth has its own table, so that a million prefixes like user:17: cannot displace session:.
+	// Each depth has its own table, so that a million prefixes like "user:17:" cannot displace
+	// "session:".
 	depths [MaxDepth]prefixTable
 }
 
@@ -85,7 +86,8 @@ func (t *Tally) Total() (total Usage) {
 	return total
 }
 
-// AddKey counts a key if the request selects it. It allocates only for one of the biggest keys.
+// AddKey counts k if it starts with the request's prefix. It allocates only if k is among the
+// biggest keys so far.
 func (t *Tally) AddKey(r *Request, k Key) {
 	name, selected := bytes.CutPrefix(k.Name, r.Prefix)
 	if !selected {
@@ -111,7 +113,7 @@ func (t *Tally) AddKey(r *Request, k Key) {
 	}
 }
 
-// rank adds a key to Biggest if it is big enough.
+// rank inserts k into t.Biggest if it is large enough.
 func (t *Tally) rank(k Key) {
 	at := len(t.Biggest)
 	for at > 0 && t.Biggest[at-1].Bytes < k.Bytes {
@@ -123,20 +125,21 @@ func (t *Tally) rank(k Key) {
 	}
 }
 
-// prefixTable finds heavy prefixes with the Space-Saving algorithm (Metwally et al., ICDT 2005). A new prefix
-// replaces the lightest one and inherits its weight, so a prefix that keeps appearing soon stays. Unlike in the
-// paper, it competes for only probedSlots slots, which needs no heap.
+// prefixTable finds the heaviest prefixes using the Space-Saving algorithm (Metwally et al., ICDT
+// 2005). When the table is full, a new prefix replaces the lightest one and inherits its weight, so
+// a prefix that keeps appearing soon becomes too heavy to be replaced. Unlike in the paper, a
+// prefix competes for only probedSlots slots, which avoids the need for a heap.
 type prefixTable struct {
 	slots [prefixSlots]struct {
 		hash   uint64
-		weight int64 // bytes, including inherited ones; 0: the slot is free
+		weight int64 // bytes, including inherited weight; 0 if the slot is free
 	}
 	prefixes [prefixSlots]struct {
-		Usage            // since the prefix got its slot
+		Usage            // counted since the prefix took this slot
 		database, length uint8
 		name             [maxPrefixBytes]byte
 	}
-	overflowed bool // a prefix has been replaced
+	overflowed bool // some prefix has been replaced
 }
 
 func (t *Tally) addPrefix(depth, db int, name []byte, u Usage) {
@@ -156,10 +159,11 @@ func (t *Tally) addPrefix(depth, db int, name []byte, u Usage) {
 	p.Add(u)
 }
 
-// find returns the slot that has a hash, or else the one that it should take.
+// find returns the slot that holds hash. If there is none, it returns a free slot or the lightest
+// candidate.
 func (t *prefixTable) find(hash uint64) (lightest uint64) {
 	lightest = hash % prefixSlots
-	stride := hash>>32 | 1 // double hashing: neighbouring slots would fill up in clusters
+	stride := hash>>32 | 1 // double hashing avoids the clustering of linear probing
 	for i := range uint64(probedSlots) {
 		at := (hash + i*stride) % prefixSlots
 		switch slot := &t.slots[at]; {
@@ -172,7 +176,8 @@ func (t *prefixTable) find(hash uint64) (lightest uint64) {
 	return lightest
 }
 
-// EachPrefix visits the prefixes with depth+1 separators. Their names are valid until the tally changes.
+// EachPrefix calls visit for each prefix that contains depth+1 separators. A prefix's Name is valid
+// only until the tally is next modified.
 func (t *Tally) EachPrefix(depth int, visit func(Prefix)) {
 	table := &t.depths[depth]
 	for i := range table.slots {

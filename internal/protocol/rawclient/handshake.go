@@ -6,19 +6,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Handshake runs on each new connection of a client, after the hello and before any other request. ask sends a
-// request and returns the body of its reply; a refusal is a *wire.Error. After an error of the Handshake, the
-// client closes the connection and dials again later.
+// A Handshake runs on each new connection that a client opens, after the hello and before any other
+// request. Its argument is a function that sends a request and returns the body of the reply, or a
+// *wire.Error if the server rejects the request. If the Handshake returns an error, the client
+// closes the connection and redials later.
 type Handshake func(ask func(*wire.Request) ([]byte, error)) error
 
 type handshakeKey struct{}
 
-// WithHandshake returns a context with which client.Open makes a client that uses h.
+// WithHandshake returns a context that makes client.Open create a client that uses h.
 func WithHandshake(ctx context.Context, h Handshake) context.Context {
 	return context.WithValue(ctx, handshakeKey{}, h)
 }
 
-// HandshakeOf returns the argument of WithHandshake, or nil.
+// HandshakeOf returns the Handshake stored in ctx by WithHandshake, or nil if there is none.
 func HandshakeOf(ctx context.Context) Handshake {
 	h, _ := ctx.Value(handshakeKey{}).(Handshake)
 	return h

@@ -7,63 +7,67 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// API is the internal side of a client.Client. It is safe for concurrent use. The files forward.go and
-// publish.go of package client describe the methods in detail.
+// API is the module-internal interface of a client.Client. It is safe for concurrent use. The
+// methods are documented in detail in forward.go and publish.go in package client.
 type API interface {
-	// Forward sends a request to the node that serves a partition, and retries until a node answers.
+	// Forward sends a request to the node that serves a partition, retrying until a node responds.
 	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
-	// ForwardAgain is Forward for a write that an earlier attempt may have executed.
+	// ForwardAgain is like Forward, for a write that an earlier attempt may already have executed.
 	ForwardAgain(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
-	// Send makes one attempt, and does not wait for the reply.
+	// Send makes a single attempt without waiting for the reply. The outcome is delivered to the
+	// Receiver.
 	Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver)
-	// ForwardToAll sends a request to every node, and returns at least one reply.
+	// ForwardToAll sends a request to every node. On success, it returns at least one reply.
 	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
-	// ForwardTo sends a request to one node.
+	// ForwardTo sends a request to the node with the given ID.
 	ForwardTo(ctx context.Context, nodeID string, req *wire.Request) ([]byte, error)
-	// ForwardMessage publishes a message for another publisher.
+	// ForwardMessage publishes a message on behalf of another publisher.
 	ForwardMessage(
 		ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 	) (receivers int64, err error)
-	// BulkWait returns the request.Engine.BulkWait that a node has reported in the last few seconds, or 0.
+	// BulkWait returns the value of request.Engine.BulkWait that a node reported in the last few
+	// seconds, or 0 if there was none.
 	BulkWait() time.Duration
 }
 
-// Receiver takes the outcome of Send.
+// A Receiver is notified of the outcome of Send.
 type Receiver interface {
-	// Receive is called once, on any goroutine, and must not block. err is as in Forward. retriable
-	// reports whether another attempt may get another answer.
+	// Receive is called exactly once, from any goroutine, and must not block. err has the same
+	// meaning as for Forward. retriable reports whether another attempt could have a different
+	// outcome.
 	Receive(err error, retriable bool)
 }
 
-// Handle makes the type that embeds it a Holder.
+// Handle is embedded in a type to make that type implement Holder.
 type Handle struct{ api API }
 
-// NewHandle returns the Handle for which Of returns api.
+// NewHandle returns a Handle for which Of returns api.
 func NewHandle(api API) Handle { return Handle{api} }
 
 func (h Handle) raw() API { return h.api }
 
-// Holder is a *client.Client, or a test double that embeds a Handle.
+// Holder is implemented by *client.Client, and by test doubles that embed a Handle.
 type Holder interface{ raw() API }
 
-// Of returns the internal side of a client.
+// Of returns a client's internal API.
 func Of(h Holder) API { return h.raw() }
 
-// Extension lets the attempts of Forward outlast the context's deadline behind a bulk job, as those of Send do. No
-// attempt starts after that deadline.
+// An Extension lets an attempt made by Forward run past the context's deadline while it is queued
+// behind a bulk job, as attempts made by Send do. No new attempt starts after the deadline.
 type Extension struct {
-	Context context.Context // cancels such an attempt
+	Context context.Context // cancels an extended attempt
 	Extra   time.Duration
 }
 
 type extensionKey struct{}
 
-// WithExtension returns a context for Forward, which also needs a deadline.
+// WithExtension returns a context that makes Forward apply e. The context passed to Forward must
+// also have a deadline.
 func WithExtension(ctx context.Context, e Extension) context.Context {
 	return context.WithValue(ctx, extensionKey{}, e)
 }
 
-// ExtensionOf returns the argument of WithExtension.
+// ExtensionOf returns the Extension stored in ctx by WithExtension, if any.
 func ExtensionOf(ctx context.Context) (e Extension, ok bool) {
 	e, ok = ctx.Value(extensionKey{}).(Extension)
 	return e, ok
@@ -71,14 +75,15 @@ func ExtensionOf(ctx context.Context) (e Extension, ok bool) {
 
 type backpressureKey struct{}
 
-// WithBackpressure returns a context with which Forward calls wait before it retries a write whose
-// reply was too large for the partition's reply budget. wait blocks while the caller has no memory
-// for a large reply, and returns false if there must be no further attempt.
+// WithBackpressure returns a context that makes Forward call wait before retrying a write whose
+// reply was too large for the partition's reply budget. wait should block while the caller has no
+// memory for a large reply, and return false to prevent further attempts.
 func WithBackpressure(ctx context.Context, wait func(context.Context) bool) context.Context {
 	return context.WithValue(ctx, backpressureKey{}, wait)
 }
 
-// AwaitCaller returns the result of the argument of WithBackpressure, or true if there is none.
+// AwaitCaller calls the function stored in ctx by WithBackpressure and returns its result. It
+// returns true if there is no such function.
 func AwaitCaller(ctx context.Context) (mayRetry bool) {
 	wait, ok := ctx.Value(backpressureKey{}).(func(context.Context) bool)
 	return !ok || wait(ctx)

@@ -5,22 +5,23 @@ import (
 	"strings"
 )
 
-// The defaults of Redis's module for new Bloom filters. Neither a snapshot nor the stream for
-// replicas says whether a server has others. In VegaDB they are fixed.
+// These are the defaults that Redis's Bloom module uses for new filters. Neither a snapshot nor the
+// replication stream reveals whether a server is configured with different values. In VegaDB they
+// are fixed.
 const (
 	BloomErrorRate = 0.01
 	BloomCapacity  = 100
 	BloomExpansion = 2
 )
 
-// IsBloomDefault reports whether a setting of that module, or an argument of its loadmodule line, has
-// its default. known is false if the name is not that of a default above.
+// IsBloomDefault reports whether a setting of the Bloom module, or an argument on its loadmodule
+// line, has its default value. known is false if name does not refer to one of the defaults above.
 func IsBloomDefault(name, value string) (same, known bool) {
 	ours, known := map[string]float64{
 		"bf-error-rate": BloomErrorRate, "error_rate": BloomErrorRate,
 		"bf-initial-size": BloomCapacity, "initial_size": BloomCapacity,
 		"bf-expansion-factor": BloomExpansion,
 	}[strings.ToLower(name)]
-	theirs, _ := strconv.ParseFloat(value, 64) // 0 after an error
+	theirs, _ := strconv.ParseFloat(value, 64) // 0 if value is not a number
 	return known && theirs == ours, known
 }

@@ -1,6 +1,6 @@
-// Package rdb reads and writes values in the format of Redis's snapshot files. DUMP, RESTORE and
-// MIGRATE use the same format for a single value, so values can move between VegaDB, Redis and
-// Valkey. Example:
+// Package rdb reads and writes RDB, the format of Redis's snapshot files. DUMP, RESTORE and MIGRATE
+// use the same format for single values, so data can move between VegaDB, Redis and Valkey. For
+// example:
 //
 //	payload := rdb.Dump(&rdb.Value{Type: rdb.Set, Elements: []rdb.Element{{Key: []byte("a")}}})
 //	value, err := rdb.Restore(payload)
@@ -8,24 +8,24 @@
 //	r, err := rdb.NewReader(file)
 //	for r.Next() { … r.Key, r.Value … }
 //
-// # File
+// # File format
 //
-//	REDIS0011 or VALKEY080            the signature, with the version in decimal
-//	0xFA name value                   facts, such as the server's version or VegaDB's search indexes
-//	0xFE database                     the following keys belong to this database
-//	0xFB keys, expiring keys          sizes, for allocating
-//	0xFC expiry i64 | 0xFD expiry i32 of the next key: unix ms or s
-//	0xF8 idle time | 0xF9 frequency   of the next key, for eviction
-//	0xF5 library                      functions
-//	0xF7 module ID, items             data of a module outside of keys; skipped
-//	0xF4 slot, keys, expiring keys    sizes of a slot in a cluster
-//	0xF3 …                            Redis: metadata of the next key, skipped; Valkey: slots are moving, refused
-//	type u8, key, value
-//	0xFF, CRC-64 u64                  the end
+//	REDIS0011 or VALKEY080            signature, with the version in decimal
+//	0xFA name value                   auxiliary field, such as the server's version or VegaDB's search indexes
+//	0xFE database                     selects the database for the following keys
+//	0xFB keys, expiring keys          size hints for preallocation
+//	0xFC expiry i64 | 0xFD expiry i32 the next key's expiry time, in Unix milliseconds or seconds
+//	0xF8 idle time | 0xF9 frequency   the next key's eviction statistics
+//	0xF5 library                      function library
+//	0xF7 module ID, items             module data that is not part of a key (skipped)
+//	0xF4 slot, keys, expiring keys    size hints for a cluster slot
+//	0xF3 …                            Redis: the next key's metadata (skipped); Valkey: slot migration (rejected)
+//	type u8, key, value               one key
+//	0xFF, CRC-64 u64                  end of file
 //
-// # Payload of DUMP
+// # DUMP payload
 //
-//	type u8 | value | version u16 | CRC-64 of everything before u64
+//	type u8 | value | version u16 | CRC-64 of all preceding bytes u64
 //
 // # Lengths and strings
 //
@@ -35,21 +35,26 @@
 //	11000000 i8, 11000001 i16, 11000010 i32    a string that is an integer, little-endian
 //	11000011 compressed length, length, LZF    a compressed string
 //
-// Otherwise a string is its length and its bytes. Small collections are one string with a structure
-// of their own (packed.go). Numbers outside of lengths are little-endian, but stream IDs are big-endian.
+// Any other string is encoded as its length followed by its bytes. A small collection is stored as
+// a single string with its own internal structure (see packed.go). Numbers other than lengths are
+// little-endian, except for stream IDs, which are big-endian.
 //
 // # Versions
 //
-// This package reads all types that Redis 2 to 8.8 and Valkey 7.2 to 9.1 write, except arrays and those
-// of unknown modules (module.go), and writes only types that Redis 7.0 and later can read (hashes
-// with fields that expire: Redis 7.4; streams with producers or released entries: Redis 8.6, 8.8).
-// From type 22 on, the meaning depends on the program, which
-// the signature names. A Reader goes on after an array or the value of such a module; only decoding
-// it fails.
+// This package reads every type that Redis 2 to 8.8 and Valkey 7.2 to 9.1 write, except for arrays
+// and the values of unknown modules (see module.go). A [Reader] can skip over these two and
+// continue; only decoding them fails. Type codes from 22 up mean different things in Redis and
+// Valkey, so their interpretation depends on the file's signature.
 //
-// A file of a newer version is read up to its first unknown record, and must have a checksum.
+// The package writes only types that Redis 7.0 and later can read, with these exceptions: hashes
+// with expiring fields need Redis 7.4, streams with producers need Redis 8.6, and streams with
+// released entries need Redis 8.8.
 //
-// # Left out
+// A file with a newer format version is read up to its first unknown record, and must have a
+// checksum.
 //
-// Which commands use it, and what a stream's groups mean.
+// # Scope
+//
+// The package deals only with the encoding. It does not implement the commands that use the format,
+// or the semantics of stream consumer groups.
 package rdb

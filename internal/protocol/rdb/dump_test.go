@@ -81,10 +81,10 @@ func formatStream(s *Stream) string {
 	return text
 }
 
-// sealedVersion is the RDB version of the payloads that these tests make up.
+// sealedVersion is the RDB version of the payloads that these tests construct.
 const sealedVersion = 10
 
-// mustRestore decodes a payload of DUMP, and checks its value.
+// mustRestore decodes a DUMP payload and checks that it formats as want.
 func mustRestore(t *testing.T, payload []byte, want string) *Value {
 	t.Helper()
 	v, err := Restore(payload)
@@ -97,7 +97,8 @@ func mustRestore(t *testing.T, payload []byte, want string) *Value {
 	return v
 }
 
-// checkSkip checks that the decoder finds the end of a value without decoding it. raw starts with the type's code.
+// checkSkip checks that the decoder finds the end of a value without decoding it. raw starts with
+// the type code.
 func checkSkip(t *testing.T, raw []byte) {
 	t.Helper()
 	shape := shapeOf(raw[0])
@@ -108,7 +109,7 @@ func checkSkip(t *testing.T, raw []byte) {
 	}
 }
 
-// recordedDump is a reply of a real server to DUMP.
+// recordedDump is a DUMP reply that was recorded from a real server.
 type recordedDump struct {
 	server, value string
 	payload       []byte
@@ -145,7 +146,7 @@ func TestDump_ReadsValuesOfRealServers(t *testing.T) {
 			raw := dump.payload[:len(dump.payload)-trailerBytes]
 			checkSkip(t, raw)
 
-			// A truncated value is refused even if its checksum is correct.
+			// A truncated value must be rejected even if its checksum is correct.
 			for size := 1; size < len(raw); size++ {
 				if v, err := Restore(Seal(bytes.Clone(raw[:size]), sealedVersion)); err == nil {
 					t.Errorf("%d of %d bytes were restored as %s, want an error", size, len(raw), formatValue(v))
@@ -155,7 +156,7 @@ func TestDump_ReadsValuesOfRealServers(t *testing.T) {
 	}
 }
 
-// fileEntry is a key in an RDB file.
+// fileEntry describes one key in an RDB file.
 type fileEntry struct {
 	database int
 	key      string
@@ -201,7 +202,7 @@ func checkNextEntry(t *testing.T, r *Reader, want fileEntry) {
 	}
 }
 
-// readToEnd returns the first error in a file.
+// readToEnd reads a whole file and returns the first error.
 func readToEnd(file []byte) error {
 	r, err := NewReader(bytes.NewReader(file))
 	if err != nil {
@@ -231,7 +232,7 @@ func TestFile_IsReadAsItWasWritten(t *testing.T) {
 		}
 	})
 
-	// Valkey has its own encoding for hashes whose fields expire.
+	// Valkey has its own encoding for hashes with expiring fields.
 	t.Run("for Valkey", func(t *testing.T) {
 		var written bytes.Buffer
 		writeEntries(t, NewValkeyWriter(&written), hash)
@@ -260,7 +261,8 @@ func TestFile_IsReadAsItWasWritten(t *testing.T) {
 	})
 }
 
-// Every value that Restore accepts survives another round trip, and can be skipped.
+// FuzzRestore checks that every value that Restore accepts survives a round trip through Dump, and
+// can be skipped without decoding.
 func FuzzRestore(f *testing.F) {
 	seed := Dump(&Value{Type: Set, Elements: []Element{{Key: []byte("a")}}})
 	f.Add(seed[:len(seed)-trailerBytes])

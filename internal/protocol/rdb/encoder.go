@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// Series is a sequence of items that need not be in memory.
+// A Series is a sequence of known length whose items do not all have to be in memory at the same
+// time.
 type Series[T any] struct {
 	Len int
 	All iter.Seq[T]
 }
 
-// or returns s, or the series of the items if s is the zero value.
+// or returns s, or a Series over items if s is the zero value.
 func (s Series[T]) or(items []T) Series[T] {
 	if s.All == nil {
 		return Series[T]{len(items), slices.Values(items)}
@@ -19,17 +20,18 @@ func (s Series[T]) or(items []T) Series[T] {
 	return s
 }
 
-// encoder encodes one value. It either collects the whole encoding in buf, or passes it to a file in pieces.
+// encoder encodes one value. It either accumulates the whole encoding in buf, or streams it to a
+// file in pieces.
 type encoder struct {
 	buf  []byte
-	file *Writer // nil: buf collects everything
-	key  []byte  // in a file, the key follows the type
+	file *Writer // if nil, buf accumulates the whole encoding
+	key  []byte  // written after the type code when encoding to a file
 }
 
-// pieceBytes is the size at which an encoder passes its buffer to the file.
+// pieceBytes is the buffer size at which an encoder flushes to the file.
 const pieceBytes = 64 << 10
 
-// begin encodes the type of the value.
+// begin encodes the value's type code, followed by the key if the output is a file.
 func (e *encoder) begin(code uint8) {
 	e.buf = append(e.buf, code)
 	if e.file != nil {
@@ -38,7 +40,8 @@ func (e *encoder) begin(code uint8) {
 	}
 }
 
-// text encodes a string. A long string goes to the file without being copied.
+// text encodes a string. A long string is written directly to the file, without being copied to the
+// buffer.
 func (e *encoder) text(b []byte) {
 	e.buf = appendLength(e.buf, uint64(len(b)))
 	if e.file != nil && len(b) >= pieceBytes {
@@ -61,7 +64,8 @@ func (e *encoder) flush() {
 	e.buf = e.buf[:0]
 }
 
-// expiry returns the expiry time to encode for a field. Files are for Redis, which rejects very late times.
+// expiry returns the expiry time to encode for a hash field. In a file the time is capped, because
+// files are meant for Redis, which rejects times that are too far in the future.
 func (e *encoder) expiry(at int64) int64 {
 	if e.file != nil {
 		return min(at, latestFieldExpiry)

@@ -5,9 +5,12 @@ import (
 	"slices"
 )
 
-// Equal reports whether two values have the same content. The order of a set's or a hash's elements
-// does not count, nor do consumers of a stream that have no pending entries: a server does not
-// always tell its replicas about them. Nor do its Producers, which each server forgets by its own clock.
+// Equal reports whether two values have the same content. It ignores differences that can
+// legitimately exist between a server and its replica:
+//
+//   - The order of elements in anything but a list or stream.
+//   - Stream consumers without pending entries, because a server does not always replicate them.
+//   - A stream's Producers, which each server expires by its own clock.
 func (v *Value) Equal(w *Value) bool {
 	switch {
 	case v.Type != w.Type:
@@ -34,8 +37,8 @@ func (v *Value) Equal(w *Value) bool {
 	})
 }
 
-// withoutCount clears the count of a HyperLogLog, which is only a cache: HYLL, encoding u8, 3
-// unused, count u64, registers.
+// withoutCount returns text with the cached cardinality cleared if it is a HyperLogLog, and
+// unchanged otherwise. The layout is "HYLL", encoding u8, 3 unused bytes, count u64, registers.
 func withoutCount(text []byte) []byte {
 	if len(text) < 16 || string(text[:4]) != "HYLL" {
 		return text
@@ -50,7 +53,8 @@ func (s *Stream) equal(t *Stream) bool {
 		return x.ID == y.ID && slices.EqualFunc(x.Fields, y.Fields, bytes.Equal)
 	}
 	sameGroup := func(x, y Group) bool {
-		// Some versions never count more reads than the stream has had entries.
+		// Some server versions cap the read counter at the number of entries ever added to the
+		// stream.
 		sameRead := min(x.Read, int64(s.Added)) == min(y.Read, int64(s.Added))
 		return sameRead && bytes.Equal(x.Name, y.Name) && x.Last == y.Last && x.hasSamePending(&y)
 	}
@@ -70,7 +74,7 @@ func (g *Group) hasSamePending(h *Group) bool {
 	})
 }
 
-// ownerOf returns the name of the consumer of a pending entry; nil if it has none.
+// ownerOf returns the name of the consumer that owns a pending entry, or nil if it has no owner.
 func (g *Group) ownerOf(p Pending) []byte {
 	if p.Consumer == NoConsumer {
 		return nil

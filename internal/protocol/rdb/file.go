@@ -13,10 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// Opcodes between the keys of a file.
+// Opcodes of the records that appear between the keys in a file.
 const (
-	opHashTemplate = 0xf2 // Redis 8.10; Valkey 9.2 uses it for commands inside a snapshot
-	opSlotImport   = 0xf3 // Valkey 9; Redis 8.6 uses it for metadata of keys
+	opHashTemplate = 0xf2 // Redis 8.10; Valkey 9.2 uses it for commands embedded in a snapshot
+	opSlotImport   = 0xf3 // Valkey 9; Redis 8.6 uses it for key metadata
 	opSlotInfo     = 0xf4
 	opLibrary      = 0xf5
 	opModule       = 0xf7
@@ -30,31 +30,35 @@ const (
 	opEnd          = 0xff
 )
 
-// firstOpcode separates the types of values, which begin with a key, from other records. Servers
-// number their types from 0 upward, and their opcodes far above: Redis Enterprise has 107.
+// firstOpcode separates the type codes, which are followed by a key, from the opcodes of other
+// records. Servers number their types upward from 0 and their opcodes much higher. For example,
+// Redis Enterprise uses opcode 107.
 const firstOpcode = 64
 
-// The newest versions of files that this package knows. For newer ones, see Reader.Warning.
+// These are the newest file format versions that this package knows. For newer files, see
+// Reader.Warning.
 const (
 	newestRedis  = 14
 	newestValkey = 80
 )
 
-// ErrCutOff is the error for a file without its end.
+// ErrTruncated is returned for a file that ends before its end marker and checksum.
 var ErrCutOff = errors.New("the file ends too early")
 
-// ErrDamaged is the error for a file whose checksum is wrong. Any key that was read may be wrong.
+// ErrCorrupt is returned for a file whose checksum does not match. Any key already read from the
+// file may be wrong.
 var ErrDamaged = errors.New("the checksum is wrong: the file is damaged")
 
-// ErrNoChecksum is the error for a file of a newer version that has no checksum.
+// ErrNoChecksum is returned for a file that has a newer format version and no checksum.
 var ErrNoChecksum = errors.New("the file has a newer format than VegaDB knows, and no checksum: " +
 	"save it again with rdbchecksum yes")
 
-// ErrImporting is the error for a file that Valkey has written while slots were moving to it.
+// ErrImporting is returned for a file that Valkey wrote while slots were being migrated to it.
 var ErrImporting = errors.New("the server was importing slots, " +
 	"so the file has only some of their keys: save again when the slots have moved")
 
-// Reader reads a snapshot file.
+// A Reader reads a snapshot file one key at a time. It finds the extent of each value without
+// decoding it; call Value to decode.
 //
 //	for r.Next() {
 //		value, err := r.Value()
@@ -62,50 +66,53 @@ var ErrImporting = errors.New("the server was importing slots, " +
 //	}
 //	if r.Err() != nil { … }
 type Reader struct {
-	// SavedAt is when the server started to write the file, in Unix seconds; 0: unknown. The first Next sets it.
+	// SavedAt is the time at which the server started writing the file, in Unix seconds, or 0 if
+	// unknown. It is set by the first call to Next.
 	SavedAt int64
 
-	// The current key, after Next has returned true.
-	Key      []byte // valid until the next call of Next
+	// The following fields describe the current key after Next has returned true.
+	Key      []byte // valid until the next call to Next
 	Database int
-	ExpireAt int64  // unix ms; 0: never
-	Raw      []byte // the value with its type; valid until the next call of Next
-	Offset   int64  // of the key's beginning in the file
+	ExpireAt int64  // Unix milliseconds, or 0 if the key does not expire
+	Raw      []byte // type code and encoded value; valid until the next call to Next
+	Offset   int64  // file offset at which the key's record starts
 
-	// PartBytes, unless it is 0, makes Next return a longer list, set, sorted set, hash or stream in parts of about
-	// this size. Each has the next elements: see Restorer.Part. Part counts them from 1; 0: a whole value.
+	// If PartBytes is not 0, Next returns any larger list, set, sorted set, hash or stream in parts
+	// of about this size. Each part contains the next run of elements, and is decoded with
+	// Restorer.Part. Part numbers the parts from 1, and is 0 for a value that is returned whole.
 	PartBytes int
 	Part      int
-	// Admit, unless it is nil, is called before the buffer for a value grows to a number of bytes. Its error ends the
-	// reading.
+	// Admit, if not nil, is called with the new size before the value buffer grows. If it returns
+	// an error, reading stops.
 	Admit func(bytes int64) error
 
-	// Keys is about how many keys the file has, if it says so.
+	// Keys is the approximate number of keys, according to the size hints read so far.
 	Keys uint64
-	// Libraries are the sources of the functions that were read so far.
+	// Libraries holds the source code of the function libraries read so far.
 	Libraries [][]byte
-	// Indexes holds the index definitions of each database that were read so far, or nil. Only files
-	// from VegaDB have them: see Writer.AddIndexes.
+	// Indexes holds each database's search index definitions, or nil if none have been read. Only
+	// files written by VegaDB contain them; see Writer.AddIndexes.
 	Indexes [database.Count][]byte
-	// LeftOut describes the data of modules outside of keys that was skipped so far, and names each
-	// search index.
+	// LeftOut describes the module data outside of keys that has been skipped so far, including
+	// each Redis search index by name.
 	LeftOut []string
 
 	Version int
 	Valkey  bool // the file was written by Valkey
 
 	in     io.Reader
-	buf    []byte // what was read and is still needed; d.b is the end of it
-	begin  int    // of the current key in buf
-	hidden byte   // the end of the current key, where Raw has the type
-	before int64  // bytes of the file before buf
-	sum    uint64 // of these bytes
+	buf    []byte // input that is still needed; d.b is its unread tail
+	begin  int    // offset of the current key in buf
+	hidden byte   // last byte of the current key, which Raw overwrites with the type
+	before int64  // number of file bytes that precede buf
+	sum    uint64 // checksum of those bytes
 	d      decoder
 	parts  partState
 	err    error
 }
 
-// NewReader returns a reader after it has read the signature. It may read more of in than the snapshot.
+// NewReader reads the file's signature and returns a Reader. The Reader may read past the end of
+// the snapshot; see Rest.
 func NewReader(in io.Reader) (*Reader, error) {
 	r := &Reader{in: in}
 	r.d.more = r.more
@@ -120,7 +127,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	switch {
 	case r.d.err != nil && !errors.Is(r.d.err, ErrCutOff):
 		return nil, r.d.err
-	case bytes.IndexAny(head, "*#") == 0, bytes.HasPrefix(head, []byte("file ")): // commands, or a manifest
+	case bytes.IndexAny(head, "*#") == 0, bytes.HasPrefix(head, []byte("file ")):
+		// The file contains commands, or is the manifest of an append-only directory.
 		return nil, ErrAppendOnly
 	case (!redis && !valkey) || err != nil:
 		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
@@ -130,7 +138,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	return r, nil
 }
 
-// isNewer reports whether the file's version is above those that this package knows.
+// isNewer reports whether the file's format version is newer than any that this package knows.
 func (r *Reader) isNewer() bool {
 	if r.Valkey {
 		return r.Version > newestValkey
@@ -138,8 +146,8 @@ func (r *Reader) isNewer() bool {
 	return r.Version > newestRedis
 }
 
-// Warning returns a text for the user if the file has a newer version than this package knows; otherwise "".
-// Call it after the whole file was read without an error.
+// Warning returns a message for the user if the file's format version is newer than this package
+// knows, and "" otherwise. It should be called after the whole file has been read without error.
 func (r *Reader) Warning() string {
 	if !r.isNewer() {
 		return ""
@@ -148,19 +156,20 @@ func (r *Reader) Warning() string {
 		"it was accepted because all its records are known and its checksum is correct", r.Version)
 }
 
-// unsupported returns the error for a record whose end the reader cannot find.
+// unsupported returns the error for a record that the reader cannot skip, because it does not know
+// the record's layout.
 func (r *Reader) unsupported(code uint8) error {
 	usesTemplate := code == opHashTemplate || (code >= codeFirstCompactHash && code <= codeLastCompactHash)
 	return UnsupportedError{Code: code, valkey: r.Valkey, compactHash: usesTemplate && !r.Valkey}
 }
 
-// readBytes is how much a Reader reads at once, at most.
+// readBytes is the maximum size of a single read from the input.
 const readBytes = 1 << 20
 
-// more reads until at least n bytes wait in d.b.
+// more reads from the input until d.b holds at least n bytes.
 func (r *Reader) more(n uint64) error {
 	at := len(r.buf) - len(r.d.b)
-	if r.begin > 0 { // what is before the current key is not needed any more
+	if r.begin > 0 { // discard everything before the current key
 		r.sum = checksum(r.sum, r.buf[:r.begin])
 		r.before += int64(r.begin)
 		r.buf = r.buf[:copy(r.buf, r.buf[r.begin:])]
@@ -186,8 +195,9 @@ func (r *Reader) more(n uint64) error {
 	return nil
 }
 
-// growIfFull makes room in a buffer that needs a number of bytes. Without Admit, it only doubles the buffer, so that
-// a damaged length does not allocate more than the file has.
+// growIfFull enlarges the buffer if it is full. needed is the total size that the buffer must
+// eventually reach. Without Admit, the buffer only doubles each time, so that a corrupt length
+// cannot cause an allocation far larger than the file.
 func (r *Reader) growIfFull(needed int64) error {
 	if len(r.buf) < cap(r.buf) {
 		return nil
@@ -203,29 +213,31 @@ func (r *Reader) growIfFull(needed int64) error {
 	return nil
 }
 
-// Expansion returns the bytes that decompression adds to the current value or part.
+// Expansion returns the number of bytes that decompression adds to the current value or part.
 func (r *Reader) Expansion() int64 { return r.d.saved }
 
-// at returns the place in the file.
+// at returns the current offset in the file.
 func (r *Reader) at() int64 { return r.before + int64(len(r.buf)-len(r.d.b)) }
 
-// Rest returns what was read behind the end of the snapshot.
+// Rest returns the bytes that the Reader has read beyond the end of the snapshot.
 func (r *Reader) Rest() []byte { return r.d.b }
 
-// ErrAppendOnly is the error for an append-only file, and for each file of an append-only directory. A snapshot
-// among them lacks the later writes. Its header has a mark, so a Reader refuses it before the first key.
+// ErrAppendOnly is returned for an append-only file, and for every file in an append-only
+// directory. That includes the directory's base snapshot, which is missing the later writes. Its
+// header identifies it, so a Reader rejects it before returning any key.
 var ErrAppendOnly = errors.New("append-only files are not supported: start Redis on them, " +
 	"and then load the dump.rdb of a BGSAVE, or use vega-client follow")
 
-// HasAppendOnlyName reports whether a file is named like an append-only file, or like the snapshot in an
-// append-only directory. It recognizes files whose content does not tell, such as empty or damaged ones.
+// HasAppendOnlyName reports whether name looks like the name of an append-only file or of the base
+// snapshot in an append-only directory. This identifies files that cannot be recognized by their
+// content, such as empty or corrupt ones.
 func HasAppendOnlyName(name string) bool {
 	name = strings.TrimSuffix(strings.TrimSuffix(name, ".gz"), ".zst")
 	return strings.HasSuffix(name, ".aof") || strings.HasSuffix(name, ".base.rdb")
 }
 
-// CheckEnd returns an error if the input continues behind the snapshot, for example
-// ErrAppendOnly. Call it after Next has returned false without an error.
+// CheckEnd returns an error, such as ErrAppendOnly, if more data follows the snapshot. It should be
+// called after Next has returned false without an error.
 func (r *Reader) CheckEnd() error {
 	end := r.at()
 	rest, err := io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(r.Rest()), r.in), markBytes+1))
@@ -241,15 +253,15 @@ func (r *Reader) CheckEnd() error {
 	return fmt.Errorf("at byte %d: %w", end, err)
 }
 
-// markBytes is the length of the hexadecimal mark with which a server ends a snapshot for a
-// replica. "redis-cli --rdb -" passes it on.
+// markBytes is the length of the hexadecimal end mark that a server appends to a snapshot that it
+// sends to a replica. "redis-cli --rdb -" includes the mark in its output.
 const markBytes = 40
 
 func isMark(b []byte) bool {
 	return len(b) == markBytes && len(bytes.Trim(b, "0123456789abcdef")) == 0
 }
 
-// Err returns the error that has ended the reading, with its place in the file, or nil.
+// Err returns the error that stopped the Reader, annotated with its file offset, or nil.
 func (r *Reader) Err() error { return r.err }
 
 func (r *Reader) stop(offset int64, err error) bool {
@@ -257,7 +269,8 @@ func (r *Reader) stop(offset int64, err error) bool {
 	return false
 }
 
-// Next reads the next key. It returns false at the end and after an error.
+// Next advances to the next key, or the next part of a large value. It returns false at the end of
+// the file or after an error.
 func (r *Reader) Next() bool {
 	r.d.saved = 0
 	if r.parts.left > 0 && r.err == nil {
@@ -266,7 +279,7 @@ func (r *Reader) Next() bool {
 	r.Part = 0
 	r.ExpireAt = 0
 	if r.Raw != nil {
-		// the checksum needs it
+		// Restore the byte that the type code overwrote, because the checksum covers it.
 		r.Raw[0] = r.hidden
 		r.Raw = nil
 	}
@@ -289,27 +302,30 @@ func (r *Reader) Next() bool {
 	return false
 }
 
-// size returns how many bytes were read.
+// size returns the number of bytes read from the input so far.
 func (r *Reader) size() int64 { return r.before + int64(len(r.buf)) }
 
-// entry reads a key and its value, without decoding it.
+// entry reads a key and finds the end of its value, without decoding the value.
 func (r *Reader) entry(code uint8) bool {
 	r.d.skipText()
 	value := len(r.buf) - len(r.d.b) - r.begin
 	shape := shapeOf(code)
 	if code >= codeHashValkey && r.Valkey != (code == codeHashValkey) {
-		// from here on, each program has its own meanings
+		// From codeHashValkey up, Redis and Valkey assign different meanings to the codes. Treat
+		// the other server's codes as unknown.
 		shape = ""
 	}
 	head, item, tail, divisible := divideShape(shape)
-	// The counters of a stream of Redis 6 are computed from all its entries.
+	// A Redis 6 stream cannot be read in parts, because its counters are computed from all of its
+	// entries.
 	inParts := divisible && r.PartBytes > 0 && code != codeStream
 	if inParts {
 		r.d.skip(head)
 	} else {
 		r.d.skip(shape)
 	}
-	if shape == "" { // also after an error: the record may have no key
+	// Override any earlier error, because an unknown record may not have a key at all.
+	if shape == "" {
 		r.d.err = r.unsupported(code)
 	}
 	all := r.buf[r.begin:]
@@ -332,7 +348,8 @@ func (r *Reader) entry(code uint8) bool {
 // IsString reports whether the current value is a string.
 func (r *Reader) IsString() bool { return r.Raw[0] == codeString }
 
-// Text decodes the current value, which is a string. The result is valid until the next call of Next.
+// Text decodes the current value, which must be a string. The result is valid until the next call
+// to Next.
 func (r *Reader) Text() ([]byte, error) {
 	d := decoder{b: r.Raw[1:], scratch: r.d.scratch[:0]}
 	text := d.text()
@@ -343,8 +360,9 @@ func (r *Reader) Text() ([]byte, error) {
 	return text, nil
 }
 
-// Soonest returns when the current key, or the first field of it, expires, in unix ms; 0: never, or
-// the value is damaged.
+// Soonest returns the earliest expiry time of the current key and its hash fields, in Unix
+// milliseconds, or 0 if nothing expires. If the value is corrupt, only the key's expiry time is
+// considered.
 func (r *Reader) Soonest() int64 {
 	if FieldsExpire(r.Raw) {
 		if v, err := r.Value(); err == nil {
@@ -358,7 +376,7 @@ func (r *Reader) damaged(err error) error {
 	return fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, r.Key, err)
 }
 
-// Value decodes the current value. Its strings are views of Raw.
+// Value decodes the current value. The strings in the result may alias Raw.
 func (r *Reader) Value() (*Value, error) {
 	d := decoder{b: r.Raw[1:]}
 	v := new(Value)
@@ -368,14 +386,15 @@ func (r *Reader) Value() (*Value, error) {
 	return v, nil
 }
 
-// between reads what is not a key.
+// readRecord reads a record that is not a key.
 func (r *Reader) between(code uint8) error {
 	d := &r.d
 	switch code {
 	case opFact:
 		name := string(d.text())
 		value := string(d.text())
-		if (name == "aof-base" || name == "aof-preamble") && value == "1" { // the second: before Redis 7
+		// Releases before Redis 7 used the name aof-preamble.
+		if (name == "aof-base" || name == "aof-preamble") && value == "1" {
 			return ErrAppendOnly
 		}
 		r.readIndexes(name, value)
@@ -427,7 +446,8 @@ func (r *Reader) leaveOut(what string) {
 	}
 }
 
-// end checks the checksum, which is 0 if the server does not write any.
+// end verifies the file's checksum. A stored checksum of 0 means that the server has checksums
+// disabled. end always returns false, for Next to return.
 func (r *Reader) end() bool {
 	if r.Version < 5 {
 		return false

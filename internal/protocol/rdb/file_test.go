@@ -11,7 +11,8 @@ import (
 	"testing/iotest"
 )
 
-// describe reads a file and returns its keys, their errors, the skipped sections, and the error of the file.
+// describe reads a file and returns a summary: each key or its decoding error, then the skipped
+// sections, and finally the file's error or warning.
 func describe(in io.Reader) string {
 	r, err := NewReader(in)
 	if err != nil {
@@ -34,19 +35,21 @@ func describe(in io.Reader) string {
 }
 
 const (
-	lastKey   = "\x00\x01z\x01v" + "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // and the end, without a checksum
-	vectorset = "\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00"                    // the ID of that module's type
+	lastKey   = "\x00\x01z\x01v" + "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // key z, then EOF with no checksum
+	vectorset = "\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00"                    // type ID of the vectorset module
 	allItems  = "\x01\x07" + "\x02\x07" + "\x03abcd" + "\x04abcdefgh" + "\x05\x02ab" + "\x00"
 )
 
 const accepted = " of the format, which is newer than VegaDB knows; it was accepted"
 
-// summed completes a file with the key z and a checksum.
+// summed completes a file by appending key z, the end marker and a valid checksum.
 func summed(start string) string {
 	file := []byte(start + "\x00\x01z\x01v\xff")
 	return string(le.AppendUint64(file, checksum(0, file)))
 }
 
+// dialects lists files whose interpretation depends on the server and format version in their
+// signature. want is a prefix of the result of describe.
 var dialects = []struct{ name, file, want string }{
 	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module that VegaDB does not have: its type is vectorset; 0/z`},
 	{"section of a module", "REDIS0012\xf7" + vectorset + "\x02\x01" + allItems + lastKey, "0/z; data of the module vectorset"},
@@ -84,7 +87,8 @@ func TestFile_SignatureDecidesWhatANumberMeans(t *testing.T) {
 	}
 }
 
-// FuzzFile checks that a file means the same in whatever pieces it arrives.
+// FuzzFile checks that the result of reading a file does not depend on how its bytes are divided
+// among reads.
 func FuzzFile(f *testing.F) {
 	for _, c := range dialects {
 		f.Add(c.file)
@@ -123,13 +127,14 @@ func TestWriter_KeepsExpiriesOfFieldsWithinTheLimitOfRedis(t *testing.T) {
 	}
 }
 
-// A section of a module has the opcode, the ID of a type, an unsigned item that says whether the keys
-// come after it (1) or before it (2), and the module's own items.
+// moduleSection encodes a section of module data. It consists of the opcode, the module type ID, an
+// unsigned item that indicates whether the section precedes (1) or follows (2) the keys, and the
+// module's own items.
 func moduleSection(name string, version int, when uint64, items ...Item) string {
 	m := ModuleValue{Name: name, Version: version, Items: append([]Item{Unsigned(when)}, items...)}
 	var e encoder
 	m.encode(&e)
-	e.buf[0] = opModule // replaces the type
+	e.buf[0] = opModule // replaces the type code
 	return string(e.buf)
 }
 
@@ -137,7 +142,7 @@ func TestFile_SectionsOfModulesAroundTheKeysAreSkipped(t *testing.T) {
 	text := func(s string) Item { return Item{Kind: ItemText, Text: []byte(s)} }
 	index := moduleSection("ft_index0", 24, 1, Unsigned(1), text("idx\x00"), Unsigned(1<<40), Double(1),
 		Item{Kind: ItemSigned, Number: 1<<64 - 1}, Item{Kind: ItemFloat}, text(strings.Repeat("\xff", 100_000)))
-	// Redis also writes the strings of a module as integers, or compresses them.
+	// Redis may also encode a module's strings as integers, or compress them.
 	const encoded = "\x05\xc0\x07" + "\x05\xc2\x00\x00\x00\x01" + "\x05\xc3\x05\x1e" + "\x00a\xe0\x14\x00"
 	file := "REDIS0012" + "\xfa\x09redis-ver\x058.0.0" +
 		strings.TrimSuffix(index, "\x00") + encoded + "\x00" +
@@ -155,7 +160,8 @@ func TestFile_SectionsOfModulesAroundTheKeysAreSkipped(t *testing.T) {
 }
 
 func TestFile_NamesEachSearchIndex(t *testing.T) {
-	// In these lists, a string is a string of the module with its final zero, and a number is unsigned.
+	// In these lists, each word becomes a NUL-terminated string item, and each number becomes an
+	// unsigned item.
 	const (
 		textField   = "title 0 1 0 7 0"
 		tagField    = "tags 1 $.tags 8 0 7 1 ,"

@@ -1,20 +1,20 @@
 package rdb
 
-// JSONType is the name of the module's type for JSON documents.
+// JSONType is the module type name for JSON documents.
 const JSONType = "ReJSON-RL"
 
-// JSONTextVersion is the version of that type in which a document is its text. Redis Stack and
-// Redis 8 read it.
+// JSONTextVersion is the encoding version of JSONType in which a document is stored as JSON text.
+// Redis Stack and Redis 8 can read it.
 const JSONTextVersion = 3
 
-// JSON returns the value for the text of a JSON document.
+// JSON returns the Value for a JSON document with the given text.
 func JSON(text []byte) Value {
 	items := []Item{{Kind: ItemText, Text: text}}
 	return Value{Type: Module, Module: &ModuleValue{Name: JSONType, Version: JSONTextVersion, Items: items}}
 }
 
-// JSONText returns the text of a value such as JSON returns, and otherwise nil. It does not check
-// the text.
+// JSONText returns the document's text if v has the form that JSON returns, and nil otherwise. It
+// does not validate the text.
 func (v *Value) JSONText() []byte {
 	m := v.Module
 	if v.Type != Module || m.Name != JSONType || m.Version != JSONTextVersion || len(m.Items) != 1 {

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// knownModules are the names of the modules' types that VegaDB has. The values of all others are
-// an UnsupportedError.
+// knownModules lists the module type names that VegaDB supports. Decoding a value of any other
+// module type fails with an UnsupportedError.
 var knownModules = []string{"MBbloom--", JSONType}
 
-// ModuleValue is the value of a module: a sequence of numbers and strings, whose meaning only the
-// module knows.
+// A ModuleValue is a value whose type is defined by a Redis module. It is a sequence of numbers and
+// strings that only the module can interpret.
 type ModuleValue struct {
-	Name    string // of the type, nine characters
-	Version int    // of the module's format, below 1024
+	Name    string // type name, nine characters long
+	Version int    // the module's encoding version, below 1024
 	Items   []Item
 }
 
@@ -34,7 +34,7 @@ type Item struct {
 // ItemKind is the type of an Item.
 type ItemKind uint8
 
-// The kinds of items, with their numbers in the format.
+// The item kinds. Their values are the codes used in the file format.
 const (
 	itemEnd ItemKind = iota
 	ItemSigned
@@ -44,22 +44,23 @@ const (
 	ItemText
 )
 
-// Unsigned returns the item for an integer.
+// Unsigned returns an Item that holds an unsigned integer.
 func Unsigned(n uint64) Item { return Item{Kind: ItemUnsigned, Number: n} }
 
-// Double returns the item for a floating-point number.
+// Double returns an Item that holds a float64.
 func Double(f float64) Item { return Item{Kind: ItemDouble, Number: math.Float64bits(f)} }
 
-// moduleItems has the shape of each kind of item, from ItemSigned on.
+// moduleItems lists the shape (see shapes) of each item kind, starting with ItemSigned.
 const moduleItems = "ll48t"
 
-// The ID of a module's type has nine of these letters, 6 bits each, and then 10 bits of version.
+// A module type ID consists of nine characters from moduleLetters, 6 bits each, followed by a
+// 10-bit version.
 const (
 	moduleLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	versionBits   = 10
 )
 
-// moduleName returns the name in the ID of a module's type.
+// moduleName extracts the type name from a module type ID.
 func moduleName(id uint64) string {
 	var name [9]byte
 	for i := range name {
@@ -78,7 +79,7 @@ func (d *decoder) skipModuleData() {
 	}
 }
 
-// module reads the value of a module.
+// module reads a module value.
 func (d *decoder) module() *ModuleValue {
 	id := d.length()
 	m := &ModuleValue{Name: moduleName(id), Version: int(id & (1<<versionBits - 1))}
@@ -89,7 +90,7 @@ func (d *decoder) module() *ModuleValue {
 	return m
 }
 
-// moduleItems reads the items of a module up to their end.
+// moduleItems reads a module's items up to and including the end marker.
 func (d *decoder) moduleItems() (items []Item) {
 	for kind := d.length(); kind != 0 && d.mayRead(1); kind = d.length() {
 		item := Item{Kind: ItemKind(min(kind, math.MaxUint8))}
@@ -133,7 +134,7 @@ func (m *ModuleValue) encode(e *encoder) {
 	e.buf = append(e.buf, byte(itemEnd))
 }
 
-// Bytes returns the size of the items: 8 bytes for each, and the strings.
+// Bytes returns the size of the value, counted as 8 bytes per item plus the length of the strings.
 func (m *ModuleValue) Bytes() (n int) {
 	for _, item := range m.Items {
 		n += 8 + len(item.Text)

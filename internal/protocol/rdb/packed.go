@@ -7,18 +7,19 @@ import (
 
 var le = binary.LittleEndian
 
-// Small collections in one string.
+// This file handles the compact encodings in which Redis packs a small collection into a single
+// string:
 //
-//	integers   width u32 | number u32 | integers of this width, little-endian
-//	listpack   bytes u32 | number u16 | entries | 0xFF      Redis 7 and later, and in streams
-//	           entry: encoding and data | their length, so that it can be read backwards
-//	ziplist    bytes u32 | offset of the last u32 | number u16 | entries | 0xFF     before Redis 7
-//	           entry: length of the entry before | encoding and data
-//	zipmap     number u8 | entries | 0xFF                   hashes before Redis 2.6
-//	           entry: length | field | length | unused u8 | value | so many unused bytes
-//	           length: u8 below 254, or 254 and u32
+//	intset     width u32 | count u32 | little-endian integers of that width
+//	listpack   total bytes u32 | count u16 | entries | 0xFF         Redis 7 and later, and streams
+//	           entry: encoding and data | their length, for reading backward
+//	ziplist    total bytes u32 | last entry's offset u32 | count u16 | entries | 0xFF     before Redis 7
+//	           entry: previous entry's length | encoding and data
+//	zipmap     count u8 | entries | 0xFF                            hashes before Redis 2.6
+//	           entry: length | field | length | padding size u8 | value | padding
+//	           length: u8 below 254, or 254 followed by u32
 
-// integers decodes a set of integers. The result is valid until the next call of integers or packed.
+// integers decodes an intset. The result is valid until the next call to integers or packed.
 func (d *decoder) integers(b []byte) (members [][]byte) {
 	if len(b) < 8 {
 		d.fail(errBad)
@@ -40,7 +41,7 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 	return members
 }
 
-// packed decodes a listpack. The result is valid until the next call of packed or integers.
+// packed decodes a listpack. The result is valid until the next call to packed or integers.
 func (d *decoder) packed(b []byte) (parts [][]byte) {
 	parts = d.parts[:0]
 	for l := d.listpack(b); !l.ended(); {
@@ -50,10 +51,11 @@ func (d *decoder) packed(b []byte) (parts [][]byte) {
 	return parts
 }
 
-// listpack reads the entries of a listpack one by one. After an error of d, everything that it returns is zero.
+// listpack iterates over the entries of a listpack. Once d has failed, its methods return zero
+// values.
 type listpack struct {
 	d *decoder
-	b []byte // the entries that are left, and the end
+	b []byte // remaining entries, followed by the terminator
 }
 
 func (d *decoder) listpack(b []byte) listpack {
@@ -64,7 +66,7 @@ func (d *decoder) listpack(b []byte) listpack {
 	return listpack{d, b[6:]}
 }
 
-// ended reports whether no entry is left.
+// ended reports whether all entries have been read.
 func (l *listpack) ended() bool {
 	if len(l.b) == 0 {
 		l.d.fail(errBad)
@@ -73,7 +75,7 @@ func (l *listpack) ended() bool {
 	return l.b[0] == 0xff
 }
 
-// next reads an entry as text.
+// next reads an entry and returns it as a string.
 func (l *listpack) next() []byte {
 	if !l.d.mayRead(1) {
 		l.b = nil
@@ -86,7 +88,7 @@ func (l *listpack) next() []byte {
 	return text
 }
 
-// number reads an entry that is an integer.
+// number reads an entry that must be an integer.
 func (l *listpack) number() int64 {
 	text, n := l.entry()
 	if text != nil {
@@ -97,7 +99,7 @@ func (l *listpack) number() int64 {
 	return n
 }
 
-// entry reads an entry: a text, or a number if text is nil.
+// entry reads an entry. If text is nil, the entry is the integer n.
 func (l *listpack) entry() (text []byte, n int64) {
 	if l.ended() {
 		l.d.fail(errBad)
@@ -113,19 +115,19 @@ func (l *listpack) entry() (text []byte, n int64) {
 	return nil, 0
 }
 
-// packedEntry decodes an entry of a listpack, which is a number if text is nil. size is that of its
-// encoding and data, or 0 if it is damaged.
+// packedEntry decodes the listpack entry at the start of b. If text is nil, the entry is the
+// integer n. size is the length of the entry's encoding and data, or 0 if the entry is corrupt.
 func packedEntry(b []byte) (text []byte, n int64, size int) {
-	head := 1   // bytes before a text
-	length := 0 // of a text
-	width := 0  // of a number
+	head := 1   // header size of a string
+	length := 0 // length of a string
+	width := 0  // width of an integer
 	switch first := int(b[0]); {
 	case first < 0x80:
 		return nil, int64(first), 1
 	case first < 0xc0:
 		length = first & 0x3f
 	case first < 0xe0 && len(b) > 1:
-		return nil, int64(first&0x1f<<8|int(b[1])) << 51 >> 51, 2 // 13 bits with sign
+		return nil, int64(first&0x1f<<8|int(b[1])) << 51 >> 51, 2 // sign-extend from 13 bits
 	case first < 0xf0 && len(b) > 1:
 		head = 2
 		length = first&0x0f<<8 | int(b[1])
@@ -148,7 +150,7 @@ func packedEntry(b []byte) (text []byte, n int64, size int) {
 	return b[head : head+length : head+length], 0, head + length
 }
 
-// zipmap decodes a zipmap to alternating fields and values.
+// zipmap decodes a zipmap into alternating fields and values.
 func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 	z := decoder{b: b}
 	length := func() uint64 {
@@ -159,7 +161,7 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 		z.require(n == 254)
 		return uint64(uint32(signed(z.take(4))))
 	}
-	z.u8() // the number is not exact above 253
+	z.u8() // skip the count, which is not exact above 253
 	for len(z.b) > 0 && z.b[0] != 0xff && d.mayRead(2) {
 		field := z.take(length())
 		size := length()
@@ -202,11 +204,12 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 	return parts
 }
 
-// zippedEntry is packedEntry for a ziplist.
+// zippedEntry decodes the ziplist entry at the start of b, and returns it as a string. size is the
+// length of the entry's encoding and data, or 0 if the entry is corrupt.
 func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 	first := b[0]
-	head := 1 // bytes before a text
-	n := 0    // length of a text
+	head := 1 // header size of a string
+	n := 0    // length of a string
 	switch first >> 6 {
 	case 0:
 		n = int(first)
@@ -238,7 +241,7 @@ func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 	return b[head : head+n : head+n], head + n
 }
 
-// appendPacked encodes a listpack.
+// appendPacked appends a listpack that contains parts.
 func appendPacked(dst []byte, parts [][]byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, 0, 0)
@@ -254,7 +257,7 @@ func appendPacked(dst []byte, parts [][]byte) []byte {
 	}
 	dst = append(dst, 0xff)
 	le.PutUint32(dst[start:], uint32(len(dst)-start))
-	// The greatest number means: count them.
+	// The maximum count tells readers that they must count the entries themselves.
 	le.PutUint16(dst[start+4:], uint16(min(len(parts), 1<<16-1)))
 	return dst
 }
@@ -287,8 +290,9 @@ func appendPackedText(dst, p []byte) []byte {
 	return append(dst, p...)
 }
 
-// backBytes returns how many bytes the length of an entry takes behind it: 7 bits in each. Redis
-// counts one more from one below each border on.
+// backBytes returns the size of the length field that follows a listpack entry. Each byte holds 7
+// bits. From the second threshold on, Redis switches to the longer form one value earlier than
+// necessary, and this function must match it.
 func backBytes(size int) int {
 	switch {
 	case size < 1<<7:
@@ -303,8 +307,8 @@ func backBytes(size int) int {
 	return 5
 }
 
-// appendBack appends the length of an entry, for reading backwards: the lowest bits last, and the
-// upper bit set in all bytes but the first.
+// appendBack appends an entry's length in the form that is read backward: the lowest bits come
+// last, and the high bit is set in every byte except the first.
 func appendBack(dst []byte, size int) []byte {
 	for i := backBytes(size) - 1; i >= 0; i-- {
 		b := byte(size>>(7*i)) & 0x7f

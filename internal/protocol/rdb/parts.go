@@ -2,23 +2,26 @@ package rdb
 
 import "strings"
 
-// partState is the progress of a value that a Reader returns in parts: see Reader.PartBytes.
+// partState tracks a Reader's progress through a value that it returns in parts. See
+// Reader.PartBytes.
 type partState struct {
-	head []byte // the type, and what precedes the number of items
-	item string // the shape of an item
-	tail string // the shape of what follows the last item, such as the groups of a stream
-	left uint64 // items
-	raw  []byte // the memory of Reader.Raw
+	head []byte // type code and any data before the item count
+	item string // shape of one item
+	tail string // shape of the data after the last item, such as a stream's groups
+	left uint64 // number of items remaining
+	raw  []byte // backing array for Reader.Raw
 }
 
-// divideShape divides a shape at its first repetition, if it has one. For "8(tt)ll", the results are "8", "tt" and "ll".
+// divideShape splits a shape at its first parenthesized group, and reports whether there is one.
+// For "8(tt)ll", it returns "8", "tt" and "ll".
 func divideShape(shape string) (head, item, tail string, ok bool) {
 	head, rest, _ := strings.Cut(shape, "(")
 	item, tail, ok = strings.Cut(rest, ")")
 	return head, item, tail, ok
 }
 
-// firstPart starts a value whose number of items comes next in the file.
+// firstPart starts reading a value in parts. The input must be positioned at the value's item
+// count.
 func (r *Reader) firstPart(code uint8, head []byte, item, tail string) bool {
 	p := &r.parts
 	p.head = append(append(p.head[:0], code), head...)
@@ -28,11 +31,13 @@ func (r *Reader) firstPart(code uint8, head []byte, item, tail string) bool {
 	return r.nextPart()
 }
 
-// nextPart makes Raw a value with the next items. The earlier items leave the buffer.
+// nextPart sets Raw to a self-contained value that holds the next run of items. Earlier items are
+// discarded from the buffer.
 func (r *Reader) nextPart() bool {
 	p := &r.parts
 	r.begin = len(r.buf) - len(r.d.b)
-	end := r.at() + r.d.saved + int64(r.PartBytes) // a compressed string counts with its full length
+	// Compressed strings count toward PartBytes at their decompressed size.
+	end := r.at() + r.d.saved + int64(r.PartBytes)
 	var items uint64
 	for ; items < p.left && r.at()+r.d.saved < end && r.d.err == nil; items++ {
 		r.d.skip(p.item)

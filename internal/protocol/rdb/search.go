@@ -10,21 +10,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// searchModule is the type of the section in which Redis stores the definitions of its search indexes.
+// searchModule is the module type name of the section in which Redis stores its search index
+// definitions.
 const searchModule = "ft_index0"
 
-// indexesFact, followed by the number of a database, names the auxiliary field in which VegaDB
+// indexesAux, followed by a database number, is the name of the auxiliary field in which VegaDB
 // stores its own index definitions. Redis and Valkey ignore auxiliary fields that they do not know.
 const indexesFact = "vegadb-indexes-"
 
-// AddIndexes writes the index definitions of a database, in the encoding of package definitions.
-// Close reports any error.
+// AddIndexes writes a database's search index definitions, in the encoding of package definitions.
+// Any error is reported by Close.
 func (w *Writer) AddIndexes(db int, definitions []byte) {
 	name := strconv.AppendInt([]byte(indexesFact), int64(db), 10)
 	w.write(appendText(appendText([]byte{opFact}, name), definitions))
 }
 
-// readIndexes stores an auxiliary field in r.Indexes if AddIndexes wrote it.
+// readIndexes stores an auxiliary field in r.Indexes if it was written by AddIndexes.
 func (r *Reader) readIndexes(name, value string) {
 	number, ours := strings.CutPrefix(name, indexesFact)
 	if !ours {
@@ -38,13 +39,18 @@ func (r *Reader) readIndexes(name, value string) {
 	r.Indexes[db] = []byte(value)
 }
 
-// describeIndexes names each index in the items of that section, for Reader.LeftOut.
+// describeIndexes returns a line for Reader.LeftOut for each index in the items of the searchModule
+// section.
 //
-// The section starts with its position in the file and the number of indexes. The format of an index changes with
-// almost every release, so only its start is recognized: the name, the flags, the number of fields, and the first
-// field's name with a number after it. Elsewhere, the first of two numbers between two strings is 0, except at the
-// end of an index: a synonym group or stop word, the timeout, and the number of aliases. There, either that number
-// is 0, or no number follows the first alias.
+// The section starts with two numbers: whether it precedes or follows the keys, and how many
+// indexes there are. The encoding of an index changes with almost every Redis release, so instead
+// of parsing it, describeIndexes searches for the pattern with which an index starts: its name,
+// nonzero flags, a nonzero field count, the first field's name, and another number.
+//
+// The pattern does not match anywhere else. Wherever else two numbers appear between two strings,
+// the first number is 0, except at the end of an index, where a synonym group or stop word is
+// followed by the timeout and the alias count. In that case either the alias count is 0, or the
+// first alias is not followed by a number.
 func describeIndexes(items []Item) (lines []string) {
 	start := []ItemKind{ItemText, ItemUnsigned, ItemUnsigned, ItemText, ItemUnsigned}
 	hasKind := func(item Item, kind ItemKind) bool { return item.Kind == kind }
@@ -61,7 +67,8 @@ func describeIndexes(items []Item) (lines []string) {
 	return lines
 }
 
-// DescribeIndex returns the words for a search index of Redis that was not copied.
+// DescribeIndex returns the message that tells the user about a Redis search index that was not
+// copied.
 func DescribeIndex(name []byte) string {
 	return fmt.Sprintf("the search index %.100q: send its FT.CREATE to VegaDB", name)
 }

@@ -2,14 +2,18 @@ package rdb
 
 import "strings"
 
-// shapes describe where the value of each type ends, so that a file can be divided into values
-// without decoding them:
+// shapes describes the layout of each type's encoding in a small pattern language, so that a Reader
+// can find the end of a value without decoding it:
 //
-//	t   a string          l   a length      i   16 bytes, the ID of a stream's entry
-//	8   8 bytes           s   a score as text, with its length in one byte
-//	4   4 bytes           m   data of a module: items, each after a length that names its kind, up to the kind 0
-//	a   an array of Redis 8.8: see skipArray
-//	()  a length, and then so many times what is in the parentheses
+//	t   a string
+//	l   a length
+//	4   4 bytes
+//	8   8 bytes
+//	i   a stream entry ID (16 bytes)
+//	s   a score as text, preceded by a one-byte length
+//	m   module data: items, each preceded by its kind as a length, terminated by kind 0
+//	a   a Redis 8.8 array; see skipArray
+//	()  a count, followed by that many occurrences of the shape in the parentheses
 var shapes = [...]string{
 	codeString: "t", codeListZip: "t", codeSetInts: "t", codeSetPack: "t",
 	codeSortedZip: "t", codeSortedPack: "t", codeHashZip: "t", codeHashPack: "t",
@@ -27,7 +31,7 @@ var shapes = [...]string{
 	codeStream5:    "(tt)llllllll(tlll(i8l)(t88(i))(i))ll(t(tll))ll",
 }
 
-// shapeOf returns the shape of a type, or "" if the type is unknown.
+// shapeOf returns the shape for a type code, or "" if the code is unknown.
 func shapeOf(code uint8) string {
 	if int(code) < len(shapes) {
 		return shapes[code]
@@ -35,7 +39,7 @@ func shapeOf(code uint8) string {
 	return ""
 }
 
-// skip passes over data of a shape.
+// skip advances past data of the given shape.
 func (d *decoder) skip(shape string) {
 	for i := 0; i < len(shape) && d.err == nil; i++ {
 		switch shape[i] {
@@ -54,7 +58,7 @@ func (d *decoder) skip(shape string) {
 		case 'a':
 			d.skipArray()
 		case 's':
-			if n := d.u8(); n < 253 { // the others are special values
+			if n := d.u8(); n < 253 { // 253 and above encode NaN and the infinities
 				d.take(uint64(n))
 			}
 		case '(':
@@ -67,11 +71,12 @@ func (d *decoder) skip(shape string) {
 	}
 }
 
-// arrayElements has the shape of each kind of element in an array: string, integer, double, short string.
+// arrayElements lists the shape of each kind of array element: string, integer, double and short
+// string.
 const arrayElements = "t88t"
 
-// skipArray passes over the number of elements, the optional cursor of ARINSERT, and the index,
-// kind and value of each element.
+// skipArray advances past an array. It consists of the element count, the optional ARINSERT cursor,
+// and each element's index, kind and value.
 func (d *decoder) skipArray() {
 	n := d.length()
 	if hasCursor := d.length() != 0; hasCursor {
@@ -88,7 +93,7 @@ func (d *decoder) skipArray() {
 	}
 }
 
-// closing returns the place of the parenthesis that closes the first one.
+// closing returns the index of the parenthesis that matches the one at the start of shape.
 func closing(shape string) int {
 	open := 0
 	return strings.IndexFunc(shape, func(c rune) bool {

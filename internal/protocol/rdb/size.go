@@ -1,7 +1,7 @@
 package rdb
 
-// ExpandedSize returns the length that a payload of DUMP would have without compression. It allocates
-// nothing, and does not verify the payload: the result for a damaged one covers the readable part.
+// ExpandedSize returns the length that a DUMP payload would have without compression. It does not
+// allocate or verify the payload. For a corrupt payload, only the readable part is expanded.
 func ExpandedSize(payload []byte) int64 {
 	if len(payload) < 1+trailerBytes {
 		return int64(len(payload))
@@ -11,8 +11,9 @@ func ExpandedSize(payload []byte) int64 {
 	return int64(len(payload)) + d.saved
 }
 
-// Longest returns the length of the longest string in a value: the text, a field, an element, or the
-// name of a group, consumer or producer. A module's value counts as one string.
+// Longest returns the length of the longest string in v, whether that is the string value itself, a
+// field, an element, or the name of a group, consumer or producer. A module value counts as a
+// single string.
 func (v *Value) Longest() int {
 	if v.Module != nil {
 		return v.Module.Bytes()

@@ -9,78 +9,83 @@ import (
 	"strconv"
 )
 
-// Stream is a stream with its consumer groups.
+// Stream is a Redis stream, including its consumer groups.
 type Stream struct {
-	Entries                 []StreamEntry // by ascending ID
+	Entries                 []StreamEntry // in ascending ID order
 	First, Last, MaxDeleted StreamID
-	Added                   uint64 // entries that were ever added
+	Added                   uint64 // number of entries ever added
 	Groups                  []Group
-	// Producers is nil for a stream in a format before Redis 8.6, and for one that has never used them.
+	// Producers is nil if the stream is in a format older than Redis 8.6, or has never had
+	// idempotent producers.
 	Producers *Producers
-	// Uncounted says that the value comes from Redis 5 or 6, which do not store MaxDeleted, Added and
-	// Group.Read. They are estimates then.
+	// Uncounted reports that the value comes from Redis 5 or 6, which do not store MaxDeleted,
+	// Added or Group.Read. Those fields are then estimates.
 	Uncounted bool
 
-	// EntrySource replaces Entries when a stream that is not in memory is encoded. It is iterated twice.
+	// EntrySource, if set, is encoded instead of Entries, so that the stream does not have to be in
+	// memory. It is iterated twice.
 	EntrySource iter.Seq[StreamEntry]
 
 	plain bool // see MakePlain
 }
 
-// StreamID is the ID of an entry.
+// StreamID is the ID of a stream entry.
 type StreamID struct{ Ms, Seq uint64 }
 
 func (id StreamID) compare(other StreamID) int {
 	return cmp.Or(cmp.Compare(id.Ms, other.Ms), cmp.Compare(id.Seq, other.Seq))
 }
 
-// StreamEntry is an entry of a stream.
+// StreamEntry is one entry in a stream.
 type StreamEntry struct {
 	ID     StreamID
-	Fields [][]byte // name, value, name, value …
+	Fields [][]byte // alternating names and values
 }
 
 // Group is a consumer group.
 type Group struct {
 	Name      []byte
 	Last      StreamID
-	Read      int64 // entries that the group has read; -1: unknown
+	Read      int64 // number of entries that the group has read, or -1 if unknown
 	Consumers []Consumer
-	Pending   []Pending // by ascending ID
-	// Released has the pending entries without a consumer, in the order in which XNACK has released them.
+	Pending   []Pending // in ascending ID order
+	// Released lists the pending entries that have no consumer, in the order in which XNACK
+	// released them.
 	Released []StreamID
 
-	// PendingSource replaces Pending in the encoding, and then each consumer needs its own PendingSource. These
-	// series are read once, in the order of the groups and consumers. Pending still decides UsesRelease.
+	// PendingSource, if set, is encoded instead of Pending, in which case each consumer must have
+	// its own PendingSource too. Each series is iterated once, in the order of the groups and
+	// consumers. UsesRelease still looks only at Pending and Released.
 	PendingSource Series[Pending]
 }
 
-// Consumer is a consumer of a group.
+// Consumer is a member of a consumer group.
 type Consumer struct {
 	Name []byte
 
-	// unix ms; Active is -1 if it has never read anything. Only Redis 7.2 and later store Active,
-	// and Dump only in the formats of Redis 8
+	// Seen and Active are in Unix milliseconds. Active is -1 if the consumer has never read
+	// anything. Only Redis 7.2 and later store Active, and Dump writes it only when it uses a Redis
+	// 8 format.
 	Seen, Active int64
 
 	PendingSource Series[StreamID] // see Group.PendingSource
 }
 
-// Pending is an entry that a consumer has got and not acknowledged.
+// Pending is an entry that has been delivered to a consumer but not yet acknowledged.
 type Pending struct {
 	ID        StreamID
-	Consumer  int   // index in Group.Consumers, or NoConsumer
-	Delivered int64 // unix ms
+	Consumer  int   // index into Group.Consumers, or NoConsumer
+	Delivered int64 // Unix milliseconds
 	Count     uint64
 }
 
-// Values of Pending.Consumer.
+// Special values of Pending.Consumer.
 const (
 	NoConsumer = -1 // the entry is in Group.Released
-	unassigned = -2 // while a group is decoded
+	unassigned = -2 // used only while a group is being decoded
 )
 
-// Flags of an entry in a listpack of a stream.
+// Flags of an entry in a stream's listpack.
 const (
 	entryDeleted    = 1
 	entrySameFields = 2
@@ -96,7 +101,7 @@ func (d *decoder) stream(code uint8) *Stream {
 		first := d.rawID(d.text())
 		d.streamBlock(s, first, d.text())
 	}
-	if d.partial && len(d.b) == 0 { // only the last part has more than entries
+	if d.partial && len(d.b) == 0 { // every part but the last contains only entries
 		return s
 	}
 	size := d.length()
@@ -112,7 +117,8 @@ func (d *decoder) stream(code uint8) *Stream {
 	d.require(d.partial || size == uint64(len(s.Entries)))
 	for range d.items {
 		g := d.group(code)
-		if code == codeStream { // Redis 6 did not count, so the count begins at the first entry that is left
+		// Redis 6 has no read counter, so count from the first entry that is still in the stream.
+		if code == codeStream {
 			g.Read = int64(sort.Search(len(s.Entries), func(i int) bool { return s.Entries[i].ID.compare(g.Last) > 0 }))
 		}
 		s.Groups = append(s.Groups, g)
@@ -123,7 +129,7 @@ func (d *decoder) stream(code uint8) *Stream {
 	return s
 }
 
-// rawID reads an ID of 16 bytes.
+// rawID decodes a 16-byte big-endian stream ID.
 func (d *decoder) rawID(b []byte) (id StreamID) {
 	if len(b) != 16 {
 		d.fail(errBad)
@@ -134,9 +140,9 @@ func (d *decoder) rawID(b []byte) (id StreamID) {
 
 func (d *decoder) id() StreamID { return StreamID{d.length(), d.length()} }
 
-// streamBlock reads the entries of one listpack. It begins with the number of entries, that of
-// deleted ones, and the names of fields that most entries have. The IDs are differences to the
-// first one.
+// streamBlock decodes the stream entries in one listpack. The listpack starts with a header that
+// holds the number of live entries, the number of deleted entries, and the field names that most
+// entries share. Entry IDs are stored as differences from first.
 func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	l := d.listpack(b)
 	count := l.number() + l.number()
@@ -144,12 +150,13 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	for n := l.number(); n > 0 && d.err == nil; n-- {
 		names = append(names, l.next())
 	}
-	l.number() // 0, the end of the head
+	l.number() // the 0 that terminates the header
 	capacity := int(max(min(count, int64(len(l.b)/leastEntry)), 0))
 	s.Entries = slices.Grow(s.Entries, capacity)
 	fields := d.fields
 	if need := 2 * min(capacity*len(names), len(l.b)/2); cap(fields)-len(fields) < need {
-		fields = make([][]byte, 0, max(need, min(2*cap(fields), keptElements))) // earlier entries keep their memory
+		// Earlier entries continue to refer to the old slice, so nothing is copied.
+		fields = make([][]byte, 0, max(need, min(2*cap(fields), keptElements)))
 	}
 	for ; count > 0 && d.err == nil; count-- {
 		flags := l.number()
@@ -164,7 +171,7 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 				fields = append(fields, l.next(), l.next())
 			}
 		}
-		l.number() // the number of parts, for reading backwards
+		l.number() // the entry's element count, used for reading backward
 		if flags&entryDeleted == 0 && d.err == nil {
 			s.Entries = append(s.Entries, StreamEntry{id, fields[start:len(fields):len(fields)]})
 		}
@@ -210,7 +217,8 @@ func (d *decoder) group(code uint8) (g Group) {
 	return g
 }
 
-// assign reads and returns the ID of a pending entry, and sets its consumer.
+// assign reads the ID of a pending entry, assigns that entry to the given consumer, and returns the
+// ID.
 func (d *decoder) assign(g *Group, consumer int) StreamID {
 	id := d.rawID(d.take(16))
 	place, known := slices.BinarySearchFunc(g.Pending, id, func(p Pending, id StreamID) int {
@@ -224,16 +232,18 @@ func (d *decoder) assign(g *Group, consumer int) StreamID {
 	return id
 }
 
-// leastEntry is the least size of an entry in a listpack of a stream, in bytes: flags, ID and number of parts.
+// minEntryBytes is the minimum size of an entry in a stream's listpack. An entry has at least four
+// elements of two bytes each: the flags, the two halves of the ID, and the element count.
 const leastEntry = 4 * 2
 
-// Limits of a listpack of a stream: those of Redis.
+// These limits on the size of one listpack in a stream match Redis's.
 const (
 	blockEntries = 100
 	blockBytes   = 4096
 )
 
-// blocks divides the entries into those of each listpack. A block is valid until the next one.
+// blocks groups the entries into blocks, one for each listpack. A block is valid only until the
+// next one is yielded.
 func (s *Stream) blocks(yield func([]StreamEntry) bool) {
 	entries := s.EntrySource
 	if entries == nil {
@@ -286,7 +296,7 @@ func appendID(dst []byte, id StreamID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Ms), id.Seq)
 }
 
-// ids encodes the number of IDs, and the IDs.
+// ids encodes a count followed by that many IDs.
 func (e *encoder) ids(ids Series[StreamID]) {
 	e.buf = appendLength(e.buf, uint64(ids.Len))
 	for id := range ids.All {
@@ -302,7 +312,8 @@ func appendLengths(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-// blockParts is the opposite of streamBlock.
+// blockParts returns the listpack elements for a block of entries. It is the inverse of
+// streamBlock.
 func blockParts(entries []StreamEntry) (parts [][]byte) {
 	number := func(n uint64) { parts = append(parts, strconv.AppendInt(nil, int64(n), 10)) }
 	first := &entries[0]
@@ -347,7 +358,7 @@ func (g *Group) encode(e *encoder, code uint8) {
 		e.buf = appendLength(le.AppendUint64(appendID(e.buf, p.ID), uint64(p.Delivered)), p.Count)
 		e.flushIfFull()
 	}
-	owned := map[int][]StreamID{} // by consumer
+	owned := map[int][]StreamID{} // keyed by consumer index
 	for _, p := range g.Pending {
 		owned[p.Consumer] = append(owned[p.Consumer], p.ID)
 	}

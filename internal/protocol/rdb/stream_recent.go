@@ -5,41 +5,42 @@ import (
 	"slices"
 )
 
-// This file has the state that Redis 8.6 and 8.8 have added to streams. Dump uses their formats
-// only for a stream that has such state, so older servers can read all others.
+// This file handles the stream state that was added in Redis 8.6 and 8.8. Dump uses the newer
+// formats only for streams that have such state, so that older servers can read all other streams.
 
-// Producers is what a stream knows of the latest requests of XADD with IDMP, to recognize repeated ones.
+// Producers records a stream's recent XADD requests that used IDMP, so that retries can be
+// recognized.
 type Producers struct {
-	Seconds           uint64 // how long a request is remembered
-	MaxRequests       uint64 // of each producer
+	Seconds           uint64 // how long a request is retained
+	MaxRequests       uint64 // requests retained per producer
 	List              []Producer
-	Added, Duplicates uint64 // requests that were ever executed, and recognized
+	Added, Duplicates uint64 // total requests executed, and retries recognized
 }
 
-// Producer is a producer with its requests, the oldest first.
+// Producer holds one producer's recent requests, oldest first.
 type Producer struct {
 	Name     []byte
 	Requests []Request
 }
 
-// Request is the idempotency key of an XADD, and the entry that it has added.
+// Request holds the idempotency key of an XADD and the ID of the entry that it added.
 type Request struct {
 	Key   []byte
 	Entry StreamID
 }
 
-// The defaults and the limits of Producers.Seconds and Producers.MaxRequests in Redis.
+// These are Redis's defaults and upper limits for Producers.Seconds and Producers.MaxRequests.
 const (
 	DefaultSeconds, MostSeconds   = 100, 86400
 	DefaultRequests, MostRequests = 100, 10000
 )
 
-// NewProducers returns the state of a new stream.
+// NewProducers returns the producer state of a new stream.
 func NewProducers() *Producers {
 	return &Producers{Seconds: DefaultSeconds, MaxRequests: DefaultRequests}
 }
 
-// Unused reports whether p is nil or the state of a new stream.
+// Unused reports whether p is nil or equal to the state of a new stream.
 func (p *Producers) Unused() bool {
 	if p == nil {
 		return true
@@ -73,13 +74,13 @@ func (p *Producers) append(dst []byte) []byte {
 	return appendLengths(dst, p.Added, p.Duplicates)
 }
 
-// UsesRelease reports whether XNACK has left a trace in the group: a released entry, or the
-// number of deliveries that FATAL sets.
+// UsesRelease reports whether the group has any state that only XNACK creates: a released entry, or
+// the delivery count that its FATAL option sets.
 func (g *Group) UsesRelease() bool {
 	return len(g.Released) > 0 || slices.ContainsFunc(g.Pending, func(p Pending) bool { return p.Count == math.MaxInt64 })
 }
 
-// code returns the oldest format that has room for all of the stream.
+// code returns the type code of the oldest format that can represent the whole stream.
 func (s *Stream) code() uint8 {
 	switch {
 	case s.plain:
@@ -91,13 +92,14 @@ func (s *Stream) code() uint8 {
 	return codeStream2
 }
 
-// HasRecentStream reports whether a payload of DUMP has a stream in a format of Redis 8.6 or later.
+// HasRecentStream reports whether a DUMP payload contains a stream in a format introduced by Redis
+// 8.6 or later.
 func HasRecentStream(payload []byte) bool {
 	return len(payload) > 0 && (payload[0] == codeStream4 || payload[0] == codeStream5)
 }
 
-// MakePlain removes the state that servers before Redis 8.6 do not have. Released entries get a new
-// consumer with an empty name, from which others can claim them.
+// MakePlain removes the state that servers older than Redis 8.6 do not support. Released entries
+// are assigned to a new consumer with an empty name, from which other consumers can claim them.
 func (s *Stream) MakePlain() {
 	s.Producers = nil
 	s.plain = true
@@ -118,7 +120,8 @@ func (g *Group) adoptReleased(consumer int) {
 	}
 }
 
-// WithPlainStream converts a payload of DUMP as Stream.MakePlain does. Other values stay as they are.
+// WithPlainStream applies Stream.MakePlain to a DUMP payload. Payloads of other types are returned
+// unchanged.
 func WithPlainStream(payload []byte) ([]byte, error) {
 	if !HasRecentStream(payload) {
 		return payload, nil
@@ -127,7 +130,9 @@ func WithPlainStream(payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := range v.Stream.Groups { // servers refuse two consumers with one name
+	// If a consumer with an empty name already exists, reuse it, because servers reject duplicate
+	// consumer names.
+	for i := range v.Stream.Groups {
 		g := &v.Stream.Groups[i]
 		if at := slices.IndexFunc(g.Consumers, func(c Consumer) bool { return len(c.Name) == 0 }); at >= 0 {
 			g.adoptReleased(at)

@@ -10,10 +10,10 @@ import (
 	"strconv"
 )
 
-// Type is the type of a value.
+// Type is the data type of a Value.
 type Type uint8
 
-// The types.
+// The data types.
 const (
 	String Type = iota
 	List
@@ -24,19 +24,20 @@ const (
 	Module
 )
 
-// Value is a value of any type.
+// A Value is a decoded Redis value of any type. Type determines which of the other fields is used.
 type Value struct {
 	Type     Type
-	Text     []byte    // of a string
-	Elements []Element // of a list, set, sorted set or hash
+	Text     []byte    // for a string
+	Elements []Element // for a list, set, sorted set or hash
 	Stream   *Stream
 	Module   *ModuleValue
 
-	// Source replaces Elements when a value that is not in memory is encoded. It is iterated twice.
+	// Source, if set, is encoded instead of Elements, so that the collection does not have to be in
+	// memory. It is iterated twice.
 	Source iter.Seq[Element]
 }
 
-// TypeName returns the name of the value's type, as in the reply of TYPE.
+// TypeName returns the name of the value's type, as reported by the TYPE command.
 func (v *Value) TypeName() string {
 	if v.Type == Module {
 		return v.Module.Name
@@ -48,13 +49,14 @@ func (v *Value) TypeName() string {
 
 // Element is an element of a collection.
 type Element struct {
-	Key      []byte // hash: the field; set and sorted set: the member
-	Value    []byte // hash: the value; list: the element
+	Key      []byte // the field of a hash, or the member of a set or sorted set
+	Value    []byte // the value of a hash field, or the element of a list
 	Score    float64
-	ExpireAt int64 // of a field, unix ms; 0: never
+	ExpireAt int64 // a hash field's expiry in Unix milliseconds, or 0 for none
 }
 
-// Soonest returns when the value or the first of its fields expires. at is the expiry of the key; 0: never.
+// Soonest returns the earliest expiry time among the key and its hash fields. at is the key's own
+// expiry time. For both at and the result, 0 means no expiry.
 func (v *Value) Soonest(at int64) int64 {
 	if v.Type == Hash {
 		for i := range v.Elements {
@@ -66,29 +68,31 @@ func (v *Value) Soonest(at int64) int64 {
 	return at
 }
 
-// Codes of the types in the format.
+// Type codes used in the file format.
 const (
-	codeString       = 0
-	codeList         = 1
-	codeSet          = 2
-	codeSortedText   = 3 // scores as text
-	codeHash         = 4
-	codeSorted       = 5
-	codeModule       = 7
-	codeHashZipmap   = 9 // before Redis 2.6
-	codeListZip      = 10
-	codeSetInts      = 11
-	codeSortedZip    = 12
-	codeHashZip      = 13
-	codeListQuick    = 14
-	codeStream       = 15
-	codeHashPack     = 16
-	codeSortedPack   = 17
-	codeListQuick2   = 18
-	codeStream2      = 19
-	codeSetPack      = 20
-	codeStream3      = 21
-	codeHashValkey   = 22 // with fields that expire; Redis 7.4 used the number before its release for something else
+	codeString     = 0
+	codeList       = 1
+	codeSet        = 2
+	codeSortedText = 3 // scores as text
+	codeHash       = 4
+	codeSorted     = 5
+	codeModule     = 7
+	codeHashZipmap = 9 // before Redis 2.6
+	codeListZip    = 10
+	codeSetInts    = 11
+	codeSortedZip  = 12
+	codeHashZip    = 13
+	codeListQuick  = 14
+	codeStream     = 15
+	codeHashPack   = 16
+	codeSortedPack = 17
+	codeListQuick2 = 18
+	codeStream2    = 19
+	codeSetPack    = 20
+	codeStream3    = 21
+	// codeHashValkey is Valkey's hash with expiring fields. Prereleases of Redis 7.4 used the same
+	// code for a different encoding.
+	codeHashValkey   = 22
 	codeHashTimes    = 24
 	codeHashPackTime = 25
 	codeStream4      = 26 // Redis 8.6
@@ -104,14 +108,15 @@ var (
 	errBad   = errors.New("the value is damaged")
 )
 
-// UnsupportedError is the error for a type of value or record that VegaDB cannot read.
+// UnsupportedError is returned for a value type or record type that VegaDB cannot read.
 type UnsupportedError struct {
 	Code uint8
-	// Module and Version are the name of a module's type and the version of its format.
+	// For a module value, Module is the type name and Version is the encoding version.
 	Module  string
 	Version int
 
-	// Only a Reader sets these, because a file's signature decides what a code means.
+	// Only a Reader sets these fields, because the meaning of a code depends on the file's
+	// signature.
 	valkey, compactHash bool
 }
 
@@ -137,12 +142,12 @@ func (e UnsupportedError) Error() string {
 		"or copy the keys into Redis 8.8 and save them there", e.Code, e.Code)
 }
 
-// Skippable reports whether a Reader finds the keys behind such a value.
+// Skippable reports whether a Reader can skip the value and continue with the next key.
 func (e UnsupportedError) Skippable() bool {
 	return e.Code == codeModule || (e.Code == codeArray && !e.valkey)
 }
 
-// valueTo reads a value of a type into v, and reuses its room for elements.
+// valueTo decodes a value with the given type code into v, reusing the capacity of v.Elements.
 func (d *decoder) valueTo(v *Value, code uint8) error {
 	switch code {
 	case codeString:
@@ -171,7 +176,8 @@ func (d *decoder) valueTo(v *Value, code uint8) error {
 	return d.err
 }
 
-// count reads the number of elements, and makes room for them in v. A damaged number must not allocate much.
+// count reads an element count and preallocates v.Elements. The preallocation is capped, so that a
+// corrupt count cannot cause a large allocation.
 func (d *decoder) count(v *Value) uint64 {
 	const most = 1 << 16
 	n := d.length()
@@ -190,7 +196,7 @@ func (d *decoder) list(v *Value, code uint8) {
 		add(d.zipped(d.text()))
 		return
 	}
-	const plainNode = 1 // in codeListQuick2, a node that is one element instead of a listpack
+	const plainNode = 1 // in codeListQuick2, a node that holds one element instead of a listpack
 	for range d.items {
 		switch {
 		case code == codeListQuick:
@@ -243,7 +249,8 @@ func (d *decoder) sorted(v *Value, code uint8) {
 	}
 }
 
-// scoreText reads a score of Redis 2: its length and its text, or a number for a special value.
+// scoreText reads a score in the Redis 2 encoding: a length byte followed by text. Three length
+// values stand for NaN and the infinities.
 func (d *decoder) scoreText() float64 {
 	switch n := d.u8(); n {
 	case 253:
@@ -296,13 +303,14 @@ func (d *decoder) hash(v *Value, code uint8) {
 		field := d.text()
 		value := d.text()
 		if code == codeHashValkey {
-			at = max(int64(d.u64()), 0) // -1: never
+			at = max(int64(d.u64()), 0) // -1 means no expiry
 		}
 		add(field, value, at)
 	}
 }
 
-// tuples reads a string that contains the parts of all elements one after the other, size for each.
+// tuples reads a listpack (if packed is set) or a ziplist in which each collection element takes up
+// size consecutive entries.
 func (d *decoder) tuples(packed bool, size int) (parts [][]byte) {
 	if packed {
 		parts = d.packed(d.text())
@@ -316,7 +324,7 @@ func (d *decoder) tuples(packed bool, size int) (parts [][]byte) {
 	return parts
 }
 
-// append encodes the value with its type.
+// append appends the type code and encoding of v to dst.
 func (v *Value) append(dst []byte) []byte {
 	e := encoder{buf: dst}
 	v.encode(&e)
@@ -342,7 +350,7 @@ func (v *Value) encode(e *encoder) {
 // collection encodes a list, set, sorted set or hash.
 func (e *encoder) collection(t Type, elements iter.Seq[Element]) {
 	var count uint64
-	var first int64 // the earliest expiry of a field
+	var first int64 // earliest expiry time of any field
 	for element := range elements {
 		count++
 		if at := e.expiry(element.ExpireAt); t == Hash && at != 0 && (first == 0 || at < first) {
@@ -376,12 +384,12 @@ func (e *encoder) collection(t Type, elements iter.Seq[Element]) {
 	}
 }
 
-// appendForValkey is append for a hash whose fields expire, in the form of Valkey 9.
+// appendForValkey is like append, but encodes a hash with expiring fields in Valkey 9's format.
 func (v *Value) appendForValkey(dst []byte) []byte {
 	dst = appendLength(append(dst, codeHashValkey), uint64(len(v.Elements)))
 	for i := range v.Elements {
 		e := &v.Elements[i]
-		at := cmp.Or(e.ExpireAt, -1) // -1: never
+		at := cmp.Or(e.ExpireAt, -1) // -1 means no expiry
 		dst = le.AppendUint64(appendText(appendText(dst, e.Key), e.Value), uint64(at))
 	}
 	return dst

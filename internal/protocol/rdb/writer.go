@@ -7,13 +7,14 @@ import (
 	"io"
 )
 
-// Writer writes a snapshot file for Redis 7 and later, and for Valkey. Some values need
-// a later Redis, or a file for Valkey 9: see OldestRedis.
+// A Writer writes a snapshot file that Redis 7 and later and Valkey can load. Some values require a
+// later Redis release (see OldestRedis) or a file in Valkey 9's format (see NewValkeyWriter).
 //
-// Servers refuse a file that has a key twice, and a scan of VegaDB can return a key twice. So Add
-// remembers the keys, by 128 bits of hash: about 30 bytes for each.
+// Servers reject a file that contains the same key twice, and a scan of VegaDB can return a key
+// more than once. Add therefore records a 128-bit hash of each key, which takes about 30 bytes per
+// key.
 type Writer struct {
-	version  uint16 // the highest one that a value needs
+	version  uint16 // highest format version that any value requires
 	valkey   bool
 	w        *bufio.Writer
 	sum      uint64
@@ -24,12 +25,12 @@ type Writer struct {
 	seen     map[[2]uint64]struct{}
 }
 
-// NewWriter writes the signature and returns the writer.
+// NewWriter writes the Redis file signature to w and returns a Writer.
 func NewWriter(w io.Writer) *Writer {
 	return newWriter(w, fmt.Sprintf("REDIS%04d", dumpVersion))
 }
 
-// NewValkeyWriter returns a writer for Valkey 9 and later. Redis refuses the file.
+// NewValkeyWriter returns a Writer for Valkey 9 and later. Redis cannot load the resulting file.
 func NewValkeyWriter(w io.Writer) *Writer {
 	out := newWriter(w, "VALKEY080")
 	out.valkey = true
@@ -54,8 +55,8 @@ func (w *Writer) write(b []byte) {
 	}
 }
 
-// ForValkey converts a payload of DUMP to one that Valkey 9 can read. Hashes whose fields expire
-// have another form, and streams are plain (WithPlainStream).
+// ForValkey converts a DUMP payload to one that Valkey 9 can read. It re-encodes hashes with
+// expiring fields, and converts streams with WithPlainStream.
 func ForValkey(payload []byte) ([]byte, error) {
 	if payload[0] != codeHashTimes {
 		return WithPlainStream(payload)
@@ -67,12 +68,12 @@ func ForValkey(payload []byte) ([]byte, error) {
 	return Seal(v.appendForValkey(nil), dumpVersion), nil
 }
 
-// latestFieldExpiry is the latest expiry of a hash's field that Redis can load, in unix ms: the
-// year 10889. Valkey accepts later ones.
+// latestFieldExpiry is the latest hash field expiry time that Redis can load, in Unix milliseconds.
+// It falls in the year 10889. Valkey accepts later times.
 const latestFieldExpiry = 1<<48 - 1
 
-// ForRedis converts a payload of DUMP to one that Redis 7.4 can read. Fields that expire after
-// the year 10889 get that year.
+// ForRedis converts a DUMP payload to one that Redis 7.4 can read, by capping the expiry times of
+// hash fields at latestFieldExpiry (the year 10889).
 func ForRedis(payload []byte) ([]byte, error) {
 	if !FieldsExpire(payload) {
 		return payload, nil
@@ -87,7 +88,8 @@ func ForRedis(payload []byte) ([]byte, error) {
 	return Dump(v), nil
 }
 
-// Add writes a key with the payload that DUMP has returned. A key that it has already written is left out.
+// Add writes a key whose value is the given DUMP payload. If the key has already been written, Add
+// skips it.
 func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (err error) {
 	if len(payload) < trailerBytes+1 {
 		return ErrChecksum
@@ -112,8 +114,9 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	return w.err
 }
 
-// AddValue writes a key with its value in small pieces, so the value may have sources that exceed the memory. It is
-// only for a writer from NewWriter, and the caller must add each key only once.
+// AddValue writes a key and streams its value to the file in small pieces, so v may use sources
+// that do not fit in memory. It may be used only with a Writer from NewWriter. Unlike Add, it does
+// not detect duplicates, so the caller must add each key only once.
 func (w *Writer) AddValue(database int, key []byte, expireAt int64, v *Value) error {
 	e := w.beginKey(database, key, expireAt)
 	v.encode(&e)
@@ -122,7 +125,8 @@ func (w *Writer) AddValue(database int, key []byte, expireAt int64, v *Value) er
 	return w.err
 }
 
-// beginKey returns the encoder for a key's value. Its buffer holds the records that precede the value.
+// beginKey returns an encoder for a key's value. The encoder's buffer already holds the database
+// and expiry records that precede the key.
 func (w *Writer) beginKey(database int, key []byte, expireAt int64) encoder {
 	b := w.buf[:0]
 	if database != w.database {
@@ -135,22 +139,23 @@ func (w *Writer) beginKey(database int, key []byte, expireAt int64) encoder {
 	return encoder{buf: b, file: w, key: key}
 }
 
-// OldestRedis returns the first version of Redis that can load all values so far, such as "7.4".
-// It returns "" if Redis 7.0 and Valkey can.
+// OldestRedis returns the oldest Redis version that can load all values written so far, such as
+// "7.4". It returns "" if Redis 7.0 and Valkey can load them.
 func (w *Writer) OldestRedis() string {
 	return map[uint16]string{timesVersion: "7.4", producersVersion: "8.6", releasedVersion: "8.8"}[w.version]
 }
 
-// AddLibraries writes the function libraries that FUNCTION DUMP has returned.
+// AddLibraries writes the function libraries in a FUNCTION DUMP payload.
 func (w *Writer) AddLibraries(payload []byte) error {
 	if _, err := RestoreLibraries(payload); err != nil {
 		return err
 	}
-	w.write(payload[:len(payload)-trailerBytes]) // the file has them in the same form
+	w.write(payload[:len(payload)-trailerBytes]) // the file uses the same encoding
 	return w.err
 }
 
-// Close writes the end. It does not close the underlying writer.
+// Close writes the end marker and the checksum, and flushes the output. It does not close the
+// underlying writer.
 func (w *Writer) Close() error {
 	w.write([]byte{opEnd})
 	if w.err == nil {

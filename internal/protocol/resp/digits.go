@@ -7,14 +7,16 @@ import (
 	"sync"
 )
 
-// maxDigits is the most digits that a float64 needs.
+// maxDigits is the maximum number of decimal digits needed to identify a float64.
 const maxDigits = 17
 
-// digitsOf returns the n digits of v, which must be positive and finite, and the power of ten of
-// the last one: 1.25 gives "125" and -2. The algorithm is Grisu2 (Loitsch, Printing Floating-Point
-// Numbers Quickly and Accurately with Integers, 2010), because Redis uses it: the digits always
-// identify v, but for one number in a thousand there are fewer that do, and package strconv would
-// find them.
+// digitsOf returns the n decimal digits of v, which must be positive and finite, and the decimal
+// exponent of the last digit. For 1.25, it returns "125" and -2.
+//
+// It uses Grisu2 (Loitsch, Printing Floating-Point Numbers Quickly and Accurately with Integers,
+// 2010) in order to produce the same output as Redis. Grisu2's digits always identify v, but for
+// about one number in a thousand they are not the shortest such digits, so package strconv would
+// print something different.
 func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	const hidden = 1 << 52
 	fraction := math.Float64bits(v) & (hidden - 1)
@@ -28,7 +30,7 @@ func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	e -= 1075 + shift // v = fraction << shift * 2^e
 	value := fraction << shift
 	above := uint64(1) << (shift - 1)
-	below := above // half the distance to the next numbers
+	below := above // half the distance to each neighboring float64
 	if fraction == hidden {
 		below /= 2
 	}
@@ -40,17 +42,19 @@ func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	return g.digits, g.n, exp
 }
 
-// grisu writes the digits of a number between two limits, the upper one first. All numbers have
-// point bits after the binary point.
+// grisu generates the digits of a number that lies between a lower and an upper bound. It generates
+// digits of the upper bound, and then rounds them down toward the number. All values are
+// fixed-point numbers with point fractional bits.
 type grisu struct {
 	digits [maxDigits]byte
 	n      int
-	delta  uint64 // from the lower to the upper limit
-	offset uint64 // from the number to the upper limit
+	delta  uint64 // distance from the lower bound to the upper bound
+	offset uint64 // distance from the number to the upper bound
 	point  uint
 }
 
-// generate writes digits until the rest is below delta, and returns the power of ten of the last one.
+// generate emits the digits of high until the remainder is within delta, and returns the decimal
+// exponent of the last digit.
 func (g *grisu) generate(high uint64) (exp int) {
 	one := uint64(1) << g.point
 	whole := uint32(high >> g.point)
@@ -85,8 +89,9 @@ func (g *grisu) add(digit uint64) {
 	}
 }
 
-// round lowers the last digit as long as that leads closer to the number. rest is the distance to
-// the upper limit, and unit the value of the digit.
+// round decrements the last digit for as long as that moves the result closer to the number and
+// keeps it within the bounds. rest is the result's distance from the upper bound, and unit is the
+// place value of the last digit.
 func (g *grisu) round(rest, unit uint64) {
 	last := &g.digits[g.n-1]
 	for rest < g.offset && g.delta-rest >= unit && (rest+unit < g.offset || g.offset-rest > rest+unit-g.offset) {
@@ -95,13 +100,13 @@ func (g *grisu) round(rest, unit uint64) {
 	}
 }
 
-// power is 10^ten, rounded to significand * 2^two.
+// power approximates 10^ten as significand * 2^two.
 type power struct {
 	significand uint64
 	two, ten    int
 }
 
-// times returns the upper half of the product, rounded.
+// times returns the high 64 bits of the product of p's significand and x, rounded.
 func (p *power) times(x uint64) uint64 {
 	high, low := bits.Mul64(p.significand, x)
 	return high + low>>63
@@ -112,7 +117,7 @@ const (
 	powerStep  = 8
 )
 
-// powers is filled at the first use.
+// powers caches powers of ten. It is filled on first use.
 var powers struct {
 	once  sync.Once
 	table [87]power
@@ -132,9 +137,9 @@ func fillPowers() {
 	}
 }
 
-// powerFor returns a power of ten that leaves 32 to 60 bits after the binary point of a number with
-// the exponent e. The first guess is Redis's: often two powers would do, and the digits depend on
-// the choice.
+// powerFor returns a power of ten that leaves 32 to 60 fractional bits when it is multiplied by a
+// number with binary exponent e. The initial guess must be the same as Redis's, because often two
+// powers qualify and the digits depend on which is chosen.
 func powerFor(e int) *power {
 	powers.once.Do(fillPowers)
 	table := &powers.table

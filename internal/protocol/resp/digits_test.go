@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// The numbers are from a real Redis. In the first four, it writes more digits than necessary.
+// The expected strings were recorded from a real Redis server. For the first four, Redis prints
+// more digits than are needed to identify the number.
 func TestDoubles_HaveTheDigitsOfRedis(t *testing.T) {
 	for text, want := range map[string]string{
 		"1e23": "99999999999999990000000", "0.0973884263606608": "0.09738842636066081", "0.3689779797322221": "0.36897797973222213", "9e-265": "9.000000000000001e-265",

@@ -1,14 +1,16 @@
-// Package resp reads requests and writes replies of RESP2 and RESP3, the Redis serialization protocol
-// (https://redis.io/docs/latest/develop/reference/protocol-spec/).
+// Package resp implements RESP2 and RESP3, the Redis serialization protocol
+// (https://redis.io/docs/latest/develop/reference/protocol-spec/). Servers read requests with a
+// [Parser] and write replies with a [Writer].
 //
-// A request is either an array of bulk strings or an inline line:
+// A request is either an array of bulk strings or an inline command:
 //
-//	*2\r\n$3\r\nGET\r\n$3\r\nkey\r\n        array: count, then length and bytes of each
+//	*2\r\n$3\r\nGET\r\n$3\r\nkey\r\n        array: a count, then each argument's length and bytes
 //	GET key\r\n                             inline: words, quoted as in a shell
 //
-// # Use
+// # Usage
 //
-// The caller owns the input buffer. It parses one command at a time and drops the consumed bytes:
+// The caller owns the input buffer. It parses one command at a time and discards the consumed
+// bytes:
 //
 //	for {
 //		args, n, err := parser.Next(buf, args[:0])
@@ -18,30 +20,31 @@
 //		buf = buf[n:]
 //	}
 //
-// If a call returns n == 0, the caller may move the bytes to another buffer before the next call, but they
-// must still begin at the same command. The parser remembers its position in the command, so it does not
-// read a command again from the start when another piece arrives.
+// If Next returns n == 0, the caller may move the bytes to another buffer before the next call, as
+// long as the buffer still starts with the same command. The parser saves its position within the
+// command, so it does not start over when more data arrives.
 //
-// Clients parse replies with [CutReply] and [CutValue] if they have the bytes, and with a
-// [ReplyReader] from a connection.
+// Clients parse replies with [CutReply] and [CutValue] if the bytes are already in memory, or with
+// a [ReplyReader] if they come from a connection.
 //
 // # Invariants
 //
-//   - The result depends only on the bytes, never on how they were split into pieces.
-//   - Next allocates in proportion to the bytes received, never to a length field. In steady state it
-//     allocates nothing.
-//   - Arguments are views into the caller's buffer, with their capacity clipped, so that appending to one
-//     cannot touch the next.
-//   - Lengths are read as unsigned 64-bit numbers and compared with a limit before any conversion.
-//   - A request is one flat array. An array within it is an error, so a client cannot exhaust the stack
-//     with deep nesting.
+//   - The result depends only on the bytes, never on how they were divided among reads.
+//   - Next allocates in proportion to the bytes received, never to a length field. In steady state
+//     it does not allocate at all.
+//   - Arguments alias the caller's buffer. Their capacity is clipped, so that appending to one
+//     cannot overwrite the next.
+//   - Lengths are parsed as 64-bit integers, and checked against a limit before they are converted
+//     to int.
+//   - A request is a single flat array. A nested array is an error, so a client cannot exhaust the
+//     stack with deep nesting.
 //
-// # Intended differences from Redis
+// # Deliberate differences from Redis
 //
-// The two bytes after a length and after a bulk string must be CR LF (Redis skips two bytes without
-// checking them). Otherwise a client's mistake would shift the start of the next command. A line with a
-// length may have at most 32 bytes (Redis: 64 KiB).
+// The two bytes that follow a length or a bulk string must be CR LF, whereas Redis skips them
+// unchecked. Without this check, a client bug could shift the start of the next command. A line
+// that holds a length is limited to 32 bytes, compared with 64 KiB in Redis.
 //
-// The package does not know any commands, except the words with which it detects an HTTP request. Package
-// command defines the commands.
+// This package does not know about any commands, apart from the words that it uses to detect HTTP
+// requests. Commands are defined in package command.
 package resp

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// nextInline parses one inline command: a line of words.
+// nextInline parses one inline command, which is a line of space-separated words.
 func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 	if err := foreign(buf); err != nil {
 		p.Reset()
 		return args, 0, err
 	}
-	// Search only the part that was not searched before.
+	// Search only the bytes that earlier calls have not searched.
 	from := p.pos
 	window := buf[from:min(len(buf), p.Limits.MaxInline+1)]
 	i := bytes.IndexByte(window, '\n')
@@ -46,10 +46,11 @@ func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 	return args, n, nil
 }
 
-// foreign detects the first bytes of two protocols that belong to other ports: TLS and the protocol between
-// nodes. Without this check both sides would wait for each other, without an error message.
+// wrongProtocol returns an error if buf starts like one of two protocols that belong on other
+// ports: TLS, or the protocol between nodes. Without this check, each side would wait for the other
+// without reporting an error.
 func foreign(buf []byte) error {
-	const node = "VNODE" // start of a node's hello (package transport); a protocol version follows
+	const node = "VNODE" // start of a node's hello (see package transport), followed by a version
 	switch {
 	case len(buf) > len(node) && string(buf[:len(node)]) == node && buf[len(node)] < '\t':
 		return protocolError("this port is for clients, and a node has come: " +
@@ -60,9 +61,9 @@ func foreign(buf []byte) error {
 	return nil
 }
 
-// looksLikeHTTP detects the request line and the Host header of HTTP. An attacker can make a browser send
-// an HTTP request to this port, with commands hidden in its body. Redis refuses POST and Host: for the same
-// reason.
+// looksLikeHTTP reports whether words is an HTTP request line or Host header. An attacker can make
+// a browser send an HTTP request to this port with commands hidden in its body. Redis rejects POST
+// and Host: for the same reason.
 func looksLikeHTTP(words [][]byte) bool {
 	if len(words) == 0 {
 		return false
@@ -73,20 +74,22 @@ func looksLikeHTTP(words [][]byte) bool {
 	return len(words) == 3 && bytes.HasPrefix(words[2], []byte("HTTP/"))
 }
 
-// SplitWords splits a line into words as Redis does; see splitWords. It changes the line.
+// SplitWords splits a line into words using Redis's quoting rules (see splitWords). It modifies
+// line in place.
 func SplitWords(line []byte) (words [][]byte, ok bool) {
 	return splitWords(line, nil, len(line), false)
 }
 
-// SplitJoinedWords is SplitWords as in Valkey, where a word may continue behind a closing quote.
-// Example: "ab"cd is abcd.
+// SplitJoinedWords is like SplitWords, but follows Valkey in allowing a word to continue after a
+// closing quote. For example, "ab"cd is the word abcd.
 func SplitJoinedWords(line []byte) (words [][]byte, ok bool) {
 	return splitWords(line, nil, len(line), true)
 }
 
-// splitWords appends the words of a line to args, with the rules of Redis. White space separates words, and a NUL
-// ends the line. A closing quote must end its word, unless join is true. Words are unquoted in place. splitWords
-// stops after max+1 words. ok is false if the quotes are not balanced.
+// splitWords appends the words in line to args, following Redis's rules. White space separates
+// words, and a NUL byte ends the line. Unless join is true, a closing quote must end its word.
+// Words are unquoted in place. splitWords stops after max+1 words, and ok is false if the quotes
+// are unbalanced.
 func splitWords(line []byte, args [][]byte, max int, join bool) (out [][]byte, ok bool) {
 	line, _, _ = bytes.Cut(line, []byte{0})
 	out = args
@@ -107,8 +110,8 @@ func splitWords(line []byte, args [][]byte, max int, join bool) (out [][]byte, o
 // spaces are the bytes for which isspace is true in the C locale.
 const spaces = " \t\n\v\f\r"
 
-// cutWord splits a line after its first word. The unquoted word overwrites the start of the line. That is safe,
-// because it is never longer than the bytes that were read for it.
+// cutWord splits line after its first word. The unquoted word overwrites the start of line, which
+// is safe because unquoting never produces more bytes than it consumes.
 func cutWord(line []byte, join bool) (word, rest []byte, ok bool) {
 	word = line[:0]
 	for rest = line; len(rest) > 0 && !endsWord(rest[0]); {
@@ -129,8 +132,8 @@ func cutWord(line []byte, join bool) (word, rest []byte, ok bool) {
 	return word, rest, true
 }
 
-// appendUnquoted appends text up to the closing quote to word, and returns the bytes after that quote. ok is false
-// if there is no closing quote.
+// appendUnquoted appends the unescaped text before the closing quote to word, and also returns the
+// bytes after that quote. ok is false if there is no closing quote.
 func appendUnquoted(word, text []byte, quote byte) (_, rest []byte, ok bool) {
 	for len(text) > 0 {
 		c := text[0]
@@ -147,8 +150,9 @@ func appendUnquoted(word, text []byte, quote byte) (_, rest []byte, ok bool) {
 	return nil, nil, false
 }
 
-// unescape decodes the escape sequence at the start of text, and returns its length. "Double quotes" support \xHH,
-// \n, \r, \t, \b, \a, and a backslash before any other byte. 'Single quotes' support only \'.
+// unescape decodes the escape sequence at the start of text, and returns the byte and the
+// sequence's length. Double-quoted strings support \xHH, \n, \r, \t, \b and \a, and a backslash
+// before any other byte yields that byte. Single-quoted strings support only \'.
 func unescape(text []byte, quote byte) (c byte, size int) {
 	c = text[1]
 	if quote == '\'' && c != quote {
@@ -169,8 +173,8 @@ func unescape(text []byte, quote byte) (c byte, size int) {
 // endsWord reports whether c ends an unquoted word. As in Redis, \v and \f do not.
 func endsWord(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
-// EqualFold compares s with a lower-case word and ignores ASCII case. It is used to recognize keywords in a
-// request.
+// EqualFold reports whether s equals lower, which must be lowercase, ignoring ASCII case. It is
+// used to recognize keywords in requests.
 func EqualFold(s []byte, lower string) bool {
 	if len(s) != len(lower) {
 		return false

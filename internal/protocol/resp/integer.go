@@ -1,8 +1,8 @@
 package resp
 
-// ParseInt reads a decimal 64-bit integer as strictly as Redis: an optional minus sign, no plus sign, no
-// spaces, no leading zeros, no "-0", no overflow. So each integer has exactly one spelling, and printing an
-// accepted integer gives the same bytes.
+// ParseInt parses a decimal 64-bit integer as strictly as Redis does. It allows a minus sign, but
+// rejects a plus sign, spaces, leading zeros, "-0" and overflow. Each integer therefore has exactly
+// one accepted spelling, and formatting the result reproduces the input.
 func ParseInt(s []byte) (v int64, ok bool) {
 	if len(s) == 0 || len(s) > 20 {
 		return 0, false

@@ -28,7 +28,8 @@ func TestParseInt_TakesOneSpellingOnly(t *testing.T) {
 	}
 }
 
-// A text is an integer exactly when printing the integer gives the text back.
+// ParseInt must accept a string if and only if formatting the parsed integer reproduces that string
+// exactly.
 func TestParseInt_AgreesWithItsDefinition(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(

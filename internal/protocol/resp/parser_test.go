@@ -14,9 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// outcome feeds input in the pieces whose ends are given and describes what the
-// parser made of it. Between calls that consume nothing the bytes move to a
-// buffer of their own, as they may.
+// outcome feeds input to a new parser in chunks that end at the given offsets, and returns a
+// description of the parsed commands and of any error. It copies the unread bytes to a new buffer
+// for each chunk, because callers are allowed to move an incomplete command between calls.
 func outcome(limits Limits, input []byte, ends ...int) string {
 	p := Parser{Limits: limits}
 	var out strings.Builder
@@ -64,6 +64,7 @@ func quoted(args [][]byte) string {
 	return strings.Join(words, " ") + "\n"
 }
 
+// everyByte returns the offsets that split n bytes into one-byte chunks.
 func everyByte(n int) (ends []int) {
 	for i := 1; i < n; i++ {
 		ends = append(ends, i)
@@ -71,6 +72,8 @@ func everyByte(n int) (ends []int) {
 	return ends
 }
 
+// Each input in testdata/requests.txt must produce the recorded result, whether it arrives whole,
+// split in two at any offset, or one byte at a time.
 func TestParser_RequestsAreReadAsDocumented(t *testing.T) {
 	datadriven.RunTest(t, "testdata/requests.txt", func(t *testing.T, d *datadriven.TestData) string {
 		limits := DefaultLimits()
@@ -103,7 +106,7 @@ func TestParser_RequestsAreReadAsDocumented(t *testing.T) {
 	})
 }
 
-// encode writes a command as clients do.
+// encode returns a command as an array of bulk strings, the form in which clients send it.
 func encode(args ...[]byte) []byte {
 	var w Writer
 	w.Array(len(args))
@@ -113,7 +116,8 @@ func encode(args ...[]byte) []byte {
 	return w.Buf
 }
 
-// request draws a command, mostly sound, sometimes with a byte changed.
+// request generates a random command in array or inline form. About one in five has a byte
+// overwritten at random.
 func request(t *rapid.T) []byte {
 	args := rapid.SliceOfN(rapid.SliceOfN(rapid.Byte(), 0, 40), 0, 6).Draw(t, "args")
 	b := encode(args...)
@@ -168,9 +172,9 @@ func TestParser_ReadsAMillionPipelinedCommandsInOneWrite(t *testing.T) {
 	}
 }
 
-// What has been looked at is wiped before the next call: a parser that looked
-// again would stumble, so this shows that a command in many pieces costs no more
-// than its bytes.
+// Parsing a command that arrives in many chunks must take time proportional to its size. Before
+// each call, the test overwrites the bytes that the parser has already scanned, so a parser that
+// scanned them again would fail.
 func TestParser_PiecesAreLookedAtOnce(t *testing.T) {
 	var args [][]byte
 	for i := range 20_000 {
@@ -237,7 +241,8 @@ func TestParser_NextDoesNotAllocate(t *testing.T) {
 	line := make([]byte, len(inline))
 	p := Parser{Limits: DefaultLimits()}
 	p.Next(whole[:20], args)
-	p.Next(whole, args) // grows the parser's memory of a partial command once
+	// Warm up the parser, so that it has already allocated the slice that tracks a partial command.
+	p.Next(whole, args)
 	allocs := testing.AllocsPerRun(100, func() {
 		args, _, _ = p.Next(whole, args[:0])
 		args, _, _ = p.Next(whole[:20], args[:0])
@@ -299,9 +304,10 @@ func FuzzNext(f *testing.F) {
 	})
 }
 
-// checkAllocation: parsing may take memory for an argument's view (24 bytes) for
-// every 2 bytes given (inline words), doubled by growth, and no more, whatever
-// lengths the bytes announce.
+// checkAllocation verifies that the parser's memory use is proportional to the size of input,
+// regardless of the lengths that input declares. In the worst case, an inline command has one
+// argument for every 2 bytes. Each argument needs a 24-byte slice header, and slice growth can
+// double the total.
 func checkAllocation(t *testing.T, input []byte) {
 	p := Parser{Limits: DefaultLimits()}
 	var args [][]byte

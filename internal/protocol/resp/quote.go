@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// Readable returns bytes as text for people. Text that could be misread is quoted, so that an
-// inline command and the shell of vega-client can read it back.
+// Readable formats b for display. If the text could be misread, it is quoted in a form that both
+// inline commands and the vega-client shell can parse.
 func Readable(b []byte) string {
 	if plain(b) {
 		return string(b)
@@ -17,8 +17,8 @@ func Readable(b []byte) string {
 	return Quote(b)
 }
 
-// plain reports whether b is printable text that does not look quoted. Line breaks and tabs inside text are
-// allowed, because values are often documents.
+// plain reports whether b is printable text that does not look quoted. Line breaks and tabs within
+// the text are allowed, because values are often documents.
 func plain(b []byte) bool {
 	if len(b) == 0 || !utf8.Valid(b) {
 		return false
@@ -33,7 +33,7 @@ func plain(b []byte) bool {
 	})
 }
 
-// OneLine is like Readable, but also quotes line breaks and tabs.
+// OneLine is like Readable, but also quotes text that contains line breaks or tabs.
 func OneLine[S string | []byte](text S) string {
 	b := []byte(text)
 	if plain(b) && !bytes.ContainsAny(b, "\n\t") {
@@ -42,8 +42,8 @@ func OneLine[S string | []byte](text S) string {
 	return Quote(b)
 }
 
-// Quote returns b in double quotes, with the escapes of inline commands. It keeps printable
-// characters.
+// Quote returns b in double quotes, using the escape sequences of inline commands. Printable
+// characters other than quotes and backslashes are not escaped.
 func Quote(b []byte) string {
 	var out strings.Builder
 	out.WriteByte('"')

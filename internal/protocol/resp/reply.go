@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// maxReply limits the length of a string (bytes) and of an aggregate (elements).
+// maxReply limits both the number of bytes in a string and the number of elements in an aggregate.
 const maxReply = 512 << 20
 
-// ErrMalformed means that bytes are not a reply in RESP2 or RESP3, or are cut short.
+// ErrMalformed means that the input is not a valid RESP2 or RESP3 reply, or is truncated.
 var ErrMalformed = errors.New("not a RESP reply")
 
-// Reply is one reply, as a client reads it. For an aggregate (array, map, set, push) it contains
-// only the length; the elements follow as separate replies.
+// Reply is a single reply as a client reads it. For an aggregate (an array, map, set or push), it
+// holds only the length, and the elements follow as separate replies.
 type Reply struct {
 	Kind byte   // the first byte: one of + - : $ * in RESP2, and also _ # , ( = ! % ~ > in RESP3
-	Bulk []byte // the text of all kinds but integers and aggregates; its memory is reused
+	Bulk []byte // the text, except for integers and aggregates; its memory is reused
 	N    int64  // an integer's value, a bulk string's length, or an aggregate's announced length
 	Null bool
 }
 
-// Following returns the number of replies that follow as elements: two for each pair of a map.
+// Following returns the number of element replies that follow r. Each pair in a map counts as two.
 func (r *Reply) Following() int {
 	switch r.Kind {
 	case '*', '~', '>':
@@ -39,7 +39,7 @@ func (r *Reply) hasBody() bool {
 	return !r.Null && (r.Kind == '$' || r.Kind == '=' || r.Kind == '!')
 }
 
-// parseLine parses the first line of a reply, with its CR LF. Bulk points into the line.
+// parseLine parses the first line of a reply, including its CR LF. The result's Bulk aliases line.
 func parseLine(line []byte) (Reply, error) {
 	if len(line) < 3 || line[len(line)-2] != '\r' {
 		return Reply{}, malformed(line)
@@ -70,9 +70,9 @@ func parseLine(line []byte) (Reply, error) {
 
 func malformed(line []byte) error { return fmt.Errorf("%w: %.60q", ErrMalformed, line) }
 
-// CutReply parses the reply at the front of b without allocating. Bulk points into b. The elements
-// of an aggregate are in rest, which is long enough for their number. ok is false if the reply is
-// malformed or cut short.
+// CutReply parses the reply at the start of b without allocating. r.Bulk aliases b. For an
+// aggregate, the elements are left in rest, which is guaranteed to be long enough to hold that many
+// minimal replies. ok is false if the reply is malformed or truncated.
 func CutReply(b []byte) (r Reply, rest []byte, ok bool) {
 	end := bytes.IndexByte(b, '\n') + 1
 	r, err := parseLine(b[:end])
@@ -94,8 +94,8 @@ func CutReply(b []byte) (r Reply, rest []byte, ok bool) {
 	return r, rest, true
 }
 
-// CutValue splits b after its first reply with all elements, however deeply they are nested. ok is
-// false if the reply is malformed or cut short.
+// CutValue splits b after its first reply, including all of that reply's nested elements. ok is
+// false if the reply is malformed or truncated.
 func CutValue(b []byte) (value, rest []byte, ok bool) {
 	rest = b
 	for left := 1; left > 0; left-- {
@@ -114,19 +114,19 @@ type ServerError string
 
 func (e ServerError) Error() string { return string(e) }
 
-// Class returns the first word of the reply.
+// Class returns the error code, which is the first word of the reply.
 func (e ServerError) Class() string {
 	class, _, _ := strings.Cut(string(e), " ")
 	return class
 }
 
-// ErrorClass returns the Class of the error reply in err's chain, or "" if there is none.
+// ErrorClass returns the Class of the ServerError in err's chain, or "" if there is none.
 func ErrorClass(err error) string {
 	reply, _ := errors.AsType[ServerError](err)
 	return reply.Class()
 }
 
-// Err returns the error if the reply is one, as a ServerError.
+// Err returns a ServerError if r is an error reply, and nil otherwise.
 func (r *Reply) Err() error {
 	if r.Kind == '-' || r.Kind == '!' {
 		return ServerError(r.Bulk)
@@ -134,7 +134,7 @@ func (r *Reply) Err() error {
 	return nil
 }
 
-// Describe returns the reply for messages.
+// Describe returns a short description of r for use in error messages.
 func (r *Reply) Describe() string {
 	if r.Kind == '*' || r.Kind == ':' {
 		return fmt.Sprintf("%c%d", r.Kind, r.N)

@@ -10,46 +10,47 @@ import (
 	"slices"
 )
 
-// ErrTooLarge means that replies exceed the budget of a [ReplyReader].
+// ErrTooLarge means that the replies exceed a [ReplyReader]'s budget.
 var ErrTooLarge = errors.New("the reply is too large")
 
-// elementBytes is what a reply counts against the budget beside its text, because an array of many
-// empty elements needs memory too.
+// elementBytes is the overhead that each reply is charged in addition to its text, because an array
+// of many empty elements uses memory too.
 const elementBytes = 32
 
-// ReplyReader reads the replies of a server. A string may have 512 MiB.
+// A ReplyReader reads a server's replies from a stream. Strings may be up to 512 MiB long.
 type ReplyReader struct {
 	r       *bufio.Reader
 	limited bool
-	budget  int64 // bytes that are still accepted, if limited
+	budget  int64 // remaining bytes, if limited is set
 }
 
-// NewReplyReader returns a reader of replies in RESP2 and RESP3.
+// NewReplyReader returns a ReplyReader that reads RESP2 and RESP3 replies from r.
 func NewReplyReader(r io.Reader) *ReplyReader {
 	return &ReplyReader{r: bufio.NewReaderSize(r, 64<<10)}
 }
 
-// SetBudget limits the memory of all further replies together, in bytes. A reply that announces
-// more fails with [ErrTooLarge] before it is read.
+// SetBudget limits the total memory of all subsequent replies, in bytes. A reply whose announced
+// size exceeds the remaining budget fails with [ErrTooLarge] before its body is read.
 func (rr *ReplyReader) SetBudget(bytes int64) {
 	rr.limited = true
 	rr.budget = bytes
 }
 
-// Await waits for the first byte of the next reply and does not consume it. So after a timeout of the
-// connection, the reader can still be used.
+// Await waits for the first byte of the next reply without consuming it. If the connection's
+// deadline expires during Await, the reader remains usable.
 func (rr *ReplyReader) Await() error {
 	_, err := rr.r.Peek(1)
 	return err
 }
 
-// Read reads one reply, and only the length of an aggregate.
+// Read reads one reply into out. For an aggregate, it reads only the length.
 func (rr *ReplyReader) Read(out *Reply) error {
 	_, err := rr.read(out, nil)
 	return err
 }
 
-// read is Read. If raw is not nil, it appends the reply's bytes to raw.
+// read implements Read. If raw is not nil, it also appends the reply's bytes to raw and returns the
+// result.
 func (rr *ReplyReader) read(out *Reply, raw []byte) ([]byte, error) {
 	line, err := rr.readLine()
 	if err == io.EOF {
@@ -86,8 +87,8 @@ func (rr *ReplyReader) read(out *Reply, raw []byte) ([]byte, error) {
 	return raw, err
 }
 
-// readLine reads the first line of a reply. That of a status can exceed the buffer: MONITOR puts all
-// arguments of a command there.
+// readLine reads the first line of a reply. A simple string may be longer than the buffer, because
+// MONITOR sends all of a command's arguments in one.
 func (rr *ReplyReader) readLine() ([]byte, error) {
 	line, err := rr.r.ReadSlice('\n')
 	if err != bufio.ErrBufferFull || line[0] != '+' {
@@ -105,7 +106,8 @@ func (rr *ReplyReader) readLine() ([]byte, error) {
 	return line, err
 }
 
-// ReadRaw reads one reply with all its elements, and returns the bytes as they came.
+// ReadRaw reads one reply, including all of its elements, and returns the bytes exactly as
+// received.
 func (rr *ReplyReader) ReadRaw() (raw []byte, err error) {
 	var r Reply
 	raw = []byte{}
@@ -118,8 +120,8 @@ func (rr *ReplyReader) ReadRaw() (raw []byte, err error) {
 	return raw, nil
 }
 
-// readBulk reads the bytes of a bulk string. The buffer grows with the bytes received, not with the
-// announced length.
+// readBulk reads the body of a bulk string. The buffer grows as bytes arrive, rather than being
+// allocated at the announced length.
 func (rr *ReplyReader) readBulk(out *Reply) error {
 	const piece = 1 << 20
 	for left := int(out.N); left > 0; {
@@ -138,7 +140,8 @@ func (rr *ReplyReader) readBulk(out *Reply) error {
 	return err
 }
 
-// Skip reads one reply with all its elements. It returns the first error reply among them.
+// Skip reads and discards one reply, including all of its elements. It returns the first error
+// reply among them, if any.
 func (rr *ReplyReader) Skip() (err error) {
 	var r Reply
 	for left := 1; left > 0; left-- {
@@ -153,14 +156,14 @@ func (rr *ReplyReader) Skip() (err error) {
 	return err
 }
 
-// Value is a whole reply.
+// Value is a complete reply, including its elements.
 type Value struct {
 	Reply
-	Elements []Value // of an aggregate; names and values of a map alternate
+	Elements []Value // for an aggregate; a map's names and values alternate
 }
 
-// Field returns the value with a name in a map, or in an array of alternating names and values. It returns
-// the zero Value if the name is absent.
+// Field looks up name in a map, or in an array of alternating names and values. It returns the zero
+// Value if name is absent.
 func (v Value) Field(name string) Value {
 	for i := 1; i < len(v.Elements); i += 2 {
 		if string(v.Elements[i-1].Bulk) == name {
@@ -170,10 +173,11 @@ func (v Value) Field(name string) Value {
 	return Value{}
 }
 
-// maxDepth is the depth of nested arrays that ReadValue accepts. COMMAND and XINFO have the deepest replies.
+// maxDepth is the maximum nesting depth that ReadValue accepts. COMMAND and XINFO have the most
+// deeply nested replies.
 const maxDepth = 16
 
-// ReadValue reads one reply with all its elements.
+// ReadValue reads one reply, including all of its elements.
 func (rr *ReplyReader) ReadValue() (Value, error) { return rr.value(maxDepth) }
 
 func (rr *ReplyReader) value(depth int) (v Value, err error) {
@@ -193,7 +197,8 @@ func (rr *ReplyReader) value(depth int) (v Value, err error) {
 	return v, nil
 }
 
-// ParseValue decodes a whole reply. An error reply is also returned as a ServerError.
+// ParseValue decodes a complete reply. If it is an error reply, ParseValue returns both the Value
+// and a ServerError.
 func ParseValue(reply []byte) (Value, error) {
 	v, err := NewReplyReader(bytes.NewReader(reply)).ReadValue()
 	return v, cmp.Or(err, v.Err())

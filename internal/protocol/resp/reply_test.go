@@ -65,7 +65,7 @@ func FuzzReply_StreamAndSliceAgree(f *testing.F) {
 		f.Add([]byte(reply))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		data = data[:min(len(data), 64<<10)] // the reader's longest line
+		data = data[:min(len(data), 64<<10)] // the longest line that ReplyReader accepts
 		value, _, ok := CutValue(data)
 		raw, err := NewReplyReader(bytes.NewReader(data)).ReadRaw()
 		if ok != (err == nil) || !bytes.Equal(value, raw) {

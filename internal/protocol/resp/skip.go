@@ -2,19 +2,22 @@ package resp
 
 import "math"
 
-// Skipper passes over one command without storing it, so a command of any size can be refused and the connection
-// still be used. The zero value is at the start of an array of bulk strings.
+// A Skipper discards one command without buffering it, so that a server can reject a command of any
+// size and continue to use the connection. The zero value expects the start of an array of bulk
+// strings.
 type Skipper struct {
 	started bool
-	args    int64 // whose header has not arrived yet
-	bytes   int64 // of the current argument and its CR LF
+	args    int64 // number of arguments whose header has not arrived yet
+	bytes   int64 // bytes left in the current argument, including its CR LF
 }
 
-// NewSkipper returns a Skipper for a command for which Next has returned n and an error of NeedsLogin.
+// NewSkipper returns a Skipper for a command that Parser.Next rejected with an error for which
+// NeedsLogin is true. n is the size that Next returned.
 func NewSkipper(n int) *Skipper { return &Skipper{started: n > 0, bytes: int64(n)} }
 
-// Skip returns how many bytes at the start of buf belong to the command, and whether they complete it. The next
-// call gets the bytes after them. An error is an *Error, which the caller sends before it closes the connection.
+// Skip returns the number of bytes at the start of buf that belong to the command, and whether the
+// command is now complete. The next call must be passed the bytes that follow them. Any error is an
+// *Error, which the caller should send before closing the connection.
 func (s *Skipper) Skip(buf []byte) (n int, done bool, err error) {
 	for {
 		payload := min(s.bytes, int64(len(buf)-n))

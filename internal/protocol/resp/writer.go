@@ -5,16 +5,16 @@ import (
 	"strconv"
 )
 
-// Writer appends replies to Buf in the protocol version Proto, 2 or 3. A caller can undo a
-// partial reply: keep len(w.Buf) and pass it to Truncate. For a type that RESP2 does not have, Writer writes
-// the same replacement as Redis.
+// A Writer appends replies to Buf using protocol version Proto, which is 2 or 3. For types that do
+// not exist in RESP2, it writes the same substitute as Redis. To undo a partial reply, save
+// len(w.Buf) beforehand and pass it to Truncate.
 type Writer struct {
 	Buf   []byte
 	Proto int
-	limit *Limit // see BeginLimit; nil: none
+	limit *Limit // set by BeginLimit; nil if there is no limit
 }
 
-// OK writes the reply of a command without a result.
+// OK writes +OK, the reply for a command that has no result.
 func (w *Writer) OK() { w.put("+OK\r\n") }
 
 // Simple writes a simple string. s must not contain CR or LF.
@@ -27,7 +27,7 @@ func (w *Writer) Simple(s string) {
 // Int writes an integer.
 func (w *Writer) Int(v int64) { w.header(':', v) }
 
-// Count writes a length or a number of things as an integer.
+// Count writes a length or count as an integer.
 func (w *Writer) Count(n int) { w.header(':', int64(n)) }
 
 // Bulk writes a binary-safe string.
@@ -48,7 +48,7 @@ func (w *Writer) Bulk(b []byte) {
 	w.Buf = append(append(buf, b...), '\r', '\n')
 }
 
-// BulkString is Bulk for a string.
+// BulkString is like Bulk, but takes a string.
 func (w *Writer) BulkString(s string) {
 	if w.lacks(len(s)) && w.skips(headerSize(int64(len(s)))+len(s)+2) {
 		return
@@ -58,13 +58,13 @@ func (w *Writer) BulkString(s string) {
 	w.crlf()
 }
 
-// BulkInt writes an integer as a string.
+// BulkInt writes an integer as a bulk string.
 func (w *Writer) BulkInt(v int64) {
 	var digits [20]byte
 	w.Bulk(strconv.AppendInt(digits[:0], v, 10))
 }
 
-// Null writes a null string: there is no value.
+// Null writes a null string, which indicates a missing value.
 func (w *Writer) Null() {
 	if w.Proto >= 3 {
 		w.put("_\r\n")
@@ -82,10 +82,11 @@ func (w *Writer) NullArray() {
 	w.put("*-1\r\n")
 }
 
-// Array begins an array; n values follow.
+// Array writes an array header. The caller must then write n values.
 func (w *Writer) Array(n int) { w.header('*', int64(n)) }
 
-// Map begins a map; n pairs of values follow. RESP2: an array of 2n.
+// Map writes a map header. The caller must then write n pairs of values. In RESP2, a map is an
+// array of 2n values.
 func (w *Writer) Map(n int) {
 	if w.Proto >= 3 {
 		w.header('%', int64(n))
@@ -94,10 +95,11 @@ func (w *Writer) Map(n int) {
 	w.header('*', 2*int64(n))
 }
 
-// Set begins a set; n values follow. RESP2: an array.
+// Set writes a set header. The caller must then write n values. In RESP2, a set is an array.
 func (w *Writer) Set(n int) { w.aggregate('~', n) }
 
-// Push begins a message that is not a reply to a request; n values follow. RESP2: an array.
+// Push writes the header of a push message, which is not a reply to any request. The caller must
+// then write n values. In RESP2, a push is an array.
 func (w *Writer) Push(n int) { w.aggregate('>', n) }
 
 func (w *Writer) aggregate(kind byte, n int) {
@@ -107,7 +109,7 @@ func (w *Writer) aggregate(kind byte, n int) {
 	w.header(kind, int64(n))
 }
 
-// Bool writes a boolean. RESP2: 1 or 0.
+// Bool writes a boolean. In RESP2, it writes the integer 1 or 0.
 func (w *Writer) Bool(v bool) {
 	switch {
 	case w.Proto >= 3 && v:
@@ -121,14 +123,14 @@ func (w *Writer) Bool(v bool) {
 	}
 }
 
-// Double writes a floating-point number with the fewest digits that identify it. RESP2: the same digits as
-// a string.
+// Double writes a floating-point number, formatted by AppendDouble. In RESP2, it writes the same
+// text as a bulk string.
 func (w *Writer) Double(v float64) {
 	var scratch [32]byte
 	w.DoubleText(AppendDouble(scratch[:0], v))
 }
 
-// DoubleText is Double for a number that is already a text.
+// DoubleText is like Double, for a number that is already formatted.
 func (w *Writer) DoubleText(digits []byte) {
 	if w.Proto < 3 {
 		w.Bulk(digits)
@@ -142,8 +144,9 @@ func (w *Writer) DoubleText(digits []byte) {
 	w.crlf()
 }
 
-// AppendDouble appends v as Redis writes it: whole numbers up to 2^62 in full, others with few
-// digits that identify them, as in "1.5", "1e-7" and "1e+20".
+// AppendDouble appends v in the same format as Redis. Whole numbers below 2^62 are written in full.
+// Other numbers use a short sequence of digits that identifies them, as in "1.5", "1e-7" and
+// "1e+20".
 func AppendDouble(dst []byte, v float64) []byte {
 	switch {
 	case math.IsInf(v, 1):
@@ -165,7 +168,7 @@ func AppendDouble(dst []byte, v float64) []byte {
 	if v == 0 {
 		return append(dst, '0')
 	}
-	const zeros = "00000000" // a number that needs more is written with an exponent
+	const zeros = "00000000" // a number that needs more zeros is written with an exponent
 	scratch, n, last := digitsOf(v)
 	digits := scratch[:n]
 	exp := last + n - 1
@@ -195,8 +198,8 @@ func appendScientific(dst, digits []byte, exp int) []byte {
 	return strconv.AppendInt(dst, int64(exp), 10)
 }
 
-// BigNumber writes an integer of any size, given as its decimal digits. RESP2:
-// a string.
+// BigNumber writes an integer of any size, given as decimal digits. In RESP2, it writes a bulk
+// string.
 func (w *Writer) BigNumber(digits string) {
 	if w.Proto < 3 {
 		w.BulkString(digits)
@@ -207,8 +210,8 @@ func (w *Writer) BigNumber(digits string) {
 	w.crlf()
 }
 
-// Verbatim writes a text with its format: three letters, such as "txt" or "mkd" (Markdown). RESP2: a
-// string.
+// Verbatim writes a verbatim string. format is a three-letter code such as "txt" or "mkd"
+// (Markdown). In RESP2, it writes only the text, as a bulk string.
 func (w *Writer) Verbatim(format, text string) {
 	if w.Proto < 3 {
 		w.BulkString(text)
@@ -221,8 +224,8 @@ func (w *Writer) Verbatim(format, text string) {
 	w.crlf()
 }
 
-// Error writes an error. It replaces CR and LF in the text by spaces. The text may quote input from a
-// client, which could otherwise forge another reply.
+// Error writes an error reply, replacing CR and LF with spaces. The message may quote client input,
+// which could otherwise be used to forge another reply.
 func (w *Writer) Error(e *Error) {
 	w.put("-")
 	w.errorText(e.Code)
@@ -231,12 +234,12 @@ func (w *Writer) Error(e *Error) {
 	w.crlf()
 }
 
-// Errorf writes an error with a formatted text.
+// Errorf writes an error reply with the given code and a formatted message.
 func (w *Writer) Errorf(code, format string, args ...any) {
 	w.Error(Errorf(code, format, args...))
 }
 
-// Errf writes an error with the general code ERR and a formatted text.
+// Errf writes an error reply with the generic code ERR and a formatted message.
 func (w *Writer) Errf(format string, args ...any) { w.Error(Errf(format, args...)) }
 
 func (w *Writer) errorText(s string) {
@@ -249,10 +252,10 @@ func (w *Writer) errorText(s string) {
 	}
 }
 
-// Raw appends bytes that are already encoded, such as the reply of another node.
+// Raw appends bytes that are already encoded, such as another node's reply.
 func (w *Writer) Raw(encoded []byte) { w.Buf = append(w.Buf, encoded...) }
 
-// Truncate removes everything that was written since Buf had this length.
+// Truncate discards all but the first length bytes of Buf.
 func (w *Writer) Truncate(length int) { w.Buf = w.Buf[:length] }
 
 func (w *Writer) put(s string) { w.Buf = append(w.Buf, s...) }
@@ -278,7 +281,7 @@ func (w *Writer) header(kind byte, v int64) {
 	w.crlf()
 }
 
-// AppendCommand appends a command as a client sends it.
+// AppendCommand appends a command in the form that a client sends, an array of bulk strings.
 func AppendCommand[T string | []byte](dst []byte, args []T) []byte {
 	w := Writer{Buf: dst}
 	w.Array(len(args))

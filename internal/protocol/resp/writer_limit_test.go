@@ -14,6 +14,7 @@ func writeSample(w *Writer, values int) {
 	}
 }
 
+// testAccount is a fake memory account that grants bytes up to a fixed total.
 type testAccount struct{ held, most int }
 
 func (a *testAccount) Take(n int) bool {
@@ -26,6 +27,8 @@ func (a *testAccount) Take(n int) bool {
 
 func (a *testAccount) Give(n int) { a.held -= n }
 
+// A reply that is exactly as large as the limit is kept. With any smaller limit, the reply is
+// discarded, but its full size is still reported and the buffer stays close to the limit.
 func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 	for proto := 2; proto <= 3; proto++ {
 		plain := Writer{Proto: proto}

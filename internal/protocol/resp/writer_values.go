@@ -2,7 +2,7 @@ package resp
 
 import "fmt"
 
-// Set is a value for List and Pairs: a set of strings.
+// Set is a set of strings, for use as an argument to List or Pairs.
 type Set []string
 
 // Strings writes an array of strings.
@@ -13,7 +13,8 @@ func (w *Writer) Strings(list []string) {
 	}
 }
 
-// List writes an array of values of different types. It allocates, so it is not for hot paths.
+// List writes an array of values of mixed types. It allocates, so it should not be used on hot
+// paths. Go types are encoded as follows:
 //
 //	string, []byte          a bulk string
 //	int, int64, uint64      an integer
@@ -21,15 +22,15 @@ func (w *Writer) Strings(list []string) {
 //	[]string                an array of strings
 //	Set                     a set of strings
 //	nil                     null
-//	func()                  the one value that the function writes, such as a nested array
-//	any other               its text by fmt.Sprint, as a bulk string
+//	func()                  the single value that the function writes, such as a nested array
+//	any other type          the result of fmt.Sprint, as a bulk string
 func (w *Writer) List(values ...any) {
 	w.Array(len(values))
 	w.values(values)
 }
 
-// Pairs writes a map. Its arguments are alternating names and values, with the types of List.
-// Example: w.Pairs("name", "jobs", "length", 3).
+// Pairs writes a map. Its arguments are alternating names and values, of the types that List
+// accepts. For example: w.Pairs("name", "jobs", "length", 3).
 func (w *Writer) Pairs(namesAndValues ...any) {
 	w.Map(len(namesAndValues) / 2)
 	w.values(namesAndValues)
@@ -67,7 +68,7 @@ func (w *Writer) values(values []any) {
 	}
 }
 
-// Args converts strings to the arguments of a command.
+// Args converts strings to command arguments.
 func Args(words ...string) [][]byte {
 	args := make([][]byte, len(words))
 	for i, word := range words {
@@ -76,7 +77,7 @@ func Args(words ...string) [][]byte {
 	return args
 }
 
-// Words converts the arguments of a command to strings.
+// Words converts command arguments to strings.
 func Words(args [][]byte) []string {
 	words := make([]string, len(args))
 	for i, arg := range args {

@@ -2,8 +2,8 @@ package stats
 
 import "time"
 
-// Cluster describes the cluster as this node knows it. `vega-client cluster status` asks all nodes and is
-// more complete.
+// Cluster is this node's view of the cluster. The command `vega-client cluster status` gives a more
+// complete picture, because it queries every node.
 type Cluster struct {
 	Member      bool      `json:"member" metric:"cluster_member" help:"1 while this node is a member of its cluster."`
 	Epoch       uint64    `json:"epoch" metric:"cluster_epoch" help:"Version of the topology that this node knows."`
@@ -11,13 +11,13 @@ type Cluster struct {
 	MinReplicas int       `json:"min_replicas" metric:"cluster_min_replicas" help:"Voters that a partition needs in order to take writes."`
 	BrokenLinks int       `json:"broken_links" metric:"cluster_broken_links" help:"Nodes that this node cannot reach, although other nodes can."`
 	MovesPaused bool      `json:"moves_paused" metric:"cluster_moves_paused" help:"1 while moves of partitions are paused."`
-	MetaLeader  string    `json:"meta_leader"` // node id; "": no known leader
+	MetaLeader  string    `json:"meta_leader"` // node ID, or "" if no leader is known
 	MetaTerm    uint64    `json:"meta_term" metric:"cluster_meta_term" help:"Term of the meta group."`
 	MetaContact time.Time `json:"meta_contact" metric:"cluster_meta_contact_timestamp_seconds" help:"Time of the last message from the leader of the meta group; 0: none since the start."`
 
-	Clustered       bool   `json:"-"` // the node has a peer address
-	Detached        string `json:"-"` // why clients should not be sent here; "": they may
-	HearsMetaLeader bool   `json:"-"` // MetaContact is at most a few seconds ago
+	Clustered       bool   `json:"-"` // whether the node has a peer address
+	Detached        string `json:"-"` // why clients should avoid this node, or "" if it is usable
+	HearsMetaLeader bool   `json:"-"` // whether MetaContact is within the last few seconds
 
 	Members    []Member   `json:"members"`
 	Moves      []Move     `json:"moves"`
@@ -32,7 +32,8 @@ type Cluster struct {
 	Transactions Transactions `json:"transactions"`
 }
 
-// Transactions holds this node's statistics of transactions across partitions. It names no keys.
+// Transactions holds this node's statistics about cross-partition transactions. It does not contain
+// any key names.
 type Transactions struct {
 	Totals          TransactionCounts `json:"totals"`
 	LeadersTogether bool              `json:"leaders_together" metric:"cluster_leaders_together" help:"1 while the leaders are kept on the coordinator's node."`
@@ -41,11 +42,11 @@ type Transactions struct {
 	CrossPartition  map[string]uint64 `json:"crossings" metric:"transaction_recent_writes request" help:"Writes across partitions in the last minute, for at most 10 commands and scripts; an estimate."`
 }
 
-// Member is a node of the cluster.
+// Member describes one node in the cluster.
 type Member struct {
 	ID        string    `json:"id"`
 	Name      string    `json:"name"`           // unique among the members
-	Self      bool      `json:"self,omitempty"` // it is the node that answers this request
+	Self      bool      `json:"self,omitempty"` // set for the node that reports these statistics
 	Addr      string    `json:"addr"`
 	PeerAddr  string    `json:"peer_addr"`
 	AdminAddr string    `json:"admin_addr,omitempty"`
@@ -53,15 +54,15 @@ type Member struct {
 	Version   string    `json:"version"`
 	State     string    `json:"state"`          // one of MemberStates
 	Meta      string    `json:"meta,omitempty"` // role in the meta group: voter or learner
-	Leads     int       `json:"leads"`          // number of partitions
-	Replicas  int       `json:"replicas"`       // number of partitions, including those that it leads
-	LastHeard time.Time `json:"last_heard"`     // zero: never since the start of the answering node
+	Leads     int       `json:"leads"`          // number of partitions that it leads
+	Replicas  int       `json:"replicas"`       // number of replicas, including leaders
+	LastHeard time.Time `json:"last_heard"`     // zero if not heard from since this node started
 }
 
 // MemberStates returns the possible states of a member.
 func MemberStates() []string { return []string{"active", "joining", "draining", "down", "removed"} }
 
-// CountMembers returns the number of members in a state.
+// CountMembers returns the number of members that are in the given state.
 func (c *Cluster) CountMembers(state string) (n int) {
 	for _, m := range c.Members {
 		if m.State == state {
@@ -71,7 +72,8 @@ func (c *Cluster) CountMembers(state string) (n int) {
 	return n
 }
 
-// NameOf returns the name of the member with an id, or else the id. c may be nil.
+// NameOf returns the name of the member with the given ID. If there is no such member, or c is nil,
+// it returns the ID itself.
 func (c *Cluster) NameOf(id string) string {
 	if c != nil {
 		for _, m := range c.Members {
@@ -83,13 +85,14 @@ func (c *Cluster) NameOf(id string) string {
 	return id
 }
 
-// Move is a partition that is being moved from one node to another.
+// Move describes a partition replica that is being moved from one node to another.
 type Move struct {
 	Partition int    `json:"partition"`
 	From      string `json:"from,omitempty"`
 	To        string `json:"to,omitempty"`
 	Step      string `json:"step"` // one of MoveSteps
-	// Progress of the snapshot that this node sends for the move.
+	// SentBytes and TotalBytes track the progress of the snapshot that this node is sending for the
+	// move.
 	SentBytes  int64 `json:"sent_bytes,omitempty"`
 	TotalBytes int64 `json:"total_bytes,omitempty"`
 }
@@ -97,7 +100,8 @@ type Move struct {
 // MoveSteps returns the steps of a move in order.
 func MoveSteps() []string { return []string{"adding", "copying", "removing"} }
 
-// Partitions counts the cluster's partitions, and those with a problem.
+// Partitions holds the number of partitions in the cluster, and the number that are affected by
+// each kind of problem.
 type Partitions struct {
 	Total           int `json:"total" metric:"cluster_partitions" help:"Partitions of the cluster."`
 	WithoutLeader   int `json:"without_leader" metric:"cluster_partitions_without_leader" help:"Partitions without a known leader."`
@@ -106,8 +110,8 @@ type Partitions struct {
 	Differing       int `json:"differing" metric:"cluster_partitions_differing" help:"Partitions whose replicas were found to hold different data. vega-client cluster status names them."`
 }
 
-// Raft holds statistics of all Raft groups on this node, including the meta group, and of the worker that
-// runs them.
+// Raft holds statistics for all Raft groups on this node, including the meta group, and for the
+// worker goroutine that drives them.
 type Raft struct {
 	Leaders    int `json:"leaders" metric:"raft_groups role=leader" help:"Replicas here by role, that of the meta group included."`
 	Followers  int `json:"followers" metric:"raft_groups role=follower"`
@@ -146,7 +150,8 @@ type Raft struct {
 	WorkerSkippedTicks uint64  `json:"worker_skipped_ticks_total" metric:"raft_worker_skipped_ticks_total" help:"Missed ticks of 50 ms, because the worker stood still."`
 }
 
-// Reads counts reads in a cluster. They need permission through ReadIndex or a lease.
+// Reads holds read statistics for a node in a cluster, where a replica may have to confirm that it
+// is up to date, through ReadIndex or a lease, before it serves a read.
 type Reads struct {
 	ByLevel    map[string]uint64 `json:"by_level_total" metric:"reads_total level" help:"Reads in a cluster, by requested consistency level."`
 	LeaseHits  uint64            `json:"lease_hits_total"`
@@ -155,7 +160,8 @@ type Reads struct {
 	Withdrawn  uint64            `json:"withdrawn_total" metric:"reads_withdrawn_total" help:"Reads that were discarded because the replica was replaced or removed while they ran."`
 }
 
-// Transfers counts snapshots between nodes.
+// Transfers holds statistics about snapshot transfers between nodes, and about replicas that were
+// removed, are corrupt or have halted.
 type Transfers struct {
 	Sent           uint64 `json:"sent_total" metric:"raft_snapshots_total direction=sent result=ok" help:"Snapshots exchanged with other nodes."`
 	SendFailed     uint64 `json:"send_failed_total" metric:"raft_snapshots_total direction=sent result=failed"`
@@ -173,12 +179,12 @@ type Transfers struct {
 	SendingPending int64  `json:"sending_pending_bytes" metric:"raft_snapshots_sending_pending_bytes" help:"Bytes still to send of the snapshots in progress."`
 }
 
-// Peer is the connection with another node.
+// Peer holds statistics for the connection to another node.
 type Peer struct {
 	ID             string    `json:"id" label:"peer"`
 	Addr           string    `json:"addr"`
 	Connected      bool      `json:"connected" metric:"peer_connected" help:"1 if this node is connected to the node. Above 12 nodes, only some are."`
-	Incoming       bool      `json:"incoming"` // the peer can send to this node
+	Incoming       bool      `json:"incoming"` // whether the peer can send to this node
 	LastHeard      time.Time `json:"last_heard" metric:"peer_last_heard_timestamp_seconds" help:"Time of the last message from the node; 0: none since the start."`
 	QueueBytes     int       `json:"queue_bytes" metric:"peer_queue_bytes" help:"Frames that wait to be sent to the node."`
 	SentFrames     uint64    `json:"sent_frames_total" metric:"peer_sent_frames_total" help:"Frames sent to the node; a frame holds the messages of all groups."`

@@ -5,20 +5,22 @@ import (
 	"time"
 )
 
-// State says whether the node can serve clients.
+// State reports whether the node is ready to serve clients and, during startup, how much of its
+// data has been loaded.
 type State struct {
 	Ready    bool   `json:"ready" metric:"ready" help:"1 when data can be served."`
 	Stopping bool   `json:"stopping"`
 	Joining  bool   `json:"joining,omitempty"` // waiting to join a cluster
-	Reason   string `json:"reason,omitempty"`  // why a node with all its data is not ready
-	What     string `json:"what,omitempty"`    // what is being loaded: "snapshots", "log"
-	Done     int64  `json:"done,omitempty"`    // part of Total that is done; What defines the unit
+	Reason   string `json:"reason,omitempty"`  // why the node is not ready although its data is loaded
+	What     string `json:"what,omitempty"`    // what is being loaded: "snapshots" or "log"
+	Done     int64  `json:"done,omitempty"`    // progress toward Total, in a unit that depends on What
 	Total    int64  `json:"total,omitempty"`
 }
 
-// Percent returns how much of What is loaded, or 0 if its size is unknown.
+// Percent returns the progress of the current loading phase as a percentage, or 0 if the total size
+// is unknown.
 func (s State) Percent() float64 {
-	if s.Ready || s.Reason != "" { // everything is loaded
+	if s.Ready || s.Reason != "" { // loading has finished
 		return 100
 	}
 	if s.Total <= 0 {
@@ -27,34 +29,37 @@ func (s State) Percent() float64 {
 	return 100 * float64(min(s.Done, s.Total)) / float64(s.Total)
 }
 
-// Facts is everything that is known about a running server at one moment. Counters start with the process.
+// Facts holds all statistics of a running server at one point in time. Counters start from zero
+// when the process starts.
 type Facts struct {
 	State     State         `json:"state"`
 	Node      Node          `json:"node"`
 	Memory    Memory        `json:"memory"`
 	Log       Log           `json:"log"`
 	Snapshot  Snapshot      `json:"snapshot"`
-	Archive   *Archive      `json:"archive,omitempty"` // nil: the cluster has none
-	ChangeLog *ChangeLog    `json:"history,omitempty"` // nil: the node records none, or is not ready
+	Archive   *Archive      `json:"archive,omitempty"` // nil if the cluster has no archive
+	ChangeLog *ChangeLog    `json:"history,omitempty"` // nil if disabled or if the node is not ready
 	Server    Server        `json:"server"`
-	Cluster   *Cluster      `json:"cluster,omitempty"` // nil: the node has no peer address
-	Commands  []Command     `json:"commands"`          // only commands that were called
+	Cluster   *Cluster      `json:"cluster,omitempty"` // nil if the node has no peer address
+	Commands  []Command     `json:"commands"`          // only commands that have been called
 	Indexes   []SearchIndex `json:"indexes,omitempty"`
 
-	RefusesWrites map[string]string `json:"refuses_writes,omitempty"` // see wire.NodeStatus
+	RefusesWrites map[string]string `json:"refuses_writes,omitempty"` // see wire.NodeStatus.RejectsWrites
 }
 
 // Node describes the node and its data.
 type Node struct {
-	Version          string           `json:"version"`
-	Name             string           `json:"name"` // the setting, or the host name; other members may have it too
+	Version string `json:"version"`
+	// Name is the configured node name, or the host name by default. It is not necessarily unique
+	// in the cluster.
+	Name             string           `json:"name"`
 	NodeID           string           `json:"node_id"`
 	ClusterID        string           `json:"cluster_id"`
 	Addr             string           `json:"addr"`
 	StartedAt        time.Time        `json:"started_at"`
 	Durability       string           `json:"durability"` // always, everysec, never or in-memory
-	Led              int              `json:"-"`          // partitions that the node leads
-	Replicated       int              `json:"-"`          // partitions of which it has a replica
+	Led              int              `json:"-"`          // number of partitions that it leads
+	Replicated       int              `json:"-"`          // number of partitions with a replica here
 	Partitions       int              `json:"partitions" metric:"partitions" help:"Partitions of the node."`
 	Keys             int64            `json:"keys" metric:"keys" help:"Keys, including expired ones that are not deleted yet."`
 	Types            map[string]int64 `json:"types,omitempty" metric:"keys_by_type type" help:"Keys by type, including expired ones that are not deleted yet."`
@@ -78,7 +83,7 @@ type Archive struct {
 	Gaps          uint64  `json:"gaps_total" metric:"archive_gaps_total" help:"Times that this node lacked the next records for the archive, or found that it had lost objects."`
 }
 
-// Memory is the memory usage of the data.
+// Memory describes how much memory the node's data uses.
 type Memory struct {
 	UsedBytes      int64  `json:"used_bytes" metric:"memory_used_bytes" help:"Memory used by data."`
 	LimitBytes     int64  `json:"limit_bytes" metric:"memory_limit_bytes" help:"Maximum memory for data: memory-limit, or less if the memory budget has no room for it; 0: no limit."`
@@ -86,24 +91,28 @@ type Memory struct {
 	PlainBytes     int64  `json:"plain_bytes" metric:"memory_plain_bytes" help:"Memory that the data would use without compression."`
 	Decompressions int64  `json:"decompressions_total" metric:"memory_decompressions_total" help:"Values and elements decompressed."`
 
-	// The node's input for Resident: see store.Memory.
+	// The remaining fields are the node's inputs for computing Resident. See store.Memory for their
+	// meaning.
 	AllocatedBytes int64 `json:"-"`
 	TableBytes     int64 `json:"-"`
 	IndexBytes     int64 `json:"-"`
 }
 
-// Resident divides the physical memory of a process into parts, in bytes.
+// Resident breaks down the process's physical memory by use. All values are in bytes.
 type Resident struct {
-	Data     int64 `json:"data" metric:"memory_resident_bytes part=data" help:"Physical memory of the process, by what it is used for."`
-	Retained int64 `json:"retained" metric:"memory_resident_bytes part=retained"` // for views and splits, or not freed yet
-	Free     int64 `json:"free" metric:"memory_resident_bytes part=free"`         // within the tables
-	Indexes  int64 `json:"indexes" metric:"memory_resident_bytes part=indexes"`
-	Buffers  int64 `json:"buffers" metric:"memory_resident_bytes part=buffers"`
-	Runtime  int64 `json:"runtime" metric:"memory_resident_bytes part=runtime"` // the rest of Go's memory
-	Code     int64 `json:"code" metric:"memory_resident_bytes part=code"`
+	Data int64 `json:"data" metric:"memory_resident_bytes part=data" help:"Physical memory of the process, by what it is used for."`
+	// Retained is memory that is held for views and splits, or that has not been freed yet.
+	Retained int64 `json:"retained" metric:"memory_resident_bytes part=retained"`
+	// Free is unused space within the tables.
+	Free    int64 `json:"free" metric:"memory_resident_bytes part=free"`
+	Indexes int64 `json:"indexes" metric:"memory_resident_bytes part=indexes"`
+	Buffers int64 `json:"buffers" metric:"memory_resident_bytes part=buffers"`
+	// Runtime is the remainder of the memory that the Go runtime manages.
+	Runtime int64 `json:"runtime" metric:"memory_resident_bytes part=runtime"`
+	Code    int64 `json:"code" metric:"memory_resident_bytes part=code"`
 }
 
-// Log is the state of the log. All fields are zero if there is none.
+// Log holds statistics for the write-ahead log. All fields are zero if the node runs without a log.
 type Log struct {
 	Segments          int       `json:"segments" metric:"log_segments" help:"Files of the log."`
 	DiskBytes         int64     `json:"disk_bytes" metric:"log_disk_bytes" help:"Disk space of the log's files."`
@@ -121,21 +130,23 @@ type Log struct {
 	Fsync             Histogram `json:"fsync" metric:"log_fsync_duration_seconds" help:"Time of each fsync of the log, with the write before it."`
 }
 
-// Snapshot is the state of the rounds of snapshots.
+// Snapshot holds statistics about snapshot rounds, in which the node writes snapshots of its
+// partitions to disk.
 type Snapshot struct {
 	Running             bool      `json:"running" metric:"snapshot_running" help:"1 while snapshots are being taken."`
 	Progress            float64   `json:"progress" metric:"snapshot_progress_ratio" help:"Progress of the running round of snapshots, 0 to 1."`
 	LastOK              time.Time `json:"last_ok" metric:"snapshot_last_success_timestamp_seconds" help:"Time of the last successful round of snapshots; 0: none since the start."`
 	LastDurationSeconds float64   `json:"last_duration_seconds" metric:"snapshot_last_duration_seconds" help:"Duration of the last round of snapshots."`
 	LastBytes           int64     `json:"last_bytes" metric:"snapshot_last_size_bytes" help:"Size of the last round of snapshots."`
-	Erasing             bool      `json:"erasing,omitempty"`      // BGREWRITEAOF runs or waits
-	EraseFailed         bool      `json:"erase_failed,omitempty"` // the last one has not removed everything
+	Erasing             bool      `json:"erasing,omitempty"`      // BGREWRITEAOF is running or scheduled
+	EraseFailed         bool      `json:"erase_failed,omitempty"` // the last BGREWRITEAOF was incomplete
 	LastError           string    `json:"last_error,omitempty"`
 	Written             uint64    `json:"written_total" metric:"snapshots_total result=ok" help:"Rounds of snapshots that ended, by result."`
 	Failed              uint64    `json:"failed_total" metric:"snapshots_total result=failed"`
 }
 
-// ChangeLog is the state of the change log on this node, for undo and the change feed.
+// ChangeLog holds statistics for this node's change log, which records past writes for undo and the
+// change feed.
 type ChangeLog struct {
 	DiskBytes           int64     `json:"disk_bytes" metric:"history_disk_bytes" help:"Disk space of the change log's records and old snapshots."`
 	LimitBytes          int64     `json:"limit_bytes" metric:"history_limit_bytes" help:"Disk space that history-disk-percent allows now. The last minute and a running undo may have more."`
@@ -145,7 +156,7 @@ type ChangeLog struct {
 	Gaps                uint64    `json:"gaps_total" metric:"history_gaps_total" help:"Times that records of the change log could not be stored or read."`
 }
 
-// Server holds statistics of the client port.
+// Server holds statistics about client connections and the requests that they send.
 type Server struct {
 	Connections    map[string]int64  `json:"connections" metric:"connections protocol" help:"Open connections by protocol."`
 	Accepted       uint64            `json:"accepted_total" metric:"connections_accepted_total" help:"Connections accepted."`
@@ -167,28 +178,32 @@ type Server struct {
 	Resident       Resident          `json:"resident_bytes"`
 	BudgetBytes    int64             `json:"budget_bytes" metric:"memory_budget_bytes" help:"Memory that the process may use; 0 in an embedded node without a budget."`
 	FootprintBytes int64             `json:"footprint_bytes" metric:"memory_footprint_bytes" help:"Part of the memory budget that is in use or reserved."`
-	// CertificateExpiry has an entry for each port with TLS: "data", "peer".
+	// CertificateExpiry contains one entry for each port that uses TLS. The keys are "data" and
+	// "peer".
 	CertificateExpiry map[string]time.Time `json:"certificate_expiry" metric:"tls_certificate_expiry_timestamp_seconds port" help:"Expiry time of the TLS certificate in use, by port."`
 }
 
-// Command holds the statistics of a command, for both protocols together.
+// Command holds the statistics for one command, combining calls over RESP and the native protocol.
 type Command struct {
-	Name    string    `json:"name" label:"command"`
-	Errors  uint64    `json:"errors_total" metric:"command_errors_total" help:"Calls answered with an error, by command."`
-	Calls   uint64    `json:"-"`
-	Untimed uint64    `json:"-"` // calls inside scripts and transactions; they are in the first bucket of Latency
+	Name   string `json:"name" label:"command"`
+	Errors uint64 `json:"errors_total" metric:"command_errors_total" help:"Calls answered with an error, by command."`
+	Calls  uint64 `json:"-"`
+	// Untimed is the number of calls made inside scripts and transactions. These calls are not
+	// timed individually, and are counted in the first bucket of Latency.
+	Untimed uint64    `json:"-"`
 	Latency Histogram `json:"latency" metric:"command_duration_seconds" help:"Time of calls inside the server, by command. Writes include the time until they are as durable as promised: on the disk, and in a cluster on a majority."`
 }
 
-// Histogram counts durations. A duration is counted in the first bucket whose bound is not lower. Counts
-// has one more element than Bounds, for durations above all bounds.
+// Histogram is a distribution of durations. Each duration is counted in the first bucket whose
+// upper bound is greater than or equal to it. Counts has one more element than BoundsSeconds, and
+// that last element counts the durations that exceed every bound.
 type Histogram struct {
 	BoundsSeconds []float64 `json:"bounds_seconds"`
 	Counts        []uint64  `json:"counts"`
 	SumSeconds    float64   `json:"sum_seconds"`
 }
 
-// Count returns the number of durations.
+// Count returns the total number of recorded durations.
 func (h Histogram) Count() (n uint64) {
 	for _, c := range h.Counts {
 		n += c
@@ -196,9 +211,9 @@ func (h Histogram) Count() (n uint64) {
 	return n
 }
 
-// Quantile estimates the q-quantile in seconds. It returns 0 for an empty histogram, and never more than
-// the largest bound. The buckets are wide, so it assumes that the logarithms of the durations are spread
-// evenly within a bucket.
+// Quantile estimates the q-quantile, in seconds. Because the buckets are wide, it interpolates
+// within a bucket on a logarithmic scale. The result is 0 for an empty histogram, and never exceeds
+// the largest bound.
 func (h Histogram) Quantile(q float64) float64 {
 	rank := q * float64(h.Count())
 	seen := 0.0

@@ -1,9 +1,10 @@
 package stats
 
-// SearchIndex describes one node's index for a definition of FT.CREATE. It covers all replicas of that node.
+// SearchIndex holds the statistics of one search index (created with FT.CREATE) on one node. The
+// figures cover all replicas on that node.
 type SearchIndex struct {
 	Database  int     `json:"database" label:"database"`
-	Name      string  `json:"name" label:"index"` // with Go's escapes for bytes that cannot be printed
+	Name      string  `json:"name" label:"index"` // non-printable bytes are escaped as in Go
 	Documents int64   `json:"documents" metric:"search_index_documents" help:"Documents of a search index in this node's replicas."`
 	Bytes     int64   `json:"bytes" metric:"search_index_bytes" help:"Estimated memory of a search index. It counts against the memory limit."`
 	Backlog   int64   `json:"backlog" metric:"search_index_backlog" help:"Changed keys that a search index has not read yet. The next search waits for them."`

@@ -1,16 +1,20 @@
 package stats
 
-// TransactionCounts counts the work of a node or of a cluster.
+// TransactionCounts holds counters for single-partition and cross-partition writes, either for one
+// node or summed over a cluster. The coordinator commits cross-partition writes in groups, which
+// are called transaction batches.
 type TransactionCounts struct {
 	Within   uint64 `json:"writes_within" metric:"cluster_writes_total partitions=one" help:"Writes that this node has led or coordinated, by their partitions."`
 	Across   uint64 `json:"writes_across" metric:"cluster_writes_total partitions=several"`
 	Attempts uint64 `json:"attempts" metric:"transaction_attempts_total" help:"Writes in batches across partitions; a write in an aborted batch is tried again."`
-	// Batches by outcome. Recovered counts the batches of earlier coordinators, once for each partition.
+	// Committed, Aborted and Unknown count transaction batches by outcome. Recovered counts the
+	// batches that earlier coordinators left pending, once for each partition involved.
 	Committed uint64 `json:"committed" metric:"transaction_batches_total outcome=committed" help:"Batches of writes across partitions that this node has coordinated."`
 	Aborted   uint64 `json:"aborted" metric:"transaction_batches_total outcome=aborted"`
 	Unknown   uint64 `json:"unknown" metric:"transaction_batches_total outcome=unknown"`
 	Recovered uint64 `json:"recovered" metric:"transaction_recoveries_total" help:"Pending batches of earlier coordinators that this node has ended, once for each partition."`
-	// Locks counts the batches that have ended in a replica, and LockedMicros is how long they were pending.
+	// Locks is the number of times that a transaction batch finished in a replica and released its
+	// locks. LockedMicros is the total time for which those batches were pending.
 	Locks        uint64 `json:"locks" metric:"transaction_locks_total" help:"Times that a batch has locked and unlocked keys in a replica here."`
 	LockedMicros uint64 `json:"locked_us"`
 }
@@ -22,7 +26,7 @@ func (c *TransactionCounts) fields() []*uint64 {
 	}
 }
 
-// Add adds the counts of another node.
+// Add adds another node's counts to c.
 func (c *TransactionCounts) Add(other TransactionCounts) {
 	others := other.fields()
 	for i, field := range c.fields() {
@@ -30,7 +34,8 @@ func (c *TransactionCounts) Add(other TransactionCounts) {
 	}
 }
 
-// Since returns what was counted after an earlier moment.
+// Since returns the amount by which each counter has grown since the earlier sample. A counter that
+// has decreased is reported as zero.
 func (c TransactionCounts) Since(earlier TransactionCounts) TransactionCounts {
 	before := earlier.fields()
 	for i, field := range c.fields() {

@@ -10,89 +10,119 @@ import (
 	"time"
 )
 
-// The bodies of ADMIN requests and replies are JSON, not binary: they are rare, people and scripts read
-// them, and they gain fields often. Clients ignore unknown fields in a reply. The server refuses a request
-// with an unknown field, because it would be unsafe to execute only a part of an administrator's request.
+// ADMIN requests and replies have JSON bodies instead of binary ones, because they are infrequent,
+// are read by people and scripts, and often gain new fields. Clients ignore unknown fields in a
+// reply. The server, however, rejects a request that contains an unknown field, since it would be
+// unsafe to execute only part of what an administrator asked for.
 
-// MaxAdminRequest is the largest body of an ADMIN request, in bytes. It has room for the largest users
-// file, escaped as JSON.
+// MaxAdminRequest is the maximum size of an ADMIN request body, in bytes. It is large enough to
+// hold the largest allowed users file after JSON escaping.
 const MaxAdminRequest = 4 << 20
 
-// AdminOp is the operation of an ADMIN request.
+// AdminOp identifies the operation that an ADMIN request performs.
 type AdminOp string
 
-// The administrative operations, with the fields that they need.
+// The administrative operations. Node, Partition and the other parameters mentioned below are
+// fields of AdminRequest.
 const (
-	AdminStatus    AdminOp = "status"    // reply: ClusterStatus
-	AdminSlow      AdminOp = "slow"      // reply: SlowRequests
-	AdminDrain     AdminOp = "drain"     // node; moves its replicas and leaders to other nodes; the node stays a member
-	AdminUndrain   AdminOp = "undrain"   // node; cancels a drain
-	AdminRemove    AdminOp = "remove"    // node, force; drains the node, then removes it from the cluster for ever
-	AdminRebalance AdminOp = "rebalance" // compares the placement with the ring's target immediately
-	AdminPause     AdminOp = "pause"     // moves no more replicas; a move that can no longer be undone is completed
-	AdminResume    AdminOp = "resume"    // ends a pause
-	AdminTransfer  AdminOp = "transfer"  // partition, node; the node becomes the partition's leader
-	AdminSplit     AdminOp = "split"     // partition, force; a new partition gets the upper half of its slots
-	AdminSettings  AdminOp = "settings"  // reply: AdminSettingsReply; with key: first sets key to value
-	AdminUsers     AdminOp = "users"     // reply: AdminUsersReply; with document: replaces all users first
-	AdminToken     AdminOp = "token"     // reply: AdminTokenReply
-	AdminStandby   AdminOp = "standby"   // reply: AdminStandbyReply; with value "on" or "off": first changes that
-	AdminVerify    AdminOp = "verify"    // reply: AdminVerifyReply; starts to compare the replicas of all partitions
-	AdminReplace   AdminOp = "replace"   // partition, node, force; the node gets a fresh copy of the partition
-	// AdminRestore announces that a client puts data back: value describes it for the audit log. With
-	// version_offset, it raises the versions of keys. Reply: AdminRestoreReply.
+	// AdminStatus returns a ClusterStatus.
+	AdminStatus AdminOp = "status"
+	// AdminSlow returns SlowRequests.
+	AdminSlow AdminOp = "slow"
+	// AdminDrain moves all replicas and leaders off Node, which remains a member.
+	AdminDrain AdminOp = "drain"
+	// AdminUndrain cancels the drain of Node.
+	AdminUndrain AdminOp = "undrain"
+	// AdminRemove drains Node and then permanently removes it from the cluster. It accepts Force.
+	AdminRemove AdminOp = "remove"
+	// AdminRebalance immediately compares the current placement with the ring's target placement.
+	AdminRebalance AdminOp = "rebalance"
+	// AdminPause stops replica moves. A move that can no longer be rolled back is completed.
+	AdminPause AdminOp = "pause"
+	// AdminResume resumes replica moves after AdminPause.
+	AdminResume AdminOp = "resume"
+	// AdminTransfer makes Node the leader of Partition.
+	AdminTransfer AdminOp = "transfer"
+	// AdminSplit moves the upper half of Partition's slots to a new partition. It accepts Force.
+	AdminSplit AdminOp = "split"
+	// AdminSettings returns an AdminSettingsReply. If Key is set, it first changes that setting to
+	// Value.
+	AdminSettings AdminOp = "settings"
+	// AdminUsers returns an AdminUsersReply. If Document is set, it first replaces all users.
+	AdminUsers AdminOp = "users"
+	// AdminToken returns an AdminTokenReply.
+	AdminToken AdminOp = "token"
+	// AdminStandby returns an AdminStandbyReply. If Value is "on" or "off", it first turns standby
+	// mode on or off.
+	AdminStandby AdminOp = "standby"
+	// AdminVerify starts comparing the replicas of every partition, and returns an
+	// AdminVerifyReply.
+	AdminVerify AdminOp = "verify"
+	// AdminReplace replaces Node's replica of Partition with a fresh copy. It accepts Force.
+	AdminReplace AdminOp = "replace"
+	// AdminRestore announces that a client is restoring data, and returns an AdminRestoreReply.
+	// Value describes the restore for the audit log. If VersionOffset is set, the operation also
+	// raises the versions of keys.
 	AdminRestore AdminOp = "restore"
-	// AdminConfirm asks which of the slots the node has with all acknowledged writes; with sync, on its disk.
-	// The node first tries to catch up, for at most ConfirmTimeout. Reply: a list of Confirmation.
+	// AdminConfirm asks the node for which of the given Slots it holds every acknowledged write. If
+	// Sync is set, the writes must also be on its disk. The node first tries to catch up, for at
+	// most ConfirmTimeout, and then returns a list of Confirmation values.
 	AdminConfirm AdminOp = "confirm"
 )
 
 // ConfirmTimeout limits the time that a node spends on AdminConfirm.
 const ConfirmTimeout = 2 * time.Second
 
-// Confirmation means that a node has every write to a range of slots that was acknowledged before the request.
+// Confirmation states that a node holds every write to the slots First through Last that was
+// acknowledged before the AdminConfirm request.
 type Confirmation struct {
 	First  uint16 `json:"first"`
 	Last   uint16 `json:"last"`
 	Leader uint8  `json:"leader"` // 1 if the node leads the partition
-	// Replicas is the number of followers that the node knows to have these writes, including itself.
+	// Replicas is the number of followers that are known to hold these writes, including the node
+	// itself if it is a follower.
 	Replicas uint8 `json:"replicas"`
 }
 
-// AdminOps lists every administrative operation.
+// AdminOps returns all administrative operations.
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminSlow, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
 		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
 		AdminRestore, AdminVerify, AdminReplace, AdminConfirm}
 }
 
-// AdminRequest is the body of an ADMIN request. Operations without a reply type above are answered with an
-// AdminReply.
+// AdminRequest is the body of an ADMIN request. The reply is an AdminReply, unless the operation's
+// documentation names another type.
 type AdminRequest struct {
 	Op        AdminOp `json:"op"`
-	Node      string  `json:"node,omitempty"`      // id of 32 hexadecimal digits
-	Partition *int    `json:"partition,omitempty"` // number of a partition
-	// Force removes a node immediately. It is for a node that is down and will not come back: the cluster
-	// replaces its replicas by copies of the remaining ones. It also splits the only partition of a cluster,
-	// and replaces a replica that no majority differs from.
+	Node      string  `json:"node,omitempty"`      // node ID, as 32 hexadecimal digits
+	Partition *int    `json:"partition,omitempty"` // partition number
+	// Force overrides a safety check. With AdminRemove, it removes the node immediately, which is
+	// meant for a node that is down and will not return. The cluster then rebuilds that node's
+	// replicas from the remaining ones. With AdminSplit, it allows splitting a cluster's only
+	// partition. With AdminReplace, it allows replacing a replica that has not been found to
+	// diverge from a majority.
 	Force    bool   `json:"force,omitempty"`
-	Key      string `json:"key,omitempty"`      // name of a setting
+	Key      string `json:"key,omitempty"`      // setting name
 	Value    string `json:"value,omitempty"`    // as in the configuration file, without quotes
-	Document string `json:"document,omitempty"` // an ACL file
-	// Seen is UsersMark of the users that a router has. If the cluster has others, the reply has them.
+	Document string `json:"document,omitempty"` // contents of an ACL file
+	// Seen is the UsersMark of the users document that a router currently holds. If the cluster's
+	// users are different, the reply includes them.
 	Seen string `json:"seen,omitempty"`
-	// CompleteMs, Problem and DifferingUsers are a follower's report to its standby: see StandbyStatus.
+	// CompleteMs, Problem and DifferingUsers carry the progress report that a follower, the process
+	// that replicates to a standby, sends to that standby. See StandbyStatus.
 	CompleteMs     int64  `json:"complete_ms,omitempty"`
 	Problem        string `json:"problem,omitempty"`
 	DifferingUsers string `json:"differing_users,omitempty"`
-	// VersionOffset is the least number that the cluster adds to log indexes to make versions.
+	// VersionOffset is a lower bound for the offset that the cluster adds to log indexes to form
+	// versions.
 	VersionOffset uint64 `json:"version_offset,omitempty"`
-	// Slots is a ring.SlotSet. It and Sync belong to AdminConfirm.
+	// Slots and Sync are the parameters of AdminConfirm. Slots is a ring.SlotSet.
 	Slots uint64 `json:"slots,omitempty"`
 	Sync  bool   `json:"sync,omitempty"`
 }
 
-// Errors in the body of ADMIN.
+// Errors returned for an invalid ADMIN request body.
 var (
 	ErrAdminTooLarge  = &Error{TooLarge, "the body of ADMIN is longer than the limit"}
 	ErrAdminRequest   = &Error{InvalidArgument, "the body of ADMIN is not one JSON object with the documented fields"}
@@ -103,19 +133,19 @@ var (
 	ErrAdminExtra     = &Error{InvalidArgument, "a field does not belong to this administrative operation"}
 )
 
-// UsersMark identifies the users of a cluster by their document.
+// UsersMark returns a fingerprint of a cluster's users document.
 func UsersMark(document string) string {
 	sum := sha256.Sum256([]byte(document))
 	return hex.EncodeToString(sum[:16])
 }
 
-// Append appends the JSON of the request.
+// Append appends the JSON encoding of r to dst.
 func (r *AdminRequest) Append(dst []byte) []byte {
 	text, _ := json.Marshal(r) // cannot fail with these field types
 	return append(dst, text...)
 }
 
-// Reads reports whether the request changes nothing and shows no secret.
+// Reads reports whether the request is read-only and does not reveal any secrets.
 func (r *AdminRequest) Reads() bool {
 	switch r.Op {
 	case AdminStatus, AdminSlow, AdminConfirm:
@@ -132,8 +162,9 @@ func (r *AdminRequest) Reads() bool {
 	return false
 }
 
-// Decode reads and validates the body of ADMIN: the operation must be known, and have exactly the fields
-// that it needs. Decode does not check whether the node and the partition exist.
+// Decode parses and validates an ADMIN request body. The operation must be known, and the request
+// must contain its required fields and no unrelated ones. Decode does not check whether the node or
+// partition exists.
 func (r *AdminRequest) Decode(body []byte) error {
 	*r = AdminRequest{}
 	if len(body) > MaxAdminRequest {
@@ -150,9 +181,12 @@ func (r *AdminRequest) Decode(body []byte) error {
 	return r.check()
 }
 
-// check verifies that exactly the fields of the operation are set.
+// check verifies that r has the fields that its operation requires, and no fields that the
+// operation does not use.
 func (r *AdminRequest) check() error {
-	may := AdminRequest{Op: r.Op} // the fields that the operation may have
+	// Copy the fields that the operation allows. If the copy differs from r, then r has an extra
+	// field.
+	may := AdminRequest{Op: r.Op}
 	switch r.Op {
 	case AdminStatus, AdminSlow, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
 	case AdminConfirm:
@@ -215,114 +249,126 @@ func isNodeID(s string) bool {
 	return len(s) == 32 && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-// AdminReply is the reply to an operation that changes the cluster. The meta group has recorded the request
-// durably. It may take minutes until a drain, for example, is complete: the operation status shows the
-// progress.
+// AdminReply is the reply to an operation that changes the cluster. It means that the meta group
+// has durably recorded the request, not that the work is finished. A drain, for example, can take
+// minutes. Use AdminStatus to follow the progress.
 type AdminReply struct {
-	Epoch   uint64 `json:"epoch"`             // topology epoch from which the change is valid
-	Changed bool   `json:"changed"`           // false: there was nothing to change
-	Message string `json:"message,omitempty"` // for people: the next steps
+	Epoch   uint64 `json:"epoch"`             // topology epoch at which the change takes effect
+	Changed bool   `json:"changed"`           // false if there was nothing to change
+	Message string `json:"message,omitempty"` // human-readable next steps
 }
 
-// States of a node.
+// Values of NodeStatus.State.
 const (
 	NodeActive   = "active"
-	NodeJoining  = "joining"  // a new member without replicas
-	NodeDraining = "draining" // its replicas are being moved away, or are gone
+	NodeJoining  = "joining"  // a new member that has no replicas yet
+	NodeDraining = "draining" // its replicas are being or have been moved away
 	NodeDown     = "down"     // no other node has heard from it for a while
-	NodeRemoved  = "removed"  // was a member
+	NodeRemoved  = "removed"  // a former member
 )
 
 // Values of NodeStatus.Admission.
 const (
 	AdmitSecret      = "secret"      // the cluster's secret
-	AdmitCertificate = "certificate" // a certificate of the nodes' CA, and the secret if there is one
-	AdmitAnyone      = "none"        // no proof: --allow-no-auth
+	AdmitCertificate = "certificate" // a certificate from the nodes' CA, plus the secret if one is set
+	AdmitAnyone      = "none"        // no authentication (--allow-no-auth)
 )
 
-// NodeStatus describes one node, as known to the node that answers. Sizes and counts come from messages
-// between nodes and may be some seconds old.
+// NodeStatus describes one node from the point of view of the node that handles the request. Sizes
+// and counts come from messages exchanged between nodes, and may be a few seconds out of date.
 type NodeStatus struct {
 	ID        string `json:"id"`
-	Name      string `json:"name,omitempty"`       // for people; unique among the members: db1, db1:7012 or db1/3f2a
-	Addr      string `json:"addr"`                 // for clients, host:port
+	Name      string `json:"name,omitempty"`       // unique display name, such as db1, db1:7012 or db1/3f2a
+	Addr      string `json:"addr"`                 // host:port for clients
 	PeerAddr  string `json:"peer_addr"`            // address for other nodes
-	AdminAddr string `json:"admin_addr,omitempty"` // address for metrics and health
-	Zone      string `json:"zone,omitempty"`       // the replicas of a partition are spread over zones
-	Capacity  int    `json:"capacity"`             // weight: number of replicas relative to other nodes
-	State     string `json:"state"`                // NodeActive …
-	Draining  bool   `json:"draining,omitempty"`   // a drain was requested; also set while State is "down"
-	Leaving   bool   `json:"leaving,omitempty"`    // the node will be removed when it is empty
-	Version   string `json:"version,omitempty"`    // of the program
-	// Settings are those that should have the same values on all nodes. Absent if the node does not answer.
+	AdminAddr string `json:"admin_addr,omitempty"` // address for metrics and health checks
+	Zone      string `json:"zone,omitempty"`       // each partition's replicas are spread across zones
+	Capacity  int    `json:"capacity"`             // share of replicas, relative to other nodes
+	State     string `json:"state"`                // NodeActive, NodeJoining, and so on
+	Draining  bool   `json:"draining,omitempty"`   // a drain was requested; stays set if the node is down
+	Leaving   bool   `json:"leaving,omitempty"`    // the node will be removed once it is empty
+	Version   string `json:"version,omitempty"`    // server version
+	// Settings holds the node's values for the settings that should be identical on all nodes. It
+	// is omitted if the node does not respond.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Admission is how other nodes prove to it that they belong to the cluster: AdmitSecret …
-	// Absent if the node does not answer.
+	// Admission is the credential that this node requires from its peers, such as AdmitSecret. It
+	// is omitted if the node does not respond.
 	Admission  string `json:"admission,omitempty"`
-	ClockJumps uint64 `json:"clock_jumps,omitempty"` // jumps of its system clock since its process started
-	Joined     int64  `json:"joined_ms,omitempty"`   // unix ms at which it became a member
-	Meta       string `json:"meta,omitempty"`        // ReplicaVoter or ReplicaLearner of the meta group
-	Leads      int    `json:"leads"`                 // partitions that it leads
-	Replicas   int    `json:"replicas"`              // partitions of which it has a replica
-	Keys       int64  `json:"keys"`                  // in all its replicas
-	Bytes      int64  `json:"bytes"`                 // memory of these keys
-	AppliedLag uint64 `json:"applied_lag"`           // entries committed but not yet applied, over all its replicas
+	ClockJumps uint64 `json:"clock_jumps,omitempty"` // system clock jumps since the process started
+	Joined     int64  `json:"joined_ms,omitempty"`   // when it became a member, in Unix ms
+	Meta       string `json:"meta,omitempty"`        // role in the meta group: ReplicaVoter or ReplicaLearner
+	Leads      int    `json:"leads"`                 // number of partitions that it leads
+	Replicas   int    `json:"replicas"`              // number of replicas that it hosts
+	Keys       int64  `json:"keys"`                  // number of keys in all of its replicas
+	Bytes      int64  `json:"bytes"`                 // memory used by those keys
+	AppliedLag uint64 `json:"applied_lag"`           // committed but unapplied entries in all of its replicas
 
-	// unix ms at which the state began; for NodeDown: when it was last heard from; 0: unknown
+	// Since is the time at which the node entered its current state, in Unix ms, or 0 if unknown.
+	// For NodeDown, it is the time at which the node was last heard from.
 	Since int64 `json:"since_ms"`
 
-	LastSeenMsAgo int64 `json:"last_seen_ms_ago"` // 0: the node that answers; -1: never since that node started
-	Target        int   `json:"target_replicas"`  // number of replicas that it should have
+	// LastSeenMsAgo is the time since the responding node last heard from this node. It is 0 for
+	// the responding node itself, and -1 if there has been no contact since the responding node
+	// started.
+	LastSeenMsAgo int64 `json:"last_seen_ms_ago"`
+	Target        int   `json:"target_replicas"` // number of replicas that it should host
 
-	// partitions whose replica on this node is damaged and will be replaced
+	// Corrupt lists the partitions whose replica on this node is corrupt and will be replaced.
 	Damaged []int `json:"damaged,omitempty"`
-	// Unreachable are the nodes that this node cannot reach, although other nodes can.
+	// Unreachable lists the nodes that this node cannot reach, but that other nodes can.
 	Unreachable []string `json:"unreachable,omitempty"`
-	// OutOfMemory is set if the node's replicas take no more entries, because the data exceeds its memory limit.
+	// OutOfMemory is set if the node's replicas have stopped accepting log entries because the
+	// node's data exceeds its memory limit.
 	OutOfMemory bool `json:"out_of_memory,omitempty"`
-	// DiskFails is set if the node's disk is full or does not respond.
+	// DiskFails is set if the node's disk is full or unresponsive.
 	DiskFails bool `json:"disk_fails,omitempty"`
-	// RefusesWrites says why the node has been refusing writes, and what to do, for each cause such as CauseMemory.
+	// RejectsWrites explains why the node has been rejecting writes. It maps each cause, such as
+	// CauseMemory, to a message that describes the problem and its remedy.
 	RefusesWrites map[string]string `json:"refuses_writes,omitempty"`
-	// Halted are the partitions whose replica on this node has halted, because it contradicts its leader.
-	// -1 stands for the meta group.
+	// Halted lists the partitions whose replica on this node has halted because its log conflicts
+	// with the leader's. The meta group is listed as -1.
 	Halted []int `json:"halted,omitempty"`
-	// InDoubt are the partitions whose replica on this node may have lost entries in a power cut, and has not
-	// caught up yet. WaitsFor lists those without a leader, under each node whose log they must see first.
+	// Recovering lists the partitions whose replica on this node may have lost log entries in a
+	// power failure and has not caught up yet. WaitsFor covers the subset of these partitions that
+	// have no leader. It maps a node to the partitions that must see that node's log before they
+	// can proceed.
 	InDoubt  []int            `json:"in_doubt,omitempty"`
 	WaitsFor map[string][]int `json:"waits_for,omitempty"`
-	// Loading lists the received snapshots that the node is loading. For a node that is starting, it has a single
-	// element with the partition LoadingAtStart.
+	// Loading lists the snapshots from other nodes that the node is currently loading. During
+	// startup, it instead holds a single element whose partition is LoadingAtStart.
 	Loading []LoadStatus `json:"loading,omitempty"`
-	// SetBack are the nodes that this one knows to run on an old copy of their data directory. It may be one of them.
+	// RolledBack lists the nodes that, according to this node, are running on an old copy of their
+	// data directory. The list may include this node itself.
 	SetBack []string `json:"set_back,omitempty"`
-	// NewerProtocol is the newest version of the peer protocol that the node knows, if the cluster still uses
-	// an older one (ClusterStatus.PeerProtocol).
+	// NewerProtocol is the newest peer protocol version that the node supports. It is set only if
+	// the cluster is still using an older version (see ClusterStatus.PeerProtocol).
 	NewerProtocol int `json:"newer_protocol,omitempty"`
-	// UsersProblem says why the node has not applied its edited users file, or accepts no login.
+	// UsersProblem explains why the node has not applied changes to its users file, or why it does
+	// not accept any logins.
 	UsersProblem string `json:"users_problem,omitempty"`
-	// DictionaryProblem says why the node does not use its configured compression dictionary, and what it does
-	// instead. The node is the subject of the phrase.
+	// DictionaryProblem explains why the node is not using its configured compression dictionary,
+	// and what it uses instead. The text is phrased to follow the node's name.
 	DictionaryProblem string `json:"dictionary_problem,omitempty"`
-	// Starting is set until the node has passed its first check of readiness.
+	// Starting is set until the node has passed its first readiness check.
 	Starting bool `json:"starting,omitempty"`
-	// Indexes has the state of each search index, such as IndexComplete, under "database/name".
+	// Indexes maps the "database/name" of each search index to its state, such as IndexComplete.
 	Indexes map[string]string `json:"indexes,omitempty"`
 }
 
-// LoadStatus is the progress of a node that loads data from its disk.
+// LoadStatus reports a node's progress in loading data from its disk.
 type LoadStatus struct {
 	Partition int     `json:"partition"`
-	Percent   float64 `json:"percent"` // zero if it is unknown
+	Percent   float64 `json:"percent"` // zero if unknown
 }
 
-// LoadingAtStart is the LoadStatus.Partition of a node that is starting, and so loads all its replicas.
+// LoadingAtStart is the value of LoadStatus.Partition during startup, when a node loads all of its
+// replicas.
 const LoadingAtStart = -1
 
-// The keys of NodeStatus.RefusesWrites.
+// Reasons for rejecting writes, used as the keys of NodeStatus.RejectsWrites.
 const (
 	CauseMemory       = "memory"
-	CausePeerMemory   = "peer_memory" // another node is full
+	CausePeerMemory   = "peer_memory" // another node is out of memory
 	CauseDiskFull     = "disk_full"
 	CauseDiskStalled  = "disk_stalled"
 	CauseBackpressure = "backpressure"
@@ -334,238 +380,260 @@ const (
 
 // States of a search index on one node.
 const (
-	IndexComplete = "complete" // it answers searches
+	IndexComplete = "complete" // the index is serving searches
 	IndexBuilding = "building"
-	IndexStalled  = "stalled" // its build does not advance, for example for lack of memory
+	IndexStalled  = "stalled" // the build is stuck, for example because memory is low
 )
 
-// Roles of a replica in its group.
+// Roles of a replica in its Raft group.
 const (
 	ReplicaVoter    = "voter"
 	ReplicaLearner  = "learner"
-	ReplicaIncoming = "incoming" // joint configuration: will become a voter
-	ReplicaOutgoing = "outgoing" // joint configuration: will be removed
+	ReplicaIncoming = "incoming" // becomes a voter when joint consensus ends
+	ReplicaOutgoing = "outgoing" // is removed when joint consensus ends
 )
 
 // ReplicaStatus describes one replica of a partition.
 type ReplicaStatus struct {
 	Node  string `json:"node"`
-	ID    uint64 `json:"id"`    // unique among all replicas that the group has ever had
-	Role  string `json:"role"`  // ReplicaVoter …
-	Match uint64 `json:"match"` // highest log index known to be in its log; 0: unknown
+	ID    uint64 `json:"id"`    // never reused within the Raft group
+	Role  string `json:"role"`  // ReplicaVoter, ReplicaLearner, and so on
+	Match uint64 `json:"match"` // highest index known to be in its log, or 0 if unknown
 
-	// How the leader replicates to it: replicate, probe, snapshot, loading; "" for the leader, or if unknown.
+	// State is the leader's replication mode for this replica: "replicate", "probe", "snapshot" or
+	// "loading". It is empty for the leader itself, and when the mode is unknown.
 	State string `json:"state"`
 }
 
 // PartitionStatus describes one partition.
 type PartitionStatus struct {
 	Number   int             `json:"number"`
-	Leader   string          `json:"leader,omitempty"` // node; "" if no leader is known
+	Leader   string          `json:"leader,omitempty"` // node ID, or "" if no leader is known
 	Term     uint64          `json:"term"`
-	Epoch    uint64          `json:"epoch"` // log index of the current configuration (list of replicas)
+	Epoch    uint64          `json:"epoch"` // log index of the current replica configuration
 	Commit   uint64          `json:"commit,omitempty"`
 	Keys     int64           `json:"keys"`
-	Bytes    int64           `json:"bytes"` // memory of one replica
+	Bytes    int64           `json:"bytes"` // memory used by one replica
 	Replicas []ReplicaStatus `json:"replicas"`
-	// Voters are the nodes that vote according to the meta group. Unlike Replicas, the list changes
-	// only when the new configuration would survive any crash.
+	// Voters lists the voting nodes according to the meta group. Unlike Replicas, it changes only
+	// once the new configuration would survive any crash.
 	Voters []string `json:"voters,omitempty"`
-	Target []string `json:"target"` // nodes that should have a replica, the preferred leader first
-	Moving bool     `json:"moving"` // target and replicas differ
-	// Splitting is the number of the partition that is getting the upper half of the slots; 0: none.
+	Target []string `json:"target"` // nodes that should host a replica, preferred leader first
+	Moving bool     `json:"moving"` // whether Replicas differs from Target
+	// Splitting is the number of the new partition that is taking over the upper half of the slots,
+	// or 0 if no split is in progress.
 	Splitting int `json:"splitting,omitempty"`
-	// Slots is the first and the last slot.
+	// Slots holds the partition's first and last slot.
 	Slots [2]int `json:"slots"`
-	// Verification is absent until the replicas have been compared.
+	// Verification is omitted until the replicas have been compared.
 	Verification Verification `json:"verification,omitzero"`
 }
 
 // Verification is the result of the latest comparison of a partition's replicas.
 type Verification struct {
 	Round     uint64             `json:"round"`             // see AdminVerifyReply
-	TimeMs    int64              `json:"time_ms"`           // unix ms
+	TimeMs    int64              `json:"time_ms"`           // in Unix ms
 	Index     uint64             `json:"index"`             // log index at which the data was hashed
-	Checked   []string           `json:"checked,omitempty"` // nodes that have sent a hash
+	Checked   []string           `json:"checked,omitempty"` // nodes that reported a hash
 	Unchecked []UncheckedReplica `json:"unchecked,omitempty"`
-	// Differing are the nodes that this or an earlier comparison has found in the minority. If
-	// NoMajority is set, they differ from each other, and any of them may be right.
+	// Differing lists the nodes whose hash disagreed with the majority in this comparison or an
+	// earlier one. If NoMajority is set, the listed nodes disagree with each other, and any of them
+	// may be correct.
 	Differing  []string `json:"differing,omitempty"`
 	NoMajority bool     `json:"no_majority,omitempty"`
 }
 
-// UncheckedReplica is a replica that has sent no hash.
+// UncheckedReplica identifies a replica that did not report a hash, and gives the reason.
 type UncheckedReplica struct {
 	Node   string `json:"node"`
 	Reason string `json:"reason"`
 }
 
-// AdminVerifyReply answers the operation verify. The check has ended when the Verification of
-// every partition has at least this round.
+// AdminVerifyReply is the reply to AdminVerify. The comparison is finished once the Verification of
+// every partition has reached Round.
 type AdminVerifyReply struct {
 	Round uint64 `json:"round"`
 }
 
-// Steps of moving a replica.
+// The steps of a replica move, in order.
 const (
-	MoveLearner    = "learner"     // the new replica is added as a learner, without a vote
-	MoveCatchingUp = "catching-up" // it receives a snapshot, then the log
-	MoveJoint      = "joint"       // the voters change (joint consensus)
+	MoveLearner    = "learner"     // the new replica is added as a non-voting learner
+	MoveCatchingUp = "catching-up" // the learner receives a snapshot and then the log
+	MoveJoint      = "joint"       // the voters change through joint consensus
 	MoveRemoving   = "removing"    // the old replica's data is deleted
 )
 
 // MoveStatus describes a replica that is being moved.
 type MoveStatus struct {
 	Partition      int     `json:"partition"`
-	From           string  `json:"from,omitempty"` // node; "" if a replica is added
-	To             string  `json:"to,omitempty"`   // node; "" if a replica is removed
-	Step           string  `json:"step"`           // MoveLearner …
+	From           string  `json:"from,omitempty"` // node ID, or "" if a replica is only added
+	To             string  `json:"to,omitempty"`   // node ID, or "" if a replica is only removed
+	Step           string  `json:"step"`           // MoveLearner, MoveCatchingUp, and so on
 	Percent        float64 `json:"percent"`        // 0 to 100
 	BytesDone      int64   `json:"bytes_done"`
 	BytesTotal     int64   `json:"bytes_total"`
 	BytesPerSecond int64   `json:"bytes_per_second"`
-	SecondsLeft    int64   `json:"seconds_left"` // -1: unknown
+	SecondsLeft    int64   `json:"seconds_left"` // -1 if unknown
 }
 
-// MetaStatus describes the meta group, which stores members, placement and settings.
+// MetaStatus describes the meta group, the Raft group that stores the cluster's membership, replica
+// placement and settings.
 type MetaStatus struct {
-	Leader string   `json:"leader,omitempty"` // node; "" if no leader is known
+	Leader string   `json:"leader,omitempty"` // node ID, or "" if no leader is known
 	Term   uint64   `json:"term"`
-	Voters []string `json:"voters"` // nodes
+	Voters []string `json:"voters"` // node IDs
 }
 
-// ClusterStatus is the reply to the operation status: the cluster as known to the node that answers.
+// ClusterStatus is the reply to AdminStatus. It describes the cluster from the point of view of the
+// responding node.
 type ClusterStatus struct {
-	TimeMs    int64  `json:"time_ms"` // unix ms, by the clock of the node that answers
+	TimeMs    int64  `json:"time_ms"` // the responding node's clock, in Unix ms
 	ClusterID string `json:"cluster_id"`
-	Node      string `json:"node"` // the node that answers
+	Node      string `json:"node"` // ID of the responding node
 	Epoch     uint64 `json:"epoch"`
-	Paused    bool   `json:"paused"`   // no replicas are moved
-	Replicas  int    `json:"replicas"` // desired replicas of each partition
-	// MinReplicas is the number of voters that a partition needs for writes.
+	Paused    bool   `json:"paused"`   // whether replica moves are paused
+	Replicas  int    `json:"replicas"` // configured number of replicas per partition
+	// MinReplicas is the number of voters that a partition needs to accept writes.
 	MinReplicas int `json:"min_replicas,omitempty"`
-	// Forming is the number of voters that each group of a new cluster needs before the first write; 0: it has them.
+	// Forming is the number of voters that each Raft group in a new cluster must have before the
+	// cluster accepts its first write. It is 0 once they all do.
 	Forming int `json:"forming,omitempty"`
-	// PeerProtocol is the newest version of the protocol between nodes that all nodes know.
+	// PeerProtocol is the newest version of the peer protocol that every node supports.
 	PeerProtocol int               `json:"peer_protocol"`
 	Meta         MetaStatus        `json:"meta"`
 	Nodes        []NodeStatus      `json:"nodes"`
 	Partitions   []PartitionStatus `json:"partitions"`
 	Moves        []MoveStatus      `json:"moves"`
-	// MovesWaiting is the number of partitions whose replicas will be moved later, after the current moves.
+	// MovesWaiting is the number of partitions whose moves are queued behind the current ones.
 	MovesWaiting int `json:"moves_waiting"`
-	// TargetsChange is set if some partition is about to get other replicas or another preferred leader.
+	// TargetsChange is set if the target replicas or the preferred leader of any partition are
+	// about to change.
 	TargetsChange bool               `json:"targets_change,omitempty"`
 	Transactions  *TransactionStatus `json:"transactions,omitempty"`
 	Splits        SplitStatus        `json:"splits,omitzero"`
-	// ChangeLog is nil if no node keeps one.
+	// ChangeLog is nil if no node records a change log.
 	ChangeLog *ChangeLogStatus `json:"history,omitempty"`
-	// Archive is nil without the setting archive.
+	// Archive is nil unless the archive setting is set.
 	Archive *ArchiveStatus `json:"archive,omitempty"`
-	// Standby is nil unless the cluster is one.
+	// Standby is nil unless the cluster is a standby.
 	Standby *StandbyStatus `json:"standby,omitempty"`
 }
 
-// ArchiveStatus describes the uploads to the archive: of one node, or the worst of a cluster.
+// ArchiveStatus describes the state of uploads to the archive. It covers either a single node or,
+// with the worst values of all nodes, a whole cluster.
 type ArchiveStatus struct {
-	Place string `json:"place"` // the setting archive
-	// Complete is true if each partition is known to have a base snapshot and the records after it. The archive then
-	// has all writes that are older than LagMs.
+	Place string `json:"place"` // value of the archive setting
+	// Complete is true if the archive is known to contain a base snapshot and all subsequent
+	// records for every partition. In that case, it contains every write that is older than LagMs.
 	Complete bool   `json:"whole"`
 	LagMs    int64  `json:"lag_ms"`
-	Error    string `json:"error,omitempty"` // of an upload that has not succeeded since
-	// Problem says why the archive cannot be used, and what to do; "": it can.
+	Error    string `json:"error,omitempty"` // error from an upload that has not succeeded yet
+	// Problem explains why the archive is unusable and how to fix it. It is empty if there is no
+	// problem.
 	Problem string `json:"problem,omitempty"`
 }
 
-// StandbyStatus describes a cluster that refuses the writes of clients, and takes those of another cluster.
+// StandbyStatus describes a standby, which is a cluster that rejects client writes and instead
+// receives the writes of a source cluster. The process that copies those writes is called a
+// follower.
 type StandbyStatus struct {
-	// CompleteMs is a time in unix ms: the standby has every write that its source has acknowledged before it.
-	// 0: no follower has reported since the node started.
+	// CompleteMs is the time, in Unix ms, up to which the standby has every write that its source
+	// acknowledged. It is 0 if no follower has reported since the node started.
 	CompleteMs int64 `json:"complete_ms"`
-	// Problem says why the standby cannot be used, and what to do; "": it can.
+	// Problem explains why the standby is unusable and how to fix it. It is empty if there is no
+	// problem.
 	Problem string `json:"problem,omitempty"`
-	// DifferingUsers names the users that differed from the source's when a follower last compared them, or is
-	// "none". It is empty before the first comparison.
+	// DifferingUsers names the users that differed between the standby and its source when a
+	// follower last compared them. It is "none" if they all matched, and empty before the first
+	// comparison.
 	DifferingUsers string `json:"differing_users,omitempty"`
 }
 
-// AdminRestoreReply answers the operation restore.
+// AdminRestoreReply is the reply to AdminRestore.
 type AdminRestoreReply struct {
 	VersionOffset uint64 `json:"version_offset"`
 }
 
-// AdminStandbyReply answers the operation standby.
+// AdminStandbyReply is the reply to AdminStandby.
 type AdminStandbyReply struct {
-	Standby  *StandbyStatus `json:"standby,omitempty"`  // nil: the cluster is none
-	Promoted bool           `json:"promoted,omitempty"` // it has been one
-	Silent   []string       `json:"silent,omitempty"`   // for people: the nodes that have not answered, and why
+	Standby  *StandbyStatus `json:"standby,omitempty"`  // nil if the cluster is not a standby
+	Promoted bool           `json:"promoted,omitempty"` // whether the cluster used to be a standby
+	Silent   []string       `json:"silent,omitempty"`   // nodes that did not respond, with readable reasons
 }
 
-// ChangeLogStatus says which earlier states can be restored from the nodes that answer.
+// ChangeLogStatus describes how far back the data can be restored, using the change logs of the
+// nodes that responded.
 type ChangeLogStatus struct {
-	SinceMs int64 `json:"since_ms"`          // unix ms; 0: all since the cluster's beginning
-	Lacking []int `json:"lacking,omitempty"` // partitions whose present change log has no base snapshot
-	// While an undo holds the change log, HeldMs is its target and HeldUntilMs the latest end, in unix ms.
+	SinceMs int64 `json:"since_ms"`          // in Unix ms; 0 means since the cluster was created
+	Lacking []int `json:"lacking,omitempty"` // partitions whose current change log has no base snapshot
+	// HeldMs and HeldUntilMs are set while an undo prevents the change log from being trimmed.
+	// HeldMs is the undo's target time, and HeldUntilMs is the time at which the hold expires, both
+	// in Unix ms.
 	HeldMs      int64 `json:"held_ms,omitempty"`
 	HeldUntilMs int64 `json:"held_until_ms,omitempty"`
-	// Problem says why undo cannot be used, and what to do; "": it can.
+	// Problem explains why undo is unusable and how to fix it. It is empty if there is no problem.
 	Problem string `json:"problem,omitempty"`
 }
 
-// SplitStatus describes the automatic splits of a cluster.
+// SplitStatus describes the state of automatic partition splitting.
 type SplitStatus struct {
-	Auto    bool `json:"auto,omitempty"`    // the setting auto-split is on
-	Waiting int  `json:"waiting,omitempty"` // partitions that will be split
-	// Partitions that should be split, but whose requests would cross the border, or whose nodes lack memory.
+	Auto    bool `json:"auto,omitempty"`    // whether the auto-split setting is on
+	Waiting int  `json:"waiting,omitempty"` // number of partitions waiting to be split
+	// Crossed and NoMemory list partitions that need a split but cannot have one. For Crossed, the
+	// split would turn their requests into cross-partition requests. For NoMemory, their nodes do
+	// not have enough free memory.
 	Crossed  []int `json:"crossed,omitempty"`
 	NoMemory []int `json:"no_room,omitempty"`
 }
 
-// AdminSetting is one setting of the whole cluster.
+// AdminSetting describes one cluster setting.
 type AdminSetting struct {
 	Key      string `json:"key"`
 	Value    string `json:"value"`
 	Default  string `json:"default"`
-	Describe string `json:"describe,omitempty"` // one line for people
+	Describe string `json:"describe,omitempty"` // one-line description
 }
 
-// AdminSettingsReply is the reply to the operation settings.
+// AdminSettingsReply is the reply to AdminSettings.
 type AdminSettingsReply struct {
 	Epoch    uint64         `json:"epoch"`
 	Changed  bool           `json:"changed"`
 	Settings []AdminSetting `json:"settings"`
 }
 
-// AdminUser is a user without the password.
+// AdminUser describes a user. It does not include the password.
 type AdminUser struct {
 	Name  string `json:"name"`
-	Login string `json:"login"` // "password", "nopass", or "off" if nobody can log in
-	Rules string `json:"rules"` // its rights, as in an ACL file
+	Login string `json:"login"` // "password", "nopass", or "off" if logins are disabled
+	Rules string `json:"rules"` // the user's permissions, in ACL file syntax
 }
 
-// AdminUsersReply is the reply to the operation users.
+// AdminUsersReply is the reply to AdminUsers.
 type AdminUsersReply struct {
-	Revision uint64 `json:"revision"` // counts the changes of the users
+	Revision uint64 `json:"revision"` // increases with every change to the users
 	Changed  bool   `json:"changed"`
-	// Unconfirmed names the servers that may still have earlier users, if the request has a document.
+	// Unconfirmed names the servers that may still be using the previous users. It is set only if
+	// the request included a Document.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
-	// Stopped names the nodes that could not confirm the document because their ports refuse connections.
+	// Stopped names the nodes that could not confirm the new document because the connection to
+	// them was refused.
 	Stopped []string `json:"stopped,omitempty"`
-	// The next three are empty if the request has Seen.
+	// Users, Summary and Open are left empty if the request sets Seen.
 	Users   []AdminUser `json:"users"`
-	Summary string      `json:"summary"` // for people: the users who can log in
-	Open    bool        `json:"open"`    // clients need no login
-	// Document has the users with their password hashes, if the request has Seen and they differ from it.
+	Summary string      `json:"summary"` // human-readable summary of who can log in
+	Open    bool        `json:"open"`    // whether clients can connect without logging in
+	// Document contains the users, including their password hashes. It is set only if the request
+	// sets Seen and the cluster's users do not match that fingerprint.
 	Document string `json:"document,omitempty"`
 }
 
-// AdminTokenReply answers the operation token.
+// AdminTokenReply is the reply to AdminToken.
 type AdminTokenReply struct {
 	Token string `json:"token"` // the cluster's secret, which a node needs to join
 }
 
-// NodesBehind returns the names of the members that are not known to support a version above PeerProtocol.
+// NodesBehind returns the sorted names of the members that are not known to support the given peer
+// protocol version, which must be newer than PeerProtocol.
 func (s *ClusterStatus) NodesBehind(version uint8) (names []string) {
 	for _, n := range s.Nodes {
 		if n.State != NodeRemoved && n.NewerProtocol < int(version) {

@@ -31,7 +31,7 @@ func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 		{`{"op":"split","node":"` + someNode + `","partition":3}`, ErrAdminExtra},
 		{`{"op":"settings"}`, nil},
 		{`{"op":"settings","key":"replicas","value":"5"}`, nil},
-		{`{"op":"settings","key":"zone"}`, nil}, // an empty value is a value
+		{`{"op":"settings","key":"zone"}`, nil}, // an empty value is allowed
 		{`{"op":"users"}`, nil},
 		{`{"op":"users","document":"user a"}`, nil},
 		{``, ErrAdminRequest},

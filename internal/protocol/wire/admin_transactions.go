@@ -6,32 +6,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// TransactionStatus describes the transactions across partitions in a ClusterStatus.
+// TransactionStatus is the part of a ClusterStatus that describes cross-partition transactions.
 type TransactionStatus struct {
-	// LeadersTogether is set while the coordinator's node is the preferred leader of all its partitions.
+	// LeadersTogether is set while the coordinator's node is the preferred leader of every
+	// partition that it hosts.
 	LeadersTogether bool                    `json:"leaders_together"`
-	Recent          stats.TransactionCounts `json:"recent"`              // about the last minute
-	Pending         []PendingStatus         `json:"pending,omitempty"`   // the oldest first
-	CrossPartition  []CrossPartitionRequest `json:"crossings,omitempty"` // of that time, the most frequent first
+	Recent          stats.TransactionCounts `json:"recent"`            // covers roughly the last minute
+	Pending         []PendingStatus         `json:"pending,omitempty"` // oldest first
+	// CrossPartition covers the same period as Recent, and lists the most frequent requests first.
+	CrossPartition []CrossPartitionRequest `json:"crossings,omitempty"`
 }
 
-// PendingStatus is a batch that has locked keys and waits for its outcome.
+// PendingStatus describes a transaction batch that holds key locks and is waiting for the decision
+// to commit or abort.
 type PendingStatus struct {
-	ID           string `json:"id"` // the coordinator's epoch and a counter: "7.1042"
+	ID           string `json:"id"` // coordinator epoch and a counter, such as "7.1042"
 	AgeMs        int64  `json:"age_ms"`
-	Participants []int  `json:"participants"` // partitions
-	Locked       []int  `json:"locked"`       // those whose leaders have it pending
+	Participants []int  `json:"participants"` // partition numbers
+	Locked       []int  `json:"locked"`       // participants whose leaders have the batch pending
 }
 
-// CrossPartitionRequest is a kind of request that writes across partitions.
+// CrossPartitionRequest describes a command, script or function that writes to several partitions.
 type CrossPartitionRequest struct {
-	Request string   `json:"request"`          // "MSET", "script 3f2a9c01", "function transfer"
+	Request string   `json:"request"`          // such as "MSET", "script 3f2a9c01" or "function transfer"
 	Writes  uint64   `json:"writes"`           // estimated from samples
-	Keys    []string `json:"keys,omitempty"`   // patterns: "user:*"
-	Tagged  []string `json:"tagged,omitempty"` // the patterns with a hash tag that would keep the keys together
+	Keys    []string `json:"keys,omitempty"`   // key patterns, such as "user:*"
+	Tagged  []string `json:"tagged,omitempty"` // Keys with a hash tag that would colocate them
 }
 
-// WithoutKeys returns a copy for a user who may not see all keys. It returns nil for nil.
+// WithoutKeys returns a copy of s without key patterns, for users who are not allowed to see all
+// keys. It returns nil if s is nil.
 func (s *TransactionStatus) WithoutKeys() *TransactionStatus {
 	if s == nil {
 		return nil
@@ -44,7 +48,9 @@ func (s *TransactionStatus) WithoutKeys() *TransactionStatus {
 	return &out
 }
 
-// AdminReplyWithoutKeys removes the names of keys from the reply to the body of an ADMIN request.
+// AdminReplyWithoutKeys removes key patterns from an encoded ADMIN reply. body is the body of the
+// corresponding request. Only replies to AdminStatus contain keys, so other replies are returned
+// unchanged.
 func AdminReplyWithoutKeys(body, reply []byte) ([]byte, error) {
 	var r AdminRequest
 	if err := r.Decode(body); err != nil || r.Op != AdminStatus {

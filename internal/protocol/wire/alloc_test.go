@@ -2,8 +2,9 @@ package wire
 
 import "testing"
 
-// hotPath runs once through what a server and a client do for one GET, one PUT
-// and one batch item. It returns a value that depends on all of it.
+// hotPath encodes and decodes the most common messages: GET, PUT and COMMAND requests, and value,
+// error, redirect and batch replies. It returns a checksum of the decoded fields, or -1 if decoding
+// fails.
 func hotPath(buf []byte, lim *Limits) int {
 	buf = buf[:0]
 	get := Request{Op: OpGet, ID: 1}

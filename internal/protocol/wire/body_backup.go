@@ -1,21 +1,22 @@
 package wire
 
-// BackupBody is the body of BACKUP: u32 partition, u64 token, u64 offset, u32 most.
+// BackupBody is the body of a BACKUP request, which reads a partition's snapshot file in chunks. It
+// is encoded as a u32 partition, a u64 token, a u64 offset and a u32 maximum size.
 type BackupBody struct {
 	Partition uint32 `json:"partition,omitempty"`
 
-	// Token is that of the reply to BackupAll. With BackupAll, it is
-	// the backup that the new one replaces, or 0
+	// Token identifies the backup, and comes from the reply to the BackupAll request that started
+	// it. In a BackupAll request, it is the token of an earlier backup to abandon, or 0.
 	Token uint64 `json:"token,omitempty"`
 
-	Offset uint64 `json:"offset,omitempty"` // in the snapshot file; only with a token
-	Most   uint32 `json:"most,omitempty"`   // maximum number of bytes; 0: the server decides
+	Offset uint64 `json:"offset,omitempty"` // position in the snapshot file; requires a token
+	Most   uint32 `json:"most,omitempty"`   // maximum bytes to return; 0 lets the server choose
 }
 
-// Append appends the encoding.
+// Append appends the encoded body to dst.
 func (b *BackupBody) Append(dst []byte) []byte { return appendFields(dst, b) }
 
-// Decode reads and validates the body of a BACKUP request with these operation flags.
+// Decode parses and validates the body of a BACKUP request that has the given operation flags.
 func (b *BackupBody) Decode(flags uint8, body []byte) error {
 	if err := readFields(body, b).end(); err != nil {
 		return err
@@ -23,7 +24,8 @@ func (b *BackupBody) Decode(flags uint8, body []byte) error {
 
 	outOfRange := b.Partition >= maxPartitions || b.Offset > 1<<62
 	needsToken := b.Offset != 0 || flags&(BackupEnd|BackupKeep) != 0
-	// The flags exclude each other, and BackupAll names no place in a file.
+	// The flags are mutually exclusive, and a BackupAll request must not specify a partition or an
+	// offset.
 	conflicts := severalBits(flags) || (flags == BackupAll && (b.Offset != 0 || b.Partition != 0))
 	if outOfRange || conflicts || (needsToken && b.Token == 0) {
 		return ErrBackup
@@ -31,28 +33,29 @@ func (b *BackupBody) Decode(flags uint8, body []byte) error {
 	return nil
 }
 
-// BackupPiece is the body of the reply to BACKUP: u64 token, u64 size, u64 index, u64 entries, u32 timeline,
-// and the bytes of the file from the requested offset.
+// BackupPiece is the body of a BACKUP reply, and carries one chunk of a snapshot file. It is
+// encoded as a u64 token, a u64 size, a u64 index, a u64 entry count and a u32 timeline, followed
+// by the file's contents from the requested offset.
 type BackupPiece struct {
-	Token    uint64 `json:"token"`    // for the following requests
-	Size     uint64 `json:"size"`     // of the whole file; with BackupAll, the number of partitions
-	Index    uint64 `json:"index"`    // the last log entry that the file includes; with BackupAll, the version offset
-	Entries  uint64 `json:"entries"`  // in the file
-	Timeline uint32 `json:"timeline"` // of that index
-	Data     []byte `json:"-"`        // a view; empty at the end of the file, and with BackupEnd
+	Token    uint64 `json:"token"`    // to be sent in subsequent requests
+	Size     uint64 `json:"size"`     // total file size, or the partition count for BackupAll
+	Index    uint64 `json:"index"`    // last log index in the snapshot, or the version offset for BackupAll
+	Entries  uint64 `json:"entries"`  // number of entries in the snapshot
+	Timeline uint32 `json:"timeline"` // timeline that Index belongs to
+	Data     []byte `json:"-"`        // aliases the frame; empty at end of file and for BackupEnd
 }
 
 const backupPieceHeader = 4*8 + 4
 
-// BackupPieceOverhead is the size of a reply without its piece of the file.
+// BackupPieceOverhead is the size of a BACKUP reply frame, excluding the file data.
 const BackupPieceOverhead = FrameOverhead + backupPieceHeader
 
-// AppendHeader appends all fields except Data. The caller appends Data next.
+// AppendHeader appends all fields except Data to dst. The caller must append Data next.
 func (p *BackupPiece) AppendHeader(dst []byte) []byte {
 	return appendFields(dst, p.Token, p.Size, p.Index, p.Entries, p.Timeline)
 }
 
-// Decode reads the body of a reply.
+// Decode parses the body of a BACKUP reply.
 func (p *BackupPiece) Decode(body []byte) error {
 	r := readFields(body, &p.Token, &p.Size, &p.Index, &p.Entries, &p.Timeline)
 	p.Data = r.rest

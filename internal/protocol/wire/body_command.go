@@ -5,32 +5,33 @@ import (
 	"slices"
 )
 
-// The body of COMMAND is a u8 RESP version, a u32 count and that many arguments, each a u32 length and its
-// bytes. The first argument is the command's name. To write it: start := len(dst); dst = BeginCommand(dst,
-// version); append arguments; FinishCommand(dst, start, n).
+// A COMMAND request carries a Redis command. Its body consists of a u8 RESP version, a u32 argument
+// count and the arguments, starting with the command name. Each argument is a u32 length followed
+// by its bytes. To encode a body incrementally, record start := len(dst), call BeginCommand, append
+// each argument with AppendSized, and then call FinishCommand(dst, start, n).
 
-// maxCommandArgs is the maximum number of arguments of a command, including its name. RESP has the same
-// limit.
+// maxCommandArgs is the maximum number of arguments in a command, including the command name. The
+// same limit applies to RESP.
 const maxCommandArgs = 1 << 20
 
 const commandHeader = 1 + 4
 
-// BeginCommand appends the RESP version (2 or 3) of the reply, and a count of 0, which FinishCommand
-// replaces.
+// BeginCommand appends the RESP version (2 or 3) that the reply should use, and a placeholder for
+// the argument count, which FinishCommand fills in.
 func BeginCommand(dst []byte, respVersion uint8) []byte {
 	return append(dst, respVersion, 0, 0, 0, 0)
 }
 
-// FinishCommand writes the count of the command that starts at dst[start:].
+// FinishCommand fills in the argument count of the command that starts at dst[start:].
 func FinishCommand(dst []byte, start, args int) { le.PutUint32(dst[start+1:], uint32(args)) }
 
-// CommandArgs iterates over the arguments of a COMMAND.
+// CommandArgs iterates over the arguments in a COMMAND request.
 type CommandArgs struct {
 	RESPVersion uint8 // 2 or 3
 	list
 }
 
-// Decode starts the iteration over the body of a COMMAND.
+// Decode prepares c to iterate over the body of a COMMAND request.
 func (c *CommandArgs) Decode(body []byte) error {
 	*c = CommandArgs{}
 	if len(body) < commandHeader {
@@ -47,8 +48,9 @@ func (c *CommandArgs) Decode(body []byte) error {
 	return err
 }
 
-// Next returns the next argument, as a view. ok is false after the last argument and after an error. The
-// caller checks the length of arguments, because the limit depends on the command.
+// Next returns the next argument, which aliases the body. ok is false when there are no more
+// arguments or an error has occurred. The caller must check the argument's length, because the
+// limit depends on the command.
 func (c *CommandArgs) Next() (arg []byte, ok bool, err error) { return c.nextBytes(math.MaxUint32) }
 
 // AppendAll appends the remaining arguments to args.
@@ -63,7 +65,7 @@ func (c *CommandArgs) AppendAll(args [][]byte) ([][]byte, error) {
 	}
 }
 
-// AppendCommand appends a whole body.
+// AppendCommand appends a complete COMMAND body to dst.
 func AppendCommand[B Bytes](dst []byte, respVersion uint8, args []B) []byte {
 	dst = le.AppendUint32(append(dst, respVersion), uint32(len(args)))
 	for _, arg := range args {

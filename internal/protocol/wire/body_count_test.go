@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
+// FuzzDecodeCount checks that any COUNT body that decodes successfully re-encodes to the same
+// bytes.
 func FuzzDecodeCount(f *testing.F) {
 	f.Add(AppendCountList(nil, []int{0, 300}))
 	f.Add(append(AppendCountList(nil, []int{5}), 3))

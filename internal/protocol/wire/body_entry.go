@@ -5,12 +5,12 @@ import "github.com/prakashpandey/vegadb/internal/base/database"
 // Bytes is the type constraint for keys and values.
 type Bytes interface{ ~string | ~[]byte }
 
-// maxTTL is the longest time to live, in ms: 146 million years. So its sum with the current time
-// cannot overflow.
+// maxTTL is the longest allowed time to live, in milliseconds (about 146 million years). The limit
+// ensures that adding a TTL to the current time cannot overflow.
 const maxTTL = 1<<62 - 1
 
-// CheckKey returns ErrKeyTooLarge if key is above the limit. The bodies of GET and PERSIST consist only of
-// the key.
+// CheckKey returns ErrKeyTooLarge if key exceeds the size limit, and ErrReservedKey if it is a
+// staging key. It also serves as the decoder for GET and PERSIST, whose body is just the key.
 func CheckKey(key []byte, lim *Limits) error {
 	if uint64(len(key)) > uint64(lim.MaxKey) {
 		return ErrKeyTooLarge
@@ -21,28 +21,30 @@ func CheckKey(key []byte, lim *Limits) error {
 	return nil
 }
 
-// ErrReservedKey refuses a key of database.StagingKeys. Never change it.
+// ErrReservedKey is returned for a key in the range reserved for database.StagingKeys. It must not
+// be modified.
 var ErrReservedKey = &Error{InvalidArgument, "the key's prefix is reserved for values that are being restored"}
 
-// EntryMeta is the metadata of an entry. The reply to a GET with the flag GetMeta begins with it.
+// EntryMeta holds the metadata of an entry. If a GET request sets GetMeta, the reply body starts
+// with an EntryMeta.
 type EntryMeta struct {
-	RemainingMs int64  `json:"remaining_ms"` // until expiry by the server's clock; -1 if it never expires
-	ExpireAt    uint64 `json:"expire_at"`    // unix ms; 0 if it never expires
-	ValueLen    uint64 `json:"value_len"`    // bytes
+	RemainingMs int64  `json:"remaining_ms"` // time to live by the server's clock, or -1 if it never expires
+	ExpireAt    uint64 `json:"expire_at"`    // in Unix ms, or 0 if it never expires
+	ValueLen    uint64 `json:"value_len"`    // in bytes
 }
 
 // EntryMetaSize is the encoded size of EntryMeta.
 const EntryMetaSize = 24
 
-// Append appends the encoding.
+// Append appends the encoded metadata to dst.
 func (m *EntryMeta) Append(dst []byte) []byte {
 	dst = le.AppendUint64(dst, uint64(m.RemainingMs))
 	dst = le.AppendUint64(dst, m.ExpireAt)
 	return le.AppendUint64(dst, m.ValueLen)
 }
 
-// Decode reads the metadata from the start of a reply to GET. It returns the remaining bytes: the value, or
-// nothing with GetNoValue.
+// Decode parses the metadata at the start of a GET reply body, and returns the value that follows
+// it. The value is empty if the request set GetNoValue.
 func (m *EntryMeta) Decode(body []byte) (value []byte, err error) {
 	if len(body) < EntryMetaSize {
 		return nil, ErrTruncated
@@ -53,14 +55,15 @@ func (m *EntryMeta) Decode(body []byte) (value []byte, err error) {
 	return body[EntryMetaSize:], nil
 }
 
-// PutBody is the body of PUT.
+// PutBody is the body of a PUT request.
 type PutBody struct {
 	Key, Value []byte
-	Expiry     uint64 // ms with WriteTTL, unix ms with WriteExpireAt
-	IfVersion  uint64 // with WriteIfVersion
+	Expiry     uint64 // a TTL in ms with WriteTTL, or a time in Unix ms with WriteExpireAt
+	IfVersion  uint64 // used only with WriteIfVersion
 }
 
-// AppendPut appends the body of PUT. flags determine whether expiry and ifVersion are included.
+// AppendPut appends the body of a PUT request to dst. flags determines whether expiry and ifVersion
+// are included.
 func AppendPut[K, V Bytes](dst []byte, flags uint8, key K, value V, expiry, ifVersion uint64) []byte {
 	dst = le.AppendUint32(dst, uint32(len(key)))
 	if flags&(WriteTTL|WriteExpireAt) != 0 {
@@ -73,7 +76,7 @@ func AppendPut[K, V Bytes](dst []byte, flags uint8, key K, value V, expiry, ifVe
 	return append(dst, value...)
 }
 
-// Decode reads and validates the body. Key and Value are views into it.
+// Decode parses and validates body. Key and Value alias body.
 func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	const conditions = WriteIfAbsent | WriteIfPresent | WriteIfVersion
 	const expiries = WriteTTL | WriteExpireAt | WriteKeepTTL
@@ -110,13 +113,13 @@ func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	return CheckKey(p.Key, lim)
 }
 
-// DeleteBody is the body of DELETE.
+// DeleteBody is the body of a DELETE request.
 type DeleteBody struct {
 	Key       []byte
-	IfVersion uint64 // with WriteIfVersion
+	IfVersion uint64 // used only with WriteIfVersion
 }
 
-// AppendDelete appends the body of DELETE.
+// AppendDelete appends the body of a DELETE request to dst.
 func AppendDelete[K Bytes](dst []byte, flags uint8, key K, ifVersion uint64) []byte {
 	if flags&WriteIfVersion != 0 {
 		dst = le.AppendUint64(dst, ifVersion)
@@ -124,7 +127,7 @@ func AppendDelete[K Bytes](dst []byte, flags uint8, key K, ifVersion uint64) []b
 	return append(dst, key...)
 }
 
-// Decode reads and validates the body. Key is a view into it.
+// Decode parses and validates body. Key aliases body.
 func (d *DeleteBody) Decode(flags uint8, body []byte, lim *Limits) (err error) {
 	d.IfVersion, body, err = takeIf(flags&WriteIfVersion != 0, body)
 	if err != nil {
@@ -134,14 +137,14 @@ func (d *DeleteBody) Decode(flags uint8, body []byte, lim *Limits) (err error) {
 	return CheckKey(body, lim)
 }
 
-// IncrementBody is the body of INCREMENT.
+// IncrementBody is the body of an INCREMENT request.
 type IncrementBody struct {
 	Key    []byte
 	Delta  int64
 	Expiry uint64 // as in PutBody; used only if the increment creates the entry
 }
 
-// AppendIncrement appends the body of INCREMENT.
+// AppendIncrement appends the body of an INCREMENT request to dst.
 func AppendIncrement[K Bytes](dst []byte, flags uint8, key K, delta int64, expiry uint64) []byte {
 	dst = le.AppendUint64(dst, uint64(delta))
 	if flags&(WriteTTL|WriteExpireAt) != 0 {
@@ -150,7 +153,7 @@ func AppendIncrement[K Bytes](dst []byte, flags uint8, key K, delta int64, expir
 	return append(dst, key...)
 }
 
-// Decode reads and validates the body. Key is a view into it.
+// Decode parses and validates body. Key aliases body.
 func (i *IncrementBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	if severalBits(flags & (WriteTTL | WriteExpireAt)) {
 		return ErrConflict
@@ -168,19 +171,19 @@ func (i *IncrementBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	return CheckKey(body, lim)
 }
 
-// ExpireBody is the body of EXPIRE.
+// ExpireBody is the body of an EXPIRE request.
 type ExpireBody struct {
 	Key    []byte
 	Expiry uint64 // as in PutBody
 }
 
-// AppendExpire appends the body of EXPIRE.
+// AppendExpire appends the body of an EXPIRE request to dst.
 func AppendExpire[K Bytes](dst []byte, key K, expiry uint64) []byte {
 	dst = le.AppendUint64(dst, expiry)
 	return append(dst, key...)
 }
 
-// Decode reads and validates the body. Key is a view into it.
+// Decode parses and validates body. Key aliases body.
 func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	const conditions = ExpireIfNone | ExpireIfSome | ExpireIfLater | ExpireIfEarlier
 	when := flags & (WriteTTL | WriteExpireAt)
@@ -199,9 +202,9 @@ func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	return CheckKey(body, lim)
 }
 
-// KeyOf returns the key in the body of a GET, PUT, DELETE, INCREMENT, EXPIRE or PERSIST, as a view. It is
-// for routing requests by key, and validates nothing. It returns nil for other operations and for bodies
-// that are too short.
+// KeyOf extracts the key from the body of a GET, PUT, DELETE, INCREMENT, EXPIRE or PERSIST request,
+// so that the request can be routed. It does not validate the body, and the key aliases it. KeyOf
+// returns nil for any other operation, or if the body is too short.
 func KeyOf(op Op, opFlags uint8, body []byte) []byte {
 	var before uint64
 	keyLen := uint64(len(body))
@@ -238,10 +241,10 @@ func KeyOf(op Op, opFlags uint8, body []byte) []byte {
 	return body[before : before+keyLen : before+keyLen]
 }
 
-// AppendInt appends the body of a reply to INCREMENT or COUNT.
+// AppendInt appends the body of an INCREMENT or COUNT reply to dst.
 func AppendInt(dst []byte, n int64) []byte { return le.AppendUint64(dst, uint64(n)) }
 
-// DecodeInt reads the body of a reply to INCREMENT or COUNT.
+// DecodeInt parses the body of an INCREMENT or COUNT reply.
 func DecodeInt(body []byte) (int64, error) {
 	if len(body) != 8 {
 		return 0, ErrTruncated
@@ -249,8 +252,8 @@ func DecodeInt(body []byte) (int64, error) {
 	return int64(le.Uint64(body)), nil
 }
 
-// AppendOld appends the body of a reply to a write with WriteReturnOld: one byte (1 if there was an entry),
-// then the old value.
+// AppendOld appends the reply body for a write that set WriteReturnOld. The body consists of one
+// byte, which is 1 if the entry existed and 0 otherwise, followed by the old value.
 func AppendOld(dst []byte, existed bool, value []byte) []byte {
 	if !existed {
 		return append(dst, 0)
@@ -259,7 +262,7 @@ func AppendOld(dst []byte, existed bool, value []byte) []byte {
 	return append(dst, value...)
 }
 
-// DecodeOld reads a body written by AppendOld. value is a view.
+// DecodeOld parses a body written by AppendOld. value aliases body.
 func DecodeOld(body []byte) (existed bool, value []byte, err error) {
 	if len(body) < 1 || body[0] > 1 || (body[0] == 0 && len(body) > 1) {
 		return false, nil, ErrTruncated
@@ -267,7 +270,8 @@ func DecodeOld(body []byte) (existed bool, value []byte, err error) {
 	return body[0] == 1, body[1:], nil
 }
 
-// takeIf reads a u64 if present is true.
+// takeIf consumes a u64 from b if present is true. It returns the number, or 0 if present is false,
+// and the remaining bytes.
 func takeIf(present bool, b []byte) (uint64, []byte, error) {
 	if !present {
 		return 0, b, nil
@@ -278,8 +282,8 @@ func takeIf(present bool, b []byte) (uint64, []byte, error) {
 	return le.Uint64(b), b[8:], nil
 }
 
-// takeExpiry reads the expiry if flags include one. It refuses a TTL of 0, whose meaning would be unclear.
-// A time in the past is allowed.
+// takeExpiry consumes the expiry from b if flags indicate that there is one. It rejects an expiry
+// of 0, whose meaning would be ambiguous, but allows a time in the past.
 func takeExpiry(flags uint8, b []byte) (uint64, []byte, error) {
 	if flags&(WriteTTL|WriteExpireAt) == 0 {
 		return 0, b, nil
@@ -297,8 +301,8 @@ func takeExpiry(flags uint8, b []byte) (uint64, []byte, error) {
 // severalBits reports whether more than one bit is set.
 func severalBits(b uint8) bool { return b&(b-1) != 0 }
 
-// DecodeDatabase decodes the body of COUNT and FLUSH: the number of a database, or nothing for all
-// (database.All).
+// DecodeDatabase parses the body of a COUNT or FLUSH request, which is either a database number or
+// empty. For an empty body, it returns database.All.
 func DecodeDatabase(body []byte) (db int, err error) {
 	switch {
 	case len(body) == 0:
@@ -311,8 +315,8 @@ func DecodeDatabase(body []byte) (db int, err error) {
 	return int(body[0]), nil
 }
 
-// CheckEmpty returns ErrTrailing unless body is empty. The operations STATS, TOPOLOGY and SNAPSHOT have no
-// body.
+// CheckEmpty returns ErrTrailing unless body is empty. It validates STATS, TOPOLOGY and SNAPSHOT
+// requests, which have no body.
 func CheckEmpty(body []byte) error {
 	if len(body) != 0 {
 		return ErrTrailing

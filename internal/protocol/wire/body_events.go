@@ -5,19 +5,20 @@ import (
 	"iter"
 )
 
-// Events is the reply to a WATCH with the flag WatchEvents.
+// Events is the reply to a WATCH request with the WatchEvents flag. It carries keyspace
+// notifications, and is encoded as follows:
 //
 //	0  u64 position of the next event
-//	8  u8  length of the letters
-//	9  the letters, then the events
+//	8  u8  length of Letters
+//	9  Letters, followed by the events
 type Events struct {
 	Next uint64
-	// Letters is the node's setting notify-keyspace-events.
+	// Letters is the value of the node's notify-keyspace-events setting.
 	Letters string
 	List    []Event
 }
 
-// Event is a keyspace event.
+// Event is a keyspace notification. It is encoded as follows:
 //
 //	 0  u8  class
 //	 1  u8  length of the name
@@ -25,22 +26,24 @@ type Events struct {
 //	 6  u64 version
 //	14  name, key
 //
-// With ClassFields, the place of the key has: u32 length of the key, key, fields. So a reader that
-// does not know the class can skip the event.
+// In an event of class ClassFields, the key section instead holds a u32 key length, the key and the
+// hash fields, and the length at offset 2 covers all three. This allows a reader that does not
+// recognize the class to skip the event.
 type Event struct {
 	Key     []byte
 	Name    string // such as "set"; at most 255 bytes
-	Class   byte   // its letter in notify-keyspace-events; 0: it is not published
-	Version uint64 // index of the log entry that has changed the key; 0: none
-	// Fields are the changed fields of a hash, each after its length as a uvarint. Only events of
-	// ClassFields have them.
+	Class   byte   // class letter in notify-keyspace-events, or 0 if not published
+	Version uint64 // index of the log entry that changed the key, or 0 if there is none
+	// Fields holds the names of the hash fields that changed, each prefixed with its length as a
+	// uvarint. It is set only for events of class ClassFields.
 	Fields []byte
 }
 
-// ClassFields is the class of an event that repeats the one before it, with the fields of its hash.
+// ClassFields is the class of an event that duplicates the preceding hash event and adds the names
+// of the changed fields.
 const ClassFields = 1
 
-// AllFields returns the fields of the event.
+// AllFields returns an iterator over the field names in e.Fields.
 func (e *Event) AllFields() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rest := e.Fields; len(rest) > 0; {
@@ -53,7 +56,8 @@ func (e *Event) AllFields() iter.Seq[[]byte] {
 	}
 }
 
-// AllKeys reports whether the event means that any key may have changed. The zero value does.
+// AllKeys reports whether the event indicates that any key may have changed. This is true for the
+// zero Event.
 func (e *Event) AllKeys() bool { return e.Name == "" }
 
 const (
@@ -61,14 +65,14 @@ const (
 	eventFixed  = 1 + 1 + 4 + 8
 )
 
-// BeginEvents appends the beginning of the reply. letters has at most 255 bytes.
+// BeginEvents appends the header of an Events reply to dst. letters must be at most 255 bytes long.
 func BeginEvents(dst []byte, next uint64, letters string) []byte {
 	dst = le.AppendUint64(dst, next)
 	dst = append(dst, byte(len(letters)))
 	return append(dst, letters...)
 }
 
-// AppendEvent appends one event.
+// AppendEvent appends one encoded event to dst.
 func AppendEvent(dst []byte, e *Event) []byte {
 	dst = append(dst, e.Class, byte(len(e.Name)))
 	size := len(e.Key)
@@ -84,7 +88,7 @@ func AppendEvent(dst []byte, e *Event) []byte {
 	return append(AppendSized(dst, e.Key), e.Fields...)
 }
 
-// DecodeEvents reads and validates the reply. The keys point into body.
+// DecodeEvents parses and validates an Events reply. The keys and fields in the result alias body.
 func DecodeEvents(body []byte) (Events, error) {
 	if len(body) < eventsFixed || len(body) < eventsFixed+int(body[8]) {
 		return Events{}, ErrTruncated

@@ -5,26 +5,29 @@ import (
 	"slices"
 )
 
-// This file has the formats of pub/sub between servers. Package server/bus describes the protocol.
-// Every number is a uvarint, and every string or list follows its length.
+// This file defines the messages that servers (nodes and routers) exchange to implement
+// cluster-wide pub/sub. Each server sends a numbered sequence of records, called its stream.
+// Package server/bus describes the protocol.
+//
+// Every number is encoded as a uvarint, and every string or list is prefixed with its length.
 
-// The kinds of subscriptions. A Message has the kind KindChannel or KindSharded.
+// Subscription kinds. The kind of a Message is either KindChannel or KindSharded.
 const (
 	KindChannel = iota
 	KindPattern
 	KindSharded
 )
 
-// Message is one PUBLISH or SPUBLISH.
+// Message is a message sent with PUBLISH or SPUBLISH.
 type Message struct {
 	Kind             uint64
 	Channel, Payload []byte
 }
 
-// Size returns the approximate memory of the message, in bytes.
+// Size returns the approximate amount of memory that the message uses, in bytes.
 func (m *Message) Size() int { return 64 + len(m.Channel) + len(m.Payload) }
 
-// Clone returns a copy of m that shares no memory with it.
+// Clone returns a deep copy of m.
 func (m *Message) Clone() Message {
 	both := slices.Concat(m.Channel, m.Payload)
 	n := len(m.Channel)
@@ -38,11 +41,12 @@ func (m *Message) code(c *codec) {
 	c.failed = c.failed || (m.Kind != KindChannel && m.Kind != KindSharded)
 }
 
-// Announcement holds the messages of a commit inside its log entry. If the commit spans several
-// partitions, each of their entries has all the messages.
+// Announcement holds the messages that a script or transaction published, in the form in which they
+// are stored in the log entry of its commit. If the commit spans several partitions, the entry in
+// each partition contains all of the messages.
 type Announcement struct {
 	Token       uint64 // a random number that identifies the commit
-	Part, Parts uint64 // this entry is number Part of Parts, counted from 0
+	Part, Parts uint64 // zero-based index of this entry, and the number of entries in the commit
 	Messages    []Message
 }
 
@@ -54,10 +58,10 @@ func (a *Announcement) code(c *codec) {
 // Append appends the encoded announcement to dst.
 func (a *Announcement) Append(dst []byte) []byte { return encode(dst, a) }
 
-// Decode reads an announcement. Its slices point into b.
+// Decode parses an announcement. The byte slices in the result alias b.
 func (a *Announcement) Decode(b []byte) error { return decode(b, a) }
 
-// Position is a place in a stream of records.
+// Position identifies a record by its stream and its sequence number within that stream.
 type Position struct {
 	Stream, Seq uint64
 	Age         uint64 // seconds since the record was first seen; only set in Exchange.Have
@@ -65,7 +69,8 @@ type Position struct {
 
 func (p *Position) code(c *codec) { c.numbers(&p.Stream, &p.Seq, &p.Age) }
 
-// Subscription is the number of clients of one server that subscribe to a channel or pattern.
+// Subscription holds the number of clients on one server that are subscribed to a channel or
+// pattern.
 type Subscription struct {
 	Kind, Count uint64
 	Name        []byte
@@ -77,28 +82,30 @@ func (s *Subscription) code(c *codec) {
 	c.failed = c.failed || s.Kind > KindSharded
 }
 
-// Flags of a Record.
+// Values for Record.Flags.
 const (
-	RecordOfRouter    = 1 << iota // the subscriptions are those of a router
-	RecordTableBegins             // the record starts a list of all the subscriptions of its server
-	RecordTableEnds               // the record completes that list
-	RecordForRouters              // the nodes have received the messages in another way
+	RecordOfRouter    = 1 << iota // the subscriptions belong to a router
+	RecordTableBegins             // first record of a server's full subscription table
+	RecordTableEnds               // last record of a server's full subscription table
+	RecordForRouters              // only for routers; the nodes received the messages another way
 	RecordAfterLoss               // earlier messages were lost, so subscribers must be disconnected
 )
 
-// Record is one element of a server's stream. It has messages, changes of subscriptions, or neither.
+// Record is one element of a server's stream. It carries messages or subscription changes, or it
+// may be empty.
 type Record struct {
 	Position
 	Flags uint64
 	// After lists the records of other streams that must be delivered before this one.
 	After []Position
-	// Entry is the place of the messages in a partition's log, and is zero if they are not in a log.
-	// Mark names the messages or an event, so that other records can wait for it. Both detect duplicates.
+	// Entry is the position of the messages in a partition's log, or zero if they were not logged.
+	// Mark identifies the messages or an event, so that other records can wait for it. Receivers
+	// use both fields to detect duplicates.
 	Entry         Position
 	Mark          uint64
 	Messages      []Message
-	Server        uint64 // the owner of the subscriptions
-	Table         uint64 // numbers the records with subscriptions of that server, from 1
+	Server        uint64 // the server that the subscriptions belong to
+	Table         uint64 // sequence number among that server's subscription records, from 1
 	Subscriptions []Subscription
 }
 
@@ -109,36 +116,36 @@ func (r *Record) code(c *codec) {
 	codeList(c, &r.Subscriptions)
 }
 
-// Flags of an Exchange.
+// Values for Exchange.Flags. The first four are set in requests, and the last two in replies.
 const (
-	ExchangeStatus   = 1 << iota // request: return Entries and Applied too
-	ExchangePull                 // request: return the records that follow Have
-	ExchangeWait                 // request: if there are no such records, wait a moment for some
-	ExchangeFilter               // request: leave out the records to which the sender has no subscription
-	ExchangeGap                  // reply: some records that follow Have are no longer stored
-	ExchangeHasTable             // reply: the node knows the subscriptions of the request's sender
+	ExchangeStatus   = 1 << iota // also return Entries and Applied
+	ExchangePull                 // return the records that follow Have
+	ExchangeWait                 // if there are no such records, wait briefly for some
+	ExchangeFilter               // omit records that match none of the sender's subscriptions
+	ExchangeGap                  // some of the records that follow Have are no longer stored
+	ExchangeHasTable             // the node has the requester's subscription table
 )
 
-// Exchange is the body of OpExchange and of its reply.
+// Exchange is the body of both an OpExchange request and its reply.
 type Exchange struct {
-	Server uint64 // identifies one run of the sender's process
+	Server uint64 // identifies the sending process; changes when it restarts
 	Flags  uint64
-	Table  uint64 // in a request, the sender's last Record.Table that a majority has
-	// Have lists the last record of each stream that the sender has delivered. In a request with records,
-	// it has only the last complete record of the sender's own stream.
+	Table  uint64 // in a request, the sender's latest Record.Table stored on a majority
+	// Have lists, for each stream, the last record that the sender has delivered. In a request that
+	// carries records, it lists only the last complete record of the sender's own stream.
 	Have []Position
-	// Records are the sender's own records in a request, and the pulled records in a reply.
+	// Records holds the sender's own records in a request, and the pulled records in a reply.
 	Records []Record
 
 	// The remaining fields are only set in replies.
-	Through   []Position // the end of the pulled records, including those that the filter has left out
+	Through   []Position // how far the pull advanced, including records omitted by the filter
 	Entries   []Position // the last Record.Entry of each partition
 	Applied   []Position // for each partition, the Record.Entry that follows the node's applied log entries
 	Queued    []Position // for each partition, the first Record.Entry that the node has applied but not received
-	Receivers []Count    // for each record of the request, the subscribers of its first message
+	Receivers []Count    // for each record in the request, the subscriber count of its first message
 }
 
-// Count is a number in a list.
+// Count is an integer that can be encoded as a list element.
 type Count uint64
 
 func (n *Count) code(c *codec) { c.numbers((*uint64)(n)) }
@@ -157,10 +164,11 @@ func (e *Exchange) code(c *codec) {
 // Append appends the encoded exchange to dst.
 func (e *Exchange) Append(dst []byte) []byte { return encode(dst, e) }
 
-// Decode reads an exchange. Its slices point into b.
+// Decode parses an exchange. The byte slices in the result alias b.
 func (e *Exchange) Decode(b []byte) error { return decode(b, e) }
 
-// codec either appends fields to buf or consumes them from it, so that each type lists its fields only once.
+// codec encodes fields by appending them to buf, or decodes them by consuming buf. Handling both
+// directions lets each type list its fields only once, in its code method.
 type codec struct {
 	buf      []byte
 	decoding bool
@@ -210,6 +218,7 @@ func (c *codec) bytes(field *[]byte) {
 	}
 }
 
+// codeList encodes or decodes a list, prefixed with its length.
 func codeList[T any, P interface {
 	*T
 	coded
@@ -217,7 +226,9 @@ func codeList[T any, P interface {
 	n := uint64(len(*list))
 	c.numbers(&n)
 	for i := uint64(0); i < n && !c.failed; i++ {
-		if c.decoding { // the length is not trusted, so the list grows with the input
+		// The length is untrusted, so grow the list one element at a time instead of preallocating
+		// it.
+		if c.decoding {
 			*list = append(*list, *new(T))
 		}
 		P(&(*list)[i]).code(c)

@@ -1,14 +1,15 @@
 package wire
 
-// HistoryBody is the body of HISTORY: a request for the committed changes of a partition.
+// HistoryBody is the body of a HISTORY request, which reads a page of committed changes from a
+// partition's change log. It is encoded as follows:
 //
 //	 0  u32 partition
 //	 4  u32 how long to wait for the first change, in ms
-//	 8  u64 the log index after which the changes begin
-//	16  u64 offset in a page that is larger than a frame
-//	24  optional, with HistoryUndo: the bytes to search for, up to the end (see changelog.Search)
+//	 8  u64 log index after which the changes begin
+//	16  u64 offset within the page, if the page is larger than a frame
+//	24  bytes to search for (optional, only with HistoryUndo; see changelog.Search)
 //
-// Release 0.3.0 rejects a search with ErrTrailing.
+// Release 0.3.0 does not support searching, and rejects such a request with ErrTrailing.
 type HistoryBody struct {
 	Partition uint32 `json:"partition,omitempty"`
 	WaitMs    uint32 `json:"wait_ms,omitempty"`
@@ -17,15 +18,16 @@ type HistoryBody struct {
 	Search    string `json:"search,omitempty"`
 }
 
-// maxSearchBytes limits HistoryBody.Search. It allows for the longest key, with its length and its database.
+// maxSearchBytes is the maximum length of HistoryBody.Search. It is large enough for the longest
+// key together with its length and database prefix.
 const maxSearchBytes = MaxKeyBytes + 64
 
-// Append appends the encoding.
+// Append appends the encoded body to dst.
 func (b *HistoryBody) Append(dst []byte) []byte {
 	return append(appendFields(dst, &b.Partition, &b.WaitMs, &b.After, &b.Offset), b.Search...)
 }
 
-// Decode reads the body.
+// Decode parses the body of a HISTORY request.
 func (b *HistoryBody) Decode(body []byte) error {
 	r := readFields(body, &b.Partition, &b.WaitMs, &b.After, &b.Offset)
 	if len(r.rest) > maxSearchBytes {
@@ -35,21 +37,23 @@ func (b *HistoryBody) Decode(body []byte) error {
 	return r.err
 }
 
-// HistoryPiece is the body of the reply to HISTORY: the 16 bytes of the cluster's id, u64 size, and the bytes
-// from the requested offset on. Together, the pieces are a page or an end of package changelog. Only a page with
-// a single record has more than one.
+// HistoryPiece is the body of a HISTORY reply. It is encoded as the 16-byte cluster ID and a u64
+// total size, followed by the data from the requested offset.
+//
+// When concatenated, the pieces form a page or an end position in the encoding of package
+// changelog. A page needs more than one piece only if it consists of a single large record.
 type HistoryPiece struct {
 	Cluster [16]byte
-	Size    uint64 // of all pieces
-	Data    []byte // a view
+	Size    uint64 // total size of all pieces
+	Data    []byte // aliases the frame
 }
 
-// Append appends the encoding.
+// Append appends the encoded piece to dst.
 func (p *HistoryPiece) Append(dst []byte) []byte {
 	return append(le.AppendUint64(append(dst, p.Cluster[:]...), p.Size), p.Data...)
 }
 
-// Decode reads the body of a reply.
+// Decode parses the body of a HISTORY reply.
 func (p *HistoryPiece) Decode(body []byte) error {
 	r := readFields(body, &p.Cluster, &p.Size)
 	p.Data = r.rest

@@ -1,23 +1,22 @@
 package wire
 
-// PublishBody is the body of PUBLISH: a message for the clients that are connected to the node and
-// have subscribed to its channel.
+// PublishBody is the body of a PUBLISH request, which sends a message to the node's clients that
+// are subscribed to a channel. It is encoded as follows:
 //
-//	0  u32 length of the channel's name
-//	4  the name
-//	   the message
+//	0  u32 length of the channel name
+//	4  channel name, followed by the message
 //
-// The reply's body is an Int: how many clients the node has sent the message to.
+// The reply body is the number of clients to which the node sent the message (see DecodeInt).
 type PublishBody struct {
 	Channel, Message []byte
 }
 
-// AppendPublish appends the body of PUBLISH.
+// AppendPublish appends the body of a PUBLISH request to dst.
 func AppendPublish[K, V Bytes](dst []byte, channel K, message V) []byte {
 	return append(AppendSized(dst, channel), message...)
 }
 
-// Decode reads and validates the body. Channel and Message point into it.
+// Decode parses and validates body. Channel and Message alias body.
 func (p *PublishBody) Decode(body []byte, lim *Limits) error {
 	if len(body) < 4 {
 		return ErrTruncated

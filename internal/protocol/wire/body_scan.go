@@ -2,23 +2,24 @@ package wire
 
 import "math"
 
-// ScanBody is the body of SCAN.
+// ScanBody is the body of a SCAN request, which returns one page of entries.
 type ScanBody struct {
-	Cursor uint64 // 0 starts a scan; later requests repeat the cursor of the previous page
-	Limit  uint32 // approximate number of entries per page; 0: the server decides
-	Prefix []byte // return only keys with this prefix; a view; may be empty
+	Cursor uint64 // 0 to start a scan, otherwise the cursor from the previous page
+	Limit  uint32 // approximate number of entries to return; 0 lets the server choose
+	Prefix []byte // optional prefix that keys must have; aliases the frame
 }
 
 const scanBodyFixed = 8 + 4
 
-// AppendScan appends the body of SCAN.
+// AppendScan appends the body of a SCAN request to dst.
 func AppendScan[K Bytes](dst []byte, cursor uint64, limit uint32, prefix K) []byte {
 	dst = le.AppendUint64(dst, cursor)
 	dst = le.AppendUint32(dst, limit)
 	return append(dst, prefix...)
 }
 
-// Decode reads and validates the body. It limits Limit to 1…MaxScan.
+// Decode parses and validates body. If the requested limit is 0 or exceeds lim.MaxScan, it sets
+// Limit to lim.MaxScan.
 func (s *ScanBody) Decode(body []byte, lim *Limits) error {
 	if len(body) < scanBodyFixed {
 		return ErrTruncated
@@ -32,16 +33,17 @@ func (s *ScanBody) Decode(body []byte, lim *Limits) error {
 	return CheckKey(s.Prefix, lim)
 }
 
-// ScanEntry is one entry of a page.
+// ScanEntry is one entry in a SCAN page. Key and Value alias the frame. If the request set
+// ScanKeysOnly, only Key is filled in.
 type ScanEntry struct {
-	Key      []byte // a view
-	Value    []byte // a view; not with ScanKeysOnly
-	Version  uint64 // not with ScanKeysOnly
-	ExpireAt uint64 // unix ms, 0 if it never expires; not with ScanKeysOnly
-	Typed    bool   // Value is the payload of DUMP; only with ScanAllTypes
+	Key      []byte
+	Value    []byte
+	Version  uint64
+	ExpireAt uint64 // in Unix ms, or 0 if the entry never expires
+	Typed    bool   // whether Value is in DUMP format (only with ScanAllTypes)
 }
 
-// scanTyped is the bit of the expiry in an entry with Typed.
+// scanTyped is the bit in an entry's encoded expiry field that represents ScanEntry.Typed.
 const scanTyped = 1 << 63
 
 const (
@@ -50,17 +52,18 @@ const (
 	scanEntryHeader = 4 + 4 + 8 + 8
 )
 
-// BeginScanPage appends an empty page header, which FinishScanPage completes. An empty page is not always
-// the last: only a next cursor of 0 ends the scan.
+// BeginScanPage appends a placeholder for the page header, which FinishScanPage fills in. A page
+// may be empty without being the last one. The scan is complete only when the next cursor is 0.
 func BeginScanPage(dst []byte) []byte { return append(dst, make([]byte, scanPageHeader)...) }
 
-// FinishScanPage writes the header of the page that starts at dst[start:].
+// FinishScanPage fills in the header of the page that starts at dst[start:].
 func FinishScanPage(dst []byte, start int, next uint64, entries int) {
 	le.PutUint64(dst[start:], next)
 	le.PutUint32(dst[start+8:], uint32(entries))
 }
 
-// AppendScanEntry appends an entry of a page without ScanKeysOnly.
+// AppendScanEntry appends an entry to a page. For a request with ScanKeysOnly, use AppendSized
+// instead.
 func AppendScanEntry(dst, key, value []byte, version, expireAt uint64) []byte {
 	dst = le.AppendUint32(dst, uint32(len(key)))
 	dst = le.AppendUint32(dst, uint32(len(value)))
@@ -70,19 +73,20 @@ func AppendScanEntry(dst, key, value []byte, version, expireAt uint64) []byte {
 	return append(dst, value...)
 }
 
-// AppendScanTyped is AppendScanEntry for an entry whose value is a payload of DUMP.
+// AppendScanTyped is like AppendScanEntry, but for a value in DUMP format.
 func AppendScanTyped(dst, key, payload []byte, version, expireAt uint64) []byte {
 	return AppendScanEntry(dst, key, payload, version, expireAt|scanTyped)
 }
 
-// ScanPage iterates over the reply to SCAN.
+// ScanPage iterates over the entries in a SCAN reply.
 type ScanPage struct {
 	NextCursor uint64 // 0 if the scan is complete
 	keysOnly   bool
 	list
 }
 
-// Decode starts the iteration over the body of a reply to SCAN with these flags.
+// Decode prepares p to iterate over the body of a SCAN reply. flags must be the operation flags of
+// the request.
 func (p *ScanPage) Decode(flags uint8, body []byte) error {
 	*p = ScanPage{keysOnly: flags&ScanKeysOnly != 0}
 	if len(body) < scanPageHeader {
@@ -96,7 +100,8 @@ func (p *ScanPage) Decode(flags uint8, body []byte) error {
 	return p.begin(body[8:], itemMin, math.MaxUint32)
 }
 
-// Next reads the next entry into e. ok is false after the last entry and after an error.
+// Next decodes the next entry into e. ok is false when there are no more entries or an error has
+// occurred.
 func (p *ScanPage) Next(e *ScanEntry) (ok bool, err error) {
 	if p.keysOnly {
 		key, ok, err := p.nextBytes(math.MaxUint32)

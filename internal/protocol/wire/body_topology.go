@@ -5,10 +5,11 @@ import (
 	"strconv"
 )
 
-// NoLeader is the node index that means "unknown".
+// NoLeader is the value of TopologyPartition.Leader when the leader is unknown.
 const NoLeader = 0xFFFF
 
-// maxPartitions is the number of slots, because a partition has at least one slot.
+// maxPartitions is the maximum number of partitions. It equals the number of slots, because every
+// partition needs at least one slot.
 const maxPartitions = 16384
 
 // NodeState is the state of a node in a cluster.
@@ -21,7 +22,7 @@ const (
 	StateDown     NodeState = 3 // the other nodes have not heard from it for a while
 )
 
-// String returns the name, as in ADMIN: NodeActive and so on.
+// String returns the name that ADMIN replies use for the state, such as NodeActive.
 func (s NodeState) String() string {
 	if s <= StateDown {
 		return [...]string{NodeActive, NodeJoining, NodeDraining, NodeDown}[s]
@@ -29,52 +30,53 @@ func (s NodeState) String() string {
 	return "state " + strconv.Itoa(int(s))
 }
 
-// TopologyNode is one node of a topology.
+// TopologyNode describes one node in a Topology.
 type TopologyNode struct {
 	ID string `json:"id"`
 
-	// host:port of the client port; empty: the address to which the client has connected
+	// Address is the host:port that clients connect to. If it is empty, clients should use the
+	// address of the connection on which they received the topology.
 	Address string `json:"address"`
 
 	Zone  string    `json:"zone"`
 	State NodeState `json:"state,omitempty"`
 
-	// RedisClusterAddress is host:port of the Redis Cluster port; empty: it is closed. Only nodes know it:
-	// it is not encoded.
+	// RedisClusterAddress is the host:port of the node's Redis Cluster port, or empty if that port
+	// is closed. It is not encoded, so it is available only on nodes.
 	RedisClusterAddress string `json:"-"`
 }
 
-// TopologyPartition lists the nodes of one partition, as indexes into Topology.Nodes.
+// TopologyPartition lists the nodes that host one partition, as indexes into Topology.Nodes.
 type TopologyPartition struct {
 	Leader   uint16   `json:"leader"` // index of the leader, or NoLeader
 	Replicas []uint16 `json:"replicas"`
 	Term     uint64   `json:"term,omitempty"` // Raft term of Leader; 0 if unknown
 
-	// Learners are the Replicas that do not vote yet, and may have no data. Only nodes know them: they are not
-	// encoded.
+	// Learners lists the members of Replicas that do not vote yet and may not have any data. It is
+	// not encoded, so it is available only on nodes.
 	Learners []uint16 `json:"-"`
 }
 
-// Voters returns the replicas that count for a majority.
+// Voters returns the replicas that count toward a majority.
 func (p *TopologyPartition) Voters() []uint16 {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(n uint16) bool { return slices.Contains(p.Learners, n) })
 }
 
-// Topology is the reply to TOPOLOGY: the nodes of the cluster, the placement of the partitions, and
-// their slots.
+// Topology is the reply to a TOPOLOGY request. It lists the cluster's nodes, the nodes that host
+// each partition, and the slots that each partition owns. Clients use it to route requests.
 type Topology struct {
 	Epoch      uint64              `json:"epoch"`
 	ClusterID  string              `json:"cluster_id"`
 	Nodes      []TopologyNode      `json:"nodes"`
 	Partitions []TopologyPartition `json:"partitions"`
-	// Firsts is the first slot of each partition. Without it, partition p contains the slots s with
-	// s*len(Partitions)/16384 == p.
+	// Firsts holds the first slot of each partition. If it is empty, the slots are divided evenly,
+	// so that slot s belongs to partition s*len(Partitions)/16384.
 	Firsts []uint16 `json:"firsts,omitempty"`
-	// Standby is set while the cluster refuses the writes of clients, and takes those of another cluster.
+	// Standby is set while the cluster rejects client writes and replicates another cluster.
 	Standby bool `json:"standby,omitempty"`
 }
 
-// Append appends the encoding.
+// Append appends the encoded topology to dst.
 func (t *Topology) Append(dst []byte) []byte {
 	dst = appendFields(dst, t.Epoch, &t.ClusterID, uint16(len(t.Nodes)))
 	for _, n := range t.Nodes {
@@ -87,11 +89,11 @@ func (t *Topology) Append(dst []byte) []byte {
 	return t.appendLater(dst)
 }
 
-// roleStandby is the last byte of the topology of a standby.
+// roleStandby is the byte that ends the encoded topology of a standby.
 const roleStandby = 1
 
-// appendLater appends the fields that later versions of the protocol added: states, terms, first
-// slots and the role. It leaves out trailing fields that contain only zeros.
+// appendExtensions appends the fields that were added to the protocol later: node states, terms,
+// first slots and the standby role. Trailing fields that contain only zeros are omitted.
 func (t *Topology) appendLater(dst []byte) []byte {
 	states := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
 	terms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
@@ -115,8 +117,8 @@ func (t *Topology) appendLater(dst []byte) []byte {
 	return dst
 }
 
-// Decode reads a whole topology. Its allocations are limited by the number of bytes received. It ignores
-// bytes after the known fields, because a later version may add fields.
+// Decode parses a complete topology. The memory that it allocates is bounded by the size of b. It
+// ignores any bytes after the known fields, because later versions may add fields.
 func (t *Topology) Decode(b []byte) error {
 	*t = Topology{}
 	r := readFields(b, &t.Epoch, &t.ClusterID)
@@ -145,7 +147,7 @@ func (t *Topology) Decode(b []byte) error {
 	return r.err
 }
 
-// decodeLater reads the fields written by appendLater.
+// decodeExtensions parses the fields written by appendExtensions.
 func (t *Topology) decodeLater(r *fieldReader) {
 	if r.more() {
 		for i := range t.Nodes {

@@ -1,8 +1,8 @@
 package wire
 
-// WatchPosition is a place between two changes of a partition: behind all changes of the log entries before
-// Index, and behind the first Seen changes of entry Index. Example: entry 7 is a batch that sets a
-// and b. {7, 1} is between the two.
+// WatchPosition is a point between two changes in a partition. It comes after all changes in the
+// log entries before Index, and after the first Seen changes in the entry at Index. For example, if
+// entry 7 sets the keys a and b, then {7, 1} is the point between those two changes.
 type WatchPosition struct {
 	Index uint64
 	Seen  uint32
@@ -13,24 +13,24 @@ func (p WatchPosition) Before(q WatchPosition) bool {
 	return p.Index < q.Index || (p.Index == q.Index && p.Seen < q.Seen)
 }
 
-// WatchBody is the body of WATCH: a request for the changes of a key, or of a prefix in one
-// partition, behind a place.
+// WatchBody is the body of a WATCH request, which asks for the changes after a given position,
+// either to one key or to the keys with a prefix in one partition. It is encoded as follows:
 //
-//	 0  u32 partition; only with WatchPrefix
+//	 0  u32 partition (used only with WatchPrefix)
 //	 4  u32 how long to wait for the first change, in ms
-//	 8  u64 index and
-//	16  u32 seen: the place
-//	20  u32 the timeline of the place; 0: any
-//	24  the key or prefix
+//	 8  u64 From.Index
+//	16  u32 From.Seen
+//	20  u32 timeline of From, or 0 to accept any timeline
+//	24  key or prefix
 //
-// The body of the reply is the place behind it (u64 index, u32 seen) and the changes, see Change.
-// Its version is the timeline for all places in it.
+// The reply body contains the position to continue from (u64 index, u32 seen), followed by the
+// changes (see Change). The reply's version field holds the timeline of all positions in the reply.
 type WatchBody struct {
 	Partition uint32
 	WaitMs    uint32
 	From      WatchPosition
 	Timeline  uint32
-	Key       []byte // a view
+	Key       []byte // aliases the frame
 }
 
 const (
@@ -46,7 +46,7 @@ func placeAt(b []byte) WatchPosition {
 	return WatchPosition{Index: le.Uint64(b), Seen: le.Uint32(b[8:])}
 }
 
-// Append appends the body.
+// Append appends the encoded body to dst.
 func (w *WatchBody) Append(dst []byte) []byte {
 	dst = le.AppendUint32(dst, w.Partition)
 	dst = le.AppendUint32(dst, w.WaitMs)
@@ -54,7 +54,7 @@ func (w *WatchBody) Append(dst []byte) []byte {
 	return append(dst, w.Key...)
 }
 
-// Decode reads and validates the body.
+// Decode parses and validates the body of a WATCH request.
 func (w *WatchBody) Decode(body []byte, lim *Limits) error {
 	if len(body) < watchBodyFixed {
 		return ErrTruncated
@@ -67,29 +67,31 @@ func (w *WatchBody) Decode(body []byte, lim *Limits) error {
 	return CheckKey(w.Key, lim)
 }
 
-// ChangeType says what has happened to a key. The numbers never change their meaning.
+// ChangeType describes what happened to a key. The values are part of the protocol and must not
+// change.
 type ChangeType uint8
 
-// The types of changes.
+// The change types.
 const (
 	ChangePut    ChangeType = 1 // created or modified
 	ChangeDelete ChangeType = 2
 	ChangeExpire ChangeType = 3
-	ChangeClear  ChangeType = 4 // all keys of the database were deleted together; there is no key
-	// ChangeSplit is only for a prefix, and has no key. The partition with the number in Change.Previous was split
-	// off, and has the later changes of some keys.
+	ChangeClear  ChangeType = 4 // the whole database was flushed; the change has no key
+	// ChangeSplit reports that the partition was split, so that later changes to some keys occur in
+	// the new partition, whose number is in Change.Previous. It has no key, and only prefix watches
+	// receive it.
 	ChangeSplit ChangeType = 5
 )
 
-// Change is one change of a key.
+// Change describes one change to a key. It is encoded as follows:
 //
 //	 0  u8  type
-//	 1  u8  kind of the value, see package store
-//	 2  u8  flags: 1 the value is too long and left out, 2 the same for the old value
-//	 3  u64 index and
-//	11  u32 seen: the place in front of the change
-//	15  u64 version of the key before; 0: it did not exist
-//	23  u64 expiry, unix ms; 0: none
+//	 1  u8  kind of value (see package store)
+//	 2  u8  flags: 1 if the value is omitted because of its size, 2 if the old value is
+//	 3  u64 At.Index (At is the position just before the change)
+//	11  u32 At.Seen
+//	15  u64 previous version of the key, or 0 if it did not exist
+//	23  u64 expiry time in Unix ms, or 0 if there is none
 //	31  u32 length of the key
 //	35  u32 length of the value
 //	39  u32 length of the old value
@@ -102,7 +104,7 @@ type Change struct {
 	At       WatchPosition
 	Previous uint64
 	ExpireAt uint64
-	Key      []byte // a view, like Value and Old
+	Key      []byte // aliases the frame, as do Value and Old
 	Value    []byte
 	Old      []byte
 }
@@ -113,7 +115,7 @@ const (
 	changeOldCut   = 2
 )
 
-// Append appends the change.
+// Append appends the encoded change to dst.
 func (c *Change) Append(dst []byte) []byte {
 	var flags uint8
 	if c.ValueCut {
@@ -130,7 +132,7 @@ func (c *Change) Append(dst []byte) []byte {
 	return append(append(append(dst, c.Key...), c.Value...), c.Old...)
 }
 
-// Decode reads the change at the start of b, and returns the rest.
+// Decode parses the change at the start of b and returns the remaining bytes.
 func (c *Change) Decode(b []byte) (rest []byte, err error) {
 	if len(b) < changeBytes {
 		return nil, ErrTruncated
@@ -154,7 +156,8 @@ func (c *Change) Decode(b []byte) (rest []byte, err error) {
 	return b, nil
 }
 
-// AppendWatchReply appends the body of the reply to WATCH.
+// AppendWatchReply appends the body of a WATCH reply to dst. Each element of changes must be an
+// encoded Change.
 func AppendWatchReply(dst []byte, next WatchPosition, changes [][]byte) []byte {
 	dst = appendPlace(dst, next)
 	for _, c := range changes {
@@ -163,7 +166,8 @@ func AppendWatchReply(dst []byte, next WatchPosition, changes [][]byte) []byte {
 	return dst
 }
 
-// DecodeWatchReply returns the place behind the reply, and the changes, one behind the other.
+// DecodeWatchReply parses the body of a WATCH reply. It returns the position to continue from and
+// the concatenated changes, which the caller can parse with Change.Decode.
 func DecodeWatchReply(body []byte) (next WatchPosition, changes []byte, err error) {
 	if len(body) < placeBytes {
 		return next, nil, ErrTruncated

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Error is an error with the status for the reply. The package returns only the variables below, so an
-// error costs no allocation.
+// Error is an error that carries the status to send in the reply. The decoders in this package
+// return only predeclared Error values, so reporting an error does not allocate.
 type Error struct {
 	Status Status
 	Text   string
@@ -14,16 +14,16 @@ type Error struct {
 
 func (e *Error) Error() string { return "wire: " + e.Text }
 
-// NewError returns an error with a status and a text.
+// NewError returns an Error with the given status and text.
 func NewError(status Status, text string) *Error { return &Error{status, text} }
 
-// Errorf returns an error with a status and a formatted text.
+// Errorf returns an Error with the given status and a formatted text.
 func Errorf(status Status, format string, args ...any) *Error {
 	return &Error{status, fmt.Sprintf(format, args...)}
 }
 
-// Frame errors: the start of the next frame is unknown. The server sends a reply with request id 0 and
-// closes the connection.
+// Framing errors. After one of these, the start of the next frame cannot be determined, so the
+// server sends a reply with request ID 0 and closes the connection.
 var (
 	ErrFrameTooLarge = &Error{TooLarge, "frame is longer than the connection's limit"}
 	ErrFrameTooShort = &Error{ProtocolError, "frame is shorter than its header"}
@@ -32,8 +32,8 @@ var (
 	ErrHello         = &Error{ProtocolError, "handshake is malformed"}
 )
 
-// Errors of one request or reply: the next frame can still be found. The server sends an error reply to
-// that request, and the connection stays open.
+// Errors that affect a single request or reply. The framing is still intact, so the server sends an
+// error reply for that request and keeps the connection open.
 var (
 	ErrUnknownOp      = &Error{Unsupported, "unknown operation"}
 	ErrUnknownFlag    = &Error{Unsupported, "unknown header flag"}
@@ -56,7 +56,8 @@ var (
 	ErrTopologyLimits = &Error{TooLarge, "topology is larger than the limit"}
 )
 
-// StatusOf returns the status of err: Internal if err has no status, OK for nil.
+// StatusOf returns the status that err carries. It returns OK if err is nil, and Internal if err
+// does not wrap an *Error.
 func StatusOf(err error) Status {
 	if err == nil {
 		return OK

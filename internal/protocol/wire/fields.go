@@ -5,28 +5,31 @@ import (
 	"encoding/binary"
 )
 
-// The messages that are not on the path of each request list their fields, and package binary encodes
-// them. A field is a pointer to a string, or whatever binary.Decode accepts.
+// This file contains helpers for messages that are not on the hot path. Such a message simply lists
+// its fields, and encoding/binary does the encoding. Each field must be either a *string or a value
+// that binary.Decode accepts.
 
-// appendString appends s after its length, a u16. It cuts s at maxHelloString bytes.
+// appendString appends s to dst, prefixed with its length as a u16. It truncates s to
+// maxHelloString bytes.
 func appendString(dst []byte, s string) []byte {
 	s = s[:min(len(s), maxHelloString)]
 	return append(le.AppendUint16(dst, uint16(len(s))), s...)
 }
 
-// appendFields appends fields in their order.
+// appendFields appends the encoded fields to dst, in order.
 func appendFields(dst []byte, fields ...any) []byte {
 	for _, field := range fields {
 		if s, ok := field.(*string); ok {
 			dst = appendString(dst, *s)
 		} else {
-			dst, _ = binary.Append(dst, le, field) // fails only for other types
+			dst, _ = binary.Append(dst, le, field) // fails only for unsupported types
 		}
 	}
 	return dst
 }
 
-// fieldReader is the inverse of appendFields. After an error it reads nothing.
+// fieldReader decodes fields that were written by appendFields. Errors are sticky: once a read has
+// failed, all later reads fail too.
 type fieldReader struct {
 	rest []byte
 	err  error
@@ -54,7 +57,8 @@ func (r *fieldReader) read(fields ...any) {
 	}
 }
 
-// count reads a u16: the number of the following items, each of at least itemBytes.
+// count reads a u16 item count. It fails and returns 0 if the remaining input is too short for that
+// many items of at least itemBytes bytes each.
 func (r *fieldReader) count(itemBytes int) int {
 	var n uint16
 	r.read(&n)
@@ -69,5 +73,5 @@ func (r *fieldReader) more() bool { return len(r.rest) > 0 }
 
 func (r *fieldReader) fail() { r.rest, r.err = nil, ErrTruncated }
 
-// end returns the error of a message that must end here.
+// end returns the error from an earlier read, if any, or ErrTrailing if unread bytes remain.
 func (r *fieldReader) end() error { return cmp.Or(r.err, CheckEmpty(r.rest)) }

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// seed adds every published message, and every refused one, to a fuzz target.
+// seed adds all of the published test vectors, both valid and invalid, to a fuzz target's seed
+// corpus.
 func seed(f *testing.F) {
 	var vectors []vector
 	readVectors(f, "vectors.json", &vectors)
@@ -25,9 +26,9 @@ func seed(f *testing.F) {
 	}
 }
 
-// within fails the test if fn allocates more than ceiling bytes. The count is
-// the process's, so that other goroutines add a little noise; the fuzzer's
-// own workers are processes of their own.
+// within fails the test if fn allocates more than ceiling bytes. It measures the whole process, so
+// other goroutines add a little noise. Fuzzing workers do not affect each other, because they run
+// in separate processes.
 func within(t *testing.T, ceiling uint64, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -39,7 +40,7 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 	}
 }
 
-// noise is what the runtime and the fuzzer may allocate in between.
+// noise is the allowance for memory that the runtime and the fuzzer allocate during a measurement.
 const noise = 256 << 10
 
 func FuzzParseFrame(f *testing.F) {
@@ -66,8 +67,8 @@ func FuzzParseFrame(f *testing.F) {
 	})
 }
 
-// walkRequest decodes a request as far as there is something to decode. It
-// returns the count of things seen.
+// walkRequest decodes a request frame and its body, including all items and arguments. It returns
+// the number of items that it decoded.
 func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
 	var r Request
 	if err := r.Decode(frame); err != nil {
@@ -153,6 +154,8 @@ func walkBody(op Op, flags uint8, body []byte, lim *Limits) error {
 	return CheckKey(body, lim)
 }
 
+// FuzzRequest checks that decoding an arbitrary request does not panic or allocate excessively,
+// that errors carry a specific status, and that valid requests round-trip.
 func FuzzRequest(f *testing.F) {
 	seed(f)
 	lim := DefaultLimits()
@@ -172,7 +175,7 @@ func FuzzRequest(f *testing.F) {
 				}
 				return
 			}
-			// What decodes encodes to the same bytes, as far as the header goes.
+			// A request that decodes successfully must re-encode to the same bytes.
 			var r Request
 			r.Decode(frame)
 			if key := KeyOf(r.Op, r.OpFlags, r.Body); len(key) > len(r.Body) {
@@ -185,6 +188,8 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
+// FuzzResponse checks that valid replies round-trip, and that none of the reply body decoders
+// panics or allocates excessively on arbitrary input.
 func FuzzResponse(f *testing.F) {
 	seed(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -234,7 +239,8 @@ func FuzzTopology(f *testing.F) {
 	topology.Partitions[0].Term = 7
 	f.Add(topology.Append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		// A node takes 56 bytes and a partition 40 for 6 and 3 on the wire.
+		// Decoding expands the input. A node needs 56 bytes of memory for as few as 6 bytes on the
+		// wire, and a partition needs 40 bytes for as few as 3.
 		within(t, noise+uint64(len(data))*16, func() {
 			var got Topology
 			if got.Decode(data) != nil {

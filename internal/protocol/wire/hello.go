@@ -2,16 +2,16 @@ package wire
 
 import "bytes"
 
-// magic is the first field that both sides of a connection send. No RESP client sends its first byte, so
-// one port can serve both protocols.
+// magic is the byte sequence that each side sends first on a new connection. No RESP client starts
+// with its first byte, which allows one port to serve both protocols.
 var magic = [4]byte{MagicByte, 'V', 'D', 'B'}
 
 const (
 	// MagicByte is the first byte of a native connection.
 	MagicByte = 0xD6
-	// HelloPreamble is the size of magic and length field before a hello.
+	// HelloPreamble is the size of the magic bytes and the length field that precede a hello.
 	HelloPreamble = len(magic) + lengthSize
-	// MaxHello is the maximum size of a hello without its preamble, in bytes.
+	// MaxHello is the maximum size of a hello in bytes, excluding its preamble.
 	MaxHello = 16 << 10
 
 	// Version1 is the only protocol version so far.
@@ -22,61 +22,65 @@ const (
 type AuthMethod uint8
 
 const (
-	AuthNone     AuthMethod = 0 // no credentials: the default user, or the user of the TLS certificate
-	AuthPassword AuthMethod = 1 // user name and password in plain text: use TLS, except on loopback
+	AuthNone     AuthMethod = 0 // no credentials; selects the default user or the TLS certificate's user
+	AuthPassword AuthMethod = 1 // user name and password in plain text; needs TLS except on loopback
 )
 
-// Features are optional parts of the protocol, one bit each. The server's hello contains the features that
-// both sides support.
+// Features is a bit set of optional protocol features. The server's hello contains the features
+// that both sides support.
 type Features uint64
 
 const (
-	// FeaturePush: the server sends a frame of KindTopology without a request when the leader of a
-	// partition changes.
+	// FeaturePush means that the server sends an unsolicited KindTopology frame when a partition's
+	// leader changes.
 	FeaturePush Features = 1 << 0
-	// FeatureSessions: the server supports sessions (FlagSession), so that a repeated write takes effect
-	// only once.
+	// FeatureSessions means that the server supports sessions (FlagSession), which ensure that a
+	// retried write takes effect only once.
 	FeatureSessions Features = 1 << 1
-	// FeatureRequestFlags: the server knows FlagTimeLimit, FlagPublisher, FlagReplyLimit and FlagHandover,
-	// one bit each. Every server since 0.3.0 knows all four, but older clients check before they use one.
+	// FeatureRequestFlags consists of four bits, which indicate support for FlagTimeLimit,
+	// FlagPublisher, FlagReplyLimit and FlagHandover. Every server since 0.3.0 supports all four
+	// flags, but older clients still check the bits before using them.
 	FeatureRequestFlags Features = 0b1111 << 2
-	// FeatureFlushSessions: FLUSH may have a session, too. Other servers ignore it, and would flush again.
+	// FeatureFlushSessions means that the server also supports sessions for FLUSH. A server without
+	// this feature ignores the session, and would flush again on a retry.
 	FeatureFlushSessions Features = 1 << 6
-	// FeatureProbe: the server knows FlagProbe.
+	// FeatureProbe means that the server supports FlagProbe.
 	FeatureProbe Features = 1 << 7
-	// FeaturePartitionCount: replies to SCAN and COUNT have ReplyPartitions. The client then needs to request
-	// the topology only if a split has added a partition.
+	// FeaturePartitionCount means that SCAN and COUNT replies include ReplyPartitions. The client
+	// then needs to fetch the topology only if a split has added a partition.
 	FeaturePartitionCount Features = 1 << 8
 
-	// AllFeatures are the features that this build supports.
+	// AllFeatures is the set of features that this build supports.
 	AllFeatures = FeaturePartitionCount<<1 - 1
 )
 
-// ClientHello is the first message of a client.
+// ClientHello is the first message that a client sends on a connection.
 type ClientHello struct {
 	MinVersion uint16     `json:"min_version"`
 	MaxVersion uint16     `json:"max_version"`
 	Features   Features   `json:"features"`
 	Auth       AuthMethod `json:"auth"`
-	Username   string     `json:"username"` // for AuthPassword; at most 1024 bytes each
-	Password   string     `json:"password"`
-	ClientName string     `json:"client_name"` // shown in the server's list of connections; at most 1024 bytes
+	// Username and Password are for AuthPassword; at most 1024 bytes each
+	Username   string `json:"username"`
+	Password   string `json:"password"`
+	ClientName string `json:"client_name"` // shown in the server's connection list; at most 1024 bytes
 }
 
-// ServerHello is the server's reply to a ClientHello. If Status is not OK, the server closes the connection
-// after it, and only RetryAfterMs and Message of the other fields are valid.
+// ServerHello is the server's reply to a ClientHello. If Status is not OK, the only other valid
+// fields are RetryAfterMs and Message, and the server closes the connection after sending the
+// hello.
 type ServerHello struct {
 	Status        Status   `json:"status"`
-	Version       uint16   `json:"version"` // protocol version of this connection
+	Version       uint16   `json:"version"` // negotiated protocol version
 	RetryAfterMs  uint32   `json:"retry_after_ms"`
 	Features      Features `json:"features"`
 	Limits        Limits   `json:"limits"`
-	Epoch         uint64   `json:"epoch"` // epoch of the topology
+	Epoch         uint64   `json:"epoch"` // topology epoch
 	NodeID        string   `json:"node_id"`
 	ClusterID     string   `json:"cluster_id"`
-	ServerVersion string   `json:"server_version"`    // version of the program, for people
-	Message       string   `json:"message"`           // for people
-	TimeMs        uint64   `json:"time_ms,omitempty"` // the server's clock, unix ms; left out when 0
+	ServerVersion string   `json:"server_version"`    // human-readable release version
+	Message       string   `json:"message"`           // human-readable message
+	TimeMs        uint64   `json:"time_ms,omitempty"` // the server's clock in Unix ms; not encoded if 0
 }
 
 // maxHelloString is the maximum length of each string in a hello, in bytes.
@@ -88,9 +92,10 @@ func appendHello(dst []byte, fields []any) []byte {
 	return appendFields(dst, magic, uint32(len(payload)), payload)
 }
 
-// ParseHello parses a hello of either side at the start of buf. It returns the payload after the preamble
-// as a view, and n, the number of consumed bytes. If n is 0 and err is nil, more bytes are needed. A wrong
-// magic is detected with the first wrong byte.
+// ParseHello parses the preamble of the client or server hello at the start of buf. It returns the
+// payload, which aliases buf, and the number of bytes consumed. If n is 0 and err is nil, more
+// bytes are needed. ParseHello returns ErrMagic as soon as one of the magic bytes is wrong, without
+// waiting for the rest.
 func ParseHello(buf []byte) (payload []byte, n int, err error) {
 	if !bytes.HasPrefix(magic[:], buf[:min(len(buf), len(magic))]) {
 		return nil, 0, ErrMagic
@@ -109,15 +114,15 @@ func ParseHello(buf []byte) (payload []byte, n int, err error) {
 	return buf[HelloPreamble:n:n], n, nil
 }
 
-// Append appends the whole hello. Strings that are too long are cut.
+// Append appends the complete hello to dst, truncating any strings that are too long.
 func (h *ClientHello) Append(dst []byte) []byte { return appendHello(dst, h.fields()) }
 
 func (h *ClientHello) fields() []any {
 	return []any{&h.MinVersion, &h.MaxVersion, &h.Features, &h.Auth, &h.Username, &h.Password, &h.ClientName}
 }
 
-// Decode reads a payload returned by ParseHello. It ignores bytes after the known fields, because a later
-// version may add fields.
+// Decode parses a payload returned by ParseHello. It ignores any bytes after the known fields,
+// because later versions may add fields.
 func (h *ClientHello) Decode(b []byte) error {
 	if readFields(b, h.fields()...).err != nil || h.MinVersion > h.MaxVersion {
 		return ErrHello
@@ -125,7 +130,7 @@ func (h *ClientHello) Decode(b []byte) error {
 	return nil
 }
 
-// Append appends the whole hello. Strings that are too long are cut.
+// Append appends the complete hello to dst, truncating any strings that are too long.
 func (h *ServerHello) Append(dst []byte) []byte {
 	fields := h.fields()
 	if h.TimeMs != 0 {
@@ -141,8 +146,8 @@ func (h *ServerHello) fields() []any {
 	}
 }
 
-// Decode reads a payload returned by ParseHello. It ignores bytes after the known fields, because a later
-// version may add fields.
+// Decode parses a payload returned by ParseHello. It ignores any bytes after the known fields,
+// because later versions may add fields.
 func (h *ServerHello) Decode(b []byte) error {
 	r := readFields(b, h.fields()...)
 	h.TimeMs = 0

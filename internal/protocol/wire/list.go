@@ -1,13 +1,15 @@
 package wire
 
-// list reads a u32 count and that many items, each with a header of a fixed size. After an error it
-// has no more items.
+// list iterates over an encoded list, which consists of a u32 count followed by that many items.
+// Each item starts with a fixed-size header. The iterators for batches, scan pages and command
+// arguments all embed it. After an error, a list yields no more items.
 type list struct {
 	rest        []byte
 	left, total uint32
 }
 
-// begin reads the count. It refuses one above limit, and one that the body has no room for.
+// begin reads the item count from body. It returns an error if the count exceeds limit, or if body
+// is too short to hold that many item headers.
 func (l *list) begin(body []byte, header int, limit uint32) error {
 	*l = list{}
 	if len(body) < 4 {
@@ -28,9 +30,11 @@ func (l *list) begin(body []byte, header int, limit uint32) error {
 // Len returns the number of items.
 func (l *list) Len() int { return int(l.total) }
 
-// has reports whether rest begins with the header of another item. If not, end says why.
+// has reports whether another item remains and its header is complete. If it returns false, the
+// caller should call end to check for an error.
 func (l *list) has(header int) bool { return l.left > 0 && len(l.rest) >= header }
 
+// end finishes the iteration. It returns an error if items are missing or extra bytes remain.
 func (l *list) end() error {
 	switch {
 	case l.left > 0:
@@ -41,7 +45,7 @@ func (l *list) end() error {
 	return nil
 }
 
-// take removes an item, and returns the n bytes after its header.
+// take consumes the next item, and returns the n bytes that follow its header.
 func (l *list) take(header int, n uint64) ([]byte, error) {
 	b := l.rest[header:]
 	if uint64(len(b)) < n {
@@ -52,7 +56,8 @@ func (l *list) take(header int, n uint64) ([]byte, error) {
 	return b[:n:n], nil
 }
 
-// nextBytes returns an item whose header is its length, which may be at most limit.
+// nextBytes consumes and returns a length-prefixed item. It fails with ErrKeyTooLarge if the length
+// exceeds limit.
 func (l *list) nextBytes(limit uint32) (b []byte, ok bool, err error) {
 	if !l.has(4) {
 		return nil, false, l.end()
@@ -71,8 +76,8 @@ func (l *list) fail(err error) error {
 	return err
 }
 
-// AppendSized appends b after its length. This is the form of a key in GETBATCH and in a page of SCAN
-// without values, and of an argument in COMMAND.
+// AppendSized appends b to dst, prefixed with its length as a u32. This is the encoding of keys in
+// GETBATCH requests and keys-only SCAN pages, and of COMMAND arguments.
 func AppendSized[B Bytes](dst []byte, b B) []byte {
 	dst = le.AppendUint32(dst, uint32(len(b)))
 	return append(dst, b...)

@@ -5,18 +5,19 @@ import (
 	"strconv"
 )
 
-// Op is the operation of a request. The meaning of a number never changes.
+// Op identifies the operation that a request performs. The values are part of the protocol and must
+// not change.
 type Op uint8
 
-// The operations. Numbers from 1 to 31 are reads, from 32 to 63 writes, and from 64 on they concern the
-// server.
+// The operations. Codes 1 to 31 are reads, codes 32 to 63 are writes, and codes from 64 up are
+// server operations.
 const (
 	OpGet      Op = 1
 	OpGetBatch Op = 2
 	OpScan     Op = 3
 	OpCount    Op = 4
 	OpWatch    Op = 5 // see WatchBody
-	OpHistory  Op = 6 // see HistoryBody; needs the right to read all keys
+	OpHistory  Op = 6 // see HistoryBody; requires permission to read all keys
 	OpMemory   Op = 7 // see package keystats
 
 	OpPut        Op = 32
@@ -31,17 +32,18 @@ const (
 	OpTopology Op = 66
 	OpSnapshot Op = 67
 	OpFlush    Op = 68
-	OpCommand  Op = 69 // a Redis command, see CommandArgs
-	OpAdmin    Op = 70 // request and reply are JSON; needs an administrator
-	OpBackup   Op = 71 // see BackupBody; needs an administrator
+	OpCommand  Op = 69 // executes a Redis command; see CommandArgs
+	OpAdmin    Op = 70 // see AdminRequest; requires administrator permissions
+	OpBackup   Op = 71 // see BackupBody; requires administrator permissions
 	// 72 is reserved.
 	OpPublish Op = 73 // see PublishBody
-	OpRouter  Op = 74 // a router polls a node for commands, see RouterPoll; needs an administrator
-	// OpExchange carries pub/sub between servers, see Exchange. It needs an administrator and cluster version 4.
+	OpRouter  Op = 74 // see RouterPoll; requires administrator permissions
+	// OpExchange carries pub/sub traffic between servers (see Exchange). It requires administrator
+	// permissions and cluster version 4.
 	OpExchange Op = 75
 )
 
-// Name returns the documented name, such as "GET".
+// Name returns the operation's documented name, such as "GET".
 func (o Op) Name() string {
 	if name := ops[o].name; name != "" {
 		return name
@@ -49,7 +51,8 @@ func (o Op) Name() string {
 	return "OP_" + strconv.Itoa(int(o))
 }
 
-// ops has the name and the valid operation flags of each operation. An unknown operation has no name.
+// ops holds the name and the valid operation flags for each operation code. Unassigned codes have
+// an empty name.
 var ops = [256]struct {
 	name  string
 	flags uint8
@@ -82,10 +85,10 @@ var ops = [256]struct {
 	OpRouter:   {"ROUTER", 0},
 }
 
-// allFlags stands for the flags of an operation that uses all eight bits.
+// allFlags is the flag mask for an operation that uses all eight bits.
 const allFlags = 0xFF
 
-// String returns the name.
+// String returns the same value as Name.
 func (o Op) String() string { return o.Name() }
 
 // Ops returns every operation in ascending order.
@@ -98,36 +101,48 @@ func Ops() (all []Op) {
 	return all
 }
 
-// Writes reports whether the operation may change data or settings. If so, a lost reply leaves the outcome
-// unknown. For COMMAND this depends on the flag CommandReads: see Request.Writes.
+// Writes reports whether the operation may modify data or settings, in which case a lost reply
+// leaves the outcome unknown. It always returns true for COMMAND. Request.Writes is more precise,
+// because it takes flags such as CommandReads into account.
 func (o Op) Writes() bool {
 	writesKeys := o >= 32 && o < 64
 	return writesKeys || o == OpFlush || o == OpCommand || o == OpAdmin || o == OpPublish
 }
 
-// Flags of GET (in the operation flags of the header).
+// Operation flags for GET. Like all operation flags, they are stored in Request.OpFlags.
 const (
-	GetMeta    uint8 = 1 << 0 // the reply's body starts with an EntryMeta
-	GetNoValue uint8 = 1 << 1 // return only the EntryMeta; needs GetMeta
+	GetMeta    uint8 = 1 << 0 // start the reply body with an EntryMeta
+	GetNoValue uint8 = 1 << 1 // return only the EntryMeta; requires GetMeta
 )
 
-// Flags of PUT, DELETE and INCREMENT. An expiry time in the past deletes the entry.
+// Operation flags for writes. An expiry time in the past deletes the entry.
 const (
-	WriteIfAbsent  uint8 = 1 << 0 // PUT: only if the key is absent; otherwise AlreadyExists
-	WriteIfPresent uint8 = 1 << 1 // PUT: only if the key exists; otherwise NotFound
+	// WriteIfAbsent makes a PUT fail with AlreadyExists if the key exists.
+	WriteIfAbsent uint8 = 1 << 0
+	// WriteIfPresent makes a PUT fail with NotFound if the key does not exist.
+	WriteIfPresent uint8 = 1 << 1
 
-	// PUT, DELETE: only if the entry has this version; otherwise VersionMismatch; version 0 means "no entry".
+	// WriteIfVersion makes a PUT or DELETE fail with VersionMismatch unless the entry has the given
+	// version. Version 0 requires that the entry does not exist.
 	WriteIfVersion uint8 = 1 << 2
 
-	WriteTTL       uint8 = 1 << 3 // PUT, INCREMENT, EXPIRE: time to live in ms, counted from execution
-	WriteExpireAt  uint8 = 1 << 4 // PUT, INCREMENT, EXPIRE: expiry time in unix ms
-	WriteKeepTTL   uint8 = 1 << 5 // PUT: keep the current expiry time
-	WriteReturnOld uint8 = 1 << 6 // PUT, DELETE: return the old value
-	WriteDumped    uint8 = 1 << 7 // PUT: the value has any type and is what DUMP returns for it
+	// WriteTTL indicates that the expiry in a PUT, INCREMENT or EXPIRE is a time to live in
+	// milliseconds, measured from when the write is executed.
+	WriteTTL uint8 = 1 << 3
+	// WriteExpireAt indicates that the expiry in a PUT, INCREMENT or EXPIRE is an absolute time in
+	// Unix ms.
+	WriteExpireAt uint8 = 1 << 4
+	// WriteKeepTTL makes a PUT keep the entry's current expiry time.
+	WriteKeepTTL uint8 = 1 << 5
+	// WriteReturnOld makes a PUT or DELETE return the old value.
+	WriteReturnOld uint8 = 1 << 6
+	// WriteDumped indicates that the value in a PUT is in DUMP format, and may be of any type.
+	WriteDumped uint8 = 1 << 7
 )
 
-// Flags of EXPIRE in addition to WriteTTL and WriteExpireAt, of which exactly one is set. If the condition
-// does not hold, the status is ConditionFailed. An entry without expiry counts as expiring infinitely late.
+// Conditions for EXPIRE, which must also set exactly one of WriteTTL and WriteExpireAt. If the
+// condition does not hold, the status is ConditionFailed. An entry without an expiry is treated as
+// expiring later than any other.
 const (
 	ExpireIfNone    uint8 = 1 << 0 // only if the entry has no expiry
 	ExpireIfSome    uint8 = 1 << 1 // only if the entry has an expiry
@@ -135,116 +150,143 @@ const (
 	ExpireIfEarlier uint8 = 1 << 5 // only if the new expiry is earlier
 )
 
-// StatsOfNodes is a flag of STATS. A proxy then returns the statistics of all nodes that answer, one after the other.
+// StatsOfNodes is an operation flag for STATS. It makes a proxy return the concatenated statistics
+// of all nodes that respond.
 const StatsOfNodes uint8 = 1 << 0
 
-// Flags of COUNT.
+// Operation flags for COUNT.
 const (
 	CountListed     uint8 = 1 << 0 // the body begins with the partitions to count; see DecodeCount
-	CountByDatabase uint8 = 1 << 1 // the reply has the figures of each database; see AppendDatabaseCounts
+	CountByDatabase uint8 = 1 << 1 // return separate counts for each database; see AppendDatabaseCounts
 )
 
-// Flags of SCAN, WATCH, SNAPSHOT, COMMAND, BACKUP and PUBLISH.
+// Operation flags for SCAN, WATCH, SNAPSHOT, COMMAND, BACKUP and PUBLISH. The prefix of each name
+// indicates the operation that it applies to.
 const (
-	ScanKeysOnly    uint8 = 1 << 0 // SCAN: return keys without version, expiry and value
-	ScanAllTypes    uint8 = 1 << 1 // SCAN: return values that are not byte strings as DUMP does, instead of an error
-	ScanNoLarge     uint8 = 1 << 2 // SCAN: with ScanAllTypes, a large collection has an empty value
-	ScanOneDatabase uint8 = 1 << 3 // SCAN: only keys of the prefix's database; database 0 without a prefix
+	ScanKeysOnly    uint8 = 1 << 0 // return keys without their versions, expiry times and values
+	ScanAllTypes    uint8 = 1 << 1 // return non-string values in DUMP format instead of failing
+	ScanNoLarge     uint8 = 1 << 2 // with ScanAllTypes, return empty values for large collections
+	ScanOneDatabase uint8 = 1 << 3 // scan only the prefix's database (0 if there is no prefix)
 	scanKind        uint8 = 15 << scanKindShift
-	WatchPrefix     uint8 = 1 << 0 // WATCH: all keys that begin with the key
+	WatchPrefix     uint8 = 1 << 0 // treat the key as a prefix
 
-	// WATCH: remember the changes from now on; the reply's version is the log index of the beginning.
+	// WatchBegin starts recording changes for the watch. The reply's version field holds the log
+	// index at which recording began.
 	WatchBegin uint8 = 1 << 1
 
-	WatchEvents  uint8 = 1 << 2 // WATCH: the keyspace events of a partition at this node, see Events
-	SnapshotWait uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
-	CommandReads uint8 = 1 << 0 // COMMAND: the command only reads
-	CommandAwait uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
-	// COMMAND: the keys that a job has used follow the reply (request.UsedKeys). Proxies send it.
+	WatchEvents  uint8 = 1 << 2 // return this node's keyspace events for a partition; see Events
+	SnapshotWait uint8 = 1 << 0 // reply when the snapshot is complete instead of when it starts
+	CommandReads uint8 = 1 << 0 // the command is read-only
+	CommandAwait uint8 = 1 << 1 // wait until the command would find data, but do not execute it
+	// CommandUsedKeys asks the server to append the keys that the job used to the reply (see
+	// request.UsedKeys). Proxies set it.
 	CommandUsedKeys uint8 = 1 << 2
-	// COMMAND: VEGA VERSION is for WATCH, and returns placeholder versions for absent keys. Proxies send it.
+	// CommandWatch indicates that a VEGA VERSION command is sent on behalf of WATCH, and must
+	// return placeholder versions for missing keys. Proxies set it.
 	CommandWatch uint8 = 1 << 3
-	// COMMAND without declared keys: an earlier attempt with this sequence number may have been executed.
+	// CommandRetry indicates that an earlier attempt with the same sequence number may have been
+	// executed. It applies to commands that declare no keys.
 	CommandRetry uint8 = 1 << 4
-	// COMMAND: the coordinator executes it, in whatever partitions its keys are. See NeedsCoordinator.
+	// CommandAcross asks the coordinator to execute the command, regardless of which partitions its
+	// keys belong to. See NeedsCoordinator.
 	CommandAcross uint8 = 1 << 5
-	// COMMAND: the commands of its scripts follow the reply (request.MonitorLines). Proxies send it.
+	// CommandScriptCalls asks the server to append the commands that scripts called to the reply
+	// (see request.MonitorLines). Proxies set it.
 	CommandScriptCalls uint8 = 1 << 6
-	// COMMAND: it runs like a script, and its reply is stored even if it only reads. Proxies send it in streams.
+	// CommandJob runs the command like a script, and stores its reply even if it only reads.
+	// Proxies set it for commands in a stream.
 	CommandJob uint8 = 1 << 7
-	// COMMAND without keys: the node executes it for all nodes and routers. Routers send it.
+	// CommandToAll asks the node to execute a keyless command on all nodes and routers. Routers set
+	// it. It shares its bit with CommandJob.
 	CommandToAll uint8 = 1 << 7
-	BackupEnd    uint8 = 1 << 0 // BACKUP: the client no longer needs the file of the partition
-	BackupAll    uint8 = 1 << 1 // BACKUP: fix the moment of a backup of all partitions
-	BackupKeep   uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
-	PublishShard uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
-	PublishCount uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
-	// PUBLISH: the node sends the message to the whole cluster, instead of only to its own subscribers
+	BackupEnd    uint8 = 1 << 0 // the client no longer needs the partition's file
+	BackupAll    uint8 = 1 << 1 // establish one point in time for a backup of all partitions
+	BackupKeep   uint8 = 1 << 2 // keep the partition's file open without reading from it
+	PublishShard uint8 = 1 << 0 // the channel is a sharded channel (SSUBSCRIBE)
+	PublishCount uint8 = 1 << 1 // count the receivers without sending the message
+	// PublishEverywhere makes the node deliver the message to the whole cluster, instead of only to
+	// its own subscribers.
 	PublishEverywhere uint8 = 1 << 2
 )
 
-// Flags of HISTORY.
+// Operation flags for HISTORY.
 const (
-	HistoryCommands uint8 = 1 << 0 // the records have commands instead of ops
-	HistoryConfirm  uint8 = 1 << 1 // only the leader answers, and reports up to which time the page is complete
-	HistoryEnd      uint8 = 1 << 2 // the reply is the newest place of the partition instead of a page
-	HistoryHere     uint8 = 1 << 3 // do not wait or redirect: Compacted unless this node has later changes
-	HistoryEvents   uint8 = 1 << 4 // the page has only flushes and swaps
+	HistoryCommands uint8 = 1 << 0 // return Redis commands instead of ops
+	// HistoryConfirm requires the leader to handle the request, and to report the time up to which
+	// the page is complete.
+	HistoryConfirm uint8 = 1 << 1
+	// HistoryEnd returns the partition's newest position instead of a page.
+	HistoryEnd uint8 = 1 << 2
+	// HistoryHere disables waiting and redirects. The status is Compacted unless this node has
+	// later changes.
+	HistoryHere uint8 = 1 << 3
+	// HistoryEvents restricts the page to database flushes and swaps.
+	HistoryEvents uint8 = 1 << 4
 
-	// These are for administrators, and come with HistoryHere.
-	HistoryInventory uint8 = 1 << 5 // the reply is a changelog.Inventory as JSON
-	HistoryBase      uint8 = 1 << 6 // the reply is a piece of the base snapshot at the index After. WaitMs has its holder
+	// The next two flags require administrator permissions, and are used together with HistoryHere.
+	HistoryInventory uint8 = 1 << 5 // return a changelog.Inventory as JSON
+	// HistoryBase returns a piece of the base snapshot at index After. WaitMs is reused to identify
+	// the node that holds the snapshot.
+	HistoryBase uint8 = 1 << 6
 
-	// HistoryUndo is for administrators. A page may have records that are older than the setting history,
-	// because undo begins at a base snapshot before its target. With HistoryInventory, the request ends a
-	// retention hold (changelog.RetentionHold) for the time After. WaitMs has the options of a hold.
+	// HistoryUndo marks a request made by undo, and requires administrator permissions. It allows a
+	// page to contain records that are older than the history setting, because undo starts from a
+	// base snapshot that precedes its target time.
+	//
+	// Combined with HistoryInventory, it releases the retention hold (changelog.RetentionHold) for
+	// the time in After. WaitMs is then reused for the hold options below.
 	HistoryUndo uint8 = 1 << 7
 )
 
-// Options of a hold: see HistoryUndo.
+// Options for a retention hold. See HistoryUndo.
 const (
-	HoldBegin    uint32 = 1 << 0 // begin it instead
+	HoldBegin    uint32 = 1 << 0 // begin the hold instead of releasing it
 	HoldReadOnly uint32 = 1 << 1
 )
 
 const scanKindShift = 4
 
-// ScanOfKind returns the flags of a SCAN that returns only values of one kind (see package store).
+// ScanOfKind returns the operation flags that restrict a SCAN to one kind of value (see package
+// store).
 func ScanOfKind(kind uint8) (flags uint8) { return (kind + 1) << scanKindShift }
 
-// ScanWants reports whether a SCAN with these flags returns values of a kind.
+// ScanWants reports whether a SCAN with the given flags returns values of the given kind.
 func ScanWants(flags, kind uint8) bool {
 	return flags&scanKind == 0 || flags&scanKind == ScanOfKind(kind)
 }
 
-// Consistency is the consistency level that a read requests and, in a receipt, the level that it got.
+// Consistency is a consistency level for reads. A request specifies the level that it needs, and a
+// receipt reports the level that the server provided.
 type Consistency uint8
 
 const (
-	ConsistencyDefault Consistency = 0 // the server's (or the connection's) setting
+	ConsistencyDefault Consistency = 0 // use the connection's or the server's setting
 	Linearizable       Consistency = 1
 	Lease              Consistency = 2
-	SessionReads       Consistency = 3 // argument: the reply must reflect at least this log index
-	Bounded            Consistency = 4 // argument: the data may be at most this old, in ms
+	SessionReads       Consistency = 3 // the argument is the lowest log index that the reply must reflect
+	Bounded            Consistency = 4 // the argument is the maximum staleness in ms
 	Local              Consistency = 5
 )
 
-// AtFollower is an argument of Linearizable that only a node's own proxy may use: it lets a follower answer.
+// AtFollower is an argument for the Linearizable level that allows a follower to serve the read.
+// Only a node's own proxy may use it.
 const AtFollower = 1<<64 - 1
 
-// levels has the names of the consistency levels in settings and commands. Read only.
+// levels holds the names by which settings and commands refer to the consistency levels. It must
+// not be modified.
 var levels = [...]string{"default", "linearizable", "lease", "session", "bounded", "local"}
 
-// Name returns the name of a valid consistency level.
+// Name returns the name of c, which must be a valid consistency level.
 func (c Consistency) Name() string { return levels[c] }
 
-// LevelOf returns the consistency level with a name in lower case.
+// LevelOf returns the consistency level with the given lowercase name, and reports whether there is
+// one.
 func LevelOf(name string) (level Consistency, ok bool) {
 	i := slices.Index(levels[:], name)
 	return Consistency(max(i, 0)), i >= 0
 }
 
-// Acks determines which replicas must confirm a write before the reply.
+// Acks determines which replicas must acknowledge a write before the server replies.
 type Acks uint8
 
 const (
@@ -253,7 +295,8 @@ const (
 	AcksLeader  Acks = 2
 )
 
-// Durability determines when a replica confirms a write.
+// Durability determines whether a replica must sync a write to disk before it acknowledges the
+// write.
 type Durability uint8
 
 const (

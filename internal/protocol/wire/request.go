@@ -2,8 +2,8 @@ package wire
 
 import "math/bits"
 
-// Flags determine the optional fields in the header of a request, and those that the client wants in the
-// reply.
+// Flags indicates which optional fields are present in a request header, and which ones the client
+// wants in the reply. The comment on each flag gives the encoding of its fields.
 type Flags uint16
 
 const (
@@ -11,53 +11,55 @@ const (
 	FlagConsistency Flags = 1 << 1  // u8 level, u64 argument
 	FlagDurability  Flags = 1 << 2  // u8 acks, u8 durability
 	FlagEpoch       Flags = 1 << 3  // u64
-	FlagSession     Flags = 1 << 4  // 16 bytes session, u64 sequence, u64 acknowledged
-	FlagTiming      Flags = 1 << 5  // no field: the reply should include its timing
-	FlagReceipt     Flags = 1 << 6  // no field: the reply should include its receipt and index
+	FlagSession     Flags = 1 << 4  // 16-byte session ID, u64 sequence, u64 acknowledged
+	FlagTiming      Flags = 1 << 5  // no field; requests timing information in the reply
+	FlagReceipt     Flags = 1 << 6  // no field; requests the receipt and log index in the reply
 	FlagAfter       Flags = 1 << 7  // u64 sequence, u16 partition
-	FlagTimeLimit   Flags = 1 << 8  // no field: the deadline counts from the start of each script
-	FlagPublisher   Flags = 1 << 9  // u64 id, u64 request, u64 generation
+	FlagTimeLimit   Flags = 1 << 8  // no field; the deadline is measured from the start of each script
+	FlagPublisher   Flags = 1 << 9  // u64 ID, u64 request, u64 generation
 	FlagReplyLimit  Flags = 1 << 10 // u32 bytes
 	FlagHandover    Flags = 1 << 11 // u16 ms
-	FlagProbe       Flags = 1 << 12 // no field: no earlier attempt of this blocking command can take effect
+	FlagProbe       Flags = 1 << 12 // no field; no earlier attempt of this blocking command can take effect
 
 	knownFlags = FlagProbe<<1 - 1
 )
 
-// SessionID identifies a native client across connections. It consists of the creation time (a big-endian
-// u64, in unix ms, by the server's clock as the client knows it) and 8 random bytes.
+// SessionID identifies a native client's session, which can span several connections. It consists
+// of the session's creation time followed by 8 random bytes. The time is a big-endian u64 in Unix
+// ms, based on the client's estimate of the server's clock.
 type SessionID [16]byte
 
-// Publisher says whose message a PUBLISH is, and where it stands among the messages with that ID. They are ordered
-// by Request first, and then by Generation. A COMMAND passes its ID and Request on to the messages that it causes.
+// Publisher identifies the sender of a PUBLISH request, and gives the message's position among the
+// messages from that sender. Messages with the same ID are ordered by Request and then by
+// Generation. Messages that a COMMAND publishes inherit its ID and Request.
 type Publisher struct {
-	ID         uint64 // random; 0: none
-	Request    uint64 // rises along the requests of a connection, whichever nodes execute them
-	Generation uint64 // rises when the process that sends the messages has given up on one
+	ID         uint64 // chosen at random; 0 means no publisher
+	Request    uint64 // increases with a connection's requests, whichever nodes execute them
+	Generation uint64 // increases whenever the sending process gives up on a message
 }
 
-// Request is the header of a request, with its body as a view. Fields that belong to a flag are valid only
-// if the flag is set.
+// Request is a request frame. An optional field is valid only if the flag named in its comment is
+// set. After Decode, Body aliases the frame.
 type Request struct {
 	Op      Op
 	OpFlags uint8
 	Flags   Flags
-	ID      uint32 // chosen by the client, unique among its unanswered requests on the connection
+	ID      uint32 // chosen by the client; unique among the connection's outstanding requests
 
-	DeadlineMs     uint32      // FlagDeadline: the remaining time of the caller when the request is sent
+	DeadlineMs     uint32      // FlagDeadline: time that the caller had left when it sent the request
 	Consistency    Consistency // FlagConsistency
 	Acks           Acks        // FlagDurability
 	Durability     Durability  // FlagDurability
 	ConsistencyArg uint64      // FlagConsistency: log index or ms, depending on the level
-	Epoch          uint64      // FlagEpoch: topology epoch with which the client chose the node
+	Epoch          uint64      // FlagEpoch: epoch of the topology used to choose the node
 	Session        SessionID   // FlagSession
-	Sequence       uint64      // FlagSession: number of this write within the session
-	Acknowledged   uint64      // FlagSession: the client has the results of all writes up to this one
-	After          uint64      // FlagAfter: the write of the session that must be executed first; 0: none
-	AfterPartition uint16      // FlagAfter: the partition of the first key of that write
+	Sequence       uint64      // FlagSession: sequence number of this write in the session
+	Acknowledged   uint64      // FlagSession: the client has all results up to this sequence number
+	After          uint64      // FlagAfter: sequence number of the write that must run first, or 0
+	AfterPartition uint16      // FlagAfter: partition of that write's first key
 	Publisher      Publisher   // FlagPublisher
-	ReplyLimit     uint32      // FlagReplyLimit: a read may fail instead of returning more bytes than this
-	WaitedMs       uint16      // FlagHandover: how long the request has already waited for blocked clients
+	ReplyLimit     uint32      // FlagReplyLimit: a read may fail if its reply exceeds this size
+	WaitedMs       uint16      // FlagHandover: time already spent waiting for blocked clients
 
 	Body []byte
 }
@@ -67,8 +69,8 @@ func (r *Request) Writes() bool {
 	return r.Op.Writes() && (r.Op != OpCommand || r.OpFlags&(CommandReads|CommandAwait) == 0)
 }
 
-// AppendHeader appends an empty length field, the fixed header and the optional fields. Append the body
-// next, then call FinishFrame.
+// AppendHeader appends a placeholder for the length field, the fixed header and the optional fields
+// to dst. The caller must then append the body and call FinishFrame.
 func (r *Request) AppendHeader(dst []byte) []byte {
 	dst = append(dst, 0, 0, 0, 0, byte(r.Op), r.OpFlags, byte(r.Flags), byte(r.Flags>>8),
 		byte(r.ID), byte(r.ID>>8), byte(r.ID>>16), byte(r.ID>>24))
@@ -115,7 +117,7 @@ func (r *Request) appendOptional(dst []byte) []byte {
 	return dst
 }
 
-// Append appends the whole frame, including the body.
+// Append appends the complete frame, including the body, to dst.
 func (r *Request) Append(dst []byte) []byte {
 	start := len(dst)
 	dst = r.AppendHeader(dst)
@@ -124,8 +126,8 @@ func (r *Request) Append(dst []byte) []byte {
 	return dst
 }
 
-// Decode decodes a frame returned by ParseFrame. Body is a view into frame. ID is valid even after an
-// error, so that the error reply can name the request.
+// Decode parses a frame returned by ParseFrame. Body aliases frame. ID is valid even if Decode
+// fails, so that the server can address the error reply to this request.
 func (r *Request) Decode(frame []byte) error {
 	if len(frame) < HeaderSize {
 		return ErrFrameTooShort
@@ -152,10 +154,11 @@ func (r *Request) Decode(frame []byte) error {
 	return nil
 }
 
-// optionalSizes has the size of each flag's fields, in the order of the flag bits. Read only.
+// optionalSizes holds the encoded size of each flag's fields, indexed by bit position. It must not
+// be modified.
 var optionalSizes = [16]uint8{4, 9, 2, 8, 32, 0, 0, 10, 0, 24, 4, 2}
 
-// optionalSize returns the size of the optional fields of f.
+// optionalSize returns the total size of the optional fields that f selects.
 func (f Flags) optionalSize() (n int) {
 	for ; f != 0; f &= f - 1 {
 		n += int(optionalSizes[bits.TrailingZeros16(uint16(f))])

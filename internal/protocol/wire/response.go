@@ -2,7 +2,8 @@ package wire
 
 import "math/bits"
 
-// ReplyFlags determine the optional fields in the header of a reply.
+// ReplyFlags indicates which optional fields are present in a reply header. The comment on each
+// flag gives the encoding of its fields.
 type ReplyFlags uint8
 
 const (
@@ -10,45 +11,49 @@ const (
 	ReplyReceipt    ReplyFlags = 1 << 1 // u64 term, u8 consistency, u8 acks, u8 durability, u8 zero
 	ReplyTiming     ReplyFlags = 1 << 2 // 3 × u64 ns: queue, apply, sync
 	ReplyRetryAfter ReplyFlags = 1 << 3 // u32 ms
-	ReplyEpoch      ReplyFlags = 1 << 4 // u64: the server's topology version, when it is newer
+	ReplyEpoch      ReplyFlags = 1 << 4 // u64: the server's topology epoch, if newer than the client's
 	ReplyLeader     ReplyFlags = 1 << 5 // u16 length and text: host:port of the partition's leader
 	ReplyIndex      ReplyFlags = 1 << 6 // u64: the partition's applied log index
 	ReplyPartitions ReplyFlags = 1 << 7 // u16: the number of partitions in the server's topology
 )
 
-// Kinds of frames that a server sends. A client ignores unknown kinds.
+// Kinds of frames that a server sends. Clients ignore frames of unknown kinds.
 const (
 	KindReply uint8 = 0
-	// KindTopology is a frame that the server sends without a request, with id 0, to clients with
-	// FeaturePush. Its body is a Topology.
+	// KindTopology is an unsolicited frame with ID 0 whose body is a Topology. The server sends it
+	// only to clients that support FeaturePush.
 	KindTopology uint8 = 1
 )
 
-// Response is the header of a reply, with its body as a view.
+// Response is a frame sent by the server. An optional field is valid only if the flag named in its
+// comment is set. After Decode, Body and Leader alias the frame.
 type Response struct {
 	Kind   uint8
 	Flags  ReplyFlags
 	Status Status
-	ID     uint32 // id of the request; 0 with ProtocolError or TooLarge: the server then closes the connection
+	// ID is the ID of the request. An ID of 0 with the status ProtocolError or TooLarge reports a
+	// framing error, after which the server closes the connection.
+	ID uint32
 
 	Version      uint64      // ReplyVersion: version of the entry read or written
 	Term         uint64      // ReplyReceipt: Raft term of the leader
 	Consistency  Consistency // ReplyReceipt: consistency level of the read
-	Acks         Acks        // ReplyReceipt: replicas that have confirmed the write
+	Acks         Acks        // ReplyReceipt: which replicas acknowledged the write
 	Durability   Durability  // ReplyReceipt
 	RetryAfterMs uint32      // ReplyRetryAfter
-	QueueNs      uint64      // ReplyTiming: from reading the frame to executing it
-	ApplyNs      uint64      // ReplyTiming: executing it
-	SyncNs       uint64      // ReplyTiming: waiting for the disk and, in a cluster, for the quorum
+	QueueNs      uint64      // ReplyTiming: time from reading the frame until execution
+	ApplyNs      uint64      // ReplyTiming: time spent executing the request
+	SyncNs       uint64      // ReplyTiming: time spent waiting for the disk and the quorum
 	Epoch        uint64      // ReplyEpoch
-	Leader       []byte      // ReplyLeader, with NotLeader: address of the leader; at most 1024 bytes; a view
-	Index        uint64      // ReplyIndex: the client sends it in later reads with SessionReads
+	Leader       []byte      // ReplyLeader: leader address for NotLeader; at most 1024 bytes
+	Index        uint64      // ReplyIndex: log index to pass to later SessionReads reads
 	Partitions   uint16      // ReplyPartitions: see FeaturePartitionCount
 
-	Body []byte // if the status is above 15: an error text in UTF-8, possibly empty
+	Body []byte // for statuses above 15, a UTF-8 error message, which may be empty
 }
 
-// Err returns nil for the status OK, and otherwise an *Error with the status and the body as its text.
+// Err returns nil if the status is OK. Otherwise, it returns an *Error that has the reply's status
+// and uses the body as its text.
 func (r *Response) Err() error {
 	if r.Status == OK {
 		return nil
@@ -56,8 +61,8 @@ func (r *Response) Err() error {
 	return NewError(r.Status, string(r.Body))
 }
 
-// AppendHeader appends an empty length field, the fixed header and the optional fields. Append the body
-// next, then call FinishFrame.
+// AppendHeader appends a placeholder for the length field, the fixed header and the optional fields
+// to dst. The caller must then append the body and call FinishFrame.
 func (r *Response) AppendHeader(dst []byte) []byte {
 	dst = append(dst, 0, 0, 0, 0, r.Kind, byte(r.Flags), byte(r.Status), byte(r.Status>>8),
 		byte(r.ID), byte(r.ID>>8), byte(r.ID>>16), byte(r.ID>>24))
@@ -70,7 +75,7 @@ func (r *Response) AppendHeader(dst []byte) []byte {
 	return r.appendOptional(dst)
 }
 
-// appendOptional appends the optional fields after the version.
+// appendOptional appends the optional fields that follow the version.
 func (r *Response) appendOptional(dst []byte) []byte {
 	if r.Flags&ReplyReceipt != 0 {
 		dst = le.AppendUint64(dst, r.Term)
@@ -101,7 +106,7 @@ func (r *Response) appendOptional(dst []byte) []byte {
 	return dst
 }
 
-// Append appends the whole frame, including the body.
+// Append appends the complete frame, including the body, to dst.
 func (r *Response) Append(dst []byte) []byte {
 	start := len(dst)
 	dst = r.AppendHeader(dst)
@@ -110,7 +115,8 @@ func (r *Response) Append(dst []byte) []byte {
 	return dst
 }
 
-// AppendReply appends a whole reply without receipt and timing. A version of 0 is left out.
+// AppendReply appends a complete reply without a receipt or timing information. The version is
+// omitted if it is 0.
 func AppendReply(dst []byte, id uint32, status Status, version uint64, body []byte) []byte {
 	start := len(dst)
 	dst = BeginReply(dst, id, status, version)
@@ -119,8 +125,8 @@ func AppendReply(dst []byte, id uint32, status Status, version uint64, body []by
 	return dst
 }
 
-// BeginReply appends a reply's header as AppendReply does; append the body and
-// call FinishFrame.
+// BeginReply is like AppendReply, but appends only the header. The caller must then append the body
+// and call FinishFrame.
 func BeginReply(dst []byte, id uint32, status Status, version uint64) []byte {
 	var flags ReplyFlags
 	if version != 0 {
@@ -134,7 +140,7 @@ func BeginReply(dst []byte, id uint32, status Status, version uint64) []byte {
 	return dst
 }
 
-// AppendErrorReply appends an error reply with a text. retryAfterMs is left out if it is 0.
+// AppendErrorReply appends an error reply with the given message. retryAfterMs is omitted if it is 0.
 func AppendErrorReply(dst []byte, id uint32, status Status, retryAfterMs uint32, text string) []byte {
 	r := Response{ID: id, Status: status, RetryAfterMs: retryAfterMs, Body: []byte(text)}
 	if retryAfterMs != 0 {
@@ -143,9 +149,9 @@ func AppendErrorReply(dst []byte, id uint32, status Status, retryAfterMs uint32,
 	return r.Append(dst)
 }
 
-// AppendNotLeader appends a reply that redirects the client to the leader of the partition. An empty
-// address means that the leader is unknown. epoch is the server's topology epoch, and is left out if it is
-// 0.
+// AppendNotLeader appends a reply that redirects the client to the partition's leader. leader is
+// the leader's address, or empty if it is unknown. epoch is the server's topology epoch, and is
+// omitted if it is 0.
 func AppendNotLeader(dst []byte, id uint32, leader string, epoch uint64, text string) []byte {
 	r := Response{ID: id, Status: NotLeader, Epoch: epoch, Leader: []byte(leader), Body: []byte(text)}
 	if epoch != 0 {
@@ -157,7 +163,7 @@ func AppendNotLeader(dst []byte, id uint32, leader string, epoch uint64, text st
 	return r.Append(dst)
 }
 
-// AppendTopologyPush appends a whole frame of KindTopology.
+// AppendTopologyPush appends a complete KindTopology frame to dst.
 func AppendTopologyPush(dst []byte, t *Topology) []byte {
 	start := len(dst)
 	dst = t.Append((&Response{Kind: KindTopology}).AppendHeader(dst))
@@ -165,10 +171,11 @@ func AppendTopologyPush(dst []byte, t *Topology) []byte {
 	return dst
 }
 
-// optionalReplySizes has the minimum size of each flag's fields, in the order of the flag bits. Read only.
+// optionalReplySizes holds the minimum encoded size of each flag's fields, indexed by bit position.
+// It must not be modified.
 var optionalReplySizes = [8]uint8{8, 12, 24, 4, 8, 2, 8, 2}
 
-// optionalSize returns the minimum size of the optional fields of f.
+// optionalSize returns the minimum total size of the optional fields that f selects.
 func (f ReplyFlags) optionalSize() (n int) {
 	for ; f != 0; f &= f - 1 {
 		n += int(optionalReplySizes[bits.TrailingZeros8(uint8(f))])
@@ -176,8 +183,8 @@ func (f ReplyFlags) optionalSize() (n int) {
 	return n
 }
 
-// Decode decodes a frame returned by ParseFrame. Body and Leader are views into frame. An error means that
-// the server does not speak this protocol.
+// Decode parses a frame returned by ParseFrame. Body and Leader alias frame. An error means that
+// the server is not following the protocol.
 func (r *Response) Decode(frame []byte) error {
 	if len(frame) < HeaderSize {
 		return ErrFrameTooShort
@@ -193,7 +200,7 @@ func (r *Response) Decode(frame []byte) error {
 		return nil
 	}
 	if r.Kind != KindReply {
-		r.Body = nil // unknown kind: the client ignores the frame
+		r.Body = nil // the client ignores frames of unknown kinds
 		return nil
 	}
 	if len(b) < r.Flags.optionalSize() {
@@ -213,8 +220,8 @@ func (r *Response) Decode(frame []byte) error {
 	return nil
 }
 
-// decodeOptional reads the optional fields after the version. The caller has checked that b has at least
-// optionalSize bytes.
+// decodeOptional parses the optional fields that follow the version. The caller must have checked
+// that b is long enough, using optionalSize.
 func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 	if r.Flags&ReplyReceipt != 0 {
 		r.Term = le.Uint64(b)
@@ -257,11 +264,12 @@ func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// PeekStatus returns the status of a reply. frame is a result of ParseFrame.
+// PeekStatus returns the status of a reply frame returned by ParseFrame, without decoding the rest
+// of the frame.
 func PeekStatus(frame []byte) Status { return Status(le.Uint16(frame[2:])) }
 
-// PeekReply returns the kind and the request id of a frame returned by ParseFrame. It is for finding the
-// request before the reply is decoded.
+// PeekReply returns the kind and request ID of a frame returned by ParseFrame. It lets a client
+// look up the request before decoding the reply.
 func PeekReply(frame []byte) (kind uint8, id uint32) {
 	return frame[0], le.Uint32(frame[4:])
 }

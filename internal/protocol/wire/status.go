@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// Status is the result of a request. Both protocols, the server's own errors and the Go client use the same
-// list. The meaning of a published number never changes. docs/protocol.md has the same table, and a test
-// compares them.
+// Status is the result code of a request. The same codes underlie both protocols, the server's
+// internal errors and the Go client's errors. Once a code has been published, its meaning never
+// changes. docs/protocol.md lists the codes, and a test keeps that table in sync with this file.
 type Status uint16
 
-// 0 means success. 1–15 are regular results, such as a missing key. 16–31 are errors in the request,
-// 32–39 missing rights, 40–63 problems of the server, and 64–79 problems of the cluster.
+// Status codes are grouped into ranges. 0 means success, and 1–15 are ordinary outcomes such as a
+// missing key. 16–31 are errors in the request, 32–39 are authentication and permission errors,
+// 40–63 are server errors, and 64–79 are cluster errors.
 const (
 	OK              Status = 0
 	NotFound        Status = 1
@@ -54,33 +55,33 @@ const (
 	NoReplicas       Status = 68
 )
 
-// Retry is whether a client may repeat a request after a status.
+// Retry indicates whether a client may retry a request that failed with a particular status.
 type Retry uint8
 
 const (
-	// RetryNone: the result is final. Repeating the same request gives the same result.
+	// RetryNone means that the result is final. Retrying the request would give the same result.
 	RetryNone Retry = iota
-	// RetrySafe: the request was not executed and will not be. The client may repeat it, after the time in
-	// the reply if there is one.
+	// RetrySafe means that the request was not executed and never will be. The client may retry it,
+	// after waiting for the delay that the reply suggests, if any.
 	RetrySafe
-	// RetryUnknown: the request may or may not have taken effect. Reads may be repeated. Writes may be
-	// repeated only if executing them twice does no harm (idempotent writes).
+	// RetryUnknown means that the request may or may not have taken effect. Reads may be retried,
+	// but writes only if they are idempotent.
 	RetryUnknown
 )
 
-// String returns the word used in the status table.
+// String returns the word that represents r in the documented status table.
 func (r Retry) String() string { return [...]string{"no", "safe", "unknown"}[r] }
 
-// StatusInfo is one line of the status table.
+// StatusInfo describes one status.
 type StatusInfo struct {
 	Status      Status
-	Name        string // as documented and logged, for example NOT_FOUND
+	Name        string // name used in the docs and logs, such as NOT_FOUND
 	Retry       Retry
 	RESPCode    string // error code in RESP replies
 	Description string
 }
 
-// statusTable contains all information about each status.
+// statusTable describes every status, in ascending order.
 var statusTable = [...]StatusInfo{
 	{OK, "OK", RetryNone, "OK", "Done."},
 	{NotFound, "NOT_FOUND", RetryNone, "ERR", "No entry has this key (or it has expired). Nothing was changed."},
@@ -124,8 +125,8 @@ var statusTable = [...]StatusInfo{
 // Statuses returns a copy of the status table in ascending order.
 func Statuses() []StatusInfo { return slices.Clone(statusTable[:]) }
 
-// Info returns the line of s in the table. For an unknown status, for example from a newer server, it
-// returns RetryUnknown.
+// Info returns the description of s. For an unrecognized status, such as one sent by a newer
+// server, it returns a placeholder whose Retry is RetryUnknown.
 func (s Status) Info() StatusInfo {
 	for i := range statusTable {
 		if statusTable[i].Status == s {
@@ -136,24 +137,25 @@ func (s Status) Info() StatusInfo {
 		Description: "A status this program does not know."}
 }
 
-// Name returns the documented name, such as "NOT_FOUND".
+// Name returns the status's documented name, such as "NOT_FOUND".
 func (s Status) Name() string { return s.Info().Name }
 
-// String returns the name.
+// String returns the same value as Name.
 func (s Status) String() string { return s.Info().Name }
 
-// Retry returns whether the same request may be repeated.
+// Retry reports whether a request that failed with this status may be retried.
 func (s Status) Retry() Retry { return s.Info().Retry }
 
-// RESPCode returns the first word of the RESP error for this status.
+// RESPCode returns the error code for this status, which is the first word of a RESP error reply.
 func (s Status) RESPCode() string { return s.Info().RESPCode }
 
-// RemovedText is the message of a node that refuses a request, with the status Unavailable, because it was removed
-// from its cluster.
+// RemovedText is the message that a node returns, with the status Unavailable, after it has been
+// removed from its cluster. Other nodes compare the whole text, so it must not change.
 const RemovedText = "this node was removed from its cluster: stop it; " +
 	"it can come back with a new data directory and --join"
 
-// FormingText explains why a new cluster takes no writes yet. voters is ClusterStatus.Forming.
+// FormingText returns the message that explains why a new cluster does not accept writes yet.
+// voters is the value of ClusterStatus.Forming.
 func FormingText(voters int) string {
 	return fmt.Sprintf("the new cluster takes no writes until %d of its nodes have joined and have replicas; "+
 		"if this lasts, check that each node can reach the advertised peer address of the others", voters)
@@ -161,26 +163,30 @@ func FormingText(voters int) string {
 
 const unknownWords = "may or may not have taken effect"
 
-// ReportsOutage reports whether an error reply in RESP means that the cluster has not served a request: it had
-// no leader, or did not answer in time. Two of these statuses have the code ERR, so only their texts identify them.
+// ReportsOutage reports whether a RESP error reply means that the cluster failed to serve the
+// request, because it had no leader or did not respond in time. Timeouts and unknown outcomes use
+// the generic ERR code, so they have to be recognized by their text.
 func ReportsOutage(reply string) bool {
 	code, text, _ := strings.Cut(reply, " ")
 	switch code {
 	case "-CLUSTERDOWN", "-TRYAGAIN":
 		return true
 	case "-ERR":
-		timedOut := strings.Contains(text, "deadline") || strings.HasPrefix(text, "Timeout limit") // of a search
+		// A search that times out reports "Timeout limit" instead of a deadline.
+		timedOut := strings.Contains(text, "deadline") || strings.HasPrefix(text, "Timeout limit")
 		return timedOut || ReportsUnknownOutcome(text)
 	}
 	return false
 }
 
-// ReportsUnknownOutcome reports whether an error reply in RESP says that the request may have taken effect.
+// ReportsUnknownOutcome reports whether a RESP error reply indicates that the request may have
+// taken effect.
 func ReportsUnknownOutcome(reply string) bool { return strings.Contains(reply, unknownWords) }
 
-// UnknownText returns the message for a write with an unknown outcome. Every such message has the
-// words "may or may not have taken effect", which programs may look for. reason may be empty.
-// A reason that begins with "executed, but" knows more, and stays as it is.
+// UnknownText returns the error message for a write whose outcome is unknown. reason may be empty.
+// The message contains the phrase "may or may not have taken effect", which clients are allowed to
+// match. The exception is a reason that starts with "executed, but". It is more precise than that
+// phrase, so it is returned unchanged.
 func UnknownText(reason string) string {
 	switch {
 	case strings.Contains(reason, unknownWords), strings.HasPrefix(reason, "executed, but "):
@@ -191,5 +197,5 @@ func UnknownText(reason string) string {
 	return "The request " + unknownWords + ": " + reason
 }
 
-// Description returns one or two sentences for people.
+// Description returns a short, human-readable explanation of the status.
 func (s Status) Description() string { return s.Info().Description }

@@ -1,21 +1,24 @@
 package wire
 
-// UsersUpdate passes the newest users of a cluster from one server to another, as JSON. Only a revision that the
-// meta group has committed is ever sent.
+// UsersUpdate is a JSON message that carries the cluster's newest ACL users from one server to
+// another. Servers only ever send revisions that the meta group has committed.
 type UsersUpdate struct {
-	Revision uint64 `json:"revision"`           // 0: the sender has no users yet
-	Document string `json:"document,omitempty"` // left out if the receiver does not need it
-	// Replaced has the ages of the latest changes. A receiver that has missed one learns how late it is.
+	Revision uint64 `json:"revision"`           // 0 if the sender has no users yet
+	Document string `json:"document,omitempty"` // omitted if the receiver does not need it
+	// Replaced records how long ago the most recent changes were made, so that a receiver that
+	// missed a change can tell how long it has been out of date.
 	Replaced []ReplacedUsers `json:"replaced,omitempty"`
 }
 
-// ReplacedUsers states that all revisions up to Revision have been out of date for at least AgoMs.
+// ReplacedUsers states that all revisions up to Revision have been obsolete for at least AgoMs
+// milliseconds.
 type ReplacedUsers struct {
 	Revision uint64 `json:"revision"`
 	AgoMs    int64  `json:"ago_ms"`
 }
 
-// For returns the update for a server that has a revision: without the document, unless that is newer.
+// For returns the update to send to a server that already has the given revision. The document is
+// omitted unless u is newer than that revision.
 func (u UsersUpdate) For(revision uint64) UsersUpdate {
 	if revision >= u.Revision {
 		u.Document = ""
@@ -23,7 +26,7 @@ func (u UsersUpdate) For(revision uint64) UsersUpdate {
 	return u
 }
 
-// UnconfirmedUsersText starts the report of a change of the users that some servers have not confirmed. Their
-// names follow.
+// UnconfirmedUsersText is the start of the error message for a change to the users that some
+// servers have not confirmed. The names of those servers follow it.
 const UnconfirmedUsersText = "the users are stored, but these servers have not confirmed them, " +
 	"and are disconnected until they do: "

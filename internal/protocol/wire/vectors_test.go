@@ -11,12 +11,12 @@ import (
 	"testing"
 )
 
-// update rewrites the bytes in testdata from the fields beside them. Look at the
-// difference before you commit it: a published vector never changes.
+// update regenerates the encoded bytes of each test vector from its fields. Review the diff before
+// committing, because a published vector must never change.
 var update = flag.Bool("update", false, "rewrite the hex of testdata/*.json")
 
-// vector is one message: its meaning in fields and its bytes. Exactly one of the
-// four pointers is set. docs/protocol.md describes the fields.
+// vector is a test vector, which gives one message in both decoded and encoded form. Exactly one of
+// the four pointer fields is set. docs/protocol.md describes the JSON format.
 type vector struct {
 	Name        string         `json:"name"`
 	ClientHello *ClientHello   `json:"client_hello,omitempty"`
@@ -51,7 +51,7 @@ type vectorRequest struct {
 	Database   *int  `json:"database,omitempty"`
 }
 
-// vectorBody holds what the bodies of single operations hold.
+// vectorBody holds the body fields of all operations that are not batches.
 type vectorBody struct {
 	Key       string `json:"key,omitempty"`
 	Value     string `json:"value,omitempty"`
@@ -97,7 +97,7 @@ type vectorReply struct {
 	NextCursor   uint64         `json:"next_cursor,omitempty"`
 	Entries      []vectorEntry  `json:"entries,omitempty"`
 	Topology     *Topology      `json:"topology,omitempty"`
-	Piece        *BackupPiece   `json:"piece,omitempty"` // its data is the value
+	Piece        *BackupPiece   `json:"piece,omitempty"` // the piece's data is in Value
 }
 
 type vectorResult struct {
@@ -154,7 +154,8 @@ func (b *vectorBody) encode(op Op, flags uint8, dst []byte) []byte {
 	return append(dst, b.Value...)
 }
 
-// decodeBody is the way back; judging errors is the caller's part.
+// decodeBody is the inverse of vectorBody.encode. It returns decoding errors instead of failing the
+// test, because some callers expect them.
 func decodeBody(op Op, flags uint8, body []byte, lim *Limits) (b vectorBody, err error) {
 	switch op {
 	case OpGet, OpPersist:
@@ -233,7 +234,7 @@ func (v *vectorRequest) encode(t *testing.T) []byte {
 	return dst
 }
 
-// decodeRequest is the way back from a frame to the vector's fields.
+// decodeRequest is the inverse of vectorRequest.encode.
 func decodeRequest(frame []byte, lim *Limits) (v vectorRequest, err error) {
 	var r Request
 	if err := r.Decode(frame); err != nil {
@@ -361,8 +362,8 @@ func (v *vectorReply) encodeBody(t *testing.T, dst []byte) []byte {
 	return append(dst, v.Value...)
 }
 
-// decode is the way back; of v only what is not in the frame is used: To,
-// ToOpFlags, and for a WRITEBATCH which items are integers.
+// decode is the inverse of vectorReply.encode. It uses v only for information that the frame does
+// not contain: To, ToOpFlags, and which items of a WRITEBATCH reply are integers.
 func (v *vectorReply) decode(frame []byte) (got vectorReply, err error) {
 	var r Response
 	if err := r.Decode(frame); err != nil {
@@ -468,6 +469,8 @@ func readVectors(t testing.TB, name string, into any) {
 	}
 }
 
+// Each vector in testdata/vectors.json must encode to exactly its published bytes, and those bytes
+// must decode to exactly its published fields.
 func TestVectors_EncodeToTheirBytesAndDecodeToTheirFields(t *testing.T) {
 	var vectors []vector
 	readVectors(t, "vectors.json", &vectors)
@@ -556,12 +559,12 @@ func (v *vector) decoded(t *testing.T, data []byte) (got vector) {
 	return got
 }
 
-// refusal is a request that a server must refuse.
+// rejection is a test vector for an invalid request that a server must reject.
 type refusal struct {
 	Name   string `json:"name"`
 	Hex    string `json:"hex"`
-	Status string `json:"status"` // of the reply
-	Closes bool   `json:"closes"` // the connection cannot go on
+	Status string `json:"status"` // expected status of the reply
+	Closes bool   `json:"closes"` // whether the server must close the connection
 }
 
 func TestVectors_RefusalsGetTheirStatus(t *testing.T) {

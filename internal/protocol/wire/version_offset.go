@@ -2,28 +2,35 @@ package wire
 
 import "time"
 
-// VersionOffset is what a cluster adds to a log index before a client sees it, as the version of a key or as a
-// place in a watch. Logs, tables and files have only indexes.
+// VersionOffset is the number that a cluster adds to a log index before exposing it to clients as a
+// key version or a watch position. Logs, tables and files store only the plain indexes.
 //
-// The offset is 0 until the cluster takes over the data of another one, whose log has had other indexes. A
-// higher offset then lets all versions go on rising, so a version stays a valid fencing token. See decision 0086.
+// The offset is 0 until the cluster takes over another cluster's data, through a restore or the
+// promotion of a standby. The two clusters' log indexes are unrelated, so the new cluster chooses
+// an offset that is high enough for every version to keep increasing. Versions therefore remain
+// valid fencing tokens. See decision 0086.
 type VersionOffset uint64
 
 const (
-	// MaxVersionOffset leaves room below 2^53, up to which the numbers of Lua and JavaScript are exact.
+	// MaxVersionOffset is the largest allowed offset. It keeps versions below 2^53, the limit up to
+	// which Lua and JavaScript represent integers exactly.
 	MaxVersionOffset = 1 << 52
-	// VersionMargin is the least distance between the known versions of old data and the new ones.
+	// VersionMargin is the minimum gap between the highest known version of the old data and the
+	// first new version.
 	VersionMargin = 1_000_000_000
 
-	// entriesPerMs is more than a partition can add to its log.
+	// entriesPerMs is an upper bound on the number of entries that a partition can append to its
+	// log in one millisecond.
 	entriesPerMs = 1000
-	// longestAge limits what a wrong clock or a missing time can add to an offset.
+	// longestAge caps the age passed to Next, so that a wrong clock or a missing timestamp cannot
+	// inflate the offset without bound.
 	longestAge = 365 * 24 * time.Hour
-	// noIndex is the index of no log entry.
+	// noIndex is an index that no log entry ever has.
 	noIndex = 1 << 61
 )
 
-// Version returns the version for a log index. 0, which stands for an absent key, stays.
+// Version returns the client-visible version for a log index. Index 0, which represents a missing
+// key, maps to version 0.
 func (o VersionOffset) Version(index uint64) uint64 {
 	if index == 0 {
 		return 0
@@ -31,7 +38,8 @@ func (o VersionOffset) Version(index uint64) uint64 {
 	return index + uint64(o)
 }
 
-// Index is the opposite of Version. A version from before the offset matches no entry.
+// Index is the inverse of Version. For a version that was issued before the offset took effect, it
+// returns an index that matches no entry.
 func (o VersionOffset) Index(version uint64) uint64 {
 	switch {
 	case version == 0:
@@ -42,9 +50,10 @@ func (o VersionOffset) Index(version uint64) uint64 {
 	return version - uint64(o)
 }
 
-// Next returns the offset for a cluster that takes over from one with the offset o. The highest index of that
-// cluster is known from some time ago, and it may have gone on writing since. So the margin grows with the age.
-// This also puts a second restore of a backup above the first one.
+// Next returns the offset for a cluster that takes over from a cluster with offset o. index is the
+// old cluster's highest known log index, and age is how long ago it was observed. The old cluster
+// may have continued to write since then, so the safety margin grows with age. As a side effect,
+// restoring the same backup a second time yields higher versions than the first restore did.
 func (o VersionOffset) Next(index uint64, age time.Duration) VersionOffset {
 	since := min(max(age, 0), longestAge).Milliseconds() * entriesPerMs
 	return o + VersionOffset(index) + VersionMargin + VersionOffset(since)

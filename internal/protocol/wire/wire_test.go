@@ -42,7 +42,7 @@ func TestUnknownStatus_PromisesNothing(t *testing.T) {
 	}
 }
 
-// statusMarkdown is the table as docs/protocol.md must show it.
+// statusMarkdown returns the status table exactly as it must appear in docs/protocol.md.
 func statusMarkdown() string {
 	var b strings.Builder
 	b.WriteString("| number | name | retry | meaning |\n| ---: | --- | --- | --- |\n")
@@ -52,7 +52,8 @@ func statusMarkdown() string {
 	return b.String()
 }
 
-// opMarkdown is the list of operations likewise.
+// opMarkdown returns the rows of the operation table exactly as they must appear in
+// docs/protocol.md.
 func opMarkdown() string {
 	byWrites := map[bool][]string{}
 	for _, op := range Ops() {
@@ -91,9 +92,9 @@ func TestDocs_QuoteTheVectors(t *testing.T) {
 	}
 }
 
-// quotedBytes returns the messages shown in the page's code blocks, as hex. A
-// line's bytes end at the first word that is none; a line without a "name:" goes
-// on with the message of the line before.
+// quotedBytes returns the hex encoding of each message shown in the page's code blocks. On each
+// line, it reads words until it reaches one that is not a hex byte. A line that starts with a label
+// such as "request:" begins a new message, and any other line continues the previous message.
 func quotedBytes(page string) (messages []string) {
 	inCode := false
 	for line := range strings.Lines(page) {
@@ -162,6 +163,8 @@ func TestParseHello_JudgesTheFirstByteAlone(t *testing.T) {
 	}
 }
 
+// Both hello decoders must ignore trailing bytes, so that later versions can add fields. They must
+// reject a truncated hello, unless it is missing only the server's optional time field.
 func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
 	c := ClientHello{MinVersion: 1, MaxVersion: 9, Auth: AuthPassword, Username: "u", Password: "p", ClientName: "n"}
 	payload, _, _ := ParseHello(c.Append(nil))
@@ -181,7 +184,7 @@ func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
 		t.Fatalf("Decode with trailing bytes = %+v, %v, want %+v", gotServer, err, s)
 	}
 	for i := range payload {
-		if i == len(payload)-8 { // what a server without the time sends
+		if i == len(payload)-8 { // older servers omit the time field
 			if err := gotServer.Decode(payload[:i]); err != nil || gotServer.TimeMs != 0 {
 				t.Fatalf("Decode of the first %d bytes = %+v, %v, want a hello without a time", i, gotServer, err)
 			}
@@ -391,6 +394,8 @@ func TestNotLeader_SaysWhereToGo(t *testing.T) {
 	}
 }
 
+// A topology may end before its node states, terms or first slots, which then take their default
+// values. It must not end in the middle of one of these sections.
 func TestTopology_WithoutLaterFieldsMeansAllActive(t *testing.T) {
 	full := Topology{Epoch: 3, Nodes: []TopologyNode{{ID: "a", State: StateDown}, {ID: "b"}},
 		Partitions: []TopologyPartition{{Leader: 1, Replicas: []uint16{0, 1}, Term: 9}}, Firsts: []uint16{5}}
@@ -447,7 +452,7 @@ func TestWriteBodies_RoundTrip(t *testing.T) {
 		if !bytes.Equal(got.Key, key) || !bytes.Equal(got.Value, value) || got.Expiry != want.Expiry || got.IfVersion != want.IfVersion {
 			t.Fatalf("%+v, want %+v", got, want)
 		}
-		// No prefix of the fixed part decodes to something else.
+		// Truncating the body anywhere before the value must cause an error.
 		fixed := len(encoded) - len(value)
 		for i := range fixed {
 			if err := got.Decode(flags, encoded[:i], &lim); err == nil {

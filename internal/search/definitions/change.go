@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// Client libraries compare these texts, so they have no code such as ERR. The errors are shared: never change them.
+// Client libraries expect Redis's exact wording for these errors, so they do not start with a code
+// such as ERR. The error values are shared and must not be modified.
 var (
-	// ErrExists is the error of an FT.CREATE whose name is taken.
+	// ErrExists is returned by FT.CREATE if the index name is already in use.
 	ErrExists = resp.NewError("Index", "already exists")
 
 	errUnknownToDrop = resp.NewError("Unknown", "index name")
@@ -20,20 +21,25 @@ var (
 	errUnknownAlias  = resp.NewError("Alias", "does not exist")
 )
 
-// MaxIndexes limits the indexes of a database. A write passes the tracker of each index that covers its key.
+// MaxIndexes is the maximum number of indexes in a database. It is limited because every write goes
+// through the tracker of each index that covers the key.
 const MaxIndexes = 1000
 
-// Check returns an error if the client may not use an index with this schema.
+// Check is a permission check. It returns an error if the client is not allowed to use an index
+// with the given schema.
 type Check func(*schema.Schema) error
 
-// Change executes FT.CREATE, FT.ALTER, FT.DROPINDEX, FT.DROP or one of FT.ALIAS*. command is its name in lower case,
-// and args are the arguments after that, which have passed the check of their number. check is called for each
-// index that the command concerns. After an error, the Set must be discarded.
+// Change applies FT.CREATE, FT.ALTER, FT.DROPINDEX, FT.DROP or one of the FT.ALIAS* commands to s.
+// The command name must be in lowercase, and the caller must already have validated the number of
+// args, which exclude the command name. Change calls check for every index that the command
+// affects.
+//
+// If Change returns an error, s may have been partially modified and must be discarded.
 func (s *Set) Change(command string, args []string, check Check) error {
 	return changes[command](s, args[0], args[1:], check)
 }
 
-// changes has the implementation of each command. Read only.
+// changes maps each command name to its implementation. It is never modified.
 var changes = map[string]func(s *Set, name string, args []string, check Check) error{
 	"ft.create": (*Set).create,
 	"ft.alter":  (*Set).alter,
@@ -54,7 +60,8 @@ var changes = map[string]func(s *Set, name string, args []string, check Check) e
 }
 
 func (s *Set) create(name string, args []string, check Check) error {
-	// As in Redis, a name hides an alias. That must not take over the searches of another user's index.
+	// As in Redis, a new index may shadow an existing alias. The client must have access to the
+	// alias's index, because it could otherwise hijack another user's searches.
 	taken := s.Find(name)
 	if taken != nil && (taken.Name == name || taken.Check(check) != nil) {
 		return ErrExists
@@ -71,7 +78,8 @@ func (s *Set) create(name string, args []string, check Check) error {
 	return x.Check(check)
 }
 
-// dropCommand returns a command that drops an index, and accepts one of these options.
+// dropCommand returns the implementation of a command that drops an index and accepts at most one
+// of the given options.
 func dropCommand(command string, options ...string) func(*Set, string, []string, Check) error {
 	return func(s *Set, name string, args []string, check Check) error {
 		hasOption := len(args) == 1 && slices.Contains(options, strings.ToUpper(args[0]))
@@ -82,7 +90,7 @@ func dropCommand(command string, options ...string) func(*Set, string, []string,
 	}
 }
 
-// Check parses the definition, and passes its schema to check.
+// Check parses the index definition and passes the resulting schema to check.
 func (x *Index) Check(check Check) error {
 	parsed, err := schema.Parse(x.Args)
 	if err != nil {
@@ -106,7 +114,8 @@ func (s Set) alter(name string, args []string, check Check) error {
 	if old, err := schema.Parse(x.Args); err == nil && old.JSON {
 		start = []string{"ON", "JSON", "SCHEMA"}
 	}
-	// Without its own check, an argument such as NOINDEX would change the last field that the index had before.
+	// Validate the added arguments separately. Otherwise, a leading option such as NOINDEX would
+	// modify the index's last existing field.
 	added, err := schema.Normalize(slices.Concat(start, a.Unread))
 	if err != nil {
 		return err
@@ -151,7 +160,8 @@ func (s Set) removeAlias(alias string, check Check) error {
 	return x.Check(check)
 }
 
-// AddMissing adds those of the other indexes whose names are free, with those of their aliases that are free.
+// AddMissing adds each index in others whose name is not already used by an index in s. It omits
+// any alias that is already in use.
 func (s *Set) AddMissing(others Set) {
 	for _, x := range others {
 		if s.named(x.Name) == nil {

@@ -10,21 +10,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Set has the indexes of one database.
+// A Set holds the index definitions of one database, in creation order.
 type Set []Index
 
 // Index is the definition of one index.
 type Index struct {
 	Name    string
-	Args    []string // for schema.Parse
+	Args    []string // input for schema.Parse
 	Aliases []string
 }
 
 var errDamaged = resp.Errf("the definitions of the indexes are damaged: an administrator must delete the key %s",
 	database.IndexKeyName)
 
-// Decode returns the Set in a value that starts with database.DefinitionsMark. nil is the empty Set. The result
-// shares no memory with value.
+// Decode parses a value that starts with database.DefinitionsMark. A nil value decodes to an empty
+// Set. The result does not share memory with value.
 func Decode(value []byte) (Set, error) {
 	r := varint.Reader{Unread: bytes.TrimPrefix(value, []byte(database.DefinitionsMark))}
 	var set Set
@@ -37,7 +37,7 @@ func Decode(value []byte) (Set, error) {
 	return set, nil
 }
 
-// Encode returns the value for Decode.
+// Encode serializes s in the format that Decode parses.
 func (s Set) Encode() []byte {
 	value := []byte(database.DefinitionsMark)
 	for _, x := range s {
@@ -46,12 +46,13 @@ func (s Set) Encode() []byte {
 	return value
 }
 
-// Append appends the name and the arguments, which together identify an index.
+// Append appends the encoded name and arguments to dst. Together they identify the index.
 func (x *Index) Append(dst []byte) []byte {
 	return varint.AppendStrings(varint.AppendBytes(dst, x.Name), x.Args)
 }
 
-// Find returns the index with a name, or else the one with this alias. It returns nil if there is none.
+// Find returns the index with the given name or, failing that, the index with that alias. It
+// returns nil if neither exists.
 func (s Set) Find(name string) *Index {
 	if x := s.named(name); x != nil {
 		return x
@@ -74,18 +75,19 @@ func (s Set) first(matches func(Index) bool) *Index {
 	return nil
 }
 
-// Equal reports whether two indexes have the same name and arguments. Their aliases may differ.
+// Equal reports whether two indexes have the same name and arguments. It ignores aliases.
 func (x *Index) Equal(other *Index) bool {
 	return x.Name == other.Name && slices.Equal(x.Args, other.Args)
 }
 
-// IsUnknown reports whether err is a result of Unknown.
+// IsUnknown reports whether err was created by Unknown.
 func IsUnknown(err error) bool {
 	reply, ok := errors.AsType[*resp.Error](err)
 	return ok && reply.Code == "Unknown"
 }
 
-// Unknown returns the error for an index that does not exist. Each client library looks for other words in it.
+// Unknown returns the error for a nonexistent index. The message combines several phrases because
+// different client libraries look for different ones.
 func Unknown(name string) error {
 	const shownBytes = 128
 	return resp.Errorf("Unknown", "index name: no such index (Index not found: %s)", name[:min(len(name), shownBytes)])

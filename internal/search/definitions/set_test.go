@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// change executes a command on encoded definitions. It refuses indexes with the prefix secret:.
+// change applies a command to encoded definitions and returns the new encoding. Its permission
+// check denies access to indexes with the prefix "secret:".
 func change(t *testing.T, value []byte, line string) ([]byte, error) {
 	t.Helper()
 	set, err := Decode(value)
@@ -49,7 +50,7 @@ func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
 		{"ft.create c INDEXALL SCHEMA t TEXT", "ENABLE, DISABLE"},
 		{"ft.create c SCHEMA", "at least one field"},
 		{"ft.create c PREFIX 1 secret: SCHEMA n TAG", "refused"},
-		{"ft.create h SCHEMA n TAG", "Index already exists"}, // the alias of a forbidden index
+		{"ft.create h SCHEMA n TAG", "Index already exists"}, // the alias of an inaccessible index
 		{"ft.aliasadd x a", ""},
 		{"ft.aliasadd x b", "Alias already exists"},
 		{"ft.aliasadd y x", "name is an alias itself"},

@@ -1,18 +1,19 @@
-// Package index is the inverted index of one schema. It finds the documents that match a query,
-// and scores them with BM25.
+// Package index implements the in-memory inverted index for one search schema. It finds the
+// documents that match a query and scores them with BM25.
 //
 //	x := index.New(s)
-//	fits := x.Set("book:1", slot, document, room)
+//	fits := x.Set("book:1", slot, document, available)
 //	m, err := x.Match(q, &index.Scope{})
 //	for _, doc := range m.Docs() { fmt.Println(m.Key(doc)) }
 //
-// Many goroutines may read an Index, or one may change it. The caller provides the lock, and holds
-// it for as long as it uses the Matches.
+// An Index supports either many concurrent readers or a single writer. The caller is responsible
+// for locking, and must hold the lock for as long as it uses a Matches.
 //
 // # Structure
 //
-// Documents and terms have small numbers, which are reused. A term is a word or a tag. It has
-// posting lists with its documents, and each document has the sequence of its terms:
+// A term is a word or a tag. Documents and terms are identified by small integers, which are reused
+// after a deletion. Each term has posting lists, which are the sets of documents that contain it.
+// In the other direction, each document has a sequence, which lists its terms in order:
 //
 //	document 7    title: "Red fox"   body: "the fox, fox, fox"   color: "red"
 //	sequence      [title] 3 5 [body] 5 5 5 [color] 9    "the" is a stop word
@@ -21,26 +22,29 @@
 //	              "fox" → term 5 → title {7}, body {4, 7}, 2 more in body {7}
 //	tags of color "red" → term 9 → color {7, 8}         one dictionary for each TAG field
 //
-// A posting list is a plain set, so it can change in place. Frequencies are sets too: a term has
-// lists for 1, 2, 4, … further occurrences in a field, and a document is in those that add up to
-// its count. This is a bit-sliced index (O'Neil and Quass, "Improved Query Performance with Variant
-// Indexes", 1997). So the cost of scoring a document does not depend on its length.
+// A posting list is a plain set, so it can be updated in place. Term frequencies are stored as sets
+// too. For each field, a term has additional lists that represent 1, 2, 4, … extra occurrences, and
+// a document belongs to the lists that add up to its count. This is a bit-sliced index (O'Neil and
+// Quass, "Improved Query Performance with Variant Indexes", 1997), and it makes the cost of scoring
+// a document independent of the document's length.
 //
-// The sequence verifies phrases, and lists the postings to remove when the document changes. So
-// there are no tombstones and no garbage to collect, and two indexes of the same documents give
-// the same scores.
+// The sequence is used to verify phrase matches, and to find the postings to remove when a document
+// changes. The index therefore needs neither tombstones nor garbage collection, and two indexes
+// that contain the same documents always produce the same scores.
 //
-// A NUMERIC field is a column with a value for each document, and a B-tree of the same values. A
-// GEO field is the same, with geohashes as numbers. A VECTOR field is a vector.Index.
+// A NUMERIC field is stored as a column with one value per document, plus a B-tree of the same
+// values. A GEO field is stored in the same way, using geohashes as the numbers. A VECTOR field is
+// stored in a vector.Index.
 //
 // # Invariants
 //
-//   - A term exists only while a document has it.
-//   - A document with a value that does not fit its field is left out entirely, and is counted.
-//   - A result is complete. Patterns and fuzzy words expand to all terms that they match. Only
-//     Meter.Spend limits a search, and its error is the result.
+//   - A term exists only while at least one document contains it.
+//   - If any value in a document is invalid for its field, the entire document is omitted from the
+//     index and counted as a failure.
+//   - Results are never truncated. Patterns and fuzzy words expand to every term that they match.
+//     Only Meter.Spend can limit a search, and the search then fails with its error.
 //
-// # Left out
+// # Out of scope
 //
-// The index does not store the documents, and knows nothing of expiry.
+// The index does not store the documents themselves, and is unaware of key expiration.
 package index

@@ -1,9 +1,9 @@
 package index
 
-// ValueKind is the type of a Value. The fields of a hash are strings.
+// ValueKind is the type of a Value. Hash fields are always strings.
 type ValueKind uint8
 
-// The kinds of values.
+// These are the possible kinds of Value.
 const (
 	String ValueKind = iota
 	Number
@@ -13,17 +13,21 @@ const (
 	Object
 )
 
-// Value is a field of a hash, or a value in a JSON document.
+// A Value is the value of a hash field or a value inside a JSON document.
 type Value struct {
-	Kind  ValueKind
-	Bytes []byte // a string without quotes and escapes, or else JSON text. Valid only during the visit
+	Kind ValueKind
+	// Bytes holds the unquoted and unescaped contents of a string, or the JSON text of any other
+	// value. It is valid only until the visit callback returns.
+	Bytes []byte
 }
 
-// Document is a hash or a JSON value.
+// A Document gives the index access to a hash or a JSON document.
 type Document interface {
-	// Values calls visit for the value of a hash's field, or for each match of a JSONPath.
+	// Values calls visit with the value of the hash field named path or, for a JSON document, with
+	// each value that matches the JSONPath.
 	Values(path string, visit func(Value))
 
-	// Fields calls visit for all fields of a hash, or once with "$" and the whole JSON document.
+	// Fields calls visit for every field of a hash. For a JSON document, it calls visit once with
+	// the name "$" and the entire document.
 	Fields(visit func(name, value []byte))
 }

@@ -19,7 +19,7 @@ func (s *search) dictionaryOf(n *query.Node) *dictionary {
 	return s.x.words
 }
 
-// termsOf returns the terms that a leaf stands for, in ascending order.
+// termsOf expands a leaf of the query to the IDs of the terms that it matches, in ascending order.
 func (s *search) termsOf(n *query.Node) []uint32 {
 	d := s.dictionaryOf(n)
 	switch n.Op {
@@ -52,9 +52,9 @@ func (s *search) termsOf(n *query.Node) []uint32 {
 	return terms
 }
 
-// similar returns the terms within a Levenshtein distance of a word. It walks the dictionary in
-// order. When the start of a term is already too far from the word, it jumps to the next start
-// that could be close enough, so it visits a small part of the terms.
+// similar returns the terms whose Levenshtein distance from word is at most edits. It walks the
+// dictionary in sorted order. Whenever a term's prefix is already too distant from the word, it
+// seeks to the next prefix that could still match, so it visits only a small fraction of the terms.
 func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32) {
 	letters := []rune(word)
 	spelling := strings.Split(word, "")
@@ -71,8 +71,9 @@ func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32)
 		if !ok || viable == len(text) || !strings.HasPrefix(cursor.Key(), prefix) || !utf8.ValidString(prefix) {
 			continue
 		}
-		// The prefix has used up all edits, so only a letter from about this place in the word
-		// can follow it.
+		// The prefix has used up all the allowed edits, so the next letter must match a letter of
+		// the word near this position. Seek to the smallest such letter that sorts after the
+		// current term.
 		next := "\xff"
 		place := utf8.RuneCountInString(prefix)
 		for i := max(0, place-edits); i <= place+edits && i < len(spelling); i++ {
@@ -87,9 +88,9 @@ func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32)
 	return terms
 }
 
-// viablePrefix returns the length of the longest prefix of text that some ending would bring
-// within edits of word. If that is all of text, row[i] is the distance from text to word[:i].
-// This is the algorithm of Wagner and Fischer, with one row.
+// viablePrefix returns the length of the longest prefix of text that can be extended to a string
+// within the given edit distance of word. If that prefix is all of text, then row[i] is left as the
+// distance between text and word[:i]. It uses the single-row form of the Wagner-Fischer algorithm.
 func viablePrefix(text string, word []rune, edits int, row []int) int {
 	for i := range row {
 		row[i] = i
@@ -114,7 +115,8 @@ func viablePrefix(text string, word []rune, edits int, row []int) int {
 	return len(text)
 }
 
-// Tags returns the values of a TAG field that any document in the scope has. It charges their memory.
+// Tags returns the distinct values of a TAG field among the documents in scope. It charges their
+// memory to the scope's meter.
 func (x *Index) Tags(f *schema.Field, scope *Scope) (tags []string) {
 	s := x.newSearch(nil, scope)
 	x.columns[f.Number].tags.sorted.Scan(func(tag string, id uint32) bool {

@@ -9,38 +9,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// Index is the inverted index of the documents of one schema.
+// An Index is an inverted index over the documents of one schema. See the package documentation for
+// its structure and locking rules.
 type Index struct {
 	schema  *schema.Schema
 	stemmer schema.Stemmer
 
-	ids      map[string]uint32 // by key
+	ids      map[string]uint32 // document ID for each key
 	docs     slab[document]
 	all      *roaring.Bitmap
-	failures map[string]failure // the documents that are left out, by key
+	failures map[string]failure // documents that could not be indexed, by key
 
 	terms   slab[term]
 	words   *dictionary
-	missing *dictionary         // has a term for each INDEXMISSING field that a document lacks
-	stems   map[string][]uint32 // the words of each stem. A stem has no posting list of its own
-	columns []column            // by field
+	missing *dictionary         // one term per INDEXMISSING field that is absent from a document
+	stems   map[string][]uint32 // words with each stem; stems do not have posting lists
+	columns []column            // indexed by field number
 
 	total    Totals
 	bySlot   map[int]Totals
-	postings int // entries in posting lists
-	numbers  int // values of NUMERIC and GEO fields
-	bytes    int // of documents, terms and failures
-	peak     int // the highest value of bytes
-	records  int // the different terms of each document, summed
+	postings int // total entries in all posting lists
+	numbers  int // total values in NUMERIC and GEO fields
+	bytes    int // memory used by documents, terms and failures
+	peak     int // high-water mark of bytes
+	records  int // sum of the number of distinct terms in each document
 
-	lastFailed string // the key of the latest failure
+	lastFailed string // key of the most recent failure
 	reader     reader
 }
 
 type document struct {
 	key      string
-	sequence []byte // terms and markers: see appendEncoded
-	length   int    // the number of words, each multiplied by the weight of its field
+	sequence []byte // encoded terms and field markers; see appendEncoded
+	length   int    // word count, weighted by field
 	slot     int32
 	score    float32
 }
@@ -50,29 +51,31 @@ type failure struct {
 	reason string
 }
 
-// Totals has the number of some documents, and the sum of their lengths.
+// Totals holds the size and total length of a set of documents. BM25 uses them to compute the mean
+// document length.
 type Totals struct{ Documents, Length int }
 
-// column has the data of one field. Which parts it uses depends on the field.
+// column holds the per-field data of the index. The field's type and options determine which
+// members are used.
 type column struct {
 	tags       *dictionary
 	numbers    *numbers
 	vectors    *vector.Index
-	sortValues []string // by document
+	sortValues []string // indexed by document ID
 }
 
-// Estimates for Bytes, including the unused room in maps, trees and slices. A test compares them
-// with the heap.
+// These are the size estimates that Bytes uses. They include the spare capacity of maps, trees and
+// slices. TestBytes_IsCloseToTheHeap checks them against the actual heap usage.
 const (
 	documentBytes = 96
-	fieldBytes    = 16  // for each field of each document: a column has room even for absent values
-	columnBytes   = 400 // a field of the schema, and its empty column
+	fieldBytes    = 16  // per field and document, even if the value is absent
+	columnBytes   = 400 // a schema field and its empty column
 	termBytes     = 200
 	slotBytes     = 40
 	stemBytes     = 70
 	postingBytes  = 4
 	numberBytes   = 36
-	vectorBytes   = 1024 // at most, without the components
+	vectorBytes   = 1024 // upper bound, excluding the components
 )
 
 // New returns an empty index.
@@ -83,7 +86,7 @@ func New(s *schema.Schema) *Index {
 		ids: map[string]uint32{}, failures: map[string]failure{},
 		stems: map[string][]uint32{}, bySlot: map[int]Totals{},
 	}
-	x.stemmer, _ = schema.StemmerOf(s.Language) // schema.Parse has checked the language
+	x.stemmer, _ = schema.StemmerOf(s.Language) // schema.Parse has validated the language
 	x.reader.init(x)
 	for i, f := range s.Fields {
 		switch f.Kind {
@@ -98,12 +101,12 @@ func New(s *schema.Schema) *Index {
 	return x
 }
 
-// Set adds or replaces the document under a key with the given hash slot. If a value does not fit
-// its field, the document is left out, and Summary counts it as a failure.
+// Set adds or replaces the document stored under key, which belongs to the given hash slot. If any
+// value is invalid for its field, the document is not indexed, and Summary reports it as a failure.
 //
-// An index can be thousands of times as large as its documents. So Set gives up when the values
-// that it has read and the memory that it has added exceed room bytes. Then it returns false, and
-// the index has nothing under the key.
+// An index can be thousands of times larger than the documents in it, so the caller must specify
+// how many bytes are available. If the values read and the memory added exceed that amount, Set
+// removes the key from the index and returns false.
 func (x *Index) Set(key string, slot int, d Document, room int64) bool {
 	x.forgetFailure(key)
 	doc, found := x.ids[key]
@@ -115,7 +118,8 @@ func (x *Index) Set(key string, slot int, d Document, room int64) bool {
 		x.count(slot, Totals{Documents: 1})
 		x.bytes += x.sizeOf(key)
 	}
-	// An unfit document is added like any other, and then deleted. That removes its new terms.
+	// An invalid document is first added like any other and then deleted, which also removes any
+	// terms that it introduced.
 	reason, fits := x.reader.read(doc, d, room)
 	x.peak = max(x.peak, x.bytes)
 	if !fits || reason != "" {
@@ -129,10 +133,10 @@ func (x *Index) Set(key string, slot int, d Document, room int64) bool {
 	return fits
 }
 
-// sizeOf returns the memory of a document without values.
+// sizeOf returns the memory used by a document that has no values.
 func (x *Index) sizeOf(key string) int { return documentBytes + len(key) + fieldBytes*len(x.columns) }
 
-// Delete removes the document under a key, if there is one.
+// Delete removes the document stored under key, if any.
 func (x *Index) Delete(key string) {
 	x.forgetFailure(key)
 	doc, found := x.ids[key]
@@ -154,8 +158,8 @@ func (x *Index) forgetFailure(key string) {
 	}
 }
 
-// Keys returns the keys that were set in some hash slots, or in all if slots is nil. It includes
-// the documents that are left out. The keys are sorted.
+// Keys returns the sorted keys in the hash slots for which slots returns true, or in all slots if
+// slots is nil. The result includes documents that failed to be indexed.
 func (x *Index) Keys(slots func(slot int) bool) []string {
 	var keys []string
 	for key, doc := range x.ids {
@@ -172,8 +176,9 @@ func (x *Index) Keys(slots func(slot int) bool) []string {
 	return keys
 }
 
-// Scan returns up to n keys, and the cursor for the next call. A scan starts and ends with the cursor 0. It finds
-// every document that is indexed during the whole scan.
+// Scan returns up to n keys and the cursor for the next call. A scan starts with cursor 0 and is
+// complete when the returned cursor is 0. It returns every document that is in the index for the
+// entire duration of the scan.
 func (x *Index) Scan(cursor, n int) (keys []string, next int) {
 	docs := x.all.Iterator()
 	docs.AdvanceIfNeeded(uint32(cursor))
@@ -187,7 +192,7 @@ func (x *Index) Scan(cursor, n int) (keys []string, next int) {
 	return keys, 0
 }
 
-// Has reports whether a key is indexed. A document that is left out is not.
+// Has reports whether key is indexed. It returns false for a document that failed to be indexed.
 func (x *Index) Has(key string) bool {
 	_, found := x.ids[key]
 	return found
@@ -215,26 +220,27 @@ func (x *Index) totalsOf(slots func(slot int) bool) Totals {
 	return sum
 }
 
-// Len returns the number of documents.
+// Len returns the number of indexed documents.
 func (x *Index) Len() int { return len(x.ids) }
 
-// Bytes estimates the memory of the index. Like the size of a table, it leaves out the room that
-// deleted documents and terms have left for new ones. So deleting keys gets a node below its limit.
+// Bytes estimates the memory used by the index. Like a table's size, the estimate excludes the
+// space that deleted documents and terms have left free for reuse. This ensures that deleting keys
+// brings a node back below its memory limit.
 func (x *Index) Bytes() int64 {
 	vectors, _ := x.vectorTotals()
 	tables := columnBytes*len(x.columns) + slotBytes*len(x.bySlot)
 	return int64(x.bytes+tables+postingBytes*x.postings+numberBytes*x.numbers) + vectors
 }
 
-// IsSparse reports whether the index has shrunk to a small part of its greatest size. Its slabs and
-// maps do not shrink, so it then holds more unused memory than Bytes reports. The caller should
-// replace it with a new one.
+// IsSparse reports whether the index has shrunk to a small fraction of its peak size. Slabs and
+// maps never shrink, so a sparse index holds more unused memory than the amount that Bytes reports.
+// The caller should replace it with a new index.
 func (x *Index) IsSparse() bool {
 	const negligible = 1 << 20
 	return x.peak > 4*x.bytes+negligible
 }
 
-// Unlinked returns the number of vectors that wait for Maintain.
+// Unlinked returns the number of vectors that Maintain has yet to link into a graph.
 func (x *Index) Unlinked() int64 {
 	_, unlinked := x.vectorTotals()
 	return unlinked
@@ -250,8 +256,8 @@ func (x *Index) vectorTotals() (bytes, unlinked int64) {
 	return bytes, unlinked
 }
 
-// Maintain links up to n vectors of each field into its graph, and reports whether more are
-// waiting. That only makes searches faster: they find unlinked vectors too.
+// Maintain links up to n pending vectors per field into that field's graph, and reports whether
+// more remain. Linking only improves search speed, because searches also find unlinked vectors.
 func (x *Index) Maintain(n int) (more bool) {
 	for _, c := range x.columns {
 		if c.vectors != nil && c.vectors.Link(n) {

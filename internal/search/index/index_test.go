@@ -27,7 +27,7 @@ func (h hash) Values(path string, visit func(Value)) {
 
 func (hash) Fields(func(name, value []byte)) {}
 
-// jsonPaths is a JSON document, given as the matches of each path.
+// jsonPaths is a fake JSON document that maps each path to its matches.
 type jsonPaths map[string][]Value
 
 func (j jsonPaths) Values(path string, visit func(Value)) {
@@ -38,7 +38,7 @@ func (j jsonPaths) Values(path string, visit func(Value)) {
 
 func (jsonPaths) Fields(func(name, value []byte)) {}
 
-// tester is a testing.TB or a rapid.T.
+// tester is implemented by both testing.TB and rapid.T.
 type tester interface{ Fatalf(string, ...any) }
 
 func newIndex(t tester, definition string) *Index {
@@ -161,7 +161,7 @@ func TestKNN_ChoosesAmongTheMatchesInTheScope(t *testing.T) {
 
 const corpusSchema = "SCHEMA text TEXT name TAG section TAG SORTABLE size NUMERIC"
 
-// corpus returns documents of ten words each, whose frequencies follow Zipf's law.
+// corpus returns n documents of ten words each, with word frequencies that follow Zipf's law.
 func corpus(n int) []hash {
 	random := rand.New(rand.NewPCG(1, 2))
 	zipf := rand.NewZipf(random, 1.1, 5, 50_000)
@@ -225,7 +225,7 @@ func TestSpend_EndsEveryKindOfSearch(t *testing.T) {
 	}
 }
 
-// workOf returns the work of matching and scoring a query.
+// workOf returns the units of work needed to match and score a query.
 func workOf(t tester, x *Index, text string) (total int) {
 	count := func(work int) error { total += work; return nil }
 	scoresOf(t, x, parseQuery(t, x, text), &Scope{Meter: Meter{Spend: count}})
@@ -304,6 +304,8 @@ func TestBytes_IsCloseToTheHeap(t *testing.T) {
 	runtime.KeepAlive(hashes)
 }
 
+// Each document expands to more than 1 MiB in the index in a different way. Set must stop early,
+// leave the index unchanged, and succeed once enough memory is available.
 func TestSet_GivesUpOnADocumentThatNeedsMoreThanItsRoom(t *testing.T) {
 	const room = 1 << 20
 	var distinct strings.Builder

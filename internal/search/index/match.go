@@ -13,16 +13,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// search is the state of one query. Its methods never change a bitmap that they receive, and may
-// return one that belongs to the index. After an error their results are meaningless.
+// search holds the state of one query's evaluation. Its methods never modify a bitmap that is
+// passed to them, and may return a bitmap that is owned by the index. Once an error has been
+// recorded, their results are undefined.
 type search struct {
 	*Scope
 	x        *Index
 	query    *query.Query
-	outdated *roaring.Bitmap // the documents of Scope.Outdated, or nil
+	outdated *roaring.Bitmap // the documents in Scope.Outdated, or nil
 
-	expanded  map[*query.Node][]uint32      // the terms of patterns and fuzzy words
-	distances map[string]map[uint32]float64 // by name and document
+	expanded  map[*query.Node][]uint32      // cached expansions of patterns and fuzzy words
+	distances map[string]map[uint32]float64 // by distance name, then document ID
 }
 
 func (x *Index) newSearch(q *query.Query, scope *Scope) search {
@@ -46,13 +47,13 @@ func (x *Index) docsOf(keys []string) *roaring.Bitmap {
 	return docs
 }
 
-// stepsPerWork is the number of steps of a tight loop that count as one unit of work.
+// stepsPerWork is the number of iterations of a tight loop that count as one unit of work.
 const stepsPerWork = 16
 
 func size(docs *roaring.Bitmap) int { return int(docs.GetCardinality()) }
 
-// Match finds the documents that match a query. The query must have been parsed with a schema
-// that equals that of the index. After an error, the Matches are meaningless.
+// Match finds the documents that match q, which must have been parsed with a schema equal to the
+// index's. If Match returns an error, the Matches must not be used.
 func (x *Index) Match(q *query.Query, scope *Scope) (*Matches, error) {
 	m := &Matches{search: x.newSearch(q, scope)}
 	candidates := x.all
@@ -73,7 +74,7 @@ func (s *search) withoutOutdated(docs *roaring.Bitmap) *roaring.Bitmap {
 	return roaring.AndNot(docs, s.outdated)
 }
 
-// inScope returns those of docs that are in the slots of the search, and not outdated.
+// inScope returns the subset of docs that is in the searched slots and is not outdated.
 func (s *search) inScope(docs *roaring.Bitmap) *roaring.Bitmap {
 	docs = s.withoutOutdated(docs)
 	if s.Slots == nil {
@@ -98,8 +99,9 @@ func (s *search) intersect(docs, candidates *roaring.Bitmap) *roaring.Bitmap {
 	return roaring.And(docs, candidates)
 }
 
-// match returns the candidates that match a clause. Each clause of an intersection passes its
-// result to the next, so the expensive ones see few documents.
+// match returns the candidates that match the clause n. In an intersection, each clause's result
+// becomes the candidate set of the next clause, so the expensive clauses, which come last, examine
+// few documents.
 func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
 	if !s.Work(1) || candidates.IsEmpty() {
 		return candidates
@@ -126,8 +128,8 @@ func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitma
 	return roaring.New()
 }
 
-// addMatches adds the candidates that match a clause to docs. Libraries write a list of values as
-// ((a | b) | c), so nested unions share one bitmap.
+// addMatches adds the candidates that match n to docs. Nested unions all write to the same bitmap,
+// because client libraries express a list of values as ((a | b) | c).
 func (s *search) addMatches(docs *roaring.Bitmap, n *query.Node, candidates *roaring.Bitmap) {
 	if n.Op == query.Or {
 		for _, child := range n.Children {
@@ -161,6 +163,9 @@ func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.B
 	return s.intersect(s.union(s.termsOf(n), newFieldSet(n.Fields)), candidates)
 }
 
+// matchPhrase returns the candidates that contain a phrase. It first narrows them down to the
+// documents that contain all of the words, and then looks for the phrase in each document's
+// sequence.
 func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
 	fields := newFieldSet(n.Fields)
 	var phrase, sequence []uint32
@@ -175,11 +180,12 @@ func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring
 	encodedPhrase := appendEncoded(nil, phrase)
 	return s.filter(candidates, func(doc uint32) bool {
 		encoded := s.x.docs.items[doc].sequence
-		s.Work(len(encoded) / 2 / stepsPerWork) // about two bytes for each word
+		s.Work(len(encoded) / 2 / stepsPerWork) // about two bytes per word
 		if !bytes.Contains(encoded, encodedPhrase) {
 			return false
 		}
-		// Those bytes may be in another field, or start in the middle of a varint.
+		// The byte match may be a false positive, because it could be in another field or start in
+		// the middle of a varint. Decode the sequence to confirm it.
 		sequence = appendDecoded(sequence[:0], encoded)
 		var field uint32
 		for i, id := range sequence {
@@ -196,9 +202,11 @@ func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring
 	})
 }
 
-// matchNumbers returns the candidates with a value for which accepts is true. All such values are in
-// the ranges. It first tries the B-tree. If the ranges turn out to be wide, it is cheaper to look
-// each candidate up in the column.
+// matchNumbers returns the candidates that have a value for which accepts returns true. The ranges
+// must cover all such values.
+//
+// It first scans the ranges in the B-tree. If they turn out to contain many values, it abandons the
+// scan and looks up each candidate in the column, which is then cheaper.
 func (s *search) matchNumbers(
 	c *numbers, ranges [][2]float64, accepts func(float64) bool, candidates *roaring.Bitmap,
 ) *roaring.Bitmap {
@@ -224,7 +232,8 @@ func (s *search) matchNumbers(
 	})
 }
 
-// matchVector returns the candidates that a KNN or VECTOR_RANGE clause finds, and records their distances.
+// matchVector returns the candidates selected by a KNN or VECTOR_RANGE clause, and records their
+// distances.
 func (s *search) matchVector(v *query.Vector, candidates *roaring.Bitmap) *roaring.Bitmap {
 	components, fits := v.Field.Vector.Decode(v.Blob)
 	if !fits {

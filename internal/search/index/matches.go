@@ -8,17 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// Matches is the result of a query. It is valid until the index changes.
+// Matches is the result of a query. It is valid only until the index is modified.
 type Matches struct {
 	search
 	set  *roaring.Bitmap
-	docs []uint32 // set as a slice, once Docs has been called
+	docs []uint32 // set as a slice, cached by Docs
 }
 
 // Len returns the number of matches.
 func (m *Matches) Len() int { return size(m.set) }
 
-// Docs returns the numbers of the documents in ascending order. The caller must not change them.
+// Docs returns the IDs of the matching documents in ascending order. The caller must not modify the
+// slice.
 func (m *Matches) Docs() []uint32 {
 	if m.docs == nil {
 		m.docs = m.set.ToArray()
@@ -29,20 +30,22 @@ func (m *Matches) Docs() []uint32 {
 // Key returns the key of a document.
 func (m *Matches) Key(doc uint32) string { return m.x.docs.items[doc].key }
 
-// Distance returns the distance that a vector clause yields under a name, if it matched doc.
+// Distance returns doc's distance for the vector clause that yields its distances under name. It
+// returns false if that clause did not match doc.
 func (m *Matches) Distance(name string, doc uint32) (float64, bool) {
 	distance, found := m.distances[name][doc]
 	return distance, found
 }
 
-// Number returns the first value of a NUMERIC field. A field that is NOINDEX and not SORTABLE has none.
+// Number returns doc's first value for a NUMERIC field, or false if there is none. Values are not
+// stored for a field that is NOINDEX and not SORTABLE.
 func (m *Matches) Number(f *schema.Field, doc uint32) (float64, bool) {
 	v := m.x.columns[f.Number].numbers.first[doc]
 	return v, !math.IsNaN(v)
 }
 
-// Text returns the value by which a SORTABLE field of the type TEXT or TAG sorts. It returns false
-// for other fields, and if the value is absent or empty.
+// Text returns doc's sort value for a SORTABLE field of type TEXT or TAG. It returns false for any
+// other field, and if the value is absent or empty.
 func (m *Matches) Text(f *schema.Field, doc uint32) (string, bool) {
 	values := m.x.columns[f.Number].sortValues
 	if values == nil {
@@ -51,8 +54,9 @@ func (m *Matches) Text(f *schema.Field, doc uint32) (string, bool) {
 	return values[doc], values[doc] != ""
 }
 
-// Ordered returns matches among which are the first n by a NUMERIC field, and all that tie with
-// them. If it cannot find those in fewer steps than there are matches, it returns Docs.
+// Ordered is an optimization for sorting by a NUMERIC field with a limit. It returns a subset of
+// the matches that includes the first n in sort order and any that tie with them. If walking the
+// field's B-tree would not be cheaper than examining every match, it returns Docs instead.
 func (m *Matches) Ordered(f *schema.Field, descending bool, n int) []uint32 {
 	c := m.x.columns[f.Number].numbers
 	walk := c.sorted.Scan

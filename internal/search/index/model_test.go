@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// The model has no index. It evaluates each clause on each document, from the document's text.
+// These tests compare the index with a reference model. The model does not use an index, and
+// instead evaluates every clause directly against the text of every document.
 
 const modelSchema = "SCHEMA t TEXT u TEXT WEIGHT 3 g TAG INDEXMISSING n NUMERIC p GEO"
 
@@ -45,14 +46,15 @@ func (h hash) length() float64 { return float64(len(h.words("t")) + 3*len(h.word
 
 func (h hash) hasTag(tag string) bool { return slices.Contains(strings.Split(h["g"], ","), tag) }
 
-// randomHash returns a document that lacks up to one field, and is sometimes unfit.
+// randomHash returns a random document. One of its fields may be missing, and it occasionally
+// contains an invalid number.
 func randomHash(random *rand.Rand) hash {
 	text := func(separator string) string {
 		var words []string
 		for range 1 + random.IntN(5) {
 			words = append(words, vocabulary[random.IntN(1+random.IntN(len(vocabulary)))])
 		}
-		if random.IntN(2) == 0 { // fills the lists of repetitions
+		if random.IntN(2) == 0 { // exercise the higher-level posting lists
 			words = append(words, slices.Repeat(vocabulary[:1], random.IntN(20))...)
 		}
 		return strings.Join(words, separator)
@@ -69,11 +71,11 @@ func randomHash(random *rand.Rand) hash {
 	return h
 }
 
-// model has the documents that fit the schema, and their statistics.
+// model holds the valid documents and their statistics.
 type model struct {
 	hashes     map[string]hash
 	meanLength float64
-	having     map[string]float64 // the number of documents with each word, and each "{tag}"
+	having     map[string]float64 // number of documents that contain each word or "{tag}"
 }
 
 func newModel(hashes map[string]hash) model {
@@ -99,7 +101,7 @@ func (m model) bm25(h hash, term string, frequency float64) float64 {
 
 func (m model) wordScore(h hash, word string) float64 { return m.bm25(h, word, h.frequency(word)) }
 
-// A clause is the text of a query, and its meaning.
+// A clause pairs the text of a query with a function that evaluates it for one document.
 type clause struct {
 	text string
 	eval func(h hash) (matches bool, score float64)
@@ -208,8 +210,8 @@ func (m model) drawClause(t *rapid.T, depth int) clause {
 	}}
 }
 
-// checkQuery asks the index once for all slots, and then as two nodes would: for half of the
-// slots each, with the sum of their statistics.
+// checkQuery compares the results of a query with the model. It runs the query once over all slots,
+// and again as two nodes would, each searching half of the slots with their combined statistics.
 func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
 	want := map[string]float64{}
 	for key, h := range m.hashes {
@@ -247,11 +249,14 @@ func contentOf(x *Index) string {
 		x.total, x.words.sorted.Keys(), x.Summary(nil).Records, len(x.stems), x.bytes)
 }
 
+// The test alternates random writes with random queries, and compares the matches and scores with
+// the model. It then deletes the documents and checks that the index has not leaked any terms or
+// memory.
 func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := newIndex(t, modelSchema)
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
-		hashes := map[string]hash{"anchor": {"t": "zz"}} // so that the mean length is never 0
+		hashes := map[string]hash{"anchor": {"t": "zz"}} // keeps the mean length above 0
 		x.Set("anchor", 0, hashes["anchor"], math.MaxInt64)
 		for range 3 {
 			for range rapid.SampledFrom([]int{3, 20, 120}).Draw(t, "writes") {

@@ -7,10 +7,11 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// numbers has the values of a NUMERIC field, or the geohashes of a GEO field.
+// numbers stores the values of a NUMERIC field or the geohashes of a GEO field. It supports both
+// lookups by document and range scans by value.
 type numbers struct {
-	first  []float64            // by document; NaN if it has none
-	others map[uint32][]float64 // the rest of a JSON array
+	first  []float64            // each document's first value, or NaN if it has none
+	others map[uint32][]float64 // remaining values of a JSON array
 	sorted *btree.BTreeG[number]
 }
 
@@ -27,7 +28,7 @@ func newNumbers() *numbers {
 	}
 }
 
-// set replaces the values of a document, and returns by how many their number has grown.
+// set replaces a document's values and returns the change in their count.
 func (c *numbers) set(doc uint32, values []float64) int {
 	for int(doc) >= len(c.first) {
 		c.first = append(c.first, math.NaN())
@@ -56,7 +57,7 @@ func (c *numbers) set(doc uint32, values []float64) int {
 	return len(values) - len(old)
 }
 
-// has reports whether a document has a value for which accepts is true.
+// has reports whether accepts returns true for any of the document's values.
 func (c *numbers) has(doc uint32, accepts func(float64) bool) bool {
 	if math.IsNaN(c.first[doc]) {
 		return false

@@ -9,8 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// A listID names one of the posting lists of a term. For each field, level 0 has the documents with
-// the term in that field. Level n has those whose number of repetitions has the bit n-1 set.
+// A listID identifies one of a term's posting lists by field and level. The level 0 list contains
+// the documents in which the term occurs in that field. The higher levels encode the number of
+// additional occurrences in binary: a document is in the level n list if bit n-1 of that number is
+// set. For example, a document with 6 occurrences has 5 additional ones, so it is in the lists of
+// levels 0, 1 and 3.
 //
 //	| field: 24 bits | level: 8 bits |
 type listID uint32
@@ -20,10 +23,10 @@ func newListID(field, level int) listID { return listID(field<<8 | level) }
 func (l listID) field() int { return int(l >> 8) }
 func (l listID) level() int { return int(l & 0xff) }
 
-// occurrences returns how many occurrences of the term an entry of the list stands for.
+// occurrences returns the number of occurrences that an entry in the list represents.
 func (l listID) occurrences() int { return 1 << max(0, l.level()-1) }
 
-// A posting is an entry of a short list. Postings sort by list, and then by document.
+// A posting is an entry in a short list. Postings sort by list and then by document.
 type posting uint64
 
 func newPosting(list listID, doc uint32) posting { return posting(list)<<32 | posting(doc) }
@@ -31,16 +34,17 @@ func newPosting(list listID, doc uint32) posting { return posting(list)<<32 | po
 func (p posting) list() listID { return listID(p >> 32) }
 func (p posting) doc() uint32  { return uint32(p) }
 
-// postings has all posting lists of a term. Most lists are short, and even an empty bitmap is
-// large. So they share one slice, until a list has more than maxShort documents.
+// postings holds all the posting lists of one term. Most lists are short, and even an empty bitmap
+// uses a lot of memory, so short lists share a single slice. A list is moved to its own bitmap once
+// it contains more than maxShort documents.
 type postings struct {
 	short []posting  // sorted
-	long  []longList // sorted by id; none is empty
+	long  []longList // sorted by id; no list is empty
 }
 
 type longList struct {
 	id   listID
-	docs roaring.Bitmap // not a pointer, which would cost each write a cache miss
+	docs roaring.Bitmap // stored inline to save a cache miss on every write
 }
 
 const maxShort = 32
@@ -57,14 +61,14 @@ func (p *postings) findShort(list listID, doc uint32) int {
 	return at
 }
 
-// add adds a document to a list that lacks it.
+// add adds doc to a list, which must not already contain it.
 func (p *postings) add(list listID, doc uint32) {
 	at, isLong := p.findLong(list)
 	if isLong {
 		p.long[at].docs.Add(doc)
 		return
 	}
-	// A new document usually has the highest number, so it belongs near the end.
+	// A new document usually has the highest ID, so an insertion sort from the end is fast.
 	p.short = append(p.short, newPosting(list, doc))
 	for i := len(p.short) - 1; i > 0 && p.short[i-1] > p.short[i]; i-- {
 		p.short[i-1], p.short[i] = p.short[i], p.short[i-1]
@@ -81,10 +85,10 @@ func (p *postings) add(list listID, doc uint32) {
 	for _, entry := range p.short[start:end] {
 		p.long[at].docs.Add(entry.doc())
 	}
-	p.short = slices.Concat(p.short[:start], p.short[end:]) // a copy frees the unused room
+	p.short = slices.Concat(p.short[:start], p.short[end:]) // copy to release the spare capacity
 }
 
-// remove removes a document from a list that has it.
+// remove removes doc from a list, which must contain it.
 func (p *postings) remove(list listID, doc uint32) {
 	at, isLong := p.findLong(list)
 	if !isLong {
@@ -98,7 +102,7 @@ func (p *postings) remove(list listID, doc uint32) {
 	}
 }
 
-// A fieldSet has a bit for each field of a schema. nil stands for all fields.
+// A fieldSet is a bit set of a schema's fields. A nil *fieldSet contains every field.
 type fieldSet [schema.MaxFields / 64]uint64
 
 func newFieldSet(fields []*schema.Field) *fieldSet {
@@ -111,8 +115,8 @@ func newFieldSet(fields []*schema.Field) *fieldSet {
 
 func (s *fieldSet) has(field int) bool { return s == nil || s[field/64]&(1<<(field%64)) != 0 }
 
-// union returns the documents that have any of the terms in any of the fields. The caller must not
-// change the result.
+// union returns the documents that contain any of the terms in any of the fields. The caller must
+// not modify the result.
 func (s *search) union(terms []uint32, fields *fieldSet) *roaring.Bitmap {
 	isWanted := func(list listID) bool { return list.level() == 0 && fields.has(list.field()) }
 	short := make([]uint32, 0, 2*maxShort)
@@ -143,7 +147,8 @@ func (s *search) union(terms []uint32, fields *fieldSet) *roaring.Bitmap {
 	return roaring.FastOr(long...)
 }
 
-// bitmapOf sorts docs first, because a bitmap appends much faster than it inserts.
+// bitmapOf returns a bitmap of docs. It first sorts docs in place, because appending to a bitmap is
+// much faster than inserting.
 func bitmapOf(docs []uint32) *roaring.Bitmap {
 	slices.Sort(docs)
 	return roaring.BitmapOf(docs...)

@@ -10,18 +10,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// reader puts the values of a document into the index. It is reused, to avoid allocations.
+// A reader extracts a document's values and adds them to the index. Each Index reuses a single
+// reader to avoid allocations.
 type reader struct {
 	x     *Index
-	visit func(Value) // the method add
+	visit func(Value) // the add method, bound once
 
-	// Of the document.
+	// These fields describe the current document.
 	sequence []uint32
 	length   int
 	failure  string
-	room     int64 // in bytes. Once it is negative, the remaining values are skipped
+	room     int64 // in bytes; once negative, further values are skipped
 
-	// Of the current field.
+	// These fields describe the current schema field.
 	field      *schema.Field
 	values     int
 	hasArray   bool
@@ -38,9 +39,11 @@ func (r *reader) init(x *Index) {
 	r.visit = r.add
 }
 
-// read replaces all that the index has of a document. A nil Document has no fields, not even
-// missing ones. failure explains why the document is unfit, or is empty. fits is false if the
-// document needs more than room bytes, and so is incomplete.
+// read replaces everything that the index stores for doc with the contents of d. A nil d clears the
+// document, without marking its fields as missing.
+//
+// If the document contains an invalid value, failure describes the problem. If it needs more than
+// the available bytes, fits is false and the document has been only partially indexed.
 func (r *reader) read(doc uint32, d Document, room int64) (failure string, fits bool) {
 	x := r.x
 	r.room = room
@@ -72,7 +75,7 @@ func (r *reader) read(doc uint32, d Document, room int64) (failure string, fits 
 	return failure, fits
 }
 
-// take reserves bytes for the document, and reports whether there was room.
+// take deducts bytes from the available memory and reports whether they fit.
 func (r *reader) take(bytes int) bool {
 	r.room -= int64(bytes)
 	return r.room >= 0
@@ -95,7 +98,7 @@ func (r *reader) readField(f *schema.Field, d Document) {
 		r.inElements = true
 		d.Values(f.Path+"[*]", r.visit)
 	}
-	if f.Kind == schema.Vector && len(r.numbers) > 0 { // from a path such as $.embedding[*]
+	if f.Kind == schema.Vector && len(r.numbers) > 0 { // collected from a path such as $.embedding[*]
 		r.addVector(r.numbers, true)
 	}
 	if r.values == 0 && f.IndexMissing {
@@ -123,7 +126,8 @@ func (r *reader) storeField(doc uint32) {
 	}
 }
 
-// add takes one value of the current field. JSON's null counts as a value, but is not indexed.
+// add processes one value of the current field. A JSON null is not indexed, but it counts as a
+// value, so the field is not considered missing.
 func (r *reader) add(v Value) {
 	r.values++
 	kind := r.field.Kind
@@ -158,14 +162,14 @@ func (r *reader) addMarker() { r.sequence = append(r.sequence, marker+uint32(r.f
 
 func (r *reader) addTerm(d *dictionary, text []byte) {
 	isIndexed := !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty)
-	if isIndexed && r.take(2*postingBytes) { // in the sequence, and in a posting list
+	if isIndexed && r.take(2*postingBytes) { // one sequence entry and one posting
 		before := r.x.bytes
 		r.sequence = append(r.sequence, r.x.intern(d, text))
 		r.take(r.x.bytes - before)
 	}
 }
 
-// noteSortValue keeps the first value of a sortable field.
+// recordSortValue saves value as the sort value if the field is sortable and does not have one yet.
 func (r *reader) noteSortValue(value []byte, fold bool) {
 	switch {
 	case !r.field.Sortable || len(r.sortValue) > 0:
@@ -193,7 +197,8 @@ func (r *reader) addText(text []byte) {
 	}
 }
 
-// weightOf returns how often each word of a field counts. Redis rounds the weight in this way.
+// weightOf returns the number of times that each word in the field is counted. The weight is
+// rounded in the same way as in Redis.
 func weightOf(f *schema.Field) int { return max(1, int(f.Weight)) }
 
 func (r *reader) addTags(text []byte) {
@@ -223,7 +228,7 @@ func (r *reader) addNumber(text []byte) {
 	}
 }
 
-// addLocation takes a longitude and a latitude, such as "2.35,48.85".
+// addLocation adds a location given as a longitude and a latitude, such as "2.35,48.85".
 func (r *reader) addLocation(text []byte) {
 	at, ok := parseNumbers(text)
 	if ok && len(at) == 2 && math.Abs(at[0]) <= geohash.MaxLon && math.Abs(at[1]) <= geohash.MaxLat {
@@ -242,7 +247,7 @@ func (r *reader) addVector(v []float64, ok bool) {
 	}
 }
 
-// parseNumbers parses numbers that are separated by commas or spaces.
+// parseNumbers parses a list of numbers separated by commas or spaces.
 func parseNumbers(text []byte) (numbers []float64, ok bool) {
 	for item := range bytes.FieldsFuncSeq(text, func(c rune) bool { return c == ',' || c <= ' ' }) {
 		n, ok := resp.ParseDouble(item)

@@ -2,51 +2,55 @@ package index
 
 import "github.com/prakashpandey/vegadb/internal/protocol/resp"
 
-// Scope is what one search needs from its caller. The zero value is enough to match and score a query
-// without vectors.
+// A Scope holds the limits, filters and callbacks that the caller provides for one search. The zero
+// value is sufficient to match and score a query that does not use vectors.
 type Scope struct {
 	Meter
-	Slots      func(slot int) bool // the hash slots to search; nil: all
-	Outdated   []string            // keys in those slots to leave out; scores then need Statistics
-	Statistics *Statistics         // of the whole cluster, for scores; nil: those of this index
+	Slots      func(slot int) bool // selects the hash slots to search; nil means all
+	Outdated   []string            // keys in those slots to exclude; scoring then requires Statistics
+	Statistics *Statistics         // cluster-wide statistics for scoring; if nil, this index's are used
 
-	// Load calls use with the document that the index has seen under a key, or else sets Err.
+	// Load calls use with the version of the document that the index has seen for key. If it
+	// cannot, it sets Err.
 	Load func(key string, use func(Document))
 
-	// Yield is called between two rows, unless it is nil. It may call detach once, which copies that many
-	// bytes. The search then uses only Load, so the index may change.
+	// Yield, if not nil, is called between rows. It may call detach once, which copies the given
+	// number of bytes out of the index. From then on the search accesses documents only through
+	// Load, so the index may be modified.
 	Yield func(bytes int, detach func())
 }
 
-// Meter counts the work and the memory of a search in all its stages, and keeps the first error. After
-// an error, loops end, and results are meaningless.
+// A Meter accounts for the work and memory of all stages of a search, and records the first error.
+// Once there is an error, loops exit early and their results are undefined.
 type Meter struct {
-	// Spend and Charge get the work and the growth of the memory. Their errors end the search.
+	// Spend is called with the work done, and Charge with the growth in memory usage. An error from
+	// either one aborts the search.
 	Spend  func(work int) error // may be nil
 	Charge func(bytes int) error
 
 	Err  error
-	Used int // bytes; a caller that frees memory lowers it
+	Used int // in bytes; a caller that frees memory decreases it
 
-	unreported int // work
-	charged    int // bytes; at least the peak of Used
+	unreported int // work not yet passed to Spend
+	charged    int // bytes passed to Charge; at least the peak of Used
 }
 
-// A Meter reports work and memory in steps of at least these sizes, so that most rows cause no call.
+// A Meter reports work and memory in increments of at least these sizes, so that most rows do not
+// trigger a callback.
 const (
 	workStep   = 1024
 	chargeStep = 4 << 10
 )
 
-// Failf records an error with the code ERR, unless there is an error already.
+// Failf records an error with the code ERR, unless an error has already been recorded.
 func (m *Meter) Failf(format string, args ...any) {
 	if m.Err == nil {
 		m.Err = resp.Errf(format, args...)
 	}
 }
 
-// Work counts work, and reports whether the search may continue. One unit is a visit to a document, a
-// term or a row.
+// Work accounts for n units of work and reports whether the search may continue. One unit
+// corresponds to visiting a document, a term or a row.
 func (m *Meter) Work(n int) bool {
 	m.unreported += n
 	if m.unreported >= workStep {
@@ -55,7 +59,7 @@ func (m *Meter) Work(n int) bool {
 	return m.Err == nil
 }
 
-// Flush reports the remaining work, and returns the first error.
+// Flush passes any unreported work to Spend and returns the first error.
 func (m *Meter) Flush() error {
 	if m.Err == nil && m.Spend != nil {
 		m.Err = m.Spend(m.unreported)
@@ -64,7 +68,7 @@ func (m *Meter) Flush() error {
 	return m.Err
 }
 
-// Hold counts memory, and reports whether the caller may allocate it.
+// Hold accounts for bytes of additional memory and reports whether the caller may allocate them.
 func (m *Meter) Hold(bytes int) bool {
 	m.Used += bytes
 	if m.Used > m.charged && m.Err == nil {

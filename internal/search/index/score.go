@@ -10,36 +10,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/query"
 )
 
-// The parameters of BM25 (Robertson and Zaragoza, "The Probabilistic Relevance Framework", section 3.4).
+// These are the BM25 parameters (Robertson and Zaragoza, "The Probabilistic Relevance Framework",
+// section 3.4).
 const (
 	saturation   = 1.2  // k1
 	lengthWeight = 0.75 // b
 )
 
-// scorer adds up the scores of the matches, one term at a time.
+// A scorer accumulates the scores of all matches, processing one term at a time.
 type scorer struct {
 	*Matches
 	statistics    *Statistics
 	meanLength    float64
 	noFrequencies bool
 	scores        []float64      // parallel to Docs
-	scored        roaring.Bitmap // the documents that the current pattern or fuzzy word has scored
+	scored        roaring.Bitmap // documents already scored for the current pattern or fuzzy word
 
-	// Of the current term. The slices are reused.
+	// These fields describe the current term. The slices are reused between terms.
 	having []uint32 // the documents to score
-	usages []usage  // parallel to having
-	listed []uint32 // those of having that are in the current posting list
+	usages []usage  // parallel to termDocs
+	listed []uint32 // the subset of termDocs that is in the current posting list
 }
 
 // usage describes the occurrences of a term in a document.
 type usage struct {
-	frequency int  // in all fields, multiplied by their weights
-	inFields  bool // some are in the fields of the clause
+	frequency int  // summed over all fields, weighted by field
+	inFields  bool // the term occurs in at least one of the clause's fields
 }
 
-// Scores returns the BM25 score of each document of Docs. These are the scores of Redis's BM25STD:
-// each word, stem and tag adds its own score, if the clauses around it match the document. Of the
-// expansions of a pattern or a fuzzy word, only the first that the document has counts.
+// Scores returns the BM25 score of each document in Docs, matching Redis's BM25STD scorer. Each
+// word, stem and tag contributes its own score, provided that the enclosing clauses match the
+// document. For a pattern or a fuzzy word, only the first expansion that occurs in the document
+// contributes.
 func (m *Matches) Scores() ([]float64, error) {
 	s := scorer{Matches: m, statistics: m.Statistics, scores: make([]float64, len(m.Docs()))}
 	if s.statistics == nil {
@@ -51,7 +53,8 @@ func (m *Matches) Scores() ([]float64, error) {
 	return s.scores, m.Flush()
 }
 
-// score adds the scores of a clause for docs. If it is an intersection or a phrase, they all match it.
+// score adds the contribution of clause n to the scores of docs. If n is an intersection or a
+// phrase, every document in docs must match it.
 func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 	if n.Op == query.Not {
 		return
@@ -75,7 +78,8 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 		s.add(s.intersect(having, docs), weight*idf, terms, n)
 	})
 	for _, child := range n.Children {
-		// A leaf scores only the documents that have its terms. Other clauses must be matched first.
+		// A leaf automatically scores only the documents that contain its terms. An intersection or
+		// a phrase must first be matched, unless its parent already guarantees the match.
 		isCompound := child.Op == query.And || child.Op == query.Phrase
 		if n.Op != query.And && isCompound {
 			s.score(child, s.match(child, docs), weight)
@@ -85,7 +89,8 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 	}
 }
 
-// add scores the occurrences of some words. Without words, it scores a tag or "*", which occur once.
+// add scores the occurrences of words in docs. If words is nil, it scores a tag or "*", which
+// counts as a single occurrence.
 func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *query.Node) {
 	if docs.IsEmpty() || !s.Work(size(docs)) {
 		return
@@ -111,7 +116,8 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 	}
 }
 
-// readUsages adds up the posting lists of some words. docs has the same documents as s.having.
+// readUsages fills s.usages by summing the posting lists of words. The docs bitmap must contain the
+// same documents as s.termDocs.
 func (s *scorer) readUsages(docs *roaring.Bitmap, words []uint32, fields *fieldSet) {
 	s.usages = append(s.usages[:0], make([]usage, len(s.having))...)
 	usageOf := func(list listID) usage {
@@ -146,7 +152,7 @@ func (u *usage) add(other usage) {
 	u.inFields = u.inFields || other.inFields
 }
 
-// toSlice returns docs in ascending order. It reuses the memory of buffer.
+// toSlice returns docs in ascending order, reusing buffer if it is large enough.
 func toSlice(buffer []uint32, docs *roaring.Bitmap) []uint32 {
 	n := size(docs)
 	buffer = slices.Grow(buffer[:0], n)[:n]
@@ -162,7 +168,8 @@ func (s *scorer) bm25(frequency float64, d *document) float64 {
 	return float64(d.score) * frequency * (saturation + 1) / (frequency + damping)
 }
 
-// gallop returns the position of doc in docs, which is from or later, and usually close to it.
+// gallop returns the index of doc in the sorted slice docs, where it must occur at or after index
+// from. It uses an exponential search because doc is usually close to from.
 func gallop(docs []uint32, from int, doc uint32) int {
 	for docs[from] != doc {
 		step := 1
@@ -174,8 +181,9 @@ func gallop(docs []uint32, from int, doc uint32) int {
 	return from
 }
 
-// eachScoredTerm calls visit for each part of a leaf that has its own score: for each word or tag,
-// or once for all words of a stem. The name of a part is the same on every node.
+// eachScoredTerm calls visit for each separately scored part of a leaf. A part is a single word or
+// tag, or all the words that share a stem. Its name is the same on every node, so it can be used as
+// a key in Statistics.
 func (s *search) eachScoredTerm(n *query.Node, visit func(name string, terms []uint32)) {
 	var terms []uint32
 	switch {
@@ -189,7 +197,7 @@ func (s *search) eachScoredTerm(n *query.Node, visit func(name string, terms []u
 			terms = append(terms, s.x.words.find(word)...)
 		}
 	case n.Op == query.Term || n.Op == query.Pattern || n.Op == query.Fuzzy:
-		// The order matters for scores, and the numbers of terms differ between nodes.
+		// Sort by text, because the order affects the scores and term IDs differ between nodes.
 		terms = slices.SortedFunc(slices.Values(s.termsOf(n)), func(a, b uint32) int {
 			return strings.Compare(s.x.terms.items[a].text, s.x.terms.items[b].text)
 		})

@@ -8,11 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// In a sequence, marker plus the number of a field precedes the terms of each value.
+// A sequence lists the term IDs of a document in order. The terms of each value are preceded by a
+// field marker, which is marker plus the field's number. All term IDs are less than marker.
 const marker = 1<<32 - schema.MaxFields
 
-// appendEncoded appends a sequence as varints. The subtraction wraps around, so markers come first
-// and then the terms. Common words are seen early and get small numbers, so most take two bytes.
+// appendEncoded appends sequence to dst as varints. Subtracting marker wraps around, which maps the
+// markers to the smallest numbers and the terms to the numbers after them. Common words tend to be
+// seen early and receive small IDs, so most words are encoded in two bytes.
 func appendEncoded(dst []byte, sequence []uint32) []byte {
 	for _, id := range sequence {
 		dst = binary.AppendUvarint(dst, uint64(id-marker))
@@ -29,7 +31,7 @@ func appendDecoded(dst []uint32, encoded []byte) []uint32 {
 	return dst
 }
 
-// cutField splits a sequence after the values of a field.
+// cutField splits a sequence after the values of the given field.
 func cutField(sequence []uint32, field int) (values, rest []uint32) {
 	for i, id := range sequence {
 		if id > marker+uint32(field) {
@@ -39,8 +41,8 @@ func cutField(sequence []uint32, field int) (values, rest []uint32) {
 	return sequence, nil
 }
 
-// replaceSequence gives a document a new sequence of terms, and updates the posting lists of the
-// fields that have changed.
+// replaceSequence replaces a document's sequence and updates the posting lists of the fields that
+// changed. It removes terms that no longer occur in any document.
 func (x *Index) replaceSequence(doc uint32, sequence []uint32) {
 	d := &x.docs.items[doc]
 	encoded := appendEncoded(make([]byte, 0, 1024), sequence)
@@ -72,8 +74,8 @@ func (x *Index) replaceSequence(doc uint32, sequence []uint32) {
 	})
 }
 
-// changePostings calls change for each list to which the values of a field add a document, and
-// returns the number of calls.
+// changePostings calls change for every posting list that doc belongs to, given that the field
+// contains values. It returns the number of calls.
 func (x *Index) changePostings(
 	doc uint32, field int, values []uint32, change func(*postings, listID, uint32),
 ) (calls int) {
@@ -89,7 +91,7 @@ func (x *Index) changePostings(
 	return calls
 }
 
-// countTerms calls visit once for each different term of a sequence.
+// countTerms calls visit once for each distinct term in sequence, with its number of occurrences.
 func (x *Index) countTerms(sequence []uint32, visit func(id uint32, count int)) {
 	terms := x.terms.items
 	for _, id := range sequence {

@@ -8,14 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/query"
 )
 
-// Statistics is what the scores of a query depend on, besides the document itself. The sum over
-// all nodes gives each document the score that it would have in one large index.
+// Statistics holds the corpus-wide figures that a query's scores depend on. Summing them over all
+// nodes gives each document the score that it would have in a single index of the whole cluster.
 type Statistics struct {
 	Totals
-	Frequencies map[string]int // for each scored term, the number of documents that have it
+	Frequencies map[string]int // number of documents that contain each scored term
 }
 
-// Statistics returns the encoded statistics of a query for the slots of a scope. See Statistics.Merge.
+// Statistics returns the encoded statistics for q, restricted to the slots in scope. Use
+// Statistics.Merge to decode them.
 func (x *Index) Statistics(q *query.Query, scope *Scope) ([]byte, error) {
 	s := x.newSearch(q, scope)
 	statistics := Statistics{x.totalsOf(s.Slots), map[string]int{}}
@@ -38,7 +39,7 @@ func (x *Index) Statistics(q *query.Query, scope *Scope) ([]byte, error) {
 	return statistics.Append(nil), s.Flush()
 }
 
-// Append appends what Merge reads.
+// Append appends the encoding of s to dst, in the format that Merge reads.
 func (s *Statistics) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(s.Documents), uint64(s.Length), uint64(len(s.Frequencies)))
 	for _, name := range slices.Sorted(maps.Keys(s.Frequencies)) {
@@ -47,7 +48,7 @@ func (s *Statistics) Append(dst []byte) []byte {
 	return dst
 }
 
-// Merge reads the statistics of other slots, and adds them. The caller checks r.Failed.
+// Merge decodes the statistics of other slots and adds them to s. The caller must check r.Failed.
 func (s *Statistics) Merge(r *varint.Reader) {
 	s.Documents += int(r.Number())
 	s.Length += int(r.Number())
@@ -62,21 +63,22 @@ func (s *Statistics) Merge(r *varint.Reader) {
 
 // Summary describes an index for FT.INFO.
 type Summary struct {
-	// These are exact, and count only the slots that were asked for.
+	// These counts are exact and cover only the requested slots.
 	Documents int64
-	Failures  int64 // documents that are left out
+	Failures  int64 // documents that could not be indexed
 
-	// These describe the whole index of each node.
-	Terms       int64 // different words
-	Records     int64 // the different terms and the numbers of each document
+	// These figures cover each node's entire index, regardless of the requested slots.
+	Terms       int64 // distinct words
+	Records     int64 // distinct terms and numeric values, summed over all documents
 	Bytes       int64 // including VectorBytes
 	VectorBytes int64
-	Unlinked    int64 // vectors that wait for Maintain
+	Unlinked    int64 // vectors waiting for Maintain
 
-	LastError, LastErrorKey string // of the latest failure, if that document is still unfit
+	LastError, LastErrorKey string // most recent failure, if that document is still invalid
 }
 
-// Summary describes the documents in some hash slots, or in all if slots is nil.
+// Summary describes the documents in the hash slots for which slots returns true, or in all slots
+// if slots is nil.
 func (x *Index) Summary(slots func(slot int) bool) Summary {
 	s := Summary{
 		Documents: int64(x.totalsOf(slots).Documents),
@@ -100,7 +102,7 @@ func (s *Summary) counts() []*int64 {
 	return []*int64{&s.Documents, &s.Failures, &s.Terms, &s.Records, &s.Bytes, &s.VectorBytes, &s.Unlinked}
 }
 
-// Append appends what Merge reads.
+// Append appends the encoding of s to dst, in the format that Merge reads.
 func (s *Summary) Append(dst []byte) []byte {
 	for _, n := range s.counts() {
 		dst = varint.Append(dst, uint64(*n))
@@ -108,7 +110,7 @@ func (s *Summary) Append(dst []byte) []byte {
 	return varint.AppendBytes(varint.AppendBytes(dst, s.LastError), s.LastErrorKey)
 }
 
-// Merge reads the summary of another node, and adds it. The caller checks r.Failed.
+// Merge decodes another node's summary and adds it to s. The caller must check r.Failed.
 func (s *Summary) Merge(r *varint.Reader) {
 	for _, n := range s.counts() {
 		*n += int64(r.Number())

@@ -6,16 +6,17 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// A dictionary finds terms by their text.
+// A dictionary maps the text of terms to their IDs.
 type dictionary struct {
-	name   string // the start of its terms' names in Statistics
+	name   string // prefix for its terms' names in Statistics
 	ids    map[string]uint32
-	sorted btree.Map[string, uint32] // the same, for patterns
+	sorted btree.Map[string, uint32] // same contents as ids, ordered for pattern matching
 }
 
 func newDictionary(name string) *dictionary { return &dictionary{name: name, ids: map[string]uint32{}} }
 
-// find returns the term with a text, or none.
+// find returns a slice that contains the ID of the term with the given text, or nil if there is no
+// such term.
 func (d *dictionary) find(text string) []uint32 {
 	if id, found := d.ids[text]; found {
 		return []uint32{id}
@@ -26,7 +27,7 @@ func (d *dictionary) find(text string) []uint32 {
 // A term is a word or a tag.
 type term struct {
 	postings
-	count      int // 0, except during countTerms
+	count      int // scratch space for countTerms; otherwise 0
 	text       string
 	dictionary *dictionary
 }
@@ -35,7 +36,7 @@ func without(list []uint32, unwanted uint32) []uint32 {
 	return slices.DeleteFunc(list, func(id uint32) bool { return id == unwanted })
 }
 
-// intern returns the number of a term, and creates the term if it is new.
+// intern returns the ID of the term with the given text, creating the term if necessary.
 func (x *Index) intern(d *dictionary, text []byte) uint32 {
 	if id, found := d.ids[string(text)]; found {
 		return id
@@ -54,8 +55,8 @@ func (x *Index) intern(d *dictionary, text []byte) uint32 {
 	return id
 }
 
-// share returns text as a string, if possible that of a term in d, which may be nil. A GROUPBY is
-// faster when the rows of a group share their string.
+// share converts text to a string, reusing the string of the matching term in d if there is one.
+// GROUPBY is faster when the rows of a group share the same string. The dictionary may be nil.
 func (x *Index) share(d *dictionary, text []byte) string {
 	if d != nil {
 		if id, found := d.ids[string(text)]; found {
@@ -65,7 +66,7 @@ func (x *Index) share(d *dictionary, text []byte) string {
 	return string(text)
 }
 
-// forget removes a term that has no documents.
+// removeTerm deletes a term that no longer occurs in any document.
 func (x *Index) forget(id uint32) {
 	t := &x.terms.items[id]
 	if stem, ok := x.stemOf(t); ok {
@@ -81,7 +82,8 @@ func (x *Index) forget(id uint32) {
 	x.terms.release(id)
 }
 
-// stemOf returns the stem under which a term is listed. As in Redis, short words have none.
+// stemOf returns the stem under which t is listed in Index.stems, if any. As in Redis, short words
+// are not stemmed.
 func (x *Index) stemOf(t *term) (stem string, ok bool) {
 	if t.dictionary != x.words || len(t.text) < 4 {
 		return "", false
@@ -90,7 +92,8 @@ func (x *Index) stemOf(t *term) (stem string, ok bool) {
 	return stem, stem != t.text
 }
 
-// A slab numbers its items, and reuses the numbers of released ones.
+// A slab stores items in a slice and identifies them by index. It reuses the indexes of released
+// items.
 type slab[T any] struct {
 	items []T
 	free  []uint32

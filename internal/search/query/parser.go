@@ -8,21 +8,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// parser builds the tree. Its methods return nil for a clause that is dropped, such as a stop word.
+// parser builds the query tree, following the grammar in the package documentation. Its methods
+// return nil for a clause that should be omitted, such as a stop word.
 type parser struct {
 	scanner
 	schema  *schema.Schema
 	stemmer schema.Stemmer
 	query   *Query
 
-	fields  []*schema.Field // the TEXT fields in which words are searched here
+	fields  []*schema.Field // the TEXT fields that words currently apply to
 	inField bool            // inside a clause such as @title:(…)
 	depth   int
 	clauses int
 }
 
-// Parse parses a query for an index with the schema s. Errors are of type *resp.Error. After
-// one, the Query is meaningless.
+// Parse parses a query for an index with the schema s. If it returns an error, the error is a
+// *resp.Error and the Query must not be used.
 func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 	stemmer, err := schema.StemmerOf(cmp.Or(options.Language, s.Language))
 	if err != nil {
@@ -64,7 +65,8 @@ func (p *parser) node(op Op, fields ...*schema.Field) *Node {
 	return &Node{Op: op, Fields: fields, Weight: 1}
 }
 
-// combine applies an operator to the clauses that were not dropped.
+// combine applies op to the non-nil clauses, and sorts them into evaluation order (see Op). It
+// returns nil if no clauses remain.
 func (p *parser) combine(op Op, clauses ...*Node) *Node {
 	clauses = slices.DeleteFunc(clauses, func(n *Node) bool { return n == nil })
 	if len(clauses) == 0 {
@@ -96,7 +98,8 @@ func (p *parser) union(operand func() *Node) *Node {
 	return p.combine(Or, clauses...)
 }
 
-// sequence reads operands up to the end of the expression, or up to one of the bytes in stops.
+// sequence parses the operands of an intersection until it reaches the end of the expression or one
+// of the bytes in stops.
 func (p *parser) sequence(operand func() *Node, stops string) *Node {
 	clauses := []*Node{operand()}
 	for p.peek() != end && !strings.Contains(")|="+stops, p.rest()[:1]) {
@@ -152,7 +155,7 @@ func (p *parser) atom() *Node {
 	return p.combine(And, clauses...)
 }
 
-// takeWildcard skips a "*" that is a whole expression.
+// takeWildcard consumes a "*" if it forms an entire expression, and reports whether it did.
 func (p *parser) takeWildcard() bool {
 	after, found := strings.CutPrefix(p.rest(), "*")
 	if !found {
@@ -176,7 +179,8 @@ func (p *parser) missing() *Node {
 	return p.node(Missing, f)
 }
 
-// field returns a field of one of the kinds. Otherwise it returns nil, and fails in dialect 2.
+// field looks up the named field, which must be of one of the given kinds. If there is no such
+// field, it returns nil and, in dialect 2, records an error.
 func (p *parser) field(offset int, name string, kinds ...schema.Kind) *schema.Field {
 	f := p.schema.Field(name)
 	switch {
@@ -191,7 +195,7 @@ func (p *parser) field(offset int, name string, kinds ...schema.Kind) *schema.Fi
 	return nil
 }
 
-// fieldClause reads what follows an "@" at the offset start.
+// fieldClause parses the rest of a clause that began with the "@" at offset start.
 func (p *parser) fieldClause(start int) *Node {
 	if p.inField && !p.dialect1 {
 		p.failAt(start, "a clause on a TEXT field cannot name another field")
@@ -243,7 +247,7 @@ func (p *parser) textClause(start int, names []string) *Node {
 	return p.clause()
 }
 
-// attributes reads "=>{$name: value; …}" after a clause, if it is there.
+// attributes parses an optional "=>{$name: value; …}" suffix and applies it to n.
 func (p *parser) attributes(n *Node) {
 	p.peek()
 	start := p.at

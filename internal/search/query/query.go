@@ -5,69 +5,73 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// Limits of a query.
+// These constants limit the size of a query.
 const (
-	MaxBytes       = 16 << 20 // of the text, plus a parameter's size for each of its uses
-	MaxDistances   = 16       // that range clauses yield
-	MaxDepth       = 1024     // of nested clauses. RedisVL needs a level for each value of a list
+	MaxBytes       = 16 << 20 // query text, plus each parameter's size once per use
+	MaxDistances   = 16       // distances yielded by range clauses
+	MaxDepth       = 1024     // clause nesting; RedisVL nests once per value in a list
 	MaxClauses     = 100_000  // words, tags and operators
-	MaxFuzzyLength = 128      // of a fuzzy word, in bytes
+	MaxFuzzyLength = 128      // bytes in a fuzzy word
 )
 
-// Options are the arguments of FT.SEARCH and FT.AGGREGATE that change the meaning of a query.
+// Options holds the arguments of FT.SEARCH and FT.AGGREGATE that affect the meaning of a query.
 type Options struct {
-	Dialect     int               // 0 and 1 mean dialect 1; all others have the grammar of dialect 2
+	Dialect     int               // 0 and 1 select dialect 1; higher values select dialect 2
 	Params      map[string]string // PARAMS
-	Verbatim    bool              // VERBATIM: no stemming
-	NoStopWords bool              // NOSTOPWORDS: stop words stay in the query
-	Language    string            // LANGUAGE, or "" for that of the index
-	InFields    []string          // INFIELDS; empty: all TEXT fields
-	InKeys      []string          // INKEYS; nil: all keys
-	Filters     [][]string        // FILTER: {field, min, max}. GEOFILTER: {field, lon, lat, radius, unit}
+	Verbatim    bool              // VERBATIM, which disables stemming
+	NoStopWords bool              // NOSTOPWORDS, which keeps stop words in the query
+	Language    string            // LANGUAGE, or "" for the index's language
+	InFields    []string          // INFIELDS, or empty for all TEXT fields
+	InKeys      []string          // INKEYS, or nil for all keys
+	// Filters holds {field, min, max} for each FILTER, and {field, lon, lat, radius, unit} for each
+	// GEOFILTER.
+	Filters [][]string
 }
 
-// Query is a parsed query. It never changes, so goroutines may share it.
+// A Query is a parsed query. It is immutable and safe for concurrent use.
 type Query struct {
 	Root   *Node
-	InKeys []string // nil: all keys
+	InKeys []string // nil means all keys
 
-	// KNN is not nil if only the K nearest matches of Root count. Its distance is also the first
-	// of Distances.
+	// KNN, if not nil, restricts the result to the K nearest matches of Root. The name of its
+	// distance is the first element of Distances.
 	KNN *Vector
 
-	// Distances has the names under which the query yields the distances of vectors.
+	// Distances lists the names under which the query yields vector distances.
 	Distances []string
 }
 
 // Op is the type of a Node.
 type Op uint8
 
-// The types of nodes. An intersection evaluates its children in this order, so the types that
-// gain most from a small set of candidates come last.
+// These are the node types. An intersection evaluates its children in this order, so the types that
+// benefit most from a small candidate set come last. The comments describe what each type matches.
 const (
-	Nothing  Op = iota // matches no document
-	Term               // Text is a word or a tag
-	Stem               // the words that the stemmer shortens to Text
-	Pattern            // the words or tags that start with Text, and for which Accepts is true
-	Fuzzy              // the words within Edits insertions, deletions or replacements of Text
+	Nothing  Op = iota // no documents
+	Term               // the word or tag Text
+	Stem               // the words whose stem is Text
+	Pattern            // the words or tags that start with Text and satisfy Accepts
+	Fuzzy              // the words within Edits insertions, deletions or substitutions of Text
 	Missing            // ismissing(@field)
 	All                // *
-	And                // all Children
+	And                // all of the Children
 	Or                 // any of the Children
-	Phrase             // the Words, one directly after the other
-	Range              // a number from Min to Max, both included
-	Circle             // a location in the Area
-	Not                // all documents but those of the only child
-	Near               // VECTOR_RANGE: a Vector within its Radius
-	Optional           // all documents; those of the only child score higher
+	Phrase             // the Words, in order and adjacent
+	Range              // a number between Min and Max, inclusive
+	Circle             // a location within Area
+	Not                // the documents that do not match the only child
+	Near               // a vector within Vector.Radius (VECTOR_RANGE)
+	Optional           // all documents, with a higher score if they match the only child
 )
 
-// Node is a clause of a query.
+// A Node is one clause of a query. Its Op determines which of the other fields are used.
 type Node struct {
 	Op       Op
 	Children []*Node
-	Fields   []*schema.Field // where a leaf or a phrase looks. Only words have none or several
-	Weight   float64         // multiplies the score
+	// Fields lists the fields that a leaf or phrase searches. Only clauses on words may list zero
+	// or several fields.
+	Fields []*schema.Field
+	Weight float64 // score multiplier
 
 	Text    string
 	Words   []string
@@ -79,12 +83,12 @@ type Node struct {
 	Vector   *Vector
 }
 
-// Vector is the vector of a KNN or VECTOR_RANGE clause.
+// Vector holds the parameters of a KNN or VECTOR_RANGE clause.
 type Vector struct {
 	Field     *schema.Field
-	Blob      []byte  // has the size that the field requires
-	K         int     // of KNN
-	Radius    float64 // of VECTOR_RANGE
-	EFRuntime int     // 0: that of the field
-	As        string  // the name of the distance, or "" if the query does not yield it
+	Blob      []byte  // the query vector, in the size that Field requires
+	K         int     // for KNN
+	Radius    float64 // for VECTOR_RANGE
+	EFRuntime int     // 0 means the field's default
+	As        string  // name of the yielded distance, or "" if it is not yielded
 }

@@ -19,7 +19,8 @@ func testSchema(t testing.TB) *schema.Schema {
 
 var params = map[string]string{"w": `A\-b`, "x": "2.5", "q": "\x01\x02"}
 
-// describe prints a tree in prefix notation. A leaf names its field if it has exactly one.
+// describe formats a tree in prefix notation. A leaf is prefixed with its field name if it has
+// exactly one field.
 func describe(n *Node) string {
 	text := map[Op]string{
 		Nothing: "nothing", All: "*", And: "and", Or: "or", Not: "not", Optional: "optional", Missing: "missing",
@@ -47,7 +48,8 @@ func describe(n *Node) string {
 	return text
 }
 
-// trees has the meaning of queries in dialect 2, and in dialect 1 if that differs.
+// trees lists queries with their expected trees in dialect 2, and in dialect 1 where the result
+// differs.
 var trees = []struct{ text, dialect2, dialect1 string }{
 	{"", "nothing", ""},
 	{" * ", "*", ""},

@@ -16,8 +16,8 @@ var (
 	metresPerUnit = map[string]float64{"M": 1, "KM": 1000, "MI": 1609.34, "FT": 0.3048}
 )
 
-// bracketClause makes a node of the items in "@field:[…]". The field is nil if its type has no
-// such clause.
+// bracketClause builds the node for a clause of the form "@field:[…]" from the items in list. If
+// the field does not support such a clause, f is nil and the node matches nothing.
 func (p *parser) bracketClause(start int, f *schema.Field, list []string) *Node {
 	items := &schema.Arguments{Unread: list}
 	n := p.node(Nothing, f)
@@ -76,7 +76,8 @@ func (p *parser) readRange(n *Node, items *schema.Arguments) {
 	}
 }
 
-// readNumber parses a number. It can have two signs, if one comes from a parameter.
+// readNumber parses a number. It accepts two signs, because a sign in the query may precede a
+// parameter that has its own.
 func readNumber(text string, items *schema.Arguments) float64 {
 	digits, isNegative := strings.CutPrefix(strings.TrimPrefix(text, "+"), "-")
 	v, ok := resp.ParseDouble([]byte(digits))
@@ -89,8 +90,8 @@ func readNumber(text string, items *schema.Arguments) float64 {
 	return v
 }
 
-// comparison reads a clause such as "@price<=5" from the operator on. It returns nil if no
-// operator follows.
+// comparison parses a clause such as "@price<=5", starting at the operator. It returns nil if the
+// next token is not a comparison operator.
 func (p *parser) comparison(start int, name string) *Node {
 	comparisons := []string{"==", "!=", "<=", ">=", "<", ">"}
 	i := slices.IndexFunc(comparisons, func(operator string) bool { return !p.dialect1 && p.take(operator) })
@@ -123,7 +124,7 @@ func (v *Vector) readBlob(items *schema.Arguments) {
 	}
 }
 
-// nearest reads "[KNN …]" and its attributes.
+// nearest parses "[KNN …]" and its attributes.
 func (p *parser) nearest() {
 	start := p.at
 	p.expect("[")
@@ -153,7 +154,7 @@ func (p *parser) nearest() {
 	p.query.Distances = slices.Insert(p.query.Distances, 0, v.As)
 }
 
-// vectorOption reads the value of an option or an attribute of a vector clause.
+// vectorOption parses the value of a vector clause's option or attribute, and applies it to v.
 func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments) {
 	switch option {
 	case "AS", "YIELD_DISTANCE_AS":
@@ -174,18 +175,20 @@ func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments)
 		v.EFRuntime = items.Int(option, 1, math.MaxInt32)
 	case "HYBRID_POLICY":
 		if items.Keyword(option) == "ADHOC_BF" {
-			v.EFRuntime = math.MaxInt32 // compare all candidates
+			v.EFRuntime = math.MaxInt32 // compare against every candidate
 		}
 	case "EPSILON", "BATCH_SIZE", "SHARD_K_RATIO":
-		// These trade accuracy or memory for time in Redis. VegaDB needs none of them.
+		// In Redis, these options trade accuracy or memory for speed. VegaDB does not need them, so
+		// it only validates their values.
 		items.Float(option, 0, infinity)
 	default:
 		items.Failf("Invalid option `%s` for a vector", option)
 	}
 }
 
-// ParseSimilar returns the query for the VSIM clause of FT.HYBRID. Among the matches of filter, it finds those within
-// v.Radius if isRange is set, or else the v.K nearest.
+// ParseSimilar builds the query for the VSIM clause of FT.HYBRID. The query selects from the
+// documents that match filter. If isRange is set, it returns the documents within v.Radius, and
+// otherwise the v.K nearest.
 func ParseSimilar(filter string, v Vector, isRange bool, s *schema.Schema, options Options) (*Query, error) {
 	q, err := Parse(filter, s, options)
 	if err != nil {

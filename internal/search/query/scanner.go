@@ -11,23 +11,24 @@ import (
 const (
 	spaces    = " \t\r\n"
 	operators = `()|-~@:"{}[]*%$\`
-	end       = 0 // what peek returns after the last byte
+	end       = 0 // returned by peek at the end of the text
 )
 
-// scanner reads the text of a query. It keeps the first error, and is then at the end of the text.
+// scanner reads the text of a query. On an error, it records the error and skips to the end of the
+// text, so that parsing terminates without explicit error checks. Only the first error is retained.
 type scanner struct {
 	Options
 	text     string
 	at       int
 	err      error
 	dialect1 bool
-	bytes    int // see MaxBytes
+	bytes    int // counted against MaxBytes
 }
 
 func (s *scanner) rest() string { return s.text[s.at:] }
 
-// failAt records an error. Libraries expect it to start with "Syntax error", so the first word
-// takes the place of the code.
+// failAt records an error at the given offset. Client libraries expect the message to start with
+// "Syntax error", so "Syntax" is used as the error code.
 func (s *scanner) failAt(offset int, reason string) {
 	if s.err == nil {
 		s.err = resp.Errorf("Syntax", "error at offset %d near %.20q: %.200s", offset, s.text[offset:], reason)
@@ -45,7 +46,7 @@ func (s *scanner) charge(offset, bytes int) {
 
 func (s *scanner) fail(reason string) { s.failAt(s.at, reason) }
 
-// peek skips spaces and punctuation without a meaning, and returns the next byte.
+// peek skips spaces and insignificant punctuation, and returns the next byte without consuming it.
 func (s *scanner) peek() byte {
 	for ; s.at < len(s.text); s.at++ {
 		c := s.text[s.at]
@@ -57,13 +58,14 @@ func (s *scanner) peek() byte {
 	return end
 }
 
-// atSingleQuote reports whether a string in single quotes starts here. An apostrophe is not a quote.
+// atSingleQuote reports whether a single-quoted string starts at the current position. An
+// apostrophe that directly follows a word does not count as a quote.
 func (s *scanner) atSingleQuote() bool {
 	isApostrophe := s.at > 0 && schema.IsWordByte(s.text[s.at-1])
 	return !s.dialect1 && !isApostrophe && s.text[s.at] == '\'' && strings.Contains(s.text[s.at+1:], "'")
 }
 
-// take skips a token that starts exactly here.
+// take consumes token if it starts exactly at the current position, and reports whether it did.
 func (s *scanner) take(token string) bool {
 	found := strings.HasPrefix(s.rest(), token)
 	if found {
@@ -72,7 +74,7 @@ func (s *scanner) take(token string) bool {
 	return found
 }
 
-// accept skips a token if it comes next.
+// accept is like take, but first skips spaces and insignificant punctuation.
 func (s *scanner) accept(token string) bool {
 	s.peek()
 	return s.take(token)
@@ -86,7 +88,8 @@ func (s *scanner) expect(token string) {
 
 func (s *scanner) skip(set string) { s.at = len(s.text) - len(strings.TrimLeft(s.rest(), set)) }
 
-// A number is one word, although a document splits it at the sign and the point.
+// number matches a numeric literal. In a query a number is a single word, even though document text
+// is split at the sign and the decimal point.
 var number = regexp.MustCompile(`^-?\d*\.?\d+\b`)
 
 func (s *scanner) numberLength() int {
@@ -101,7 +104,8 @@ func (s *scanner) atWord() bool {
 	return rest != "" && (schema.IsWordByte(rest[0]) || rest[0] == '\\' || s.numberLength() > 0)
 }
 
-// span reads the bytes that are in a set or escaped. It keeps the backslashes.
+// span consumes and returns the longest run of bytes that are escaped or for which in returns true.
+// It preserves backslashes.
 func (s *scanner) span(in func(c byte) bool) string {
 	start := s.at
 	for s.at < len(s.text) && (s.text[s.at] == '\\' || in(s.text[s.at])) {
@@ -134,7 +138,7 @@ func (s *scanner) word() string {
 	return s.name()
 }
 
-// parameter reads a name after a dollar sign, and returns its value.
+// parameter reads the name that follows a dollar sign and returns the parameter's value.
 func (s *scanner) parameter() string {
 	start := s.at - 1
 	name := s.name()
@@ -148,7 +152,8 @@ func (s *scanner) parameter() string {
 	return value
 }
 
-// quoted reads up to and including the closing quote. It keeps the backslashes.
+// quoted consumes the rest of a quoted string, including the closing quote, and returns its
+// contents. It preserves backslashes.
 func (s *scanner) quoted(quote byte) string {
 	start := s.at - 1
 	text := s.span(func(c byte) bool { return c != quote })
@@ -158,8 +163,8 @@ func (s *scanner) quoted(quote byte) string {
 	return text
 }
 
-// value reads an item between square brackets, an operand of a comparison, or the value of an
-// attribute. A parameter can follow a sign or a parenthesis, as in `[-$a ($b]`.
+// value reads an item in square brackets, a comparison operand or an attribute value. A parameter
+// may be preceded by a sign or a parenthesis, as in `[-$a ($b]`.
 func (s *scanner) value() string {
 	s.skip(spaces)
 	start := s.at
@@ -175,7 +180,7 @@ func (s *scanner) value() string {
 	return sign + unescape(text)
 }
 
-// bracket reads the items up to the closing square bracket.
+// bracket reads a list of items up to and including the closing square bracket.
 func (s *scanner) bracket() (items []string) {
 	const maxItems = 32
 	for s.skip(spaces); s.err == nil && !s.take("]"); s.skip(spaces + ",") {
@@ -187,7 +192,7 @@ func (s *scanner) bracket() (items []string) {
 	return items
 }
 
-// finish reports an error in the items that were read at an offset, or an item that is left over.
+// finish records a syntax error at offset if parsing items failed or left an item unread.
 func (s *scanner) finish(offset int, items *schema.Arguments) {
 	if items.More() {
 		items.Failf("unexpected `%s`", items.Unread[0])
@@ -197,7 +202,8 @@ func (s *scanner) finish(offset int, items *schema.Arguments) {
 	}
 }
 
-// unescape removes each backslash before punctuation or a space. One before a letter stays.
+// unescape removes each backslash that precedes punctuation or a space. A backslash before a letter
+// is preserved.
 func unescape(text string) string {
 	if !strings.Contains(text, `\`) {
 		return text

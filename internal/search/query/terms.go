@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// words reads a word, a pattern or a phrase.
+// words parses a word, a pattern or a phrase.
 func (p *parser) words() *Node {
 	start := p.at
 	switch {
@@ -31,7 +31,7 @@ func (p *parser) isStopWord(word []byte) bool {
 	return !p.NoStopWords && p.schema.IsStopWord(word)
 }
 
-// term reads a word or a tag, or a pattern for them.
+// term parses a word or a tag, or a pattern that matches words or tags.
 func (p *parser) term(fields []*schema.Field, read func() string, fold func(string) string) *Node {
 	n := p.node(Pattern, fields...)
 	start := p.at
@@ -64,22 +64,24 @@ func (p *parser) term(fields []*schema.Field, read func() string, fold func(stri
 	return n
 }
 
-// wildcards turns the result of regexp.QuoteMeta for a pattern into a regular expression.
+// wildcards converts a pattern that has been passed through regexp.QuoteMeta into the equivalent
+// regular expression.
 var wildcards = strings.NewReplacer(
 	`\\\\`, `\\`, // an escaped backslash
 	`\\\*`, `\*`, `\\\?`, `\?`, // an escaped wildcard
-	`\\`, ``, // the backslash before any other character
+	`\\`, ``, // a backslash before any other character
 	`\*`, `.*`, `\?`, `.`,
 )
 
-// compile makes n match a pattern in which "*" stands for any characters, and "?" for one.
+// compile configures n to match a wildcard pattern, in which "*" matches any sequence of characters
+// and "?" matches exactly one.
 func (p *parser) compile(start int, n *Node, pattern string) {
 	const maxBytes = 256
 	if len(pattern) > maxBytes {
 		p.failAt(start, "the pattern is too long")
 		return
 	}
-	p.clauses += len(pattern) // the compiled pattern takes about as much memory as that many nodes
+	p.clauses += len(pattern) // a compiled pattern uses about one node's memory per byte
 	compiled, err := regexp.Compile("(?s)^" + wildcards.Replace(regexp.QuoteMeta(pattern)) + "$")
 	if err != nil {
 		p.failAt(start, "the pattern is not valid UTF-8")
@@ -89,8 +91,9 @@ func (p *parser) compile(start int, n *Node, pattern string) {
 	n.Accepts = compiled.MatchString
 }
 
-// withStems turns "running" into a union of that word, the words with the stem "run", and "run".
-// As in Redis, a NOSTEM field is exempt from the last one only if the query names the field.
+// withStems expands a word for stemming. For example, "running" becomes the union of "running"
+// itself, all words with the stem "run", and the word "run". As in Redis, a NOSTEM field is
+// excluded from that last alternative only if the query names the field explicitly.
 func (p *parser) withStems(word *Node) *Node {
 	stemmed := p.fields
 	isNoStem := func(f *schema.Field) bool { return f.NoStem }
@@ -129,7 +132,8 @@ func (p *parser) fuzzy(start int) *Node {
 	return n
 }
 
-// phrase splits text as a document is split. A document has no stop words, so a phrase drops them.
+// phrase splits text into words using the same rules as for documents. It omits stop words, because
+// they are not indexed.
 func (p *parser) phrase(start int, text string) *Node {
 	n := p.node(Phrase, p.fields...)
 	if text == "" {
@@ -153,7 +157,8 @@ func (p *parser) phrase(start int, text string) *Node {
 	return n
 }
 
-// checkEmpty fails a search for an empty value if no field indexes such values.
+// checkEmpty records an error if n searches for an empty value and none of its fields has
+// INDEXEMPTY.
 func (p *parser) checkEmpty(start int, n *Node) {
 	indexesEmpty := slices.ContainsFunc(n.Fields, func(f *schema.Field) bool { return f.IndexEmpty })
 	if n.Op == Term && n.Text == "" && !indexesEmpty {
@@ -161,7 +166,8 @@ func (p *parser) checkEmpty(start int, n *Node) {
 	}
 }
 
-// tags reads a list of tags up to the closing brace. The field is nil if it is not a TAG field.
+// tags parses a list of tags up to the closing brace. If the field is not a TAG field, f is nil and
+// the result matches nothing.
 func (p *parser) tags(f *schema.Field) *Node {
 	fields := []*schema.Field{f}
 	fold := schema.Fold
@@ -184,8 +190,9 @@ func (p *parser) tags(f *schema.Field) *Node {
 	return n
 }
 
-// tag reads one tag. Unescaped spaces in it count as one. Punctuation without a role in a query is
-// part of the tag, and so is a minus sign before a digit: `{a.b}` and `{2024-01-15}` need no escapes.
+// tag reads one tag, collapsing each run of unescaped spaces into a single space. Punctuation that
+// has no meaning in a query is part of the tag, as is a minus sign before a digit, so `{a.b}` and
+// `{2024-01-15}` do not need escapes.
 func (p *parser) tag() string {
 	start := p.at
 	if p.take("$") {

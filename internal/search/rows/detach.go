@@ -8,15 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// detached has the keys and values that a search has copied from its index. The slices are parallel to
-// execution.docs. The strings share their bytes with the index, which never changes them.
+// detached holds the keys and values that a search has copied out of its index, so that the search
+// can continue while the index is modified. The slices are parallel to execution.docs. The strings
+// share their bytes with the index, which is safe because the index never modifies them.
 type detached struct {
 	keys    []string
-	numbers map[*schema.Field][]float64 // NaN: absent
+	numbers map[*schema.Field][]float64 // NaN if the value is absent
 	texts   map[*schema.Field][]string
 }
 
-// newYield returns the function that calls Scope.Yield, until that has detached all parts of a request.
+// newYield returns a function that calls Scope.Yield to offer to detach the search from its index.
+// All parts of the request are detached together, and from then on the returned function does
+// nothing.
 func newYield(scope *index.Scope, parts []*execution) func() {
 	const stringBytes = 16
 	bytes := 0
@@ -35,6 +38,7 @@ func newYield(scope *index.Scope, parts []*execution) func() {
 	}
 }
 
+// copyFromIndex copies the key and the indexed values of every match into e.detached.
 func (e *execution) copyFromIndex() {
 	d := &detached{numbers: map[*schema.Field][]float64{}, texts: map[*schema.Field][]string{}}
 	d.keys = make([]string, len(e.docs))
@@ -59,7 +63,8 @@ func copyColumn[T any](f *schema.Field, docs []uint32, read func(*schema.Field, 
 	return values
 }
 
-// indexedNumber is index.Matches.Number for the current row.
+// indexedNumber returns the indexed value of the NUMERIC field f for the current row. It is like
+// index.Matches.Number, but also works after the search has detached.
 func (e *execution) indexedNumber(f *schema.Field) (float64, bool) {
 	if e.detached == nil {
 		return e.matches.Number(f, e.doc())
@@ -68,7 +73,8 @@ func (e *execution) indexedNumber(f *schema.Field) (float64, bool) {
 	return n, !math.IsNaN(n)
 }
 
-// indexedText is index.Matches.Text for the current row.
+// indexedText returns the indexed text of the field f for the current row. It is like
+// index.Matches.Text, but also works after the search has detached.
 func (e *execution) indexedText(f *schema.Field) (string, bool) {
 	if e.detached == nil {
 		return e.matches.Text(f, e.doc())
@@ -77,8 +83,12 @@ func (e *execution) indexedText(f *schema.Field) (string, bool) {
 	return text, text != ""
 }
 
-// FieldsNeeded returns how many of the schema's first fields an index must have to run the request.
-// With lacksNoText, no document has a value in the TEXT fields that the index lacks.
+// FieldsNeeded returns the number of leading schema fields that an index must contain in order to
+// run the request. An index can have fewer fields than the schema after FT.ALTER has appended some.
+//
+// If noTextMissing is true, the caller guarantees that no document has a value in any TEXT field
+// that the index is missing. A word that is searched for in several fields then requires only the
+// first of them.
 func (r *Request) FieldsNeeded(lacksNoText bool) (count int) {
 	switch r.command {
 	case Hybrid:
@@ -94,7 +104,8 @@ func (r *Request) FieldsNeeded(lacksNoText bool) (count int) {
 	}
 	var visit func(*query.Node)
 	visit = func(n *query.Node) {
-		if lacksNoText && len(n.Fields) > 1 { // only words have several fields
+		// Only a word query can refer to several fields.
+		if lacksNoText && len(n.Fields) > 1 {
 			need(n.Fields[0])
 		} else {
 			need(n.Fields...)

@@ -1,12 +1,16 @@
-// Package rows turns the matches of a query into the reply of FT.SEARCH, FT.AGGREGATE, FT.HYBRID or
-// FT.TAGVALS. It also writes the reply of FT.INFO.
+// Package rows turns the documents that match a query into the reply to FT.SEARCH, FT.AGGREGATE,
+// FT.HYBRID or FT.TAGVALS. Package index finds the matches, and this package filters, groups, sorts
+// and formats them. It also writes the reply to FT.INFO.
 //
-// # One pipeline
+// A row represents either a document or a group of documents, and holds one value for each column
+// of the plan.
 //
-// [Parse] compiles each command to the same plan: a list of columns and a list of stages. A stage
-// computes columns and drops rows (APPLY and FILTER). Then it either groups its rows, or sorts them
-// and keeps a range. FT.SEARCH is a plan with a single stage that sorts. KNN adds a stage in front,
-// which keeps the K nearest rows.
+// # The pipeline
+//
+// [Parse] compiles every command to the same kind of plan: a list of columns and a list of stages.
+// A stage first computes columns and discards rows (APPLY and FILTER). It then either groups the
+// remaining rows, or sorts them and keeps a range. The plan for FT.SEARCH has a single sorting
+// stage. A KNN query adds a stage at the front that keeps the K nearest rows.
 //
 //	FT.AGGREGATE idx * FILTER "@n > 0" GROUPBY 1 @tag REDUCE AVG 1 @n AS a SORTBY 2 @a DESC
 //
@@ -16,37 +20,48 @@
 //	│ sum and count by tag │ ─▶ │ equal groups   │   │ sort, keep 10 rows     │
 //	└──────────────────────┘    └────────────────┘   └────────────────────────┘
 //
-// Every node parses the same arguments, and runs the first stage on its own documents. So it returns
-// no more than offset+limit rows, or one row for each group. It reads a document only if the first
-// stage needs a value that the index lacks, or if the document's row is among those returned.
+// Every node parses the same arguments and runs the first stage on its own documents, so it returns
+// at most offset+limit rows, or one row per group. The node that the client is connected to merges
+// these results and runs the remaining stages. A node reads a document only if the first stage
+// needs a value that the index does not store, or if the node is going to return the document's
+// row.
 //
 // # Guarantees
 //
-//   - The reply does not depend on how the documents are spread over nodes. Rows that tie are ordered
-//     by key, in reverse under DESC. Rows without a value come last. The one exception is rounding:
-//     SUM and AVG add floating-point numbers in the order in which the nodes have them.
-//   - The reply is complete, or it is an error. For example, APPLY fails if a row lacks a property.
-//   - An option that would change the result is either implemented or refused.
-//   - Rows are charged in bytes as they are kept. Nothing is allocated according to LIMIT.
+//   - The reply does not depend on how the documents are distributed across nodes. Ties are broken
+//     by key, in reverse order under DESC, and rows without a sort value come last. The only
+//     exception is rounding, because SUM and AVG add floating-point numbers in the order in which
+//     the nodes store them.
+//   - A command returns either a complete reply or an error. For example, APPLY fails if a row is
+//     missing a property that the expression uses.
+//   - An option that would change the result is either implemented or rejected. It is never
+//     ignored.
+//   - Each row is charged to the command's memory budget at the moment it is retained. No memory is
+//     allocated up front based on LIMIT.
 //
 // # FT.HYBRID
 //
-// Run runs two first stages, for the text and for the vector. Reply merges each over all nodes, and only then
-// ranks and fuses their rows (hybrid.go). The later stages are those of FT.AGGREGATE.
+// Run executes two first stages, one for the text search and one for the vector search. Reply
+// merges the results of each search across all nodes before it ranks and fuses their rows (see
+// hybrid.go). The remaining stages are the same as in FT.AGGREGATE.
 //
 // # Cursors
 //
-// With WITHCURSOR, only the rows of the first page get all their values. [Request.FirstPage] returns the others in a
-// saved form, with their keys, scores and distances. [Request.Reloading] reads the documents of a later page, and
-// [Request.NextPage] computes its rows again. Groups are saved whole.
+// With WITHCURSOR, only the rows on the first page are fully loaded. [Request.FirstPage] returns
+// the other rows in a compact saved form that contains their keys, scores and distances. When the
+// client asks for a later page, the request returned by [Request.Reloading] reads that page's
+// documents, and [Request.NextPage] recomputes its rows. Groups cannot be recomputed this way, so
+// they are saved in full.
 //
-// # A Result between nodes
+// # Wire format of a Result
 //
-// All counts and lengths are unsigned varints.
+// Nodes send each other results in the following format. All counts and lengths are unsigned
+// varints.
 //
 //	result: total, number of rows, rows
 //	row:    length, key, and a value for each column of the plan
 //	value:  0 (absent) | 1 (null) | 2, bits of a float64 | 3, length, text | 4, count, values
 //
-// The columns follow from the arguments, so a change to their order is a change of this format.
+// The columns are not described in the message, because both nodes derive them from the command's
+// arguments. Changing the order in which columns are planned therefore changes the wire format.
 package rows

@@ -6,12 +6,13 @@ import (
 	"strings"
 )
 
-// expression computes a value for the current row. It reports an error with e.Failf.
+// An expression is the compiled form of an APPLY or FILTER expression, or of a part of one. It
+// computes a value for the current row, and reports errors through e.Failf.
 type expression func(e *execution) value
 
 func constant(v value) expression { return func(*execution) value { return v } }
 
-// conditional evaluates only the branch that it returns.
+// conditional returns the expression for the case function. Only the selected branch is evaluated.
 func conditional(condition, ifTrue, ifFalse expression) expression {
 	return func(e *execution) value {
 		if condition(e).isTrue() {
@@ -21,7 +22,8 @@ func conditional(condition, ifTrue, ifFalse expression) expression {
 	}
 }
 
-// application calls a function, after charging the memory and the work that it may need.
+// application returns an expression that evaluates args and passes them to f. Before the call, it
+// charges the command for the memory and work that f may need.
 func application(f function, args []expression) expression {
 	return func(e *execution) value {
 		values := make([]value, len(args))
@@ -44,7 +46,7 @@ var arithmetic = map[string]func(a, b float64) float64{
 	"^": math.Pow,
 }
 
-// operation applies a binary operator.
+// operation returns an expression that applies a binary operator to left and right.
 func operation(operator string, left, right expression) expression {
 	if compute := arithmetic[operator]; compute != nil {
 		return func(e *execution) value { return numberOf(compute(e.number(left(e)), e.number(right(e)))) }
@@ -55,7 +57,9 @@ func operation(operator string, left, right expression) expression {
 	case "&&":
 		return func(e *execution) value { return truthOf(left(e).isTrue() && right(e).isTrue()) }
 	}
-	// The result if the left side is less, equal and greater. "!=" is the same as "<>".
+	// The remaining operators are comparisons. truth holds the result for the cases in which the
+	// left operand is less than, equal to and greater than the right one. Each character of the
+	// operator enables one case, with "!=" treated as "<>".
 	var truth [3]bool
 	for _, symbol := range strings.ReplaceAll(operator, "!=", "<>") {
 		truth[strings.IndexRune("<=>", symbol)] = true
@@ -63,8 +67,9 @@ func operation(operator string, left, right expression) expression {
 	return func(e *execution) value { return truthOf(truth[1+e.compare(operator, left(e), right(e))]) }
 }
 
-// compare returns -1, 0 or 1. Next to a number, a text that spells a number counts as that number.
-// Any other text is unequal to it, but neither less nor greater.
+// compare compares the operands of a comparison operator and returns -1, 0 or 1. When a string is
+// compared with a number, the string is converted to a number if possible. A non-numeric string is
+// unequal to every number, and an attempt to order the two is an error.
 func (e *execution) compare(operator string, a, b value) int {
 	e.Work(sizeOf(a, b) / bytesPerWork)
 	if a.kind != number && b.kind != number {
@@ -82,7 +87,7 @@ func (e *execution) compare(operator string, a, b value) int {
 	return compareValues(a, b)
 }
 
-// number returns a value as a number, and fails if it is not one.
+// number converts v to a number. If v is not numeric, the command fails.
 func (e *execution) number(v value) float64 {
 	n, ok := v.asNumber()
 	if e.Work(len(v.text)/bytesPerWork) && !ok {

@@ -9,21 +9,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// Limits of expressions.
+// Limits on expressions.
 const (
-	maxExpressionDepth = 128      // of brackets, calls and prefix operators
-	maxExpressionBytes = 64 << 10 // of all expressions of a request. Compiled, they are 50 times as large
+	// maxExpressionDepth limits the nesting of parentheses, calls and prefix operators.
+	maxExpressionDepth = 128
+	// maxExpressionBytes limits the combined source length of all expressions in a request. A
+	// compiled expression is 50 times as large as its source.
+	maxExpressionBytes = 64 << 10
 )
 
-// operators lists the binary operators from the weakest to the strongest. "!" binds between "&&" and
-// the comparisons, so "!@a < 1" is "!(@a < 1)". A sign binds strongest, so "-2^2" is 4.
+// operators lists the binary operators in order of increasing precedence. The precedence of "!" is
+// between "&&" and the comparisons, so "!@a < 1" means "!(@a < 1)". Unary plus and minus have the
+// highest precedence, so "-2^2" is 4.
 var operators = [][]string{
 	{"||"}, {"&&"}, {"==", "!=", "<=", ">=", "<", ">"}, {"+", "-"}, {"*", "/", "%"}, {"^"},
 }
 
+// comparisonLevel is the index of the comparison operators in operators.
 const comparisonLevel = 2
 
-// expressionParser compiles the text of an APPLY or FILTER by recursive descent.
+// expressionParser is a recursive descent parser that compiles the source of an APPLY or FILTER
+// expression.
 type expressionParser struct {
 	*parser
 	source, rest string
@@ -49,7 +55,7 @@ func (x *expressionParser) syntaxError() {
 	x.rest = ""
 }
 
-// take skips white space, and then the symbol if it comes next.
+// take skips white space, consumes symbol if it comes next, and reports whether it did.
 func (x *expressionParser) take(symbol string) (found bool) {
 	x.rest, found = strings.CutPrefix(strings.TrimLeft(x.rest, " \t\r\n"), symbol)
 	return found
@@ -61,7 +67,8 @@ func (x *expressionParser) expect(symbol string) {
 	}
 }
 
-// parseNested is parseLevel for the calls that can recur without end.
+// parseNested is like parseLevel, but enforces maxExpressionDepth. It must be used wherever the
+// input could otherwise cause unbounded recursion.
 func (x *expressionParser) parseNested(level int) expression {
 	if x.depth == maxExpressionDepth {
 		x.Failf("an expression can be nested at most %d levels deep", maxExpressionDepth)
@@ -72,7 +79,7 @@ func (x *expressionParser) parseNested(level int) expression {
 	return x.parseLevel(level)
 }
 
-// parseLevel reads an expression whose operators are at least as strong as operators[level].
+// parseLevel parses an expression whose operators have at least the precedence of operators[level].
 func (x *expressionParser) parseLevel(level int) expression {
 	if level == len(operators) {
 		return x.parseOperand()
@@ -83,7 +90,7 @@ func (x *expressionParser) parseLevel(level int) expression {
 		if i < 0 {
 			break
 		}
-		if operator := operators[level][i]; operator == "^" { // groups from the right
+		if operator := operators[level][i]; operator == "^" { // right-associative
 			left = operation(operator, left, x.parseNested(level))
 		} else {
 			left = operation(operator, left, x.parseLevel(level+1))
@@ -118,7 +125,7 @@ func (x *expressionParser) parseOperand() expression {
 	return x.parseCall(strings.ToLower(x.parseName()))
 }
 
-// parseProperty reads the name after an "@".
+// parseProperty parses the property name that follows an "@".
 func (x *expressionParser) parseProperty() expression {
 	name := x.parseName()
 	i := x.property(name)
@@ -142,7 +149,8 @@ func (x *expressionParser) parseName() string {
 	return name
 }
 
-// parseString reads a string after its opening quote. A backslash escapes punctuation and spaces.
+// parseString parses a string literal whose opening quote has already been consumed. A backslash
+// escapes punctuation and spaces, and is taken literally before any other character.
 func (x *expressionParser) parseString(quote byte) expression {
 	var s []byte
 	for i := 0; i < len(x.rest); i++ {
@@ -162,13 +170,16 @@ func (x *expressionParser) parseString(quote byte) expression {
 
 const escapable = " !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"
 
-// parseCall reads what follows the name of a function, or the word null.
+// parseCall parses the argument list of the named function. It also handles the keyword null, which
+// looks like a function name but has no arguments.
 func (x *expressionParser) parseCall(name string) expression {
 	if name == "null" {
 		return constant(value{kind: null})
 	}
 	x.expect("(")
-	if name == "exists" { // must not evaluate its argument, which would fail if it is absent
+	// The argument of exists must not be evaluated, because evaluating an absent property is an
+	// error.
+	if name == "exists" {
 		x.expect("@")
 		i := x.property(x.parseName())
 		x.expect(")")

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// expressions maps an expression to its value for the apple, or to the start of its error.
+// expressions maps each expression to its expected value for the "apple" document, or to a prefix
+// of the expected error.
 var expressions = map[string]string{
 	"1+2*3-4/2":                   "5",
 	"10-2-3":                      "5",

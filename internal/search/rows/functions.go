@@ -8,11 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/geohash"
 )
 
-// function is a function of expressions. The parser handles exists and case itself, because they do
-// not evaluate all of their arguments.
+// A function is a built-in function that can be called from an expression. The parser handles
+// exists and case specially, because they do not evaluate all of their arguments.
 type function struct {
-	least, most int // arguments
-	growth      int // the result is at most this many times as large as the arguments
+	least, most int // number of arguments
+	growth      int // maximum ratio of result size to argument size
 	call        func(e *execution, args []value) value
 }
 
@@ -58,10 +58,13 @@ var functions = map[string]function{
 	"case":        {least: 3, most: 3},
 }
 
+// ofNumber adapts f to a built-in function with one numeric argument.
 func ofNumber(f func(float64) float64) function {
 	return function{1, 1, 0, func(e *execution, args []value) value { return numberOf(f(e.number(args[0]))) }}
 }
 
+// ofText adapts f to a built-in function with one string argument. A null or absent argument is
+// returned unchanged.
 func ofText(f func(string) string) function {
 	return function{1, 1, 3, func(_ *execution, args []value) value {
 		if args[0].isEmpty() {
@@ -71,6 +74,7 @@ func ofText(f func(string) string) function {
 	}}
 }
 
+// ofTime adapts f to a built-in function whose argument is a Unix time in seconds.
 func ofTime[T ~int | ~int64](f func(time.Time) T) function {
 	return ofNumber(func(seconds float64) float64 { return float64(f(timeAt(seconds))) })
 }
@@ -78,8 +82,9 @@ func ofTime[T ~int | ~int64](f func(time.Time) T) function {
 func timeAt(seconds float64) time.Time { return time.Unix(int64(seconds), 0).UTC() }
 func startOfDay(t time.Time) int64     { return t.Truncate(24 * time.Hour).Unix() }
 
-// substring is substr(text, offset, length), in bytes. A negative offset counts from the end. A
-// negative length leaves out that many bytes at the end.
+// substring implements substr(text, offset, length), where offset and length are in bytes. A
+// negative offset counts from the end of the text. A negative length omits that many bytes from the
+// end.
 func substring(e *execution, args []value) value {
 	s := args[0].String()
 	position := func(v value) int {
@@ -90,10 +95,12 @@ func substring(e *execution, args []value) value {
 		return max(0, min(n, len(s)))
 	}
 	s = s[position(args[1]):]
-	return textOf(strings.Clone(s[:position(args[2])])) // a part would keep the whole text in memory
+	// Clone the substring so that it does not keep the whole text in memory.
+	return textOf(strings.Clone(s[:position(args[2])]))
 }
 
-// expandFormat replaces each % and the letter after it. "%%" stands for "%".
+// expandFormat replaces each specifier in format, a "%" followed by a letter, with the string that
+// replace returns for that letter. "%%" expands to "%".
 func (e *execution) expandFormat(format string, replace func(letter byte) (s string, ok bool)) string {
 	var out strings.Builder
 	for {
@@ -129,7 +136,8 @@ func format(e *execution, args []value) value {
 	}))
 }
 
-// split is split(text, separators, characters to trim). It leaves out empty parts.
+// split implements split(text, separators, characters to trim). Empty parts are omitted from the
+// result.
 func split(e *execution, args []value) value {
 	options := [3]string{"", ",", " "}
 	for i, arg := range args {
@@ -148,7 +156,8 @@ func split(e *execution, args []value) value {
 	return parts
 }
 
-// timeLayouts translates the letters of C's strftime to the layouts of package time.
+// timeLayouts maps the conversion specifiers of C's strftime to the equivalent layouts in package
+// time.
 var timeLayouts = map[byte]string{
 	'Y': "2006", 'y': "06", 'm': "01", 'b': "Jan", 'B': "January", 'd': "02", 'e': "_2", 'j': "002",
 	'a': "Mon", 'A': "Monday", 'H': "15", 'I': "03", 'p': "PM", 'M': "04", 'S': "05", 'z': "-0700",
@@ -164,9 +173,11 @@ func formatTime(e *execution, args []value) value {
 	}))
 }
 
-// parseTime returns null for a text that does not have the format.
+// parseTime implements parsetime(text, format). It returns null if the text does not match the
+// format.
 func parseTime(e *execution, args []value) value {
-	if strings.ContainsAny(args[1].String(), "0123456789") { // package time would read them as a layout
+	// Package time would interpret literal digits as part of the layout.
+	if strings.ContainsAny(args[1].String(), "0123456789") {
 		e.Failf("a digit in the format of parsetime is not supported by VegaDB")
 		return value{}
 	}
@@ -181,8 +192,9 @@ func parseTime(e *execution, args []value) value {
 	return numberOf(float64(t.Unix()))
 }
 
-// geoDistance returns the metres between two locations, rounded to centimetres. Each location is
-// either two numbers or a text such as "2.35,48.85".
+// geoDistance returns the distance between two locations in meters, rounded to the nearest
+// centimeter. Each location is either two numbers or a string such as "2.35,48.85", with the
+// longitude first.
 func geoDistance(e *execution, args []value) value {
 	var degrees []float64
 	for _, arg := range args {

@@ -8,27 +8,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// grouping is a GROUPBY. Each of its reducers consists of folds, which collect the rows of a group, and
-// a formula in the next stage. For example, AVG folds a sum and a count, and its formula divides them.
+// grouping is the plan for a GROUPBY step. Each reducer is split into one or more folds, which
+// accumulate the rows of a group, and a formula that computes the final result in the next stage.
+// For example, AVG folds a sum and a count, and its formula divides the sum by the count. This
+// split allows each node to group its own documents before the results are merged.
 type grouping struct {
 	keys  []groupKey
 	folds []fold
 }
 
-// groupKey copies a column of the rows to a column of their group.
+// groupKey describes one property to group by. Its value is copied from a column of the input row
+// to a column of the group's row.
 type groupKey struct{ from, to int }
 
-// fold combines a value of each row into a column of the row's group. The input has the same form as
-// the state, so combine also merges the states of two nodes. Both are absent until there is a value.
+// A fold accumulates one value from each row into a column of the row's group. That column is the
+// fold's state, and it is absent until the first value arrives. Because an input has the same form
+// as the state, combine can also merge the states computed by two nodes.
 type fold struct {
 	column  int
 	input   expression
 	combine combiner
 }
 
+// A combiner updates the state of a fold with one input.
 type combiner func(e *execution, state *value, input value)
 
-// reduction is a REDUCE as the client wrote it.
+// reduction is a REDUCE clause that has been parsed but not yet planned.
 type reduction struct {
 	function, name string
 	args           []string
@@ -41,6 +46,8 @@ func (p *parser) parseReduction() reduction {
 	return r
 }
 
+// planGroups ends the open stage with a GROUPBY and opens a stage that computes the results of the
+// reducers. From here on, only the group keys and those results are visible.
 func (p *parser) planGroups(keys []string, reductions []reduction) {
 	g := &grouping{}
 	p.open.group = g
@@ -76,8 +83,8 @@ func (p *parser) planGroups(keys []string, reductions []reduction) {
 	p.sortLimit = defaultLimit
 }
 
-// addFold adds a fold to the open GROUPBY. It returns an expression for the final state, which is
-// ifEmpty if no row had a value.
+// addFold adds a fold to the open GROUPBY. It returns an expression that evaluates to the fold's
+// final state, or to ifEmpty if no row supplied a value.
 func (p *parser) addFold(input expression, combine combiner, ifEmpty value) expression {
 	i := p.addColumn(column{})
 	p.open.group.folds = append(p.open.group.folds, fold{i, input, combine})
@@ -89,7 +96,8 @@ func (p *parser) addFold(input expression, combine combiner, ifEmpty value) expr
 	}
 }
 
-// planReducer adds the folds of a reducer, and returns the expression for its result.
+// planReducer adds the folds that a reducer needs and returns the expression that computes its
+// result.
 func (p *parser) planReducer(r reduction) expression {
 	if r.function == "COUNT" && len(r.args) == 0 {
 		return p.addFold(constant(numberOf(1)), addNumber, value{})
@@ -105,7 +113,8 @@ func (p *parser) planReducer(r reduction) expression {
 	asNumber := func(e *execution) value { return optional(e.row.values[i].asNumber()) }
 	nan := numberOf(math.NaN())
 
-	// collect keeps all values of a group. Sorting makes the result independent of the order of the rows.
+	// collect plans a reducer that needs all of a group's values. The values are sorted so that the
+	// result does not depend on the order in which the rows arrived.
 	collect := func(input expression, reduce func(sorted []value) value) expression {
 		all := p.addFold(input, appendValue, value{})
 		return func(e *execution) value {
@@ -153,7 +162,8 @@ func (p *parser) planReducer(r reduction) expression {
 	return nil
 }
 
-// planFirstValue adds a fold whose state is the first row of a group, as a list of its values and its key.
+// planFirstValue plans the FIRST_VALUE reducer. The state of its fold is the group's first row in
+// the given order, stored as a list of the row's values followed by its key.
 func (p *parser) planFirstValue(column int, by order) expression {
 	width := len(p.columns)
 	asRow := func(state value) row { return row{key: state.list[width].text, values: state.list} }
@@ -184,7 +194,8 @@ func addNumber(_ *execution, state *value, input value) {
 	state.number += input.number
 }
 
-// keepExtreme keeps the greatest value if sign is 1, and the smallest if it is -1.
+// keepExtreme returns a combiner that keeps the largest value if sign is 1, or the smallest value
+// if sign is -1.
 func keepExtreme(sign int) combiner {
 	return func(_ *execution, state *value, input value) {
 		if state.kind == absent || compareValues(input, *state) == sign {
@@ -199,7 +210,7 @@ func appendValue(e *execution, state *value, input value) {
 	}
 }
 
-// elements returns the elements of a list, or any other value alone.
+// elements returns the elements of v if it is a list, and otherwise a slice that contains only v.
 func elements(v value) []value {
 	if v.kind == list {
 		return v.list
@@ -211,8 +222,8 @@ func distinct(sorted []value) []value {
 	return slices.CompactFunc(sorted, func(a, b value) bool { return compareValues(a, b) == 0 })
 }
 
-// sample chooses values by a partial Fisher-Yates shuffle. Its generator (Knuth's MMIX) has a fixed seed,
-// so that all nodes give the same reply.
+// sample picks up to size values with a partial Fisher-Yates shuffle. The random number generator
+// (Knuth's MMIX) is seeded deterministically, so that every node returns the same reply.
 func sample(values []value, size int) value {
 	size = min(size, len(values))
 	random := uint64(len(values))
@@ -224,7 +235,7 @@ func sample(values []value, size int) value {
 	return listOf(values[:size]...)
 }
 
-// standardDeviation is that of a sample, by Welford's algorithm.
+// standardDeviation computes the sample standard deviation of values using Welford's algorithm.
 func standardDeviation(values []value) value {
 	var mean, squares float64
 	for i, v := range values {
@@ -235,18 +246,20 @@ func standardDeviation(values []value) value {
 	return numberOf(math.Sqrt(squares / float64(max(1, len(values)-1))))
 }
 
-// groupTable collects the groups of a grouping.
+// groupTable accumulates the groups while a GROUPBY runs.
 type groupTable struct {
 	*grouping
 	rows  []row
-	byKey map[string]int // positions in rows
-	key   []byte         // a buffer
+	byKey map[string]int // encoded group key to index in rows
+	key   []byte         // scratch buffer
 }
 
 // add folds the current row into its group.
 func (t *groupTable) add(e *execution) { t.expand(e, 0, t.key[:0]) }
 
-// expand chooses a value for the nth property. A row with a list belongs to a group for each element.
+// expand adds the current row to every group that it belongs to. A row whose property is a list
+// belongs to one group per element, so expand recurses over the properties and visits every
+// combination. key is the encoding of the values chosen for the first n properties.
 func (t *groupTable) expand(e *execution, n int, key []byte) {
 	if n == len(t.keys) {
 		t.key = key
@@ -267,7 +280,8 @@ func (t *groupTable) expand(e *execution, n int, key []byte) {
 	}
 }
 
-// merge combines the current row, which is a group of one node, with that group of the other nodes.
+// merge merges the current row, which is a partial group computed by one node, into the table's
+// group with the same key.
 func (t *groupTable) merge(e *execution) {
 	group := t.find(e, []byte(e.row.key))
 	for _, f := range t.folds {
@@ -277,7 +291,8 @@ func (t *groupTable) merge(e *execution) {
 	}
 }
 
-// find returns the values of a group. A new group takes its properties from the current row.
+// find returns the values of the group with the given key. If the group does not exist yet, find
+// creates it and copies its properties from the current row.
 func (t *groupTable) find(e *execution, key []byte) []value {
 	if i, ok := t.byKey[string(key)]; ok {
 		return t.rows[i].values

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// hash is a document: names and values alternate.
+// hash is a test document, stored as alternating field names and values.
 type hash [][]byte
 
 func (h hash) Values(path string, visit func(index.Value)) {
@@ -30,14 +30,15 @@ func (h hash) Fields(visit func(name, value []byte)) {
 	}
 }
 
-// cluster is a set of indexes with one schema, which a test searches as the engine does.
+// cluster simulates several nodes as a set of indexes that share a schema. Tests search it in the
+// same way as the engine does.
 type cluster struct {
 	schema    *schema.Schema
 	nodes     []*index.Index
 	documents map[string]hash
 
-	loads, work, charged int // of the last command
-	maxWork, maxBytes    int // 0: no limit
+	loads, work, charged int // totals for the last command
+	maxWork, maxBytes    int // zero means no limit
 }
 
 var (
@@ -67,13 +68,13 @@ func newCluster(t testing.TB, nodes int, definition string) *cluster {
 	return c
 }
 
-// add gives a new document to the next node.
+// add indexes a new document, choosing the nodes in round-robin order.
 func (c *cluster) add(key string, fields ...string) {
 	c.documents[key] = resp.Args(fields...)
 	c.nodes[len(c.documents)%len(c.nodes)].Set(key, 0, c.documents[key], math.MaxInt64)
 }
 
-// scope returns the scope of one command.
+// scope returns a new scope for running one command.
 func (c *cluster) scope() *index.Scope {
 	scope := &index.Scope{Meter: index.Meter{Spend: c.spend, Charge: c.charge}}
 	scope.Load = func(key string, use func(index.Document)) {
@@ -105,7 +106,9 @@ func (c *cluster) charge(bytes int) error {
 
 var commands = map[string]Command{"AGGREGATE": Aggregate, "HYBRID": Hybrid, "TAGVALS": TagValues}
 
-// execute runs SEARCH or one of commands. The results of all nodes but the first are encoded and decoded.
+// execute runs a command on every node and writes the merged reply to w. args[0] is SEARCH or a key
+// of the commands map. To exercise the wire format, the results from all nodes except the first are
+// encoded and decoded.
 func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 	c.loads = 0
 	c.work = 0
@@ -143,7 +146,8 @@ func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 	return r.Reply(w, results, scope, 0)
 }
 
-// do returns the reply in RESP2 as text, such as "[1 key [name value]]", or the error.
+// do runs a command and returns its RESP2 reply as text, such as "[1 key [name value]]". If the
+// command fails, do returns the error message.
 func (c *cluster) do(t testing.TB, line string) string {
 	t.Helper()
 	w := &resp.Writer{Proto: 2}

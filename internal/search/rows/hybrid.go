@@ -12,31 +12,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// fusion is the part of FT.HYBRID that comes before the steps of FT.AGGREGATE.
+// fusion is the plan for the first part of FT.HYBRID, which runs a text search and a vector search
+// and combines their rankings into one. The fused rows then pass through the same steps as in
+// FT.AGGREGATE.
 type fusion struct {
 	text, similar side
-	window        int // the most rows of each side
+	window        int // maximum number of rows from each side
 
-	// The VSIM clause.
+	// These fields describe the VSIM clause.
 	field, blob, filter string
 	vector              query.Vector
 	isRange             bool
-	distance            int // a column
+	distance            int // column index
 
-	// The COMBINE clause. Unless it is linear, it is reciprocal rank fusion (Cormack, Clarke and Büttcher, SIGIR 2009).
+	// These fields describe the COMBINE clause. If isLinear is false, the scores are combined by
+	// reciprocal rank fusion (Cormack, Clarke and Büttcher, SIGIR 2009).
 	isLinear bool
 	constant float64
-	name     string // of the combined score
-	score    int    // its column
+	name     string // name of the combined score
+	score    int    // column of the combined score
 }
 
-// side is one of the two searches of FT.HYBRID.
+// A side is one of the two searches in FT.HYBRID, either the text search or the vector search.
 type side struct {
 	query  *query.Query
-	stage  stage   // keeps the best rows
-	score  int     // a column, which is absent in the rows of the other side
-	name   string  // of the score, if it is yielded
-	weight float64 // in a linear combination
+	stage  stage   // selects the best rows
+	score  int     // score column; absent in the other side's rows
+	name   string  // name given by YIELD_SCORE_AS, if any
+	weight float64 // weight in a linear combination
 }
 
 const (
@@ -44,7 +47,7 @@ const (
 	scoreName   = "__score"
 )
 
-// parseHybrid reads the clauses SEARCH, VSIM and COMBINE. The defaults are those of Redis.
+// parseHybrid parses the SEARCH, VSIM and COMBINE clauses, using the same defaults as Redis.
 func (p *parser) parseHybrid() {
 	f := &fusion{
 		text: side{weight: 0.3}, similar: side{weight: 0.7}, window: 20, constant: 60, name: scoreName,
@@ -52,7 +55,7 @@ func (p *parser) parseHybrid() {
 	}
 	p.fusion = f
 	p.Dialect = 2
-	p.Accept("2") // the number of searches
+	p.Accept("2") // optional number of searches
 	if !p.Accept("SEARCH") {
 		p.Failf("FT.HYBRID needs SEARCH and a query after the index")
 	}
@@ -73,8 +76,9 @@ func (p *parser) parseHybrid() {
 	}
 }
 
-// parseCounted reads a count and that many words, which are options with their values. parse reads the value of an
-// option, and returns false if the option is unknown.
+// parseCounted parses a count followed by that many arguments, which are options and their values.
+// It calls parse for each option. parse must consume the option's value, or return false if the
+// option is unknown.
 func (p *parser) parseCounted(clause string, parse func(option string, a *schema.Arguments) bool) {
 	a := &schema.Arguments{Unread: p.Strings(clause)}
 	for a.More() {
@@ -106,7 +110,8 @@ func (p *parser) parseSimilar() {
 	}
 }
 
-// parseVectorFilter reads a query and its hints. The number of these words may come first.
+// parseVectorFilter parses the FILTER of a VSIM clause, which consists of a query and optional
+// execution hints. They may be preceded by an argument count.
 func (p *parser) parseVectorFilter() {
 	f := p.fusion
 	f.filter = p.Next("FILTER")
@@ -128,7 +133,8 @@ func (f *fusion) parseVectorOption(option string, a *schema.Arguments) bool {
 		f.vector.Radius = a.Float(option, 0, math.Inf(1))
 	case option == "EF_RUNTIME": // RedisVL also sends it for a FLAT field
 		f.vector.EFRuntime = a.Int(option, 1, unlimited)
-	case option == "EPSILON", option == "SHARD_K_RATIO": // these only allow a less exact answer
+	case option == "EPSILON", option == "SHARD_K_RATIO":
+		// These options only permit a less accurate result, so they can be ignored.
 		a.Float(option, 0, math.Inf(1))
 	case option == yieldOption:
 		f.similar.name = a.Next(option)
@@ -144,7 +150,8 @@ func (p *parser) parseCombine() {
 	if !f.isLinear && !p.Accept("RRF") {
 		p.Failf("COMBINE needs RRF or LINEAR")
 	}
-	if p.More() && strings.Trim(p.Unread[0], "0123456789") == "" { // without options, redis-py sends no count
+	// The count is optional, because redis-py omits it when there are no options.
+	if p.More() && strings.Trim(p.Unread[0], "0123456789") == "" {
 		p.parseCounted("COMBINE", f.parseCombineOption)
 	}
 	if p.Accept(yieldOption) {
@@ -171,7 +178,8 @@ func (f *fusion) parseCombineOption(option string, a *schema.Arguments) bool {
 	return true
 }
 
-// columnOf returns the column of the score with a name, or 0.
+// columnOf returns the column that holds the score with the given name, or 0 if there is no such
+// score.
 func (f *fusion) columnOf(name string) int {
 	switch name {
 	case "":
@@ -185,7 +193,8 @@ func (f *fusion) columnOf(name string) int {
 	return 0
 }
 
-// planFusion plans both sides, and a first stage that sorts the fused rows.
+// planFusion plans the two searches, followed by a first stage that sorts the fused rows by their
+// combined score.
 func (p *parser) planFusion() {
 	f := p.fusion
 	if len(p.Query.Distances) > 0 {
@@ -229,7 +238,9 @@ func (p *parser) planSimilar() {
 		if blob, found := p.Params[name]; found {
 			v.Blob = []byte(blob)
 		} else if !strings.ContainsFunc(name, func(c rune) bool { return c < '0' || c > 'z' }) {
-			p.Failf("No such parameter `%.100s`", name) // other bytes are a vector that happens to start with $
+			// The argument looks like a parameter name. If it contained other bytes, it would be a
+			// vector whose first byte happens to be '$'.
+			p.Failf("No such parameter `%.100s`", name)
 		}
 	}
 	if f.isRange || v.K > f.window {
@@ -246,7 +257,8 @@ func (p *parser) planSimilar() {
 	f.similar.stage = stage{order: order{keys: []sortKey{{column: f.distance}}}, limit: v.K}
 }
 
-// sides returns the requests for the best rows of both sides. A document that both find has two rows.
+// sides returns two requests, which find the best rows of the text search and the vector search. A
+// document that matches both searches produces two rows.
 func (r *Request) sides() (parts []*Request) {
 	f := r.fusion
 	for _, s := range []*side{&f.text, &f.similar} {
@@ -260,7 +272,8 @@ func (r *Request) sides() (parts []*Request) {
 	return parts
 }
 
-// fuse ranks the rows of each side, which come from all nodes, and returns one row for each document among the best.
+// fuse takes the rows from all nodes, ranks them separately for each side, and combines the two
+// rankings. It returns one row for each document that is among the best on either side.
 func (e *execution) fuse(rows []row) (fused []row) {
 	f := e.fusion
 	for _, r := range rows {
@@ -296,7 +309,8 @@ func (e *execution) fuse(rows []row) (fused []row) {
 	return fused
 }
 
-// similarity turns a distance into a score that is 1 for the distance 0, and falls from there.
+// similarity converts a distance to a score. The score is 1 at distance 0 and decreases as the
+// distance grows.
 func (f *fusion) similarity(distance float64) float64 {
 	if f.vector.Field.Vector.Metric == vector.L2 {
 		return 1 / (1 + distance)

@@ -8,14 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// OutOfMemory is the progress of an index that does not fit into memory.
+// OutOfMemory is the progress value reported for an index that does not fit in memory.
 const OutOfMemory = -1
 
-// WriteInfo writes the reply of FT.INFO. progress is the share of the keys that have been indexed since
-// the index was started, from 0 to 1, or OutOfMemory.
+// WriteInfo writes the reply to FT.INFO. progress is the fraction of keys, from 0 to 1, that have
+// been indexed since the index build started, or OutOfMemory.
 //
-// node-redis 4 reads the first 27 fields by position, so they must keep Redis's order. The figures
-// that describe Redis's own data structures are 0.
+// The first 27 fields must stay in the same order as in Redis, because node-redis 4 reads them by
+// position. Statistics that describe Redis's internal data structures are reported as 0.
 func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summary, progress float64) {
 	const megabyte = 1 << 20
 

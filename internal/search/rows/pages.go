@@ -11,13 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// CursorOptions are the options of WITHCURSOR.
+// CursorOptions holds the options of WITHCURSOR.
 type CursorOptions struct {
-	Count   int // rows of a page; 0: there is no cursor
+	Count   int // rows per page, or 0 if there is no cursor
 	MaxIdle time.Duration
 }
 
-// As in Redis.
+// These values match Redis.
 const (
 	defaultPageRows = 1000
 	maxIdle         = 5 * time.Minute
@@ -44,7 +44,9 @@ func (p *parser) parseCursor() {
 	}
 }
 
-// planPages makes Run leave out the values that a later page can read from its documents.
+// planPages sets up the request to load rows one page at a time. It marks the columns that every
+// row needs for merging, so that Run can omit the other values. Those are read from the documents
+// when their page is requested.
 func (p *parser) planPages() {
 	for _, key := range p.stages[0].order.keys {
 		p.columns[key.column].merged = true
@@ -57,7 +59,8 @@ func (p *parser) planPages() {
 	p.complete = p.addColumn(column{})
 }
 
-// trim drops the values of the current row that only its page needs, if rows are loaded page by page.
+// trim clears the values in the current row that are not needed until its page is returned. It does
+// nothing unless rows are loaded one page at a time.
 func (e *execution) trim() {
 	if e.complete == 0 {
 		return
@@ -69,7 +72,8 @@ func (e *execution) trim() {
 	}
 }
 
-// completeFirstPage gives all values to the rows of this node that are likely to be on the first page.
+// completeFirstPage fully loads this node's rows that are likely to appear on the first page, as
+// well as any rows requested through Preloading.
 func (e *execution) completeFirstPage(rows []row) {
 	first := e.stages[0]
 	slices.SortFunc(rows, first.order.compare)
@@ -84,7 +88,8 @@ func (e *execution) completeFirstPage(rows []row) {
 	}
 }
 
-// Preloading returns a copy of a request with a cursor, which also loads the documents with these keys.
+// Preloading returns a copy of r that also fully loads the documents with the given keys. r must be
+// a request with a cursor.
 func (r *Request) Preloading(keys []string) *Request {
 	preloading := *r
 	preloading.preload = map[string]bool{}
@@ -94,7 +99,7 @@ func (r *Request) Preloading(keys []string) *Request {
 	return &preloading
 }
 
-// Page has the rows of one reply.
+// A Page holds the rows of a single reply.
 type Page struct {
 	total int
 	rows  []row
@@ -103,11 +108,13 @@ type Page struct {
 // Len returns the number of rows.
 func (p Page) Len() int { return len(p.rows) }
 
-// FirstPage merges the results of a request with a cursor. It returns the first page, and the other rows in their
-// saved form. The caller checks scope.Flush.
+// FirstPage merges the nodes' results for a request with a cursor. It returns the first page, along
+// with the remaining rows in their saved form. The caller must check scope.Flush for errors.
 //
-// An offset or a later stage can put rows on the page that their nodes have not loaded. Then FirstPage only returns
-// the keys for Preloading, and the caller runs the query again. They include a margin for concurrent writes.
+// An offset or a later stage can move rows onto the first page that their nodes did not fully load.
+// In that case FirstPage returns only preload, and the caller must pass those keys to Preloading
+// and run the query again. preload includes some keys beyond the first page, in case concurrent
+// writes change the order in the meantime.
 func (r *Request) FirstPage(results []*Result, scope *index.Scope) (page Page, saved, preload []string) {
 	e := &execution{Request: r, Scope: scope}
 	total, rows := e.merge(results)
@@ -133,7 +140,7 @@ func (r *Request) FirstPage(results []*Result, scope *index.Scope) (page Page, s
 	return Page{total, rows[:n]}, saved, nil
 }
 
-// isSaved reports whether a cursor keeps the values of a column.
+// isSaved reports whether the values in column i are stored in a cursor's saved rows.
 func (r *Request) isSaved(i int) bool {
 	if isGroup := r.complete == 0; isGroup {
 		return r.visible[r.columns[i].name] == i
@@ -150,7 +157,8 @@ func KeysOf(saved []string) (keys []string) {
 	return keys
 }
 
-// Reloading returns the request that reads the documents of a later page. Pass its results to NextPage.
+// Reloading returns a request that reads the documents for a later page. The caller passes its
+// results to NextPage.
 func (r *Request) Reloading(keys []string) *Request {
 	q := &query.Query{Root: &query.Node{Op: query.All}, InKeys: []string{}}
 	if r.complete != 0 {
@@ -159,8 +167,8 @@ func (r *Request) Reloading(keys []string) *Request {
 	return r.derive(q, &stage{limit: unlimited})
 }
 
-// NextPage returns saved rows with the current values of their documents, and leaves out the documents that are gone.
-// The caller checks scope.Flush.
+// NextPage builds a page from saved rows, using the current values of their documents. Rows whose
+// documents no longer exist are omitted. The caller must check scope.Flush for errors.
 func (r *Request) NextPage(saved []string, results []*Result, scope *index.Scope) (page Page) {
 	e := &execution{Request: r, Scope: scope}
 	current := map[string][]value{}
@@ -182,8 +190,10 @@ func (r *Request) NextPage(saved []string, results []*Result, scope *index.Scope
 	return page
 }
 
-// refresh fills the current row from the values of its document, and reports whether there are any. A row that no
-// longer passes a FILTER stays, but lacks the values that are computed after that FILTER.
+// refresh fills in the current row from its document's values and recomputes the formulas. It
+// reports false if values is nil, which means that the document no longer exists. A row that no
+// longer passes a FILTER is still returned, but without the values that are computed after that
+// FILTER.
 func (e *execution) refresh(values []value) bool {
 	if values == nil {
 		return false

@@ -16,20 +16,23 @@ const (
 	maxOptions    = 4096
 )
 
-// Command is the kind of a Request. The numbers are part of the peer protocol.
+// Command identifies the command that a Request was parsed from. Its numeric values are part of the
+// peer protocol and must not change.
 type Command int
 
-// The commands.
+// The supported commands.
 const (
 	Search Command = iota
-	// Obsolete was FT.AGGREGATE in cluster version 2, which planned LIMIT differently. Do not pass it to Parse.
+	// Obsolete identified FT.AGGREGATE in cluster version 2, which planned LIMIT differently. It
+	// must not be passed to Parse.
 	Obsolete
 	Aggregate
 	Hybrid
 	TagValues
 )
 
-// Parse reads the arguments of a command that follow the name of the index. Its errors are of type *resp.Error.
+// Parse compiles a command into a Request. args holds the arguments that follow the index name. Any
+// error is of type *resp.Error.
 func Parse(command Command, args []string, s *schema.Schema) (*Request, error) {
 	p := parseOptions(command, args)
 	p.schema = s
@@ -37,7 +40,7 @@ func Parse(command Command, args []string, s *schema.Schema) (*Request, error) {
 		return planTagValues(s.Field(p.text))
 	}
 	if s.JSON && p.Dialect > 2 {
-		// Dialects 3 and 4 differ from 2 in that they return the values of JSON as arrays.
+		// Dialects 3 and 4 differ from dialect 2 in that they return JSON values as arrays.
 		p.Fail(schema.Unsupported("DIALECT 3 or 4 with an index on JSON"))
 	}
 	if p.Err == nil {
@@ -52,16 +55,17 @@ func Parse(command Command, args []string, s *schema.Schema) (*Request, error) {
 	return &p.Request, nil
 }
 
-// Timeout returns the TIMEOUT among the arguments for Parse, or 0 if there is none. It needs no schema,
-// because the timeout also applies to finding the index. TIMEOUT 0 gives a very long time.
+// Timeout returns the value of the TIMEOUT option in args, or 0 if there is none. args is the same
+// as for Parse. TIMEOUT 0 yields a very long duration. Unlike Parse, Timeout works without the
+// schema, because the timeout also covers the time spent looking up the index.
 func Timeout(command Command, args []string) time.Duration {
 	if !slices.ContainsFunc(args, func(arg string) bool { return strings.EqualFold(arg, "timeout") }) {
-		return 0 // saves most searches the second parse
+		return 0 // fast path that avoids parsing twice
 	}
 	return parseOptions(command, args).timeout
 }
 
-// parseOptions is the part of Parse that does not depend on the schema.
+// parseOptions performs the part of Parse that does not depend on the schema.
 func parseOptions(command Command, args []string) *parser {
 	p := &parser{
 		Request:   Request{command: command, columns: make([]column, 1, 4), visible: map[string]int{}},
@@ -145,7 +149,7 @@ func (p *parser) parseLimit(most int) (offset, limit int) {
 	return offset, limit
 }
 
-// parseDirection reads an optional ASC or DESC.
+// parseDirection consumes an optional ASC or DESC and reports whether it was DESC.
 func parseDirection(a *schema.Arguments) (descending bool) {
 	return !a.Accept("ASC") && a.Accept("DESC")
 }
@@ -183,7 +187,8 @@ func (p *parser) parseSearchOption(option string) {
 func (p *parser) parseAggregateOption(option string) {
 	later := func(step func()) { p.steps = append(p.steps, step) }
 	switch option {
-	case "NOSORT": // FT.HYBRID may then return any order
+	case "NOSORT":
+		// NOSORT allows FT.HYBRID to return rows in any order, so it can be ignored.
 		if p.command != Hybrid {
 			p.parseCommonOption(option)
 		}
@@ -234,10 +239,11 @@ func (p *parser) parseAggregateOption(option string) {
 	}
 }
 
-// limitStep is a LIMIT of FT.AGGREGATE, and its position in parser.steps.
+// limitStep records a LIMIT step of FT.AGGREGATE and its position in parser.steps.
 type limitStep struct{ position, offset, limit int }
 
-// addLimit adds the step of a LIMIT. As in Redis, it replaces an earlier LIMIT of the same rows.
+// addLimit appends a LIMIT step. As in Redis, the step replaces an earlier LIMIT that applies to
+// the same rows.
 func (p *parser) addLimit(offset, limit int) {
 	if p.lastLimit != nil {
 		p.steps[p.lastLimit.position] = func() {}
@@ -246,7 +252,8 @@ func (p *parser) addLimit(offset, limit int) {
 	p.steps = append(p.steps, func() { p.planLimit(offset, limit) })
 }
 
-// parseSort reads a SORTBY. As in Redis, LIMIT 0 3 SORTBY 1 @n sorts first, and then keeps three rows.
+// parseSort parses a SORTBY step. As in Redis, a LIMIT that precedes the SORTBY is applied after
+// it, so LIMIT 0 3 SORTBY 1 @n sorts all rows and then keeps three.
 func (p *parser) parseSort() {
 	keys := p.Strings("SORTBY")
 	limit := 0
@@ -259,14 +266,14 @@ func (p *parser) parseSort() {
 		p.endsWithRange = true
 	})
 	if p.hasSort {
-		p.lastLimit = nil // it belongs to the earlier SORTBY
+		p.lastLimit = nil // the LIMIT belongs to the earlier SORTBY
 	} else if p.lastLimit != nil {
 		p.addLimit(p.lastLimit.offset, cmp.Or(limit, p.lastLimit.limit))
 	}
 	p.hasSort = true
 }
 
-// parseAlias reads an optional "AS name".
+// parseAlias parses an optional "AS name" and returns the name. Without AS, it returns defaultName.
 func (p *parser) parseAlias(otherwise string) string {
 	if p.Accept("AS") {
 		return p.Next("AS")
@@ -274,7 +281,7 @@ func (p *parser) parseAlias(otherwise string) string {
 	return otherwise
 }
 
-// parseOrder reads properties, each with an optional direction.
+// parseOrder parses a list of properties to sort by, each followed by an optional direction.
 func (p *parser) parseOrder(args []string) (o order) {
 	for a := (schema.Arguments{Unread: args}); a.More() && p.Err == nil; {
 		name := a.Next("")
@@ -287,7 +294,8 @@ func (p *parser) parseOrder(args []string) (o order) {
 	return o
 }
 
-// planLimit adds a LIMIT. As in Redis, it replaces the number of rows that the SORTBY before it keeps.
+// planLimit adds a LIMIT to the plan. As in Redis, it overrides the number of rows that the
+// preceding SORTBY keeps.
 func (p *parser) planLimit(offset, limit int) {
 	if p.sorted != nil && len(p.open.formulas) == 0 {
 		p.sorted.offset = offset

@@ -12,12 +12,13 @@ import (
 
 const (
 	maxColumns   = 4096
-	maxLimit     = 1_000_000 // of each number of LIMIT in FT.SEARCH, as in Redis
-	defaultLimit = 10        // of FT.SEARCH, and of SORTBY in FT.AGGREGATE
+	maxLimit     = 1_000_000 // for offset and count in FT.SEARCH, as in Redis
+	defaultLimit = 10        // for FT.SEARCH, and for SORTBY in FT.AGGREGATE
 	unlimited    = math.MaxInt32
 )
 
-// Request is a parsed command. It never changes, so goroutines may share it.
+// A Request is a command compiled into a plan. It is immutable, and therefore safe for concurrent
+// use.
 type Request struct {
 	Query  *query.Query
 	Cursor CursorOptions
@@ -25,25 +26,27 @@ type Request struct {
 	command Command
 	schema  *schema.Schema
 	columns []column
-	indexed []*schema.Field // the fields whose values the columns take from the index
+	indexed []*schema.Field // fields whose values are read from the index
 	stages  []*stage
-	visible map[string]int // the columns that later steps can name, and that the reply shows
+	// visible maps names to the columns that later steps can refer to and that appear in the reply.
+	visible map[string]int
 
-	// These are positions in columns. Column 0 is always absent, so 0 means that there is none.
-	score    int // BM25
-	sortKey  int // SORTBY of FT.SEARCH
-	document int // the names and values of all fields, as a list
-	complete int // if rows are loaded page by page: present in the rows that have all their values
+	// The following fields are indexes into columns. Zero means that there is no such column. The
+	// value in column 0 is always absent.
+	score    int // BM25 score
+	sortKey  int // SORTBY value in FT.SEARCH
+	document int // list of all field names and values
+	complete int // with paged loading, marks the rows that are fully loaded
 
-	fusion  *fusion         // of FT.HYBRID
-	tags    *schema.Field   // of FT.TAGVALS
+	fusion  *fusion         // FT.HYBRID only
+	tags    *schema.Field   // FT.TAGVALS only
 	preload map[string]bool // see Preloading
 
 	noContent, withScores, withSortKeys, withCursor bool
 }
 
-// derive returns a request for the same columns, with another query and one stage. The scores and distances of the
-// original query stay absent.
+// derive returns a request that has the same columns as r, but runs the query q and a single stage.
+// The columns for the original query's scores and distances are left absent.
 func (r *Request) derive(q *query.Query, only *stage) *Request {
 	columns := slices.Clone(r.columns)
 	for i := range columns {
@@ -57,74 +60,77 @@ func (r *Request) derive(q *query.Query, only *stage) *Request {
 	}
 }
 
-// column describes one value of each row. A column is written once: if APPLY reuses a name, the name
-// gets a new column. A column with neither read nor path is computed by a stage.
+// A column describes one value in each row. Each column is written only once, so an APPLY that
+// reuses a name creates a new column. If neither read nor path is set, the value is computed by a
+// stage.
 type column struct {
 	name  string
-	read  expression    // takes the value from the index
-	path  string        // the value's place in the document, if read is nil or finds nothing
-	field *schema.Field // the NUMERIC field, if the value is its number
-	early bool          // the first stage needs the value, so it is read for every match
+	read  expression    // reads the value from the index
+	path  string        // location in the document, used if read supplies no value
+	field *schema.Field // the NUMERIC field that the value comes from, if any
+	early bool          // needed by the first stage, and so read for every match
 
-	ofQuery bool // the value is a score or a distance, so it cannot be read from the document
-	merged  bool // the client's node needs the value to choose and order the rows
-	copyOf  int  // the column with the score of FT.HYBRID that this one shows
+	ofQuery bool // a score or distance, which cannot be read from the document
+	merged  bool // needed by the client's node to select and order the rows
+	copyOf  int  // the FT.HYBRID score column that this column is an alias for
 
-	isOperand bool // a stage sorts, groups or computes with the value
+	isOperand bool // used by a stage to sort, group or compute
 }
 
-// stage runs its formulas on each row. Then it groups the rows, or sorts them and keeps a range.
+// A stage is one step of the pipeline. It evaluates its formulas on each row, and then either
+// groups the rows or sorts them and keeps a range.
 type stage struct {
 	formulas      []formula
 	group         *grouping
 	order         order
 	offset, limit int
-	keepsTotal    bool // the reply counts the rows of the stage before this one
+	keepsTotal    bool // the reply reports the previous stage's row count
 }
 
-// formula is an APPLY, or a FILTER if column is 0.
+// A formula is an APPLY step that stores its result in column, or a FILTER step if column is 0.
 type formula struct {
 	column     int
 	expression expression
 	work       int
 }
 
-// parser builds a Request.
+// parser holds the state needed to compile a command's arguments into a Request.
 type parser struct {
 	Request
 	schema.Arguments
 	query.Options
 
-	text    string // of the query
+	text    string // query text
 	scorer  string
 	timeout time.Duration
 
-	expressionBytes int // of all expressions so far
+	expressionBytes int // total length of the expressions parsed so far
 
-	// steps build the pipeline. They run after the query is parsed, because they can name its
-	// distances, and the query needs options that come last, such as PARAMS.
+	// steps holds the functions that build the pipeline. They are deferred until the query has been
+	// parsed, because they can refer to the distances that it yields. The query in turn cannot be
+	// parsed until the end, because it depends on trailing options such as PARAMS.
 	steps []func()
 
-	open          *stage // gets the next formulas. It keeps the order of the stage before it
-	sorted        *stage // the last SORTBY, if no LIMIT or GROUPBY has followed it
-	sortLimit     int    // the number of rows that a SORTBY without MAX keeps
-	endsWithRange bool   // the last stage is a SORTBY or LIMIT, so it can be the end of the plan
-	isGrouped     bool   // rows are groups, and no longer documents
+	open          *stage // stage under construction; inherits the previous stage's order
+	sorted        *stage // the last SORTBY, unless a LIMIT or GROUPBY has followed it
+	sortLimit     int    // number of rows kept by a SORTBY without MAX
+	endsWithRange bool   // the last stage is a SORTBY or LIMIT, so the plan may end there
+	isGrouped     bool   // rows now represent groups rather than documents
 
-	// The options of FT.SEARCH, which may come in any order.
-	returned      []string // nil: the whole document
-	sortBy        []string // the field, if there is a SORTBY
+	// These fields hold the FT.SEARCH options, which may appear in any order.
+	returned      []string // RETURN arguments, or nil for the whole document
+	sortBy        []string // the SORTBY field, if any
 	descending    bool
 	offset, limit int
 
-	// These describe the steps that were read since the last GROUPBY.
+	// These fields describe the steps parsed since the last GROUPBY.
 	lastLimit *limitStep
 	hasSort   bool
 
 	addScores, hasLoad, loadsAll bool
 }
 
-// addColumn adds a column that is not visible.
+// addColumn adds a hidden column and returns its index.
 func (p *parser) addColumn(c column) int {
 	if len(p.columns) == maxColumns {
 		p.Failf("a query can have at most %d properties", maxColumns)
@@ -134,14 +140,15 @@ func (p *parser) addColumn(c column) int {
 	return len(p.columns) - 1
 }
 
-// show adds a visible column. It hides an earlier column of the same name.
+// show adds a visible column and returns its index. The new column shadows any earlier column with
+// the same name.
 func (p *parser) show(name string, c column) int {
 	c.name = name
 	p.visible[name] = p.addColumn(c)
 	return p.visible[name]
 }
 
-// use notes that the open stage reads a column.
+// use records that the open stage reads column i, and returns i.
 func (p *parser) use(i int) int {
 	p.columns[i].isOperand = true
 	if len(p.stages) == 0 {
@@ -152,9 +159,11 @@ func (p *parser) use(i int) int {
 	return i
 }
 
-// source returns the column for a name that the index knows, or else for a hash field or JSONPath.
-// With asStored, it has the value of the document. Otherwise a SORTABLE field has its sort value,
-// which is usually in lower case.
+// source returns a column that supplies the value of name, and reports whether the index knows that
+// name. An unknown name is treated as a hash field or a JSONPath.
+//
+// If asStored is true, the column yields the value as it is stored in the document. Otherwise, a
+// SORTABLE field yields its sort value, which is usually lowercased.
 func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 	f := p.schema.Field(name)
 	switch {
@@ -171,7 +180,9 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 		return column{path: schema.StandardPath(name)}, false
 	case f == nil:
 		return column{path: name}, false
-	case f.Kind == schema.Numeric && !(asStored && p.schema.JSON): // JSON can have an array there
+	case f.Kind == schema.Numeric && !(asStored && p.schema.JSON):
+		// A JSON document may store an array in a NUMERIC field, so its stored value cannot be
+		// taken from the index.
 		c.field = f
 		c.read = func(e *execution) value { return optional(e.indexedNumber(f)) }
 		if f.NoIndex && !f.Sortable {
@@ -194,7 +205,8 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 	return c, true
 }
 
-// isHidden reports whether replies leave out a field of the documents. Redis hides the SCORE_FIELD.
+// isHidden reports whether the named document field is omitted from replies. As in Redis, this
+// applies to the SCORE_FIELD.
 func (r *Request) isHidden(name string) bool { return name != "" && name == r.schema.ScoreField }
 
 func optional(n float64, ok bool) value {
@@ -204,8 +216,8 @@ func optional(n float64, ok bool) value {
 	return value{}
 }
 
-// property returns the column that a step of FT.AGGREGATE names. It loads a field of the schema if
-// no LOAD has.
+// property returns the column for a property that an FT.AGGREGATE step refers to. A schema field
+// that no LOAD has requested is loaded implicitly.
 func (p *parser) property(name string) int {
 	name = strings.TrimPrefix(name, "@")
 	if i, ok := p.visible[name]; ok {
@@ -219,7 +231,8 @@ func (p *parser) property(name string) int {
 	return p.use(p.show(name, c))
 }
 
-// load shows the fields of RETURN or LOAD: names, each with an optional "AS name".
+// load adds a visible column for each field listed in RETURN or LOAD. Each name may be followed by
+// "AS name".
 func (p *parser) load(names []string) {
 	for len(names) > 0 && p.Err == nil {
 		name := names[0]
@@ -236,8 +249,9 @@ func (p *parser) load(names []string) {
 	}
 }
 
-// scoreColumn returns the column of the scores. Other scorers than BM25 are refused only here, because
-// clients also name them in commands that use no score.
+// scoreColumn returns the score column, which the caller must add next. Scorers other than BM25 are
+// rejected here rather than during parsing, because clients also specify them in commands that
+// never use a score.
 func (p *parser) scoreColumn() column {
 	if p.scorer != defaultScorer {
 		p.Fail(schema.Unsupported("SCORER " + p.scorer))
@@ -246,7 +260,8 @@ func (p *parser) scoreColumn() column {
 	return column{ofQuery: true, read: func(e *execution) value { return numberOf(e.scores[e.row.match]) }}
 }
 
-// endStage ends the open stage with a range of rows, and starts the next one.
+// endStage completes the open stage, which keeps the given range of rows, and opens the next one.
+// It returns the completed stage.
 func (p *parser) endStage(offset, limit int) *stage {
 	s := p.open
 	s.offset = offset
@@ -256,7 +271,7 @@ func (p *parser) endStage(offset, limit int) *stage {
 	return s
 }
 
-// plan builds the columns and stages, after the options and the query are parsed.
+// plan builds the columns and stages once the options and the query have been parsed.
 func (p *parser) plan() {
 	if knn := p.Query.KNN; knn != nil {
 		distance, _ := p.source(knn.As, false)
@@ -313,7 +328,8 @@ func (p *parser) planSearch() {
 	case p.returned != nil:
 		p.load(p.returned)
 	default:
-		// As in Redis, distances and the sort field come first, and a hash's field keeps its text.
+		// As in Redis, the distances and the sort field come first, and a numeric hash field is
+		// returned with its original text.
 		p.load(p.Query.Distances)
 		for _, name := range p.sortBy {
 			c, _ := p.source(name, true)

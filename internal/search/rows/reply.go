@@ -9,9 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
-// Reply merges the results of all nodes, runs the rest of the pipeline, and writes the reply. If it
-// fails, it writes nothing. It changes the results, so they can be used only once. elapsed is the time that
-// the command has taken so far. If Cursor.Count is set, use FirstPage instead.
+// Reply merges the results from all nodes, runs the rest of the pipeline and writes the reply to w.
+// If it returns an error, nothing has been written. elapsed is the time that the command has taken
+// so far.
+//
+// Reply modifies the results, so they cannot be reused. If Cursor.Count is set, use FirstPage
+// instead.
 func (r *Request) Reply(w *resp.Writer, results []*Result, scope *index.Scope, elapsed time.Duration) error {
 	e := &execution{Request: r, Scope: scope}
 	total, rows := e.merge(results)
@@ -29,7 +32,8 @@ func (r *Request) Reply(w *resp.Writer, results []*Result, scope *index.Scope, e
 	return nil
 }
 
-// WritePage writes a reply of FT.SEARCH, FT.AGGREGATE or FT.CURSOR READ. cursor is 0 if no page follows.
+// WritePage writes page as the reply to FT.SEARCH, FT.AGGREGATE or FT.CURSOR READ. cursor is the
+// cursor's ID, or 0 if this is the last page.
 func (r *Request) WritePage(w *resp.Writer, page Page, cursor int64) {
 	total, rows := page.total, page.rows
 	if r.withCursor {
@@ -56,7 +60,7 @@ func (r *Request) WritePage(w *resp.Writer, page Page, cursor int64) {
 	r.writeRows(w, rows)
 }
 
-// parts returns what the reply has for each row, by the names that RESP3 uses.
+// parts returns the RESP3 names of the elements that the reply contains for each row.
 func (r *Request) parts() []string {
 	return namesIf(
 		flag{"id", r.command == Search},
@@ -113,8 +117,8 @@ func (r *Request) writeRows(w *resp.Writer, rows []row) {
 	}
 }
 
-// appendFields appends the names and values that a row shows. A column hides the document's field of
-// the same name.
+// appendFields appends the names and values of the row's visible fields to fields. A visible column
+// takes precedence over a document field with the same name.
 func (r *Request) appendFields(fields []value, row *row) []value {
 	for i, v := range row.values {
 		if name := r.columns[i].name; v.kind != absent && r.visible[name] == i {

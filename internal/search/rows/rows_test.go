@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
-// fruit returns five documents. The last one lacks most fields.
+// fruit returns a cluster with five documents. The last document is missing most fields.
 func fruit(t testing.TB, nodes int) *cluster {
 	c := newCluster(t, nodes, "SCHEMA name TEXT colour TAG SORTABLE price NUMERIC")
 	c.add("a", "name", "apple", "colour", "Red", "price", "1.50", "uses", "pie,juice")
@@ -102,7 +102,8 @@ func vectorOf(x, y int) string {
 	return string(binary.LittleEndian.AppendUint32(blob, math.Float32bits(float32(y))))
 }
 
-// randomCluster has the same documents for any number of nodes. They have many ties and missing fields.
+// randomCluster returns a cluster of pseudo-random documents with many ties and missing fields. The
+// documents are the same regardless of the number of nodes.
 func randomCluster(t testing.TB, nodes, documents int) *cluster {
 	c := newCluster(t, nodes, "SCHEMA t TEXT g TAG SORTABLE h TAG n NUMERIC "+
 		"v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2")
@@ -126,6 +127,8 @@ func randomCluster(t testing.TB, nodes, documents int) *cluster {
 	return c
 }
 
+// This test runs every combination of query and pipeline on clusters of 1, 2 and 7 nodes, and
+// checks that the reply does not depend on how the documents are distributed.
 func TestReply_IsTheSameForSeveralIndexesAsForOne(t *testing.T) {
 	queries := []string{
 		"*", "w1|w2", "@g:{w3}", "@n:[5,30]", "nothing", "'*=>[KNN 25 @v $q AS d]'", "'(w1)=>[KNN 3 @v $q]'",

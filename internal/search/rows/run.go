@@ -9,33 +9,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
-// Result has one node's rows after the first stage of a Request.
+// A Result holds the rows that the first stage of a Request produced on one node.
 type Result struct {
 	total int // the number of rows that passed the stage's filters
 	rows  []row
 }
 
-// Add adds the result of the same request for other documents.
+// Add merges other into r. Both must come from the same request, run on different documents.
 func (r *Result) Add(other *Result) {
 	r.total += other.total
 	r.rows = append(r.rows, other.rows...)
 }
 
-// row is a document or a group.
+// A row represents a document or a group.
 type row struct {
-	key    string  // of the document, or the encoded properties of the group
-	values []value // one for each column
-	match  int     // the document's position in execution.docs
+	key    string  // document key, or the group's encoded properties
+	values []value // one per column
+	match  int     // index of the document in execution.docs
 }
 
 func (r *row) size() int { return rowBytes + len(r.key) + sizeOf(r.values...) }
 
-// NeedsStatistics reports whether the reply depends on scores. If so, all nodes must run the request
-// with the sum of their statistics.
+// NeedsStatistics reports whether the reply depends on scores. If it does, every node must run the
+// request with the combined statistics of all nodes, so that their scores are comparable.
 func (r *Request) NeedsStatistics() bool { return r.score != 0 }
 
-// Run runs the query and the first stage on one index. The Result stays valid when the index or the
-// documents change.
+// Run executes the query and the first stage on one index. The Result remains valid even if the
+// index or the documents change afterward.
 func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 	parts := []*Request{r}
 	switch r.command {
@@ -44,7 +44,8 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 	case TagValues:
 		return r.listTags(x, scope)
 	}
-	// All parts find their matches first, so that they can leave the index together.
+	// Find the matches for every part before running any stage, so that all parts can detach from
+	// the index at the same time.
 	all := make([]*execution, len(parts))
 	for i, part := range parts {
 		all[i] = &execution{Request: part, Scope: scope}
@@ -64,7 +65,8 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 	return result, scope.Flush()
 }
 
-// rowsNeeded returns the end of the range that a stage keeps.
+// rowsNeeded returns the number of leading rows that the stage needs, which is offset+limit capped
+// at unlimited.
 func (s *stage) rowsNeeded() int { return min(s.offset, unlimited-s.limit) + s.limit }
 
 // match finds and scores the documents that the first stage must visit.
@@ -85,7 +87,8 @@ func (e *execution) match(x *index.Index) {
 	if r.NeedsStatistics() {
 		e.scores, e.Err = matches.Scores()
 	}
-	var by sortKey // column 0 has no field
+	// The zero value refers to column 0, whose field is nil.
+	var by sortKey
 	if len(first.order.keys) > 0 && first.group == nil {
 		by = first.order.keys[0]
 	}
@@ -99,7 +102,7 @@ func (e *execution) match(x *index.Index) {
 	}
 }
 
-// runFirstStage returns the fields of a Result.
+// runFirstStage runs the first stage on the matches and returns the contents of the Result.
 func (e *execution) runFirstStage() (total int, rows []row) {
 	first := e.stages[0]
 	total = e.matched
@@ -111,7 +114,7 @@ func (e *execution) runFirstStage() (total int, rows []row) {
 		used := e.Used
 		e.read(true)
 		passes := e.evaluate(first.formulas)
-		e.Used = used // the row is charged again if it is kept
+		e.Used = used // the row is charged again if it is retained
 		switch {
 		case !passes:
 			total--
@@ -127,7 +130,7 @@ func (e *execution) runFirstStage() (total int, rows []row) {
 	if first.group == nil {
 		best.prune(e)
 		rows = best.rows
-		clear(best.rows[len(best.rows):cap(best.rows)]) // the dropped rows are no longer charged
+		clear(best.rows[len(best.rows):cap(best.rows)]) // release pruned rows, which are no longer charged
 		if e.complete != 0 {
 			e.completeFirstPage(best.rows)
 			return total, rows
@@ -140,28 +143,30 @@ func (e *execution) runFirstStage() (total int, rows []row) {
 	return total, rows
 }
 
-// execution is the state of one call of Run, DecodeResult or Reply.
+// execution holds the state of a single call to Run, DecodeResult or Reply.
 type execution struct {
 	*Request
 	*index.Scope
-	row *row // the current one
+	row *row // the current row
 
-	// Only Run has these.
+	// The remaining fields are set only by Run.
 	matches *index.Matches
 	docs    []uint32
-	scores  []float64 // of docs
+	scores  []float64 // parallel to docs
 
 	matched  int
-	yield    func()    // offers the caller to continue without the index
-	detached *detached // nil until the caller accepts
+	yield    func()    // offers to detach the search from the index
+	detached *detached // nil until the caller accepts that offer
 }
 
 func (e *execution) workOnRow() bool { return e.Work(1 + len(e.columns)/16) }
 
-// bytesPerWork is the length of a text that takes about as long to process as a row.
+// bytesPerWork is the number of bytes of text that count as one unit of work. Processing that much
+// text takes about as long as processing one row.
 const bytesPerWork = 1024
 
-// copyText charges and copies bytes. Large values also count as work.
+// copyText returns b as a string and charges the command for its memory. Copying a large value is
+// also charged as work.
 func (e *execution) copyText(b []byte) string {
 	if !e.Hold(len(b)) || !e.Work(len(b)/bytesPerWork) {
 		return ""
@@ -169,7 +174,8 @@ func (e *execution) copyText(b []byte) string {
 	return string(b)
 }
 
-// key returns the key of the current row. Run reads it only on demand, because that is a cache miss.
+// key returns the key of the current row. Run looks up keys only on demand, because each lookup
+// causes a cache miss.
 func (e *execution) key() string {
 	if e.detached != nil {
 		return e.detached.keys[e.row.match]
@@ -182,7 +188,8 @@ func (e *execution) key() string {
 
 func (e *execution) doc() uint32 { return e.docs[e.row.match] }
 
-// read fills the early columns of the current row, or all others.
+// read fills in the current row's early columns if early is true, and its other columns otherwise.
+// It loads the document only if a value is not available from the index.
 func (e *execution) read(early bool) {
 	e.yield()
 	needsDocument := !early && e.document != 0
@@ -210,7 +217,7 @@ func (e *execution) readDocument(d index.Document, early bool) {
 		v := &e.row.values[i]
 		if c.early == early && c.path != "" && v.kind == absent && e.Work(1) {
 			d.Values(c.path, func(found index.Value) {
-				if v.kind == absent { // of the matches of a JSONPath, the first counts
+				if v.kind == absent { // use only the first match of a JSONPath
 					*v = e.convert(found, c)
 				}
 			})
@@ -231,8 +238,9 @@ func (e *execution) readDocument(d index.Document, early bool) {
 	e.row.values[e.document] = listOf(fields...)
 }
 
-// convert copies a value of a document. Arrays and objects become JSON text. An integer that is
-// only returned keeps its digits, because a float64 would round a 64-bit ID.
+// convert copies a value out of a document. Arrays and objects become JSON text. An integer that is
+// returned to the client but never computed with is also kept as text, because converting it to
+// float64 would round a 64-bit ID.
 func (e *execution) convert(v index.Value, c *column) value {
 	switch v.Kind {
 	case index.Null:
@@ -247,7 +255,7 @@ func (e *execution) convert(v index.Value, c *column) value {
 	return textOf(e.copyText(v.Bytes))
 }
 
-// evaluate runs formulas on the current row, and reports whether the row passes the filters.
+// evaluate runs formulas on the current row and reports whether the row passes all filters.
 func (e *execution) evaluate(formulas []formula) bool {
 	for _, f := range formulas {
 		used := e.Used
@@ -264,8 +272,8 @@ func (e *execution) evaluate(formulas []formula) bool {
 	return true
 }
 
-// merge completes the first stage with the results of all nodes, and runs the other stages. total is
-// the number of rows of the last stage before its LIMIT.
+// merge completes the first stage by combining the results from all nodes, and then runs the
+// remaining stages. total is the number of rows in the last stage before its LIMIT is applied.
 func (e *execution) merge(results []*Result) (total int, rows []row) {
 	for _, result := range results {
 		total += result.total
@@ -303,7 +311,7 @@ func (e *execution) merge(results []*Result) (total int, rows []row) {
 	return total, rows
 }
 
-// Append appends the result in the form that DecodeResult reads.
+// Append appends the wire encoding of r to dst. DecodeResult decodes it.
 func (r *Result) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(r.total), uint64(len(r.rows)))
 	for _, row := range r.rows {
@@ -312,8 +320,8 @@ func (r *Result) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeResult reads the result that another node has computed for the same arguments. The Result
-// shares no memory with message. The caller checks scope.Err.
+// DecodeResult decodes a result that another node computed from the same arguments. The Result does
+// not share memory with message. The caller must check scope.Err.
 func (r *Request) DecodeResult(message []byte, scope *index.Scope) *Result {
 	e := &execution{Scope: scope}
 	reader := &varint.Reader{Unread: message}

@@ -8,7 +8,7 @@ import (
 
 const maxSortKeys = 8 // as in Redis
 
-// order is a total order of rows: by columns, and then by key.
+// order defines a total order on rows. It compares the sort columns first and breaks ties by key.
 type order struct {
 	keys         []sortKey
 	reversesTies bool
@@ -33,7 +33,7 @@ func (o *order) compareColumns(a, b []value) int {
 	for _, key := range o.keys {
 		x, y := &a[key.column], &b[key.column]
 		c := compareValues(*x, *y)
-		// Empty values are the smallest, but they come last in both directions.
+		// Null and absent values compare as the smallest, but must sort last in both directions.
 		if key.descending || x.isEmpty() || y.isEmpty() {
 			c = -c
 		}
@@ -44,16 +44,17 @@ func (o *order) compareColumns(a, b []value) int {
 	return 0
 }
 
-// topRows finds the first rows in an order. It collects up to twice as many rows as needed, and then
-// drops the worse half. From then on, most rows cost one comparison with the last row that was kept.
+// topRows selects the first needed rows in a given order without sorting all rows. It collects up
+// to twice as many rows as needed and then discards the worse half. After that, most rows can be
+// rejected by a single comparison with the worst row that was kept.
 type topRows struct {
 	order  *order
 	needed int
 	rows   []row
-	last   *row // the last row that prune has kept, or nil
+	last   *row // the worst row that prune kept, or nil
 }
 
-// add copies the current row, unless it cannot be among the first.
+// add adds a copy of the current row, unless the row is already known not to be among the best.
 func (t *topRows) add(e *execution) {
 	if t.needed == 0 || (t.last != nil && t.order.compareColumns(e.row.values, t.last.values) > 0) {
 		return
@@ -62,7 +63,7 @@ func (t *topRows) add(e *execution) {
 	if (t.last != nil && t.order.compare(*e.row, *t.last) > 0) || !e.Hold(e.row.size()) {
 		return
 	}
-	// Reuse the values of a row that prune has dropped.
+	// Reuse the values slice of a row that prune discarded.
 	n := len(t.rows)
 	t.rows = slices.Grow(t.rows, 1)[:n+1]
 	values := append(t.rows[n].values[:0], e.row.values...)
@@ -73,7 +74,7 @@ func (t *topRows) add(e *execution) {
 	}
 }
 
-// prune drops all rows but the first ones.
+// prune discards all but the best t.needed rows and refunds the memory charged for the others.
 func (t *topRows) prune(e *execution) {
 	if len(t.rows) <= t.needed {
 		return
@@ -86,8 +87,9 @@ func (t *topRows) prune(e *execution) {
 	t.last = &t.rows[t.needed-1]
 }
 
-// bestScored returns the n documents with the highest scores, and all that tie with them. That is
-// much cheaper than making a row of each match. n is at least 1. It overwrites scores.
+// bestScored returns the n documents with the highest scores, plus any that tie with them.
+// Selecting by score first is much cheaper than building a row for every match. n must be at least 1.
+// The scores slice is overwritten.
 func bestScored(docs []uint32, scores []float64, n int) ([]uint32, []float64) {
 	if n >= len(docs) {
 		return docs, scores

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// planTagValues returns the Request of FT.TAGVALS. Its rows have a tag as their key.
+// planTagValues returns the Request for FT.TAGVALS on the field f. The request produces one row per
+// tag, with the tag as the row's key.
 func planTagValues(f *schema.Field) (*Request, error) {
 	switch {
 	case f == nil:
@@ -28,6 +29,8 @@ func (r *Request) listTags(x *index.Index, scope *index.Scope) (*Result, error) 
 	return result, scope.Flush()
 }
 
+// writeTags writes the reply to FT.TAGVALS. It removes duplicates, because several nodes may report
+// the same tag.
 func writeTags(w *resp.Writer, sorted []row) {
 	sorted = slices.CompactFunc(sorted, func(a, b row) bool { return a.key == b.key })
 	w.Set(len(sorted))

@@ -11,18 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// kind is the type of a value. Its numbers are sent to other nodes.
+// kind is the type of a value. Its numeric values are part of the wire format and must not change.
 type kind uint8
 
 const (
-	absent kind = iota // the document has no such field, so the reply leaves it out
+	absent kind = iota // the document has no such field; omitted from the reply
 	null
 	number
 	text
 	list
 )
 
-// value is one cell of a row.
+// A value is one cell of a row.
 type value struct {
 	kind   kind
 	number float64
@@ -31,12 +31,15 @@ type value struct {
 }
 
 const (
-	valueBytes   = 56 // the size of a value without its text and list
-	rowBytes     = 64 // the size of a row without its key and values
-	maxListDepth = 3  // the state of FIRST_VALUE is a list that contains a row, which can contain lists
+	valueBytes = 56 // size of a value, excluding its text and list
+	rowBytes   = 64 // size of a row, excluding its key and values
+	// maxListDepth limits the nesting of decoded lists. The deepest case is the state of
+	// FIRST_VALUE, a list holding a row that can itself contain lists.
+	maxListDepth = 3
 )
 
-// numberOf adds 0 to turn -0 into 0. Otherwise they would be two groups that look the same.
+// numberOf returns n as a value. Adding 0 turns -0 into 0, which would otherwise form two groups
+// that look identical.
 func numberOf(n float64) value { return value{kind: number, number: n + 0} }
 
 func textOf(s string) value   { return value{kind: text, text: s} }
@@ -52,7 +55,8 @@ func truthOf(b bool) value {
 func (v *value) isEmpty() bool { return v.kind <= null }
 func (v value) isTrue() bool   { return v.number != 0 || v.text != "" || len(v.list) > 0 }
 
-// asNumber returns a number, or the number that a text spells.
+// asNumber returns v as a number, parsing it if it is a string. It reports false if v is not
+// numeric.
 func (v *value) asNumber() (float64, bool) {
 	if v.kind == text {
 		return resp.ParseDouble([]byte(v.text))
@@ -60,8 +64,8 @@ func (v *value) asNumber() (float64, bool) {
 	return v.number, v.kind == number
 }
 
-// String returns a text, or a number as Redis's query engine prints it: an integer in full, and any
-// other number with 12 significant digits.
+// String returns the text of v. Numbers are formatted as in Redis's query engine: integers are
+// printed in full, and other numbers with 12 significant digits.
 func (v value) String() string {
 	switch n := v.number; {
 	case v.kind != number:
@@ -73,7 +77,8 @@ func (v value) String() string {
 	}
 }
 
-// compareValues is a total order. Unlike the operators of an expression, it never converts a value.
+// compareValues defines a total order on values. Unlike the comparison operators in expressions, it
+// never converts between kinds.
 func compareValues(a, b value) int {
 	switch {
 	case a.kind != b.kind:
@@ -86,7 +91,7 @@ func compareValues(a, b value) int {
 	return strings.Compare(a.text, b.text)
 }
 
-// sizeOf returns the memory of values, in bytes.
+// sizeOf returns the memory used by values, in bytes.
 func sizeOf(values ...value) (bytes int) {
 	for i := range values {
 		bytes += valueBytes + len(values[i].text) + sizeOf(values[i].list...)
@@ -109,7 +114,7 @@ func appendValues(dst []byte, values ...value) []byte {
 	return dst
 }
 
-// decodeValues reads n values, and charges their memory.
+// decodeValues decodes n values from r and charges the command for their memory.
 func (e *execution) decodeValues(r *varint.Reader, n, depth int) []value {
 	if depth > maxListDepth || !e.Hold(n*valueBytes) {
 		r.Fail()

@@ -6,17 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Arguments reads the arguments of a command from left to right. It keeps the first error, so the
-// caller checks Err only once, at the end. After an error, no arguments are left.
+// Arguments reads a command's arguments from left to right. It records the first error and discards
+// the remaining arguments, so the caller only needs to check Err once, at the end.
 type Arguments struct {
 	Unread []string
 	Err    error
 }
 
-// More reports whether arguments are left.
+// More reports whether there are unread arguments.
 func (a *Arguments) More() bool { return len(a.Unread) > 0 }
 
-// Fail records err, unless there is an error already.
+// Fail records err, unless an error has already been recorded, and discards the unread arguments.
 func (a *Arguments) Fail(err error) {
 	if a.Err == nil {
 		a.Err = err
@@ -24,10 +24,11 @@ func (a *Arguments) Fail(err error) {
 	a.Unread = nil
 }
 
-// Failf records an error with the code ERR.
+// Failf is like Fail, but formats an error with the code ERR.
 func (a *Arguments) Failf(format string, args ...any) { a.Fail(resp.Errf(format, args...)) }
 
-// Accept skips the next argument if it is the keyword, in any case.
+// Accept consumes the next argument if it equals keyword, ignoring case, and reports whether it
+// did.
 func (a *Arguments) Accept(keyword string) bool {
 	found := a.More() && strings.EqualFold(a.Unread[0], keyword)
 	if found {
@@ -36,7 +37,8 @@ func (a *Arguments) Accept(keyword string) bool {
 	return found
 }
 
-// Next returns the next argument. Like the methods below, it names option in its error.
+// Next consumes and returns the next argument. Here and in the methods below, option is the name to
+// use in error messages.
 func (a *Arguments) Next(option string) string {
 	if !a.More() {
 		a.Failf("missing argument for %s", option)
@@ -47,10 +49,10 @@ func (a *Arguments) Next(option string) string {
 	return next
 }
 
-// Keyword returns the next argument in upper case.
+// Keyword returns the next argument, converted to uppercase.
 func (a *Arguments) Keyword(option string) string { return strings.ToUpper(a.Next(option)) }
 
-// Int returns the next argument, which must be an integer from low to high.
+// Int returns the next argument, which must be an integer between low and high, inclusive.
 func (a *Arguments) Int(option string, low, high int) int {
 	n, ok := resp.ParseInt([]byte(a.Next(option)))
 	if !ok || n < int64(low) || n > int64(high) {
@@ -60,7 +62,7 @@ func (a *Arguments) Int(option string, low, high int) int {
 	return int(n)
 }
 
-// Float returns the next argument, which must be a number from low to high.
+// Float returns the next argument, which must be a number between low and high, inclusive.
 func (a *Arguments) Float(option string, low, high float64) float64 {
 	v, ok := resp.ParseDouble([]byte(a.Next(option)))
 	if !ok || v < low || v > high {
@@ -69,7 +71,8 @@ func (a *Arguments) Float(option string, low, high float64) float64 {
 	return v
 }
 
-// Strings reads a count, and returns that many arguments. Unless it fails, the result is not nil.
+// Strings reads a count and returns that many arguments. On success the result is non-nil, even if
+// the count is zero.
 func (a *Arguments) Strings(option string) []string {
 	n := a.Int("the count of "+option, 0, max(0, len(a.Unread)-1))
 	list := a.Unread[:n]

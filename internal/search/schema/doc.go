@@ -1,16 +1,18 @@
-// Package schema parses the definition of an index, and splits text into words.
+// Package schema parses search index definitions and splits text into words.
 //
 //	s, err := schema.Parse(strings.Fields("PREFIX 1 book: SCHEMA title TEXT year NUMERIC"))
 //	s.Field("year").Kind // schema.Numeric
 //
-// The stored definition of an index is the list of these arguments. FT.ALTER appends the arguments
-// of its new fields to that list. A Schema never changes, so goroutines may share it.
+// An index definition is stored as the list of FT.CREATE arguments, and FT.ALTER appends the
+// arguments for its new fields to that list. [Parse] turns the list into a [Schema], which is
+// immutable and therefore safe for concurrent use.
 //
-// Documents and queries must agree on what a word is, so both use Words, Fold and the Stemmer.
+// Indexing and querying must agree on what a word is, so both use Words, Fold and the Stemmer from
+// this package.
 //
-// # Left out
+// # Unsupported options
 //
-// Parse refuses the options that VegaDB does not implement, such as FILTER and PHONETIC. It accepts
-// those that only tune how Redis stores an index, such as NOOFFSETS and INITIAL_CAP. It does not
-// check JSONPaths.
+// Parse rejects options that VegaDB does not implement, such as FILTER and PHONETIC. It accepts
+// options that only tune how Redis stores an index, such as NOOFFSETS and INITIAL_CAP. It does not
+// validate JSONPaths.
 package schema

@@ -4,23 +4,25 @@ import (
 	"strings"
 )
 
-// A rewrite replaces some arguments of FT.CREATE before they are stored.
+// A rewrite describes a run of FT.CREATE arguments that Normalize replaces before the definition is
+// stored.
 type rewrite struct {
-	count     int // of the replaced arguments
-	following int // the number of arguments after them
+	count     int // number of arguments to replace
+	following int // number of arguments that follow them
 	with      []string
 	onlyJSON  bool
 }
 
-// rewrite records a rewrite of the arguments that were read last.
+// rewrite records that r applies to the arguments that were just read from a.
 func (s *Schema) rewrite(a *Arguments, r rewrite) {
 	r.following = len(a.Unread)
 	s.rewrites = append(s.rewrites, r)
 }
 
-// Normalize returns the arguments of FT.CREATE as they are stored: without TEMPORARY and INDEXALL,
-// which have no effect, and with the paths of StandardPath. Every release understands the result in
-// the same way, so these spellings are safe during a rolling upgrade and after a rollback.
+// Normalize returns the arguments of FT.CREATE in the form in which they are stored. It removes
+// TEMPORARY and INDEXALL, which have no effect, and converts JSONPaths with StandardPath. Every
+// release interprets the normalized form in the same way, so clients can safely use these spellings
+// during a rolling upgrade or before a rollback.
 func Normalize(args []string) ([]string, error) {
 	s, err := Parse(args)
 	if err != nil {
@@ -39,8 +41,8 @@ func Normalize(args []string) ([]string, error) {
 	return append(stored, args[next:]...), nil
 }
 
-// StandardPath turns the JSONPath $a into $.a, as Redis's query engine does. In JSON.GET, it would
-// name the member "$a".
+// StandardPath rewrites a JSONPath of the form $a to $.a, as Redis's query engine does. JSON.GET,
+// by contrast, interprets $a as a member named "$a".
 func StandardPath(path string) string {
 	if rest, ok := strings.CutPrefix(path, "$"); ok && rest != "" && IsWordByte(rest[0]) {
 		return "$." + rest

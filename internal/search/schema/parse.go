@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// Parse parses the arguments of FT.CREATE that follow the name. Errors are of type *resp.Error.
+// Parse parses the FT.CREATE arguments that follow the index name. Any error is of type
+// *resp.Error.
 func Parse(args []string) (*Schema, error) {
 	a := &Arguments{Unread: args}
 	s := &Schema{Language: "english", Score: 1, byName: map[string]int{}, stopWords: map[string]bool{}}
@@ -63,10 +64,10 @@ func (s *Schema) parseOption(a *Arguments) {
 		}
 	case "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS", "MAXTEXTFIELDS":
 		s.Options = append(s.Options, option)
-	case "TEMPORARY": // the index never expires
+	case "TEMPORARY": // ignored; the index never expires
 		a.Int(option, 0, math.MaxInt)
 		s.rewrite(a, rewrite{count: 2})
-	case "INDEXALL": // every index has a list of all its documents
+	case "INDEXALL": // ignored; every index tracks all of its documents
 		oneOf(a, option, "ENABLE", "DISABLE")
 		s.rewrite(a, rewrite{count: 2})
 	case "FILTER", "PAYLOAD_FIELD", "LANGUAGE_FIELD", "SKIPINITIALSCAN":
@@ -101,7 +102,9 @@ func (s *Schema) parseField(a *Arguments) {
 	f.Kind = Kind(oneOf(a, "the type of field `"+f.Name+"`", "TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"))
 	if f.Kind == Vector {
 		f.Vector = parseVector(a)
-		f.Vector.KeepVectors = s.JSON // parsing the numbers of each candidate would be too slow
+		// Keep JSON vectors in the index, because parsing the numbers of every candidate during a
+		// search would be too slow.
+		f.Vector.KeepVectors = s.JSON
 	}
 	if f.Kind == Tag && !s.JSON {
 		f.Separator = ","
@@ -124,8 +127,9 @@ func (s *Schema) parseField(a *Arguments) {
 	s.Fields = append(s.Fields, f)
 }
 
-// parseOption reads one of the options that come before SORTABLE and NOINDEX, if one is next. So
-// in "title TEXT SORTABLE weight NUMERIC", weight is a field.
+// parseOption consumes the next argument if it is one of the field options that precede SORTABLE
+// and NOINDEX, and reports whether it did. Because the order is fixed, "weight" in "title TEXT
+// SORTABLE weight NUMERIC" starts a new field and is not the WEIGHT option.
 func (f *Field) parseOption(a *Arguments) bool {
 	isText := f.Kind == Text
 	isTag := f.Kind == Tag

@@ -8,31 +8,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// Limits of a schema.
+// Limits on the size of a schema.
 const (
 	MaxFields    = 1024
-	maxPrefixes  = 128 // each write to a document compares its key with them
+	maxPrefixes  = 128 // every write compares its key with each prefix
 	maxStopWords = 1024
 )
 
-// Schema is the definition of an index.
+// A Schema is the parsed definition of an index.
 type Schema struct {
-	JSON     bool     // the documents are JSON values, not hashes
-	Prefixes []string // of the keys; never empty. The prefix "" covers all keys
+	JSON     bool     // documents are JSON values rather than hashes
+	Prefixes []string // key prefixes; never empty, and "" matches all keys
 	Fields   []Field
 
-	Language   string   // in lower case
-	Score      float64  // multiplies the score of a document that has no ScoreField
-	ScoreField string   // the path of a document's own multiplier, or ""
-	StopWords  []string // in lower case; nil if the index uses the default list
-	Options    []string // the flags before SCHEMA, such as NOFREQS, in upper case
+	Language   string   // lowercase
+	Score      float64  // score multiplier for documents without a ScoreField
+	ScoreField string   // path to a per-document score multiplier, or ""
+	StopWords  []string // lowercase; nil if the index uses the default list
+	Options    []string // uppercase flags that precede SCHEMA, such as NOFREQS
 
 	byName    map[string]int
 	stopWords map[string]bool
-	rewrites  []rewrite // for Normalize, from left to right
+	rewrites  []rewrite // used by Normalize; in argument order
 }
 
-// Kind is the type of a field, as FT.CREATE spells it.
+// Kind is the type of a field, spelled as in FT.CREATE.
 type Kind string
 
 // The kinds of fields.
@@ -44,28 +44,28 @@ const (
 	Vector  Kind = "VECTOR"
 )
 
-// Field is one attribute of a schema.
+// A Field describes one attribute of a schema.
 type Field struct {
-	Path   string // the field of a hash, or a JSONPath
-	Name   string // what queries call it: the name after AS, or else Path
+	Path   string // hash field name or JSONPath
+	Name   string // name used in queries; set by AS, and defaults to Path
 	Kind   Kind
-	Number int // the position in Schema.Fields
+	Number int // index in Schema.Fields
 
 	Sortable      bool
-	Unnormalized  bool // UNF: the sort value keeps its case
+	Unnormalized  bool // UNF; the sort value is not lowercased
 	NoIndex       bool
 	NoStem        bool
 	CaseSensitive bool
-	SuffixTrie    bool // has no effect: suffix queries work on every field
+	SuffixTrie    bool // ignored, because suffix queries work on every field
 	IndexEmpty    bool
 	IndexMissing  bool
 
-	Weight    float64 // of a TEXT field
-	Separator string  // of a TAG field: one byte, or "" if values are not split
+	Weight    float64 // TEXT fields only
+	Separator string  // TAG fields only; a single byte, or "" if values are not split
 	Vector    vector.Options
 }
 
-// Field returns the field that queries call name, or nil.
+// Field returns the field with the given Name, or nil if there is none.
 func (s *Schema) Field(name string) *Field {
 	if i, ok := s.byName[name]; ok {
 		return &s.Fields[i]
@@ -73,12 +73,13 @@ func (s *Schema) Field(name string) *Field {
 	return nil
 }
 
-// Covers reports whether a key starts with one of the prefixes.
+// Covers reports whether key starts with one of the schema's prefixes.
 func (s *Schema) Covers(key string) bool {
 	return slices.ContainsFunc(s.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// Unsupported returns the error for a feature of Redis's query engine that VegaDB refuses.
+// Unsupported returns the error for a feature of Redis's query engine that VegaDB does not
+// implement.
 func Unsupported(feature string) *resp.Error {
 	return resp.Errf("%s is not supported by VegaDB", feature)
 }

@@ -30,16 +30,16 @@ import (
 const defaultStopWords = "a an and are as at be but by for if in into is it no not of on or such " +
 	"that the their then there these they this to was will with"
 
-// IsStopWord reports whether a word in lower case is too common to be indexed.
+// IsStopWord reports whether word, which must be lowercase, is too common to be indexed.
 func (s *Schema) IsStopWord(word []byte) bool { return s.stopWords[string(word)] }
 
-// IsWordByte reports whether c is part of a word: a letter, a digit, an underscore, or any byte
-// outside ASCII.
+// IsWordByte reports whether c can be part of a word. Words consist of letters, digits, underscores
+// and any non-ASCII bytes.
 func IsWordByte(c byte) bool { return c|0x20-'a' < 26 || c-'0' < 10 || c == '_' || c >= utf8.RuneSelf }
 
-// Words yields the words of a text in lower case, including stop words. A backslash keeps the next
-// character in the word: `Foo-bar` has two words, and `foo\-bar` has one. A word is valid until the
-// next one.
+// Words returns an iterator over the lowercased words of text, including stop words. A backslash
+// makes the next character part of the word, so `Foo-bar` is two words but `foo\-bar` is one. The
+// yielded slice is reused, and is valid only until the next iteration.
 func Words(text []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		word := make([]byte, 0, 32)
@@ -61,10 +61,10 @@ func Words(text []byte) iter.Seq[[]byte] {
 	}
 }
 
-// Fold returns text in lower case. Bytes that are not valid UTF-8 stay as they are.
+// Fold converts text to lowercase. Bytes that are not valid UTF-8 are left unchanged.
 func Fold(text string) string { return string(AppendFolded(nil, []byte(text))) }
 
-// AppendFolded appends what Fold returns.
+// AppendFolded is like Fold, but appends the result to dst.
 func AppendFolded(dst, text []byte) []byte {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
@@ -83,7 +83,7 @@ func AppendFolded(dst, text []byte) []byte {
 	return dst
 }
 
-// Stemmer is the Snowball algorithm of one language.
+// A Stemmer implements the Snowball stemming algorithm for one language.
 type Stemmer func(*snowballstem.Env) bool
 
 var stemmers = map[string]Stemmer{
@@ -107,7 +107,7 @@ var stemmers = map[string]Stemmer{
 	"turkish":    turkish.Stem,
 }
 
-// StemmerOf returns the stemmer of a language, such as "english".
+// StemmerOf returns the stemmer for a language such as "english".
 func StemmerOf(language string) (Stemmer, error) {
 	if stemmer := stemmers[strings.ToLower(language)]; stemmer != nil {
 		return stemmer, nil
@@ -115,10 +115,11 @@ func StemmerOf(language string) (Stemmer, error) {
 	return nil, Unsupported("the language `" + language + "`")
 }
 
-// maxStemmedBytes is longer than any real word. It bounds the time that a stemmer takes.
+// maxStemmedBytes is the length of the longest word that is stemmed. It bounds the stemmer's
+// running time and is longer than any real word.
 const maxStemmedBytes = 128
 
-// Stem returns the stem of a word in lower case: "run" for "running".
+// Stem returns the stem of a lowercase word. For example, the stem of "running" is "run".
 func (s Stemmer) Stem(word string) string {
 	if len(word) > maxStemmedBytes || !utf8.ValidString(word) {
 		return word

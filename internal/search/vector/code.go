@@ -2,16 +2,16 @@ package vector
 
 import "math"
 
-// A code is a vector with one byte for each component. The vector is about scale × bytes.
-// For Cosine, it stands for the vector of length 1 with the same direction.
+// A code is a quantized vector with one byte per component. The original vector is approximately
+// scale × bytes. For the Cosine metric, the code represents the unit vector in the same direction.
 type code struct {
-	bytes  []int8 // padded with zeros to a multiple of 16, which the SIMD kernels prefer
+	bytes  []int8 // zero-padded to a multiple of 16 for the SIMD kernels
 	scale  float64
-	length float64 // of scale × bytes
-	err    float64 // at least the Euclidean distance between the vector and scale × bytes
+	length float64 // Euclidean length of scale × bytes
+	err    float64 // upper bound on the Euclidean distance from the vector to scale × bytes
 }
 
-// encode returns the code of v. It may enlarge v.
+// encode returns the code for v. It may scale v in place; see Options.enlarge.
 func (o *Options) encode(v []float64) code {
 	o.enlarge(v)
 	var largest, square float64
@@ -22,14 +22,14 @@ func (o *Options) encode(v []float64) code {
 	c := code{bytes: make([]int8, (len(v)+15)&^15)}
 	if square == 0 {
 		if o.Metric == Cosine {
-			c.length = 1 // which puts it at a right angle to all other vectors
-			c.err = 1e-6 // for the rounding errors of floats
+			c.length = 1 // makes it orthogonal to every other vector
+			c.err = 1e-6 // covers floating-point rounding errors
 		}
 		return c
 	}
 
 	step := largest / math.MaxInt8
-	var squaredLength, squaredError float64 // in steps
+	var squaredLength, squaredError float64 // in units of step
 	for i, component := range v {
 		exact := component / step
 		rounded := math.RoundToEven(exact)
@@ -42,13 +42,13 @@ func (o *Options) encode(v []float64) code {
 		c.scale /= math.Sqrt(square)
 	}
 	c.length = c.scale * math.Sqrt(squaredLength)
-	// A thousandth of a step covers the rounding errors of floats.
+	// Add a thousandth of a step per component to cover floating-point rounding errors.
 	c.err = c.scale * (math.Sqrt(squaredError) + 0.001*math.Sqrt(float64(len(v))))
 	return c
 }
 
-// estimate orders codes by their distance, given the dot product of their bytes. It is the
-// squared Euclidean distance, or the negative dot product for InnerProduct.
+// estimate returns a value that orders codes by distance, given the dot product of their bytes. The
+// value is the squared Euclidean distance, or the negated dot product for InnerProduct.
 func (x *Index) estimate(a, b *code, dot int32) float64 {
 	product := float64(a.scale * b.scale * float64(dot))
 	if x.innerProduct {
@@ -57,7 +57,7 @@ func (x *Index) estimate(a, b *code, dot int32) float64 {
 	return float64(a.length*a.length) + float64(b.length*b.length) - product - product
 }
 
-// lowerBound returns a distance that the vectors behind two codes have at least.
+// lowerBound returns a lower bound on the distance between the original vectors of a and b.
 func (x *Index) lowerBound(a, b *code, dot int32) float64 {
 	estimate := x.estimate(a, b, dot)
 	if x.innerProduct { // by the Cauchy-Schwarz inequality

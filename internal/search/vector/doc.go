@@ -1,5 +1,5 @@
-// Package vector finds the vectors that are nearest to a query. An Index serves one VECTOR field
-// of a search index, and knows documents only by their numbers.
+// Package vector implements nearest neighbor search. An Index holds the vectors of one VECTOR field
+// in a search index, and identifies documents only by number.
 //
 //	x := vector.New(vector.Options{Dimension: 2, Metric: vector.L2, KeepVectors: true})
 //	x.Set(7, []float64{3, 4})
@@ -8,38 +8,43 @@
 //
 // # Codes
 //
-// The index stores each vector as a code with one byte for each component (scalar quantization).
-// Codes are small and fast to compare, but their distances are only estimates. So each code also
-// records its rounding error, which gives a lower bound for the true distance. A search loads the
-// full vector of each document that this bound cannot rule out (re-ranking). Therefore:
+// The index stores each vector as a code, which has one byte per component (scalar quantization).
+// Codes are small and fast to compare, but the distance between two codes is only an estimate. Each
+// code therefore also records its rounding error, from which a search can compute a lower bound on
+// the true distance. The search then loads the full vector of every document that this bound does
+// not rule out, a step known as re-ranking. As a result:
 //
 //   - Every reported distance is computed from the full vectors.
-//   - Within is exact. So is Nearest in an index without a graph.
+//   - Within is always exact, and Nearest is exact if the index does not have a graph.
 //
 // # The graph
 //
-// With Options.M, Nearest walks through a graph instead of comparing all codes, and may miss a
-// neighbour. The graph is the lowest layer of HNSW (Malkov and Yashunin, "Efficient and robust
-// approximate nearest neighbor search using Hierarchical Navigable Small World graphs", 2016).
-// A sample of √n nodes replaces the upper layers, so there are no levels, no random numbers and
-// no entry point that could be deleted.
+// If Options.M is set, Nearest walks a proximity graph instead of comparing the query with every
+// code, and may therefore miss a neighbor. The graph is the bottom layer of HNSW (Malkov and
+// Yashunin, "Efficient and robust approximate nearest neighbor search using Hierarchical Navigable
+// Small World graphs", 2016). Instead of descending through upper layers, a walk starts from a
+// sample of √n nodes. This avoids levels, random numbers, and a single entry point that could be
+// deleted.
 //
-// Set is cheap, because it leaves the graph to Link, which the owner calls in the
-// background. Searches never wait for it: they compare the unlinked vectors one by one, and pass
-// through deleted nodes without returning them.
+// Set is cheap because it does not update the graph. The owner of the index does that by calling
+// Link in the background. Searches never wait for Link. They compare the query with each vector
+// that is not linked yet, and they traverse deleted nodes without returning them.
 //
-// Zero vectors, which often stand in for missing embeddings, stay outside the graph, and each search
-// compares them directly. With L2 they are nearer to a vector than most others, so they would
-// replace all its long links.
+// Zero vectors, which applications often use as placeholders for missing embeddings, are kept out
+// of the graph and compared directly in every search. Under L2, a zero vector is closer to any
+// given vector than most other vectors are, so it would displace all of that vector's long-range
+// links.
 //
-// The walk ignores filters, and keeps more candidates instead. If a filter leaves few documents,
-// or the walk finds too few of them, the search compares exactly those documents.
+// The walk ignores filters and compensates by keeping more candidates. If a filter allows only a
+// few documents, or if the walk finds too few allowed ones, the search falls back to scanning the
+// allowed documents.
 //
 // # Concurrency and determinism
 //
-// Any number of goroutines may search together. Set and Link need exclusive access.
+// Any number of goroutines may search concurrently. Set and Link require exclusive access.
 //
-// The same calls give the same results on all processors. Dot products of codes are integers.
-// Products of floats are converted explicitly, as in float64(a*b), which keeps the compiler from
-// fusing them with an addition on arm64.
+// The same sequence of calls produces the same results on every processor. Dot products of codes
+// are computed with integers. Floating-point products are wrapped in an explicit conversion, as in
+// float64(a*b), which prevents the compiler from fusing the multiplication with an addition on
+// arm64.
 package vector

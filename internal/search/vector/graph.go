@@ -10,48 +10,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
-// A candidate is an estimated distance and a slot in one number, so that candidates sort fast.
+// A candidate packs an estimated distance and a slot into a single integer, so that candidates can
+// be sorted quickly.
 //
 //	| distance: 32 bits that sort like the float32 | slot: 31 bits | expanded: 1 bit |
 type candidate uint64
 
-// expanded is set when a walk has followed the links of the candidate.
+// expanded is set on a candidate once the walk has followed its links.
 const expanded candidate = 1
 
 func newCandidate(estimate float64, slot uint32) candidate {
 	bits := math.Float32bits(float32(estimate))
-	bits ^= uint32(int32(bits)>>31) | 1<<31 // flips all bits of a negative number, or else the sign
+	// Make the bits sort like the float by inverting all of them for a negative number, and only
+	// the sign bit otherwise.
+	bits ^= uint32(int32(bits)>>31) | 1<<31
 	return candidate(bits)<<32 | candidate(slot)<<1
 }
 
 func (c candidate) slot() uint32 { return uint32(c) >> 1 }
 func (c candidate) rank() uint32 { return uint32(c >> 32) }
 
-// scratch is memory that one goroutine reuses. A slice in it is valid until its next use.
+// scratch holds reusable buffers for one goroutine. A slice taken from it is valid only until the
+// same buffer is used again.
 type scratch struct {
 	postponed []bounded // empty between searches
 
-	work     int // the number of comparisons
+	work     int // number of comparisons performed
 	slots    []uint32
 	rows     [][]int8
 	products []int32
 	measured []candidate
 	best     []candidate
-	visited  []uint8 // by slot: the epoch of the last walk that visited it
+	visited  []uint8 // for each slot, the epoch of the last walk that visited it
 	epoch    uint8
 }
 
-// dots returns the dot products of a code with the codes in the slots.
+// dots returns the dot product of c with the code in each of the given slots.
 func (x *Index) dots(s *scratch, c *code, slots []uint32) []int32 {
 	s.work += len(slots)
-	// A comparison is quick, unless it waits for memory. So request all nodes together, and then all their codes.
+	// Comparisons are dominated by memory latency. Overlap the cache misses by first prefetching
+	// all the nodes, and then all their codes.
 	for _, slot := range slots {
 		prefetch.Line(unsafe.Pointer(&x.nodes[slot]))
 	}
 	s.rows = s.rows[:0]
 	for _, slot := range slots {
 		row := x.nodes[slot].bytes
-		prefetch.Lines(unsafe.Pointer(unsafe.SliceData(row)), 3) // the processor continues a longer code by itself
+		// The hardware prefetcher loads the rest of a longer code.
+		prefetch.Lines(unsafe.Pointer(unsafe.SliceData(row)), 3)
 		s.rows = append(s.rows, row)
 	}
 	s.products = slices.Grow(s.products[:0], len(slots))[:len(slots)]
@@ -59,7 +65,7 @@ func (x *Index) dots(s *scratch, c *code, slots []uint32) []int32 {
 	return s.products
 }
 
-// measure estimates the distances from a code to the slots.
+// measure returns a candidate for each slot, holding its estimated distance from c.
 func (x *Index) measure(s *scratch, c *code, slots []uint32) []candidate {
 	s.measured = s.measured[:0]
 	for i, dot := range x.dots(s, c, slots) {
@@ -69,11 +75,13 @@ func (x *Index) measure(s *scratch, c *code, slots []uint32) []candidate {
 	return s.measured
 }
 
-// unlinked reports whether a slot is outside the graph. Links to such a slot are ignored: they
-// remain from a deleted node. If the slot is used again, they are merely poor links.
+// unlinked reports whether slot is outside the graph. Links to such a slot are left over from a
+// deleted node and are ignored. If the slot is later reused, those links become poor but harmless
+// edges.
 func (x *Index) unlinked(slot uint32) bool { return !x.nodes[slot].linked }
 
-// walk is a best-first search. It returns the ef nearest nodes that it found, nearest first.
+// walk performs a best-first search of the graph for target. It returns up to ef of the nearest
+// nodes that it found, nearest first.
 func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 	s.epoch++
 	if s.epoch == 0 || len(s.visited) < len(x.nodes) {
@@ -81,7 +89,8 @@ func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 		s.epoch = 1
 	}
 
-	// Start from an even sample. Steps of the golden ratio have no period that data could share.
+	// Start from an evenly spread sample of the nodes. Stepping by the golden ratio avoids any
+	// period that could coincide with a pattern in the data.
 	s.slots = s.slots[:0]
 	starts := int(math.Sqrt(float64(x.linked)))
 	for i := 0; len(s.slots) < starts && i < 4*len(x.nodes); i++ {
@@ -93,7 +102,7 @@ func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 	}
 
 	best := s.best[:0]
-	next := 0 // all candidates before it are expanded
+	next := 0 // all candidates before this index are expanded
 	for {
 		for _, c := range x.measure(s, target, s.slots) {
 			isTooFar := len(best) == ef && c > best[ef-1]
@@ -128,8 +137,8 @@ func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 	}
 }
 
-// visit sets s.slots to those of the links that the walk has not visited yet, and marks them.
-// It writes each link unconditionally, because the processor could not predict a branch here.
+// visit sets s.slots to the links that the walk has not visited yet, and marks them as visited.
+// Every link is written unconditionally, because a branch here would be unpredictable.
 func (s *scratch) visit(links []uint32) {
 	slots := append(s.slots[:0], links...)
 	n := 0
@@ -143,8 +152,8 @@ func (s *scratch) visit(links []uint32) {
 	s.slots = slots[:n]
 }
 
-// Link brings the graph up to date for at most n pending vectors, and reports whether more are
-// waiting. Each takes between 0.1 and 1 ms.
+// Link updates the graph for up to n pending vectors and reports whether any remain. Each vector
+// takes between 0.1 and 1 ms.
 func (x *Index) Link(n int) (more bool) {
 	s := x.scratch.Get().(*scratch)
 	defer x.scratch.Put(s)
@@ -163,8 +172,10 @@ func (x *Index) Link(n int) (more bool) {
 	return !x.pending.IsEmpty()
 }
 
+// insert adds the node in slot to the graph and links it in both directions to nearby nodes.
 func (x *Index) insert(s *scratch, slot uint32) {
-	// Half of EFConstruction was measured to give the recall that Redis has with all of it.
+	// In measurements, half of EFConstruction was enough to match the recall that Redis achieves
+	// with the full value.
 	ef := min(max(x.EFConstruction/2, x.degree), 1000)
 	n := &x.nodes[slot]
 	links := x.chooseLinks(s, make([]uint32, 0, x.degree), x.walk(s, &n.code, ef))
@@ -176,11 +187,14 @@ func (x *Index) insert(s *scratch, slot uint32) {
 	}
 }
 
-// chooseLinks appends to an empty slice those of a node's sorted candidates that lie in different directions:
-// it skips a candidate that is nearer to a chosen one than to the node (algorithm 4 of the paper).
+// chooseLinks selects a node's links from its candidates, which must be sorted by distance, and
+// appends them to the empty slice links. To spread the links in different directions, it skips any
+// candidate that is closer to an already chosen neighbor than to the node itself (algorithm 4 in
+// the HNSW paper).
 func (x *Index) chooseLinks(s *scratch, links []uint32, candidates []candidate) []uint32 {
 	for _, c := range candidates {
-		if len(links) == x.degree*3/4 { // leaves room, so that addLink rarely has to choose again
+		// Leave spare capacity so that addLink rarely has to choose the links again.
+		if len(links) == x.degree*3/4 {
 			break
 		}
 		if !x.isCovered(s, c, links) {
@@ -190,6 +204,8 @@ func (x *Index) chooseLinks(s *scratch, links []uint32, candidates []candidate) 
 	return links
 }
 
+// isCovered reports whether c is closer to one of the chosen neighbors than to the node that is
+// being linked.
 func (x *Index) isCovered(s *scratch, c candidate, chosen []uint32) bool {
 	for some := range slices.Chunk(chosen, 4) { // the kernel compares four codes at a time
 		if slices.Min(x.measure(s, &x.nodes[c.slot()].code, some)).rank() < c.rank() {
@@ -199,6 +215,8 @@ func (x *Index) isCovered(s *scratch, c candidate, chosen []uint32) bool {
 	return false
 }
 
+// addLink adds a one-way link. If the source node already has the maximum number of links, they are
+// pruned first.
 func (x *Index) addLink(s *scratch, from, to uint32) {
 	links := x.extras[from].links
 	if slices.Contains(links, to) {
@@ -213,8 +231,8 @@ func (x *Index) addLink(s *scratch, from, to uint32) {
 	x.extras[from].links = append(links, to)
 }
 
-// remove takes a deleted node out of the graph. To close the hole, it links each of the node's
-// neighbours with the nearest other neighbour that it has no link to yet.
+// remove takes a deleted node out of the graph. To keep the graph connected, it links each of the
+// node's neighbors to the nearest other neighbor that it is not already linked to.
 func (x *Index) remove(s *scratch, slot uint32) {
 	neighbours := slices.DeleteFunc(x.extras[slot].links, x.unlinked)
 	x.release(slot)

@@ -8,42 +8,47 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// Index holds the vectors of one field.
+// An Index holds the vectors of one field. Each vector occupies a slot, which is its position in
+// nodes and extras, and the slots of a document's vectors form a linked list. See the package
+// documentation for the search algorithm and the concurrency rules.
 type Index struct {
 	Options
 	innerProduct bool
-	degree       int // the most links of a node; 0 without a graph
+	degree       int // maximum links per node, or 0 if there is no graph
 
-	nodes   []node   // by slot; slot 0 is never used, and means "none"
-	extras  []extra  // by slot
-	first   []uint32 // by document: the slot of its first vector
+	nodes   []node   // indexed by slot; slot 0 is reserved to mean "none"
+	extras  []extra  // indexed by slot
+	first   []uint32 // slot of each document's first vector
 	free    []uint32 // unused slots
-	vectors int      // that are not deleted
-	linked  int      // nodes in the graph, deleted ones included
+	vectors int      // number of vectors, excluding deleted ones
+	linked  int      // number of nodes in the graph, including deleted ones
 
-	// pending has the slots that wait for Link: new nodes, and deleted nodes that are in the graph.
+	// pending holds the slots that Link still has to process: new nodes, and deleted nodes that are
+	// still in the graph.
 	pending roaring.Bitmap
-	zeros   roaring.Bitmap // the slots of zero vectors, which Link keeps out of the graph
-	scratch sync.Pool      // of *scratch
+	zeros   roaring.Bitmap // slots of zero vectors, which Link keeps out of the graph
+	scratch sync.Pool      // pool of *scratch
 }
 
-// A node is one vector. It fills one cache line, because a search reads a node for each comparison.
+// A node represents one vector. It is sized to fill exactly one cache line, because a search reads
+// a node for every comparison.
 type node struct {
 	code
 	doc    uint32
-	next   uint32 // the slot of the document's next vector
-	live   bool   // not deleted
+	next   uint32 // slot of the document's next vector
+	live   bool   // false once deleted
 	linked bool
 }
 
-// extra has the fields of a node that few of the comparisons need.
+// extra holds the per-node data that most comparisons do not need. Storing it separately keeps node
+// small.
 type extra struct {
 	links []uint32
-	copy  []byte // with KeepVectors
+	copy  []byte // the full vector, if KeepVectors is set
 }
 
-// New returns an empty index. It keeps M and EFConstruction within limits, so that neither a
-// node's size nor the time of one step of Link can be unreasonable.
+// New returns an empty index. The index clamps M and EFConstruction to a reasonable range, which
+// bounds both the size of a node and the time that Link spends on each vector.
 func New(o Options) *Index {
 	x := &Index{Options: o, innerProduct: o.Metric == InnerProduct, nodes: make([]node, 1), extras: make([]extra, 1)}
 	if o.M > 0 {
@@ -53,8 +58,8 @@ func New(o Options) *Index {
 	return x
 }
 
-// Bytes estimates the memory of the index. It falls as soon as a vector is deleted: Link frees
-// the rest, and the few bytes of an empty slot are reused.
+// Bytes returns an estimate of the memory used by the index. A deleted vector stops counting
+// immediately, because Link will free its remaining memory and its small empty slot will be reused.
 func (x *Index) Bytes() int64 {
 	each := int(unsafe.Sizeof(node{})+unsafe.Sizeof(extra{})) + x.Dimension + 16 + 4*x.degree
 	if x.KeepVectors {
@@ -66,9 +71,9 @@ func (x *Index) Bytes() int64 {
 // Pending returns the number of vectors that Link has yet to add to the graph or remove from it.
 func (x *Index) Pending() int { return int(x.pending.GetCardinality()) }
 
-// Set replaces the vectors of a document, or deletes them if it gets none. Each must fit
-// (Options.Fits). A document with several vectors has the distance of the nearest one. An unchanged
-// vector keeps its place in the graph.
+// Set replaces the vectors of a document, or deletes them if none are given. Each vector must
+// satisfy Options.Fits. The distance to a document with several vectors is the distance to the
+// nearest of them. A vector that has not changed keeps its place in the graph.
 func (x *Index) Set(doc uint32, vectors ...[]float64) {
 	if missing := int(doc) + 1 - len(x.first); missing > 0 {
 		x.first = append(x.first, make([]uint32, missing)...)
@@ -123,6 +128,8 @@ func (x *Index) store(slot, doc uint32, c code, v []float64) {
 	}
 }
 
+// delete deletes the vector in slot. If its node is part of the graph, the node is only marked as
+// deleted, and Link removes it later.
 func (x *Index) delete(slot uint32) {
 	x.vectors--
 	if n := &x.nodes[slot]; n.linked {

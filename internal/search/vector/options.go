@@ -8,10 +8,10 @@ import (
 	"github.com/tphakala/simd/f16"
 )
 
-// Type is the format of a component in a binary vector, by its name in FT.CREATE.
+// Type is the component format of a binary vector, spelled as in FT.CREATE.
 type Type string
 
-// All types are little-endian.
+// The supported component types. All are little-endian.
 const (
 	Float32  Type = "FLOAT32"
 	Float64  Type = "FLOAT64"
@@ -21,7 +21,7 @@ const (
 	Uint8    Type = "UINT8"
 )
 
-// Size returns the bytes of one component, or 0 if there is no such type.
+// Size returns the size of one component in bytes, or 0 if t is not a valid type.
 func (t Type) Size() int {
 	switch t {
 	case Float64:
@@ -36,16 +36,17 @@ func (t Type) Size() int {
 	return 0
 }
 
-// Metric is a definition of distance, by its name in FT.CREATE.
+// Metric is a distance metric, spelled as in FT.CREATE.
 type Metric string
 
 const (
-	L2           Metric = "L2"     // the square of the Euclidean distance
+	L2           Metric = "L2"     // squared Euclidean distance
 	InnerProduct Metric = "IP"     // 1 - a·b
-	Cosine       Metric = "COSINE" // 1 - cos(a, b), and 1 if a or b is zero
+	Cosine       Metric = "COSINE" // 1 - cos(a, b), or 1 if a or b is zero
 )
 
-// MaxDimension keeps the dot product of two codes within an int32.
+// MaxDimension is the maximum number of components in a vector. It ensures that the dot product of
+// two codes fits in an int32.
 const MaxDimension = 32768
 
 // Options describe a vector field.
@@ -53,29 +54,35 @@ type Options struct {
 	Type      Type
 	Dimension int // from 1 to MaxDimension
 	Metric    Metric
-	Algorithm string // FLAT or HNSW, as FT.CREATE has named it
+	Algorithm string // FLAT or HNSW, as given in FT.CREATE
 
-	// M is HNSW's parameter: a node has up to 2M links. With 0 there is no graph (FLAT).
+	// M is the HNSW parameter that limits each node to 2M links. Zero means that the index does not
+	// have a graph (FLAT).
 	M int
-	// EFConstruction is HNSW's parameter: a higher value builds a better graph, more slowly.
+	// EFConstruction is the HNSW parameter that trades build time for graph quality. Higher values
+	// build a better graph more slowly.
 	EFConstruction int
-	// EFRuntime is the default of Query.EF; 0: defaultEF.
+	// EFRuntime is the default for Query.EF. Zero means defaultEF.
 	EFRuntime int
-	// KeepVectors stores a copy of each vector, so that searches need no Query.Load.
-	// It is for JSON, where parsing the numbers of each candidate would be too slow.
+	// KeepVectors makes the index store a full copy of each vector, so that searches do not need
+	// Query.Load. It is used for JSON documents, where parsing the numbers of every candidate would
+	// be too slow.
 	KeepVectors bool
 }
 
-// BlobBytes returns the size of a binary vector, as in a hash or a query parameter.
+// BlobBytes returns the size of a vector in the binary form used by hash fields and query
+// parameters.
 func (o *Options) BlobBytes() int { return o.Dimension * o.Type.Size() }
 
-// Fits reports whether v has the right dimension, and only finite components that fit a float32.
+// Fits reports whether v has the right dimension and all of its components are finite and within
+// the range of a float32.
 func (o *Options) Fits(v []float64) bool {
 	unfit := func(c float64) bool { return math.IsNaN(c) || math.Abs(c) > math.MaxFloat32 }
 	return len(v) == o.Dimension && !slices.ContainsFunc(v, unfit)
 }
 
-// Decode returns the components of a binary vector, and whether it fits the field.
+// Decode returns the components of a binary vector and reports whether the vector is valid for the
+// field.
 func (o *Options) Decode(blob []byte) (v []float64, ok bool) {
 	if len(blob) != o.BlobBytes() {
 		return nil, false
@@ -87,7 +94,8 @@ func (o *Options) Decode(blob []byte) (v []float64, ok bool) {
 
 func (t Type) decode(v []float64, blob []byte) {
 	order := binary.LittleEndian
-	if t == Float32 { // nearly all vectors, so it has a loop without a switch
+	// Nearly all vectors are FLOAT32, so keep the switch out of the loop for this type.
+	if t == Float32 {
 		for i := range v {
 			v[i] = float64(math.Float32frombits(order.Uint32(blob[4*i:])))
 		}
@@ -109,7 +117,7 @@ func (t Type) decode(v []float64, blob []byte) {
 	}
 }
 
-// copyType is the format of the copies of KeepVectors.
+// copyType returns the component type of the copies that are stored if KeepVectors is set.
 func (o *Options) copyType() Type {
 	if o.Type == Float64 {
 		return Float64
@@ -129,8 +137,9 @@ func (o *Options) copyOf(v []float64) []byte {
 	return blob
 }
 
-// enlarge scales a tiny vector up in place if only its direction matters, because its squares would underflow to 0.
-// The factor is a power of two, which causes no rounding.
+// enlarge scales up a tiny vector in place, so that the squares of its components do not underflow
+// to zero. It applies only to the Cosine metric, where only the direction matters. The factor is a
+// power of two, so the scaling is exact.
 func (o *Options) enlarge(v []float64) {
 	if o.Metric != Cosine || slices.ContainsFunc(v, func(c float64) bool { return math.Abs(c) > 0x1p-200 }) {
 		return
@@ -141,7 +150,7 @@ func (o *Options) enlarge(v []float64) {
 	}
 }
 
-// distance is the exact distance between two vectors.
+// distance returns the exact distance between two vectors.
 func (o *Options) distance(a, b []float64) float64 {
 	var difference, dot, aa, bb float64
 	for i, c := range a {
@@ -159,7 +168,7 @@ func (o *Options) distance(a, b []float64) float64 {
 	return o.round(1 - dot)
 }
 
-// round gives a distance the precision that it has in Redis.
+// round rounds a distance to the precision that Redis uses for the field's type.
 func (o *Options) round(distance float64) float64 {
 	if o.Type == Float64 {
 		return distance

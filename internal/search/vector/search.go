@@ -10,38 +10,39 @@ import (
 )
 
 const (
-	// defaultEF is the number of candidates that a walk keeps, unless EF_RUNTIME is set.
+	// defaultEF is the number of candidates that a graph walk keeps if EF_RUNTIME is not set.
 	defaultEF = 100
-	// scanPerCandidate is the number of codes that a scan compares in the time that a walk needs
-	// for each candidate that it keeps.
+	// scanPerCandidate is the relative cost of a walk and a scan. Each candidate that a walk keeps
+	// takes about as long as scanning this many codes.
 	scanPerCandidate = 30
-	// batchSize is the number of codes that a scan compares with one call of the SIMD kernel.
+	// batchSize is the number of codes that a scan passes to the SIMD kernel in one call.
 	batchSize = 64
 )
 
-// Query is what Nearest and Within have in common.
+// Query holds the parameters shared by Nearest and Within.
 type Query struct {
-	Vector  []float64       // must fit (Options.Fits)
-	Allowed *roaring.Bitmap // the documents to choose from; nil allows all
-	EF      int             // HNSW's EF_RUNTIME: a higher value misses fewer neighbours
+	Vector  []float64       // must satisfy Options.Fits
+	Allowed *roaring.Bitmap // documents to search, or nil for all
+	EF      int             // HNSW's EF_RUNTIME; higher values miss fewer neighbors
 
-	// Load calls use with the binary vector that was last set for a document.
-	// It is required unless the index has KeepVectors.
+	// Load calls use with the binary form of the vector most recently set for doc. It is required
+	// unless Options.KeepVectors is set.
 	Load func(doc uint32, use func(blob []byte))
-	// Spend receives the number of compared vectors. If it returns false, the search ends with a
-	// meaningless result.
+	// Spend is called periodically with the number of vectors compared since the previous call. If
+	// it returns false, the search stops and its result must be discarded.
 	Spend func(work int) bool
-	// Order orders documents at the same distance.
+	// Order breaks ties between documents at the same distance.
 	Order func(a, b uint32) int
 }
 
-// Hit is a document and its exact distance from the query.
+// A Hit is a document and its exact distance from the query.
 type Hit struct {
 	Doc      uint32
 	Distance float64
 }
 
-// Nearest returns the k nearest documents, nearest first. It returns fewer only if there are no more.
+// Nearest returns the k nearest documents, nearest first. It returns fewer than k only if there are
+// not enough allowed documents.
 func (x *Index) Nearest(q Query, k int) []Hit {
 	k = min(k, x.vectors)
 	if k <= 0 {
@@ -63,30 +64,35 @@ func (x *Index) Within(q Query, radius float64) []Hit {
 	return s.result()
 }
 
-// search collects the k nearest of the slots that are offered to it.
+// search holds the state of one call to Nearest or Within. A graph walk or a scan offers it slots,
+// which it compares with the query in batches. Slots whose lower bound is within limit are
+// re-ranked using their full vectors, and limit shrinks as the k nearest hits improve.
 type search struct {
 	Query
 	*scratch
 	x      *Index
 	target code
-	full   []float64 // the vector that is being re-ranked
+	full   []float64 // buffer for the vector being re-ranked
 
 	k      int
-	limit  float64 // no document beyond this distance can be in the result
+	limit  float64 // maximum distance of any document in the result
 	hits   []Hit
-	trimAt int  // the length of hits at which they are sorted and cut to k again
-	ended  bool // by Spend
+	trimAt int  // length at which hits is next sorted and truncated to k
+	ended  bool // set once Spend has returned false
 
-	postpones bool // flush collects candidates in scratch.postponed, instead of re-ranking them
+	// postpones makes flush collect candidates in scratch.postponed instead of re-ranking them
+	// immediately.
+	postpones bool
 }
 
-// bounded is a slot and a lower bound of its distance from the query.
+// bounded pairs a slot with a lower bound on its distance from the query.
 type bounded struct {
 	slot  uint32
 	bound float64
 }
 
-// maxPostponed is the number of candidates among which a scan looks for its first hits.
+// maxPostponed is the number of candidates that a scan collects before it picks its first hits. See
+// rankPostponed.
 const maxPostponed = 8192
 
 func (x *Index) newSearch(q Query, k int, limit float64) *search {
@@ -98,15 +104,17 @@ func (x *Index) newSearch(q Query, k int, limit float64) *search {
 	return s
 }
 
-// useGraph searches the graph and the pending vectors. It returns false if a scan is needed,
-// because that is cheaper or because the walk was of no use.
+// useGraph searches the graph and the vectors that are outside it. It returns false if the caller
+// should scan instead, either because a scan is cheaper or because the walk did not produce a
+// reliable result.
 func (s *search) useGraph() bool {
 	x := s.x
 	allowed := x.vectors
 	if s.Allowed != nil {
 		allowed = min(allowed, int(s.Allowed.GetCardinality()))
 	}
-	// Aim at twice as many nodes as needed. The fewer nodes qualify, the wider the walk must be.
+	// Aim to find twice as many allowed nodes as needed. The more selective the filter, the wider
+	// the walk has to be.
 	ef := max(cmp.Or(s.EF, x.EFRuntime, defaultEF), max(2*s.k, 10)*x.linked/max(allowed, 1))
 	if ef >= min(allowed, x.linked)/scanPerCandidate {
 		return false
@@ -128,17 +136,18 @@ func (s *search) useGraph() bool {
 		offerIfAllowed(c.slot())
 	}
 	s.flush()
-	if math.IsInf(s.limit, 1) { // fewer than k documents
+	if math.IsInf(s.limit, 1) { // found fewer than k documents
 		return false
 	}
 	x.pending.Iterate(offerIfAllowed)
-	enough := offered + s.k // all zero vectors have the same distance
+	enough := offered + s.k // zero vectors all tie, so k of them are enough
 	x.zeros.Iterate(func(slot uint32) bool { return offerIfAllowed(slot) && offered < enough })
 	return true
 }
 
-// endsInCopies reports whether copies of one vector fill the farther half of a walk's result. They
-// have then displaced the candidates through which the walk could have found nearer nodes.
+// endsInCopies reports whether the farther half of a walk's result consists of duplicates of a
+// single vector. If so, the duplicates have displaced candidates that might have led the walk to
+// nearer nodes.
 func (s *search) endsInCopies(found []candidate) bool {
 	last := s.x.nodes[found[len(found)-1].slot()].bytes
 	return !slices.ContainsFunc(found[len(found)/2:], func(c candidate) bool {
@@ -146,9 +155,10 @@ func (s *search) endsInCopies(found []candidate) bool {
 	})
 }
 
-// codesCanResolve reports whether a node is clearly farther from the query than the rounding
-// errors of their codes. If not even the last node of a walk is, its choice was arbitrary. That
-// happens when vectors differ very little, as the coordinates of places in one town do.
+// codesCanResolve reports whether the distance from the query to the node in slot clearly exceeds
+// the rounding errors of their codes. If that is not true even for the farthest node of a walk,
+// then the walk chose its nodes arbitrarily. This happens when the vectors are very close together,
+// such as the coordinates of places in one town.
 func (s *search) codesCanResolve(slot uint32) bool {
 	c := &s.x.nodes[slot].code
 	estimate := s.x.estimate(&s.target, c, i8.DotProduct(s.target.bytes, c.bytes))
@@ -181,6 +191,7 @@ func (s *search) scan() {
 	}
 }
 
+// offer queues slot for comparison with the query.
 func (s *search) offer(slot uint32) {
 	s.slots = append(s.slots, slot)
 	if len(s.slots) == batchSize {
@@ -188,7 +199,8 @@ func (s *search) offer(slot uint32) {
 	}
 }
 
-// flush compares the offered slots with the query, and re-ranks those that may be near enough.
+// flush compares the queued slots with the query and re-ranks the ones that might be near enough to
+// be in the result.
 func (s *search) flush() {
 	for i, dot := range s.x.dots(s.scratch, &s.target, s.slots) {
 		c := bounded{s.slots[i], s.x.lowerBound(&s.target, &s.x.nodes[s.slots[i]].code, dot)}
@@ -206,8 +218,9 @@ func (s *search) flush() {
 	s.work = 0
 }
 
-// rankPostponed splits the postponed candidates into about 2k groups, and re-ranks the most promising
-// one of each group first. That gives a tight limit, so few of the others have to be loaded.
+// rankPostponed re-ranks the postponed candidates while loading as few full vectors as possible. It
+// splits them into about 2k groups and re-ranks the most promising candidate from each group first.
+// This establishes a tight limit, which rules out most of the other candidates.
 func (s *search) rankPostponed() {
 	size := len(s.postponed)/2/s.k + 1
 	for group := range slices.Chunk(s.postponed, size) {
@@ -230,7 +243,8 @@ func (s *search) rankPostponed() {
 	s.postpones = false
 }
 
-// rank adds a slot's document to the hits, if its exact distance is within the limit.
+// rank computes the exact distance for the document in slot, and adds the document to the hits if
+// it is within the limit.
 func (s *search) rank(slot uint32) {
 	n := &s.x.nodes[slot]
 	if distance := s.distance(n); distance <= s.limit {
@@ -241,7 +255,7 @@ func (s *search) rank(slot uint32) {
 	}
 }
 
-// distance returns the exact distance of a node's document from the query.
+// distance returns the exact distance between the query and the document that n belongs to.
 func (s *search) distance(n *node) float64 {
 	o := &s.x.Options
 	nearest := math.Inf(1)
@@ -263,7 +277,8 @@ func (s *search) distance(n *node) float64 {
 	return nearest
 }
 
-// trim sorts the hits, drops those that were found twice, and keeps the nearest k.
+// trim sorts the hits, removes duplicates and keeps the nearest k. Once there are k hits, it lowers
+// the limit to the distance of the last one.
 func (s *search) trim() {
 	slices.SortFunc(s.hits, func(a, b Hit) int {
 		if a.Distance != b.Distance {

@@ -13,7 +13,8 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// model is an index together with its vectors, which it can search by brute force.
+// model wraps an Index and keeps a copy of its vectors, so that results can be checked against a
+// brute-force search.
 type model struct {
 	*Index
 	docs map[uint32][][]float64
@@ -66,7 +67,8 @@ func (m *model) all(q Query) (hits []Hit) {
 	return hits
 }
 
-// recall returns the share of the 10 nearest documents that Nearest finds, and its mean work.
+// recall runs the queries and returns the fraction of the 10 nearest documents that Nearest found,
+// along with the mean work per query.
 func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitmap) (share float64, work int) {
 	t.Helper()
 	found := 0
@@ -94,7 +96,7 @@ func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitma
 	return float64(found) / float64(wanted), work / len(queries)
 }
 
-// around returns a random vector near a centre. Its components are float32 numbers.
+// around returns a random vector near center. Its components are exactly representable as float32.
 func around(r *rand.Rand, centre []float64, spread float64) []float64 {
 	v := make([]float64, len(centre))
 	for i, c := range centre {
@@ -159,6 +161,9 @@ func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
 	}
 }
 
+// This test checks recall and the number of comparisons at each stage of a graph's life: before and
+// after linking, with increasingly selective filters, and after half of the vectors have been
+// replaced.
 func TestGraph_KeepsItsRecallWithFiltersAndChurn(t *testing.T) {
 	const size, dimension = 6000, 16
 	r := rand.New(rand.NewPCG(1, 1))
@@ -211,7 +216,8 @@ func TestGraph_KeepsItsRecallWithFiltersAndChurn(t *testing.T) {
 	check("after 50 % churn", nil, before-0.01, size/5)
 }
 
-// Clusters arrive one after the other, as tenants do, and the oldest leave. Link lags behind.
+// Clusters of vectors are added one after another and the oldest are deleted, as happens when
+// tenants come and go. Link always lags behind the writes.
 func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 	const live = 2000
 	for _, c := range []struct {
@@ -254,8 +260,9 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 	}
 }
 
-// Applications store a placeholder for a missing embedding. Near the origin, it is closer to each
-// vector than all other clusters are.
+// Applications store a placeholder vector when an embedding is missing. A placeholder near the
+// origin is closer to each vector than any other cluster is, so it could displace the links between
+// clusters.
 func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
 	const size, dimension = 3000, 64
 	for _, c := range []struct {
@@ -363,7 +370,7 @@ func TestDecode_ReadsEachTypeAndRejectsUnfitVectors(t *testing.T) {
 	for _, c := range []struct {
 		t    Type
 		blob string
-		want []float64 // nil: unfit
+		want []float64 // nil if the vector is invalid
 	}{
 		{Float32, "0000404000008040", []float64{3, 4}},
 		{Float64, "9a9999999999b93f00000000000000c0", []float64{0.1, -2}},

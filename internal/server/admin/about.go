@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// About describes a node in rows of a name and a text, for people.
+// About returns a human-readable summary of a node, as rows that each consist of a label and a
+// value.
 func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row := func(name, text string) { rows = append(rows, [2]string{name, text}) }
 	row("version", f.Node.Version)
@@ -40,8 +41,8 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	return rows
 }
 
-// promiseOf says when a write is acknowledged. In a cluster, a majority of replicas must fulfil the same
-// condition as a single node.
+// durabilityText describes when a write is acknowledged. In a cluster, a majority of the replicas
+// must meet the condition that applies to a single node.
 func promiseOf(f *stats.Facts) string {
 	if f.Cluster == nil || len(f.Cluster.Members) < 2 {
 		return promise(f.Node.Durability)
@@ -72,7 +73,7 @@ func groupsText(r *stats.Raft) string {
 	return text
 }
 
-// countOf returns a number with its noun.
+// countOf formats n followed by noun in the singular or plural, such as "3 files".
 func countOf[N status.Integer](n N, noun string) string {
 	return thousands(n) + " " + status.NounOf(int(n), noun)
 }
@@ -125,7 +126,7 @@ func humanSeconds(s float64) string {
 	return time.Duration(s * float64(time.Second)).String()
 }
 
-// thousands groups digits with no-break spaces: 1 234 567.
+// thousands formats n with its digits grouped by no-break spaces, as in 1 234 567.
 func thousands[N status.Integer](n N) string {
 	return strings.ReplaceAll(status.Thousands(n), ",", "\u00a0")
 }

@@ -14,16 +14,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Collector converts statistics to Prometheus metrics on request. So the data path keeps its own cheap
-// counters and does not depend on Prometheus.
+// A Collector converts statistics to Prometheus metrics at scrape time. This lets the data path use
+// its own cheap counters without depending on the Prometheus library.
 type Collector struct {
-	Prefix string // of all names, such as "vegadb_"
-	// Report is called once for each scrape, so that all values are from the same moment.
+	Prefix string // prefix for all metric names, such as "vegadb_"
+	// Report is called once per scrape to report every metric, so that all values describe the same
+	// moment.
 	Report func(s Scrape)
 }
 
-// Describe implements prometheus.Collector. It announces nothing: each metric is described where its
-// value is reported, and the registry checks the result of each scrape.
+// Describe implements prometheus.Collector. It does not send any descriptors, because each metric
+// is described at the point where its value is reported. The registry validates the result of every
+// scrape instead.
 func (c Collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -31,25 +33,26 @@ func (c Collector) Collect(ch chan<- prometheus.Metric) {
 	c.Report(Scrape{c.Prefix, ch, map[string]string{}})
 }
 
-// Scrape takes the metrics for one request. The labels of its methods are alternating names and values.
-// Only the first value of a metric needs a help text.
+// A Scrape collects the metrics for one request. The labels passed to its methods are alternating
+// names and values. If a metric has several values, only the first call needs to supply the help
+// text.
 type Scrape struct {
 	prefix string
 	ch     chan<- prometheus.Metric
-	help   map[string]string // by name
+	help   map[string]string // keyed by metric name
 }
 
-// Gauge reports a value that can rise and fall.
+// Gauge reports a value that can go up and down.
 func (s Scrape) Gauge(name, help string, value float64, labels ...string) {
 	s.ch <- prometheus.MustNewConstMetric(s.describe(name, help, labels), prometheus.GaugeValue, value)
 }
 
-// Counter reports a value that only rises.
+// Counter reports a value that only increases.
 func (s Scrape) Counter(name, help string, value float64, labels ...string) {
 	s.ch <- prometheus.MustNewConstMetric(s.describe(name, help, labels), prometheus.CounterValue, value)
 }
 
-// Histogram reports h with cumulative counts, as Prometheus requires.
+// Histogram reports h, converting its counts to the cumulative form that Prometheus requires.
 func (s Scrape) Histogram(name, help string, h stats.Histogram, labels ...string) {
 	buckets := make(map[float64]uint64, len(h.BoundsSeconds))
 	var sum uint64
@@ -71,9 +74,12 @@ func (s Scrape) describe(name, help string, labels []string) *prometheus.Desc {
 	return prometheus.NewDesc(s.prefix+name, s.help[name], nil, values)
 }
 
-// Fields reports all metrics that the tags in a struct define: see package stats.
+// Fields reports every metric that is defined by the struct tags in v. Package stats describes the
+// tag format.
 func (s Scrape) Fields(v any) { s.walk(reflect.ValueOf(v), "", "", nil) }
 
+// walk recursively reports the metrics in v. name and help come from the tags of the field that
+// contains v, and name is empty if that field is not a metric itself.
 func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 	switch kind := v.Kind(); {
 	case kind == reflect.Pointer:
@@ -119,7 +125,7 @@ func (s Scrape) value(v reflect.Value, name, help string, labels []string) {
 	}
 }
 
-// Truth returns the value of a gauge for a truth value: 1 or 0.
+// Truth converts b to a gauge value, 1 for true and 0 for false.
 func Truth(b bool) float64 {
 	if b {
 		return 1
@@ -127,7 +133,8 @@ func Truth(b bool) float64 {
 	return 0
 }
 
-// timestamp converts a time to Prometheus' format; 0: none.
+// timestamp converts t to seconds since the Unix epoch, as Prometheus expects. The zero time
+// becomes 0.
 func timestamp(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
@@ -135,7 +142,7 @@ func timestamp(t time.Time) float64 {
 	return float64(t.UnixMilli()) / 1000
 }
 
-// NodeMetrics returns the metrics of a node.
+// NodeMetrics returns a Collector for a node's metrics.
 func NodeMetrics(source Source) Collector {
 	return Collector{Prefix: "vegadb_", Report: func(s Scrape) {
 		f := source.Facts()
@@ -152,7 +159,8 @@ func NodeMetrics(source Source) Collector {
 	}}
 }
 
-// reportCluster reports the metrics of a cluster that are computed from other statistics.
+// reportCluster reports the cluster metrics that are derived from other statistics rather than
+// defined by struct tags.
 func reportCluster(s Scrape, c *stats.Cluster) {
 	for _, state := range stats.MemberStates() {
 		s.Gauge("cluster_members", "Members by state, as this node knows them.",

@@ -72,7 +72,7 @@ func TestMetrics_OfANodeWithoutPeersSayNothingOfACluster(t *testing.T) {
 	}
 }
 
-// A node that loads has none of its figures yet; a scrape must work all the same.
+// A node that is still loading does not have any statistics yet, but a scrape must succeed anyway.
 func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
 	w := get(t, newHandler(options(&fake{})), "/metrics", "", "")
 	if w.Code != 200 {

@@ -1,27 +1,28 @@
-// Package admin serves HTTP or HTTPS for operators and monitoring.
+// Package admin implements the admin port, which serves these paths over HTTP or HTTPS to operators
+// and monitoring systems:
 //
-//	/, /console/      a page for people: the console of a node (package console), the statistics of a router
-//	/healthz          200 while the process runs
-//	/readyz           200 when the node serves data; 503 with the progress while it loads
-//	/metrics          metrics for Prometheus
-//	/api/v1/stats     Facts as JSON
-//	/debug/pprof/     profiles, if a setting enables them
+//	/, /console/      the web console on a node (see package console), or the statistics on a router
+//	/healthz          200 as long as the process is running
+//	/readyz           200 once the node is serving data, or 503 with its progress while it loads
+//	/metrics          Prometheus metrics
+//	/api/v1/stats     statistics as JSON
+//	/debug/pprof/     profiles, if enabled in the settings
 //
-// The package gets all its data through Options. Stats is the JSON of /api/v1/stats, so fields
-// may be added, but never renamed.
+// The package receives all of its data through Options. The value returned by Options.Stats is the
+// public JSON format of /api/v1/stats, so its fields may be added to but never renamed.
 //
-// Invariants:
+// The server maintains the following invariants:
 //
-//   - All requests are GET or HEAD and change nothing. Only the console can change the cluster; see its package
-//     comment.
-//   - If there are users, all paths except /healthz and /readyz require one (HTTP basic
-//     authentication, right to INFO). Profiles require an administrator, because they show memory. Failed
-//     logins count towards the same limit as on the client port.
-//   - All paths except /healthz and /readyz refuse host names that are not configured. Otherwise a
-//     web page could read them by DNS rebinding.
-//   - No response contains a key, a value or a password, except for the console and profiles.
-//   - Slow and idle connections are closed. There are at most maxConnections.
+//   - Apart from the console, it accepts only GET and HEAD requests, which do not change anything.
+//     See package console for how the console changes the cluster.
+//   - If users are configured, every path except /healthz and /readyz requires HTTP basic
+//     authentication as a user who may run INFO. Profiles require an administrator, because they
+//     expose memory contents. Failed logins count toward the same limit as on the client port.
+//   - Every path except /healthz and /readyz rejects host names that have not been configured.
+//     Otherwise a web page could read the responses through DNS rebinding.
+//   - Apart from the console and profiles, no response contains a key, a value or a password.
+//   - Slow and idle connections are closed, and at most maxConnections are open at a time.
 //
-// /healthz does not depend on the disk or the memory limit. Otherwise a supervisor would restart a
-// node with a full disk again and again.
+// /healthz deliberately ignores the state of the disk and the memory limit. Otherwise a supervisor
+// would keep restarting a node whose disk is full.
 package admin

@@ -13,10 +13,11 @@ import (
 
 var update = flag.Bool("update", false, "regenerate docs/metrics.md")
 
-// Pages, alerts and dashboards may only name metrics that exist.
+// The documentation, alert rules and dashboards must refer only to metrics that exist.
 func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {
 	metrics := get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String()
-	backup, err := os.ReadFile(filepath.Join("..", "..", "..", "test", "tools", "testdata", "metrics.prom")) // node_exporter has these
+	// The backup metrics are not served by the node. They are exported through node_exporter.
+	backup, err := os.ReadFile(filepath.Join("..", "..", "..", "test", "tools", "testdata", "metrics.prom"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,8 +61,8 @@ Names that end in ` + "`_total` are counters, histograms are marked, and all oth
 | --- | --- |
 `
 
-// metricsTable is the documentation of every metric of the node's in text, which is
-// what Prometheus reads.
+// metricsTable converts text, a scrape in the Prometheus exposition format, to the Markdown table
+// that documents the node's metrics.
 func metricsTable(t *testing.T, text string) string {
 	type metric struct {
 		kind, help string
@@ -83,7 +84,7 @@ func metricsTable(t *testing.T, text string) string {
 		} else if m := sample.FindStringSubmatch(line); m != nil {
 			of := metrics[strings.TrimRight(line[:strings.IndexAny(line, "{ ")], " ")]
 			if of == nil {
-				of = metrics[m[1]] // a histogram's
+				of = metrics[m[1]] // a histogram series
 			}
 			for _, l := range label.FindAllStringSubmatch(m[2], -1) {
 				if l[1] != "le" && !slices.Contains(of.labels, l[1]) {

@@ -15,12 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// fake is a Source whose facts the test writes.
+// fake is a Source that returns statistics set by the test.
 type fake struct{ facts stats.Facts }
 
 func (f *fake) Facts() stats.Facts { return f.facts }
 func (f *fake) State() stats.State { return f.facts.State }
 
+// busyNode returns a Source with realistic statistics for a cluster node under load.
 func busyNode() *fake {
 	latency := stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: []uint64{900_000, 330_000, 4_560, 7}, SumSeconds: 2.5}
 	return &fake{stats.Facts{
@@ -41,7 +42,8 @@ func busyNode() *fake {
 	}}
 }
 
-// busyCluster is a cluster of three nodes, one of them down, with a move under way.
+// busyCluster returns the statistics of a three-node cluster in which one node is down and
+// partitions are being moved.
 func busyCluster() *stats.Cluster {
 	a := strings.Repeat("a1", 16)
 	b := strings.Repeat("b2", 16)
@@ -65,7 +67,8 @@ func busyCluster() *stats.Cluster {
 	}
 }
 
-// get asks the handler for path, with a name and password unless name is empty.
+// get sends a GET request for path to the handler. It uses basic authentication unless name is
+// empty.
 func get(t *testing.T, h http.Handler, path, name, password string, header ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	r := httptest.NewRequest(http.MethodGet, path, nil)
@@ -85,8 +88,8 @@ func options(s Source) Options {
 	return Options{State: s.State, Stats: func() any { return s.Facts() }, Metrics: NodeMetrics(s), Logger: slog.New(slog.DiscardHandler)}
 }
 
-// threeUsers are ann (admin), wes (write) and rea (read), each with its own
-// name as password.
+// threeUsers returns the users ann (admin), wes (read-write) and rea (read-only). Each user's
+// password is its name.
 func threeUsers(t *testing.T) *auth.Users {
 	t.Helper()
 	users := auth.NewUsers(types.Table(), false)

@@ -23,7 +23,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// handler routes requests. The package comment lists the paths and the necessary rights.
+// handler routes and authorizes requests to the admin port. The package documentation lists the
+// paths and the permissions they require.
 type handler struct {
 	opts Options
 	mux  http.ServeMux
@@ -69,12 +70,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.mux.ServeHTTP(w, r)
 }
 
-// guarded accepts the request of a user with the right to an action.
+// guarded wraps next so that it serves only requests that use an allowed host name and come from a
+// user who may perform action.
 func (h *handler) guarded(action auth.Action, next http.HandlerFunc) http.Handler {
 	return h.guardedFor(action, func(w http.ResponseWriter, r *http.Request, _ *auth.User) { next(w, r) })
 }
 
-// guardedFor is like guarded, for a handler that needs to know the user.
+// guardedFor is like guarded, but also passes the authenticated user to next.
 func (h *handler) guardedFor(
 	action auth.Action, next func(http.ResponseWriter, *http.Request, *auth.User),
 ) http.Handler {
@@ -108,7 +110,8 @@ func (h *handler) guardedFor(
 	})
 }
 
-// serveAs calls next, and cancels a request that outlasts its user's rights, such as a backup.
+// serveAs calls next on behalf of user. If the user's permissions change while a long request such
+// as a backup is running, the request is canceled.
 func (h *handler) serveAs(
 	user *auth.User, w http.ResponseWriter, r *http.Request, next func(http.ResponseWriter, *http.Request, *auth.User),
 ) {
@@ -121,29 +124,32 @@ func (h *handler) serveAs(
 	next(w, r, user)
 }
 
-// knows reports whether a request may use this Host header. A web page can point a name of its own to this
-// address and then read the responses (DNS rebinding). Its requests carry that name.
+// allowsHost reports whether a request may use the given Host header. The check defends against DNS
+// rebinding, in which a web page points its own domain name at this address in order to read the
+// responses. Such requests carry the attacker's domain name.
 func (h *handler) knows(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
 	host = strings.TrimSuffix(strings.Trim(host, "[]"), ".")
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
-		// only HTTP/1.0 clients, which are no browsers, send none
+		// An IP address cannot be rebound. Only HTTP/1.0 clients omit the header, and they are not
+		// browsers.
 		return true
 	}
 	return strings.EqualFold(host, "localhost") ||
 		slices.ContainsFunc(h.opts.Hosts, func(name string) bool { return strings.EqualFold(name, host) })
 }
 
-// login returns the user of a request. Without a name, that is default if it needs no password and has the
-// right to the action. Otherwise the browser has to ask for a login.
+// login authenticates a request and returns its user. A request without credentials runs as the
+// default user, provided that this user has no password and may perform action. Otherwise login
+// returns an error, which makes the browser prompt for credentials.
 func (h *handler) login(r *http.Request, action auth.Action) (*auth.User, error) {
 	users := h.opts.Users
 	if users == nil {
 		return auth.Everybody(), nil
 	}
-	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is unknown
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if the address is unknown
 	addr := remote.Addr()
 	if name, password, ok := r.BasicAuth(); ok && !users.Open() {
 		return users.Login(h.opts.Limiter, addr, name, password)
@@ -154,7 +160,7 @@ func (h *handler) login(r *http.Request, action auth.Action) (*auth.User, error)
 	if !users.Known() {
 		return nil, auth.ErrLoading
 	}
-	return nil, auth.ErrWrong // there was no attempt to log in, so this is not a failure
+	return nil, auth.ErrWrong // no credentials were checked, so this is not a failed login
 }
 
 func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
@@ -162,7 +168,7 @@ func (h *handler) health(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ok")
 }
 
-// ready answers with text, or with JSON if the client accepts it.
+// ready serves /readyz. It responds with plain text, or with JSON if the client asks for it.
 func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
 	state := h.opts.State()
 	code := http.StatusServiceUnavailable
@@ -183,7 +189,7 @@ func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, Describe(state))
 }
 
-// Describe says in a few words whether the program can serve clients.
+// Describe returns a short description of whether the process is ready to serve clients.
 func Describe(s stats.State) string {
 	switch {
 	case s.Stopping:

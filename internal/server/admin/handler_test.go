@@ -81,7 +81,7 @@ func TestAbout_DescribesANode(t *testing.T) {
 	wantContains(t, text(stats.Facts{}), "none since the start")
 }
 
-// greeter is a Console that names its user.
+// greeter is a Console that echoes the request's method, path and user name.
 type greeter struct{}
 
 func (greeter) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
@@ -159,7 +159,7 @@ func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	o.Users = threeUsers(t)
 	o.Limiter = auth.NewLimiter(2, func() time.Time { return time.Unix(0, 0) }, nil)
 	h := newHandler(o)
-	for range 10 { // one token in all
+	for range 10 { // repeating the same password counts as one failure
 		get(t, h, "/metrics", "rea", "stale")
 	}
 	for i, want := range []int{401, 429} {

@@ -20,38 +20,40 @@ const (
 
 	headerTimeout = 5 * time.Second
 	readTimeout   = 10 * time.Second
-	writeTimeout  = 90 * time.Second // a CPU profile takes 30 s by default
+	writeTimeout  = 90 * time.Second // long enough for a CPU profile, which takes 30s by default
 	idleTimeout   = 30 * time.Second
 )
 
 // Options configure the admin server.
 type Options struct {
 	State          func() stats.State
-	Stats          func() any    // the body of /api/v1/stats
-	Metrics        Collector     // in addition to those of Go and the process
-	Console        Console       // the page for people; nil: they get Stats
-	Hosts          []string      // names that requests may use besides localhost and IP addresses
-	Users          *auth.Users   // nil: everybody may look
-	Limiter        *auth.Limiter // nil: failed logins are not limited
-	DebugEndpoints bool          // serve /debug/pprof
-	TLS            *tls.Config   // nil: plain HTTP
+	Stats          func() any    // returns the body of /api/v1/stats
+	Metrics        Collector     // exported along with the Go and process metrics
+	Console        Console       // the web console; if nil, / serves Stats instead
+	Hosts          []string      // allowed host names, besides localhost and IP addresses
+	Users          *auth.Users   // nil disables authentication
+	Limiter        *auth.Limiter // nil disables the limit on failed logins
+	DebugEndpoints bool          // whether to serve /debug/pprof
+	TLS            *tls.Config   // nil for plain HTTP
 	Logger         *slog.Logger
 }
 
-// Console serves the page for people at / and everything below /console/.
+// Console serves the web console, which consists of / and all paths under /console/.
 type Console interface {
-	// ServeUser answers a request of a user that has logged in, or of default if that needs no password.
+	// ServeUser handles a request from an authenticated user, or from the default user if that user
+	// has no password.
 	ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User)
 }
 
 // HTTP is a running admin server.
 type HTTP struct {
 	server *http.Server
-	done   chan struct{} // closed when Serve has returned
+	done   chan struct{} // closed when server.Serve has returned
 	err    error         // set before done is closed
 }
 
-// Serve starts to serve on ln and returns immediately. Close stops it and closes ln.
+// Serve starts serving on ln in the background and returns immediately. Call Close to stop the
+// server and close ln.
 func Serve(ln net.Listener, o Options) *HTTP {
 	h := &HTTP{
 		server: &http.Server{
@@ -81,19 +83,19 @@ func Serve(ln net.Listener, o Options) *HTTP {
 	return h
 }
 
-// Close stops accepting connections and waits for requests until ctx ends. Then it closes the remaining
-// ones.
+// Close stops accepting connections and waits for active requests to finish. When ctx is done, it
+// closes any connections that remain.
 func (h *HTTP) Close(ctx context.Context) error {
 	err := h.server.Shutdown(ctx)
 	if err != nil {
-		err = h.server.Close() // only long requests such as profiles are left
+		err = h.server.Close() // only long requests such as profiles remain
 	}
 	<-h.done
 	return errors.Join(err, h.err)
 }
 
-// limitConnections returns a hook for http.Server that closes each new connection above maxConnections, so that the
-// open ones continue to work.
+// limitConnections returns an http.Server ConnState hook that enforces maxConnections. It closes
+// new connections over the limit, so that existing connections keep working.
 func limitConnections() func(net.Conn, http.ConnState) {
 	var open atomic.Int64
 	return func(conn net.Conn, state http.ConnState) {
@@ -108,8 +110,8 @@ func limitConnections() func(net.Conn, http.ConnState) {
 	}
 }
 
-// Source provides the information: the running node. Its methods are called from many goroutines, also
-// while the node is loading.
+// Source provides the statistics of a running node. Its methods must be safe for concurrent use,
+// and must work while the node is still loading.
 type Source interface {
 	Facts() stats.Facts
 	State() stats.State

@@ -12,68 +12,80 @@ import (
 )
 
 const (
-	// tickInterval is the longest time between two steps of an active bus.
+	// tickInterval is the maximum time between two steps while the bus is active.
 	tickInterval = 50 * time.Millisecond
-	// maxTick is the most that a pause adds to the running time.
+	// maxTick is the maximum amount by which a process pause advances the running time.
 	maxTick = 250 * time.Millisecond
-	// maxPause is the longest pause after which the other servers still list the streams that were active during it.
+	// maxPause is the longest process pause that a server can recover from. After a longer pause,
+	// the other servers may no longer report the streams that were active during it.
 	maxPause = 20 * time.Second
-	// activeTime is how long a server stays in contact with the nodes after it has last needed them.
+	// activeTime is how long a server keeps contacting the nodes after it last needed them.
 	activeTime = 10 * time.Second
-	// lossTimeout is how long a server keeps its subscribers without being in sync.
+	// lossTimeout is how long a server may be out of sync before it disconnects its subscribers.
 	lossTimeout = 4 * time.Second
-	// doubtTimeout is the time without being in sync after which all other nodes could have restarted.
+	// staleTimeout is how long a server may be out of sync before it must assume that all other
+	// nodes could have restarted in the meantime. See Bus.mayHaveGap.
 	doubtTimeout = time.Second
-	// requestTimeout limits a request to a node, and the wait for a majority.
+	// requestTimeout limits both a single request to a node and the wait for a majority.
 	requestTimeout = 3 * time.Second
-	// maxQueueBytes limits both the outbox and the queued messages of log entries.
+	// maxQueueBytes is the size limit for the outbox, and separately for the queued messages from
+	// log entries.
 	maxQueueBytes = 32 << 20
 )
 
-// Errors of a Bus. They are shared, so never change them.
+// Errors returned by a Bus. They are shared and must not be modified.
 var (
-	// ErrIsolated means that nothing was sent.
+	// ErrIsolated means that the server cannot reach a majority and did not send the message.
 	ErrIsolated = wire.NewError(wire.Unavailable, "pub/sub is unavailable: a majority of the nodes cannot be reached")
-	// ErrUnconfirmed means that a message may or may not be delivered.
+	// ErrUnconfirmed means that the outcome is unknown. The message may or may not be delivered.
 	ErrUnconfirmed = wire.NewError(wire.UnknownOutcome,
 		"a majority of the nodes did not confirm the request, which may or may not take effect")
 )
 
 // Options configure a Bus. All functions must be safe for concurrent use.
 type Options struct {
-	// Router is set for a server that is not a node, and Standalone for a node that is not part of a cluster.
+	// Router is set if the server is a router rather than a node. Standalone is set for a node that
+	// is not part of a cluster.
 	Router, Standalone bool
-	// Buffers is charged with the memory of queues and tables.
+	// Buffers is the budget that the memory of queues and tables is charged to.
 	Buffers *budget.Budget
-	// Starting reports whether a node does not know its cluster yet, and Enabled whether it knows that all nodes
-	// support the bus. Until then, the bus sends nothing.
+	// Starting reports whether the node is still waiting to learn about its cluster. Enabled
+	// reports whether all nodes are known to support the bus. The bus does not send anything until
+	// Enabled returns true.
 	Starting, Enabled func() bool
-	// Epoch returns a context that ends when the server finds that it has checked permissions by outdated users.
-	// The messages that it has accepted until then are not sent any more.
+	// Epoch returns a context that is canceled when the server discovers that it has been checking
+	// permissions against outdated user definitions. Messages that were accepted before then and
+	// are still in the outbox are abandoned.
 	Epoch func() context.Context
-	// Peers returns the IDs of all nodes other than this server. It may block.
+	// Peers returns the IDs of all nodes except this server. It may block.
 	Peers func(ctx context.Context) ([]string, error)
-	// Send sends an encoded wire.Exchange to a node, and returns the result of its Bus.Serve.
+	// Send sends an encoded wire.Exchange to a node and returns the reply from that node's
+	// Bus.Serve.
 	Send func(ctx context.Context, node string, body []byte) ([]byte, error)
-	// AppliedIndexes returns the index of the last applied log entry of each partition. A router has none.
+	// AppliedIndexes returns the index of the last applied log entry for each partition. The result
+	// is empty on a router.
 	AppliedIndexes func() []uint64
-	// Leads reports whether this node leads a partition.
+	// Leads reports whether this node is the leader of a partition.
 	Leads func(partition int) bool
-	// Deliver passes a message to the subscribers of this server, and Receivers counts them.
+	// Deliver passes a message to this server's subscribers. Receivers returns the number of those
+	// subscribers.
 	Deliver   func(*wire.Message)
 	Receivers func(*wire.Message) int
-	// Disconnect closes the connections of all subscribers. They must receive nothing after the call.
+	// Disconnect closes the connections of all subscribers. They must not receive any further
+	// messages after the call.
 	Disconnect func()
 }
 
-// Done receives the result of a request to the bus. receivers is only set for a message. Done is called once, on
-// any goroutine. It must neither block nor call the bus.
+// Done is a callback that receives the result of a request to the bus. receivers is the number of
+// subscribers, and is set only if the request published a message. Done is called exactly once, on
+// an arbitrary goroutine, and must not block or call back into the bus.
 type Done func(receivers int64, err error)
 
-// Bus is one server's end of the bus. It is safe for concurrent use.
+// A Bus is one server's endpoint of the cluster-wide message bus. It is safe for concurrent use.
+// The package documentation describes the protocol and defines its terms.
 type Bus struct {
 	o      Options
-	server uint64 // identifies this run of the process
+	server uint64 // random ID for this run of the process
 	ctx    context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup
@@ -82,24 +94,33 @@ type Bus struct {
 
 	inbox  inbox
 	tables tables
-	// followed is set while a router has subscriptions, and for a while afterwards.
+	// followed is set while some router has subscriptions, and for a while afterward. A standalone
+	// node records its messages only during that time.
 	followed atomic.Bool
 
 	mu       sync.Mutex
-	epoch    context.Context // in which the records of the outbox were accepted
+	epoch    context.Context // the epoch in which the outbox's records were accepted
 	lastTick time.Time
-	now      time.Duration // the running time; zero stands for "never" in all fields
-	// The server sends heartbeats until activeUntil. It needs all messages from listenSince to listenUntil.
+	// now is the current running time. It starts above zero, so that zero can mean "never" in all
+	// other running time fields.
+	now time.Duration
+	// The server sends heartbeats until activeUntil. It needs to receive every message from
+	// listenSince until listenUntil.
 	activeUntil, listenSince, listenUntil time.Duration
 	followedAt                            time.Time
-	// open is set while the server has missed no message since it was first in sync.
+	// open is set once a listening server is in sync for the first time, and is cleared if it may
+	// have missed a message or stops listening. Subscriptions are confirmed only while the server
+	// is open.
 	open bool
-	// firstEntries has, for each partition, the first Record.Entry that was not applied before the server opened.
-	// Its subscribers need no earlier messages, which nodes can send again if all of them have restarted.
+	// firstEntries holds, for each partition, the first Record.Entry that had not been applied when
+	// the server became open. Earlier messages predate its subscribers and are discarded. The nodes
+	// may send such messages again if all of them have restarted.
 	firstEntries vector
-	// syncedAt is the latest time before which every complete record has been delivered here.
+	// syncedAt is the last time at which the server is known to have been in sync. Every record
+	// that was complete before then has been delivered here.
 	syncedAt time.Duration
-	// syncWantedAt is the time of the last call of CatchUp, and resumedAt the end of the last pause.
+	// syncWantedAt is the time of the last call to CatchUp. resumedAt is the time at which the last
+	// process pause ended.
 	syncWantedAt, resumedAt time.Duration
 
 	history history
@@ -110,15 +131,18 @@ type Bus struct {
 	waiters []waiter
 }
 
-// waiter is a request that sends a fence as soon as ready returns true, and ends with that fence.
+// A waiter is a pending request to the bus. As soon as ready returns true, the bus sends a fence,
+// and the request finishes when that fence is complete.
 type waiter struct {
-	ready    func() bool
-	mark     uint64 // if a record in the outbox has this mark, it replaces the fence
+	ready func() bool
+	// If a record in the outbox carries this mark, the request finishes with that record and does
+	// not need a fence.
+	mark     uint64
 	deadline time.Duration
 	done     Done
 }
 
-// New returns an idle bus. Close ends its goroutines.
+// New returns an idle bus. The caller must call Close to stop its goroutines.
 func New(o Options) *Bus {
 	b := &Bus{o: o, server: newID(), wakeup: make(chan struct{}, 1), lastTick: time.Now(), now: time.Minute}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
@@ -137,7 +161,8 @@ func New(o Options) *Bus {
 
 func newID() uint64 { return rand.Uint64() | 1 }
 
-// Leave gives the nodes a moment to learn that the subscribers of a stopping server are gone.
+// Leave is called during shutdown. It waits briefly for the nodes to learn that this server's
+// subscribers are gone.
 func (b *Bus) Leave(ctx context.Context) {
 	b.mu.Lock()
 	open := b.open
@@ -145,11 +170,11 @@ func (b *Bus) Leave(ctx context.Context) {
 	if open && b.Enabled() {
 		ctx, cancel := context.WithTimeout(ctx, heartbeatInterval)
 		defer cancel()
-		_ = b.Fence(ctx) // otherwise its table expires
+		_ = b.Fence(ctx) // on failure, the server's table simply expires
 	}
 }
 
-// Close fails all pending requests, and waits for the goroutines of the bus.
+// Close fails all pending requests and waits for the bus's goroutines to exit.
 func (b *Bus) Close() {
 	b.start.Do(func() {})
 	b.cancel()
@@ -166,13 +191,14 @@ func (b *Bus) Close() {
 // Enabled reports whether all nodes support the bus.
 func (b *Bus) Enabled() bool { return b.o.Enabled() }
 
-// lock locks the bus for a caller that may give it work, and brings its time up to date.
+// lock acquires b.mu and updates the running time. It is used by callers that may give the bus new
+// work.
 func (b *Bus) lock() {
 	b.mu.Lock()
 	b.tick()
 }
 
-// unlock ends lock, and schedules a step.
+// unlock releases b.mu and schedules a step.
 func (b *Bus) unlock() {
 	b.mu.Unlock()
 	b.wake()
@@ -182,15 +208,17 @@ func (b *Bus) wake() {
 	b.start.Do(func() { b.work.Go(b.run) })
 	select {
 	case b.wakeup <- struct{}{}:
-	default: // a step is scheduled already
+	default: // a step is already scheduled
 	}
 }
 
-// tick advances the running time, and notices a long pause or a new epoch.
+// tick advances the running time. It also detects and handles a long process pause or the start of
+// a new epoch.
 func (b *Bus) tick() {
 	now := time.Now()
 	elapsed := now.Sub(b.lastTick)
-	wallElapsed := now.Round(0).Sub(b.lastTick.Round(0)) // the monotonic clock stops while the machine is suspended
+	// Check the wall clock too, because the monotonic clock stops while the machine is suspended.
+	wallElapsed := now.Round(0).Sub(b.lastTick.Round(0))
 	b.lastTick = now
 	b.now += min(elapsed, maxTick)
 	if max(elapsed, wallElapsed) > doubtTimeout {
@@ -226,7 +254,8 @@ func (b *Bus) run() {
 	}
 }
 
-// step does everything that is due, and reports whether anything can become due by the passing of time.
+// step performs all work that is currently due. It reports whether more work can become due merely
+// because time passes, in which case the caller must keep ticking.
 func (b *Bus) step() (busy bool) {
 	b.takeInbox()
 	b.expire()
@@ -241,7 +270,9 @@ func (b *Bus) step() (busy bool) {
 		b.checkSync()
 		b.sendTable()
 		b.sendLogged()
-	} else if !b.o.Starting() { // subscribers get their messages as in release 0.3.0, and stay when the upgrade ends
+	} else if !b.o.Starting() {
+		// During a rolling upgrade, subscribers receive messages as they did in release 0.3.0.
+		// Treat the server as in sync, so that they stay connected when the upgrade finishes.
 		b.open = len(b.own.counts) > 0
 		b.syncedAt = b.now
 	}
@@ -259,7 +290,7 @@ func (b *Bus) activate()       { b.activeUntil = b.now + activeTime }
 func (b *Bus) active() bool    { return b.now < b.activeUntil }
 func (b *Bus) listening() bool { return b.now < b.listenUntil }
 
-// listen makes the server receive all messages for a while.
+// listen makes the server receive all messages for at least the next activeTime.
 func (b *Bus) listen() {
 	if !b.listening() {
 		b.reopen()
@@ -271,12 +302,16 @@ func (b *Bus) listen() {
 // needsAll reports whether the server has subscribers that must not miss a message.
 func (b *Bus) needsAll() bool { return b.open && len(b.own.counts) > 0 }
 
-// inDoubt reports whether a message could be past a gap that its sender cannot know of, because it has restarted.
+// mayHaveGap reports whether it is unsafe to deliver new records because this server has not been
+// in sync recently. A sender that has restarted no longer knows the earlier records, so its new
+// records cannot name them as dependencies, and delivering one could skip a message that this
+// server missed.
 func (b *Bus) inDoubt() bool {
 	return b.needsAll() && (b.syncedAt < b.resumedAt || b.now-b.syncedAt > doubtTimeout)
 }
 
-// lose is called when the server may have missed a message. It starts again without subscribers.
+// lose is called when the server may have missed a message. It disconnects the subscribers and
+// starts over.
 func (b *Bus) lose() {
 	if len(b.own.counts) > 0 {
 		b.o.Disconnect()
@@ -284,14 +319,15 @@ func (b *Bus) lose() {
 	b.reopen()
 }
 
-// reopen makes the server get in sync again before it confirms a subscription.
+// reopen marks the server as not open, so that it must get back in sync before it confirms another
+// subscription.
 func (b *Bus) reopen() {
 	b.open = false
 	b.listenSince = b.now
 	clear(b.firstEntries)
 }
 
-// await adds a waiter.
+// await registers w, to be handled by serveWaiters.
 func (b *Bus) await(w waiter) {
 	if b.ctx.Err() != nil {
 		w.done(0, ErrUnconfirmed)
@@ -302,6 +338,8 @@ func (b *Bus) await(w waiter) {
 	b.activate()
 }
 
+// serveWaiters attaches each waiter that is ready to an outgoing record, and fails the waiters that
+// have timed out. All waiters that become ready in the same step share one fence.
 func (b *Bus) serveWaiters() {
 	var fence *outgoing
 	waiting := b.waiters[:0]
@@ -326,7 +364,9 @@ func (b *Bus) serveWaiters() {
 	b.waiters = waiting
 }
 
-// Wait calls start, which must pass its argument to a method of a Bus, and waits for the result.
+// Wait turns an asynchronous Bus method into a blocking call. It calls start, which must pass its
+// argument to such a method, and waits for the result. If ctx is done first, Wait returns
+// ErrUnconfirmed.
 func Wait(ctx context.Context, start func(Done)) (receivers int64, err error) {
 	type result struct {
 		receivers int64
@@ -342,8 +382,10 @@ func Wait(ctx context.Context, start func(Done)) (receivers int64, err error) {
 	}
 }
 
-// limit returns the capacity of each queue, in bytes. A queue that is not full accepts an item of any size.
+// limit returns the capacity of each queue in bytes. It is a soft limit, because a queue that is
+// not yet full accepts an item of any size.
 func (b *Bus) limit() int { return int(min(maxQueueBytes, b.o.Buffers.Capacity()/8)) }
 
-// transferTime returns the additional time that a slow network needs for some bytes.
+// transferTime returns the extra time to allow for sending the given number of bytes over a slow
+// network.
 func transferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / (32 << 20) }

@@ -16,19 +16,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// cluster connects buses through a network that delays and reorders requests, and whose links can be cut.
+// cluster connects several buses through a simulated network that delays and reorders requests, and
+// whose links can be cut.
 type cluster struct {
 	t     *testing.T
-	nodes int // the servers with lower numbers are nodes, and the others are routers
+	nodes int // servers with an index below this are nodes; the rest are routers
 
 	mu      sync.Mutex
 	random  *rand.Rand
 	servers []*server
 	cut     map[[2]int]bool
-	leaders map[int]int // by partition
+	leaders map[int]int // leader of each partition
 }
 
-// server is one run of a process. It has at most one subscriber.
+// server represents one run of a process. It has at most one subscriber.
 type server struct {
 	*Bus
 	received     []string // guarded by cluster.mu
@@ -54,7 +55,7 @@ func locked[T any](c *cluster, f func() T) T {
 func (c *cluster) server(i int) *server { return locked(c, func() *server { return c.servers[i] }) }
 func (c *cluster) intN(n int) int       { return locked(c, func() int { return c.random.IntN(n) }) }
 
-// start starts a server, and ends its previous run.
+// start starts server i. If the server is already running, start simulates a restart.
 func (c *cluster) start(i int) {
 	s := new(server)
 	s.Bus = New(Options{
@@ -101,7 +102,8 @@ func (c *cluster) start(i int) {
 	}
 }
 
-// travel delays a request or reply. A cut link holds it until the link heals, as TCP does.
+// travel simulates the network delay of a request or reply. If the link is cut, it waits until the
+// link is restored, as TCP does.
 func (c *cluster) travel(ctx context.Context, from, to int) error {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(500+c.intN(4000)) * time.Microsecond)
@@ -113,7 +115,7 @@ func (c *cluster) travel(ctx context.Context, from, to int) error {
 	return ctx.Err()
 }
 
-// isolate cuts the links between a server and others for a while.
+// isolate cuts the links between one server and the others, waits for d, and then restores them.
 func (c *cluster) isolate(d time.Duration, one int, others ...int) {
 	c.mu.Lock()
 	for _, other := range others {
@@ -144,7 +146,7 @@ func (c *cluster) publish(at int, payload string) (int64, error) {
 	return Wait(c.t.Context(), func(done Done) { c.server(at).Publish(message(payload), done) })
 }
 
-// apply applies a log entry with one message at some nodes.
+// apply applies a log entry with a single message on the given nodes.
 func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
 	a.Messages = []wire.Message{message(payload)}
 	for _, i := range nodes {
@@ -154,7 +156,8 @@ func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payloa
 	}
 }
 
-// want checks what the subscribers of some servers have got after all timeouts have passed.
+// want waits for all timeouts to pass, and then checks that the subscribers on the given servers
+// are still connected and have received exactly payloads.
 func (c *cluster) want(payloads []string, servers ...int) {
 	c.t.Helper()
 	time.Sleep(5 * time.Second)
@@ -173,7 +176,10 @@ func TestBus_DeliversEachConfirmedMessageInOrderOrDisconnects(t *testing.T) {
 	}
 }
 
-// runFaults publishes a chain of messages, each at a random server, while one server after another fails.
+// runFaults publishes a sequence of causally ordered messages, each through a random server, while
+// random servers are restarted or isolated. Every subscriber must receive all confirmed messages in
+// order, or a prefix of them if it was disconnected. Only a server that was isolated for at least
+// lossTimeout may disconnect its subscriber.
 func runFaults(t *testing.T, seed uint64) {
 	nodes := 3 + 2*int(seed%2)
 	c := newCluster(t, seed, nodes, 2)
@@ -284,12 +290,15 @@ func TestBus_AnIsolatedNodeRejectsMessagesAndDisconnectsOnlyItsOwnSubscribers(t 
 	})
 }
 
+// While a router is isolated, a message is published and then all nodes restart, which loses the
+// message. The router must disconnect its subscriber rather than deliver the next message after a
+// gap.
 func TestBus_ARouterNoticesThatAllNodesLostAMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 1)
 		c.subscribe(3)
 		go c.isolate(time.Second, 3, 0, 1, 2)
-		time.Sleep(2 * pullWait) // the router's last pull has ended
+		time.Sleep(2 * pullWait) // wait for the router's last pull to finish
 		if n, err := c.publish(0, "lost"); err != nil || n != 2 {
 			t.Fatalf("Publish = %d, %v; want the subscribers of the node and the router", n, err)
 		}
@@ -364,7 +373,7 @@ func TestSplit_TheNewPartitionFollowsTheMessagesOfItsParent(t *testing.T) {
 		c := newCluster(t, 1, 3, 0)
 		c.leaders[1] = 1
 		c.subscribe(0, 1, 2)
-		c.apply(0, 5, wire.Announcement{Token: 1 << 20, Parts: 1}, "parent", 1) // its leader is slow
+		c.apply(0, 5, wire.Announcement{Token: 1 << 20, Parts: 1}, "parent", 1) // the parent's leader is slow
 		c.servers[1].Split(0, 1)
 		c.apply(1, 7, wire.Announcement{Token: 2 << 20, Parts: 1}, "child", 1)
 		c.want([]string{"parent", "child"}, 0, 1, 2)

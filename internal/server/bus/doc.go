@@ -1,57 +1,72 @@
-// Package bus carries pub/sub messages between the nodes and routers of a cluster, which it calls servers.
+// Package bus carries pub/sub messages across a cluster. Every node and every router runs one Bus,
+// and this package refers to both as servers.
 //
-// It guarantees that every server delivers a message whose publisher got a successful reply exactly once and in
-// causal order. A server that cannot do so disconnects its subscribers instead. docs/consistency.md states the
-// guarantee for users, and decision 0162 compares the alternatives.
+// If a publisher receives a successful reply, every server delivers its message exactly once and in
+// causal order. A server that cannot uphold this guarantee disconnects its subscribers, so that
+// they never miss a message silently. docs/consistency.md states the guarantee for users, and
+// decision 0162 compares the alternatives.
 //
 // # Streams
 //
-// Each server numbers the records that it sends, which makes them a stream. A record names the records of other
-// streams that its sender had delivered before, and receivers wait for those. This is causal broadcast with
-// vector clocks (Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast", 1991).
+// The unit of transfer is a record (wire.Record), which usually holds one message. Each server
+// numbers the records that it sends, and this sequence is called a stream. A record lists the
+// records from other streams that its sender had already delivered, and a receiver delays the
+// record until it has delivered them too. This is causal broadcast with vector clocks (Birman,
+// Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast", 1991).
 //
 //	PUBLISH ─────────────────────┐            ┌─ push ─▶ every node ─▶ subscribers
 //	log entry of a script ─▶ queue ─▶ outbox ─┤              │
 //	SUBSCRIBE ───────────────────┘            │           history ◀─ pull ─ routers, and nodes that are behind
 //	                              reply ◀─ acknowledgements
 //
-// The sender pushes a record to every node (outbox.go, peers.go). The record is complete, and its publisher gets a
-// reply, when a majority of the nodes has it and so has every node that is not lagging. A node is lagging from the
-// moment it fails to respond until it has caught up, so it delays publishers only once.
+// The sender pushes each record to every node (outbox.go, peers.go). A record is complete once it
+// has been acknowledged by a majority of the nodes and by every node that is not lagging, and only
+// then does its publisher receive a reply. A node is considered lagging from the moment it fails to
+// respond until it has caught up, so an unresponsive node delays publishers only once.
 //
-// A client's next message may start at another server, which may be lagging. So that server first sends a fence:
-// an empty record, whose acknowledgements tell it what a majority has. Its next record follows all of that.
+// A client may send its next message through a different server, which could be lagging and
+// therefore unaware of the client's previous message. To preserve the order, that server first
+// sends a fence. A fence is an empty record whose acknowledgments tell the sender which records a
+// majority has delivered. The server's next record is then ordered after all of them.
 //
 // # Repair and loss
 //
-// Each node keeps a short history of the records that it has delivered (history.go). A server with subscribers
-// regularly asks every node what it has, and pulls what it lacks. Routers receive all their messages in this way,
-// so nobody waits for them, and they can continue at any node.
+// Each node keeps a short history of the records that it has delivered (history.go). A server with
+// subscribers regularly asks every node how far it has delivered each stream, and pulls any records
+// that it is missing. Routers receive all of their messages by pulling, so publishers never wait
+// for a router, and a router can switch to any node.
 //
-// Because a complete record is on a majority, a server is in sync if it has everything that enough nodes to
-// overlap with any majority have reported. A server that has not been in sync for lossTimeout may have missed a
-// message. It disconnects its subscribers, and then skips ahead.
+// Every complete record is stored on a majority of the nodes. A server is therefore in sync once it
+// has delivered everything reported by a set of nodes large enough to intersect every majority. A
+// server that has not been in sync for lossTimeout may have missed a message. It disconnects its
+// subscribers and then skips ahead.
 //
-// # Messages of scripts and transactions
+// # Messages from scripts and transactions
 //
-// These messages are part of their commit's log entry, so they survive a failover and have the order of the writes.
-// Every replica queues them when it applies the entry (logged.go). The leader sends them immediately, and the other
-// replicas do so if the messages have not arrived after a while. Receivers drop duplicates by their log index.
+// Messages published by a script or transaction are stored in the log entry of its commit, so they
+// survive a failover and are ordered like the writes. Every replica queues them when it applies the
+// entry (logged.go). The leader sends them immediately, and the other replicas send them only if
+// they have not arrived after a delay. Receivers use the log index to discard duplicates.
 //
 // # Subscriptions
 //
-// A script needs the number of subscribers without waiting. Therefore every server also sends the changes of its
-// subscriptions, and every node keeps a table for each server (tables.go). These tables also filter the records for
-// routers. A table is dropped when its server falls silent, and is sent again when a node reports that it has none.
+// When a script publishes, it needs the number of subscribers without waiting for the network.
+// Every server therefore also broadcasts changes to its subscriptions, and every node keeps a table
+// of each server's subscriptions (tables.go). Nodes also use these tables to filter the records
+// that routers pull. A node discards a table when its server stops responding, and the server
+// resends the whole table when a node reports that it is missing.
 //
 // # Time
 //
-// Timeouts count running time, which advances by at most maxTick during a pause of the process. So a process that
-// resumes first tries to catch up. Servers forget idle streams, so after maxPause it assumes a loss instead.
+// Timeouts are measured in running time, a clock that advances by at most maxTick while the process
+// is paused. A process that resumes therefore gets a chance to catch up before its timeouts expire.
+// After a pause longer than maxPause it assumes that it has lost messages instead, because the
+// other servers stop reporting idle streams.
 //
 // # Goroutines and locks
 //
-// One goroutine, started on first use, runs step whenever something has changed. Each request to another node has
-// its own goroutine. Bus.mu guards all state except the inbox and the tables, which have their own locks so that
-// the Raft loop and scripts never wait for a delivery. Options.Deliver and all callbacks run with Bus.mu held.
+// A single goroutine, started on first use, calls step whenever something has changed. Each request
+// to another node runs in its own goroutine. Bus.mu guards all state except the inbox and the
+// tables, which have separate locks so that the Raft loop and scripts never wait for a delivery.
+// Options.Deliver and all callbacks are called with Bus.mu held.
 package bus

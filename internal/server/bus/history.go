@@ -9,58 +9,69 @@ import (
 )
 
 const (
-	// historyAge is how long a node keeps a record for servers that are behind.
+	// historyAge is how long a node retains a record for servers that have fallen behind.
 	historyAge = 15 * time.Second
-	// A stream is reported to other servers for listedAge after its last record, and is remembered for
-	// forgetAge. Its sender starts a new stream after retireAge, so no record follows an unlisted one.
+	// These ages are measured from a stream's last record. The stream is reported to other servers
+	// until listedAge, and is tracked locally until forgetAge. Its sender switches to a new stream
+	// after retireAge, which ensures that no new record depends on a stream that is no longer
+	// reported.
 	retireAge = 20 * time.Second
 	listedAge = 30 * time.Second
 	forgetAge = 5 * time.Minute
-	// dependencyWait is how long a pushed record waits for earlier ones, which are normally on their way.
+	// dependencyWait is how long a pushed record waits for its dependencies, which are normally
+	// already in transit.
 	dependencyWait = 100 * time.Millisecond
-	// pullWait is how long a router's pull waits for a message.
+	// pullWait is how long a router's long poll waits for a message.
 	pullWait = 200 * time.Millisecond
-	// pullBytes is the size after which a reply takes no further record.
+	// pullBytes is the size at which a node stops adding records to a pull reply.
 	pullBytes = 8 << 20
-	// maxHistoryBytes limits the history.
+	// maxHistoryBytes is the maximum size of the history.
 	maxHistoryBytes = 256 << 20
-	// recentMarks is the number of marks that a server remembers at least. It keeps up to twice as many.
+	// recentMarks is the minimum number of recent marks that a server retains. It may retain up to
+	// twice as many.
 	recentMarks = 1 << 15
 )
 
-// history is what a server has delivered.
+// history tracks the records that a server has delivered. It is used to detect duplicates, to check
+// dependencies, and to serve pulls from servers that have fallen behind.
 type history struct {
 	streams map[uint64]*stream
-	// entries has the last Record.Entry of each partition.
+	// entries holds the last delivered Record.Entry for each partition.
 	entries vector
-	// When marks is full, it replaces oldMarks.
+	// marks and oldMarks hold the Record.Mark of recently delivered records. A mark identifies a
+	// commit's messages, or a step in ordering them (see logged.go). When marks is full, it
+	// replaces oldMarks.
 	marks, oldMarks map[uint64]bool
 
-	// records are the latest ones, in the order of their delivery. A router keeps none.
+	// records holds the most recent records in delivery order. It is always empty on a router.
 	records []*stored
 	bytes   int
-	// changed is closed when a record is delivered. It is nil if nobody waits for that.
+	// changed is closed when the next record is delivered. It is nil if nobody is waiting.
 	changed chan struct{}
 
 	expiredAt time.Duration
 	skippedAt time.Duration
 }
 
-// stream is the state of one stream. The records after floor, up to last, are in the history.
+// stream is the delivery state of one stream. The history holds the records with sequence numbers
+// in (lowWatermark, last].
 type stream struct {
 	floor, last uint64
-	at          time.Time // of the last record
+	at          time.Time // time of the last record
 }
 
+// stored is a delivered record that is retained in the history.
 type stored struct {
 	wire.Record
 	bytes int
 	at    time.Time
-	// position is the position in a standalone node's log that must be durable before the record is sent.
+	// position is used only on a standalone node. The node's log must be durable up to this
+	// position before the record is sent.
 	position uint64
 }
 
-// vector has a sequence number for each stream.
+// A vector maps stream IDs to sequence numbers. For log entries, it maps partitions to the Seq of a
+// Record.Entry instead.
 type vector map[uint64]uint64
 
 func (v vector) merge(positions ...wire.Position) {
@@ -102,7 +113,7 @@ func (h *history) init() {
 
 func (h *history) hasMark(mark uint64) bool { return h.marks[mark] || h.oldMarks[mark] }
 
-// covers reports whether the records at all positions have been delivered.
+// covers reports whether the records at all of the given positions have been delivered.
 func (h *history) covers(positions ...wire.Position) bool {
 	for _, p := range positions {
 		if s := h.streams[p.Stream]; p.Seq > 0 && (s == nil || s.last < p.Seq) {
@@ -112,12 +123,14 @@ func (h *history) covers(positions ...wire.Position) bool {
 	return true
 }
 
-// precedes reports whether everything that must be delivered before r has been delivered.
+// precedes reports whether all of r's dependencies have been delivered, including the previous
+// record in its own stream.
 func (h *history) precedes(r *wire.Record) bool {
 	return h.covers(wire.Position{Stream: r.Stream, Seq: r.Seq - 1}) && h.covers(r.After...)
 }
 
-// have returns the positions of the streams that have advanced within the given time.
+// have returns the last delivered position of each stream that has advanced within the given
+// duration.
 func (b *Bus) have(within time.Duration) (positions []wire.Position) {
 	for id, s := range b.history.streams {
 		if age := b.lastTick.Sub(s.at); age < within {
@@ -127,7 +140,7 @@ func (b *Bus) have(within time.Duration) (positions []wire.Position) {
 	return positions
 }
 
-// advance marks the records up to a position as delivered.
+// advance marks the records in a stream as delivered, up to and including to.
 func (b *Bus) advance(to wire.Position) {
 	h := &b.history
 	if h.covers(to) {
@@ -146,13 +159,15 @@ func (b *Bus) advance(to wire.Position) {
 	}
 }
 
-// accept delivers a record unless it has been delivered before. If silently is set, subscribers do not get it.
+// accept delivers r and adds it to the history, unless it has already been delivered. If silently
+// is true, the record counts as delivered but is not passed to subscribers.
 func (b *Bus) accept(r *wire.Record, silently bool) {
 	h := &b.history
 	if h.covers(r.Position) {
 		return
 	}
-	// Several replicas can send the messages of a log entry, and so can each partition of a commit.
+	// The same messages can arrive in different records. Several replicas may send the messages of
+	// one log entry, and so may each partition of a cross-partition commit.
 	isDuplicate := h.hasMark(r.Mark)
 	if r.Entry.Seq != 0 {
 		partition := r.Entry.Stream
@@ -203,7 +218,7 @@ func (b *Bus) dropOldest() {
 	b.o.Buffers.Give(r.bytes)
 }
 
-// skip continues a stream after a position, without the records up to there.
+// skip advances a stream to the given position without delivering the records in between.
 func (b *Bus) skip(to wire.Position) {
 	if !b.history.covers(to) {
 		b.advance(to)
@@ -211,7 +226,8 @@ func (b *Bus) skip(to wire.Position) {
 	}
 }
 
-// skipTo continues after everything that a node has delivered. No confirmed subscriber may exist.
+// skipTo skips all records that a node has delivered, according to its status reply. It must not be
+// called while this server has confirmed subscribers.
 func (b *Bus) skipTo(status *wire.Exchange) {
 	h := &b.history
 	for len(h.records) > 0 {
@@ -220,15 +236,16 @@ func (b *Bus) skipTo(status *wire.Exchange) {
 	for _, p := range status.Have {
 		b.skip(p)
 	}
-	if b.o.Router { // it may outlive a cluster, and the indexes of a restored cluster can be lower
+	// A router can outlive its cluster, and a restored cluster can have lower log indexes.
+	if b.o.Router {
 		clear(h.entries)
 	}
 	h.entries.merge(status.Entries...)
 	h.skippedAt = b.now
-	b.tables.drop(func(*table) bool { return true }) // the skipped records may have changed them
+	b.tables.drop(func(*table) bool { return true }) // the skipped records may have changed the tables
 }
 
-// expire frees old records, streams and tables.
+// expire discards old records, streams and tables.
 func (b *Bus) expire() {
 	h := &b.history
 	if b.now-h.expiredAt < tickInterval {
@@ -247,8 +264,9 @@ func (b *Bus) expire() {
 	b.followed.Store(!b.followedAt.IsZero() && b.lastTick.Sub(b.followedAt) < listedAge)
 }
 
-// Record stores a message that a standalone node has delivered itself, for the routers in front of it, and returns
-// the number of their subscribers. position is the log position that the message may reveal. Record copies m.
+// Record stores a message that a standalone node has already delivered locally, so that the routers
+// in front of the node can pull it. It returns the number of subscribers on those routers. position
+// is the log position of the last write that the message may reveal. Record makes a copy of m.
 func (b *Bus) Record(m wire.Message, position uint64) (receivers int) {
 	if !b.followed.Load() {
 		return 0
@@ -261,8 +279,8 @@ func (b *Bus) Record(m wire.Message, position uint64) (receivers int) {
 	return b.tables.receivers(&m, false)
 }
 
-// Serve handles the request of another server, and keeps its body. The reply must not be sent before a standalone
-// node's log is durable up to position.
+// Serve handles a request from another server and returns the encoded reply. It retains body. On a
+// standalone node, the caller must not send the reply until the log is durable up to position.
 func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position uint64, err error) {
 	var in wire.Exchange
 	if err := in.Decode(body); err != nil {
@@ -272,12 +290,14 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 	b.lock()
 	for i := range in.Records {
 		r := &in.Records[i]
-		if b.o.Standalone { // it may have restarted, and no other node has the records from before
+		// A standalone node may have restarted, and there is no other node from which to pull
+		// earlier records, so do not wait for them.
+		if b.o.Standalone {
 			r.After = nil
 			b.skip(wire.Position{Stream: r.Stream, Seq: seqOf(in.Have, r.Stream)})
 		}
 		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.precedes(r) && !b.inDoubt() }) {
-			b.activate() // to pull the missing records
+			b.activate() // pull the missing records
 			break
 		}
 		out.Receivers = append(out.Receivers, wire.Count(b.receiversOf(r)))
@@ -303,7 +323,8 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 	return out.Append(nil), position, nil
 }
 
-// waitFor releases b.mu until a condition on the history holds, and reports whether it does.
+// waitFor waits up to limit for a condition on the history to become true, and reports whether it
+// did. It is called with b.mu held and releases the lock while it waits.
 func (b *Bus) waitFor(ctx context.Context, limit time.Duration, holds func() bool) bool {
 	if holds() {
 		return true
@@ -328,7 +349,8 @@ func (b *Bus) waitFor(ctx context.Context, limit time.Duration, holds func() boo
 	return false
 }
 
-// servePull adds the records that the sender of a request lacks to its reply.
+// servePull adds the records that the requesting server is missing to out. It returns the highest
+// log position among them.
 func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position uint64) {
 	have := vector{}
 	have.merge(in.Have...)
@@ -366,8 +388,8 @@ func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position u
 	return position
 }
 
-// since returns the history from the first record that a server lacks. complete is false if the history no longer
-// has all the records that the server lacks.
+// since returns the part of the history that starts at the first record not covered by have.
+// complete is false if some of the missing records have already been discarded.
 func (b *Bus) since(have vector) (records []*stored, complete bool) {
 	h := &b.history
 	var missing uint64

@@ -10,24 +10,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file has the messages that travel in log entries.
+// This file handles messages that are published by scripts and transactions and stored in log
+// entries. Each replica splits an entry's messages into chunks and queues them per partition until
+// they have been delivered.
 //
-// A commit across partitions has its messages in the entry of each partition, and they must follow the earlier
-// messages of all these partitions. So when the commit reaches the front of a partition's queue, the sender first
-// sends only a mark. The messages follow when the marks of all partitions have arrived. This cannot deadlock,
-// because a partition takes part in only one such commit at a time, so all logs have these commits in the same order.
+// A cross-partition commit stores its messages in the log entry of every partition involved, and
+// they must be delivered after the earlier messages of all those partitions. When such a commit
+// reaches the front of a partition's queue, the sender therefore first sends only a mark, an empty
+// record that signals that this partition is ready. The messages are sent once the marks of all
+// partitions have arrived. This cannot deadlock, because a partition takes part in only one
+// cross-partition commit at a time, so these commits appear in the same order in every log.
 
 const (
-	// takeoverTime is how long a replica that is not the leader waits for the messages before it sends them.
+	// takeoverTime is how long a follower waits for the leader to send the messages before it sends
+	// them itself.
 	takeoverTime = 500 * time.Millisecond
-	// orderTimeout limits the wait for the messages of other partitions. A partition may be unavailable, and a
-	// node that has restarted has forgotten the marks.
+	// orderTimeout limits how long a chunk waits for the messages of other partitions. A limit is
+	// needed because a partition may be unavailable, and because a node loses its marks when it
+	// restarts.
 	orderTimeout = 2 * time.Second
-	// chunkBits is the number of bits in Record.Entry and Record.Mark that number the chunks of one commit.
+	// chunkBits is the number of bits in Record.Entry and Record.Mark that are used to number the
+	// chunks of one commit.
 	chunkBits = 16
 )
 
-// inbox has the applied entries that the bus has not queued yet. It is drained by every step.
+// inbox holds applied log entries until the bus queues their messages. It has its own lock so that
+// the Raft loop never waits for Bus.mu. Every step drains it.
 type inbox struct {
 	mu      sync.Mutex
 	entries []applied
@@ -36,52 +44,60 @@ type inbox struct {
 type applied struct {
 	partition int
 	index     uint64
-	parent    *int // is set instead of the announcement if the entry has created the partition
+	parent    *int // set instead of Announcement if a split created the partition
 	wire.Announcement
 }
 
-// queues has, for each partition, the messages that this node has applied but has not received yet.
+// queues holds, for each partition, the messages from log entries that this node has applied but
+// that the bus has not yet delivered to it.
 type queues struct {
 	byPartition map[int]*queue
 	bytes       int
 	usedAt      time.Duration
-	// expected has chunk.fence for the commits that this node has begun, by their tokens.
+	// expected maps the token of each commit that this node has started to the fence that its
+	// chunks must wait for. See Bus.Expect.
 	expected map[uint64]uint64
 }
 
 type queue struct {
 	chunks []*chunk
-	sent   int // the number of chunks at the front that are in the outbox
-	// dropped is the Entry.Seq of the last chunk that was dropped at the limit.
+	sent   int // number of leading chunks that are in the outbox
+	// dropped is the Entry.Seq of the last chunk that was discarded because the queues were full.
 	dropped    uint64
 	progressAt time.Duration
-	// follows is the last chunk that the parent partition had queued at the split. It may be nil.
+	// follows is the last chunk that the parent partition had queued at the time of the split, or
+	// nil. This queue's chunks are sent after it.
 	follows *chunk
 }
 
-// chunk is a part of a commit's messages that fits into a record.
+// A chunk is a portion of a commit's messages that is small enough for one record.
 type chunk struct {
 	record wire.Record
 	bytes  int
 	at     time.Duration
-	// fence is the number of the first fence that began after the client had sent its request.
+	// fence is the number of the first fence that started after the client sent its request. The
+	// chunk is not sent until that fence is complete.
 	fence uint64
-	// ownMark and allMarks are set for the first chunk of a commit across partitions.
+	// ownMark and allMarks are set only on the first chunk of a cross-partition commit. They are
+	// the mark of this partition and the marks of all partitions in the commit.
 	ownMark  uint64
 	allMarks []uint64
-	gone     bool // it is in the outbox, or has left its queue
+	gone     bool // moved to the outbox, or removed from its queue
 }
 
 func allGone(chunks []*chunk) bool {
 	return !slices.ContainsFunc(chunks, func(c *chunk) bool { return !c.gone })
 }
 
-// Expect announces a commit with messages. Its messages need a fence, which can then overlap with the commit.
+// Expect tells the bus that a commit with messages is about to start. Those messages will need a
+// fence, and starting it now lets the fence run concurrently with the commit.
 func (b *Bus) Expect(token uint64) {
 	const maxExpected = 4096
 	b.lock()
 	defer b.unlock()
-	if len(b.queues.expected) == maxExpected { // the few commits in flight then start another fence
+	// Clearing the map is harmless, because the few commits that are still in flight just start
+	// another fence.
+	if len(b.queues.expected) == maxExpected {
 		clear(b.queues.expected)
 	}
 	b.outbox.wanted = b.outbox.fences + 1
@@ -89,8 +105,8 @@ func (b *Bus) Expect(token uint64) {
 	b.activate()
 }
 
-// Applied queues the messages of a log entry that this node has just applied. announcement is an encoded
-// wire.Announcement, which Applied copies. It does not block.
+// Applied queues the messages of a log entry that this node has just applied. announcement is an
+// encoded wire.Announcement. Applied copies it and does not block.
 func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
 	a := applied{partition: partition, index: index}
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
@@ -101,7 +117,8 @@ func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
 	return nil
 }
 
-// Split makes the messages of a new partition follow those that its parent has queued so far. It does not block.
+// Split orders the messages of a new partition after the messages that its parent has queued so
+// far. It does not block.
 func (b *Bus) Split(parent, child int) { b.inbox.add(applied{partition: child, parent: &parent}) }
 
 func (in *inbox) add(a applied) {
@@ -110,7 +127,8 @@ func (in *inbox) add(a applied) {
 	in.entries = append(in.entries, a)
 }
 
-// appliedEntries returns, for each partition, the lowest Record.Entry that this node has not applied.
+// appliedEntries returns, for each partition, the lowest Record.Entry that this node has not
+// applied yet.
 func (b *Bus) appliedEntries() (positions []wire.Position) {
 	for partition, index := range b.o.AppliedIndexes() {
 		positions = append(positions, wire.Position{Stream: uint64(partition), Seq: (index + 1) << chunkBits})
@@ -129,6 +147,8 @@ func (b *Bus) queuedEntries() (positions []wire.Position) {
 	return positions
 }
 
+// takeInbox moves the entries from the inbox to the queues, and then removes the chunks that have
+// already been delivered.
 func (b *Bus) takeInbox() {
 	b.inbox.mu.Lock()
 	entries := b.inbox.entries
@@ -144,7 +164,8 @@ func (b *Bus) takeInbox() {
 	}
 }
 
-// divide returns the records for the messages of a commit. The last record has the token as its mark.
+// divide splits a commit's messages into records of about pushBytes each. The last record's mark is
+// the token itself.
 func divide(token uint64, messages []wire.Message) (records []wire.Record) {
 	for len(messages) > 0 {
 		n := 1
@@ -175,7 +196,8 @@ func (b *Bus) enqueue(a *applied) {
 	}
 	for qs.bytes > b.limit() && len(q.chunks) > 0 && q.sent == 0 {
 		if b.o.Leads(a.partition) && b.now-q.chunks[0].at < requestTimeout {
-			break // the publishers are still waiting, which limits the queue
+			// The publishers are still waiting for their replies, which already bounds the queue.
+			break
 		}
 		q.dropped = q.chunks[0].record.Entry.Seq
 		b.dequeue(q)
@@ -217,7 +239,7 @@ func (qs *queues) newest() (chunks []*chunk) {
 	return chunks
 }
 
-// rewind makes all chunks be sent again.
+// rewind marks all queued chunks as unsent, so that they are sent again.
 func (qs *queues) rewind() {
 	for _, q := range qs.byPartition {
 		q.sent = 0
@@ -231,7 +253,7 @@ func (b *Bus) hasMark(mark uint64) bool {
 	return b.history.hasMark(mark) || b.outbox.marks[mark] != nil
 }
 
-// sendLogged adds the chunks that are due to the outbox.
+// sendLogged moves all chunks that are ready from the queues to the outbox.
 func (b *Bus) sendLogged() {
 	for progressed := !b.outbox.isolated && b.peers.known; progressed; {
 		before := b.outbox.last
@@ -244,11 +266,14 @@ func (b *Bus) sendLogged() {
 		if b.outbox.wanted > b.outbox.fences {
 			b.fence()
 		}
-		progressed = b.outbox.last != before // a mark may have unblocked a partition that was checked earlier
+		// Repeat if anything was sent, because a new mark may have unblocked a partition that was
+		// checked earlier.
+		progressed = b.outbox.last != before
 	}
 }
 
-// sendChunk adds the next chunk of a queue to the outbox, and reports whether that was possible.
+// sendChunk tries to add the next unsent chunk of q to the outbox. It returns false if the chunk
+// has to wait.
 func (b *Bus) sendChunk(partition int, q *queue) bool {
 	o := &b.outbox
 	c := q.chunks[q.sent]
@@ -259,7 +284,8 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		o.wanted = max(o.wanted, c.fence)
 		return false
 	}
-	// If this replica has installed a snapshot, another one may still have to send messages that the snapshot skipped.
+	// If this replica has installed a snapshot, it never applied the entries that the snapshot
+	// covers. Wait while another replica still has their messages queued.
 	hasEarlier := func(p *peer) bool {
 		first := seqOf(p.queued, uint64(partition))
 		return !p.failing && first > b.history.entries[uint64(partition)] && first < c.record.Entry.Seq
@@ -275,7 +301,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		b.add(wire.Record{Mark: c.ownMark})
 	}
 	r := c.record
-	if b.hasMark(r.Mark) { // another partition of the commit has sent the messages
+	if b.hasMark(r.Mark) { // another partition has already sent the messages
 		r.Messages = nil
 		r.Mark = 0
 	} else if patient && slices.ContainsFunc(c.allMarks, func(mark uint64) bool { return !b.hasMark(mark) }) {
@@ -288,7 +314,8 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	return true
 }
 
-// Announce sends the messages of a commit that has no log entry, and keeps them. Await tells the result.
+// Announce sends the messages of a commit that does not have a log entry. It retains messages. Use
+// Await to get the result.
 func (b *Bus) Announce(token uint64, messages []wire.Message) {
 	b.lock()
 	defer b.unlock()
@@ -299,15 +326,18 @@ func (b *Bus) Announce(token uint64, messages []wire.Message) {
 		if err != nil {
 			return
 		}
-		for _, r := range divide(token, messages) { // the clients that wait for them limit their size
+		// The outbox limit is not checked here. The total size is bounded because clients wait for
+		// these messages.
+		for _, r := range divide(token, messages) {
 			b.add(r)
 		}
 	}
 	b.fence().done = []Done{send} // the client's previous message may not have arrived here yet
 }
 
-// Await calls done when the messages of the commit with this token have been delivered. With the token 0, it waits
-// for the messages of all entries that this node has applied. That is for a retry, whose commit is not known.
+// Await calls done once the messages of the commit with the given token have been delivered. If
+// token is 0, it waits for the messages of all entries that this node has applied. That case is
+// used for a retried request, whose original commit is unknown.
 func (b *Bus) Await(token uint64, done Done) {
 	b.lock()
 	b.takeInbox()

@@ -7,50 +7,57 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// lagTimeout is how long publishers wait for a node that makes no progress.
+// lagTimeout is how long publishers wait for a node that is not making progress before it is marked
+// as lagging.
 const lagTimeout = 800 * time.Millisecond
 
-// outbox has the records of this server that are not complete yet.
+// outbox holds the records that this server has sent or is about to send, and that are not complete
+// yet. A record is complete once a majority of the nodes, including every node that is not lagging,
+// has acknowledged it.
 type outbox struct {
 	stream uint64
-	last   uint64    // the sequence number of the newest record
-	lastAt time.Time // of that record
-	// required has records that this server may not have delivered, but that its next record must follow.
+	last   uint64    // sequence number of the newest record
+	lastAt time.Time // time of the newest record
+	// required holds positions that the next record must be ordered after, even though this server
+	// may not have delivered them yet. They come from the replies to a fence.
 	required vector
-	// named has the positions that earlier records of the stream have followed.
+	// named holds the dependencies that earlier records in the stream have already listed, so that
+	// later records can omit them.
 	named vector
 
 	records []*outgoing
 	bytes   int
 	marks   map[uint64]*outgoing
-	// self is this node in its role as a receiver.
+	// self tracks the delivery of the records to this node itself.
 	self progress
-	// isolated is set from a failure until a majority responds again.
+	// isolated is set when the outbox fails, and is cleared once a majority responds again.
 	isolated bool
 	failedAt time.Duration
-	// Fences are numbered from 1. fences is the number of the newest one, and fenced that of the last complete one.
-	// wanted is the highest number that a chunk of a log entry waits for.
+	// Fences are numbered from 1. fences is the number of the newest fence, and fenced is the
+	// number of the last complete one. wanted is the highest number that any queued chunk is
+	// waiting for.
 	fences, fenced, wanted uint64
 }
 
+// outgoing is a record in the outbox, along with the callbacks that are waiting for it to complete.
 type outgoing struct {
 	wire.Record
 	bytes     int
 	at        time.Duration
-	fence     uint64 // its number, if the record is a fence
+	fence     uint64 // fence number, or 0 if the record is not a fence
 	receivers int64
-	counted   bool // a node has reported receivers
+	counted   bool // some node has reported the number of receivers
 	done      []Done
 }
 
-// progress is how far a node has acknowledged the stream of the outbox.
+// progress tracks how far one node has acknowledged the outbox's stream.
 type progress struct {
 	acked   uint64
 	ackedAt time.Duration
 	lagging bool
 }
 
-// restart begins a new stream. The outbox must be empty.
+// restart starts a new stream. The outbox must be empty.
 func (o *outbox) restart() {
 	o.stream = newID()
 	o.last = 0
@@ -71,7 +78,8 @@ func (b *Bus) restartStream() {
 	}
 }
 
-// nextPosition returns the position for a new record of this server.
+// nextPosition allocates the position for this server's next record. It starts a new stream if the
+// current one has been idle for retireAge.
 func (b *Bus) nextPosition() wire.Position {
 	o := &b.outbox
 	if len(o.records) == 0 && o.last > 0 && b.lastTick.Sub(o.lastAt) > retireAge {
@@ -82,7 +90,8 @@ func (b *Bus) nextPosition() wire.Position {
 	return wire.Position{Stream: o.stream, Seq: o.last}
 }
 
-// add appends a record to the outbox. The record follows everything that this server has delivered.
+// add appends a record to the outbox, and orders it after everything that this server has
+// delivered.
 func (b *Bus) add(record wire.Record) *outgoing {
 	o := &b.outbox
 	r := &outgoing{Record: record, at: b.now}
@@ -115,8 +124,9 @@ func (b *Bus) add(record wire.Record) *outgoing {
 	return r
 }
 
-// fence adds an empty record. When it is complete, the nodes have everything that this server had before, and
-// later records of this server follow everything that was complete before.
+// fence adds an empty record to the outbox. Once the fence is complete, the nodes have everything
+// that this server had before it, and this server's later records are ordered after every record
+// that was complete before it.
 func (b *Bus) fence() *outgoing {
 	r := b.add(wire.Record{})
 	b.outbox.fences++
@@ -124,18 +134,19 @@ func (b *Bus) fence() *outgoing {
 	return r
 }
 
-// Full reports whether the outbox has reached its limit. Publishers should then wait.
+// Full reports whether the outbox has reached its size limit, in which case publishers should wait.
 func (b *Bus) Full() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.outbox.bytes > b.limit()
 }
 
-// Publish sends a message, and keeps m. Messages are delivered in the order of the calls.
+// Publish sends a message to all servers and reports the result to done. It retains m. Messages are
+// delivered in the order of the calls.
 func (b *Bus) Publish(m wire.Message, done Done) { b.publish(m, 0, done) }
 
-// PublishToRouters sends a copy of m to the routers only, and returns the number of their subscribers.
-// It does not wait, so the message may be lost.
+// PublishToRouters sends a copy of m only to the routers, and returns the number of subscribers on
+// them. It does not wait for confirmation, so the message may be lost.
 func (b *Bus) PublishToRouters(m wire.Message) (receivers int) {
 	receivers = b.tables.receivers(&m, true)
 	if receivers == 0 || b.Full() {
@@ -153,13 +164,14 @@ func (b *Bus) publish(m wire.Message, flags uint64, done Done) {
 		done(0, ErrIsolated)
 		return
 	}
-	b.sendTable() // so that the count does not include a subscription that has just ended
+	b.sendTable() // so that a just-canceled subscription is not counted
 	r := b.add(wire.Record{Flags: flags, Messages: []wire.Message{m}})
 	r.done = append(r.done, done)
 }
 
-// Fence waits until this server's next record follows the records that other servers have completed so far, and
-// until the nodes have everything that this server has sent or changed.
+// Fence blocks until two conditions hold. This server's next record is ordered after all records
+// that other servers have completed so far, and the nodes have received all messages and
+// subscription changes from this server.
 func (b *Bus) Fence(ctx context.Context) error {
 	_, err := Wait(ctx, func(done Done) {
 		b.lock()
@@ -169,8 +181,9 @@ func (b *Bus) Fence(ctx context.Context) error {
 	return err
 }
 
-// acknowledge records that a node has delivered the records from first on, with these numbers of receivers.
-// The acknowledgements of concurrent pushes may arrive in any order.
+// acknowledge records that a node has delivered consecutive records starting at sequence number
+// first. receivers holds the subscriber count for each of them. Acknowledgments of concurrent
+// pushes may arrive in any order.
 func (b *Bus) acknowledge(p *progress, first uint64, receivers []wire.Count) {
 	o := &b.outbox
 	for i, n := range receivers {
@@ -187,8 +200,9 @@ func (b *Bus) acknowledge(p *progress, first uint64, receivers []wire.Count) {
 	}
 }
 
-// deliverOwn delivers this node's records to itself. It waits until another node has them. So a node that is
-// isolated has nothing that the others lack, and cannot make them disconnect their subscribers when it returns.
+// deliverOwn delivers this node's own records locally, but only after at least one other node has
+// acknowledged them. Otherwise an isolated node could deliver records that no other node has, and
+// on its return the others would see a gap and disconnect their subscribers.
 func (b *Bus) deliverOwn() {
 	o := &b.outbox
 	if b.o.Router {
@@ -212,7 +226,9 @@ func (b *Bus) deliverOwn() {
 	}
 }
 
-// complete ends the oldest records that all nodes have, except for a lagging minority.
+// complete finishes records from the front of the outbox once every node, apart from a lagging
+// minority, has acknowledged them. It also marks unresponsive nodes as lagging, and fails the
+// outbox if there has been no progress for requestTimeout.
 func (b *Bus) complete() {
 	o := &b.outbox
 	for len(o.records) > 0 {
@@ -266,20 +282,23 @@ func (b *Bus) endOldest(err error) {
 	}
 }
 
-// fail gives up the records in the outbox, because a majority does not acknowledge them. The stream ends there.
-// Subscriptions and the messages of log entries are sent again in the next stream.
+// fail abandons all records in the outbox, typically because a majority is not acknowledging them,
+// and starts a new stream. Subscriptions and messages from log entries are sent again on the new
+// stream.
 func (b *Bus) fail() {
 	o := &b.outbox
 	for len(o.records) > 0 {
 		b.endOldest(ErrUnconfirmed)
 	}
 	b.restartStream()
-	if b.o.Router { // all nodes may have restarted, and a router cannot send them the records that it has followed
+	// Do not list the records delivered so far as dependencies. All nodes may have restarted and
+	// lost them, and a router cannot supply them.
+	if b.o.Router {
 		o.named.merge(b.have(forgetAge)...)
 	}
 	o.isolated = true
 	o.failedAt = b.now
-	o.wanted = o.fences + 1 // the earlier ones will never be complete
+	o.wanted = o.fences + 1 // earlier fences will never complete
 	b.own.resend = true
 	b.own.unconfirmed = 0
 	b.queues.rewind()

@@ -9,56 +9,64 @@ import (
 )
 
 const (
-	// heartbeatInterval is the pause between two status requests to a node, and between two calls of Options.Peers.
+	// heartbeatInterval is the time between status requests to a node, and between calls to
+	// Options.Peers.
 	heartbeatInterval = 200 * time.Millisecond
-	// maxPushes is the number of pushes to one node that may be in flight, and pushBytes the size after which a
-	// push takes no further record.
+	// maxPushes is the maximum number of pushes in flight to one node. pushBytes is the size at
+	// which the sender stops adding records to a push.
 	maxPushes = 8
 	pushBytes = 256 << 10
 )
 
-// peers are the other nodes.
+// peers holds this server's view of all nodes other than itself.
 type peers struct {
 	all         []*peer
 	known       bool
 	refreshing  bool
 	refreshedAt time.Duration
 
-	// home is the index of the node from which a router pulls, modulo their number.
+	// home selects the node that a router pulls from. It is used modulo the number of nodes.
 	home      int
-	following bool // a pull from that node is in flight
-	// repairAt is the earliest time for a pull from another node. So a missing record is fetched only once.
+	following bool // a pull from the home node is in flight
+	// repairAt is the earliest time for the next repair pull, from any node. It prevents the same
+	// missing record from being fetched from several nodes.
 	repairAt time.Duration
 }
 
+// peer holds the state of the communication with one other node.
 type peer struct {
 	id     string
 	server uint64
-	// restartedAt is when this server noticed that the node had restarted, and so had lost its history.
+	// restartedAt is when this server noticed that the node had restarted and therefore lost its
+	// history.
 	restartedAt time.Duration
-	// joinedAt is when it noticed a new node, which has no history either. That also sets restartedAt.
+	// joinedAt is when this server noticed that the node had joined the cluster. A new node does
+	// not have a history either, so restartedAt is set at the same time.
 	joinedAt time.Duration
-	failing  bool // the last request has failed
+	failing  bool // the last request failed
 	heardAt  time.Duration
-	queued   []wire.Position // wire.Exchange.Queued of the last reply
+	queued   []wire.Position // wire.Exchange.Queued from the last reply
 
 	progress
 	sent   uint64
 	pushes int
-	// rewind is set if a push was not accepted. The records are sent again when the other pushes have ended.
+	// rewind is set when a push was not fully accepted. The records are sent again once the other
+	// in-flight pushes have finished.
 	rewind bool
-	// filterEpoch changes when the node misses a change of this server's subscriptions.
+	// filterEpoch is incremented whenever the node misses a change to this server's subscriptions.
 	filterEpoch int
 
-	// gapUntil keeps this server from pulling from a node that no longer has the records that it needs.
+	// gapUntil suspends pulls from a node that no longer has the records that this server needs.
 	gapUntil time.Duration
 
 	polling  bool
 	polledAt time.Duration
-	// status is a reply whose records this server has not all delivered, to a request from statusAt.
+	// status is a reply from the node that lists records that this server has not all delivered
+	// yet. statusAt is when the corresponding request was sent.
 	status   *wire.Exchange
 	statusAt time.Duration
-	// syncedAt is the latest time at which the node had nothing that this server still lacks.
+	// syncedAt is the latest time for which this server has delivered everything that the node had
+	// at that time.
 	syncedAt time.Duration
 }
 
@@ -72,7 +80,8 @@ func (b *Bus) nodes() int {
 
 func (b *Bus) majority() int { return b.nodes()/2 + 1 }
 
-// countNodes returns the number of nodes for which a condition holds. It always holds for this node.
+// countNodes returns the number of nodes that satisfy a condition. If this server is a node, it is
+// always counted.
 func (b *Bus) countNodes(holds func(*peer) bool) int {
 	n := b.nodes()
 	for _, p := range b.peers.all {
@@ -119,7 +128,8 @@ func (b *Bus) refreshPeers() {
 	})
 }
 
-// checkSync decides whether the server is in sync, and whether it must give up its subscribers.
+// checkSync updates syncedAt from the nodes' status replies. It opens the server once it is in
+// sync, and disconnects the subscribers if it has been out of sync for lossTimeout.
 func (b *Bus) checkSync() {
 	for _, p := range b.peers.all {
 		if p.status != nil && b.history.covers(p.status.Have...) {
@@ -128,14 +138,15 @@ func (b *Bus) checkSync() {
 			p.status = nil
 		}
 	}
-	// Any set of this size has a node in common with every majority. A new node counts only after the old ones
-	// have confirmed that nothing from before its arrival is missing.
+	// Any set of quorum nodes intersects every majority. A node that has just joined is counted
+	// only after the existing nodes have confirmed that nothing from before its arrival is missing.
 	established := b.countNodes(func(p *peer) bool { return !b.open || p.joinedAt <= b.syncedAt })
 	quorum := (established + 1) / 2
 	syncedAt := b.syncedAt
 	inSyncAt := func(at time.Duration) {
-		// A node that has restarted may have acknowledged records that it no longer has. So it counts
-		// only after the other nodes have confirmed that nothing from before its restart is missing.
+		// A node that has restarted may have acknowledged records that it has since lost. It is
+		// counted only after the other nodes have confirmed that nothing from before its restart is
+		// missing.
 		reports := func(p *peer) bool { return p.syncedAt >= at && (!b.open || p.restartedAt <= b.syncedAt) }
 		if b.peers.known && quorum > 0 && b.countNodes(reports) >= quorum {
 			syncedAt = max(syncedAt, at)
@@ -161,12 +172,13 @@ func (b *Bus) checkSync() {
 	}
 }
 
-// contactPeers starts the requests that are due.
+// contactPeers starts all pushes, pulls and heartbeats that are due.
 func (b *Bus) contactPeers() {
 	ps := &b.peers
 	for _, p := range ps.all {
 		b.push(p)
-		// Most records that a node reports are already on their way here. A router's pull may still be waiting.
+		// Wait a little before pulling, because most of the records that a node reports are already
+		// in transit. On a router, also allow time for the pending long poll.
 		patience := dependencyWait
 		if b.o.Router {
 			patience += pullWait
@@ -191,13 +203,13 @@ func (b *Bus) contactPeers() {
 	}
 }
 
-// mustSkip reports whether this is a router that has no use for earlier messages, because it has only just begun
-// to listen, or does not listen at all.
+// mustSkip reports whether this server is a router that should skip earlier messages, because it
+// has only just started listening or is not listening at all.
 func (b *Bus) mustSkip() bool {
 	return b.o.Router && !b.open && (!b.listening() || b.history.skippedAt <= b.listenSince)
 }
 
-// push sends a node the records of the outbox that it has not been sent yet.
+// push sends p the records in the outbox that have not been sent to it yet.
 func (b *Bus) push(p *peer) {
 	o := &b.outbox
 	if p.rewind && p.pushes == 0 {
@@ -236,7 +248,8 @@ func (b *Bus) push(p *peer) {
 	}
 }
 
-// require makes the next record of this server follow the recent ones among some positions.
+// require orders this server's next record after the given positions. It ignores streams that have
+// been idle for retireAge or longer.
 func (b *Bus) require(positions []wire.Position) {
 	for _, p := range positions {
 		if time.Duration(p.Age)*time.Second < retireAge {
@@ -245,7 +258,7 @@ func (b *Bus) require(positions []wire.Position) {
 	}
 }
 
-// poll sends a heartbeat, or pulls the records that this server lacks.
+// poll sends p a heartbeat or a pull for missing records, depending on flags.
 func (b *Bus) poll(p *peer, flags uint64) {
 	p.polling = true
 	p.polledAt = b.now
@@ -257,11 +270,11 @@ func (b *Bus) poll(p *peer, flags uint64) {
 	})
 }
 
-// follow starts the long poll by which a router receives its messages.
+// follow starts the long poll through which a router receives its messages.
 func (b *Bus) follow() {
 	ps := &b.peers
 	for range ps.all {
-		p := ps.all[(ps.home+int(b.server>>48))%len(ps.all)] // routers choose different nodes
+		p := ps.all[(ps.home+int(b.server>>48))%len(ps.all)] // spread routers across nodes
 		if p.failing || b.now < p.gapUntil {
 			ps.home++
 			continue
@@ -272,7 +285,8 @@ func (b *Bus) follow() {
 	}
 }
 
-// pull sends a request without records. ended reports whether the reply had any.
+// pull sends p a request that carries no records, and delivers any records in the reply. It calls
+// done with whether the reply advanced any stream.
 func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 	request := wire.Exchange{Flags: flags}
 	if flags&wire.ExchangePull != 0 {
@@ -284,15 +298,19 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 	epoch := p.filterEpoch
 	b.request(p, &request, 0, func(reply *wire.Exchange) {
 		ended(reply != nil && len(reply.Through) > 0)
-		if reply == nil || epoch != p.filterEpoch { // the node may have filtered by outdated subscriptions
+		// If the epoch has changed, the node may have filtered its reply using outdated
+		// subscriptions.
+		if reply == nil || epoch != p.filterEpoch {
 			return
 		}
-		if b.needsAll() && p.restartedAt > b.syncedAt { // it may have lost messages that precede these
+		// The node has restarted, so it may have lost messages that precede the ones in this reply.
+		if b.needsAll() && p.restartedAt > b.syncedAt {
 			p.gapUntil = b.now + heartbeatInterval
 			return
 		}
 		for i := range reply.Records {
-			// A node that is catching up for its first subscriber must not give it old messages.
+			// A node that is still catching up for its first subscriber must not deliver old
+			// messages to it.
 			b.accept(&reply.Records[i], !b.open && !b.o.Router)
 		}
 		for _, position := range reply.Through {
@@ -308,8 +326,9 @@ func (b *Bus) pull(p *peer, flags uint64, ended func(progressed bool)) {
 	})
 }
 
-// request sends a request of the given size to a node, and calls ended with b.mu held. The reply is nil after an
-// error.
+// request sends a request to p in a new goroutine, updates p's state from the reply, and then calls
+// done with b.mu held. The reply is nil if the request failed. size is the request's approximate
+// size in bytes, which extends its timeout.
 func (b *Bus) request(p *peer, request *wire.Exchange, size int, ended func(reply *wire.Exchange)) {
 	o := &b.outbox
 	request.Server = b.server

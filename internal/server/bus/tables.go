@@ -9,30 +9,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// topicBytes is the approximate memory of a topic in a table, without its name.
+// topicBytes is the approximate memory used by a topic in a table, excluding its name.
 const topicBytes = 96
 
-// topic is a channel or a pattern.
+// A topic is a channel or a pattern that clients can subscribe to.
 type topic struct {
 	kind uint64
 	name string
 }
 
-// ownTable has the subscriptions of this server.
+// ownTable holds this server's subscription counts, and tracks which changes still have to be sent
+// to the nodes.
 type ownTable struct {
 	counts  map[topic]uint64
-	changed map[topic]bool // since they were last sent
+	changed map[topic]bool // topics that changed since the last send
 	resend  bool           // a node needs the whole table
-	// unconfirmed counts the records in the outbox that belong to a whole table, and resentAt is when the last
-	// of them was complete.
+	// unconfirmed is the number of full copies of the table that are still in the outbox. resentAt
+	// is the time at which the last full copy was completed.
 	unconfirmed int
 	resentAt    time.Duration
-	// sent and completed are the Record.Table of the newest record, and of the last complete one.
+	// sent is the Record.Table version of the newest record, and completed is the version of the
+	// last complete one.
 	sent, completed uint64
 }
 
-// Subscribe counts a new subscription of this server, and Unsubscribe reverses that. kind is wire.KindChannel,
-// KindPattern or KindSharded. The caller must already deliver to the subscriber.
+// Subscribe registers a new subscription on this server. kind is wire.KindChannel, KindPattern or
+// KindSharded. The caller must already be prepared to deliver messages to the subscriber.
 func (b *Bus) Subscribe(kind uint64, name string) {
 	b.lock()
 	defer b.unlock()
@@ -41,7 +43,7 @@ func (b *Bus) Subscribe(kind uint64, name string) {
 	b.noteChange(topic{kind, name})
 }
 
-// Unsubscribe reverses Subscribe.
+// Unsubscribe removes a subscription that was registered with Subscribe.
 func (b *Bus) Unsubscribe(kind uint64, name string) {
 	b.lock()
 	defer b.unlock()
@@ -57,13 +59,16 @@ func (b *Bus) noteChange(t topic) {
 	const slack = 1024
 	own := &b.own
 	own.changed[t] = true
-	if len(own.changed) > len(own.counts)+slack { // this bounds the changes while they cannot be sent
+	// Fall back to resending the whole table, so that changes do not accumulate without bound while
+	// they cannot be sent.
+	if len(own.changed) > len(own.counts)+slack {
 		own.changed = map[topic]bool{}
 		own.resend = true
 	}
 }
 
-// Confirm calls done when the guarantee applies to the subscriptions made so far, and the nodes count them.
+// Confirm calls done once the delivery guarantee applies to all subscriptions made so far, and the
+// nodes include them in their subscriber counts.
 func (b *Bus) Confirm(done Done) {
 	b.lock()
 	defer b.unlock()
@@ -73,8 +78,9 @@ func (b *Bus) Confirm(done Done) {
 	b.listen()
 }
 
-// CatchUp starts to fetch the messages that have been acknowledged so far. Its result reports whether they have
-// been delivered, or whether the subscribers have been disconnected instead.
+// CatchUp starts fetching all messages that have been acknowledged to their publishers so far. The
+// returned function reports whether catching up has finished, either because the messages have been
+// delivered or because the subscribers were disconnected.
 func (b *Bus) CatchUp() (done func() bool) {
 	b.lock()
 	defer b.unlock()
@@ -87,14 +93,16 @@ func (b *Bus) CatchUp() (done func() bool) {
 	}
 }
 
-// noteTableMissing is called when a node did not know this server's subscriptions at the time of a request.
+// onTableMissing is called when a node reports that it does not have this server's subscriptions.
+// It schedules a full resend, unless one is in progress or has completed since the request was sent
+// at sentAt.
 func (b *Bus) noteTableMissing(sentAt time.Duration) {
 	if own := &b.own; b.listening() && own.unconfirmed == 0 && sentAt > own.resentAt {
 		own.resend = true
 	}
 }
 
-// noteTableSent is called when a record with subscriptions is complete.
+// onTableSent is called when a record that carries subscriptions is complete.
 func (b *Bus) noteTableSent(r *outgoing) {
 	b.own.completed = r.Table
 	if r.Flags&wire.RecordTableEnds != 0 {
@@ -108,8 +116,9 @@ func (b *Bus) noteTableSent(r *outgoing) {
 	}
 }
 
-// sendTable adds the changes of this server's subscriptions to the outbox. While the server is not open, it holds
-// them back, so that no node counts a subscriber that may not get the message.
+// sendTable adds this server's subscription changes, or its whole table, to the outbox. It holds
+// them back until the server is open, so that no node counts a subscriber that might not receive
+// the message.
 func (b *Bus) sendTable() {
 	own := &b.own
 	if !b.open || b.outbox.isolated || b.outbox.bytes > b.limit() || (len(own.changed) == 0 && !own.resend) {
@@ -153,18 +162,20 @@ func (b *Bus) sendTable() {
 	own.resend = false
 }
 
-// tables has the subscriptions of the other servers. Changes need both Bus.mu and mu, and reads need either.
+// tables holds the subscriptions of all other servers. A writer must hold both Bus.mu and mu, and a
+// reader must hold at least one of them.
 type tables struct {
 	buffers  *budget.Budget
 	mu       sync.RWMutex
 	byServer map[uint64]*table
 }
 
-// table has the subscriptions of one server.
+// A table holds the subscriptions of one other server.
 type table struct {
 	ofRouter bool
-	version  uint64 // the Record.Table of the last change
-	// complete is false while the whole table is arriving. previous is used until then, and may be nil.
+	version  uint64 // Record.Table of the last change
+	// complete is false while a full copy of the table is still arriving. Until then previous is
+	// used, if it is not nil.
 	complete bool
 	previous *table
 	heardAt  time.Duration
@@ -173,7 +184,7 @@ type table struct {
 	bytes    int
 }
 
-// usable returns the complete version of a table, or nil if there is none.
+// usable returns the most recent complete version of t, or nil if there is none.
 func (t *table) usable() *table {
 	if t == nil || t.complete {
 		return t
@@ -193,7 +204,7 @@ func (t *table) receivers(m *wire.Message) int {
 	return int(n)
 }
 
-// set changes the count of a topic, and returns the growth of the table in bytes.
+// set updates the subscriber count of a topic and returns the change in the table's size, in bytes.
 func (t *table) set(s *wire.Subscription) (growth int) {
 	key := topic{s.Kind, string(s.Name)}
 	size := topicBytes + len(s.Name)
@@ -216,14 +227,16 @@ func (t *table) set(s *wire.Subscription) (growth int) {
 		return 0
 	}
 	if s.Kind == wire.KindPattern {
-		if pattern, err := glob.Compile([]byte(key.name)); err == nil { // its server has checked it
+		// The subscriber's server has already validated the pattern.
+		if pattern, err := glob.Compile([]byte(key.name)); err == nil {
 			t.patterns[key.name] = pattern
 		}
 	}
 	return size
 }
 
-// apply applies a record with subscriptions. Without the earlier part of the table, it does nothing.
+// apply applies a record that carries subscriptions. It ignores the record if earlier updates to
+// the table are missing.
 func (ts *tables) apply(r *wire.Record, now time.Duration) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -271,8 +284,9 @@ func (ts *tables) drop(which func(*table) bool) {
 	}
 }
 
-// heardFrom keeps the table of a server alive, and returns it. It returns nil unless the table is complete and
-// has all changes that the request's sender knows to be complete.
+// heardFrom postpones the expiry of the sender's table and returns the table. It returns nil
+// instead if the table is missing or incomplete, or if it is older than the version that the sender
+// knows to be complete.
 func (ts *tables) heardFrom(in *wire.Exchange, now time.Duration) *table {
 	t := ts.byServer[in.Server]
 	if t == nil || !t.complete || t.version < in.Table {
@@ -282,7 +296,8 @@ func (ts *tables) heardFrom(in *wire.Exchange, now time.Duration) *table {
 	return t
 }
 
-// mayWant reports whether the sender of a request may need a record.
+// mayWant reports whether the sender of a pull request might need r. It returns true when in any
+// doubt about the sender's subscriptions.
 func (ts *tables) mayWant(in *wire.Exchange, r *wire.Record) bool {
 	t := ts.byServer[in.Server].usable()
 	if t == nil || t.version < in.Table || r.Flags&wire.RecordAfterLoss != 0 {
@@ -307,10 +322,12 @@ func (ts *tables) receivers(m *wire.Message, onlyRouters bool) (n int) {
 	return n
 }
 
-// Receivers returns the number of subscribers that a message would reach on all servers. It does not wait.
+// Receivers returns the number of subscribers on all servers that m would reach. It uses the local
+// tables and does not block.
 func (b *Bus) Receivers(m *wire.Message) int { return b.o.Receivers(m) + b.tables.receivers(m, false) }
 
-// receiversOf returns the number of subscribers for the reply to a PUBLISH, or 0 for another kind of record.
+// receiversOf returns the subscriber count for the reply to a PUBLISH. It returns 0 for any other
+// kind of record.
 func (b *Bus) receiversOf(r *wire.Record) int {
 	if len(r.Messages) != 1 || r.Mark != 0 {
 		return 0

@@ -7,10 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// hotMost is the number of hot keys that a reply lists for a node.
+// maxHotKeys is the maximum number of hot keys that a reply lists per node.
 const hotMost = 25
 
-// HotKey is a key that clients use often.
+// A HotKey is a frequently accessed key.
 type HotKey struct {
 	Key    []byte  `json:"key"`
 	Name   string  `json:"name"`
@@ -18,7 +18,8 @@ type HotKey struct {
 	Writes float64 `json:"writes"`
 }
 
-// slow returns the slow requests of all nodes, or null if the user may not see them.
+// slow serves /console/slow. It responds with the slow requests from all nodes, or with null if the
+// user is not allowed to see them.
 func (c *Console) slow(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
 	if !user.May(auth.SlowLog) {
@@ -34,12 +35,13 @@ func (c *Console) slow(w http.ResponseWriter, r *http.Request) {
 	respond(w, all, err)
 }
 
-// activity returns the hot keys of all nodes, as a Report for each node id.
+// activity serves /console/activity. It responds with the hot keys of all nodes, as a map from node
+// ID to Report.
 func (c *Console) activity(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, c.reports(r, &reportRequest{Activity: true}))
 }
 
-// addActivity adds the hot keys of this node.
+// addActivity adds this node's hot keys to out.
 func (c *Console) addActivity(out *Report) {
 	for _, k := range c.opts.HotKeys() {
 		hot := HotKey{Key: k.Key, Name: metrics.KeyName(k.Key), Reads: round(k.Reads), Writes: round(k.Writes)}

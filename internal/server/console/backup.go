@@ -8,11 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
-// pieceWithin is the time in which the browser must take each part of a backup.
+// streamWriteTimeout is the time that the browser has to accept each write of a long-running
+// response, such as a backup.
 const pieceWithin = time.Minute
 
-// backup sends a backup of all partitions as a tar archive, which the browser stores. It is a form
-// of the page and no script's request, so that the browser need not keep it in memory.
+// backup serves /console/backup. It streams a backup of all partitions as a tar archive. The page
+// requests it by submitting a form rather than from JavaScript, so that the browser saves the
+// archive to disk without holding it in memory.
 func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
 	if !user.MayAdmin() {
@@ -34,11 +36,14 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	c.opts.Logger.Info("a user takes a backup in the console", "user", user.Name, "remote", r.RemoteAddr)
 	if err := c.opts.Backup(r.Context(), slowResponse{w}); err != nil {
 		c.opts.Logger.Warn("a backup in the console has failed", "error", err)
-		panic(http.ErrAbortHandler) // so that the browser does not take the archive for complete
+		// Abort the response, so that the browser does not mistake the partial archive for a
+		// complete one.
+		panic(http.ErrAbortHandler)
 	}
 }
 
-// slowResponse is a response that may take long, as long as the browser keeps reading.
+// slowResponse is a writer for a response that may take arbitrarily long. It extends the write
+// deadline before every write, so the response continues as long as the browser keeps reading.
 type slowResponse struct{ w http.ResponseWriter }
 
 func (p slowResponse) Write(data []byte) (int, error) {

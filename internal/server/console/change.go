@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// readAdmin decodes an administrative request. If it is invalid, or the console does not execute it,
-// readAdmin answers with an error and returns false.
+// readAdmin decodes and authorizes an admin request. If the request is invalid or not allowed,
+// readAdmin writes an error response and returns false.
 func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.AdminRequest) bool {
 	if !readJSON(w, r, to, wire.MaxAdminRequest) {
 		return false
@@ -34,25 +34,28 @@ func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.Adm
 	return false
 }
 
-// admin executes an administrative request, as `vega-client cluster` does.
+// admin serves /console/admin. It executes an admin request, like `vega-client cluster` does.
 func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 	var request wire.AdminRequest
 	if !c.readAdmin(w, r, &request) {
 		return
 	}
-	node := c.recorder.lastFacts().Cluster.NameOf(request.Node) // before the request removes it
+	// Look up the node's name first, because the request may remove the node.
+	node := c.recorder.lastFacts().Cluster.NameOf(request.Node)
 	user := userOf(r)
 	body := request.Append(nil)
 	reply, err := c.opts.Admin(r.Context(), user, body)
 	if wire.StatusOf(err) == wire.UnknownOutcome && r.Context().Err() == nil {
-		reply, err = c.opts.Admin(r.Context(), user, body) // a second execution has no further effect
+		reply, err = c.opts.Admin(r.Context(), user, body) // safe, because admin requests are idempotent
 	}
 	if !request.Reads() {
 		c.opts.Logger.Info("a user has changed the cluster in the console",
 			"operation", string(request.Op), "node", node, "user", user.Name,
 			"remote", r.RemoteAddr, "error", err)
 	}
-	if !request.Reads() && err == nil { // so the node has checked the texts
+	// Record an event only on success, which means that the node has validated the strings in the
+	// request.
+	if !request.Reads() && err == nil {
 		c.recorder.events.Add(metrics.Event{
 			At: c.opts.Clock().UnixMilli(), Kind: "command", Text: "cluster " + string(request.Op),
 			Subject: request.Key + node, User: user.Name, Remote: r.RemoteAddr,
@@ -61,7 +64,8 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 	respond(w, json.RawMessage(reply), err)
 }
 
-// Consequences is what the page shows before it sends a change.
+// Consequences holds the text of the confirmation dialog that the page shows before it sends a
+// change.
 type Consequences struct {
 	Question string   `json:"question"`
 	Text     string   `json:"text"`
@@ -69,7 +73,8 @@ type Consequences struct {
 	Button   string   `json:"button"`
 }
 
-// consequences describes what an administrative request would do now.
+// consequences serves /console/consequences. It describes what an admin request would do in the
+// cluster's current state.
 func (c *Console) consequences(w http.ResponseWriter, r *http.Request) {
 	var request wire.AdminRequest
 	if !c.readAdmin(w, r, &request) {
@@ -88,7 +93,8 @@ func (c *Console) consequences(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, Consequences{Question: question, Text: text, Warnings: v.Warnings(&request), Button: button})
 }
 
-// explain returns the texts for a request. They are empty if it changes nothing.
+// explain returns the text of the confirmation dialog for r. The results are empty if r does not
+// need confirmation because it does not change anything.
 func explain(v *status.View, r *wire.AdminRequest) (question, button, text string) {
 	name := v.Name(r.Node)
 	node := cmp.Or(v.Node(r.Node), &wire.NodeStatus{})

@@ -15,20 +15,21 @@ import (
 )
 
 const (
-	// statusFor is how long open pages share one status, because a node asks all others for it.
+	// statusTTL is how long the cluster status is cached and shared between open pages. Fetching it
+	// is expensive, because the node has to query all other nodes.
 	statusFor = time.Second
-	// partitionsMost and movesMost are the largest numbers that a reply lists. With more
-	// partitions, those with a problem come first.
+	// maxPartitions and maxMoves limit the number of partitions and moves listed in a reply. If
+	// there are too many partitions, the ones with problems are listed first.
 	partitionsMost = 4096
 	movesMost      = 100
 )
 
 // Cluster is the reply to /console/cluster.
 type Cluster struct {
-	Alone         bool                `json:"alone"` // the node has no peers; only its problems are set
-	Now           int64               `json:"now"`   // unix ms
+	Alone         bool                `json:"alone"` // no peers; only the problem fields are set
+	Now           int64               `json:"now"`   // Unix time in milliseconds
 	Verdict       string              `json:"verdict"`
-	Caveat        string              `json:"caveat,omitempty"` // follows the verdict in the headline
+	Caveat        string              `json:"caveat,omitempty"` // shown after the verdict in the headline
 	Reasons       []string            `json:"reasons"`          // why the cluster is not healthy
 	Problems      []string            `json:"problems"`         // see status.Health
 	RefusesWrites bool                `json:"refuses_writes"`
@@ -37,45 +38,46 @@ type Cluster struct {
 	ID            string              `json:"id"`
 	Epoch         uint64              `json:"epoch"`
 	Paused        bool                `json:"paused"`
-	Replicas      int                 `json:"replicas"` // wanted of each partition
+	Replicas      int                 `json:"replicas"` // desired replicas per partition
 	Nodes         []Node              `json:"nodes"`
-	Total         int                 `json:"total"` // partitions
-	Keys          int64               `json:"keys"`  // each counted once, in the partitions whose leader answers
+	Total         int                 `json:"total"` // number of partitions
+	Keys          int64               `json:"keys"`  // in partitions with a responsive leader, counted once
 	Partitions    []Partition         `json:"partitions"`
 	Moves         []wire.MoveStatus   `json:"moves"`
-	MovesMore     int                 `json:"moves_more"` // moves that are not listed, and those that have not begun
+	MovesMore     int                 `json:"moves_more"` // moves that are not listed or have not started
 	Differences   []status.Difference `json:"differences"`
 
 	Transactions     *wire.TransactionStatus `json:"transactions"`
-	TransactionLines []string                `json:"transaction_lines"` // the same for people
+	TransactionLines []string                `json:"transaction_lines"` // Transactions as human-readable text
 }
 
-// Node is a member of the cluster.
+// Node describes a member of the cluster.
 type Node struct {
 	wire.NodeStatus
-	Self  bool   `json:"self"`           // the node that answers
-	Leads bool   `json:"leads_meta"`     // it leads the meta group
-	Link  string `json:"link,omitempty"` // its console, if other machines can reach it
+	Self  bool   `json:"self"`           // this is the node serving the request
+	Leads bool   `json:"leads_meta"`     // this node leads the meta group
+	Link  string `json:"link,omitempty"` // URL of its console, if reachable from other machines
 }
 
-// Partition says where the replicas of a partition are. Nodes are indexes in Cluster.Nodes.
+// Partition describes where a partition's replicas are. Nodes are identified by their index in
+// Cluster.Nodes.
 type Partition struct {
 	Number   int    `json:"n"`
-	Leader   int    `json:"l"` // -1: none
-	Replicas []int  `json:"r"` // with the leader
+	Leader   int    `json:"l"` // -1 if there is no leader
+	Replicas []int  `json:"r"` // includes the leader
 	Learners []int  `json:"x,omitempty"`
-	Text     string `json:"s,omitempty"` // "": ok
+	Text     string `json:"s,omitempty"` // empty if the partition is OK
 	Verdict  int    `json:"v,omitempty"` // status.Verdict
 }
 
-// statusCache keeps the last status for a moment.
+// statusCache caches the most recent cluster status for statusTTL.
 type statusCache struct {
-	mu   longlock.Mutex // held during a request to the node, so that only one runs
+	mu   longlock.Mutex // held while fetching, so that only one fetch runs at a time
 	last *status.View
 	at   time.Time
 }
 
-// status returns the status of the cluster. It may be statusFor old, unless fresh is set.
+// status returns the cluster status. Unless fresh is true, the result may be up to statusTTL old.
 func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) {
 	cache := &c.cache
 	cache.mu.Lock()
@@ -97,7 +99,7 @@ func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) 
 	return cache.last, nil
 }
 
-// cluster returns the state of the cluster.
+// cluster serves /console/cluster. It responds with the state of the cluster.
 func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 	if facts := c.opts.Source.Facts(); facts.Cluster == nil {
 		h := status.JudgeInMemory(facts.RefusesWrites)
@@ -116,6 +118,7 @@ func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, out)
 }
 
+// describe converts the cluster status to the compact form that the page displays.
 func describe(v *status.View) *Cluster {
 	st := v.Status
 	h := status.Judge(v.Status)
@@ -157,7 +160,7 @@ func describe(v *status.View) *Cluster {
 			Link:       link(&n),
 		})
 	}
-	rest := []Partition{} // without a problem
+	rest := []Partition{} // healthy partitions, listed last
 	for _, partition := range st.Partitions {
 		out.Keys += partition.Keys
 		p := partitionOf(v, &partition, place)
@@ -193,7 +196,8 @@ func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) 
 	return out
 }
 
-// link returns the address of another node's console, if it can be reached from other machines.
+// link returns the URL of a node's console, or "" if the node's admin address is not usable from
+// other machines.
 func link(n *wire.NodeStatus) string {
 	host, _, err := net.SplitHostPort(n.AdminAddr)
 	if err != nil || net.ParseIP(host).IsUnspecified() {
@@ -202,7 +206,7 @@ func link(n *wire.NodeStatus) string {
 	return "//" + n.AdminAddr + "/"
 }
 
-// respond answers with a result as JSON, or with err if that is not nil.
+// respond writes result as a JSON response, or writes an error response if err is not nil.
 func respond(w http.ResponseWriter, result any, err error) {
 	if err != nil {
 		fail(w, err)
@@ -211,7 +215,7 @@ func respond(w http.ResponseWriter, result any, err error) {
 	writeJSON(w, result)
 }
 
-// fail answers with an error of the node.
+// fail writes an error response, choosing the HTTP status code based on err.
 func fail(w http.ResponseWriter, err error) {
 	code := http.StatusBadGateway
 	switch {

@@ -11,7 +11,8 @@ import (
 
 var nodeA, nodeB, nodeGone = strings.Repeat("a1", 16), strings.Repeat("b2", 16), strings.Repeat("c3", 16)
 
-// twoNodes is a cluster with so many partitions, all led by the first node, and a node that was removed.
+// twoNodes returns the status of a cluster with two active nodes and one removed node. The first
+// active node leads all of the partitions.
 func twoNodes(partitions int) *wire.ClusterStatus {
 	st := &wire.ClusterStatus{ClusterID: "c0ffee", Node: nodeA, Replicas: 2, Meta: wire.MetaStatus{Leader: nodeB}, Nodes: []wire.NodeStatus{
 		{ID: nodeGone, State: wire.NodeRemoved},
@@ -47,6 +48,8 @@ func TestCluster_MapNamesNodesByTheirPlace(t *testing.T) {
 	}
 }
 
+// The console lists a limited number of partitions and moves. An unhealthy partition must be listed
+// even if its number is beyond that limit.
 func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 	st := twoNodes(partitionsMost + 100)
 	st.Partitions[partitionsMost+50].Leader = ""
@@ -66,6 +69,7 @@ func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 	t.Error("the partition without a leader is missing")
 }
 
+// Every admin operation that changes the cluster must have the texts for a confirmation dialog.
 func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 	v := status.New(twoNodes(3))
 	partition := 1

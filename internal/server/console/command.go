@@ -24,23 +24,24 @@ var (
 		"the commands here always use database 0: the page Keys shows the others, and redis-cli -n 1 uses database 1")
 )
 
-// readOnlyError explains how to allow changes. The console cannot change that setting itself,
-// because the setting limits what a browser can do.
+// readOnlyError returns an error that explains how to allow changes. The console must not be able
+// to change that setting itself, because the setting exists to limit what a browser can do.
 func (c *Console) readOnlyError() error {
 	return fmt.Errorf("the console only reads. To allow changes until the next restart, an administrator "+
 		`can run "vega-client --addr %s config set console write" in a terminal. `+
 		"To allow them permanently, start the server with --console write", c.recorder.lastFacts().Node.Addr)
 }
 
-// needsSession reports whether a command has an effect only on later ones of the same connection,
-// or on messages that follow.
+// needsSession reports whether a command is useful only on a long-lived connection, because it
+// affects later commands or subscribes to messages.
 func needsSession(spec *command.Spec) bool {
 	ofTransaction := spec.InCategory("transaction") && !spec.Has(command.Envelope)
 	return ofTransaction || spec.Tag == command.TagMonitor || spec.Has(command.Subscribes)
 }
 
-// checkCommand returns why the console does not execute a command. The node checks the user's rights once more.
-// withOthers is set if other commands share its connection.
+// checkCommand returns an error if the console must not execute a command. The node checks the
+// user's permissions again when it runs the command. withOthers is true if the command shares its
+// connection with other commands.
 func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOthers bool) error {
 	if c.opts.Access() == config.ConsoleNone {
 		return errStatisticsOnly
@@ -53,7 +54,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 		return errNoSelect
 	}
 	if db < 0 || db >= database.Count {
-		db = 0 // the node refuses the number
+		db = 0 // the node will reject the invalid number
 	}
 	stored := slices.Clone(args)
 	keyspace := request.Keyspace{Database: db}
@@ -61,7 +62,8 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 	if err := user.Authorize(spec, stored, db); err != nil {
 		return err
 	}
-	if needsSession(spec) || (withOthers && spec.Flags&command.FlagNoAuth != 0) { // AUTH and RESET change the user
+	// AUTH and RESET would change the user for the commands that follow.
+	if needsSession(spec) || (withOthers && spec.Flags&command.FlagNoAuth != 0) {
 		return errNeedsSession
 	}
 	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {
@@ -70,7 +72,8 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 	return nil
 }
 
-// commandRequest is a command as a person has typed it.
+// commandRequest is the body of a request to /console/command. Line is the command as the user
+// typed it.
 type commandRequest struct {
 	Database int    `json:"database"`
 	Line     string `json:"line"`
@@ -88,10 +91,10 @@ func (r *commandRequest) words() ([][]byte, error) {
 // commandReply is the reply to /console/command.
 type commandReply struct {
 	Text   string `json:"text"`
-	Failed bool   `json:"failed"` // the command has returned an error
+	Failed bool   `json:"failed"` // the command returned an error
 }
 
-// command executes one command of the user.
+// command serves /console/command. It executes a single command typed by the user.
 func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	var request commandRequest
 	if !readJSON(w, r, &request, maxRequestBytes) {
@@ -111,7 +114,7 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// The limits of a request to /console/pipeline.
+// Limits on a request to /console/pipeline.
 const (
 	pipelineCommands = 2000
 	pipelineBytes    = 1 << 20
@@ -119,8 +122,9 @@ const (
 
 var errPipeline = fmt.Errorf("a pipeline has at most %d commands, and none is empty", pipelineCommands)
 
-// pipeline executes the commands with which the page reads and edits values. It executes none of them
-// if one is not permitted. For the form of the replies, see reply.plain.
+// pipeline serves /console/pipeline. It executes the commands that the page uses to read and edit
+// values. If any command is not permitted, none are executed. See plain for the format of the
+// replies.
 func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 	var request struct {
 		Database int        `json:"database"`
@@ -142,7 +146,7 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 	c.answerWith(w, r, request.Database, func(cn *connection) (any, error) {
 		replies, err := cn.all(request.Commands)
 		if errors.Is(err, errLargeReply) {
-			return map[string]bool{"large": true}, nil // the page asks again for fewer elements
+			return map[string]bool{"large": true}, nil // the page retries with fewer elements
 		}
 		all := reply{Reply: resp.Reply{Kind: '*'}, Elements: replies}
 		return map[string]any{"replies": plain(&all)}, err

@@ -14,27 +14,28 @@ import (
 )
 
 const (
-	// commandWithin is the time limit for the commands of one request.
+	// commandTimeout is the total time allowed for the commands of one request.
 	commandWithin = 15 * time.Second
-	// commandsAtOnce is the maximum number of requests that execute commands at the same time.
+	// maxConnections is the maximum number of requests that may execute commands concurrently.
 	commandsAtOnce = 8
 )
 
-// errLate means that a command takes longer than commandWithin.
+// errTimeout is returned when a command takes longer than commandTimeout.
 var errLate = fmt.Errorf("no reply within %s: the command may still be executed", commandWithin)
 
-// errBusy means that commandsAtOnce requests are being executed.
+// errBusy is returned when too many requests are already in progress.
 var errBusy = errors.New("the console is executing other commands: try again in a moment")
 
-// connection executes commands on this node with the rights of a user. It reaches the keys of the
-// whole cluster.
+// A connection is an in-process RESP connection to this node that executes commands with one user's
+// permissions. It can access keys anywhere in the cluster.
 type connection struct {
 	console *Console
 	conn    net.Conn
 	reader  *resp.ReplyReader
 }
 
-// connect opens a connection for the user of a request, in a database. The caller closes it.
+// connect opens a connection for the request's user and selects database db. The caller must close
+// the connection.
 func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 	select {
 	case c.running <- struct{}{}:
@@ -55,7 +56,8 @@ func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 	return cn, nil
 }
 
-// answerWith answers a request with the result of work, as JSON. work gets a connection as from connect.
+// respondWith opens a connection as connect does, calls work with it, and writes the result as a
+// JSON response.
 func (c *Console) answerWith(w http.ResponseWriter, r *http.Request, db int, work func(*connection) (any, error)) {
 	cn, err := c.connect(r, db)
 	if err != nil {
@@ -72,7 +74,8 @@ func (cn *connection) close() {
 	<-cn.console.running
 }
 
-// do executes one command. An error of the command is part of the reply.
+// do executes a single command. If the command fails, its error is returned as the reply rather
+// than as the error result.
 func (cn *connection) do(args ...[]byte) (reply, error) {
 	replies, err := cn.all([][][]byte{args})
 	if err != nil {
@@ -81,20 +84,22 @@ func (cn *connection) do(args ...[]byte) (reply, error) {
 	return replies[0], nil
 }
 
-// ask is do for a command that must succeed: its error is returned.
+// call is like do, but also returns an error reply as an error.
 func (cn *connection) ask(args ...[]byte) (reply, error) {
 	answer, err := cn.do(args...)
 	return answer, cmp.Or(err, answer.Err())
 }
 
-// all executes commands in a pipeline.
+// all executes commands as a pipeline and returns their replies.
 func (cn *connection) all(commands [][][]byte) ([]reply, error) {
 	var request []byte
 	for _, args := range commands {
 		request = resp.AppendCommand(request, args)
 	}
 	sent := make(chan error, 1)
-	go func() { // the node stops reading while replies are not read
+	// Write concurrently with reading, because the node stops reading when its replies are not
+	// consumed.
+	go func() {
 		_, err := cn.conn.Write(request)
 		sent <- err
 	}()
@@ -103,7 +108,7 @@ func (cn *connection) all(commands [][][]byte) ([]reply, error) {
 		var err error
 		replies[i], err = readReply(cn.reader)
 		if err != nil {
-			cn.conn.Close() // ends the writer
+			cn.conn.Close() // unblocks the writer
 			<-sent
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				err = errLate

@@ -26,9 +26,10 @@ import (
 )
 
 const (
-	// requestsPerMinute is the maximum number of requests from one address. An open page needs about 150.
+	// requestsPerMinute is the rate limit for requests from one address. An open page makes about
+	// 150 requests per minute.
 	requestsPerMinute = 1200
-	// maxRequestBytes is the largest body of a request.
+	// maxRequestBytes is the default limit on the size of a request body.
 	maxRequestBytes = 64 << 10
 )
 
@@ -36,52 +37,57 @@ const (
 type Options struct {
 	Commands *command.Table
 	Source   admin.Source
-	Access   func() string // what the console may do now: config.ConsoleNone …
-	// Connect returns a connection that executes RESP commands on this node as the user.
+	Access   func() string // returns the current console setting, such as config.ConsoleNone
+	// Connect returns a connection that executes RESP commands on this node as the given user.
 	Connect func(user *auth.User, from netip.AddrPort) net.Conn
-	// Admin executes an administrative request and returns the reply, both as JSON. by is nil for the status.
+	// Admin executes an admin request and returns the reply. Both are encoded as JSON. by is nil
+	// when the console fetches the cluster status.
 	Admin func(ctx context.Context, by *auth.User, request []byte) ([]byte, error)
-	// Backup writes a backup of the whole cluster as a tar archive.
+	// Backup writes a backup of the whole cluster to w as a tar archive.
 	Backup func(ctx context.Context, w io.Writer) error
-	// History returns the newest changes of a key, for JSON. It does not check the user's rights.
+	// History returns the most recent changes to a key, as a value that can be encoded as JSON. It
+	// does not check permissions.
 	History func(ctx context.Context, database int, key []byte) (any, error)
-	// AskPeers passes a request to [Console.Report] of the other nodes, and returns the replies by
-	// node id. It may be nil.
+	// AskPeers sends a request to [Console.Report] on every other node and returns the replies,
+	// keyed by node ID. It may be nil.
 	AskPeers func(ctx context.Context, request []byte) map[string][]byte
-	// ScanMemory scans the keys that a user may read. It sends the report so far from time to time, and at the end.
+	// ScanMemory scans the keys that user may read. It calls send periodically with a partial
+	// report, and once more with the final report.
 	ScanMemory func(ctx context.Context, user *auth.User, wanted keystats.Request, send func(report any) error) error
-	// FreeDisk returns the free bytes on the disk of the data directory. It may be nil.
+	// FreeDisk returns the free space, in bytes, on the disk that holds the data directory. It may
+	// be nil.
 	FreeDisk func() (uint64, error)
-	// HotKeys, SlowRequests, ErrorTexts and Audited are those of the server.
+	// ErrorTexts, Audited, HotKeys and SlowRequests return the server's recent error messages,
+	// audit events, hot keys and slow requests.
 	ErrorTexts   func() []metrics.ErrorText
 	Audited      func(since int64) []metrics.Event
 	HotKeys      func() []metrics.HotKey
 	SlowRequests func(context.Context, *auth.User) (wire.SlowRequests, error)
 	Logger       *slog.Logger
-	Clock        func() time.Time // default: time.Now
+	Clock        func() time.Time // defaults to time.Now
 }
 
-// Console serves the page and its requests.
+// A Console serves the web console's static files and API.
 type Console struct {
 	opts     Options
 	mux      http.ServeMux
 	recorder *Recorder
-	requests *auth.Limiter // per address
-	running  chan struct{} // requests that execute commands
-	scanning chan struct{} // memory scans
-	sending  sync.Mutex    // held while a backup is sent
+	requests *auth.Limiter // rate limit per address
+	running  chan struct{} // semaphore for requests that execute commands
+	scanning chan struct{} // semaphore for memory scans
+	sending  sync.Mutex    // held while a backup is being sent
 	cache    statusCache
 	guard    http.CrossOriginProtection
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
 
-	searchingLog chan struct{} // the request that searches the change log
+	searchingLog chan struct{} // semaphore that allows one change log search at a time
 }
 
 //go:embed page
 var page embed.FS
 
-// New returns a console that records the node's statistics until Close.
+// New returns a Console and starts recording the node's statistics. Call Close to stop.
 func New(o Options) *Console {
 	if o.Clock == nil {
 		o.Clock = time.Now
@@ -99,7 +105,7 @@ func New(o Options) *Console {
 	c.recorder.freeDisk = o.FreeDisk
 	files, err := fs.Sub(page, "page")
 	if err != nil {
-		panic(err) // the folder is part of the program
+		panic(err) // impossible, because the directory is embedded
 	}
 	c.mux.Handle("GET /{$}", http.FileServerFS(files))
 	c.mux.Handle("GET /console/", http.StripPrefix("/console", http.FileServerFS(files)))
@@ -130,19 +136,19 @@ func New(o Options) *Console {
 	return c
 }
 
-// Close ends the recording.
+// Close stops recording statistics.
 func (c *Console) Close() {
 	c.cancel()
 	c.done.Wait()
 }
 
-// policy lets the page load its own files and nothing else.
+// policy is the Content-Security-Policy. It allows the page to load only its own files.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
 	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 type userKey struct{}
 
-// ServeUser answers a request of a user that has logged in. It implements admin.Console.
+// ServeUser handles a request from an authenticated user. It implements admin.Console.
 func (c *Console) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
 	w.Header().Set("Content-Security-Policy", policy)
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
@@ -168,13 +174,14 @@ func addressOf(r *http.Request) netip.AddrPort {
 	return addr
 }
 
-// Rights are what a user may do in the console. The page shows no buttons for anything else.
+// Permissions describes what a user may do in the console. The page hides the controls for
+// everything else.
 type Rights struct {
 	User          string `json:"user"`
-	Administrator bool   `json:"administrator"` // by its rules, whatever the setting console says
-	Read          bool   `json:"read"`          // keys and commands that read
-	Write         bool   `json:"write"`         // commands that write
-	Admin         bool   `json:"admin"`         // changes of the cluster
+	Administrator bool   `json:"administrator"` // according to the ACL, regardless of the console setting
+	Read          bool   `json:"read"`          // may browse keys and run read commands
+	Write         bool   `json:"write"`         // may run write commands
+	Admin         bool   `json:"admin"`         // may change the cluster
 	Backup        bool   `json:"backup"`
 }
 
@@ -193,16 +200,17 @@ func (c *Console) rights(user *auth.User) Rights {
 // Live is the reply to /console/live.
 type Live struct {
 	Rights  Rights             `json:"rights"`
-	Facts   stats.Facts        `json:"facts"` // without commands and cluster
+	Facts   stats.Facts        `json:"facts"` // excluding command and cluster statistics
 	State   string             `json:"state"`
-	About   [][2]string        `json:"about"`   // names and texts
-	Reports map[string]*Report `json:"reports"` // by node id; nodes that do not answer are missing
+	About   [][2]string        `json:"about"`   // label and value pairs
+	Reports map[string]*Report `json:"reports"` // keyed by node ID; omits nodes that did not respond
 	Types   []TypeView         `json:"types"`
-	Advice  string             `json:"advice,omitempty"` // how to allow changes, if the console does not
+	Advice  string             `json:"advice,omitempty"` // how to allow changes, if they are disabled
 }
 
-// live returns the samples and events of all nodes. A parameter ID=MS leaves out what node ID has
-// recorded up to that time.
+// live serves /console/live. It responds with the samples and events from all nodes. A query
+// parameter of the form ID=MS omits the data that node ID recorded up to the Unix time MS, in
+// milliseconds, which the page already has.
 func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	request := reportRequest{Since: map[string]int64{}}
 	for id, values := range r.URL.Query() {
@@ -223,9 +231,12 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, reply)
 }
 
-// readJSON decodes the body of a request, or answers with an error. Web pages of other sites cannot
-// send this content type without asking first, so it protects browsers that do not say where a
-// request comes from. The body may have most bytes.
+// readJSON decodes a JSON request body of at most maxBytes bytes into to. On failure, it writes an
+// error response and returns false.
+//
+// Requiring the JSON content type also defends against cross-site request forgery in browsers that
+// do not report a request's origin, because another site cannot send this content type without a
+// CORS preflight.
 func readJSON(w http.ResponseWriter, r *http.Request, to any, most int64) bool {
 	if r.Header.Get("Content-Type") != "application/json" {
 		http.Error(w, "the body must be application/json", http.StatusUnsupportedMediaType)

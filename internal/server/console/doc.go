@@ -1,49 +1,55 @@
-// Package console is the operators' page of a cluster: live charts, events, keys, slow commands and the
-// administration of the cluster. The admin server serves it at / and below /console/.
+// Package console implements the web console, which gives operators live charts, events, a key
+// browser, slow commands and cluster administration. The admin server serves it at / and under
+// /console/.
 //
 //	c := console.New(console.Options{Source: node, Access: access, …})
 //	defer c.Close()
 //	admin.Serve(ln, admin.Options{Source: node, Console: c, …})
 //
-// The page is plain JavaScript in the folder page, which is part of the program. It loads nothing from other
-// servers, and its Content-Security-Policy forbids that.
+// The front end is plain JavaScript in the page directory, which is embedded in the binary. It does
+// not load anything from other servers, and its Content-Security-Policy forbids doing so. It uses
+// these endpoints:
 //
-//	GET  /                  the page
-//	GET  /console/…         its files
-//	GET  /console/live      samples and events of all nodes since a moment, and what the user may do
-//	GET  /console/cluster   nodes, partitions, moves and differences between nodes
-//	GET  /console/activity  hot keys of all nodes
-//	GET  /console/slow      slow requests of all nodes
-//	POST /console/keys      a search by pattern and type, in steps
-//	POST /console/command   executes a command that a person has typed
-//	POST /console/pipeline  executes the commands with which the page reads and edits values
-//	POST /console/memory    scans the memory of all keys, and streams its reports
-//	POST /console/admin     an administrative request of the native protocol; /console/consequences says
-//	                        before what it would do
-//	POST /console/backup    a tar archive with the whole cluster
-//	POST /console/history   the newest changes of a key, for administrators
+//	GET  /                      the page
+//	GET  /console/…             the page's static files
+//	GET  /console/live          recent samples and events from all nodes, and the user's permissions
+//	GET  /console/cluster       nodes, partitions, moves, and differences between nodes
+//	GET  /console/activity      hot keys on all nodes
+//	GET  /console/slow          slow requests on all nodes
+//	POST /console/keys          searches keys incrementally by pattern and type
+//	POST /console/command       executes a command typed by the user
+//	POST /console/pipeline      executes the commands that the page uses to read and edit values
+//	POST /console/memory        scans the memory usage of all keys, and streams progress reports
+//	POST /console/admin         executes an admin request of the native protocol
+//	POST /console/consequences  describes what such a request would do, without executing it
+//	POST /console/backup        downloads a tar archive of the whole cluster
+//	POST /console/history       lists the most recent changes to a key (administrators only)
 //
-// # The whole cluster
+// # Cluster-wide data
 //
-// Every node records its own samples and events, in memory. The node that serves the page asks the
-// others for their [Report] at the peer port, and removes what the user may not see. The page adds
-// the reports up. So the past of a node that is down is missing in a page that is opened later.
+// Every node records its own samples and events in memory. The node that serves the page requests a
+// [Report] from each of the other nodes over the peer port, and removes anything that the user is
+// not allowed to see. The page then combines the reports. As a consequence, a page that is opened
+// while a node is down does not show that node's history.
 //
-// # Who may do what
+// # Access control
 //
-// The admin server checks the host name, the user and the password before a request arrives here. Three limits
-// apply together:
+// The admin server checks the host name, user name and password before a request reaches this
+// package. The request must then pass three more checks:
 //
-//   - the user's rules, which are those of the client port: the console executes commands on a
-//     connection to this node, as that user;
-//   - the setting console: by default the console only reads, also for administrators;
-//   - the browser: a request that changes something must come from the console's own page. Browsers
-//     send the saved password with requests of any web page (cross-site request forgery), so the
-//     password proves nothing.
+//   - The user's ACL rules apply, exactly as on the client port, because the console executes
+//     commands as that user on a connection to this node.
+//   - The console setting limits what anyone can do. By default the console is read-only, even for
+//     administrators.
+//   - A request that changes anything must come from the console's own page. The password alone is
+//     not sufficient, because browsers attach saved credentials to requests made by any web page
+//     (cross-site request forgery).
 //
-// # Cost
+// # Overhead
 //
-// A Recorder samples the node's statistics for all open pages together: once per second while a
-// page is open, and every 5 s otherwise, so that the charts show the past immediately. Everything else
-// is done on request. Requests per address, rows, bytes and waiting times are limited; see the constants.
+// A single Recorder samples the node's statistics on behalf of all open pages. It takes a sample
+// every second while a page is open, and every 5 seconds otherwise, so that a newly opened page can
+// show history immediately. All other work is done on demand. Constants in this package limit the
+// request rate per address, the number of rows and bytes in a reply, and how long a request may
+// wait.
 package console

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// Kinds of events besides "command".
+// Kinds of events, in addition to "command".
 const (
 	eventStart    = "start"
 	eventElection = "election"
@@ -19,25 +19,28 @@ const (
 	eventSplit    = "split"
 )
 
-// downAfter is the silence after which a member counts as down. The cluster itself can only mark a
-// member as down while the meta group has a majority.
+// downAfter is how long a member may be silent before the console reports it as down. The console
+// decides this itself, because the cluster can mark a member as down only while the meta group has
+// a majority.
 const downAfter = 3 * time.Second
 
-// seenByAll reports whether every node records an event, so that a page needs only one node's.
+// seenByAll reports whether every node records the same event, in which case the page needs it from
+// only one node.
 func seenByAll(e metrics.Event) bool {
 	return e.Kind == eventMember || e.Kind == eventDown || e.Kind == eventSplit
 }
 
-// eventFinder finds events by comparing the facts of a node from sample to sample. So an event has
-// the time of the next sample, and a state that ends before that sample is missed.
+// eventFinder derives events by comparing a node's statistics from one sample to the next. An event
+// is therefore timestamped with the sample in which it was first seen, and a state that begins and
+// ends between two samples goes unnoticed.
 type eventFinder struct {
 	metrics.Events
-	members    map[string]stats.Member // by id; nil: the node has not been a ready member yet
+	members    map[string]stats.Member // keyed by ID; nil until the node is a ready member
 	partitions int
 	won        uint64
 }
 
-// look adds the events since the last call.
+// detect records the events that have occurred since the previous call.
 func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 	starting := e.members == nil && !f.State.Ready
 	if f.Cluster == nil || !f.Cluster.Member || starting {

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// historyWithin limits a search of the change log. The admin server ends a response after 90 s.
+// historyTimeout limits a search of the change log. It must be shorter than the admin server's
+// write timeout of 90 seconds.
 const historyWithin = time.Minute
 
 type historyRequest struct {
@@ -19,7 +20,8 @@ type historyRequest struct {
 	Key      []byte `json:"key"`
 }
 
-// history lists the changes of a key. Searches take turns, and end when the browser cancels its request.
+// history serves /console/history. It lists the changes to a key. Only one search runs at a time,
+// and a search stops when the browser cancels its request.
 func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
 	refusal := request.AuthorizeHistory(user)
@@ -31,7 +33,7 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var asked historyRequest
-	if !c.mayRead(w) || !readJSON(w, r, &asked, 2*maxRequestBytes) { // the longest key, in base64
+	if !c.mayRead(w) || !readJSON(w, r, &asked, 2*maxRequestBytes) { // enough for the longest key in base64
 		return
 	}
 	if asked.Database < 0 || asked.Database >= database.Count {

@@ -13,41 +13,42 @@ import (
 )
 
 const (
-	// targetKeys is the number of keys after which a search stops.
+	// targetKeys is the number of keys after which a search returns.
 	targetKeys = 100
-	// maxKeys is the most keys that a search should return.
+	// maxKeys is a soft limit on the number of keys that a search returns.
 	maxKeys = 200
 	// searchTimeLimit is the time after which a search returns the keys that it has found so far.
 	searchTimeLimit = 300 * time.Millisecond
-	// minScanCount and maxScanCount limit the number of keys that one SCAN visits.
+	// minScanCount and maxScanCount bound the COUNT argument of each SCAN.
 	minScanCount, maxScanCount = 100, 12_800
-	// scanReplyBytes limits the reply to one SCAN. A node ends a page after about 1 MiB of keys, and
-	// a proxy may join two pages.
+	// scanReplyBytes limits the size of one SCAN reply. A node cuts a page off at about 1 MiB of
+	// keys, and a proxy may concatenate two pages.
 	scanReplyBytes = 4 << 20
 )
 
-// Key describes one key of the browser.
+// Key describes one key in the key browser.
 type Key struct {
 	Key  []byte `json:"key"`
-	Name string `json:"name"` // the key as text
+	Name string `json:"name"` // the key as printable text
 	Type string `json:"type"`
-	TTL  int64  `json:"ttl"`  // milliseconds; -1: does not expire; -2: the key no longer exists
-	Size int64  `json:"size"` // bytes of a string, elements of other types; -1: unknown
+	TTL  int64  `json:"ttl"`  // in milliseconds; -1 if it never expires, -2 if it no longer exists
+	Size int64  `json:"size"` // bytes for a string, elements for other types; -1 if unknown
 }
 
 type keysRequest struct {
 	Database int    `json:"database"`
-	Pattern  string `json:"pattern"` // as for SCAN; "": every key
-	Type     string `json:"type"`    // "": every type
-	Cursor   string `json:"cursor"`  // of the previous reply; "": from the start
+	Pattern  string `json:"pattern"` // as in SCAN; empty matches every key
+	Type     string `json:"type"`    // empty matches every type
+	Cursor   string `json:"cursor"`  // from the previous reply; empty to start a search
 }
 
 type keysReply struct {
 	Keys   []Key  `json:"keys"`
-	Cursor string `json:"cursor"` // "0": the search has ended
+	Cursor string `json:"cursor"` // "0" when the search is complete
 }
 
-// keys searches keys by pattern and type. A search over many keys needs several requests.
+// keys serves /console/keys. It searches for keys by pattern and type. Searching a large database
+// takes several requests, each of which continues from the previous cursor.
 func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 	var request keysRequest
 	if !c.mayRead(w) || !readJSON(w, r, &request, maxRequestBytes) {
@@ -63,7 +64,8 @@ func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// mayRead reports whether the console may show keys. If not, it replies with 403.
+// mayRead reports whether the console setting allows showing keys. If it does not, mayRead writes a
+// 403 response.
 func (c *Console) mayRead(w http.ResponseWriter) bool {
 	if c.opts.Access() == config.ConsoleNone {
 		http.Error(w, errStatisticsOnly.Error(), http.StatusForbidden)
@@ -72,14 +74,15 @@ func (c *Console) mayRead(w http.ResponseWriter) bool {
 	return true
 }
 
-// search runs SCAN until it has found enough keys, by number or by bytes, or until searchTimeLimit has passed.
-// It doubles COUNT each time, so that a pattern with few matches needs few round trips.
+// search calls SCAN repeatedly until it has found enough keys, by count or by total size, or until
+// searchTimeLimit has passed. It doubles COUNT on each call, so that a pattern with few matches
+// needs only a few round trips.
 func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor string, err error) {
 	defer cn.reader.SetBudget(maxReplyBytes)
 	began := c.opts.Clock()
 	count := minScanCount
 	foundBytes := 0
-	for cursor = max(r.Cursor, "0"); ; { // "" sorts before "0"
+	for cursor = max(r.Cursor, "0"); ; { // turns an empty cursor into "0"
 		args := resp.Args("SCAN", cursor, "MATCH", cmp.Or(r.Pattern, "*"), "COUNT", strconv.Itoa(count))
 		if r.Type != "" {
 			args = append(args, resp.Args("TYPE", r.Type)...)
@@ -94,7 +97,8 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 		}
 		batch := answer.Elements[1].Elements
 		if len(found)+len(batch) > maxKeys && count > minScanCount {
-			count = minScanCount // the keys are dense here: search this part again in smaller steps
+			// Many keys match here, so scan this range again in smaller steps.
+			count = minScanCount
 			continue
 		}
 		for _, item := range batch {
@@ -110,7 +114,7 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 	}
 }
 
-// describe returns the type, expiry and size of keys.
+// describe looks up the type, TTL and size of each key.
 func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	var commands [][][]byte
 	for _, key := range found {
@@ -129,7 +133,8 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 			return nil, err
 		}
 		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.Bulk), TTL: number(ttl)}
-		if k.Type != "none" { // "none": the key has expired or was deleted since the SCAN
+		// The type is "none" if the key has expired or been deleted since the SCAN.
+		if k.Type != "none" {
 			keys = append(keys, k)
 			sizes = append(sizes, append(bytes.Fields([]byte(cn.preview(k.Type).Size)), key))
 		}
@@ -143,7 +148,7 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	return keys, nil
 }
 
-// TypeView tells the page how to show the values of a type. See command.Preview.
+// A TypeView tells the page how to display values of one type. See command.Preview.
 type TypeView struct {
 	Name string `json:"name"`
 	command.Preview
@@ -156,8 +161,9 @@ func (c *Console) typeViews() (views []TypeView) {
 	return views
 }
 
-// preview returns how to read a value, by the name of its type. A newer node may have a type that
-// this one does not know: then the node refuses to read it as a string.
+// preview returns the commands for reading a value of the named type. A newer node may report a
+// type that this node does not know. In that case preview falls back to the string commands, which
+// the node will reject.
 func (cn *connection) preview(typeName string) *command.Preview {
 	commands := cn.console.opts.Commands
 	return &cmp.Or(commands.TypeNamed([]byte(typeName)), commands.TypeOf(command.KindString)).Preview

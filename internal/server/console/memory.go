@@ -8,11 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// scansAtOnce limits the memory scans of one console. Each needs a few MiB.
+// maxScans is the maximum number of concurrent memory scans per console. Each scan uses a few MiB.
 const scansAtOnce = 2
 
-// memory scans all keys that the user may read. Each line of the reply is the report so far, as JSON. The browser
-// cancels the scan by closing the connection.
+// memory serves /console/memory. It scans all keys that the user may read, and streams the response
+// as lines of JSON, each holding the cumulative report so far. The browser cancels the scan by
+// closing the connection.
 func (c *Console) memory(w http.ResponseWriter, r *http.Request) {
 	var body struct{ Prefix, Separators string }
 	if !c.mayRead(w) || !readJSON(w, r, &body, maxRequestBytes) {
@@ -38,6 +39,6 @@ func (c *Console) memory(w http.ResponseWriter, r *http.Request) {
 	}
 	wanted := keystats.Request{Prefix: []byte(body.Prefix), Separators: body.Separators}
 	if err := c.opts.ScanMemory(r.Context(), userOf(r), wanted, send); err != nil {
-		_ = send(map[string]string{"problem": err.Error()}) // the browser may have left
+		_ = send(map[string]string{"problem": err.Error()}) // the browser may have disconnected
 	}
 }

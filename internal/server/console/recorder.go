@@ -15,70 +15,77 @@ import (
 )
 
 const (
-	// watchedEvery and idleEvery are the times between two samples with and without an open page.
+	// watchedEvery is the sampling interval while a page is open, and idleEvery is the interval at
+	// other times.
 	watchedEvery = time.Second
 	idleEvery    = 5 * time.Second
-	// watchedFor is how long a page counts as open after its last request.
+	// watchedFor is how long a page is considered open after its last request.
 	watchedFor = 10 * time.Second
-	// operationsKept is the number of commands in a sample. Less frequent ones are added up as Others.
+	// operationsKept is the number of commands that a sample lists individually. Less frequent
+	// commands are summed under Others.
 	operationsKept = 12
-	// samplesKept is how far the charts reach back: 15 minutes with an open page, 75 without one.
+	// samplesKept is the number of samples retained for the charts. It covers 15 minutes while a
+	// page is open, and 75 minutes otherwise.
 	samplesKept = 900
 )
 
-// Others is the name of the commands in Sample.Operations that have no entry of their own.
+// Others is the key in Sample.Operations for all commands that are not listed individually.
 const Others = "others"
 
-// Sample is the state of the node at one moment, and its rates since the previous sample.
+// A Sample holds the node's state at one point in time, and its rates since the previous sample.
 type Sample struct {
-	At         int64              `json:"t"`          // unix ms
-	Seconds    float64            `json:"seconds"`    // since the previous sample
+	At         int64              `json:"t"`          // Unix time in milliseconds
+	Seconds    float64            `json:"seconds"`    // time since the previous sample
 	Operations map[string]float64 `json:"operations"` // calls per second, by command
 	Errors     map[string]float64 `json:"errors"`     // error replies per second, by command
-	CPU        float64            `json:"cpu"`        // cores that the process has used
-	FreeDisk   *uint64            `json:"free_disk"`  // bytes; nil: unknown, or no disk
-	Limit      int64              `json:"limit"`      // of Memory; 0: none
-	Latency    [2]float64         `json:"latency"`    // p50 and p99 of all commands in seconds; 0: none
-	Memory     int64              `json:"memory"`     // bytes
-	Fsync      [2]float64         `json:"fsync"`      // p50 and p99 in seconds; 0: none
+	CPU        float64            `json:"cpu"`        // CPU usage of the process, in cores
+	FreeDisk   *uint64            `json:"free_disk"`  // in bytes; nil if unknown or there is no disk
+	Limit      int64              `json:"limit"`      // limit for Memory; 0 means no limit
+	Latency    [2]float64         `json:"latency"`    // p50 and p99 in seconds; 0 if no commands ran
+	Memory     int64              `json:"memory"`     // in bytes
+	Fsync      [2]float64         `json:"fsync"`      // p50 and p99 in seconds; 0 without fsyncs
 
-	// entries that the slowest follower lacks, and that this node has not applied yet
+	// Lag holds the number of log entries by which the slowest follower is behind, and the number
+	// of entries that this node has not applied yet.
 	Lag [2]uint64 `json:"lag"`
 
-	Evicted     float64          `json:"evicted"`     // keys per second that the memory limit removed
-	Expired     float64          `json:"expired"`     // keys per second
-	Refused     float64          `json:"refused"`     // writes per second that the memory limit refused
+	Evicted     float64          `json:"evicted"`     // keys evicted per second
+	Expired     float64          `json:"expired"`     // keys expired per second
+	Refused     float64          `json:"refused"`     // writes per second rejected by the memory limit
 	Connections map[string]int64 `json:"connections"` // by protocol
-	Network     [2]float64       `json:"network"`     // bytes per second received and sent
+	Network     [2]float64       `json:"network"`     // bytes received and sent per second
 }
 
-// Command is the work of one command during the last seconds.
+// Command holds the statistics for one command. The rates and latencies cover the most recent
+// sampling interval.
 type Command struct {
 	Name   string  `json:"name"`
 	Rate   float64 `json:"rate"`   // calls per second
-	Errors float64 `json:"errors"` // per second
-	P50    float64 `json:"p50"`    // seconds
+	Errors float64 `json:"errors"` // errors per second
+	P50    float64 `json:"p50"`    // in seconds
 	P99    float64 `json:"p99"`
-	Calls  uint64  `json:"calls"`  // since the start of the process
-	Failed uint64  `json:"failed"` // errors since then
+	Calls  uint64  `json:"calls"`  // total since the process started
+	Failed uint64  `json:"failed"` // total errors since the process started
 }
 
-// Recorder samples a node's statistics. One goroutine runs it; the other methods are safe for concurrent use.
+// A Recorder periodically samples a node's statistics and retains the recent samples for the
+// console's charts. A single goroutine takes the samples by calling run. The methods that read them
+// are safe for concurrent use.
 type Recorder struct {
 	source admin.Source
 	clock  func() time.Time
-	wake   chan struct{} // capacity 1: a page was opened
+	wake   chan struct{} // signaled when a page is opened; capacity 1
 
 	freeDisk   func() (uint64, error) // may be nil
-	cpuSeconds float64                // of the process at the last sample
+	cpuSeconds float64                // process CPU time at the last sample
 	events     eventFinder
 
 	mu       sync.Mutex
-	facts    stats.Facts // guarded by mu; of the last sample
-	at       time.Time   // guarded by mu; time of facts
-	watched  time.Time   // guarded by mu; last request of a page
+	facts    stats.Facts // guarded by mu; from the last sample
+	at       time.Time   // guarded by mu; when facts was collected
+	watched  time.Time   // guarded by mu; time of the last request from a page
 	samples  []Sample    // guarded by mu; oldest first
-	commands []Command   // guarded by mu; of the last sample
+	commands []Command   // guarded by mu; from the last sample
 }
 
 func newRecorder(source admin.Source, clock func() time.Time) *Recorder {
@@ -89,7 +96,7 @@ func newRecorder(source admin.Source, clock func() time.Time) *Recorder {
 	return r
 }
 
-// run takes samples until ctx ends.
+// run takes samples until ctx is done.
 func (r *Recorder) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -115,7 +122,7 @@ func (r *Recorder) pause() time.Duration {
 	return idleEvery
 }
 
-// watch notes that a page is open.
+// watch records that a page is open, which switches to the shorter sampling interval.
 func (r *Recorder) watch() {
 	r.mu.Lock()
 	now := r.clock()
@@ -127,7 +134,8 @@ func (r *Recorder) watch() {
 	}
 }
 
-// take adds a sample. The first call only notes the counters.
+// take records a new sample. The first call only initializes the counters, because rates need two
+// readings.
 func (r *Recorder) take() {
 	now := r.clock()
 	f := r.source.Facts()
@@ -143,7 +151,7 @@ func (r *Recorder) take() {
 	defer r.mu.Unlock()
 	seconds := now.Sub(r.at).Seconds()
 	if !r.at.IsZero() && seconds < watchedEvery.Seconds()/2 {
-		return // a page was opened just after a sample
+		return // too soon; a page was opened just after a sample
 	}
 	if !r.at.IsZero() {
 		var s Sample
@@ -161,15 +169,16 @@ func (r *Recorder) take() {
 	r.cpuSeconds = user + system
 }
 
-// lastFacts returns the facts of the last sample. The caller must not change their maps and slices.
+// lastFacts returns the statistics from the last sample. The caller must not modify the maps and
+// slices in them.
 func (r *Recorder) lastFacts() stats.Facts {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.facts
 }
 
-// since returns the samples after a time in unix ms, the oldest first, and the last commands. The
-// caller must not change them.
+// since returns the samples taken after the Unix time ms, in milliseconds, oldest first. It also
+// returns the latest command statistics. The caller must not modify the results.
 func (r *Recorder) since(ms int64) ([]Sample, []Command) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,9 +191,10 @@ func (r *Recorder) since(ms int64) ([]Sample, []Command) {
 	return all, r.commands
 }
 
-// compare returns what has happened between two moments.
+// compare computes a sample and per-command statistics from two readings that were taken the given
+// number of seconds apart.
 func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
-	// CONFIG RESETSTAT sets counters back to zero.
+	// Clamp at zero, because CONFIG RESETSTAT resets the counters.
 	rate := func(old, now uint64) float64 { return round(float64(now-min(old, now)) / seconds) }
 	s := Sample{
 		Seconds:     round(seconds),
@@ -232,7 +242,8 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 	return s, commands
 }
 
-// largest sorts commands by a rate, and returns the highest rates by name. It adds up the rest as Others.
+// largest sorts commands in place by rate and returns the highest rates, keyed by command name. The
+// remaining rates are summed under Others.
 func largest(commands []Command, rate func(Command) float64) map[string]float64 {
 	slices.SortStableFunc(commands, func(a, b Command) int { return cmp.Compare(rate(b), rate(a)) })
 	rates := map[string]float64{}
@@ -248,7 +259,7 @@ func largest(commands []Command, rate func(Command) float64) map[string]float64 
 	return rates
 }
 
-// difference returns the durations that were added to a histogram.
+// difference returns a histogram of the observations that were added between old and now.
 func difference(old, now stats.Histogram) stats.Histogram {
 	d := stats.Histogram{BoundsSeconds: now.BoundsSeconds, Counts: slices.Clone(now.Counts)}
 	for i := range min(len(old.Counts), len(d.Counts)) {
@@ -257,7 +268,8 @@ func difference(old, now stats.Histogram) stats.Histogram {
 	return d
 }
 
-// sum adds two histograms with the same bounds. Either may be empty.
+// sum adds b to a, modifying a's counts. The histograms must have the same bounds, but either may
+// be empty.
 func sum(a, b stats.Histogram) stats.Histogram {
 	if len(a.Counts) == 0 {
 		return b
@@ -272,7 +284,7 @@ func quantiles(h stats.Histogram) [2]float64 {
 	return [2]float64{round(h.Quantile(.5)), round(h.Quantile(.99))}
 }
 
-// round keeps four digits, because more would only make the page's requests longer.
+// round rounds v to four significant digits. More precision would only make the responses larger.
 func round(v float64) float64 {
 	if v == 0 {
 		return 0

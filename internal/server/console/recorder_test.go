@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// source is a node whose facts and time a test sets.
+// source is a fake node whose statistics and clock are set by the test.
 type source struct {
 	facts stats.Facts
 	now   time.Time
@@ -115,7 +115,8 @@ func TestRecorder_QuantilesLieInTheirBucket(t *testing.T) {
 		{latency(100, 0, 0, 0), .5, .25e-6, 1e-6},
 		{latency(1, 98, 1, 0), .5, 1e-6, 4e-6},
 		{latency(0, 90, 10, 0), .99, 4e-6, 16e-6},
-		{latency(0, 0, 0, 5), .5, 16e-6, 16e-6}, // above all bounds: the highest is the best that is known
+		// The overflow bucket has no upper bound, so the estimate is the highest finite bound.
+		{latency(0, 0, 0, 5), .5, 16e-6, 16e-6},
 	} {
 		if got := c.h.Quantile(c.q); got < c.low || got > c.high || math.IsNaN(got) {
 			t.Errorf("%v at %g: %g, want %g to %g", c.h.Counts, c.q, got, c.low, c.high)
@@ -138,6 +139,9 @@ func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 	}
 }
 
+// The recorder derives events by comparing successive polls. Each step changes the cluster's state
+// and checks the resulting event, if there is one. Finally, the test checks that the event history
+// is bounded.
 func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	c := &stats.Cluster{Member: true, Members: []stats.Member{{ID: nodeA, Self: true, State: "active"}}}

@@ -10,19 +10,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// maxReplyBytes is the largest reply that the console reads, with all its elements.
+// maxReplyBytes is the maximum size of a reply that the console reads, including all of its
+// elements.
 const maxReplyBytes = 1 << 20
 
-// errLargeReply means that a reply exceeds maxReplyBytes.
+// errLargeReply is returned when a reply exceeds maxReplyBytes.
 var errLargeReply = errors.New("the reply is longer than 1 MiB: use vega-client or redis-cli for it")
 
-// errReply means that a reply does not have the form that its command promises.
+// errReply is returned when a reply does not have the expected structure for its command.
 var errReply = errors.New("the node's reply has an unexpected form")
 
-// reply is a reply of the node.
+// reply is a RESP reply from the node.
 type reply = resp.Value
 
-// number returns the value of an integer reply, or -1.
+// number returns the value of an integer reply, or -1 for any other kind of reply.
 func number(r *reply) int64 {
 	if r.Kind != ':' {
 		return -1
@@ -30,7 +31,7 @@ func number(r *reply) int64 {
 	return r.N
 }
 
-// readReply reads one reply with all its elements.
+// readReply reads one complete reply, including nested elements.
 func readReply(in *resp.ReplyReader) (reply, error) {
 	v, err := in.ReadValue()
 	if errors.Is(err, resp.ErrTooLarge) {
@@ -39,7 +40,8 @@ func readReply(in *resp.ReplyReader) (reply, error) {
 	return v, err
 }
 
-// plain returns the reply for JSON: null, a number, a string in base64, an array, or {"error": text}.
+// plain converts a reply to a value that encodes as JSON. The result is null, a number, a base64
+// string, an array, or {"error": text}.
 func plain(r *reply) any {
 	switch {
 	case r.Null:
@@ -48,7 +50,7 @@ func plain(r *reply) any {
 		return map[string]string{"error": string(r.Bulk)}
 	case r.Kind == ':':
 		return r.N
-	case r.Kind != '*' && r.Kind != '%': // only HELLO 3 answers with a map
+	case r.Kind != '*' && r.Kind != '%': // only HELLO 3 replies with a map
 		return base64.StdEncoding.EncodeToString(r.Bulk)
 	}
 	items := make([]any, len(r.Elements))
@@ -58,7 +60,8 @@ func plain(r *reply) any {
 	return items
 }
 
-// replyText returns the reply as redis-cli shows it, but text of several lines as it is.
+// replyText formats a reply as redis-cli does, except that printable multi-line text is shown
+// without quoting.
 func replyText(r *reply) string {
 	text := strings.ReplaceAll(string(r.Bulk), "\r\n", "\n")
 	if r.Kind == '$' && strings.Contains(text, "\n") &&
@@ -70,7 +73,8 @@ func replyText(r *reply) string {
 	return out.String()
 }
 
-// writeReply appends the reply. indent stands before every line but the first.
+// writeReply appends the formatted reply to out. Every line except the first is prefixed with
+// indent.
 func writeReply(out *strings.Builder, r *reply, indent string) {
 	switch {
 	case r.Null:

@@ -10,30 +10,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// eventsOverlapMs is how long before the page's last sample the events of a report begin. An event
-// may be stored a moment after its time. The page drops those that it has.
+// eventsOverlapMs is how far a report's events reach back before the page's last sample. The
+// overlap is needed because an event may be stored slightly later than its timestamp. The page
+// discards the duplicates.
 const eventsOverlapMs = 2000
 
-// maxErrorTexts is the number of error messages in a node's report.
+// maxErrorTexts is the maximum number of error messages in a node's report.
 const maxErrorTexts = 20
 
-// reportRequest is what a console asks of every node.
+// reportRequest is the request that the console sends to every node.
 type reportRequest struct {
-	Since    map[string]int64 `json:"since"`    // by node id: the time of the last known sample
-	Activity bool             `json:"activity"` // hot keys, in place of the rest
+	Since    map[string]int64 `json:"since"`    // time of the page's last sample, keyed by node ID
+	Activity bool             `json:"activity"` // return hot keys instead of the other data
 }
 
-// Report is one node's part of a page. The page adds up the reports of all nodes.
+// A Report holds one node's contribution to the console. The page combines the reports from all
+// nodes.
 type Report struct {
-	Now      int64               `json:"now"` // unix ms; the clocks of nodes may differ
+	Now      int64               `json:"now"` // Unix time in milliseconds; node clocks may differ
 	Samples  []Sample            `json:"samples,omitempty"`
 	Commands []Command           `json:"commands,omitempty"`
 	Events   []metrics.Event     `json:"events,omitempty"`
-	Errors   []metrics.ErrorText `json:"errors,omitempty"` // the newest first
+	Errors   []metrics.ErrorText `json:"errors,omitempty"` // newest first
 	Hot      []HotKey            `json:"hot,omitempty"`
 }
 
-// Report answers [Options.AskPeers] of another node. That node removes what its user may not see.
+// Report handles a request that another node sent through [Options.AskPeers]. The reply is
+// unfiltered, and the requesting node removes anything that its user is not allowed to see.
 func (c *Console) Report(body []byte) ([]byte, error) {
 	var request reportRequest
 	if err := json.Unmarshal(body, &request); err != nil {
@@ -57,7 +60,8 @@ func (c *Console) report(request *reportRequest) *Report {
 	return out
 }
 
-// reports returns the reports of all nodes that answer, as the user of r may see them.
+// reports collects the reports from all nodes that respond, and restricts them to the data that the
+// request's user may see.
 func (c *Console) reports(r *http.Request, request *reportRequest) map[string]*Report {
 	all := map[string]*Report{}
 	if c.opts.AskPeers != nil {
@@ -81,8 +85,8 @@ func (c *Console) reports(r *http.Request, request *reportRequest) map[string]*R
 // errorCode matches the code at the start of an error message, such as WRONGTYPE.
 var errorCode = regexp.MustCompile(`^[A-Z_]{1,32}\b`)
 
-// restrict removes the keys that a user may not read, and what only administrators may know.
-// showsData is false if the console shows statistics only.
+// restrict removes the keys that user may not read, and any details that are reserved for
+// administrators. showsData is false if the console is configured to show statistics only.
 func (r *Report) restrict(user *auth.User, showsData bool) {
 	hidden := func(key []byte) bool { return !showsData || !user.SeesKey(key) }
 	r.Hot = slices.DeleteFunc(r.Hot, func(k HotKey) bool { return hidden(k.Key) })
@@ -93,7 +97,8 @@ func (r *Report) restrict(user *auth.User, showsData bool) {
 	for i, e := range r.Events {
 		r.Events[i] = metrics.Event{At: e.At, Kind: e.Kind, Text: e.Text}
 	}
-	for i, e := range r.Errors { // a message may quote the keys and values of other users
+	// Keep only the error code, because the message may quote other users' keys and values.
+	for i, e := range r.Errors {
 		r.Errors[i].Text = errorCode.FindString(e.Text)
 	}
 }

@@ -1,7 +1,9 @@
-// Package local connects the front end with the node of its own process. It implements the
-// interfaces of package nodeapi, and is the only package below server that imports package node.
+// Package local connects the server's front end to the node that runs in the same process. It
+// adapts a node to the interfaces in package nodeapi, so that no other package under server has to
+// import package node.
 //
 //	s := server.New(server.Options{Local: local.New(n, n.PartitionSet().Reader, n.TopologyCache()), ...})
 //
-// It translates partition numbers, picks the statistics that clients see, and adds a status to errors.
+// The adapter is thin. It maps partition numbers to partitions, selects the statistics that clients
+// may see, and attaches a wire status to errors.
 package local

@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Node is the part of *node.Node that this package uses. Tests replace some of its methods.
+// Node is the subset of *node.Node that this package uses. It is an interface so that tests can
+// override individual methods.
 type Node interface {
 	Identity() (nodeID, clusterID string)
 	Now() int64
@@ -36,20 +37,20 @@ type Node interface {
 	ChangeLog() *changes.Log
 }
 
-// Leadership is the part of a partition.Reader that this package uses.
+// Leadership is the subset of partition.Reader that this package uses.
 type Leadership interface {
 	Leads(p *partition.Partition) bool
 	HasReplica(p *partition.Partition) bool
 }
 
-// TopologySource is the part of a members.TopologyCache that this package uses.
+// TopologySource is the subset of members.TopologyCache that this package uses.
 type TopologySource interface {
 	Topology() (t *wire.Topology, version uint64)
 	OnTopology(f func())
 	KeyspaceEvents() string
 }
 
-// New returns the interfaces of a node.
+// New returns implementations of the nodeapi interfaces that are backed by n.
 func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 	set := n.PartitionSet()
 	limiter := set.Limiter
@@ -64,7 +65,7 @@ func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 	}
 }
 
-// state is a nodeapi.State.
+// state implements nodeapi.State by combining several of the node's components.
 type state struct {
 	Node
 	TopologySource
@@ -72,7 +73,7 @@ type state struct {
 	slotState
 }
 
-// slotState is the part of nodeapi.State that partition.Set implements.
+// slotState lists the methods of nodeapi.State that partition.Set provides.
 type slotState interface {
 	IsStandby() bool
 	Slots() *atomic.Pointer[ring.Table]
@@ -82,12 +83,14 @@ type slotState interface {
 
 func (s state) Isolated() bool { return s.Gossip().Isolated() }
 
+// limits combines the node's memory components into the Memory field of nodeapi.Local.
 type limits struct {
 	*memory.Limiter
 	*memory.Evictor
 	*memory.ClientBudget
 }
 
+// partitions lets the front end refer to the node's partitions by number.
 type partitions struct {
 	leadership Leadership
 	all        []*partition.Partition
@@ -110,8 +113,9 @@ func (p *partitions) Latest() (pos uint64) {
 	return pos
 }
 
+// admin exposes the node's admin operations and statistics to the front end.
 type admin struct {
-	*changes.Log // for NoteFlush
+	*changes.Log // provides NoteFlush
 	node         Node
 }
 

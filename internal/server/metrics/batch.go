@@ -4,30 +4,35 @@ import (
 	"time"
 )
 
-// Batch counts the commands of one pipelined batch and measures the time of the whole batch. Updating
-// shared counters and reading the clock for every command would cost as much as the command.
-// One goroutine at a time may use it.
+// CommandTally accumulates the statistics for one batch of pipelined commands, and adds them to the
+// shared counters when the batch ends. It times the batch as a whole, because updating shared
+// counters and reading the clock for every command would be as expensive as executing the command.
+//
+// A CommandTally can be reused after End. It is not safe for concurrent use.
 type Batch struct {
-	Began   time.Time // zero between batches
+	Began   time.Time // start of the current batch; zero between batches
 	runs    [batchRuns]Run
 	n       int
 	calls   uint64
 	lastRun *Run
 
-	// Keys that the reads have found, and not found.
+	// Hits and Misses count the keys that reads did and did not find.
 	Hits, Misses uint64
 }
 
-// Run counts one command in a batch.
+// Run holds the counts for all calls of one command within a batch.
 type Run struct {
 	Command       *Calls
 	Calls, Errors uint64
-	Late          bool // native protocol: a reply waits for the log
+	// Late is set if one of the replies is waiting for the log. Only the native protocol uses it.
+	Late bool
 }
 
-const batchRuns = 8 // number of different commands in a batch before the counters are written
+// batchRuns is the number of distinct commands that a CommandTally can track. If a batch contains
+// more, the counts are flushed to the shared counters early.
+const batchRuns = 8
 
-// Begin starts a batch.
+// Begin records the start time of a new batch.
 func (b *Batch) Begin() {
 	b.Began = time.Now()
 }
@@ -35,8 +40,8 @@ func (b *Batch) Begin() {
 // Calls returns the number of commands in the batch so far.
 func (b *Batch) Calls() uint64 { return b.calls }
 
-// Arrival returns when the current request has arrived: at the start of its batch, or now if it is
-// not part of one.
+// Arrival returns the arrival time of the current request. This is the start of the batch, or the
+// current time if no batch is in progress.
 func (b *Batch) Arrival() time.Time {
 	if b.Began.IsZero() {
 		return time.Now()
@@ -44,7 +49,7 @@ func (b *Batch) Arrival() time.Time {
 	return b.Began
 }
 
-// Count counts one call of a command.
+// Count records one call of the command whose shared counters are st.
 func (b *Batch) Count(st *Calls) {
 	b.calls++
 	if b.lastRun != nil && b.lastRun.Command == st {
@@ -54,6 +59,7 @@ func (b *Batch) Count(st *Calls) {
 	b.find(st).Calls++
 }
 
+// find returns the Run for st, creating it if necessary.
 func (b *Batch) find(st *Calls) *Run {
 	for i := range b.runs[:b.n] {
 		if b.runs[i].Command == st {
@@ -70,6 +76,8 @@ func (b *Batch) find(st *Calls) *Run {
 	return b.lastRun
 }
 
+// flush moves the accumulated counts to the shared counters, recording a latency of each for every
+// call.
 func (b *Batch) flush(each time.Duration) {
 	for i := range b.runs[:b.n] {
 		r := &b.runs[i]
@@ -84,25 +92,27 @@ func (b *Batch) flush(each time.Duration) {
 	b.lastRun = nil
 }
 
-// Fail counts an error reply of a command.
+// Fail records an error reply for the command whose shared counters are st.
 func (b *Batch) Fail(st *Calls) { b.find(st).Errors++ }
 
-// MarkLate records that a reply of the command that was counted last waits for the log.
+// MarkLate records that the reply to the most recently counted command is waiting for the log.
 func (b *Batch) MarkLate() {
 	if b.lastRun != nil {
 		b.lastRun.Late = true
 	}
 }
 
-// Runs returns the counts that End will add. The caller may set some to zero, to add them later.
+// Runs returns the counts that End will add to the shared counters. The caller may zero some of
+// them in order to add them itself later.
 func (b *Batch) Runs() []Run { return b.runs[:b.n] }
 
-// Each returns the share of one command in the duration of the batch.
+// PerCommand returns the average time per command, given that the whole batch ran for took.
 func (b *Batch) Each(took time.Duration) time.Duration {
 	return took / time.Duration(max(b.calls, 1))
 }
 
-// End adds the batch to the counters. each is the latency of one command.
+// End finishes the batch and adds its counts to the shared counters. Every call is recorded with a
+// latency of each.
 func (b *Batch) End(c *Counters, each time.Duration) {
 	b.flush(each)
 	b.calls = 0
@@ -110,7 +120,7 @@ func (b *Batch) End(c *Counters, each time.Duration) {
 	b.EndReads(c)
 }
 
-// EndReads adds only the hits and misses to the counters.
+// EndReads adds only the hits and misses to c, and resets them.
 func (b *Batch) EndReads(c *Counters) {
 	if b.Hits > 0 {
 		c.Hits.Add(b.Hits)

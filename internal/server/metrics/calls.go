@@ -7,16 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Calls holds the counters of a command or operation. It is safe for concurrent use.
+// Calls holds the call count, error count and latency histogram for one Redis command or native
+// operation. It is safe for concurrent use.
 type Calls struct {
 	name                 string
 	calls, errors, nanos atomic.Uint64
-	untimed              atomic.Uint64 // calls that are in no bucket
+	untimed              atomic.Uint64 // calls without a measured latency
 	buckets              [latencyBuckets]atomic.Uint64
 	texts                errorTexts
 }
 
-// Observe counts one call. took is the time from its arrival to its reply.
+// Observe records one call. took is the time between the request's arrival and its reply.
 func (c *Calls) Observe(took time.Duration, failed bool) {
 	c.Add(1, took)
 	if failed {
@@ -24,7 +25,8 @@ func (c *Calls) Observe(took time.Duration, failed bool) {
 	}
 }
 
-// Add counts several calls with the same duration; 0: they were not timed.
+// Add records several calls that all have the same latency. If each is zero, the calls are counted
+// as untimed.
 func (c *Calls) Add(calls uint64, each time.Duration) {
 	c.calls.Add(calls)
 	if each == 0 {
@@ -35,7 +37,8 @@ func (c *Calls) Add(calls uint64, each time.Duration) {
 	c.buckets[latencyBucket(each)].Add(calls)
 }
 
-// Fail counts errors of calls that are counted separately, and of refused requests.
+// Fail adds to the error count without adding to the call count. It is used for calls that are
+// counted separately, and for requests that were rejected before execution.
 func (c *Calls) Fail(errors uint64) { c.errors.Add(errors) }
 
 // Reset sets all counters to zero.
@@ -53,7 +56,8 @@ func (c *Calls) Reset() {
 // Name returns the name of the command, such as "get", "config|set" or "native.PUT".
 func (c *Calls) Name() string { return c.name }
 
-// Stats returns a copy of the counters. called is false if all of them are zero.
+// Stats returns a snapshot of the counters. called is false if there have been no calls and no
+// errors.
 func (c *Calls) Stats() (st stats.Command, called bool) {
 	st = stats.Command{Name: c.name, Calls: c.calls.Load(), Errors: c.errors.Load()}
 	if st.Calls == 0 && st.Errors == 0 {
@@ -65,15 +69,17 @@ func (c *Calls) Stats() (st stats.Command, called bool) {
 		st.Latency.Counts = append(st.Latency.Counts, c.buckets[i].Load())
 	}
 	st.Untimed = c.untimed.Load()
-	st.Latency.Counts[0] += st.Untimed // the histogram is also the metric for the number of calls
+	// The exported metric for the number of calls is the histogram's total, so it must include the
+	// untimed calls.
+	st.Latency.Counts[0] += st.Untimed
 	return st, true
 }
 
-// latencyBuckets is the number of buckets in a latency histogram. Their upper limits are powers of four
-// from 1 µs to about 4 s, and infinity.
+// latencyBuckets is the number of buckets in a latency histogram. The upper bounds grow by a factor
+// of four from 1 µs to about 4 s, and the last bucket is unbounded.
 const latencyBuckets = 13
 
-// latencyBucket returns the bucket of a duration.
+// latencyBucket returns the index of the histogram bucket that d falls into.
 func latencyBucket(d time.Duration) (bucket int) {
 	for bucket < latencyBuckets-1 && d > time.Microsecond<<(2*bucket) {
 		bucket++
@@ -81,7 +87,7 @@ func latencyBucket(d time.Duration) (bucket int) {
 	return bucket
 }
 
-// LatencyBounds returns the upper limits of all buckets except the last, in seconds.
+// LatencyBounds returns the upper bounds, in seconds, of all buckets except the last.
 func LatencyBounds() (bounds []float64) {
 	for i := range latencyBuckets - 1 {
 		bounds = append(bounds, (time.Microsecond << (2 * i)).Seconds())

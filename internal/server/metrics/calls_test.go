@@ -31,7 +31,7 @@ func TestCalls_CountsCallsErrorsAndTime(t *testing.T) {
 		t.Error("calls before the first")
 	}
 	c.Observe(3*time.Microsecond, true)
-	c.Observe(-time.Second, false) // a clock that went back
+	c.Observe(-time.Second, false) // the clock went backward
 	c.Add(5, time.Second)
 	f, called := c.Stats()
 	buckets := make([]uint64, latencyBuckets)
@@ -46,7 +46,7 @@ func TestCalls_CountsCallsErrorsAndTime(t *testing.T) {
 	if f, called := c.Stats(); called {
 		t.Errorf("after a reset: %+v", f)
 	}
-	c.Fail(1) // refused before it became a call
+	c.Fail(1) // a request that was rejected before execution
 	if f, called := c.Stats(); !called || f.Calls != 0 || f.Errors != 1 {
 		t.Errorf("an error without a call: %+v (%v)", f, called)
 	}

@@ -16,45 +16,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// SlowAfter is the duration from which on a command is traced, and logged if the setting is not changed.
+// SlowAfter is the latency above which a command is traced. It is also the default threshold for
+// the slow log.
 const SlowAfter = config.DefaultSlowAfter * time.Microsecond
 
-// SlowLog is the CommandLog of slow commands, for SLOWLOG and LATENCY.
+// SlowLog records slow commands for SLOWLOG and LATENCY.
 type SlowLog struct {
 	CommandLog
-	LogLimiter // for the warnings about slow commands
-	// Forwarded has the slow requests that this node has executed for others. They are in the SLOWLOG of those.
+	LogLimiter // rate-limits warnings about slow commands
+	// Forwarded holds the slow requests that this node executed on behalf of other servers. They
+	// are stored separately because they appear in the SLOWLOG of the server that forwarded them.
 	Forwarded CommandLog
-	// Forgotten is the ID of the last command that LATENCY does not show.
+	// Forgotten is the ID of the newest command that LATENCY RESET has cleared. LATENCY reports
+	// only later commands.
 	Forgotten atomic.Int64
 }
 
-// CommandLog remembers the last commands that have exceeded a limit of time or size. It is safe for
-// concurrent use after Init.
+// CommandLog retains the most recent commands that exceeded a time or size threshold. It is safe
+// for concurrent use after Init.
 type CommandLog struct {
 	mu   sync.Mutex
-	id   int64           // of the last command; guarded by mu
-	kept []LoggedCommand // guarded by mu; the newest is the last
-	// account holds the memory of kept.
+	id   int64           // most recently assigned ID; guarded by mu
+	kept []LoggedCommand // guarded by mu; oldest first
+	// account tracks the memory used by kept.
 	account budget.Account
 }
 
-// LoggedCommand is a command that has taken long, or has a large request or reply.
+// LoggedCommand describes a command that was slow, or whose request or reply was large.
 type LoggedCommand struct {
 	wire.SlowRequest
-	ID    int64    // from 1
-	Args  []string // all words of the request, shortened; nil: not known
-	Bytes int64    // of the request or the reply; 0 for a slow command
+	ID    int64    // starts at 1
+	Args  []string // the request's arguments, truncated; nil if unknown
+	Bytes int64    // size of the request or reply; 0 for a slow command
 
-	// Began and Ended place a slow command in time. They are zero for a large request or reply.
+	// Began and Ended are the start and end times of a slow command. They are zero for a large
+	// request or reply.
 	Began, Ended time.Time
-	// Waited is true if a slow command is not known to have run for long, so another
-	// command may have delayed it.
+	// Waited is true if there is no evidence that a slow command spent its time executing. Such a
+	// command may have been delayed by another one.
 	Waited bool
 	blame  blame
 }
 
-// KeyName returns a stored key as text: user:1 of database 3 as "3 › user:1".
+// KeyName formats a stored key for display. For example, it returns "3 › user:1" for the key user:1
+// in database 3.
 func KeyName(stored []byte) string {
 	db, key := database.Split(stored)
 	if db == 0 {
@@ -63,7 +68,8 @@ func KeyName(stored []byte) string {
 	return fmt.Sprintf("%d › %s", db, resp.OneLine(key))
 }
 
-// Words returns Args. Without them, it returns the names of the commands, the scripts and the keys.
+// Words returns the words to display for the command. If Args is unknown, it builds them from the
+// names of the commands, scripts and keys.
 func (c *LoggedCommand) Words() []string {
 	if c.Args != nil {
 		return c.Args
@@ -83,24 +89,24 @@ func (c *LoggedCommand) Words() []string {
 	return words
 }
 
-// The memory of a LoggedCommand and of each of its words, without the text.
+// Estimated memory overhead of a LoggedCommand and of each of its words, excluding the text itself.
 const (
 	slowCommandBytes = 320
 	slowWordOverhead = 32
 )
 
-// Init charges the memory of the commands to a budget.
+// Init sets the budget that the log's memory is charged to.
 func (l *CommandLog) Init(memory *budget.Budget) { l.account.Open(memory) }
 
-// LogLimiter allows one log line a second, so that a frequent event cannot fill the disk. It is safe for
-// concurrent use.
+// LogLimiter limits a log message to one line per second, so that a frequent event cannot fill the
+// disk. It is safe for concurrent use.
 type LogLimiter struct {
-	last   atomic.Int64 // unix ms of the last line
-	passed atomic.Int64 // events since then that were not logged
+	last   atomic.Int64 // time of the last line, in Unix ms
+	passed atomic.Int64 // lines suppressed since then
 }
 
-// MayLog reports whether a log line may be written at the time now (unix ms). skipped is the number
-// of refusals since the last line.
+// MayLog reports whether a line may be logged at time now, in Unix milliseconds. If so, skipped is
+// the number of lines that were suppressed since the previous one.
 func (l *LogLimiter) MayLog(now int64) (skipped int64, ok bool) {
 	last := l.last.Load()
 	if now-last < time.Second.Milliseconds() || !l.last.CompareAndSwap(last, now) {
@@ -110,7 +116,7 @@ func (l *LogLimiter) MayLog(now int64) (skipped int64, ok bool) {
 	return l.passed.Swap(0), true
 }
 
-// size returns the memory of the command in bytes, roughly.
+// size returns the approximate memory usage of c in bytes.
 func (c *LoggedCommand) size() int {
 	n := slowCommandBytes + len(c.Command) + len(c.Name)
 	for _, arg := range slices.Concat(c.Args, c.Scripts) {
@@ -122,8 +128,9 @@ func (c *LoggedCommand) size() int {
 	return n
 }
 
-// Keep remembers a command, and returns its ID. Above most commands or mostBytes, it forgets the
-// recent victims of other commands first (see blame), and otherwise the oldest commands.
+// Keep adds a command to the log and returns its ID. It then evicts entries until the log holds at
+// most maxEntries commands and maxBytes bytes. Recent commands that were merely delayed by other
+// commands are evicted first (see blame), followed by the oldest commands.
 func (l *CommandLog) Keep(c LoggedCommand, most int, mostBytes int64) (id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,7 +145,7 @@ func (l *CommandLog) Keep(c LoggedCommand, most int, mostBytes int64) (id int64)
 	return c.ID
 }
 
-// forget removes the command at index i. The caller holds mu.
+// evict removes the command at index i. The caller must hold l.mu.
 func (l *CommandLog) forget(i int) {
 	l.account.Give(l.kept[i].size())
 	if i > 0 {
@@ -149,14 +156,14 @@ func (l *CommandLog) forget(i int) {
 	l.kept = l.kept[1:]
 }
 
-// Count returns the number of logged commands since the start.
+// Count returns the total number of commands logged since startup.
 func (l *CommandLog) Count() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return uint64(l.id)
 }
 
-// Reset forgets all commands.
+// Reset removes all commands from the log.
 func (l *CommandLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -164,7 +171,7 @@ func (l *CommandLog) Reset() {
 	l.account.Give(int(l.account.Held()))
 }
 
-// Commands returns the last commands, the newest first.
+// Commands returns a copy of the logged commands, newest first.
 func (l *CommandLog) Commands() []LoggedCommand {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -173,14 +180,15 @@ func (l *CommandLog) Commands() []LoggedCommand {
 	return all
 }
 
-// SLOWLOG has this many words of a request, and this many bytes of each, as in Redis.
+// As in Redis, SLOWLOG limits the number of arguments that it shows for a request, and the length
+// of each argument.
 const (
 	slowWordsMost = 32
 	slowWordBytes = 128
 )
 
-// SlowWords returns a request for SLOWLOG. Administrators' commands and logins can have passwords,
-// so only their names are shown.
+// SlowWords formats a request for SLOWLOG, truncating long arguments and argument lists. Admin and
+// login commands may contain passwords, so everything after their name is redacted.
 func SlowWords(spec *command.Spec, args [][]byte) []string {
 	secret := len(args)
 	if spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
@@ -213,10 +221,11 @@ func SlowWords(spec *command.Spec, args [][]byte) []string {
 	return words
 }
 
-// redacted stands for a word that may be a password.
+// redacted replaces an argument that may be a password.
 const redacted = "(redacted)"
 
-// WithoutLogin hides the user and password that a request has for another server. It does not modify args.
+// WithoutLogin returns args with any credentials for another server redacted. Only MIGRATE carries
+// such credentials, in its AUTH and AUTH2 options. The original slice is not modified.
 func WithoutLogin(spec *command.Spec, args [][]byte) [][]byte {
 	if spec.Tag != command.TagMigrate {
 		return args

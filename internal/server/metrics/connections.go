@@ -1,6 +1,7 @@
 package metrics
 
-// Protocol is the protocol of a connection. The first byte determines it.
+// Protocol identifies the protocol that a connection speaks. It is detected from the first byte
+// that the client sends.
 type Protocol uint8
 
 const (
@@ -10,7 +11,7 @@ const (
 	Protocols // number of protocols
 )
 
-// ProtocolOf returns the protocol for a connection's first byte.
+// ProtocolOf returns the protocol of a connection whose first byte is first.
 func ProtocolOf(first byte) Protocol {
 	if first >= 0x80 {
 		return ProtocolNative
@@ -20,7 +21,7 @@ func ProtocolOf(first byte) Protocol {
 
 func (p Protocol) String() string { return [...]string{"unknown", "resp", "native"}[p] }
 
-// CloseReason is why a connection was closed.
+// CloseReason describes why a connection was closed.
 type CloseReason uint8
 
 const (
@@ -32,7 +33,7 @@ const (
 	ClosedShutdown
 	ClosedProtocolError
 	ClosedHTTP
-	ClosedInputLimit // only in a server; a router stops reading instead
+	ClosedInputLimit // servers only; a router stops reading instead
 	ClosedOutputLimit
 	ClosedBufferLimit
 	ClosedIdle
@@ -41,13 +42,13 @@ const (
 	ClosedWriteTimeout
 	ClosedKilled         // CLIENT KILL
 	ClosedFailedSync     // the file for SYNC could not be completed
-	ClosedTLSError       // the TLS handshake has failed
-	ClosedCutOff         // the server reaches no working leader
+	ClosedTLSError       // the TLS handshake failed
+	ClosedCutOff         // the server cannot reach a working leader
 	ClosedMissedMessages // the subscriber may have missed a message
 	CloseReasons         // number of reasons
 )
 
-// String returns the value of the metric's label.
+// String returns the label value that metrics use for r.
 func (r CloseReason) String() string {
 	return [CloseReasons]string{
 		"", "peer", "refused", "max_connections", "max_connections_per_address", "shutdown",

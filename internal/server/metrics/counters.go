@@ -11,23 +11,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Counters holds the counters of a server. It is safe for concurrent use after Init.
+// Counters holds a server's connection, traffic and command counters. It is safe for concurrent use
+// after Init.
 type Counters struct {
 	StartedAt    time.Time
 	Accepted     atomic.Uint64
-	Connections  [Protocols]atomic.Int64 // open now
+	Connections  [Protocols]atomic.Int64 // currently open
 	Closed       [CloseReasons]atomic.Uint64
 	BytesIn      atomic.Uint64
 	BytesOut     atomic.Uint64
 	AuthFailures atomic.Uint64
 	AuthLockouts atomic.Uint64
-	Hits, Misses atomic.Uint64 // keys that reads have found, and not found
-	Commands     []Calls       // index: Spec.ID
-	Native       [256]Calls    // index: wire.Op
+	Hits, Misses atomic.Uint64 // keys that reads did and did not find
+	Commands     []Calls       // indexed by Spec.ID
+	Native       [256]Calls    // indexed by wire.Op
 	ErrorCodes   ErrorCodes
 }
 
-// Init sets the start time and makes the counters of all commands.
+// Init sets the start time and creates the counters for every command in table and every native
+// operation.
 func (c *Counters) Init(table *command.Table, now time.Time) {
 	c.StartedAt = now
 	c.Commands = make([]Calls, table.MaxID()+1)
@@ -39,7 +41,7 @@ func (c *Counters) Init(table *command.Table, now time.Time) {
 	}
 }
 
-// eachCommand calls f for the counters of every command and every native operation.
+// eachCommand calls f with the counters of every command and every native operation.
 func (c *Counters) eachCommand(f func(*Calls)) {
 	for i := range c.Commands {
 		f(&c.Commands[i])
@@ -55,11 +57,12 @@ type Stats struct {
 	StartedAt time.Time
 	Addr      string
 	Calls     uint64
-	Commands  []stats.Command // only commands that were called
+	Commands  []stats.Command // omits commands that were never called
 	Indexes   []stats.SearchIndex
 }
 
-// Stats returns a copy of the counters. The caller fills in the fields that have no counter here.
+// Stats returns a snapshot of the counters. The caller must fill in the fields that Counters does
+// not track.
 func (c *Counters) Stats() Stats {
 	out := Stats{StartedAt: c.StartedAt, Server: stats.Server{
 		Accepted: c.Accepted.Load(), AuthFailures: c.AuthFailures.Load(), AuthLockouts: c.AuthLockouts.Load(),
@@ -82,7 +85,7 @@ func (c *Counters) Stats() Stats {
 	return out
 }
 
-// Reset clears the counters that CONFIG RESETSTAT clears.
+// Reset clears the counters covered by CONFIG RESETSTAT.
 func (c *Counters) Reset() {
 	c.ErrorCodes.reset()
 	c.Hits.Store(0)
@@ -90,7 +93,7 @@ func (c *Counters) Reset() {
 	c.eachCommand((*Calls).Reset)
 }
 
-// Rates are the speeds of the last seconds that INFO shows.
+// Rates holds the recent command and network throughput, as shown by INFO.
 type Rates struct {
 	at             time.Time
 	calls, in, out uint64
@@ -98,10 +101,11 @@ type Rates struct {
 	Calls, KBIn, KBOut atomic.Int64 // per second
 }
 
-// ratesEvery is the shortest time that a rate is measured over.
+// ratesEvery is the minimum interval over which a rate is measured.
 const ratesEvery = time.Second
 
-// Update measures the rates since the last call. Only one goroutine may call it.
+// Update recomputes the rates from the change in c since the previous measurement. It does nothing
+// if that measurement is more recent than ratesEvery. Update must not be called concurrently.
 func (r *Rates) Update(c *Counters) {
 	now := time.Now()
 	took := now.Sub(r.at).Seconds()
@@ -112,7 +116,7 @@ func (r *Rates) Update(c *Counters) {
 	c.eachCommand(func(command *Calls) { calls += command.calls.Load() })
 	in := c.BytesIn.Load()
 	out := c.BytesOut.Load()
-	if !r.at.IsZero() && calls >= r.calls { // otherwise CONFIG RESETSTAT has set them to zero
+	if !r.at.IsZero() && calls >= r.calls { // the count drops after CONFIG RESETSTAT
 		r.Calls.Store(int64(float64(calls-r.calls) / took))
 		r.KBIn.Store(int64(float64(in-r.in) / 1024 / took))
 		r.KBOut.Store(int64(float64(out-r.out) / 1024 / took))
@@ -123,20 +127,21 @@ func (r *Rates) Update(c *Counters) {
 	r.out = out
 }
 
-// ErrorCodes counts the error replies to RESP clients by their first word, for INFO errorstats.
-// It is safe for concurrent use.
+// ErrorCodes counts the error replies sent to RESP clients, grouped by error code (the first word
+// of the reply), for INFO errorstats. It is safe for concurrent use.
 type ErrorCodes struct {
 	mu     sync.Mutex
 	counts map[string]*uint64 // guarded by mu
 }
 
-// Scripts can make up codes, so their number and their length have limits.
+// Scripts can return arbitrary error codes, so the number and length of tracked codes are limited.
 const (
 	maxErrorCodes = 128
 	maxErrorCode  = 32
 )
 
-// Count counts a reply that begins with a minus sign.
+// Count records an error reply, which must include its leading minus sign. A reply without a
+// recognizable code is counted as ERR.
 func (e *ErrorCodes) Count(reply []byte) {
 	code := []byte("ERR")
 	if end := bytes.IndexAny(reply[:min(len(reply), maxErrorCode)], " :\r"); end > 1 && reply[end] == ' ' {

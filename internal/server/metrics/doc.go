@@ -1,25 +1,30 @@
-// Package metrics holds the statistics of a server: counters, latency histograms, the logs of slow and
-// large commands, hot keys and traces. It does not know sessions or the server.
-// INFO, the admin API and the console read it.
+// Package metrics collects a server's statistics: counters, latency histograms, logs of slow and
+// large commands, hot keys and traces. The front ends record into it, and INFO, the admin API and
+// the console read from it. It does not depend on sessions or on the server.
 //
-// A command that runs by itself is counted directly:
+// A command that is executed on its own updates the shared counters directly:
 //
 //	counters.Commands[spec.ID].Observe(took, failed)
 //	counters.Hits.Add(1)
 //
-// Shared counters and the clock would cost as much as a pipelined GET. So a connection collects the
-// commands of one piece of input in a Batch, and adds them together:
+// For a pipelined GET, updating shared counters and reading the clock would take as long as the
+// command itself. A connection therefore treats the commands that it received in one piece of input
+// as a batch. It counts them in a private CommandTally, and adds the totals to the shared counters
+// at the end of the batch:
 //
-//	batch.Begin()
-//	batch.Count(&counters.Commands[spec.ID]) // for each command
-//	batch.End(counters, batch.Each(time.Since(batch.Began)))
+//	tally.Begin()
+//	tally.Count(&counters.Commands[spec.ID]) // for each command
+//	tally.End(counters, tally.PerCommand(time.Since(tally.Began)))
 //
 // # Latency
 //
-// The latency of a command in a batch is the time of the whole batch, divided by the number of commands. If a
-// command is answered later than its batch, it is the time until its reply is ready. If the reply waits for a
-// sync of the log, the server adds that time.
+// Commands in a batch are not timed individually. Each one is recorded with the duration of the
+// whole batch divided by the number of commands. A command that completes after its batch is
+// recorded with the time until its reply was ready. If a reply has to wait for the log to be
+// synced, the server adds that wait to the latency.
 //
-// Counting allocates no memory. Error codes, logged commands, events and hot keys have limits in number and
-// in bytes.
+// # Memory
+//
+// Counting does not allocate. Error codes, logged commands, events and hot keys are all bounded in
+// both number and size.
 package metrics

@@ -14,18 +14,18 @@ const (
 	maxErrorTextBytes    = 200
 )
 
-// ErrorText is an error message that a command has returned.
+// ErrorText describes an error message that a command returned recently.
 type ErrorText struct {
 	Command string `json:"command"`
-	Text    string `json:"text"`  // starts with the error's code, such as WRONGTYPE
-	Count   uint64 `json:"count"` // since the message was last forgotten
-	At      int64  `json:"t"`     // unix ms of the latest occurrence
+	Text    string `json:"text"`  // starts with the error code, such as WRONGTYPE
+	Count   uint64 `json:"count"` // occurrences since the entry was created
+	At      int64  `json:"t"`     // latest occurrence, in Unix ms
 }
 
-// errorTexts holds the latest distinct error messages of one command.
+// errorTexts holds the most recent distinct error messages for one command.
 type errorTexts struct {
 	mu     sync.Mutex
-	latest []ErrorText // guarded by mu; the newest is the last
+	latest []ErrorText // guarded by mu; oldest first
 }
 
 func (e *errorTexts) reset() {
@@ -34,8 +34,9 @@ func (e *errorTexts) reset() {
 	e.latest = nil
 }
 
-// NoteError remembers the message of an error reply in RESP, for the console. It does not count
-// the error: see Fail. It allocates only for a message that it does not have yet.
+// NoteError records the message of a RESP error reply for display in the console. It does not
+// increment the error count; use Fail for that. It allocates only if the message is not already
+// recorded.
 func (c *Calls) NoteError(reply []byte) {
 	text := bytes.TrimPrefix(reply[:min(len(reply), maxErrorTextBytes)], []byte("-"))
 	text, _, _ = bytes.Cut(text, []byte("\r"))
@@ -57,7 +58,7 @@ func (c *Calls) NoteError(reply []byte) {
 	e.latest = append(e.latest, entry)
 }
 
-// ErrorTexts returns the latest error messages of all commands, the newest first.
+// ErrorTexts returns the recent error messages of all commands, newest first.
 func (c *Counters) ErrorTexts() (all []ErrorText) {
 	c.eachCommand(func(calls *Calls) {
 		calls.texts.mu.Lock()

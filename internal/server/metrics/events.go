@@ -5,27 +5,28 @@ import (
 	"sync"
 )
 
-// eventsKept is the number of events that an Events remembers.
+// eventsKept is the number of events that Events retains.
 const eventsKept = 200
 
-// Event is something rare that operators want to know about, such as an election or a flush.
+// Event describes an infrequent occurrence that is of interest to operators, such as an election or
+// a flush.
 type Event struct {
-	At      int64  `json:"t"`    // unix ms
+	At      int64  `json:"t"`    // in Unix ms
 	Kind    string `json:"kind"` // such as "command" or "election"
 	Text    string `json:"text"`
-	Subject string `json:"subject,omitempty"` // the users, settings or node that a command changes
-	User    string `json:"user,omitempty"`    // who has sent the command
-	Remote  string `json:"remote,omitempty"`  // from which address
+	Subject string `json:"subject,omitempty"` // the users, settings or node affected by a command
+	User    string `json:"user,omitempty"`    // the user who sent the command
+	Remote  string `json:"remote,omitempty"`  // the client's address
 }
 
-// Events remembers the last 200 events. Callers limit the length of texts that come from clients.
-// The zero value is empty. It is safe for concurrent use.
+// Events holds the 200 most recent events. Callers must limit the length of any text that comes
+// from a client. The zero value is ready to use, and it is safe for concurrent use.
 type Events struct {
 	mu   sync.Mutex
-	kept []Event // guarded by mu; the newest is the last
+	kept []Event // guarded by mu; oldest first
 }
 
-// Add remembers an event, and forgets the oldest one above the limit.
+// Add records an event, discarding the oldest event if the history is full.
 func (e *Events) Add(event Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -35,7 +36,8 @@ func (e *Events) Add(event Event) {
 	e.kept = append(e.kept, event)
 }
 
-// Since returns a copy of the events after a time in unix ms, the oldest first.
+// Since returns a copy of the events that occurred after the Unix time ms, in milliseconds, oldest
+// first.
 func (e *Events) Since(ms int64) []Event {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -11,32 +11,36 @@ import (
 )
 
 const (
-	// hotEvery: one of this many commands is sampled.
+	// hotEvery is the sampling ratio. On average, one in hotEvery commands is sampled.
 	hotEvery = 16
-	// hotWindow is how long one round of counting takes. The result covers the last round and the current one.
+	// hotWindow is the length of one counting window. Results cover the previous window and the
+	// current one.
 	hotWindow = 10 * time.Second
-	// hotFor is how long keys are sampled after the last call of Top.
+	// hotFor is how long sampling stays enabled after the last call to Top.
 	hotFor = 30 * time.Second
 )
 
-// HotKeys estimates which keys clients use most, while somebody looks. A command costs one atomic
-// read otherwise.
+// HotKeys estimates which keys are accessed most often by sampling commands. Sampling is enabled
+// only while someone is polling Top. At other times, the only overhead per command is one atomic
+// load.
 type HotKeys struct {
-	until atomic.Int64 // unix ms up to which commands are sampled; 0: no sampling
+	until atomic.Int64 // when sampling stops, in Unix ms; 0 if it is off
 
 	mu       sync.Mutex
 	now, was hotRound // guarded by mu
 }
 
+// hotWindowCounts holds the samples collected during one counting window.
 type hotRound struct {
-	began int64 // unix ms
+	began int64 // in Unix ms
 	keys  KeyCounts
 }
 
-// Sampling reports whether commands are sampled now.
+// Sampling reports whether sampling is currently enabled.
 func (h *HotKeys) Sampling() bool { return h.until.Load() != 0 }
 
-// NoteCommand counts a key of some RESP commands.
+// NoteCommand considers a RESP command for sampling. If the command is selected, one of its keys is
+// chosen at random and counted with a weight equal to the number of keys.
 func (h *HotKeys) NoteCommand(spec *command.Spec, args [][]byte, now int64) {
 	if rand.Uint32()%hotEvery == 0 {
 		if keys := spec.KeysOf(args); keys.Len() > 0 {
@@ -45,7 +49,8 @@ func (h *HotKeys) NoteCommand(spec *command.Spec, args [][]byte, now int64) {
 	}
 }
 
-// NoteRequest is NoteCommand for requests of the native protocol with one key. Batches are not counted.
+// NoteRequest is like NoteCommand, but for single-key native requests. GETBATCH and WRITEBATCH
+// requests are not counted.
 func (h *HotKeys) NoteRequest(req *wire.Request, now int64) {
 	if rand.Uint32()%hotEvery == 0 {
 		if key := wire.KeyOf(req.Op, req.OpFlags, req.Body); len(key) > 0 {
@@ -65,7 +70,7 @@ func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
 	h.now.keys.Add(key, write, uses)
 }
 
-// rotate starts a new round when the current one is over. mu is held.
+// rotate starts a new window if the current one has ended. The caller must hold h.mu.
 func (h *HotKeys) rotate(now int64) {
 	if age := now - h.now.began; age >= hotWindow.Milliseconds() {
 		h.was = h.now
@@ -76,8 +81,9 @@ func (h *HotKeys) rotate(now int64) {
 	}
 }
 
-// Top returns the keys that clients use most, the hottest first, and turns sampling on for the next 30 s.
-// So the first call returns nothing. now is in unix ms.
+// Top returns the most frequently accessed keys, hottest first, and enables sampling for the next
+// 30 seconds. The first call returns nothing, because no commands have been sampled yet. now is in
+// Unix milliseconds.
 func (h *HotKeys) Top(now int64) []HotKey {
 	h.until.Store(now + hotFor.Milliseconds())
 	h.mu.Lock()

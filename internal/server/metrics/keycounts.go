@@ -6,31 +6,35 @@ import (
 )
 
 const (
-	// hotTracked is the number of keys that are counted at the same time.
+	// hotTracked is the maximum number of keys tracked at a time.
 	hotTracked = 256
-	// hotCompared is the number of keys of which the one with the lowest count makes room for a new one.
+	// hotCompared is the number of candidates examined when a key has to be evicted. The candidate
+	// with the lowest count is evicted.
 	hotCompared = 8
-	// hotKeyBytes is the longest key that is counted; the memory is limited.
+	// hotKeyBytes is the maximum length of a tracked key, which bounds memory usage.
 	hotKeyBytes = 1 << 10
 )
 
-// HotKey is a key that clients use often.
+// HotKey is a frequently accessed key and its usage counts.
 type HotKey struct {
 	Key []byte
-	// Reads and Writes are calls per second in HotKeys, and microseconds or bytes for HOTKEYS.
+	// Reads and Writes are in calls per second when returned by HotKeys. The HOTKEYS command uses
+	// them for microseconds or bytes instead.
 	Reads, Writes float64
-	// inherited is the count that the key has taken over from another one. It is no use of this key.
+	// inherited is the count taken over from the key that this one replaced. It protects the key
+	// from eviction, but is not reported as usage.
 	inherited float64
 }
 
 func (k *HotKey) uses() float64 { return k.Reads + k.Writes + k.inherited }
 
-// KeyCounts finds the keys with the highest counts in limited memory, with the Space-Saving algorithm
-// (Metwally et al., 2005): a key that is not counted yet replaces one with a low count, and continues from
-// there. So a hot key stays, and many rare keys cannot push it out.
+// KeyCounts tracks the keys with the highest counts in bounded memory, using the Space-Saving
+// algorithm (Metwally et al., 2005). When the table is full, a new key replaces a key with a low
+// count and inherits that count. As a result, a hot key stays in the table no matter how many rare
+// keys pass through it.
 type KeyCounts map[string]*HotKey
 
-// Add counts a use of a key. Keys above 1 KiB are ignored.
+// Add adds amount to the read or write count of key. Keys longer than 1 KiB are ignored.
 func (c KeyCounts) Add(key []byte, write bool, amount float64) {
 	if len(key) > hotKeyBytes {
 		return
@@ -52,8 +56,8 @@ func (c KeyCounts) Add(key []byte, write bool, amount float64) {
 	}
 }
 
-// lowest returns the key with the lowest count among a few random ones. Comparing all would cost
-// more than a command.
+// lowest returns the key with the lowest count in a small random sample. Scanning the whole table
+// would take longer than executing a command.
 func (c KeyCounts) lowest() (lowest *HotKey) {
 	seen := 0
 	for _, k := range c {
@@ -68,7 +72,8 @@ func (c KeyCounts) lowest() (lowest *HotKey) {
 	return lowest
 }
 
-// Sorted returns copies of the keys, the one with most of its own uses first.
+// Sorted returns a copy of the entries in descending order of reads plus writes. Inherited counts
+// are ignored.
 func (c KeyCounts) Sorted() []HotKey {
 	all := make([]HotKey, 0, len(c))
 	for _, k := range c {

@@ -10,31 +10,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// Tracer turns commands into spans: slow ones, those for which the client has sent a trace context
-// (VEGA TRACE), and a sample of the others. A nil Tracer wants no spans. It is safe for concurrent use.
+// Tracer exports trace spans for commands. It traces slow commands, commands for which the client
+// supplied a trace context with VEGA TRACE, and a sample of all other commands. A nil Tracer is
+// valid and traces nothing. A Tracer is safe for concurrent use.
 type Tracer struct {
 	exporter *otlp.Exporter
-	every    uint64 // 0: no others
+	every    uint64 // sampling ratio; 0 disables sampling
 	calls    atomic.Uint64
 }
 
-// NewTracer returns a Tracer that samples one in every commands; 0: none.
+// NewTracer returns a Tracer that sends spans to exporter. The every parameter is the sampling
+// ratio: 100 traces one command in 100, and 0 disables sampling.
 func NewTracer(exporter *otlp.Exporter, every int) *Tracer {
 	return &Tracer{exporter: exporter, every: uint64(every)}
 }
 
-// Traced is a finished command, or several that were executed together.
+// Traced describes a finished command, or several commands that were executed together.
 type Traced struct {
 	Client netip.Addr
 	Name   string
 	Calls  uint64
 	Took   time.Duration
-	Synced time.Duration // part of Took in which only the disk was busy; 0: unknown
+	Synced time.Duration // part of Took spent only waiting for the disk; 0 if unknown
 	Failed bool
 	Parent *otlp.Parent
 }
 
-// Wants reports whether there must be a span for commands.
+// Wants reports whether the caller should emit a span for a group of calls that ran for took. If
+// the client supplied a trace context, its sampling decision takes precedence.
 func (t *Tracer) Wants(parent *otlp.Parent, calls uint64, took time.Duration) bool {
 	if t == nil {
 		return false
@@ -46,7 +49,7 @@ func (t *Tracer) Wants(parent *otlp.Parent, calls uint64, took time.Duration) bo
 	return t.every > 0 && now/t.every != (now-calls)/t.every
 }
 
-// Trace sends a span for commands that end now.
+// Trace exports a span for commands that have just finished.
 func (t *Tracer) Trace(c Traced) {
 	end := time.Now()
 	name := strings.ToUpper(c.Name)

@@ -7,32 +7,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// One slow script can delay hundreds of other requests, which then all count as slow. This file
-// keeps these victims from pushing the cause out of the slow log.
+// One slow script can delay hundreds of other requests, all of which then qualify as slow. The code
+// in this file prevents these victims from pushing the real cause out of the slow log.
 //
-// A node that forwards a request does not learn how long it ran, so the log also relies on timing:
-// a request that began while another slow request was in progress has probably waited for it. The
-// first request of a stall is never a victim, so a new stall enters even a full log.
+// A node that forwards a request does not learn how much of the latency was execution time, so the
+// log also uses a timing heuristic: a request that began while another slow request was in progress
+// probably waited for it. The first request of a stall is never classified as a victim, so a new
+// stall is recorded even if the log is full.
 
-// blame ranks how likely a slow command is to have caused a stall, from most to least likely.
+// blame classifies how likely it is that a slow command caused a stall. Higher values mean less
+// likely, and are evicted first.
 type blame uint8
 
 const (
-	possibleCause  blame = iota // it ran for long, or it was the first to wait
-	victim                      // it waited behind another slow command
-	repeatedVictim              // it waited behind the same command or script
+	possibleCause  blame = iota // ran for a long time, or was the first to wait
+	victim                      // waited behind another slow command
+	repeatedVictim              // waited behind the same command or script
 )
 
-// recentCommands limits how far back the log searches, so that a long log does not slow down Keep.
+// recentCommands limits how many entries Keep examines, so that its cost does not grow with the
+// size of the log.
 const recentCommands = 256
 
-// recentStart returns the index of the oldest command that the log searches. The caller holds mu.
+// recentStart returns the index of the oldest entry that Keep examines. The caller must hold l.mu.
 func (l *CommandLog) recentStart() int { return max(0, len(l.kept)-recentCommands) }
 
-// markVictims compares a new command with those that overlap it in time. The caller holds mu.
+// markVictims compares the new command c with each logged command that overlaps it in time, and
+// marks whichever began later as a possible victim. The caller must hold l.mu.
 func (l *CommandLog) markVictims(c *LoggedCommand) {
 	for i := len(l.kept) - 1; i >= l.recentStart() && l.kept[i].Ended.After(c.Began); i-- {
-		// A victim may end, and so be logged, before its cause.
+		// A victim can finish before its cause, in which case it is logged first.
 		if other := &l.kept[i]; c.Began.Before(other.Began) {
 			other.markBehind(c)
 		} else {
@@ -41,7 +45,8 @@ func (l *CommandLog) markVictims(c *LoggedCommand) {
 	}
 }
 
-// markBehind records that c began while first was in progress.
+// markBehind updates c's blame, given that c began while first was in progress. A command that is
+// known to have run for a long time remains a possible cause.
 func (c *LoggedCommand) markBehind(first *LoggedCommand) {
 	switch {
 	case !c.Waited, c.blame == repeatedVictim:
@@ -52,7 +57,7 @@ func (c *LoggedCommand) markBehind(first *LoggedCommand) {
 	}
 }
 
-// leastNotable returns the index of the command to forget next. The caller holds mu.
+// leastNotable returns the index of the next command to evict. The caller must hold l.mu.
 func (l *CommandLog) leastNotable() (index int) {
 	for i := l.recentStart(); i < len(l.kept); i++ {
 		if l.kept[i].blame > l.kept[index].blame {
@@ -62,18 +67,21 @@ func (l *CommandLog) leastNotable() (index int) {
 	return index
 }
 
-// Notable returns up to n commands. It prefers causes to victims, and then newer commands to older ones.
+// Notable returns up to n commands. Likely causes come before victims, and within each class newer
+// commands come first.
 func (l *CommandLog) Notable(n int) []LoggedCommand {
 	all := l.Commands()
 	slices.SortStableFunc(all, func(a, b LoggedCommand) int { return cmp.Compare(a.blame, b.blame) })
 	return all[:min(n, len(all))]
 }
 
-// A pipeline's entry names at most this many keys and this many scripts.
+// maxPipelineNames limits the number of keys, and the number of scripts, listed in a pipeline's
+// entry.
 const maxPipelineNames = 8
 
-// Extend adds a request to the entry of an earlier request of the same pipeline, and renames that
-// entry to "pipeline". It does nothing if the log has already forgotten the entry.
+// Extend merges next into the entry with the given ID, which belongs to an earlier request in the
+// same pipeline, and renames the entry to "pipeline". It does nothing if the entry has already been
+// evicted.
 func (l *CommandLog) Extend(id int64, next *LoggedCommand) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,13 +104,15 @@ func (l *CommandLog) Extend(id int64, next *LoggedCommand) {
 	l.account.Add(c.size())
 }
 
-// addNames adds the scripts and keys of another request. Earlier readers share the slices, so it copies them.
+// addNames adds the scripts and keys of next to c. It never appends in place, because earlier
+// callers of Commands may still be reading the slices.
 func (c *LoggedCommand) addNames(next *LoggedCommand) {
 	maxKeys := maxPipelineNames
 	for _, script := range next.Scripts {
 		if len(c.Scripts) < maxPipelineNames && !slices.Contains(c.Scripts, script) {
 			c.Scripts = append(slices.Clip(c.Scripts), script)
-			maxKeys = max(maxKeys, len(c.Keys)+1) // a script is the likeliest cause, so name its first key
+			// A script is the most likely cause of a stall, so always list its first key.
+			maxKeys = max(maxKeys, len(c.Keys)+1)
 		}
 	}
 	c.MoreKeys = c.MoreKeys || next.MoreKeys

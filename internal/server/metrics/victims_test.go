@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// The test logs 12 stalls, each consisting of one cause and 200 victims, with the cause logged at a
+// random position among its victims. Every cause must survive, even in a log that holds only 16
+// commands.
 func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	const stalls, victims = 12, 200
@@ -19,7 +22,8 @@ func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 		var log CommandLog
 		log.Init(budget.New(func() int64 { return 1 << 30 }))
 		for stall := range int64(stalls) {
-			// A node that has forwarded the cause does not know that it ran for long.
+			// In every other stall, the cause looks like a forwarded request, whose execution time
+			// is unknown to this node.
 			cause := LoggedCommand{Began: time.Unix(10*stall+1, 0), Ended: time.Unix(10*stall+5, 0), Waited: stall%2 == 0}
 			cause.Command = fmt.Sprint("cause", stall)
 			position := random.IntN(victims)

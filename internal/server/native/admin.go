@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// serveAdmin handles an ADMIN request. It can take long, but other requests of the connection continue.
+// serveAdmin handles an ADMIN request. Admin operations can be slow, so it runs in the background
+// and does not block other requests on the connection.
 func serveAdmin(s *frontEnd, req *wire.Request) error {
 	if len(req.Body) > wire.MaxAdminRequest {
 		return wire.ErrAdminTooLarge
@@ -35,8 +36,9 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
-// servedByProxy reports whether a request is an ADMIN that proxies accept too. A client can restore
-// and verify data there, and read the results in the status.
+// servedByProxy reports whether req is one of the ADMIN operations that are also available through
+// a proxy. These let a client restore and verify data, read the results in the cluster status, and
+// list slow requests.
 func servedByProxy(req *wire.Request) bool {
 	var r wire.AdminRequest
 	if req.Op != wire.OpAdmin || r.Decode(req.Body) != nil {
@@ -45,6 +47,8 @@ func servedByProxy(req *wire.Request) bool {
 	return r.Op == wire.AdminRestore || r.Op == wire.AdminVerify || r.Op == wire.AdminStatus || r.Op == wire.AdminSlow
 }
 
+// serveRouter handles a ROUTER request, a long poll with which a router waits for broadcast
+// commands.
 func serveRouter(s *frontEnd, req *wire.Request) error {
 	var poll wire.RouterPoll
 	if err := json.Unmarshal(req.Body, &poll); err != nil {
@@ -54,7 +58,7 @@ func serveRouter(s *frontEnd, req *wire.Request) error {
 		w.Buf, err = s.service.broadcaster.AnswerRouter(ctx, s.conn, &poll)
 		return err
 	})
-	pending.Reply.Waited = true // its time is no latency
+	pending.Reply.Waited = true // a long poll's duration does not count as latency
 	return nil
 }
 
@@ -70,6 +74,8 @@ func serveStats(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
+// serveSnapshot starts a snapshot. It replies immediately unless the client has asked to wait for
+// the snapshot to finish.
 func serveSnapshot(s *frontEnd, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err

@@ -12,20 +12,21 @@ import (
 )
 
 const (
-	// backupPiece is the maximum number of bytes in one reply.
+	// backupPiece is the maximum number of file bytes in one BACKUP reply.
 	backupPiece = 1 << 20
-	// backupsPerSession is how many BACKUP requests a session may have in progress. Each needs memory for
-	// one piece.
+	// backupsPerSession limits the concurrent BACKUP requests on a connection, because each of them
+	// buffers one piece in memory.
 	backupsPerSession = 4
 )
 
 var errNoPartition = wire.NewError(wire.InvalidArgument, "there is no partition with this number")
 
-// errNotHereYet lets the client try again, because a recent split may have created the partition.
+// errNotHereYet is returned for a partition that a recent split may have created. Its status tells
+// the client to retry.
 var errNotHereYet = wire.NewError(wire.Unavailable, "this node does not know the partition yet")
 
-// serveBackup handles a BACKUP request on its own goroutine, because it writes a partition to disk and
-// limits the speed of reading.
+// serveBackup handles a BACKUP request. It runs on a separate goroutine, because the request may
+// have to write a partition to disk and because reads are rate-limited.
 func serveBackup(s *frontEnd, req *wire.Request) error {
 	var body wire.BackupBody
 	if err := body.Decode(req.OpFlags, req.Body); err != nil {
@@ -65,14 +66,15 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	})
 	pending.Then = func() {
 		s.backups--
-		if gone { // this is a normal answer, so it has no error message
+		if gone { // an expected outcome, so there is no error message
 			pending.Reply.Head.Status = wire.NotFound
 		}
 	}
 	return nil
 }
 
-// backUp writes the reply to one request into w, or returns an error.
+// backUp executes one BACKUP request and writes the reply body to w. The flags select the step of
+// the backup. Without flags, the request reads data.
 func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupBody, flags uint8) (err error) {
 	if flags == 0 {
 		return s.readBackup(ctx, w, body)
@@ -95,7 +97,7 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 	return err
 }
 
-// readBackup writes a piece of a file into w.
+// readBackup writes one piece of a partition's backup file to w.
 func (s *Service) readBackup(ctx context.Context, w *resp.Writer, body *wire.BackupBody) error {
 	most := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, backupPiece))
 	if body.Most > 0 {

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Consume executes the complete frames in data and returns their size.
+// Consume executes the complete frames at the start of data and returns the number of bytes
+// consumed. It stops early if the session is paused or closing.
 func (s *frontEnd) Consume(data []byte) int {
 	n := 0
 	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
@@ -46,20 +47,22 @@ func (s *frontEnd) Consume(data []byte) int {
 	return n
 }
 
-// MustWait reports whether the client has too many requests in progress, or its waiting reads use too
-// much memory.
+// MustWait reports whether the session must stop accepting requests until some of its current ones
+// finish. This is the case if too many requests are in flight, or if its waiting reads use too much
+// memory.
 func (s *frontEnd) MustWait() bool {
 	return s.conn.Queue.Open > 0 && (s.conn.Queue.Open >= int(s.limits.MaxInFlight) || s.conn.Backend.Full())
 }
 
-// executeFrame executes one request. It returns false if CLIENT PAUSE has suspended the session instead. The frame
-// must then stay in the input, so that later requests cannot overtake it.
+// executeFrame executes one request. It returns false if CLIENT PAUSE suspended the session
+// instead. In that case the caller must leave the frame in the input, so that later requests cannot
+// overtake it.
 func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	conn := s.conn
 	req := &s.req
 	err := req.Decode(frame)
 	if err != nil {
-		req.Flags = 0 // the request could not be decoded, so its flags are unknown
+		req.Flags = 0 // the flags of a malformed request cannot be trusted
 	} else if s.shared.Pause.Possible() && s.isPaused(req) {
 		if err = conn.WaitForUnpause(); err == nil {
 			req.Body = nil
@@ -81,7 +84,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 		err = s.serveOp(req)
 	}
 	if conn.Queue.Open == pending {
-		conn.Meter.Batch.Count(s.calls) // otherwise emit counts it
+		conn.Meter.Batch.Count(s.calls) // a deferred reply is counted when it completes
 	}
 	if err != nil {
 		s.writeFailure(&s.id, err)
@@ -97,11 +100,13 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 	return true
 }
 
-// maxBatchTime is how long slow commands may keep the earlier replies of their batch from being sent. The
-// client needs these replies to see that its pipeline makes progress.
+// maxBatchTime limits how long slow commands can delay the replies to earlier requests that arrived
+// in the same input. After this time, the session pauses briefly so that those replies are sent.
+// Without them, the client could not tell that its pipeline is making progress.
 const maxBatchTime = 100 * time.Millisecond
 
-// admitHeader checks the header of a request before its body is decoded.
+// admitHeader performs the checks that require only the request header: the deadline, the server's
+// readiness and the user's permission to use the operation.
 func (s *frontEnd) admitHeader(req *wire.Request) error {
 	if s.conn.Spare.Load() && !isForOperators(req.Op) {
 		if err := s.conn.AdmitOnSpare(); err != nil {
@@ -121,11 +126,15 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 	return nil
 }
 
-// isForOperators reports whether a spare connection may use an operation.
+// isForOperators reports whether op is allowed on a spare connection. The server accepts a few
+// spare connections when it has no memory for more clients, so that operators can still inspect and
+// administer it.
 func isForOperators(op wire.Op) bool {
 	return op == wire.OpPing || op == wire.OpStats || op == wire.OpTopology || op == wire.OpAdmin
 }
 
+// serveOp dispatches a request to the handler for its operation. If the handler returns an error,
+// the caller writes the error reply.
 func (s *frontEnd) serveOp(req *wire.Request) error {
 	if s.shared.HotKeySampler.Sampling() && s.conn.Meter.OfClient() {
 		s.shared.HotKeySampler.NoteRequest(req, s.conn.Now)
@@ -171,11 +180,13 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	return wire.ErrUnknownOp
 }
 
-// errAskANode refuses snapshots, backups and administration to a client that sees one server. Never change it.
+// errAskANode rejects snapshot, backup and admin requests on proxied connections, which present the
+// cluster as a single server. The value is shared and must not be modified.
 var errAskANode = wire.NewError(wire.Unsupported,
 	"a router or a Unix socket does not serve this operation: connect to the addr of a node instead")
 
-// async answers the current request on a new goroutine. work appends the body of the reply.
+// async runs work on a new goroutine and defers the reply to the current request until it returns.
+// work appends the reply body to w.
 func (s *frontEnd) async(work func(ctx context.Context, w *resp.Writer) error) *session.PendingReply {
 	w := s.conn.InBackground(work)
 	*frameIDOf(w) = s.id
@@ -183,16 +194,17 @@ func (s *frontEnd) async(work func(ctx context.Context, w *resp.Writer) error) *
 	return w
 }
 
-// prefetched holds the ops whose keys are prefetched together.
+// prefetched holds a group of ops whose keys are prefetched together.
 type prefetched struct {
 	ops  [request.PrefetchCommands]request.Op
-	ends [request.PrefetchCommands]int // of each in the input
+	ends [request.PrefetchCommands]int // input offset at which each op's frame ends
 }
 
 var prefetchPool = sync.Pool{New: func() any { return new(prefetched) }}
 
-// runPrefetched prefetches the keys of the first frames in data, and executes these. It returns how many
-// bytes they had, or 0 if there are not at least two complete frames.
+// runPrefetched prefetches the keys of the first few frames in data and then executes those frames.
+// It returns the number of bytes consumed. It does nothing and returns 0 unless data holds at least
+// two complete frames.
 func (s *frontEnd) runPrefetched(data []byte) (took int) {
 	if !s.conn.Backend.WantsPrefetch() {
 		return 0
@@ -229,7 +241,8 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 	return took
 }
 
-// decodeForPrefetch decodes a GET or PUT for prefetching. For any other request, op has no code.
+// decodeForPrefetch decodes a GET or PUT frame into op. For any other frame, it sets op to the zero
+// value.
 func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	var req wire.Request
 	isGetOrPut := req.Decode(frame) == nil && (req.Op == wire.OpGet || req.Op == wire.OpPut)
@@ -238,7 +251,8 @@ func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	}
 }
 
-// servePing echoes the body, and tells proxies of a bulk job.
+// servePing echoes the request body. If a bulk job may be delaying requests on this node, the reply
+// also tells proxies how much longer than usual to wait.
 func (s *frontEnd) servePing(req *wire.Request) {
 	var head wire.Response
 	if s.conn.Ready && s.shared.Engine != nil {

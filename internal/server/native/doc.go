@@ -1,15 +1,19 @@
-// Package native is the front end for VegaDB's own protocol (package wire). The Go client uses it, and so
-// do nodes and routers that forward requests.
+// Package native implements the server side of VegaDB's native binary protocol, which is defined in
+// package wire. The protocol is used by the Go client, and by nodes and routers when they forward
+// requests.
 //
-// A Service exists once for each server, and makes a session.FrontEnd for each connection. After the hello
-// (hello.go), each frame is one request (dispatch.go):
+// Each server has one Service, which creates a session.FrontEnd for every native connection. A
+// connection starts with a handshake (hello.go). After that, each frame carries one request, which
+// is dispatched according to its operation (dispatch.go):
 //
-//	GET, PUT, batches, COMMAND, SCAN, …   become a request.Request for the backend (request.go)
-//	PING, STATS, TOPOLOGY, PUBLISH        are answered here
-//	ADMIN, SNAPSHOT, BACKUP               are about one node, and take a goroutine (admin.go, backup.go)
+//	GET, PUT, batches, COMMAND, SCAN, …   passed to the backend as a request.Request (request.go)
+//	PING, STATS, TOPOLOGY, PUBLISH        handled in this package
+//	ADMIN, SNAPSHOT, BACKUP               run on a goroutine of this node (admin.go, backup.go)
 //
-// Requests have no order. A reply has the id of its request, and is sent when it is ready (reply.go). If
-// the log's queue is full, the reply is BUSY. If the node does not lead the partition, it is NOT_LEADER.
+// Unlike in RESP, requests are unordered. Each reply carries the ID of its request and is sent as
+// soon as it is ready (reply.go). A request fails with BUSY if the log's queue is full, and with
+// NOT_LEADER if this node does not lead the partition.
 //
-// Clients that ask for it get each new topology without a request (topology.go).
+// A client can also subscribe to topology changes during the handshake. The server then pushes new
+// topologies to it (topology.go).
 package native

@@ -5,16 +5,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// requestCost is RequestCost for a native request.
+// requestCost estimates the memory, in bytes, that a native request uses while it is in progress.
+// It adds the overhead per argument or item to session.RequestCost.
 func (s *frontEnd) requestCost(req *wire.Request) int {
 	cost := session.RequestCost(len(req.Body), 1)
-	switch req.Op { // a malformed body has no items, and is refused later
+	switch req.Op { // a malformed body is rejected later, so ignore it here
 	case wire.OpCommand:
 		var args wire.CommandArgs
 		if args.Decode(req.Body) == nil {
 			cost += args.Len() * session.ArgBytes
 		}
-		if req.OpFlags&wire.CommandAwait != 0 { // see block
+		if req.OpFlags&wire.CommandAwait != 0 { // a blocking command is charged twice
 			cost *= 2
 		}
 	case wire.OpGetBatch:
@@ -31,7 +32,9 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 	return cost
 }
 
-// reserveForRequest charges a native request.
+// reserveForRequest charges a request's memory to the connection. It returns an error if the memory
+// is not available. A small request is always admitted if the connection has nothing else in
+// flight.
 func (s *frontEnd) reserveForRequest(req *wire.Request) error {
 	memory := &s.conn.Memory
 	memory.Request = s.requestCost(req)
@@ -40,7 +43,8 @@ func (s *frontEnd) reserveForRequest(req *wire.Request) error {
 		return nil
 	}
 	err := memory.Charge(0)
-	// A forwarding node or router sends the small requests of some clients beside the large ones of others.
+	// A forwarding node or router multiplexes many clients on one connection. Let small requests
+	// use the reserve, so that they do not fail because of other clients' large requests.
 	if err != nil && small && s.conn.Account.TakeReserve(memory.Request) {
 		memory.Charged += memory.Request
 		return nil

@@ -5,8 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// isPaused reports whether CLIENT PAUSE stops a request. It never stops administration, backups or the change feed,
-// which an operator may need during the pause.
+// isPaused reports whether req must wait because CLIENT PAUSE is in effect. Admin requests, backups
+// and the change feed are never paused, because an operator may need them during the pause.
 func (s *frontEnd) isPaused(req *wire.Request) bool {
 	active, all := s.shared.Pause.State()
 	if !active || s.conn.IsForwarder() {

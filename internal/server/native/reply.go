@@ -11,19 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// frameID is what a reply needs to know of its request.
+// frameID holds the details of a request that are needed to build its reply. It is saved with a
+// deferred reply, because the request itself is gone by then.
 type frameID struct {
 	id    uint32
-	epoch uint64 // the server's, if the client's topology is older; otherwise 0
-	// command is set for a COMMAND, reads if it only reads, and repeatable if it has an idempotency key.
+	epoch uint64 // the server's epoch if the client's topology is outdated, otherwise 0
+	// command is set for a COMMAND request, reads if that command is read-only, and retryable if
+	// the request carries an idempotency key.
 	command, reads, repeatable bool
-	// searches is set for a HISTORY. Its client asks several nodes until it has found one with the data.
+	// searches is set for a HISTORY request. The client tries several nodes until it finds one that
+	// holds the data, so a miss is not counted as a failure.
 	searches bool
-	// withPartitions is set if the reply gets wire.ReplyPartitions.
+	// withPartitions is set if the reply must include the partition count (wire.ReplyPartitions).
 	withPartitions bool
 }
 
-// frameIDOf returns the frameID of a pending reply.
+// frameIDOf returns the frameID attached to a pending reply, attaching a new one if necessary.
 func frameIDOf(w *session.PendingReply) *frameID {
 	id, ok := w.Note.(*frameID)
 	if !ok {
@@ -33,13 +36,15 @@ func frameIDOf(w *session.PendingReply) *frameID {
 	return id
 }
 
-// identify returns the frameID of a request.
+// identify builds the frameID for a request. It also consumes the request's epoch, and clears
+// wire.FlagEpoch.
 func (s *frontEnd) identify(frame *wire.Request) frameID {
 	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, repeatable: frame.Flags&wire.FlagSession != 0}
 	id.searches = frame.Op == wire.OpHistory
 	id.withPartitions = s.wantsPartitions && (frame.Op == wire.OpScan || frame.Op == wire.OpCount)
 	if frame.Flags&wire.FlagEpoch != 0 {
-		// A client that sees one server needs no new topology.
+		// A proxied client sees the cluster as a single server, so it never has to refresh its
+		// topology.
 		if epoch := s.service.epoch.Load(); frame.Epoch < epoch && !s.conn.Status.Proxied.Load() {
 			id.epoch = epoch
 		}
@@ -48,11 +53,12 @@ func (s *frontEnd) identify(frame *wire.Request) frameID {
 	return id
 }
 
-// finishFrame puts a header in front of the body that begins at start in the output. It reports whether
-// the reply is a failure.
+// finishFrame completes a reply whose body has already been written to the output at offset start,
+// by inserting the header in front of it. It reports whether the reply counts as a failure.
 func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (failed bool) {
 	size := len(s.out.Buf) - start
-	// The client would close the connection, which many requests may share.
+	// An oversized frame would make the client close the connection, which many other requests may
+	// be sharing. Fail only this request instead.
 	if id.command && size+wire.MaxReplyHeader > int(s.limits.MaxFrame) {
 		s.out.Truncate(start)
 		if id.reads {
@@ -63,7 +69,8 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		return true
 	}
 	if id.withPartitions {
-		// The request has been executed, so the topology includes every split that has hidden keys from it.
+		// The topology is read after the request has executed, so the count reflects every split
+		// that could have hidden keys from the request.
 		topology, _ := s.conn.Topology()
 		head.Flags |= wire.ReplyPartitions
 		head.Partitions = uint16(len(topology.Partitions))
@@ -100,15 +107,15 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	return failed
 }
 
-// writeReply appends a complete reply to the current request.
+// writeReply writes a successful reply to the current request.
 func (s *frontEnd) writeReply(body []byte) {
 	start := len(s.out.Buf)
 	s.out.Raw(body)
 	s.finishFrame(&s.id, &wire.Response{}, start)
 }
 
-// FinishReply completes a deferred reply whose body begins at start in the output. It reports whether the
-// reply is a failure.
+// FinishReply completes a deferred reply whose body begins at offset start in the output. It
+// reports whether the reply counts as a failure.
 func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool) {
 	id := frameIDOf(w)
 	if w.Reply.Err != nil {
@@ -125,22 +132,25 @@ func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool)
 	return failed
 }
 
-// countFailure counts the failed reply that was just written for the current request.
+// countFailure updates the error statistics after an error reply has been written for the current
+// request.
 func (s *frontEnd) countFailure() {
 	s.conn.Meter.Batch.Fail(s.calls)
 	s.calls.NoteError(s.lastFailure)
 }
 
-// busyRetryMs is the suggested delay in a BUSY reply. By then, the log has written much of its queue.
+// busyRetryMs is the retry delay suggested in a BUSY reply. It gives the log time to write much of
+// its queue.
 const busyRetryMs = 5
 
-// writeFailure appends the reply to a request that has failed.
+// writeFailure writes the error reply for a failed request.
 func (s *frontEnd) writeFailure(id *frameID, err error) {
 	if denial, ok := err.(*auth.Denial); ok {
 		s.conn.Login.NoteDenial(denial, session.AtTopLevel)
 		err = wire.NewError(request.StatusOf(denial))
 	}
-	if own, ok := errors.AsType[*resp.Error](err); ok && id.command { // it is the command's reply
+	// A RESP error is the command's own reply, so it is sent as the body.
+	if own, ok := errors.AsType[*resp.Error](err); ok && id.command {
 		var reply request.Reply
 		if id.repeatable {
 			reply.MarkUnrecorded()

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// auditOp logs a native request that flushes, or changes the cluster.
+// auditOp writes an audit record if req flushes data, starts a snapshot or changes the cluster.
 func (s *frontEnd) auditOp(req *wire.Request) {
 	switch req.Op {
 	case wire.OpFlush, wire.OpSnapshot:
@@ -20,29 +20,32 @@ func (s *frontEnd) auditOp(req *wire.Request) {
 			return
 		}
 		if r.Op == wire.AdminStandby && r.Value == "" {
-			return // a follower repeats its report of progress or of a problem, which changes no data and no role
+			// This is a standby's periodic report of its progress or of a problem. It changes
+			// neither data nor roles.
+			return
 		}
 		if r.Node != "" && s.shared.HasNode() {
 			r.Node = s.shared.Local.Admin.Stats().Cluster.NameOf(r.Node)
 		}
-		subject := strings.TrimSpace(string(r.Op) + " " + r.Key + r.Node) // the value of a setting may be a secret
+		// Omit the value of a setting, because it may be a secret.
+		subject := strings.TrimSpace(string(r.Op) + " " + r.Key + r.Node)
 		switch r.Op {
 		case wire.AdminStandby:
 			subject += " " + r.Value
-		case wire.AdminRestore: // its value names the command, such as undo
+		case wire.AdminRestore: // the value names the command, such as undo
 			subject = cmp.Or(r.Value, subject)
 		}
 		s.conn.Login.AuditOperation("native.admin", subject)
 	}
 }
 
-// authorizeOp returns an error if the user may not use a native operation at all. Its handler checks keys,
-// channels and commands.
+// authorizeOp returns an error if the user is not permitted to use op at all. Permissions for
+// specific keys, channels and commands are checked later by the operation's handler.
 func (s *frontEnd) authorizeOp(op wire.Op) error {
 	user := s.conn.Login.User
 	allowed := true
 	switch op {
-	case wire.OpPing, wire.OpTopology, wire.OpCommand: // the first two are needed to connect
+	case wire.OpPing, wire.OpTopology, wire.OpCommand: // clients need PING and TOPOLOGY to connect
 	case wire.OpWriteBatch:
 		allowed = user.MayWrite()
 	case wire.OpPublish:
@@ -59,7 +62,10 @@ func (s *frontEnd) authorizeOp(op wire.Op) error {
 	return nil
 }
 
-// authorizeGuest returns auth.ErrLoading for all requests that a guest may not make: see auth.User.Guest.
+// authorizeGuest checks a request from an unauthenticated client that connected while the node was
+// starting and had not yet learned the cluster's current users. It returns auth.ErrLoading for
+// almost everything. The exceptions are PING, STATS and TOPOLOGY and, if the node cannot reach a
+// majority, read-only admin requests and reads at the local consistency level.
 func (s *frontEnd) authorizeGuest(req *wire.Request) error {
 	local := req.Flags&wire.FlagConsistency != 0 && req.Consistency == wire.Local
 	allowed := false
@@ -67,8 +73,9 @@ func (s *frontEnd) authorizeGuest(req *wire.Request) error {
 	case wire.OpPing, wire.OpStats:
 		return nil
 	case wire.OpTopology:
-		// Until a starting node knows the other members, its topology is that of a single server. A client that
-		// believed this would not try its other addresses.
+		// Until a starting node has learned about the other members, its topology describes a
+		// single server. A client that received this topology would stop trying its other
+		// addresses.
 		if t, _ := s.conn.Topology(); len(t.Nodes) > 1 || s.conn.UsesProxy() {
 			return nil
 		}

@@ -12,30 +12,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Broadcaster executes the Redis commands that are about all nodes, such as SCRIPT KILL. They arrive here
-// in a COMMAND.
+// Broadcaster executes Redis commands that apply to every node, such as SCRIPT KILL. In the native
+// protocol, these commands arrive wrapped in a COMMAND request.
 type Broadcaster interface {
 	IsBroadcast(spec *command.Spec) bool
 	IsIdempotent(spec *command.Spec) bool
-	// Broadcast executes a command on this node, or on all nodes and routers.
+	// Broadcast executes a command on all nodes and routers if toAll is set, and otherwise only on
+	// this node.
 	Broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool)
-	// AnswerRouter answers the operation ROUTER on a connection. It waits for a command for that router.
+	// AnswerRouter handles a ROUTER request received on conn. It blocks while it waits for a
+	// command to send to that router.
 	AnswerRouter(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error)
 }
 
-// Service is what the native connections of a server have in common, beside session.Shared. It is safe
-// for concurrent use.
+// Service holds the state that all of a server's native connections share, in addition to
+// session.Shared. It is safe for concurrent use.
 type Service struct {
 	*session.Shared
 
 	broadcaster Broadcaster
 	onTopology  func()
 
-	epoch           atomic.Uint64 // of the topology that the pusher has last seen
-	topologyChanged chan struct{} // is signalled when the topology may have changed
+	epoch           atomic.Uint64 // epoch of the last topology seen by RunPusher
+	topologyChanged chan struct{} // signaled when the topology may have changed
 }
 
-// NewService returns a service whose pusher also calls onTopology when the topology may have changed.
+// NewService returns a new Service. RunPusher calls onTopology whenever the topology may have
+// changed.
 func NewService(shared *session.Shared, broadcaster Broadcaster, onTopology func()) *Service {
 	s := &Service{
 		Shared: shared, broadcaster: broadcaster, onTopology: onTopology,
@@ -43,12 +46,13 @@ func NewService(shared *session.Shared, broadcaster Broadcaster, onTopology func
 	}
 	s.RefreshEpoch()
 	if shared.HasNode() {
-		shared.Local.State.OnTopology(func() { timeutil.Signal(s.topologyChanged) }) // the node must not be blocked
+		// The callback must not block the node.
+		shared.Local.State.OnTopology(func() { timeutil.Signal(s.topologyChanged) })
 	}
 	return s
 }
 
-// NewFrontEnd returns the front end for a session whose client has begun a native hello.
+// NewFrontEnd returns the front end for a session whose client has started a native handshake.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	return &frontEnd{conn: conn, out: &conn.Out, limits: &s.Limits, shared: s.Shared, service: s}
 }

@@ -24,14 +24,14 @@ func serveTopology(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
-// push is the state of a native session whose client wants new topologies without a request.
+// push tracks the topology pushes for one session whose client has subscribed to them.
 type push struct {
 	w       session.PendingReply // runs pushTopology on the session's goroutine
-	queued  atomic.Bool          // w was submitted and has not run yet
-	version atomic.Uint64        // version of the last topology that was sent to the client
+	queued  atomic.Bool          // w has been delivered but has not run yet
+	version atomic.Uint64        // version of the last topology sent to the client
 }
 
-// wantPushes enables sending of all topologies newer than version.
+// wantPushes subscribes the session to topologies newer than version.
 func (s *frontEnd) wantPushes(version uint64) {
 	p := &push{}
 	p.w = s.conn.NewSignal(func() { s.pushTopology(p) })
@@ -39,15 +39,15 @@ func (s *frontEnd) wantPushes(version uint64) {
 	s.push.Store(p)
 }
 
-// pushEvery is the minimum time between two topologies to the same client.
+// pushEvery is the minimum interval between two pushes to the same client.
 const pushEvery = 100 * time.Millisecond
 
-// manyNodes is the size of a cluster above which pushPause is not zero.
+// manyNodes is the cluster size above which pushes are spread out by pushPause.
 const manyNodes = 12
 
-// pushPause returns how much longer than pushEvery a node waits between two topologies. A client gets
-// them from every node to which it is connected, so the pause grows with the nodes. It is random, so
-// that some node is soon.
+// pushPause returns an additional delay between two pushes, on top of pushEvery. A client receives
+// pushes from every node that it is connected to, so the delay grows with the size of the cluster.
+// The delay is random, which makes it likely that at least one node pushes soon.
 func pushPause(nodes int) time.Duration {
 	if nodes <= manyNodes {
 		return 0
@@ -55,10 +55,11 @@ func pushPause(nodes int) time.Duration {
 	return rand.N(2 * pushEvery * time.Duration(nodes) / manyNodes)
 }
 
-// RunPusher sends new topologies to clients.
+// RunPusher pushes topology changes to subscribed clients. It returns when the server's context is
+// canceled.
 func (s *Service) RunPusher() {
 
-	var next time.Time // of the next push
+	var next time.Time // earliest time for the next push
 	for behind := false; ; {
 		if !behind {
 			select {
@@ -84,16 +85,19 @@ func (s *Service) RunPusher() {
 	}
 }
 
-// RefreshEpoch returns the version of the topology and updates Service.epoch.
+// RefreshEpoch updates s.epoch from the current topology and returns the topology's version.
 func (s *Service) RefreshEpoch() (version uint64) {
 	t, version := s.Local.Topology()
 	s.epoch.Store(t.Epoch)
 	return version
 }
 
-// PushToAll lets every session send the topology if its client wants it and does not have it yet. It
-// reports whether there were any such sessions; then call it again. A client that does not read its output
-// gets no more topologies until it reads again, and then only the newest.
+// PushToAll schedules a push on every subscribed session that has not received the current
+// topology. It reports whether there were any such sessions, in which case the caller should call
+// it again later.
+//
+// A client that is not reading its output is skipped. When it resumes reading, it receives only the
+// latest topology.
 func (s *Service) PushToAll() (behind bool) {
 	version := s.RefreshEpoch()
 	s.onTopology()
@@ -114,7 +118,7 @@ func (s *Service) PushToAll() (behind bool) {
 	return behind
 }
 
-// pushTopology sends the current topology. It runs on the session's goroutine.
+// pushTopology sends the current topology to the client. It runs on the session's goroutine.
 func (s *frontEnd) pushTopology(p *push) {
 	p.queued.Store(false)
 	t, version := s.conn.Topology()

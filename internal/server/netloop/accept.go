@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-// acceptPause is the pause after a failed accept. Usually there are no free descriptors, and trying again
-// immediately would only waste CPU time.
+// acceptPause is the backoff after a failed accept. The usual cause is that the process is out of
+// file descriptors, so an immediate retry would only waste CPU time.
 const acceptPause = 10 * time.Millisecond
 
-// acceptAll accepts connections until the listener is closed or fails after the end of ctx, and passes them to
-// serve, which must not block.
+// acceptAll accepts connections from ln and passes them to serve, which must not block. It returns
+// when the listener is closed, or when an accept fails after ctx has been canceled.
 func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 	serve func(raw net.Conn, remote, local netip.AddrPort)) {
 	for {
@@ -44,13 +44,14 @@ func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 	}
 }
 
-// StopTimeout is how long a client may read none of its replies before a stopping server closes its
-// connection.
+// StopTimeout is how long a server that is shutting down waits for a client that is not reading its
+// replies.
 const StopTimeout = time.Second
 
-// waitEnded waits for connections that end after their requests were answered. Every StopTimeout
-// it calls closeStalled, which closes the connections of clients that read nothing in the meantime.
-// When ctx ends, it calls cut, which closes all connections, and returns the error of ctx.
+// waitEnded waits during shutdown until all connections have sent their remaining replies and
+// closed. Every StopTimeout, it calls closeStalled to close the connections whose clients have read
+// nothing in that period. If ctx is canceled first, it calls closeAll to close every connection,
+// and returns the context's error.
 func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, cut func()) error {
 	ended := make(chan struct{})
 	go func() { running.Wait(); close(ended) }()
@@ -70,16 +71,19 @@ func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, cut f
 	}
 }
 
-// keepaliveProbes is the number of unanswered probes of TCP keepalive after which a connection ends.
+// keepaliveProbes is the number of unacknowledged TCP keepalive probes after which a connection is
+// closed.
 const keepaliveProbes = 3
 
-// keepaliveInterval returns the time between the probes, which begin after idle.
+// keepaliveInterval returns the interval between keepalive probes, given the idle time before the
+// first probe.
 func keepaliveInterval(idle time.Duration) time.Duration { return max(idle/5, time.Second) }
 
-// errNotTCP is the error of an address that is not a TCP address.
+// errNotTCP is returned for an address that is neither a TCP nor a Unix socket address.
 var errNotTCP = errors.New("not a TCP address")
 
-// addrPortOf returns a TCP address, or UnixPeer. IPv4 addresses in IPv6 form are converted to IPv4.
+// addrPortOf converts a TCP address to a netip.AddrPort, unmapping IPv4-mapped IPv6 addresses. For
+// a Unix socket address, it returns UnixPeer.
 func addrPortOf(a net.Addr) (netip.AddrPort, error) {
 	if _, ok := a.(*net.UnixAddr); ok {
 		return UnixPeer(), nil
@@ -92,18 +96,20 @@ func addrPortOf(a net.Addr) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()), nil
 }
 
-// lingerTime is how long the server waits for the client to close an ended connection too. The time starts
-// again while the client's system still receives replies.
+// lingerTime is how long the server waits for the client to close its side of a finished
+// connection. The wait is extended as long as the client's kernel keeps acknowledging data.
 //
-// If a socket is closed with unread input, or gets input later, TCP answers with a reset (RFC 9293, 3.6.1).
-// A reset destroys replies on their way, and also replies that have arrived but were not read. Then an
-// error message is lost, or a client repeats commands that were already executed. So the server first
-// closes only its own direction, and reads and ignores further input.
+// If a socket is closed while it has unread input, or if input arrives afterward, TCP responds with
+// a reset (RFC 9293, 3.6.1). A reset discards replies that are in transit, and even replies that
+// have arrived but have not been read yet. The client could then miss an error message, or retry
+// commands that were already executed. To avoid this, the server first shuts down only its sending
+// side, and then reads and discards any further input.
 const lingerTime = time.Second
 
-// lingerUntilClosed closes the sending direction of a connection, and waits until the client has
-// closed its own or lingerTime has passed. conn is the connection for replies: raw, or a TLS
-// connection over it. No other goroutine may read from either. The caller closes the connection.
+// lingerUntilClosed shuts down the sending side of a connection, and waits until the client closes
+// its side or lingerTime expires. conn is the connection that replies were written to, which is
+// either raw itself or a TLS connection on top of it. No other goroutine may be reading from either
+// one. The caller must close the connection afterward.
 func lingerUntilClosed(conn, raw net.Conn) {
 	if (conn != raw && !closeWrite(conn)) || !closeWrite(raw) {
 		return

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// listener fails as often as it says, then gives one connection, then is closed.
+// listener is a fake net.Listener. Accept fails the given number of times, then returns conn once,
+// and after that reports that the listener is closed.
 type listener struct {
 	net.Listener
 	failures int
@@ -31,6 +32,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
+// addressed is a fake net.Conn with configurable addresses.
 type addressed struct {
 	net.Conn
 	local, remote net.Addr

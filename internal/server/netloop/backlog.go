@@ -5,49 +5,58 @@ import (
 	"time"
 )
 
-// outputAllowance limits the output that may wait for a client. Above the limit, the session executes no more of
-// its commands.
+// outputAllowance limits how much output may be queued for a client. When the limit is reached, the
+// session stops executing the client's commands.
 //
-// If a client reads slowly, it is slowed down: above PauseOutput bytes, the server stops reading its input
-// (backpressure). But some clients write a whole pipeline before they read the first reply. With a fixed
-// limit, both sides would only write, and would wait for each other forever. Such a client reads nothing at
-// all. So a client that reads nothing gets a larger allowance over time, up to output-limit. A slow client does not,
-// so it uses little memory. If a client reads nothing even then, it gets an error, and its connection is
-// closed. None of this applies to a client whose whole pipeline fits into the session's input. It is not stuck,
-// so it may start to read at any time within write-timeout.
+// For a client that reads slowly, this is ordinary backpressure: the server stops reading input
+// once PauseOutput bytes are queued. However, some clients write an entire pipeline before they
+// read the first reply. With a fixed limit, the client and the server would both block in a write
+// and deadlock.
+//
+// Such a client can be recognized because it reads nothing at all. Its allowance is therefore
+// doubled repeatedly, up to output-limit. A client that reads, however slowly, keeps the small
+// allowance and so uses little memory. If a client still reads nothing when the allowance can no
+// longer grow, it receives an error and its connection is closed.
+//
+// None of this applies if the whole pipeline fits into the session's input buffer. That client is
+// not blocked, and it may start reading at any time within write-timeout.
 type outputAllowance struct {
-	grown int           // present limit in bytes; 0: PauseOutput
-	taken int64         // bytes that the client's system had received at the last check
-	last  time.Duration // the last wait, if the limit cannot grow; otherwise zero
+	grown int           // current limit in bytes; 0 means PauseOutput
+	taken int64         // bytes the client had received at the last check
+	last  time.Duration // final grace period if the limit cannot grow, otherwise 0
 }
 
 const (
-	// PauseOutput is the limit for a client that reads.
+	// PauseOutput is the number of queued output bytes at which the server pauses a client that is
+	// reading its replies.
 	PauseOutput = 1 << 20
-	// firstCheckDelay is how long a client must read nothing before its limit first grows. This time doubles
-	// together with the limit.
+	// firstCheckDelay is how long a client must read nothing before its limit grows for the first
+	// time. The delay doubles whenever the limit does.
 	firstCheckDelay = 5 * time.Millisecond
-	// lastCheckDelay is how long a client may read nothing when its limit cannot grow.
+	// lastCheckDelay is the grace period for a client that reads nothing after its limit has
+	// reached output-limit.
 	lastCheckDelay = time.Second
-	// StalledAfter replaces lastCheckDelay if the limit cannot grow only because buffers are short.
-	// That may be the fault of other clients, so only a client that has stopped reading is closed.
+	// StalledAfter is the longer grace period that applies if the limit cannot grow because buffer
+	// memory is scarce. Other clients may have caused the shortage, so the server closes only a
+	// client that has clearly stopped reading.
 	StalledAfter = 5 * time.Second
 )
 
 func (r *outputAllowance) size() int { return max(r.grown, PauseOutput) }
 
-// reachedBy reports whether the session must stop because this many bytes wait for the client. While
-// buffers are scarce, a client must keep up with its replies, or many slow clients would use the
-// memory that is kept for small requests.
+// reachedBy reports whether the session must pause, given that waiting bytes are queued for the
+// client. While buffer memory is scarce, a much smaller limit applies. Otherwise, many slow clients
+// could use up the memory that is reserved for small requests.
 func (r *outputAllowance) reachedBy(o *Options, waiting int) bool {
 	const scarceAllowance = 16 << 10
 	return waiting >= scarceAllowance && (waiting >= r.size() || o.Buffers.Above(scarcePercent, 0))
 }
 
-// scarcePercent is the use of the buffers above which the rest is kept for clients that read.
+// scarcePercent is the buffer usage above which the remaining memory is reserved for clients that
+// keep up with their replies.
 const scarcePercent = 75
 
-// nextCheck returns the time until the next check.
+// nextCheck returns the delay before the next call to check.
 func (r *outputAllowance) nextCheck() time.Duration {
 	if r.last > 0 {
 		return r.last
@@ -55,8 +64,10 @@ func (r *outputAllowance) nextCheck() time.Duration {
 	return firstCheckDelay * time.Duration(r.size()/PauseOutput)
 }
 
-// check checks a client that has reached its limit. taken is how much its system has received so far. If
-// check returns an error, the connection must end.
+// check is called periodically for a client that has reached its limit. taken is the total number
+// of bytes that the client's kernel has received. If that number has not changed since the previous
+// check, check raises the limit or starts the grace period. It returns an error when the grace
+// period is over, and the caller must then close the connection.
 func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 	silent := taken == r.taken
 	r.taken = taken
@@ -88,24 +99,25 @@ func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 		"more replies wait than output-limit allows (%d bytes)", c.OutputLimit)
 }
 
-// backlog is output that waits for the client. It is a queue of buffers, so adding more does not move the
-// existing bytes.
+// backlog holds output that has not been sent to the client yet. It is a queue of chunks, so
+// appending never has to move existing data.
 type backlog struct {
 	chunks [][]byte
-	off    int // start of the unsent bytes in the first chunk
+	off    int // offset of the unsent bytes in the first chunk
 	size   int
-	memory int // the capacity of all chunks
+	memory int // total capacity of all chunks
 }
 
-// backlogChunk is the capacity of the chunks into which a long backlog copies small replies.
+// backlogChunk is the maximum capacity of the chunks that small writes are copied into.
 const backlogChunk = 64 << 10
 
 func (b *backlog) len() int { return b.size }
 
-// overhead returns the memory of the backlog beyond its bytes.
+// overhead returns how much memory the backlog uses in addition to its unsent bytes.
 func (b *backlog) overhead() int { return b.memory - b.size }
 
-// add appends p. If p is large, it is kept instead of copied; then add returns true.
+// add appends p to the backlog. A large buffer is retained instead of copied, in which case add
+// returns true and the caller must not reuse p.
 func (b *backlog) add(p []byte) (kept bool) {
 	if len(p) == 0 {
 		return false
@@ -126,17 +138,18 @@ func (b *backlog) add(p []byte) (kept bool) {
 	return false
 }
 
-// addRest is add for a backlog that is empty, and a buffer whose first bytes were sent.
+// addRest is like add, but skips the first sent bytes of p because they have already been sent. The
+// backlog must be empty.
 func (b *backlog) addRest(p []byte, sent int) (kept bool) {
 	if len(p)-sent < backlogChunk {
 		return b.add(p[sent:])
 	}
-	b.add(p) // all of it stays in memory
+	b.add(p) // the whole buffer stays in memory, so account for all of it
 	b.took(sent)
 	return true
 }
 
-// next returns the next bytes to send, or nil.
+// next returns the next bytes to send, or nil if the backlog is empty.
 func (b *backlog) next() []byte {
 	if b.size == 0 {
 		return nil
@@ -144,7 +157,7 @@ func (b *backlog) next() []byte {
 	return b.chunks[0][b.off:]
 }
 
-// took removes the first n bytes of next.
+// consume removes the first n bytes of the slice returned by next.
 func (b *backlog) took(n int) {
 	b.size -= n
 	b.off += n
@@ -158,5 +171,5 @@ func (b *backlog) took(n int) {
 	}
 }
 
-// keepBufferBytes is the maximum size of an output buffer that an idle connection keeps.
+// keepBufferBytes is the capacity of the largest output buffer that an idle connection retains.
 const keepBufferBytes = 4 << 10

@@ -1,24 +1,26 @@
 package netloop
 
-// Descriptors distributes the files that the process may open. Client connections must leave enough for the
-// log, snapshots, peers and the admin port.
+// Descriptors describes how the process's file descriptor limit is divided up. Client connections
+// must leave enough descriptors for the log, snapshots, peers and the admin port.
 type Descriptors struct {
-	Limit     int // 0: unknown, so there is no limit
+	Limit     int // 0 if unknown, which means no limit
 	Clients   int // maximum number of client connections
-	Lingering int // maximum number of sockets that stay open after the end of their connection, see lingerTime
+	Lingering int // maximum number of lingering sockets; see lingerTime
 }
 
-// Descriptors that are reserved for the rest of the process: an eighth of all, within these limits, and
-// never more than half.
+// One eighth of the descriptors is reserved for the rest of the process. The reserve is clamped to
+// these bounds, and never exceeds half of the limit.
 const (
 	leastReserve = 64
 	mostReserve  = 1024
 )
 
-// maxLingering is the maximum number of lingering sockets. They do not count for max-connections.
+// maxLingering is the maximum number of lingering sockets. They do not count toward
+// max-connections.
 const maxLingering = 128
 
-// DivideDescriptors divides a limit on open files, such as DescriptorLimit. 0 means no limit.
+// DivideDescriptors divides up a limit on open files, such as the result of DescriptorLimit. Zero
+// means no limit.
 func DivideDescriptors(limit int) Descriptors {
 	if limit <= 0 {
 		return Descriptors{Lingering: maxLingering}

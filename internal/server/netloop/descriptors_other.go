@@ -2,5 +2,5 @@
 
 package netloop
 
-// DescriptorLimit is 0: there is no such limit.
+// DescriptorLimit returns 0, because this platform does not have a limit on open files.
 func DescriptorLimit() int { return 0 }

@@ -4,7 +4,8 @@ package netloop
 
 import "golang.org/x/sys/unix"
 
-// DescriptorLimit returns how many files the process may open; 0 if that is not known.
+// DescriptorLimit returns the number of files that the process may open, or 0 if the limit is
+// unknown.
 func DescriptorLimit() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

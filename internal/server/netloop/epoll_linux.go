@@ -18,77 +18,81 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 )
 
-// loopDriver serves connections with epoll. Each connection belongs to one event loop, so its
-// session needs no lock. Each loop is one goroutine.
+// loopDriver is the Driver that serves connections from epoll event loops. Each loop runs on one
+// goroutine and each connection belongs to one loop, so sessions do not require locking.
 //
-// In one iteration, a loop reads from all connections with input and executes the commands. Then it writes all
-// new log entries at once, and only then sends the replies. The connections share the cost of an iteration, so a
-// busy server needs less CPU time per request.
+// In each iteration, a loop reads from every connection that has input and executes the commands.
+// It then flushes all new log entries together, and only after that sends the replies. Because the
+// connections share the fixed cost of an iteration, the CPU time per request goes down as the load
+// goes up.
 //
 // Invariants:
 //
-//   - A descriptor is in loop.conns, or after the end of its connection in loop.lingering, exactly as long
-//     as it is open and belongs to that loop. Posted functions and delivered results use the conn itself and
-//     check conn.ended, because the number of a closed descriptor may already belong to another connection.
-//   - An output buffer is in loop.spare, or lent to one session, or freed.
-//   - After loop.ended is set, nobody writes to loop.wakeup, because its number may belong to another file.
+//   - A descriptor is listed in a loop exactly as long as it is open and owned by that loop. It is
+//     in loop.conns while its connection is active, and in loop.lingering afterward.
+//   - Posted functions and delivered results refer to a *conn and check conn.ended. They never look
+//     up a descriptor number, because the number of a closed descriptor may already have been
+//     reused.
+//   - An output buffer is either in loop.spare, lent to exactly one session, or freed.
+//   - Nothing writes to loop.wakeup after loop.ended is set, because that descriptor number may
+//     have been reused too.
 type loopDriver struct {
 	loops []*loop
-	next  atomic.Uint32 // loop that gets the next connection
+	next  atomic.Uint32 // round-robin counter for assigning connections
 	wg    sync.WaitGroup
 }
 
-// loop is one event loop. Only its goroutine uses the fields, unless a comment says otherwise.
+// loop is one event loop. Its fields are confined to the loop's goroutine unless noted otherwise.
 type loop struct {
 	driver   *loopDriver
 	opts     *Options
 	epoll    int
-	wakeup   int // eventfd that wakes the loop when its mailbox has something new
-	listener int // only in the first loop; -1 in the others
+	wakeup   int // eventfd that is signaled when the mailbox has new items
+	listener int // listening socket in the first loop; -1 in the others
 
-	conns map[int32]*conn // key: descriptor
-	// lingering holds the sockets of ended connections, by descriptor.
+	conns map[int32]*conn // keyed by descriptor
+	// lingering holds the sockets of finished connections, keyed by descriptor.
 	lingering map[int32]*lingeringSocket
 	touched   []*conn // connections to process at the end of this iteration
-	previous  []*conn // the same for the iteration that is ending; reused
-	holding   []*conn // connections with replies that wait for the log
-	awaits    bool    // the log will call release
+	previous  []*conn // the previous iteration's list, kept for reuse
+	holding   []*conn // connections with replies that are waiting for the log
+	awaits    bool    // release is registered as a log callback
 	syncer    syncer
-	parker    *parker // nil: the loop waits in epoll_wait
+	parker    *parker // nil if the loop waits in epoll_wait
 	yielder   yielder
 	started   time.Time
 	in        []byte // input buffer
-	records   []byte // input buffer of TLS, before decryption
+	records   []byte // input buffer for encrypted TLS records
 	spare     spareBuffers
-	results   []any // for one call of Session.Complete; reused
-	// See takeover_linux.go.
+	results   []any // reusable argument slice for Session.Complete
+	// These fields let another goroutine take over the loop. See takeover_linux.go.
 	commands *watchdog.Watchdog
 	rest     iterationRest
-	detached int  // the number of sessions that other goroutines have kept
-	draining bool // the loop reads no more input, and closes each connection after its last reply
-	ending   bool // the loop closes everything without waiting
+	detached int  // number of detached sessions
+	draining bool // stop reading, and close each connection after its last reply
+	ending   bool // close everything without waiting
 
 	mu        sync.Mutex
 	delivered []delivery // guarded by mu
 	posted    []func()   // guarded by mu
-	awake     bool       // guarded by mu; wakeup was signalled
+	awake     bool       // guarded by mu; wakeup has been signaled
 	stopping  bool       // guarded by mu
-	ended     bool       // guarded by mu; the mailbox is no longer read
-	empty     []delivery // empty slice that replaces delivered
+	ended     bool       // guarded by mu; the mailbox is closed
+	empty     []delivery // spare slice that is swapped with delivered
 }
 
-// Sizes of the loops' buffers, and limits that prevent one connection from blocking the others.
+// Buffer sizes, and limits that prevent one connection from starving the others.
 const (
 	loopReadBytes    = 64 << 10 // maximum per read
-	loopRequestBytes = 1 << 20  // of a large request, after which other connections get their turn
+	loopRequestBytes = 1 << 20  // maximum read per iteration for a large request
 	loopWriteBytes   = 4 << 20  // maximum per write
 	loopAccepts      = 256      // maximum number of connections accepted in a row
-	loopEvents       = 256      // maximum number of events per call of epoll_wait
+	loopEvents       = 256      // maximum number of events per call to epoll_wait
 )
 
 func newLoopDriver(o Options, threads int) Driver {
-	// By default, half of the CPUs are left for the log, snapshots, the garbage collector and the kernel's
-	// network code.
+	// By default, leave half of the CPUs for the log, snapshots, the garbage collector and the
+	// kernel's network stack.
 	threads = cmp.Or(threads, max(1, runtime.GOMAXPROCS(0)/2))
 	d := new(loopDriver)
 	opts := o.withDefaults()
@@ -121,7 +125,7 @@ func (d *loopDriver) StartUnix(ln *net.UnixListener) error {
 	return d.start(func(first *loop) error { return first.copyListener(ln) })
 }
 
-// start runs the loops. listen gives the first loop its listener.
+// start calls listen to set up the first loop's listener, and then starts all loops.
 func (d *loopDriver) start(listen func(first *loop) error) (err error) {
 	defer func() {
 		if err != nil {
@@ -181,8 +185,9 @@ func (l *loop) control(op int, fd int32, events uint32) error {
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(l.epoll, op, int(fd), &event))
 }
 
-// Stop ends the loops when all connections have their replies. It does not wait for clients that read
-// nothing for a second. When ctx ends, it closes all connections.
+// Stop implements Driver. Each loop exits once its connections have sent their remaining replies.
+// Clients that read nothing for StopTimeout are disconnected. If ctx is canceled, all connections
+// are closed immediately.
 func (d *loopDriver) Stop(ctx context.Context) error {
 	for _, l := range d.loops {
 		l.post(l.drain)
@@ -192,7 +197,7 @@ func (d *loopDriver) Stop(ctx context.Context) error {
 			l.post(l.closeStalled)
 		}
 	}
-	cut := func() { // an iteration takes at most as long as one write to the log
+	cut := func() { // quick, because an iteration blocks for at most one log write
 		for _, l := range d.loops {
 			l.end()
 		}
@@ -200,11 +205,12 @@ func (d *loopDriver) Stop(ctx context.Context) error {
 	return waitEnded(ctx, &d.wg, closeStalled, cut)
 }
 
-// drain starts the end of the loop.
+// drain begins a graceful shutdown of the loop.
 func (l *loop) drain() {
 	l.draining = true
 	if l.listener >= 0 {
-		l.accept() // accept waiting clients, to send them the reason why they are refused
+		// Accept the queued connections, so that those clients are told why they are rejected.
+		l.accept()
 		closeDescriptor(&l.listener)
 	}
 	for _, c := range l.conns {
@@ -212,7 +218,7 @@ func (l *loop) drain() {
 	}
 }
 
-// closeStalled closes the connections of clients that do not read their replies.
+// closeStalled closes the connections whose clients are not reading their replies.
 func (l *loop) closeStalled() {
 	for _, c := range l.conns {
 		if c.detached == nil {
@@ -221,7 +227,7 @@ func (l *loop) closeStalled() {
 	}
 }
 
-// end ends the loop without waiting for clients.
+// end tells the loop to exit without waiting for clients. It may be called from any goroutine.
 func (l *loop) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -229,7 +235,8 @@ func (l *loop) end() {
 	l.wake()
 }
 
-// run is the loop's goroutine.
+// run is the body of the loop's goroutine. If another goroutine takes over, that goroutine becomes
+// responsible for shutting down the loop.
 func (l *loop) run() {
 	if l.serve() {
 		l.shut()
@@ -237,7 +244,8 @@ func (l *loop) run() {
 	}
 }
 
-// serve handles events until the loop ends. It returns false if another goroutine has taken over the loop.
+// serve handles events until the loop is stopped. It returns false if another goroutine has taken
+// over the loop.
 func (l *loop) serve() (owner bool) {
 	events := make([]unix.EpollEvent, loopEvents)
 	for !l.draining || len(l.conns)+len(l.lingering) > 0 {
@@ -258,7 +266,7 @@ func (l *loop) serve() (owner bool) {
 				hasMail = true
 			case l.listener:
 				l.accept()
-			default: // the socket of a connection that has ended, perhaps earlier in this iteration
+			default: // a finished connection, possibly closed earlier in this iteration
 				if socket := l.lingering[event.Fd]; socket != nil {
 					l.discard(socket)
 				}
@@ -275,15 +283,16 @@ func (l *loop) serve() (owner bool) {
 	return true
 }
 
-// finishIteration ends an iteration in three steps. It resumes the sessions that can continue, flushes the log once
-// for all of them, and only then sends their replies.
+// finishIteration processes the touched connections in three steps. It resumes the sessions that
+// can continue, flushes the log once for all of them, and then sends their replies.
 func (l *loop) finishIteration() {
 	log := l.opts.Log
 	touched := l.touched
-	l.touched = l.previous[:0] // sending may mark a connection for the next iteration
+	l.touched = l.previous[:0] // sending may touch a connection again
 
-	// Resume. A session may take so long that another goroutine takes over the loop, and needs the list then.
-	var needed uint64 // the highest log position that a reply depends on
+	// Step 1: resume. If a session runs for so long that another goroutine takes over the loop,
+	// that goroutine finds the list in l.rest.
+	var needed uint64 // highest log position that any reply depends on
 	l.rest.touched = touched
 	for _, c := range touched {
 		c.due = false
@@ -301,14 +310,15 @@ func (l *loop) finishIteration() {
 	}
 	l.rest.touched = nil
 
-	// Flush, unless the loop is going to sync the log itself.
+	// Step 2: flush the log, unless the loop is going to sync it itself.
 	logFailed := false
 	if !log.Safe(needed) {
 		l.syncer.wanted = l.opts.SyncAlways && l.syncer.onLoop(log.SyncTime())
 		logFailed = !l.syncer.wanted && log.FlushLog(needed) != nil
 	}
 
-	// Send. Replies that are not safe yet stay in their sessions, which join l.holding.
+	// Step 3: send. A reply that is not safe yet stays in its session, and the connection is added
+	// to l.holding.
 	for i, c := range touched {
 		touched[i] = nil
 		switch {
@@ -325,7 +335,8 @@ func (l *loop) finishIteration() {
 	}
 }
 
-// awaitLog lets the log call release when it is safe up to the first of the held replies.
+// awaitLog registers a callback that runs release once the log has reached the lowest position that
+// a held reply is waiting for.
 func (l *loop) awaitLog() {
 	if l.awaits || l.syncer.wanted {
 		return
@@ -336,14 +347,16 @@ func (l *loop) awaitLog() {
 			first = min(first, c.heldUntil)
 		}
 	}
-	if first == math.MaxUint64 { // connections stay in the list after an iteration has sent their last held reply
+	// Nothing is held. A connection can remain in l.holding after its last held reply has been
+	// sent.
+	if first == math.MaxUint64 {
 		return
 	}
 	l.awaits = true
 	l.opts.Log.NotifyDurable(first, func() { l.post(l.release) })
 }
 
-// release continues with the connections whose replies wait for the log.
+// release schedules all connections with held replies for another attempt to send.
 func (l *loop) release() {
 	l.awaits = false
 	for i, c := range l.holding {
@@ -354,7 +367,8 @@ func (l *loop) release() {
 	l.holding = l.holding[:0]
 }
 
-// shut sends the output that is ready and closes everything.
+// shut sends any output that is ready, and then closes all connections and the loop's own
+// descriptors.
 func (l *loop) shut() {
 	l.draining = true
 	l.ending = true
@@ -364,7 +378,7 @@ func (l *loop) shut() {
 	l.ended = true
 	posted := l.posted
 	l.mu.Unlock()
-	for _, f := range posted { // connections that the loop should adopt are refused
+	for _, f := range posted { // connections still waiting to be adopted are rejected
 		f()
 	}
 	l.finishIteration()

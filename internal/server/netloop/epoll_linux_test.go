@@ -12,13 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// startLoop starts a driver with one event loop for echo sessions.
+// startLoop starts a driver with a single event loop that serves echo sessions.
 func startLoop(t *testing.T) (l *loop, addr netip.AddrPort) {
 	d := newLoopDriver(testOptions(config.Default()), 1)
 	return d.(*loopDriver).loops[0], start(t, d)
 }
 
-// on runs f on the loop and waits for it.
+// on runs f on the loop's goroutine and waits for it to return.
 func on(l *loop, f func()) {
 	done := make(chan struct{})
 	l.post(func() {
@@ -28,7 +28,9 @@ func on(l *loop, f func()) {
 	<-done
 }
 
-// That happens when the loop wants to sync, finds the log's goroutine at work, and has sent all held replies meanwhile.
+// Connections can remain in loop.holding with nothing held. This happens if the loop wants to sync,
+// finds that the log's goroutine is already syncing, and has sent all held replies by then. The
+// loop must not register a log callback in that state.
 func TestEventLoop_DoesNotAwaitTheLogWithoutHeldReplies(t *testing.T) {
 	l, addr := startLoop(t)
 	echoes(t, dial(t, addr))
@@ -45,23 +47,25 @@ func TestEventLoop_DoesNotAwaitTheLogWithoutHeldReplies(t *testing.T) {
 	})
 }
 
-// stuckLog never makes progress.
+// stuckLog is a Log that never calls NotifyDurable's callback.
 type stuckLog struct{ noLog }
 
 func (stuckLog) NotifyDurable(uint64, func()) {}
 
-// Out of descriptors, the server waits and goes on, and does not spin meanwhile.
+// When the process runs out of descriptors, the loop backs off instead of spinning, and resumes
+// accepting afterward.
 func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 	l, addr := startLoop(t)
 	began := time.Now()
 	on(l, func() { l.pauseAccepting(unix.EMFILE) })
-	echoes(t, dial(t, addr)) // the kernel takes the connection
+	echoes(t, dial(t, addr)) // waits in the kernel's accept queue
 	if waited := time.Since(began); waited < acceptAgain/4 {
 		t.Errorf("accepted after %v, the pause is %v", waited, acceptAgain)
 	}
 }
 
-// A late caller must not reach a descriptor that belongs to another file by now.
+// After a loop has exited, its descriptor numbers may be reused for other files, so late calls must
+// not touch them.
 func TestEventLoop_EndedLoopTakesNoMail(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)
@@ -83,6 +87,9 @@ func TestEventLoop_EndedLoopTakesNoMail(t *testing.T) {
 	}
 }
 
+// A closed connection's session blocks while completing a result, which triggers a takeover.
+// Detaching it must not remove its old descriptor number from epoll, because a live connection now
+// uses that number.
 func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)
@@ -91,7 +98,7 @@ func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
 	release := make(chan struct{})
 	defer close(release)
 	on(l, func() {
-		for fd := range l.conns { // an earlier connection has had the same descriptor
+		for fd := range l.conns { // simulate an earlier connection with the same descriptor
 			ended := &conn{loop: l, fd: fd, ended: true, ses: new(echo)}
 			ended.Deliver(func() {
 				close(running)

@@ -5,17 +5,17 @@ import (
 	"errors"
 )
 
-// tlsRequired is sent, unencrypted, to a client that speaks to a TLS port without TLS. Its protocol
-// is unknown, so it gets a RESP error, which people can read too. The Go client and vega-client
-// know how the text starts.
+// tlsRequired is sent in plaintext to a client that connects to a TLS port without using TLS. The
+// client's protocol is unknown, so the message is a RESP error, which is also readable by humans.
+// The Go client and vega-client match the beginning of this text.
 const tlsRequired = "-ERR this port requires TLS: enable TLS in the client\r\n"
 
-// tlsFirstByte is the content type of a handshake record, with which every TLS connection begins (RFC 8446,
-// 5.1). Neither a RESP command nor the native protocol begins with this byte.
+// tlsFirstByte is the first byte of every TLS connection, the content type of a handshake record
+// (RFC 8446, 5.1). Neither RESP nor the native protocol starts with this byte.
 const tlsFirstByte = 22
 
-// isPlaintext reports whether a handshake has failed because the client's first bytes are not TLS.
+// isPlaintext reports whether a handshake failed because the client's first bytes were not TLS.
 func isPlaintext(err error) bool {
 	header, ok := errors.AsType[tls.RecordHeaderError](err)
-	return ok && header.Conn != nil // crypto/tls sets it only for the first record
+	return ok && header.Conn != nil // crypto/tls sets Conn only for the first record
 }

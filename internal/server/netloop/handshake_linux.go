@@ -10,26 +10,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handshake is a TLS handshake in progress. Its goroutine owns the tls.Conn and tlsLayer.received,
-// and keeps the cost of the signature off the loop. The loop still does all I/O, so only the loop
-// uses the descriptor. It reads only when the goroutine waits for input.
+// handshake is a TLS handshake in progress. It runs on a separate goroutine, which keeps the
+// expensive signature off the event loop. That goroutine owns the tls.Conn and tlsLayer.received
+// until the handshake completes.
+//
+// The loop still performs all I/O, so no other goroutine touches the descriptor. It reads from the
+// socket only while the handshake goroutine is waiting for input.
 type handshake struct {
 	conn       *conn
-	input      chan []byte // capacity 1; closed when the connection has ended
+	input      chan []byte // capacity 1; closed when the connection is closed
 	timeout    *time.Timer
-	needsInput bool // the goroutine waits for input; only the loop uses it
-	started    bool // the client has sent something; only the loop uses it
+	needsInput bool // the goroutine is waiting for input; owned by the loop
+	started    bool // the client has sent data; owned by the loop
 }
 
-// detectTLS peeks at the first byte of a connection, and starts the handshake if that byte belongs to TLS.
-// It returns false if nothing has arrived yet.
+// detectTLS peeks at the connection's first byte, and starts a handshake if the client is using
+// TLS. It returns false if no data has arrived yet.
 func (c *conn) detectTLS() bool {
 	first := c.loop.records[:1]
 	n, err := rawIO(unix.SYS_RECVFROM, c.fd, first, unix.MSG_PEEK)
 	switch {
 	case err == unix.EAGAIN || err == unix.EINTR:
 		return false
-	case err != 0 || n == 0: // the caller's read sees the end of the connection too
+	case err != 0 || n == 0: // the caller's read will hit the same EOF or error
 	case first[0] == tlsFirstByte:
 		c.startHandshake()
 	default:
@@ -40,7 +43,7 @@ func (c *conn) detectTLS() bool {
 	return true
 }
 
-// startHandshake begins TLS on a new connection.
+// startHandshake starts the TLS handshake goroutine and the timer for handshake-timeout.
 func (c *conn) startHandshake() {
 	l := c.loop
 	h := &handshake{conn: c, input: make(chan []byte, 1)}
@@ -56,10 +59,11 @@ func (c *conn) startHandshake() {
 	})
 }
 
-// handshaking reports whether the connection has not finished its TLS handshake.
+// handshaking reports whether a TLS handshake is in progress.
 func (c *conn) handshaking() bool { return c.tls != nil && c.tls.handshake != nil }
 
-// finishHandshake gives the connection to its session, or ends it. Without an error, the goroutine has ended.
+// finishHandshake switches the connection over to its session, or closes it if err is not nil. If
+// err is nil, the handshake goroutine has finished using the tls.Conn.
 func (c *conn) finishHandshake(err error) {
 	if c.ended || !c.handshaking() {
 		return
@@ -71,15 +75,18 @@ func (c *conn) finishHandshake(err error) {
 	t := c.tls
 	t.handshake.timeout.Stop()
 	t.handshake = nil
-	// Requests may have arrived together with the last message of the handshake. A posted function must
-	// not run the session, because the rest of the mailbox would be lost with the loop.
+	// Requests may have arrived together with the last handshake message. Leave them for resume to
+	// decrypt. A posted function must not run the session, because a takeover at that point would
+	// lose the rest of the mailbox.
 	t.early = true
 	c.touch()
 }
 
-// failHandshake ends a connection whose handshake has failed.
+// failHandshake closes a connection whose handshake has failed. A client that did not use TLS is
+// sent an explanation first.
 func (c *conn) failHandshake(err error) {
-	// Load balancers and health checks connect and close without a byte. That is not a failure.
+	// Load balancers and health checks connect and disconnect without sending anything. Do not
+	// report that as a failure.
 	isProbe := !c.tls.handshake.started && err == io.ErrUnexpectedEOF
 	if !isProbe {
 		c.ses.Fail(FailedHandshake, err)
@@ -90,10 +97,12 @@ func (c *conn) failHandshake(err error) {
 	}
 	c.writeSocket([]byte(tlsRequired))
 	c.retire()
-	c.loop.linger(c.fd, unix.EPOLL_CTL_MOD) // closing with unread input would discard the reply
+	// Closing the socket while it has unread input would discard the reply.
+	c.loop.linger(c.fd, unix.EPOLL_CTL_MOD)
 }
 
-// continueHandshake is send during the handshake. No output of the session may be sent yet.
+// continueHandshake replaces send while the handshake is in progress. It writes only handshake
+// records, because the session's output must not be sent yet.
 func (c *conn) continueHandshake() {
 	if !c.flush() || c.loop.draining || c.ses.State().Is(Closing) {
 		c.end()
@@ -108,7 +117,7 @@ func (c *conn) continueHandshake() {
 	c.watch(want)
 }
 
-// feed passes records to the goroutine, which waits for them.
+// feed passes received records to the handshake goroutine, which must be waiting for input.
 func (h *handshake) feed(records []byte) {
 	h.started = true
 	h.needsInput = false
@@ -116,13 +125,14 @@ func (h *handshake) feed(records []byte) {
 	h.conn.touch()
 }
 
-// abandon ends the goroutine.
+// abandon makes the handshake goroutine exit.
 func (h *handshake) abandon() {
 	h.timeout.Stop()
 	close(h.input)
 }
 
-// await is called by the goroutine. It returns the next input, or nil if the connection has ended.
+// await asks the loop for more input and blocks until it arrives. It returns nil if the connection
+// has been closed. It runs on the handshake goroutine.
 func (h *handshake) await() []byte {
 	h.conn.post(func() {
 		h.needsInput = true
@@ -131,7 +141,7 @@ func (h *handshake) await() []byte {
 	return <-h.input
 }
 
-// send is called by the goroutine.
+// send queues records for the loop to write. It runs on the handshake goroutine.
 func (h *handshake) send(records []byte) {
 	c := h.conn
 	records = bytes.Clone(records)

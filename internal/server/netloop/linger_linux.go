@@ -6,15 +6,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lingeringSocket is the socket of an ended connection. Everything was sent. The loop discards
-// further input until the client closes its side, for at most lingerTime.
+// lingeringSocket is the socket of a finished connection whose output has all been written. The
+// loop discards further input until the client closes its side or lingerTime expires, so that a TCP
+// reset cannot destroy unread replies.
 type lingeringSocket struct {
 	fd      int32
 	closed  bool
-	unacked int // bytes that the client's system had not received when lingerTime began
+	unacked int // unacknowledged bytes at the start of the current wait
 }
 
-// linger takes over the socket of an ended connection. op is the epoll operation: add or modify.
+// linger shuts down the sending side of fd and keeps it open as a lingeringSocket. It closes fd
+// immediately if too many sockets are lingering. op is EPOLL_CTL_MOD if fd is already registered
+// with epoll, and EPOLL_CTL_ADD otherwise.
 func (l *loop) linger(fd int32, op int) {
 	tooMany := len(l.lingering) >= max(1, l.opts.MaxLingering/len(l.driver.loops)) && !l.draining
 	if tooMany || l.ending || unix.Shutdown(int(fd), unix.SHUT_WR) != nil || l.control(op, fd, unix.EPOLLIN) != nil {
@@ -26,8 +29,8 @@ func (l *loop) linger(fd int32, op int) {
 	l.closeLater(f)
 }
 
-// closeLater closes the socket after lingerTime. If the client has received replies in this time,
-// it waits again.
+// closeLater closes the socket after lingerTime. It extends the wait if the client is still in the
+// process of receiving data.
 func (l *loop) closeLater(f *lingeringSocket) {
 	time.AfterFunc(lingerTime, func() {
 		l.post(func() {
@@ -45,7 +48,8 @@ func (l *loop) closeLater(f *lingeringSocket) {
 	})
 }
 
-// discard reads and ignores input of an ended connection.
+// discard reads and discards input from a lingering socket, and closes the socket at EOF or on an
+// error.
 func (l *loop) discard(f *lingeringSocket) {
 	n, err := rawIO(unix.SYS_READ, f.fd, l.in, 0)
 	stillOpen := (err == 0 && n > 0) || err == unix.EAGAIN || err == unix.EINTR
@@ -54,7 +58,7 @@ func (l *loop) discard(f *lingeringSocket) {
 	}
 }
 
-// closeLingering closes the socket.
+// closeLingering closes a lingering socket, unless it is already closed.
 func (l *loop) closeLingering(f *lingeringSocket) {
 	if f.closed {
 		return

@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// listen opens a TCP port with package net. Accepted sockets inherit its options.
+// listen opens a TCP listener using package net and stores its descriptor in l.listener. Accepted
+// sockets inherit the socket options that are set here.
 func (l *loop) listen(addr string) (bound netip.AddrPort, err error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -33,7 +34,8 @@ func (l *loop) listen(addr string) (bound netip.AddrPort, err error) {
 	return bound, os.NewSyscallError("setsockopt", err)
 }
 
-// copyListener keeps a descriptor of a listener that Go's network poller does not use.
+// copyListener duplicates ln's descriptor into l.listener, so that the loop can use it
+// independently of Go's network poller.
 func (l *loop) copyListener(ln syscall.Conn) error {
 	raw, err := ln.SyscallConn()
 	if err != nil {
@@ -45,7 +47,8 @@ func (l *loop) copyListener(ln syscall.Conn) error {
 	return errors.Join(err, controlErr)
 }
 
-// setKeepalive lets the kernel close the connection of a vanished client. idle is the setting tcp-keepalive.
+// setKeepalive configures TCP keepalive, which lets the kernel close the connection to a client
+// that has vanished. idle is the value of the tcp-keepalive setting, and zero disables keepalive.
 func setKeepalive(fd int, idle time.Duration) error {
 	if idle == 0 {
 		return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 0)
@@ -57,7 +60,7 @@ func setKeepalive(fd int, idle time.Duration) error {
 		unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepaliveProbes))
 }
 
-// accept accepts waiting connections and distributes them over the loops.
+// accept accepts pending connections and assigns them to the loops in round-robin order.
 func (l *loop) accept() {
 	d := l.driver
 	for range loopAccepts {
@@ -80,11 +83,12 @@ func (l *loop) accept() {
 	}
 }
 
-// acceptAgain is the pause after a failed accept.
+// acceptAgain is the backoff after a failed accept.
 const acceptAgain = 100 * time.Millisecond
 
-// pauseAccepting leaves new connections in the kernel's queue for a moment. Usually there are no free
-// descriptors, and trying again immediately would only waste CPU time.
+// pauseAccepting stops accepting for a short time, leaving new connections in the kernel's queue.
+// An accept usually fails because the process is out of file descriptors, so an immediate retry
+// would only waste CPU time.
 func (l *loop) pauseAccepting(err error) {
 	l.opts.Logger.Warn("cannot accept connections", "err", os.NewSyscallError("accept4", err))
 	listen := func(events uint32) {
@@ -99,29 +103,31 @@ func (l *loop) pauseAccepting(err error) {
 	time.AfterFunc(acceptAgain, func() { l.post(func() { listen(unix.EPOLLIN) }) })
 }
 
-// maxUnsentInKernel returns how many bytes a socket may keep for a client that does not read. A
-// container pays for them, and Linux's default of 4 MiB for each connection would exhaust a small
-// one. A higher limit saves system calls for large replies, so it grows with the memory for buffers.
-// Bytes in flight do not count, so a long link stays fast.
+// maxUnsentInKernel returns the number of unsent bytes that the kernel may buffer for one socket.
+// This memory is charged to the container, and the Linux default of 4 MiB per connection could
+// exhaust a small container. On the other hand, a higher limit saves system calls for large
+// replies, so the limit scales with the buffer budget. Bytes in flight do not count toward it, so
+// it does not slow down high-latency links.
 func (l *loop) maxUnsentInKernel() int {
 	return int(min(max(l.opts.Buffers.MinCapacity()/256, 64<<10), 4<<20))
 }
 
-// adopt adds a new connection to this loop.
+// adopt creates a session for a newly accepted socket and adds it to this loop. If the host rejects
+// the connection, adopt sends the rejection and closes it.
 func (l *loop) adopt(fd int) {
 	c := &conn{loop: l, fd: int32(fd), events: unix.EPOLLIN}
 	remote, err1 := endpoint(unix.Getpeername(fd))
 	local, err2 := endpoint(unix.Getsockname(fd))
 	if err1 != nil || err2 != nil {
-		unix.Close(fd) // it was closed again immediately
+		unix.Close(fd) // the client has already disconnected
 		return
 	}
 	if idle := l.opts.Settings.Current().TCPKeepalive; idle != config.DefaultTCPKeepalive && remote != UnixPeer() {
-		setKeepalive(fd, idle) // after an error, the connection keeps the listener's options
+		setKeepalive(fd, idle) // on failure, the listener's options stay in effect
 	}
 	unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, l.maxUnsentInKernel()) // fails for Unix sockets
 	ses, refusal := l.opts.Host.Accept(c, remote, local)
-	if ses == nil && l.opts.TLS != nil { // the reason would cost a handshake
+	if ses == nil && l.opts.TLS != nil { // sending the reason would require a handshake
 		unix.Close(fd)
 		return
 	}

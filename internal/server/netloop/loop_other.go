@@ -2,5 +2,5 @@
 
 package netloop
 
-// newLoopDriver returns a driver without an event loop, because epoll exists only on Linux.
+// newLoopDriver falls back to the Streams driver, because epoll is available only on Linux.
 func newLoopDriver(o Options, _ int) Driver { return NewStreams(o) }

@@ -2,13 +2,17 @@ package netloop
 
 import "golang.org/x/sys/unix"
 
-// delivery is a result on its way to a session.
+// Other goroutines communicate with an event loop through its mailbox, which consists of
+// loop.delivered and loop.posted. They append to it while holding loop.mu, and then wake the loop
+// through an eventfd.
+
+// delivery is a result in the mailbox, addressed to the session of one connection.
 type delivery struct {
 	to     *conn
 	result any
 }
 
-// post runs f on the loop. It returns false if the loop has ended.
+// post schedules f to run on the loop's goroutine. It returns false if the loop has exited.
 func (l *loop) post(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -20,7 +24,8 @@ func (l *loop) post(f func()) bool {
 	return true
 }
 
-// wake wakes the loop to read its mailbox. One signal is enough until the loop has read it. l.mu is held.
+// wake signals the loop to read its mailbox, unless a signal is already pending. The caller must
+// hold l.mu.
 func (l *loop) wake() {
 	if l.awake || l.ended {
 		return
@@ -32,8 +37,8 @@ func (l *loop) wake() {
 	}
 }
 
-// readMail returns results to their sessions and runs posted functions. It returns true if the loop
-// must end.
+// readMail empties the mailbox. It passes the delivered results to their sessions and then runs the
+// posted functions. It reports whether the loop has been told to stop.
 func (l *loop) readMail() (stop bool) {
 	var counter [8]byte
 	rawIO(unix.SYS_READ, int32(l.wakeup), counter[:], 0)

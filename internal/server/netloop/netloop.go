@@ -16,41 +16,50 @@ import (
 
 // Driver transfers bytes between sockets and sessions.
 type Driver interface {
-	// Start listens on addr and serves clients until Stop. It returns the address as soon as it is bound.
+	// Start listens on addr and serves clients in the background until Stop is called. It returns
+	// the bound address.
 	Start(addr string) (netip.AddrPort, error)
-	// StartUnix is Start for an open Unix socket. The caller closes ln after Stop.
+	// StartUnix is like Start, but serves an existing Unix socket listener. The caller must close
+	// ln after Stop.
 	StartUnix(ln *net.UnixListener) error
-	// Stop closes the listener and reads no more input. It closes every connection after its requests were
-	// answered. When ctx ends, it closes the others without answers and returns the error of ctx.
+	// Stop shuts down gracefully. It closes the listener, stops reading input, and closes each
+	// connection once its pending replies have been sent. If ctx is canceled first, Stop closes the
+	// remaining connections immediately and returns the context's error.
 	Stop(ctx context.Context) error
 }
 
-// UnixPeer returns the address that stands for both ends of a connection to a Unix socket.
+// UnixPeer returns the placeholder address that is used for both ends of a Unix socket connection.
 func UnixPeer() netip.AddrPort { return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0) }
 
-// Options configure a Driver. Only Log, TLS and, without TLSOptional, PlainClients may be nil.
+// Options configures a Driver. Log and TLS may be nil, and so may PlainClients unless TLSOptional
+// is set. All other pointer and interface fields are required.
 type Options struct {
 	Host Host
-	Log  Log // nil: no reply waits for a log
-	// SyncAlways is set if replies wait for a sync of the log. Then an event loop may sync the log itself.
+	Log  Log // if nil, replies never wait for a log
+	// SyncAlways indicates that replies wait for the log to be synced. It allows an event loop to
+	// perform the sync itself.
 	SyncAlways bool
 	Network    network.Network
-	TLS        *tls.Config // nil: plain TCP
-	// TLSOptional makes a driver with TLS serve clients without TLS too. The first byte tells them apart.
+	TLS        *tls.Config // nil for plain TCP
+	// TLSOptional makes a TLS-enabled driver accept plaintext clients too. The two are
+	// distinguished by the first byte that the client sends.
 	TLSOptional bool
-	// PlainClients counts the open connections that TLSOptional has admitted without TLS.
+	// PlainClients counts the open plaintext connections that were admitted because of TLSOptional.
 	PlainClients *atomic.Int64
-	// Settings has output-limit, buffer-limit, handshake-timeout, write-timeout and tcp-keepalive.
+	// Settings provides the current values of output-limit, buffer-limit, handshake-timeout,
+	// write-timeout and tcp-keepalive.
 	Settings *config.Live
-	// Buffers counts the memory of all connections against buffer-limit.
+	// Buffers tracks the memory used by all connections against buffer-limit.
 	Buffers *budget.Budget
-	// MaxLingering is the number of sockets that may stay open after the end of their connection.
+	// MaxLingering is the maximum number of sockets that may stay open after their session has been
+	// closed.
 	MaxLingering int
 	Logger       *slog.Logger
 }
 
-// New returns event loops for the network of the operating system on Linux, and otherwise Streams. threads is the
-// number of event loops; 0: half the number of CPUs.
+// New returns the best driver for the platform. It uses event loops on Linux if o.Network is the
+// operating system's network, and Streams otherwise. threads is the number of event loops. Zero
+// means half the number of CPUs.
 func New(o Options, threads int) Driver {
 	if o.Network != network.OS() {
 		return NewStreams(o)
@@ -58,33 +67,39 @@ func New(o Options, threads int) Driver {
 	return newLoopDriver(o, threads)
 }
 
-// Host owns the sessions of a driver. It must be safe for concurrent use.
+// Host creates and owns the sessions that a driver serves. Implementations must be safe for
+// concurrent use.
 type Host interface {
-	// Accept returns the session for a new connection, or nil and the reply that refuses it.
+	// Accept returns the session for a new connection. To reject the connection, it returns a nil
+	// session and the reply to send to the client.
 	Accept(c Socket, remote, local netip.AddrPort) (s Session, refusal []byte)
-	// Remove is called once when a connection has ended. The driver holds no lock. Session.Close follows.
+	// Remove is called exactly once when a connection ends, before Session.Close. The driver holds
+	// no locks during the call.
 	Remove(s Session)
-	// IdleFor returns the time since the last request or reply of a session.
+	// IdleFor returns the time since the session's last request or reply.
 	IdleFor(s Session) time.Duration
-	// Background reports which other goroutines need processors: those that load the data, and those that
-	// replicate or forward each request.
+	// Background reports whether other goroutines compete with the driver for processors. loading
+	// is true while the data is being loaded, and perRequest is true if every request is replicated
+	// or forwarded by other goroutines.
 	Background() (loading, perRequest bool)
 }
 
-// Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.
+// Log is the driver's view of the write-ahead log. A log position is safe once the replies that
+// depend on it may be sent.
 type Log interface {
 	Safe(pos uint64) bool
-	// FlushLog starts to make pos safe. After an error, it never will be.
+	// FlushLog starts making pos safe. If it returns an error, pos will never become safe.
 	FlushLog(pos uint64) error
-	// NotifyDurable calls f, on any goroutine, when pos is safe.
+	// NotifyDurable calls f when pos is safe. f may run on any goroutine.
 	NotifyDurable(pos uint64, f func())
-	// SyncHere syncs the log on the calling goroutine. It returns false if another goroutine is doing so.
+	// SyncHere syncs the log on the calling goroutine. It returns false if another goroutine is
+	// already syncing.
 	SyncHere() bool
-	// SyncTime returns the usual duration of a sync.
+	// SyncTime returns the typical duration of a sync.
 	SyncTime() time.Duration
 }
 
-// withDefaults returns the options with a Log.
+// withDefaults returns a copy of o in which a nil Log is replaced by noLog.
 func (o Options) withDefaults() *Options {
 	if o.Log == nil {
 		o.Log = noLog{}
@@ -92,7 +107,7 @@ func (o Options) withDefaults() *Options {
 	return &o
 }
 
-// noLog is the Log of a process without data: all positions are safe.
+// noLog is the Log for a process that stores no data. Every position is safe.
 type noLog struct{}
 
 func (noLog) Safe(uint64) bool                 { return true }

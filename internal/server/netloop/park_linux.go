@@ -10,40 +10,48 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parker lets an event loop wait for events in Go's network poller, instead of in epoll_wait.
+// parker lets an event loop wait for events in Go's network poller instead of blocking in
+// epoll_wait.
 //
-// A goroutine in a system call keeps its processor until Go's scheduler notices that, up to 10 ms later. That
-// is the cheapest way to wait for a single node, whose loops do all the work themselves. But in a cluster each
-// request also needs the worker and the transport, in a router the goroutines that forward it, and during a
-// start others load the data. A parked loop gives its processor to them immediately.
+// A goroutine that blocks in a system call holds on to its processor (P) until the Go scheduler
+// notices, which can take up to 10 ms. On a standalone node, where the loops do all the work, this
+// is the cheapest way to wait. In other situations, it delays goroutines that need the processor:
+// the worker and the transport on a cluster node, the forwarding goroutines in a router, and the
+// goroutines that load data during startup. A parked loop releases its processor to them
+// immediately.
 //
-// An epoll descriptor is readable while it has events, so Go can wait for it as for a socket. Go's poller wakes
-// for each of these events, also while the loop is busy. So it gets its own copy of the descriptor, which
-// exists only while the loop parks.
+// Parking works because an epoll descriptor is readable whenever it has pending events, so Go's
+// poller can wait for it like a socket. However, the poller then wakes up for every event, even
+// while the loop is busy. For that reason it is given a duplicate of the descriptor, which exists
+// only as long as the loop is in parking mode.
 type parker struct {
 	file    *os.File
 	poller  syscall.RawConn
-	attempt func(fd uintptr) (done bool) // check; stored, so that a wait allocates nothing
+	attempt func(fd uintptr) (done bool) // p.check, cached to avoid an allocation per wait
 
-	events []unix.EpollEvent // buffer of the wait in progress
+	events []unix.EpollEvent // result buffer for the current wait
 	n      int
 	errno  unix.Errno
 }
 
-// newParker returns nil if there is no free descriptor.
+// newParker returns a parker for the given epoll descriptor, or nil if the process is out of
+// descriptors.
 func newParker(epoll int) *parker {
 	fd, err := unix.FcntlInt(uintptr(epoll), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil
 	}
-	_ = unix.SetNonblock(fd, true) // so that NewFile adds it to the poller; a failure shows in wait
+	// NewFile registers only non-blocking descriptors with the poller. If this call fails, wait
+	// reports it.
+	_ = unix.SetNonblock(fd, true)
 	p := &parker{file: os.NewFile(uintptr(fd), "epoll")}
 	p.attempt = p.check
 	p.poller, _ = p.file.SyscallConn() // fails only for a nil file
 	return p
 }
 
-// wait returns the next events. ok is false if Go's poller cannot wait for the descriptor.
+// wait blocks until events are ready, stores them in events and returns their number. ok is false
+// if Go's poller cannot wait for the descriptor.
 func (p *parker) wait(events []unix.EpollEvent) (n int, ok bool) {
 	p.events = events
 	if err := p.poller.Read(p.attempt); err != nil || p.errno != 0 {
@@ -57,23 +65,22 @@ func (p *parker) check(fd uintptr) (done bool) {
 	return p.n > 0 || p.errno != 0
 }
 
-// rawEpoll returns the events that are ready. It does not wait, so like rawIO it need not tell
-// Go's scheduler.
+// rawEpoll polls for ready events without blocking. Like rawIO, it bypasses the Go scheduler.
 func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])),
 		uintptr(len(events)), 0, 0, 0)
 	return int(n), errno
 }
 
-// parks reports whether the loop should wait in Go's poller. Several loops do so only during the
-// start: they have processors to spare, and a long command in one parked loop would delay the
-// others (docs/decisions/0044).
+// parks reports whether the loop should wait in Go's poller. If there are several loops, they park
+// only during startup. Such a server has processors to spare, and a long command on one parked loop
+// would delay the other loops (docs/decisions/0044).
 func (l *loop) parks() bool {
 	loading, perRequest := l.opts.Host.Background()
 	return loading || (perRequest && len(l.driver.loops) == 1)
 }
 
-// await waits for events without a time limit.
+// await blocks until events are ready, with no timeout.
 func (l *loop) await(events []unix.EpollEvent) (int, error) {
 	if l.yielder.skip > 0 {
 		l.yielder.skip--
@@ -91,7 +98,8 @@ func (l *loop) await(events []unix.EpollEvent) (int, error) {
 	return int(n), errnoErr(errno)
 }
 
-// chooseWait decides how the loop waits. A loop that does not park must yield instead.
+// chooseWait switches between parking and blocking in epoll_wait. A loop that does not park has to
+// yield periodically instead (see yielder).
 func (l *loop) chooseWait() {
 	if !l.parks() {
 		l.unpark()
@@ -103,7 +111,7 @@ func (l *loop) chooseWait() {
 	}
 }
 
-// unpark takes the loop's descriptor out of Go's poller.
+// unpark leaves parking mode and removes the duplicate descriptor from Go's poller.
 func (l *loop) unpark() {
 	if l.parker != nil {
 		l.parker.file.Close()

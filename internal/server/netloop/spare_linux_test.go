@@ -5,7 +5,7 @@ import "testing"
 func TestEventLoop_KeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testing.T) {
 	const size = 2 * smallSpareBytes
 	var spare spareBuffers
-	for range 2 { // taking them makes room again
+	for range 2 { // the second pass checks that take frees up capacity
 		for range 1000 {
 			spare.keep(make([]byte, 1, size))
 		}

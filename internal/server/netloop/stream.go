@@ -12,16 +12,18 @@ import (
 	"time"
 )
 
-// Streams uses two goroutines per connection. It serves systems without epoll, simulated networks,
-// and connections that were opened elsewhere.
+// Streams is the portable Driver, which runs a reader and a writer goroutine for each connection.
+// It is used on systems without epoll, on simulated networks, and for connections that were opened
+// elsewhere.
 type Streams struct {
 	opts *Options
 	ln   net.Listener
 	wg   sync.WaitGroup
-	// refusals limits the number of refused clients that are being sent the reason.
+	// rejections is a semaphore that limits how many rejected clients are being sent an error at a
+	// time.
 	refusals chan struct{}
 
-	accepting     context.Context // ends with Stop
+	accepting     context.Context // canceled by Stop
 	stopAccepting context.CancelFunc
 
 	mu    sync.Mutex
@@ -32,7 +34,7 @@ type Streams struct {
 // streamReadBytes is the maximum size of one read.
 const streamReadBytes = 16 << 10
 
-// NewStreams returns a driver with two goroutines per connection.
+// NewStreams returns a new Streams driver.
 func NewStreams(o Options) *Streams {
 	d := &Streams{
 		opts:     o.withDefaults(),
@@ -43,8 +45,9 @@ func NewStreams(o Options) *Streams {
 	return d
 }
 
-// Serve serves a connection that was opened elsewhere. It works without Start, and returns immediately.
-// open replaces Host.Accept; if it returns nil, the connection is closed.
+// Serve starts serving a connection that was opened elsewhere, and returns immediately. It does not
+// require Start. The session is created by open instead of Host.Accept. If open returns nil, the
+// connection is closed.
 func (d *Streams) Serve(conn net.Conn, open func(Socket) Session) {
 	l := d.newConn(conn)
 	if ses := open(l); ses != nil {
@@ -102,7 +105,8 @@ func (d *Streams) newConn(raw net.Conn) *streamConn {
 	}
 }
 
-// begin starts the goroutines of a connection.
+// begin starts the connection's reader and writer, or closes the connection if the driver has been
+// stopped.
 func (d *Streams) begin(l *streamConn, ses Session) {
 	l.ses = ses
 	raw := l.raw
@@ -120,8 +124,8 @@ func (d *Streams) begin(l *streamConn, ses Session) {
 	go l.write()
 }
 
-// refuse sends a client the reason why it is refused. With TLS, it only closes the connection, because a
-// handshake would be expensive.
+// reject sends text to a rejected client and closes the connection. If TLS is enabled, it closes
+// the connection without a message, because a handshake would be too expensive.
 func (d *Streams) refuse(raw net.Conn, text []byte) {
 	if d.opts.TLS != nil {
 		raw.Close()
@@ -142,8 +146,9 @@ func (d *Streams) refuse(raw net.Conn, text []byte) {
 	})
 }
 
-// Stop lets every connection answer its requests. It does not wait for clients that read nothing for a
-// second. When ctx ends, it closes all connections.
+// Stop implements Driver. It lets every connection send its remaining replies, but disconnects
+// clients that read nothing for StopTimeout. If ctx is canceled, it closes all connections
+// immediately.
 func (d *Streams) Stop(ctx context.Context) error {
 	d.stopAccepting()
 	var err error
@@ -159,7 +164,7 @@ func (d *Streams) Stop(ctx context.Context) error {
 	return errors.Join(err, waitEnded(ctx, &d.wg, closeStalled, cut))
 }
 
-// each calls f for every connection.
+// each calls f for every connection, without holding d.mu.
 func (d *Streams) each(f func(*streamConn)) {
 	d.mu.Lock()
 	all := slices.Collect(maps.Keys(d.conns))

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// completingSession calls complete for each result.
+// completingSession is a Session that calls complete for each result.
 type completingSession struct {
 	Session
 	complete func(result any)
@@ -17,7 +17,9 @@ func (s completingSession) Complete(results ...any) {
 	}
 }
 
-// The deliverer is a lane that all connections share, so it must not block.
+// After a connection has closed, Deliver completes results on the caller's goroutine. If the
+// session delivers another result from within Complete, the nested call must not deadlock, because
+// the caller may be a lane that all connections share.
 func TestStream_SessionOfAClosedConnectionMayDeliverWhileItCompletes(t *testing.T) {
 	conn := &streamConn{ended: true}
 	done := make(chan struct{})

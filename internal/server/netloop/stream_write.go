@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// write sends the session's output, and finally closes the connection.
+// write is the writer goroutine. It sends the session's output, and closes the connection when
+// there is none left.
 func (l *streamConn) write() {
 	defer l.driver.wg.Done()
 	defer l.end()
@@ -19,7 +20,7 @@ func (l *streamConn) write() {
 		select {
 		case <-l.wake:
 		case <-gone:
-			gone = nil // from now on, only the remaining results matter
+			gone = nil // from now on, wait only for the remaining results
 		}
 		out, last := l.take(spare, gone == nil)
 		if len(out) > 0 && !l.send(out) {
@@ -36,11 +37,11 @@ func (l *streamConn) write() {
 	}
 }
 
-// linger waits until the client closes its side. It returns immediately if the client has no more replies to
-// read.
+// linger stops the reader, and then waits for the client to close its side of the connection. It
+// skips the wait if the client cannot have any replies left to read.
 func (l *streamConn) linger() {
 	l.mu.Lock()
-	l.stopping = true // this ends the reader
+	l.stopping = true // makes the reader exit
 	allRead := l.draining && l.driver.opts.Host.IdleFor(l.ses) > lingerTime
 	lingers := !l.broken && !l.ses.State().Is(Abrupt) && !allRead
 	l.raw.SetReadDeadline(time.Unix(1, 0))
@@ -52,8 +53,9 @@ func (l *streamConn) linger() {
 	}
 }
 
-// take returns delivered results to the session and lets it continue. Then it takes the next output to send.
-// If that is the session's buffer, spare replaces it. last is true if there will be no more output.
+// take passes delivered results to the session, resumes it, and returns the next output to send. If
+// that output is the session's own buffer, the session receives spare as a replacement. last is
+// true if no more output will follow.
 func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,15 +77,16 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	l.sending = len(out)
 	unread := l.unread(st)
 	l.ses.Unsent(Unsent{Bytes: unread, Refused: l.sending, Enforce: unread > budget.Small})
-	st = l.ses.State() // a limit may have ended the session
+	st = l.ses.State() // exceeding a limit may have closed the session
 	if st.Is(Abrupt) {
 		return nil, true
 	}
 	hasNextPiece := st.Is(Streaming) && !l.awaits.Load()
 	if l.unsent.len() > 0 || hasNextPiece || (st.Is(CanResume) && !l.exceedsAllowance(st.Held)) {
-		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
+		timeutil.Signal(l.wake) // more output is ready, or the session can now resume
 	}
-	// The reader wakes the writer whenever it runs, so waking it in vain would make both spin.
+	// Wake the reader only if it may be able to make progress. It wakes the writer every time it
+	// runs, so needless wakeups would make both goroutines spin.
 	readerWaits := !st.Is(CanResume|Closing) && (st.Is(InputFull) || (l.outputIsFull(st) && !st.buffersInput()))
 	if len(out) > 0 || !readerWaits {
 		timeutil.Signal(l.more)
@@ -92,7 +95,7 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	return out, l.broken || (finished && l.unsent.len() == 0)
 }
 
-// send sends out to the client. It returns false if the connection must end.
+// send writes out to the client. It returns false if the connection must be closed.
 func (l *streamConn) send(out []byte) bool {
 	c := l.driver.opts.Settings.Current()
 	for len(out) > 0 {
@@ -103,7 +106,8 @@ func (l *streamConn) send(out []byte) bool {
 		if closedHere(err) || errors.Is(err, os.ErrDeadlineExceeded) {
 			return false
 		}
-		if err != nil { // the client is gone, but the input that has arrived is still executed
+		// The client has disconnected, but the input that already arrived is still executed.
+		if err != nil {
 			l.ses.HangUp()
 			break
 		}
@@ -120,11 +124,12 @@ func (l *streamConn) send(out []byte) bool {
 	return true
 }
 
-// streamWriteBytes is the maximum size of one write, so that closeStalled can see whether the client receives
-// anything.
+// streamWriteBytes is the maximum size of one write. Splitting large writes lets closeStalled see
+// whether the client is making progress.
 const streamWriteBytes = 64 << 10
 
-// fail wakes a reader that waits for space in the session, because the connection is broken.
+// fail terminates the session after a failed write, and wakes the reader if it is blocked by
+// backpressure.
 func (l *streamConn) fail() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,7 +138,8 @@ func (l *streamConn) fail() {
 	timeutil.Signal(l.more)
 }
 
-// end closes the connection and removes it from the host after the reader has ended.
+// end closes the connection, waits for the reader to exit, and then removes the session from the
+// host and closes it.
 func (l *streamConn) end() {
 	l.currentConn().Close()
 	l.breakOff()

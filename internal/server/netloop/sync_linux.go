@@ -9,38 +9,40 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 )
 
-// syncer lets an event loop sync the log itself (fsync always), as Redis does. To wake the log's goroutine, and
-// to be woken by it, costs more than the sync of a fast disk. But while the loop syncs, it serves nobody. So it
-// does this only if nearly all connections that it serves wait for a sync anyway, and if syncs are short.
-// Otherwise the log's own goroutine syncs.
+// syncer lets an event loop sync the log itself when fsync is set to always, as Redis does. On a
+// fast disk, waking the log's goroutine and being woken by it takes longer than the sync. However,
+// the loop cannot serve anyone while it syncs. It therefore syncs only if syncs are fast and nearly
+// all of its active connections are waiting for one anyway. Otherwise it leaves the sync to the
+// log's goroutine.
 //
-// Before it syncs, the loop waits for the clients that it has just answered (group commit): it
-// serves them and holds their replies, until 90% of the usual number are there, or nobody has come
-// for syncQuiet. It waits in epoll, so this costs no processor time.
+// Before syncing, the loop briefly waits for the clients that it has just replied to, so that their
+// next writes are covered by the same sync (group commit). It keeps executing requests and holding
+// their replies until 90% of the usual number of clients are waiting, or until no request has
+// arrived for syncQuiet. The wait happens in epoll, so it does not use CPU time.
 //
-// A disk can hang at any time. So the connections do not depend on the goroutine that syncs: after a few
-// milliseconds, another goroutine takes over the loop and serves them (package watchdog). When the first one
-// returns from the disk, it ends.
+// A disk can hang at any time, and that must not freeze the loop's connections. If a sync takes
+// more than a few milliseconds, another goroutine takes over the loop (see package watchdog). The
+// original goroutine exits when its sync finally returns.
 type syncer struct {
-	wanted bool // replies are held that need a sync by the loop
+	wanted bool // held replies are waiting for the loop to sync
 
-	held         float64 // share of the connections served lately whose replies had to wait
-	usualClients int     // number of connections that usually wait for a sync: a peak that decays
-	waiting      int     // number of connections that wait now
+	held         float64 // moving average of the fraction of connections that had to wait
+	usualClients int     // decaying peak of the number of connections per sync
+	waiting      int     // number of connections waiting now
 	first, last  time.Time
 
 	disk *watchdog.Watchdog
 }
 
 const (
-	syncQuiet   = 50 * time.Microsecond  // a client in lockstep returns within this time of the previous one
+	syncQuiet   = 50 * time.Microsecond  // maximum expected gap between clients in lockstep
 	syncWait    = 500 * time.Microsecond // maximum time to wait for clients
-	syncShort   = 2 * time.Millisecond   // longer syncs are left to the log's goroutine
+	syncShort   = 2 * time.Millisecond   // slower syncs are left to the log's goroutine
 	syncTimeout = 2 * time.Millisecond
-	syncDecay   = 8 // with each sync, old numbers lose this part of their weight
+	syncDecay   = 8 // each sync moves usualClients 1/8 of the way down
 )
 
-// note counts a connection that was served.
+// note records that a connection was served, and whether its reply had to wait for the log.
 func (s *syncer) note(held bool) {
 	now := 0.0
 	if held {
@@ -49,12 +51,12 @@ func (s *syncer) note(held bool) {
 	s.held += (now - s.held) / 64
 }
 
-// onLoop reports whether the loop should sync, and not the log's goroutine. usual is the usual
-// duration of a sync.
+// onLoop reports whether the loop should sync the log itself. usual is the typical duration of a
+// sync.
 func (s *syncer) onLoop(usual time.Duration) bool { return s.held > 0.9 && usual < syncShort }
 
-// more reports whether to wait for more clients before the sync. waiting is the number of those
-// that wait for it.
+// more reports whether the loop should wait for more clients before it syncs. waiting is the number
+// of connections that are already waiting for the sync.
 func (s *syncer) more(waiting int) bool {
 	if waiting*10 >= s.usualClients*9 {
 		return false
@@ -70,7 +72,8 @@ func (s *syncer) more(waiting int) bool {
 	return now.Sub(s.last) < syncQuiet && now.Sub(s.first) < syncWait
 }
 
-// begin records the number of clients that wait for the sync that begins now.
+// begin records that a sync is starting on behalf of waiting connections, and updates the estimate
+// of the usual number.
 func (s *syncer) begin(waiting int) {
 	s.wanted = false
 	s.waiting = 0
@@ -81,9 +84,9 @@ func (s *syncer) begin(waiting int) {
 	}
 }
 
-// sync makes the log durable and sends the replies that have waited for it, unless more clients are likely to
-// come. idle means that nobody has come for syncQuiet. It returns false if another goroutine has taken over the
-// loop.
+// sync syncs the log and sends the replies that were waiting for it. It postpones the sync if more
+// clients are likely to arrive soon. idle indicates that no events have arrived for syncQuiet. It
+// returns false if another goroutine has taken over the loop.
 func (l *loop) sync(idle bool) (owner bool) {
 	s := &l.syncer
 	if !idle && s.more(len(l.holding)) {
@@ -95,7 +98,7 @@ func (l *loop) sync(idle bool) (owner bool) {
 	if !s.disk.End(step) {
 		return false
 	}
-	if !synced { // the log's goroutine is at work
+	if !synced { // the log's goroutine is already syncing
 		l.awaitLog()
 		return true
 	}
@@ -104,19 +107,22 @@ func (l *loop) sync(idle bool) (owner bool) {
 	return true
 }
 
-// takeOverFromSync continues the loop while its old goroutine waits for the disk.
+// takeOverFromSync runs the loop on a new goroutine while the previous goroutine is stuck in a
+// sync.
 func (l *loop) takeOverFromSync() {
 	l.awaitLog()
 	l.run()
 }
 
-// poll waits for events: not at all if there is work to do, and for syncQuiet before a sync.
+// poll fetches the next events. It does not block if connections are waiting to be processed,
+// blocks for at most syncQuiet if a sync is pending, and otherwise blocks indefinitely.
 func (l *loop) poll(events []unix.EpollEvent) (int, error) {
 	if len(l.touched) == 0 && l.syncer.wanted {
 		ts := unix.NsecToTimespec(syncQuiet.Nanoseconds())
 		n, _, err := unix.Syscall6(unix.SYS_EPOLL_PWAIT2, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])),
 			uintptr(len(events)), uintptr(unsafe.Pointer(&ts)), 0, 0)
-		// Linux before 5.11 does not know the call, and old container runtimes forbid it.
+		// If the call failed, fall back to polling without a timeout. epoll_pwait2 requires Linux
+		// 5.11, and old container runtimes block it.
 		if err == 0 || err == unix.EINTR {
 			return int(n), errnoErr(err)
 		}

@@ -5,6 +5,8 @@ import (
 	"time"
 )
 
+// The test covers both of the syncer's decisions: how long to wait for more clients before a sync,
+// and whether the loop should perform the sync itself.
 func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 	var s syncer
 	if s.more(1) {

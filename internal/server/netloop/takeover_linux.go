@@ -8,28 +8,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An event loop executes commands itself. A command can take seconds, or wait that long for a lock
-// of such a command. Then another goroutine takes over the loop (package watchdog), and the session
-// is detached: the old goroutine keeps it until the command ends. Meanwhile the loop does not
-// read from its socket, and keeps everything that arrives for it.
+// An event loop executes commands on its own goroutine. A command can run for seconds, or block for
+// that long on a lock held by such a command, which would stall every other connection on the loop.
+//
+// To prevent this, a watchdog (see package watchdog) starts a new goroutine that takes over the
+// loop. The slow session becomes detached, which means that the old goroutine continues to own it
+// until the command finishes. During that time, the loop does not read from the session's socket,
+// and queues any results and calls for it. When the command finishes, the old goroutine returns the
+// session to the loop and exits.
 
 const (
-	// commandTimeout is how long a session may occupy its loop. While sessions are detached, more
-	// are likely to wait for the same lock, so the loop waits only detachTimeout for each.
+	// commandTimeout is how long a session may occupy the loop before it is detached. While any
+	// session is detached, others are likely to block on the same lock, so the shorter
+	// detachTimeout applies.
 	commandTimeout = 10 * time.Millisecond
 	detachTimeout  = time.Millisecond
-	// mostDetached limits the goroutines that compete with the rest of the node for processors.
+	// maxDetached limits the number of detached sessions per loop, because their goroutines compete
+	// with the rest of the node for CPU time.
 	mostDetached = 64
 )
 
-// detachment is what has arrived for a detached session.
+// detachment queues the results and calls that arrive for a session while it is detached.
 type detachment struct {
 	results []any
 	calls   []func()
 }
 
-// iterationRest is the part of an iteration that a new owner of the loop has to continue. Events of sockets
-// need no record, because epoll reports them again.
+// iterationRest records the unfinished work of the current iteration, so that a goroutine that
+// takes over can complete it. Socket events are not recorded, because epoll will report them again.
 type iterationRest struct {
 	running   *conn
 	delivered []delivery
@@ -37,7 +43,8 @@ type iterationRest struct {
 	touched   []*conn
 }
 
-// enter must be called before the session executes anything. Pass the result to exit afterwards.
+// enter starts the watchdog. It must be called before any session method that can execute commands,
+// and its result must be passed to exit afterward.
 func (c *conn) enter() (step uint64) {
 	l := c.loop
 	c.lend()
@@ -48,7 +55,8 @@ func (c *conn) enter() (step uint64) {
 	return l.commands.Begin()
 }
 
-// exit ends the calling goroutine if another one has taken over the loop.
+// exit stops the watchdog. If another goroutine has taken over the loop since enter, exit returns
+// the session to the loop and terminates the calling goroutine.
 func (c *conn) exit(step uint64) {
 	if l := c.loop; step != 0 && !l.commands.End(step) {
 		l.post(c.reattach)
@@ -56,11 +64,11 @@ func (c *conn) exit(step uint64) {
 	}
 }
 
-// takeOver detaches the running session and continues the loop.
+// takeOver detaches the running session and continues the loop on the calling goroutine.
 func (l *loop) takeOver() {
 	rest := l.rest
 	c := rest.running
-	// The old goroutine may still read these slices.
+	// The old goroutine may still be reading these slices, so they cannot be reused.
 	l.rest = iterationRest{}
 	l.previous = nil
 	l.empty = nil
@@ -81,7 +89,8 @@ func (l *loop) takeOver() {
 	l.run()
 }
 
-// reattach gives a session back to the loop.
+// reattach returns a detached session to the loop, along with the results and calls that were
+// queued for it.
 func (c *conn) reattach() {
 	l := c.loop
 	arrived := c.detached
@@ -105,8 +114,9 @@ func (c *conn) reattach() {
 	}
 }
 
-// controlIfOpen adds the socket to epoll, or removes it. An ended connection still gets its results, but
-// the number of its descriptor may belong to another connection by now.
+// controlIfOpen adds the socket to epoll or removes it, unless the connection has ended. A session
+// can be detached even after that, because it still receives results, but its descriptor number may
+// have been reused by another connection.
 func (c *conn) controlIfOpen(op int) error {
 	if c.ended {
 		return nil
@@ -114,7 +124,7 @@ func (c *conn) controlIfOpen(op int) error {
 	return c.loop.control(op, c.fd, c.events)
 }
 
-// postFirst puts items back into the mailbox, before those that have arrived since.
+// postFirst inserts items at the front of the mailbox, ahead of any that arrived later.
 func (l *loop) postFirst(delivered []delivery, posted []func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +133,8 @@ func (l *loop) postFirst(delivered []delivery, posted []func()) {
 	l.wake()
 }
 
-// post runs f on the loop, at a time when the session is not detached.
+// post schedules f to run on the loop. If the session is detached, f is deferred until it has been
+// reattached.
 func (c *conn) post(f func()) {
 	c.loop.post(func() {
 		if c.detached != nil {
@@ -134,7 +145,8 @@ func (c *conn) post(f func()) {
 	})
 }
 
-// awaitDetached waits for the commands of all detached sessions, because they use the node's tables.
+// awaitDetached waits until all detached sessions have finished their commands. Shutdown must not
+// proceed earlier, because those commands use the node's tables.
 func (l *loop) awaitDetached() {
 	for l.detached > 0 {
 		time.Sleep(detachTimeout)

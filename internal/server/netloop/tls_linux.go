@@ -9,42 +9,47 @@ import (
 	"time"
 )
 
-// tlsLayer is the TLS of a connection of an event loop. crypto/tls never sees the socket. It reads
-// and writes records in memory, and the loop transfers them:
+// tlsLayer implements TLS for a connection on an event loop. crypto/tls expects blocking I/O, so it
+// is never given the socket. Instead it reads and writes records in memory, and the loop moves them
+// to and from the socket:
 //
 //	socket ──▶ received ──▶ tls.Conn ──▶ Session.Input
 //	socket ◀── sealed ◀──── tls.Conn ◀── conn.unsent ◀── Session.Output
 //
-// tlsLayer is the net.Conn of its tls.Conn. When no record is left, Read returns a timeout, after
-// which tls.Conn.Read can be called again. A write cannot be repeated, so Write takes everything.
-// The handshake cannot be interrupted either, and has a goroutine of its own (handshake_linux.go).
+// tlsLayer acts as the underlying net.Conn of its tls.Conn. When there is no more input, Read
+// returns a timeout error, because tls.Conn.Read can be retried after a timeout. A failed
+// tls.Conn.Write cannot be retried, so Write always accepts all data. The handshake cannot be
+// interrupted either, and therefore runs on a separate goroutine (handshake_linux.go).
 type tlsLayer struct {
 	tls       *tls.Conn
-	handshake *handshake // nil when it is over
-	early     bool       // records that arrived during the handshake have not been decrypted yet
+	handshake *handshake // nil once the handshake has finished
+	early     bool       // records received during the handshake await decryption
 
 	received []byte // records that crypto/tls has not read yet
-	sealed   []byte // records that the socket has not taken yet
-	// covered is the number of bytes at the start of the connection's output that are in sealed.
+	sealed   []byte // encrypted records that the socket has not accepted yet
+	// covered is the number of plaintext bytes, at the start of the connection's pending output,
+	// that have already been encrypted into sealed.
 	covered int
 }
 
 const (
-	// tlsReadBytes is the maximum per read. Its plaintext fits into loopReadBytes, together with the rest of
-	// a record of 16 KiB that began earlier.
+	// tlsReadBytes is the maximum size of one read. It is chosen so that the plaintext fits into
+	// loopReadBytes, even together with a 16 KiB record that began in an earlier read.
 	tlsReadBytes = 32 << 10
-	// tlsWriteBytes is how much output is encrypted at once. The rest waits as plaintext.
+	// tlsWriteBytes is the maximum amount of output that is encrypted at a time. The rest stays
+	// queued as plaintext.
 	tlsWriteBytes = 64 << 10
-	// mostSealed ends the connection of a client that asks for key updates and does not read the answers.
+	// maxSealed limits the encrypted output that may be queued. It protects against a client that
+	// keeps requesting key updates without reading the responses. Such a client is disconnected.
 	mostSealed = 2 * tlsWriteBytes
 )
 
-// readTLS is read for a connection with TLS.
+// readTLS implements read for a TLS connection.
 func (c *conn) readTLS() {
 	t := c.tls
 	l := c.loop
 	if t.early || (t.handshake != nil && !t.handshake.needsInput) {
-		c.touch() // epoll reports the input again, when the connection is ready for it
+		c.touch() // not ready for input; epoll will report it again
 		return
 	}
 	n := c.receive(l.records)
@@ -58,20 +63,23 @@ func (c *conn) readTLS() {
 	}
 }
 
-// decrypt passes the content of all complete records to the session. crypto/tls keeps an incomplete one.
+// decrypt decrypts all complete records and passes the plaintext to the session. crypto/tls buffers
+// a trailing incomplete record.
 func (c *conn) decrypt() {
 	t := c.tls
 	plain := c.loop.in
 	t.early = false
 	n, err := t.readAll(plain)
 	switch {
-	case err == io.EOF: // close_notify. It is posted, because Input may lose the loop to another goroutine.
+	case err == io.EOF:
+		// The client sent close_notify. Post the hang-up instead of calling it after Input, because
+		// this goroutine may lose the loop during Input.
 		c.post(c.hangUp)
 	case err != nil || len(t.sealed) > mostSealed:
 		c.end()
 		return
 	}
-	c.touch() // there may be an answer to a key update
+	c.touch() // a key update may have produced a response
 	if n > 0 {
 		c.input(plain[:n])
 	}
@@ -93,8 +101,9 @@ func (t *tlsLayer) readAll(plain []byte) (n int, err error) {
 	return n, io.ErrShortBuffer
 }
 
-// writeTLS is write for a connection with TLS. Bytes count as written when the socket has taken all
-// their records. Until then, the caller offers them again at the start of p.
+// writeTLS implements write for a TLS connection. Plaintext counts as written only after the socket
+// has accepted all the records that contain it. Until then, the caller must pass the same bytes
+// again at the start of p.
 func (c *conn) writeTLS(p []byte) (n int, ok bool) {
 	t := c.tls
 	for {
@@ -118,7 +127,8 @@ func (c *conn) writeTLS(p []byte) (n int, ok bool) {
 	}
 }
 
-// flush passes sealed records to the socket. It returns false if the connection is broken.
+// flush writes as many of the encrypted records as the socket accepts. It returns false if the
+// connection is broken.
 func (c *conn) flush() bool {
 	t := c.tls
 	sealed := t.sealed
@@ -130,7 +140,7 @@ func (c *conn) flush() bool {
 	case n == len(sealed):
 		t.sealed = nil
 		c.loop.spare.keep(sealed)
-	case cap(sealed) > mostSealed: // a slow client must not keep one of the loop's large buffers
+	case cap(sealed) > mostSealed: // do not let a slow client pin a large pooled buffer
 		t.sealed = bytes.Clone(sealed[n:])
 		c.loop.spare.keep(sealed)
 	default:
@@ -139,8 +149,9 @@ func (c *conn) flush() bool {
 	return ok
 }
 
-// notifyClose sends close_notify, which tells the client that it has all output. If the socket does
-// not take it, it stays in sealed. It returns false if the connection is broken.
+// notifyClose sends a close_notify alert, which tells the client that the output is complete. If
+// the socket does not accept it, the alert stays queued in sealed. It returns false if the
+// connection is broken.
 func (c *conn) notifyClose() bool {
 	if t := c.tls; t.handshake == nil && c.unsent.len() == 0 {
 		_ = t.tls.CloseWrite() // only the first call has an effect
@@ -148,7 +159,8 @@ func (c *conn) notifyClose() bool {
 	return c.flush()
 }
 
-// endTLS sends what the socket takes immediately, such as an alert, and frees the rest.
+// endTLS makes a last attempt to send pending records, such as an alert, and then releases the TLS
+// state.
 func (c *conn) endTLS() {
 	c.notifyClose()
 	c.tls.sealed = nil
@@ -184,7 +196,7 @@ func (t *tlsLayer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// The loop owns the socket and its timeouts, so the other methods of net.Conn do nothing.
+// The remaining net.Conn methods are no-ops, because the loop owns the socket and its timeouts.
 
 func (*tlsLayer) Close() error                     { return nil }
 func (*tlsLayer) LocalAddr() net.Addr              { return &net.TCPAddr{} }

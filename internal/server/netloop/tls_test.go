@@ -27,7 +27,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// selfSigned returns a certificate, and a pool that trusts it.
+// selfSigned returns a self-signed certificate and a pool that trusts it.
 func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	public, private, _ := ed25519.GenerateKey(nil)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
@@ -41,7 +41,8 @@ func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, pool
 }
 
-// onTLS runs a test on both drivers. change may be nil.
+// onTLS runs test against both drivers with TLS enabled. If change is not nil, it is called to
+// adjust the options.
 func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, netip.AddrPort)) {
 	cert, _ := selfSigned(t)
 	for name, driver := range map[string]func(Options) Driver{
@@ -64,7 +65,7 @@ func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, ne
 
 func trusting() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
-// heldBack is a socket whose writes wait in a buffer while hold is set.
+// heldBack is a net.Conn that buffers writes instead of sending them while hold is set.
 type heldBack struct {
 	net.Conn
 	hold bool
@@ -93,7 +94,8 @@ func random(n int) []byte {
 	return p
 }
 
-// The other connection's round trips make the server read each piece by itself.
+// The client sends two records one byte at a time. A round trip on a second connection after each
+// byte makes the server read the bytes separately.
 func TestTLS_RecordsMayArriveInPieces(t *testing.T) {
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
@@ -119,7 +121,7 @@ func TestTLS_RequestsMayArriveWithTheEndOfTheHandshake(t *testing.T) {
 			socket := &heldBack{Conn: dial(t, addr)}
 			settings := trusting()
 			settings.VerifyConnection = func(tls.ConnectionState) error {
-				socket.hold = true // the client's last message follows
+				socket.hold = true // hold back the client's last handshake message
 				return nil
 			}
 			conn := tls.Client(socket, settings)
@@ -131,7 +133,8 @@ func TestTLS_RequestsMayArriveWithTheEndOfTheHandshake(t *testing.T) {
 	})
 }
 
-// The output exceeds the buffers of both sockets, so the server's writes are partial.
+// The output is larger than the buffers of both sockets, which forces the server to handle partial
+// writes.
 func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		socket := dial(t, addr)
@@ -140,7 +143,7 @@ func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 		if _, err := conn.Write(data); err != nil {
 			t.Fatal(err)
 		}
-		conn.CloseWrite() // close_notify alone: the socket stays open
+		conn.CloseWrite() // sends close_notify but leaves the socket open
 		socket.SetDeadline(time.Now().Add(timeout))
 		expect(t, conn, data)
 		if n, err := conn.Read(data); n != 0 || err != io.EOF {
@@ -149,7 +152,8 @@ func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 	})
 }
 
-// crypto/tls reports the end of a socket between two records as io.EOF, too. So the test counts the bytes.
+// crypto/tls returns io.EOF both for close_notify and for a socket that is closed between two
+// records. To tell them apart, the test counts the raw bytes.
 func TestTLS_StopSendsCloseNotifyAndEndsHandshakes(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, d Driver, addr netip.AddrPort) {
 		dial(t, addr).Write([]byte{22}) // the first byte of a handshake
@@ -216,8 +220,8 @@ func TestTLS_ClientNeedsItsCertificate(t *testing.T) {
 	})
 }
 
-// sealer writes a client's records of TLS 1.3 with AES-128-GCM (RFC 8446, 5.2 and 7), because crypto/tls
-// has no call that updates keys.
+// sealer encrypts a client's TLS 1.3 records with AES-128-GCM (RFC 8446, 5.2 and 7). The test has
+// to build its own records, because crypto/tls has no API for initiating a key update.
 type sealer struct {
 	secret []byte
 	seq    byte
@@ -261,7 +265,8 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 		s := sealer{secret: secret}
 		const handshake, data = 22, 23
 		for range 3 {
-			// KeyUpdate with update_requested, in two records that the server reads one by one.
+			// Send a KeyUpdate with update_requested, split into two records that the server reads
+			// separately.
 			socket.Write(s.seal(handshake, "\x18\x00"))
 			echoes(t, other)
 			socket.Write(s.seal(handshake, "\x00\x01\x01"))
@@ -272,7 +277,9 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 	})
 }
 
-// The long request is still arriving when the server replies. Closing the socket would reset it.
+// A plaintext client must receive the tlsRequired message. The long request is still arriving when
+// the server replies, so closing the socket immediately would reset the connection and lose the
+// reply.
 func TestTLS_ClientWithoutTLSIsToldSo(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, request := range []string{"PING\r\n", "\xd6VDB\x01", strings.Repeat("GET k\r\n", 50_000)} {
@@ -295,8 +302,8 @@ func TestTLS_OptionalServesBothKindsOfClientsAndCountsThePlainOnes(t *testing.T)
 		o.PlainClients = &plainClients
 	}
 	onTLS(t, optional, func(t *testing.T, d Driver, addr netip.AddrPort) {
-		dial(t, addr).Close() // a probe
-		dial(t, addr)         // a silent client must not delay the others, or Stop
+		dial(t, addr).Close() // a health check
+		dial(t, addr)         // a silent client must not delay other clients or Stop
 		plain := dial(t, addr)
 		secure := tls.Client(dial(t, addr), trusting())
 		for range 2 {
@@ -313,7 +320,8 @@ func TestTLS_OptionalServesBothKindsOfClientsAndCountsThePlainOnes(t *testing.T)
 	})
 }
 
-// failureLog is a host whose sessions report their failure, or nil, when they are closed.
+// failureLog is a Host whose sessions send their failure, or nil, on the ended channel when they
+// are closed.
 type failureLog struct {
 	Host
 	accepted chan struct{}

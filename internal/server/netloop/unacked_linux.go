@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unacked returns how many bytes written to a socket the client's system has not received yet.
+// unacked returns the number of bytes written to a socket that the peer has not acknowledged yet.
 func unacked(fd int) int {
 	n, err := unix.IoctlGetInt(fd, unix.SIOCOUTQ)
 	if err != nil {
@@ -15,7 +15,7 @@ func unacked(fd int) int {
 	return n
 }
 
-// unackedOf is unacked for a connection of package net. It returns 0 if the number is unknown.
+// unackedOf is like unacked, but for a net.Conn. It returns 0 if the number is not available.
 func unackedOf(raw net.Conn) (n int) {
 	if simulated, ok := raw.(interface{ Unacked() int }); ok {
 		return simulated.Unacked()

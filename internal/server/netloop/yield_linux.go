@@ -2,25 +2,29 @@ package netloop
 
 import "time"
 
-// yielder tells a loop that waits in epoll_wait when to call runtime.Gosched.
+// yielder decides when a loop that blocks in epoll_wait should call runtime.Gosched.
 //
-// Such a loop never passes through Go's scheduler. After 10 ms, the runtime's monitor thread therefore
-// treats it as a goroutine that runs too long, and takes its processor. Then the monitor wakes every
-// 20 µs for a while, which costs more than the requests of a node with little load (docs/decisions/0059).
+// Such a loop never passes through the Go scheduler. After 10 ms, the runtime's monitor thread
+// (sysmon) concludes that the goroutine has been running for too long and takes away its processor.
+// The monitor then wakes up every 20 µs for a while, which on a lightly loaded node uses more CPU
+// time than the requests do (docs/decisions/0059). Yielding more often than every 10 ms avoids
+// this.
 type yielder struct {
-	skip             int           // waits until due is to be called again
-	checked, yielded time.Duration // times of the last call of due, and of the last yield
+	skip             int           // number of waits before the next call to due
+	checked, yielded time.Duration // times of the last call to due and the last yield
 }
 
 const (
-	// yieldEvery is well below the runtime's 10 ms, also if skipped waits add busyWaits × busyTime.
+	// yieldEvery is the target interval between yields. It stays well below the runtime's 10 ms,
+	// even if skipped checks add busyWaits × busyTime.
 	yieldEvery = 4 * time.Millisecond
-	// A loop that waits again within busyTime reads the clock only for one of busyWaits.
+	// A loop is considered busy if it waits again within busyTime. A busy loop reads the clock only
+	// once every busyWaits waits.
 	busyTime  = time.Millisecond
 	busyWaits = 4
 )
 
-// due reports whether the loop must yield now.
+// due reports whether the loop should yield now.
 func (y *yielder) due(now time.Duration) bool {
 	if now-y.checked < busyTime {
 		y.skip = busyWaits - 1

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// The test simulates loops with iteration times from 10 µs up to 10 ms. In every case, the interval
+// between yields must be at least yieldEvery and less than the runtime's 10 ms preemption
+// threshold.
 func TestYielder_YieldsBeforeTheRuntimeInterferesAndNotMuchMoreOften(t *testing.T) {
 	const preempted = 10 * time.Millisecond
 	for turn := 10 * time.Microsecond; turn < preempted; turn += turn / 8 {

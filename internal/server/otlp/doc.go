@@ -1,14 +1,16 @@
-// Package otlp sends spans to an OpenTelemetry collector, by OTLP over HTTP with JSON.
+// Package otlp exports trace spans to an OpenTelemetry collector, using OTLP over HTTP with JSON
+// encoding.
 //
 //	e, err := otlp.New(otlp.Options{Endpoint: "http://127.0.0.1:4318", Service: "vegadb"})
 //	e.Add(otlp.Span{Name: "SET", Start: began, End: time.Now()})
 //	e.Close(ctx)
 //
-// Invariants:
+// Tracing must not affect the commands being traced, so the exporter guarantees the following:
 //
-//   - Add never waits. If the collector is slow or gone, spans are dropped and counted; commands do not notice.
-//   - At most queueLength spans are in memory.
+//   - Add never blocks. If the collector is slow or unreachable, spans are dropped and counted.
+//   - At most queueLength spans are queued, in addition to those being sent.
 //
-// It is written by hand, because OpenTelemetry's own packages would add 7 MB to the program:
-// docs/decisions/0035-traces.md. Metrics are not sent: collectors read /metrics.
+// The package implements the protocol directly, because the official OpenTelemetry packages would
+// add 7 MB to the binary (see docs/decisions/0035-traces.md). It does not export metrics, since
+// collectors can scrape /metrics.
 package otlp

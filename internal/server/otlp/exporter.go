@@ -14,21 +14,22 @@ import (
 )
 
 const (
-	// queueLength is the number of spans that may wait. More are dropped.
+	// queueLength is the maximum number of queued spans. Additional spans are dropped.
 	queueLength = 4096
-	// spansAtOnce is the largest number of spans in a request.
+	// maxSpansPerPost is the maximum number of spans in one HTTP request.
 	spansAtOnce = 512
-	// sendEvery is the longest time that a span waits for others.
+	// sendEvery is the interval at which accumulated spans are sent, even if there are too few to
+	// fill a request.
 	sendEvery = time.Second
-	// sendWithin limits the time of a request.
+	// sendTimeout is the timeout for one HTTP request.
 	sendWithin = 5 * time.Second
-	// warnEvery is the shortest time between two log lines about the collector.
+	// warnEvery is the minimum interval between warnings about the collector.
 	warnEvery = time.Minute
 )
 
-// Options configure an Exporter.
+// Options configures an Exporter.
 type Options struct {
-	Endpoint string // of the collector, such as http://127.0.0.1:4318; /v1/traces is added
+	Endpoint string // collector URL, such as http://127.0.0.1:4318; /v1/traces is appended
 	Service  string // service.name
 	Version  string // service.version
 	Instance string // service.instance.id
@@ -42,13 +43,14 @@ type Exporter struct {
 	client   http.Client
 	queue    chan Span
 	dropped  atomic.Uint64
-	stop     context.CancelFunc // ends the request in progress too
+	stop     context.CancelFunc // also cancels the request in progress
 	closing  chan struct{}
 	once     sync.Once
 	done     chan struct{}
 }
 
-// New starts an exporter. It connects to the collector when there is a span to send.
+// New validates the endpoint and starts an exporter. It does not connect to the collector until
+// there is a span to send.
 func New(o Options) (*Exporter, error) {
 	u, err := url.Parse(o.Endpoint)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
@@ -65,7 +67,7 @@ func New(o Options) (*Exporter, error) {
 	return e, nil
 }
 
-// Add queues a span, or drops it if too many wait.
+// Add queues a span for export, or drops it if the queue is full.
 func (e *Exporter) Add(s Span) {
 	select {
 	case e.queue <- s:
@@ -74,7 +76,8 @@ func (e *Exporter) Add(s Span) {
 	}
 }
 
-// Close sends what waits, until ctx ends.
+// Close sends the queued spans and stops the exporter. If ctx is canceled first, the remaining
+// spans are discarded.
 func (e *Exporter) Close(ctx context.Context) {
 	e.once.Do(func() { close(e.closing) })
 	select {
@@ -139,7 +142,7 @@ func (e *Exporter) send(ctx context.Context, spans []Span) error {
 		return err
 	}
 	defer reply.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(reply.Body, 512)) // a broken text is no reason to fail
+	text, _ := io.ReadAll(io.LimitReader(reply.Body, 512)) // the body is used only for the error message
 	if reply.StatusCode/100 != 2 {
 		return fmt.Errorf("%s: %s", reply.Status, bytes.TrimSpace(text))
 	}

@@ -14,7 +14,8 @@ import (
 
 const context1 = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
-// request has the fields of an OTLP message that the tests check. JSON matches their names in any case.
+// request holds the fields of an OTLP message that the tests check. Most fields can omit a tag,
+// because encoding/json matches names case-insensitively.
 type request struct {
 	ResourceSpans []struct {
 		Resource   struct{ Attributes []keyValue }
@@ -38,7 +39,7 @@ type keyValue struct {
 }
 
 func TestExporter_SpansReachTheCollector(t *testing.T) {
-	got := make(chan request, 2) // a busy machine may send the spans one by one
+	got := make(chan request, 2) // on a busy machine, the spans may be sent separately
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, err := io.ReadAll(r.Body)
 		var q request

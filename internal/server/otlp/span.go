@@ -11,33 +11,35 @@ import (
 	"time"
 )
 
-// Span is a piece of work with a duration.
+// Span describes one timed operation in a trace.
 type Span struct {
 	Name       string
-	Parent     *Parent // nil: the span begins a trace
+	Parent     *Parent // nil if the span starts a new trace
 	Start, End time.Time
 	Attributes []Attribute
-	Error      string // "": none
+	Error      string // empty on success
 }
 
-// Attribute describes a span. The names are those of OpenTelemetry's semantic conventions, where they exist.
+// Attribute is a key-value pair attached to a span. Keys follow OpenTelemetry's semantic
+// conventions where one applies.
 type Attribute struct{ Key, Value string }
 
-// Parent is the span of a client that a span belongs to.
+// Parent identifies the client-side span that a Span is a child of.
 type Parent struct {
 	Trace   [16]byte
 	Span    [8]byte
-	Sampled bool // the client records this trace
+	Sampled bool // the client is recording this trace
 }
 
-// errTraceparent is the error for a trace context that cannot be read.
+// errTraceparent is returned for a malformed trace context.
 var errTraceparent = errors.New("not a trace context, such as 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
 
-// traceparent matches the version, the fields trace-id, parent-id and flags, and any further fields.
+// traceparent matches a traceparent header. Its groups capture the version, the trace-id, parent-id
+// and flags fields together, and any additional fields.
 var traceparent = regexp.MustCompile(
 	`(?s)^([[:xdigit:]]{2})-([[:xdigit:]]{32}-[[:xdigit:]]{16}-[[:xdigit:]]{2})(-.*)?$`)
 
-// ParseParent reads a trace context: the value of the header traceparent
+// ParseParent parses a trace context in the format of the traceparent header
 // (https://www.w3.org/TR/trace-context/, version 00).
 func ParseParent(text string) (*Parent, error) {
 	match := traceparent.FindStringSubmatch(text)
@@ -45,8 +47,10 @@ func ParseParent(text string) (*Parent, error) {
 		return nil, errTraceparent
 	}
 	version := match[1]
-	hasMoreFields := match[3] != ""                                      // later versions may add some
-	fields, _ := hex.DecodeString(strings.ReplaceAll(match[2], "-", "")) // the pattern has checked the digits
+	// Versions after 00 are allowed to append fields.
+	hasMoreFields := match[3] != ""
+	// Decoding cannot fail, because the pattern matches only hexadecimal digits.
+	fields, _ := hex.DecodeString(strings.ReplaceAll(match[2], "-", ""))
 	p := &Parent{Trace: [16]byte(fields), Span: [8]byte(fields[16:]), Sampled: fields[24]&1 != 0}
 
 	validVersion := version != "ff" && !(version == "00" && hasMoreFields)
@@ -56,7 +60,8 @@ func ParseParent(text string) (*Parent, error) {
 	return p, nil
 }
 
-// object is a part of an OTLP message, as JSON (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding).
+// object is a JSON object in an OTLP message
+// (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding).
 type object = map[string]any
 
 const (
@@ -64,7 +69,7 @@ const (
 	statusError = 2
 )
 
-// encode returns the body of a request to the collector.
+// encode returns the JSON body of an export request that contains spans.
 func encode(o *Options, spans []Span) []byte {
 	var encoded []object
 	for _, s := range spans {
@@ -104,7 +109,8 @@ func (s *Span) encode() object {
 	return span
 }
 
-// randomID returns 8 random bytes in hexadecimal. An ID must not be zero.
+// randomID returns 8 random bytes in hexadecimal. It sets the lowest bit, because an all-zero ID is
+// invalid.
 func randomID() string { return fmt.Sprintf("%016x", rand.Uint64()|1) }
 
 func encodeAttributes(attributes []Attribute) (encoded []object) {

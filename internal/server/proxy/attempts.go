@@ -15,53 +15,63 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// The connection's goroutine makes the first attempt of a partition request itself, and does not wait for the
-// reply. Nearly always that attempt succeeds. After a failure, a worker passes the request to the Go client,
-// which retries it until request-timeout. Three kinds of repetition need no worker (the arrow back to sent):
-// sending a stream again, going to the coordinator, and adding the source of a script.
+// This file implements the state machine that takes a partitionRequest through its attempts.
 //
-//	unsent ──▶ sent ──▶ answered ──▶ finished
+// The connection's goroutine starts the first attempt and does not wait for the reply. That attempt
+// almost always succeeds. If it fails, a worker passes the request to the Go client, which retries
+// it until request-timeout expires.
+//
+//	unsent ──▶ sent ──▶ replied ───▶ finished
 //	            ▲         │  │          ▲
 //	            └─────────┘  └▶ retrying┘
-//	       in a stream, at the coordinator, or with a script's source
+//
+// Three kinds of retry do not need a worker, and follow the arrow back to sent: resending a stream,
+// redirecting a request to the coordinator, and resending a script with its source after NOSCRIPT.
 
 // phase is the state of a partitionRequest.
 type phase uint8
 
 const (
 	unsent   phase = iota
-	sent           // one attempt is in progress, at this node or at another
-	answered       // that attempt has ended, and its result is not accepted yet
-	pausing        // a timer starts the next attempt: see handover.go
+	sent           // an attempt is in progress, on this node or another
+	answered       // the attempt has ended, but its result is not accepted yet
+	pausing        // a timer will start the next attempt; see handover.go
 	retrying       // a worker owns the request
 	finished
 )
 
-// attempts records what the earlier attempts of a partitionRequest have shown.
+// attempts records the history of a partitionRequest's attempts, which determines whether and how
+// it is retried.
 type attempts struct {
 	phase            phase
 	count            int
-	retriable        bool // another attempt may get another answer than the last one
+	retriable        bool // another attempt could have a different result
 	needsCoordinator bool // the last reply was NEEDS_COORDINATOR
 	keyReserved      bool // the last reply was request.ErrKeyReserved
-	streamed         bool // the last attempt has named a predecessor
-	// viaCoordinator is set if the last attempt has gone to the coordinator although one partition could
-	// execute it: see changesDestinationOften. failedViaCoordinator is set once such an attempt has failed.
+	streamed         bool // the last attempt named a predecessor
+	// viaCoordinator is set if the last attempt was sent to the coordinator by choice, even though
+	// a single partition could have executed it (see changesDestinationOften). failedViaCoordinator
+	// is set once such an attempt has failed.
 	viaCoordinator, failedViaCoordinator bool
-	// mayHaveExecuted is set if the outcome of an attempt is unknown, for example after a lost connection. The
-	// write must then keep its idempotency key. mayHaveExecutedBefore is its value before the last attempt.
+	// mayHaveExecuted is set if the outcome of some attempt is unknown, for example because the
+	// connection was lost. The write must then keep its idempotency key. mayHaveExecutedBefore is
+	// the value that mayHaveExecuted had before the last attempt.
 	mayHaveExecuted, mayHaveExecutedBefore bool
-	// unavailableErr is the last refusal before the worker took over, if the partition had no leader. If the
-	// worker then runs out of time, the client gets this error, which explains more than a timeout.
+	// unavailableErr holds the last error before a worker took over, if that error said that the
+	// partition had no leader. If the worker times out, the client receives this error, which is
+	// more informative than a timeout.
 	unavailableErr *wire.Error
-	// droppedBytes is the size of the last reply that chargeReply had no memory for.
+	// droppedBytes is the size of the last reply that chargeReply discarded because memory was
+	// short.
 	droppedBytes int
-	// key is the idempotency key. It is zero if the Go client or a native client chooses the key.
+	// key is the write's idempotency key. It is zero if the key is chosen by the Go client or by a
+	// native client.
 	key writeKey
 }
 
-// begin makes an attempt of a request that is the first of its queue, and sends the rest of its stream behind
-// it. A request that may block goes to a worker instead.
+// begin starts an attempt for the request at the head of a queue, and sends the rest of its stream
+// behind it. If the request must wait for its turn, begin is called again later. A request that may
+// block is passed to a worker instead.
 func (p *partitionRequest) begin() {
 	f := p.parent
 	if p.needsTurn() {
@@ -70,12 +80,14 @@ func (p *partitionRequest) begin() {
 	}
 	isNewRead := f.serial && f.writes == 0 && p.count == 0
 	if isNewRead && !f.next.continuesStream() {
-		f.streamable = false // no request needs its stored reply
+		f.streamable = false // no successor depends on a stored reply
 	}
 	p.setReplyLimit()
 	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
 	p.chooseNode(viaCoordinator)
-	expectsScripts := f.program != nil && f.mayStream() && f.conn.streamsScripts // as after the previous script
+	// If the previous script was part of a stream, expect that more scripts will follow this one
+	// too.
+	expectsScripts := f.program != nil && f.mayStream() && f.conn.streamsScripts
 	isSerialBundle := f.serial && f.streamable && len(f.members) > 0
 	if viaCoordinator || f.hasStreamSuccessor() || expectsScripts || isSerialBundle {
 		p.chooseJobOrDirect()
@@ -95,7 +107,7 @@ func (p *partitionRequest) begin() {
 	}
 }
 
-// attempt sends req once. The result comes back through ConnBackend.post.
+// attempt sends p.req once, without blocking. The result is returned through ConnBackend.post.
 func (p *partitionRequest) attempt() {
 	f := p.parent
 	c := f.conn
@@ -106,13 +118,13 @@ func (p *partitionRequest) attempt() {
 	p.mayHaveExecutedBefore = p.mayHaveExecuted
 	p.setHandoverFlag()
 	if p.mayHaveExecuted {
-		p.req.Flags &^= wire.FlagProbe // the Go client does the same in its retries
+		p.req.Flags &^= wire.FlagProbe // matches what the Go client does on a retry
 	}
 	p.dropReply()
 	if len(f.parts) == 1 {
 		p.reply.Body = f.clientReply.W.Buf[:0]
 	}
-	if len(f.members) > 0 { // the reply of a bundle would otherwise grow in many small steps
+	if len(f.members) > 0 { // preallocate, because a bundle's reply grows in small steps
 		expected := (1 + len(f.members)) * c.window.Largest
 		p.reply.Body = slices.Grow(p.reply.Body, min(expected, workerBytes))
 	}
@@ -135,7 +147,12 @@ func (p *partitionRequest) Receive(err error, retriable bool) {
 	p.parent.conn.post(p)
 }
 
-// handleReturn runs on the connection's goroutine when an attempt or a worker has ended.
+// handleReturn advances the state machine after an attempt has ended, a worker has finished or a
+// pause has expired. It runs on the connection's goroutine.
+//
+// Only the request at the head of a queue may accept its result. A request further back in a stream
+// either keeps its result until it reaches the head, or is resent behind a newer attempt of its
+// predecessor.
 func (p *partitionRequest) handleReturn() {
 	f := p.parent
 	if p.phase == retrying {
@@ -162,14 +179,15 @@ func (p *partitionRequest) handleReturn() {
 	}
 }
 
-// executed reports whether the last attempt has the reply of the command. For a write, the partition has
-// stored that reply.
+// executed reports whether the last attempt executed the command and returned its reply. For a
+// write, this implies that the partition has stored the reply.
 func (p *partitionRequest) executed() bool {
 	return p.err == nil && p.reply.Status == wire.OK && p.reply.Flags&wire.ReplyRetryAfter == 0
 }
 
-// recordFailure draws the conclusions from a failed attempt: the session has expired, the request needs the
-// coordinator, or the write may have been executed.
+// recordFailure updates the request's state after a failed attempt. Depending on the status, it
+// retires an expired session, redirects the request to the coordinator, or records that the write
+// may have been executed.
 func (p *partitionRequest) recordFailure() {
 	c := p.parent.conn
 	status := statusOf(&p.reply, p.err)
@@ -185,13 +203,15 @@ func (p *partitionRequest) recordFailure() {
 	if p.viaCoordinator && status != wire.Busy {
 		p.failedViaCoordinator = true
 	}
-	if !p.mayHaveExecuted { // an unused key would delay the acknowledgement of later writes
+	// Release the unused key, because holding it would delay the acknowledgment of later writes.
+	if !p.mayHaveExecuted {
 		c.cluster.sessions.release(&p.key)
 	}
 }
 
-// hasFinalResult reports whether the result of the last attempt is the one that the client should get. For
-// example, WRONGTYPE is final, but NOT_LEADER is not. The refusal of a bundle is final for the bundle.
+// hasFinalResult reports whether the result of the last attempt should be returned to the client
+// instead of being retried. For example, WRONGTYPE is final but NOT_LEADER is not. The rejection of
+// a bundle is final for the bundle itself, although its commands may then be resent individually.
 func (p *partitionRequest) hasFinalResult() bool {
 	if p.executed() {
 		return true
@@ -203,7 +223,7 @@ func (p *partitionRequest) hasFinalResult() bool {
 		return false
 	case status == wire.Timeout && p.extraWait() > 0:
 		return false
-	case p.streamed: // any other refusal may have its cause in the predecessor
+	case p.streamed: // any other rejection may be due to the predecessor
 		return status == wire.TooLarge && len(p.parent.members) == 0
 	case status == wire.Busy, status == wire.SessionExpired, isRedirect(status):
 		return false
@@ -211,7 +231,8 @@ func (p *partitionRequest) hasFinalResult() bool {
 	return true
 }
 
-// acceptOrRetry decides how an answered request continues, once it is the first of its queue.
+// acceptOrRetry decides whether to accept the result of the last attempt or to try again. It is
+// called once the request has a result and is at the head of its queue.
 func (p *partitionRequest) acceptOrRetry() {
 	switch {
 	case p.hasFinalResult():
@@ -220,7 +241,9 @@ func (p *partitionRequest) acceptOrRetry() {
 		p.giveUp(errSkipped)
 		p.finish()
 	case p.uncheckedAtCoordinator():
-		p.parent.onWorker = !p.viaCoordinator // otherwise its own leader checks it
+		// If the request does not need the coordinator, its own leader can check for blocked
+		// clients. Otherwise a worker has to do so first.
+		p.parent.onWorker = !p.viaCoordinator
 		p.begin()
 	case p.needsCoordinator, p.streamed && time.Now().Before(p.parent.deadline):
 		p.begin()
@@ -233,14 +256,15 @@ func (p *partitionRequest) acceptOrRetry() {
 	}
 }
 
-// isUnavailable reports whether a node has refused the request because the partition has no leader, and no
-// attempt may have executed it.
+// isUnavailable reports whether the request was rejected because its partition has no leader, and
+// it is certain that no attempt has executed it.
 func (p *partitionRequest) isUnavailable() bool {
 	return p.phase == answered && !p.mayHaveExecuted && p.err == nil && p.reply.Status == wire.Unavailable
 }
 
-// lacksTimeToRetry reports whether a write was refused as unavailable, and too little time is left for another
-// attempt. An attempt that the deadline cuts off would turn a clear refusal into an unknown outcome.
+// tooLateToRetry reports whether a write was rejected as unavailable and there is not enough time
+// left for another attempt. If the deadline interrupted that attempt, a definite failure would turn
+// into an unknown outcome.
 func (p *partitionRequest) lacksTimeToRetry() bool {
 	if !p.isUnavailable() || !p.req.Writes() || p.extraWait() > 0 {
 		return false
@@ -250,8 +274,8 @@ func (p *partitionRequest) lacksTimeToRetry() bool {
 	return left < retry.TimeForAnswer(timeout, timeout-left)
 }
 
-// accept finishes the request with its current result. The exception is NOSCRIPT for a script whose source this
-// process knows: then accept sends the request again as an EVAL.
+// accept finishes the request with its current result. The exception is a NOSCRIPT error for a
+// script whose source this process has cached, in which case accept resends the request as an EVAL.
 func (p *partitionRequest) accept() {
 	f := p.parent
 	p.cutReports()
@@ -259,7 +283,8 @@ func (p *partitionRequest) accept() {
 		p.finish()
 		return
 	}
-	// This is a new request, because the partition has stored NOSCRIPT under the old key.
+	// The EVAL needs a new idempotency key, because the partition has stored NOSCRIPT under the old
+	// one.
 	p.mayHaveExecuted = false
 	f.conn.cluster.sessions.release(&p.key)
 	if f.skipped {
@@ -270,8 +295,9 @@ func (p *partitionRequest) accept() {
 	p.begin()
 }
 
-// cutReports removes the reports that the node has appended to a reply at the proxy's request: the commands
-// that a script has called (for MONITOR), and the keys that were used (for CLIENT TRACKING).
+// cutReports splits off the extra data that the proxy asked the node to append to the reply. This
+// consists of the commands that a script called (for MONITOR) and the keys that the request used
+// (for CLIENT TRACKING).
 func (p *partitionRequest) cutReports() {
 	f := p.parent
 	monitored := f.program != nil && f.program.ScriptCalls != nil
@@ -290,8 +316,9 @@ func (p *partitionRequest) cutReports() {
 	p.usedKeys = rest
 }
 
-// giveUp sets the result to err, which tells the client that nothing was executed. If an earlier attempt may
-// have executed the write, that would be untrue, so the result is UNKNOWN_OUTCOME instead.
+// giveUp fails the request with err, which must be an error that tells the client that nothing was
+// executed. If an earlier attempt may have executed the write, that claim could be false, so the
+// result is UNKNOWN_OUTCOME instead.
 func (p *partitionRequest) giveUp(err *wire.Error) {
 	p.dropReply()
 	p.err = err
@@ -300,7 +327,7 @@ func (p *partitionRequest) giveUp(err *wire.Error) {
 	}
 }
 
-// Errors of partition requests. Never change them.
+// Errors for partition requests. The values are shared and must not be modified.
 var (
 	errLate       = wire.NewError(wire.Timeout, wire.Timeout.Description())
 	errUnanswered = wire.NewError(wire.UnknownOutcome, wire.UnknownText("the cluster has not answered"))
@@ -315,20 +342,21 @@ func (p *partitionRequest) retry() {
 		p.unavailableErr, _ = errors.AsType[*wire.Error](p.failure())
 	}
 	p.phase = retrying
-	if f.isRESP { // the header of a native client stays as it is
+	if f.isRESP { // a native client's header is left unchanged
 		p.req.Flags &^= wire.FlagSession | wire.FlagAfter | wire.FlagHandover
 		p.chooseNode(false)
 	}
 	if p.mayHaveExecuted {
 		p.setIdempotencyKey(writeKey{})
 	} else {
-		f.conn.cluster.sessions.release(&p.key) // the Go client chooses a new key
+		f.conn.cluster.sessions.release(&p.key) // the Go client picks a new key
 	}
 	p.dropReply()
 	f.conn.cluster.Start(p)
 }
 
-// Run implements Task. It repeats the request until there is a result or the deadline has passed.
+// Run implements Task. It runs on a worker, and retries the request until it has a result or its
+// deadline has passed.
 func (p *partitionRequest) Run() {
 	f := p.parent
 	if f.program != nil {
@@ -341,7 +369,8 @@ func (p *partitionRequest) Run() {
 	}
 	for again := true; again; {
 		p.awaitBuffers(f.conn.ctx)
-		if p.droppedBytes > 0 { // otherwise the reply could be fetched and dropped again and again
+		// Reserve the memory in advance, or the reply could be fetched and discarded over and over.
+		if p.droppedBytes > 0 {
 			f.conn.client.ChargeOutput(&p.charged, p.droppedBytes)
 		}
 		p.sendBehindBulkJobs()
@@ -354,7 +383,8 @@ func (p *partitionRequest) Run() {
 	f.conn.post(p)
 }
 
-// send sends req, waits, and sets reply or err.
+// send forwards p.req through the Go client, which retries it until deadline. It blocks until the
+// request has finished, and then sets p.reply or p.err.
 func (p *partitionRequest) send(deadline time.Time) {
 	f := p.parent
 	ctx := f.conn.ctx
@@ -370,7 +400,8 @@ func (p *partitionRequest) send(deadline time.Time) {
 	}
 	if f.ownDeadline || f.isRESP {
 		extra := p.extraWait()
-		// A write whose attempt times out cannot be repeated here, and a bulk job may begin during that attempt.
+		// Allow the deadline to be extended. A bulk job may start while a write is in flight, and a
+		// write that times out at that point cannot be retried here.
 		if extra > 0 || (f.isRESP && f.waiter == nil && p.req.Writes()) {
 			ctx = rawclient.WithExtension(ctx, rawclient.Extension{Context: ctx, Extra: extra})
 		}
@@ -385,20 +416,22 @@ func (p *partitionRequest) send(deadline time.Time) {
 		p.err = errLate // see StopRetrying
 	}
 	if p.err != nil && p.unavailableErr != nil && statusOf(&p.reply, p.err) == wire.Timeout {
-		p.err = p.unavailableErr // still nothing was executed, and this error says why
+		// Nothing was executed, and the earlier error explains why.
+		p.err = p.unavailableErr
 	}
 	if p.goesToCoordinator() && !wasAtCoordinator {
 		p.redirectToCoordinator()
 	}
 }
 
-// chargeReply counts a large reply against buffer-limit until the connection takes it. The reply to
-// a write is always kept. If there is no memory for the reply to a read, the read is retried later.
+// chargeReply charges a large reply against buffer-limit until it is passed to the connection. If
+// there is not enough memory, the reply to a read is discarded and the read is retried later. The
+// reply to a write is always kept.
 func (p *partitionRequest) chargeReply() {
 	f := p.parent
 	size := len(p.reply.Body)
 	isLargeRead := size > request.PromptReplyBytes && p.mayLimitReply() && len(f.members) == 0
-	isPaid := p.charged >= size // by this node's engine, or by Run
+	isPaid := p.charged >= size // already charged by the local engine or by Run
 	switch {
 	case isLargeRead && !isPaid && f.conn.client.ReplyMustWait(size):
 		p.dropReply()
@@ -409,9 +442,10 @@ func (p *partitionRequest) chargeReply() {
 	}
 }
 
-// mayRetryLargeWrite waits for buffers, and reports whether enough time is left to retry a write that
-// the partition has rejected for the size of its reply. If the timeout cut that attempt short, it
-// could pop a job that no client receives.
+// mayRetryLargeWrite is called when a partition has rejected a write because of the size of its
+// reply. It waits for buffer memory, and then reports whether there is enough time left for a
+// retry. If the timeout interrupted that retry, it could pop an element that no client ever
+// receives.
 func (p *partitionRequest) mayRetryLargeWrite(ctx context.Context) bool {
 	f := p.parent
 	p.awaitBuffers(ctx)
@@ -424,20 +458,21 @@ func (p *partitionRequest) mayRetryLargeWrite(ctx context.Context) bool {
 	return p.mayHaveExecuted || time.Until(deadline) > f.conn.cluster.RequestTimeout()/4
 }
 
-// awaitBuffers delays the next attempt of a worker while this process has no memory for its reply.
-// A write that may have been executed must not wait, because its reply is stored only for a few
-// seconds.
+// awaitBuffers delays a worker's next attempt until this process has enough memory for the reply. A
+// write that may already have been executed is never delayed, because the partition stores its
+// reply for only a few seconds.
 func (p *partitionRequest) awaitBuffers(ctx context.Context) {
 	f := p.parent
 	mayHaveLargeReply := p.droppedBytes > 0 || (p.req.Writes() && !f.onlyShortWrites)
 	if mayHaveLargeReply && !p.mayHaveExecuted {
 		ctx, cancel := context.WithDeadline(ctx, f.deadline)
 		defer cancel()
-		f.conn.client.AwaitBuffers(ctx, p.droppedBytes) // after the deadline, the attempt reports the timeout
+		// If the deadline passes during this wait, the following attempt reports the timeout.
+		f.conn.client.AwaitBuffers(ctx, p.droppedBytes)
 	}
 }
 
-// dropReply forgets the result of the last attempt.
+// dropReply discards the result of the last attempt and releases its memory charge.
 func (p *partitionRequest) dropReply() {
 	if p.charged > 0 {
 		p.parent.conn.client.ChargeOutput(&p.charged, 0)
@@ -448,7 +483,8 @@ func (p *partitionRequest) dropReply() {
 	p.retriable = false
 }
 
-// finish records that the partition request has its result. After the last one, receive completes the parent.
+// finish marks the partition request as finished. Once all parts of the parent request have
+// finished, receive completes the parent.
 func (p *partitionRequest) finish() {
 	f := p.parent
 	cluster := f.conn.cluster

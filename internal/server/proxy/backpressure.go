@@ -9,37 +9,52 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A proxy cannot know the size of a reply before it arrives, and it must never stop reading from a node, because
-// all its clients share that connection. So it limits the replies of a client before they are made:
+// This file bounds the memory that a connection's replies can use.
 //
-//  1. The window limits the number of pending requests by the size of recent replies (ConnBackend.Full).
-//  2. Each request gets a share of the connection's budget. A read carries that share as its reply limit, and a
-//     node refuses the read instead of returning more.
-//  3. A refused read waits for its turn: until the earlier replies are in the output, and the client has room
-//     for more. Then it is sent without a limit. A refused bundle is first split into its commands.
-//  4. While recent replies are larger than its share, any request except a short write waits for its turn. This also
-//     slows down writes and scripts, which cannot be refused afterwards. The partition limits the replies to those
-//     that are already in flight (docs/decisions/0048).
+// The proxy does not know the size of a reply until it arrives. It also cannot apply backpressure
+// by not reading from a node, because all of its clients share that connection. It therefore limits
+// replies before they are produced, in four ways:
 //
-// A waiting request is the first of its queue, so no later write of the connection overtakes it. And the oldest
-// request of a connection waits only for its own client, so there is no deadlock. See docs/decisions/0110.
+//   - A window limits the number of pending requests, based on the size of recent replies (see
+//     ConnBackend.Full).
+//   - Each request receives a share of the connection's reply budget. A read carries its share as a
+//     reply limit, and the node rejects the read if the reply would be larger.
+//   - A rejected read waits for its turn, which comes when all earlier replies are in the output
+//     buffer and the client can accept more. It is then resent without a limit. A rejected bundle
+//     is first split into its individual commands.
+//   - If recent replies have been larger than a request's share, the request waits for its turn
+//     before it is even sent, unless it is a short write. This throttles writes and scripts, which
+//     cannot be rejected after they have executed. For writes that are already in flight, the
+//     partition limits the size of the replies (docs/decisions/0048).
+//
+// For example, suppose that a client pipelines 400 GETs of 1 MiB values after a long run of small
+// replies. The reads go out with small limits and are rejected. They are then fetched one at a
+// time, as fast as the client reads them, so the proxy never has to buffer all 400 MiB.
+//
+// A request that is waiting for its turn stays at the head of its queue, so later writes cannot
+// overtake it. Its turn depends only on earlier requests and on its own client, so it cannot
+// deadlock. The package documentation gives the full argument. See also docs/decisions/0168.
 
-// replyAllowance says how large the reply to a forwardedRequest may be.
+// replyAllowance describes how large the reply to a forwardedRequest may be.
 type replyAllowance struct {
-	// share is the budget for the reply to each command, in bytes. It is 0 if the request never waits for its turn.
+	// share is the reply budget per command, in bytes. Zero means that the request is exempt, and
+	// never waits for its turn.
 	share int
-	// hasTurn is set once the client can take a reply of any size.
+	// hasTurn is set once it is the request's turn, after which its reply may have any size.
 	hasTurn bool
 }
 
-// discards reports whether a read of the scope unordered must run again when it has its turn. No node limits its
-// reply, and it may have failed only because it shared the time and the memory with the others.
+// discards reports whether the result of an unordered read, such as KEYS, must be discarded so that
+// the read can run again on its turn. Nodes do not limit the replies to these reads, so the size is
+// checked afterward. A failure is discarded too, because it may have been caused by competing with
+// the connection's other reads for time and memory.
 func (a replyAllowance) discards(replyBytes int, failed bool) bool {
 	return a.share > 0 && !a.hasTurn && (failed || replyBytes > a.share)
 }
 
-// windowSize returns how many requests may be pending, and the bytes that their replies may have together. That
-// is a quarter of output-limit, and no more than the connection's equal share of a quarter of buffer-limit.
+// windowSize returns the maximum number of pending requests, and the total budget in bytes for
+// their replies. The budget is a quarter of output-limit, or a quarter of buffer-limit divided
+// evenly among all connections, whichever is smaller.
 func (c *ConnBackend) windowSize() (requests int, budget int64) {
 	most := maxForwards
 	if c.native {
@@ -50,14 +65,16 @@ func (c *ConnBackend) windowSize() (requests int, budget int64) {
 	return c.window.Size(most, budget), budget
 }
 
-// newAllowance returns the allowance of a new request. A client without a pipeline never waits for its turn.
+// newAllowance returns the allowance for a new request. If no earlier reply is outstanding, the
+// request has its turn immediately, so a client that does not pipeline never waits.
 func (c *ConnBackend) newAllowance() replyAllowance {
 	requests, budget := c.windowSize()
 	share := max(int(budget/int64(requests)), 2*c.window.Largest, request.SmallReplyBytes)
 	return replyAllowance{share: share, hasTurn: c.client.Unanswered() == 0}
 }
 
-// setReplyLimit sets the reply limit of the next attempt. A bundle always has one.
+// setReplyLimit sets the reply limit for the next attempt. The limit is lifted when it is a single
+// read's turn, but never for a bundle of reads.
 func (p *partitionRequest) setReplyLimit() {
 	const most = 1 << 30
 	f := p.parent
@@ -68,20 +85,24 @@ func (p *partitionRequest) setReplyLimit() {
 	}
 }
 
-// mayLimitReply reports whether the request is a read that can be retried if its reply is too large.
+// mayLimitReply reports whether the request is a read that can be rejected and retried if its reply
+// is too large.
 func (p *partitionRequest) mayLimitReply() bool { return p.parent.share > 0 && !p.req.Writes() }
 
-// replyLimitText is in the reply of a command that has exceeded a limit on its size. Read only.
+// replyLimitText is the error text that appears in the reply of a command that exceeded its reply
+// limit. It must not be modified.
 var replyLimitText = []byte(command.ErrReplyLimit.Text)
 
-// exceededReplyLimit reports whether the reply limit may be the reason why a read has failed. If a value merely
-// contains the text of that error, it is read once more.
+// exceededReplyLimit reports whether a read may have failed because of its reply limit. A value
+// that happens to contain replyLimitText causes a false positive, which only results in one extra
+// read.
 func (p *partitionRequest) exceededReplyLimit() bool {
 	limited := p.req.Flags&wire.FlagReplyLimit != 0 && !p.req.Writes()
 	return limited && (p.reply.Status == wire.TooLarge || bytes.Contains(p.reply.Body, replyLimitText))
 }
 
-// repeatIfTooLarge lets a read wait for its turn if its reply has exceeded the limit, and reports whether it has.
+// retryIfTooLarge checks whether a read's reply exceeded its limit. If so, it discards the reply,
+// schedules a retry for the request's turn and returns true.
 func (f *forwardedRequest) repeatIfTooLarge() bool {
 	p := &f.parts[0]
 	exceeded := f.scope == unordered && f.discards(len(p.reply.Body), request.ErrorCode(p.replyInRESP()) != "")
@@ -99,32 +120,36 @@ func (f *forwardedRequest) repeatIfTooLarge() bool {
 	return true
 }
 
-// needsTurn reports whether the request must wait for its turn before the next attempt. A write that may have
-// been executed must not wait, because the partition keeps its reply for only a few seconds.
+// needsTurn reports whether the request must wait for its turn before the next attempt, because
+// recent replies have been larger than its share. A write that may already have been executed never
+// waits, because the partition stores its reply for only a few seconds.
 func (p *partitionRequest) needsTurn() bool {
 	f := p.parent
 	outgrown := f.share > 0 && !f.onlyShortWrites && f.conn.window.Largest > f.share
 	return outgrown && !f.hasTurn && !p.mayHaveExecuted && !f.conn.closed()
 }
 
-// awaitTurn calls run when the earlier replies are in the output, and the client has room for another one.
+// awaitTurn arranges for run to be called once all replies before later are in the output and the
+// client can accept more. It does not block.
 func (c *ConnBackend) awaitTurn(later *request.Reply, run func()) {
-	// The connection now waits for its client, not for the cluster. Otherwise a few clients that do not read
-	// could use up max-requests.
+	// From here on, the connection is waiting for its client rather than for the cluster. Release
+	// its slots, so that a few clients that do not read cannot exhaust max-requests.
 	c.cluster.Release(c.acquired)
 	c.acquired = 0
 	c.client.AwaitTurn(later, run)
 }
 
-// awaitTurn sends the request when its client has room for the reply. request-timeout starts again then.
+// awaitTurn postpones the request until its turn, and then sends it with a fresh request-timeout.
 func (f *forwardedRequest) awaitTurn() {
 	c := f.conn
 	c.awaitTurn(f.clientReply, func() {
 		f.hasTurn = true
 		timeout := c.cluster.RequestTimeout()
 		if f.parts[0].req.Writes() {
-			// The large replies before it may fill the budget for stored replies. The requests that would
-			// acknowledge them are waiting too, so the partitions may keep them for a few seconds.
+			// The large replies that preceded this write may have filled the partition's budget for
+			// stored replies. The requests that would acknowledge them are waiting too, so the
+			// space may not be freed until those replies expire a few seconds later. Allow extra
+			// time for that.
 			timeout *= 2
 		}
 		f.deadline = time.Now().Add(timeout)

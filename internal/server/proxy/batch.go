@@ -9,22 +9,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// dividedBatch is a GETBATCH or WRITEBATCH that is divided by partition. All sub-batches keep the client's
-// session, because each partition remembers sessions separately.
+// dividedBatch is a native GETBATCH or WRITEBATCH that has been divided into one sub-batch per
+// partition. Every sub-batch can reuse the client's session, because each partition tracks sessions
+// independently.
 type dividedBatch struct {
 	reads      bool
-	results    []wire.ItemResult // in the order of the request
+	results    []wire.ItemResult // in request order
 	subBatches []*subBatch
 }
 
-// subBatch has the items of a batch that belong to one partition.
+// subBatch holds the items of a dividedBatch that belong to one partition.
 type subBatch struct {
 	partition   int
-	itemIndexes []int // the positions of its items in the whole batch, ascending
+	itemIndexes []int // positions of the items in the original request, ascending
 	body        []byte
 }
 
-// forwardBatch sends a batch. If it has only one partition, it is sent unchanged.
+// forwardBatch forwards a GETBATCH or WRITEBATCH. Items that the user may not access fail without
+// being sent. If all items are permitted and belong to the same partition, the request is forwarded
+// unchanged.
 func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool) {
 	b := &dividedBatch{reads: r.Frame.Op == wire.OpGetBatch, results: make([]wire.ItemResult, len(r.Ops))}
 	for i := range r.Ops {
@@ -58,7 +61,7 @@ func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *r
 	return true
 }
 
-// add appends an op to the sub-batch of its partition.
+// add appends op, which is item number index of the request, to the sub-batch for its partition.
 func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 	i := slices.IndexFunc(b.subBatches, func(s *subBatch) bool { return s.partition == partition })
 	if i < 0 {
@@ -76,8 +79,9 @@ func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 	wire.FinishWriteItem(s.body, start)
 }
 
-// complete joins the replies of the sub-batches. If a sub-batch has failed, all its items get its status. The
-// batch itself fails only if all sub-batches have failed.
+// complete merges the replies to the sub-batches. If a sub-batch failed, each of its items reports
+// that failure's status. The request as a whole fails only if every sub-batch failed, or if the
+// merged reply is too large.
 func (b *dividedBatch) complete(f *forwardedRequest) {
 	var head wire.Response
 	var firstFailure error
@@ -117,10 +121,11 @@ func (b *dividedBatch) complete(f *forwardedRequest) {
 	}
 }
 
-// errSubBatchReply is the error if a node sends an invalid reply. Never change it.
+// errSubBatchReply is returned if a node's reply to a sub-batch is malformed. The value is shared
+// and must not be modified.
 var errSubBatchReply = wire.NewError(wire.Internal, "a node sent an invalid reply to a part of the batch")
 
-// decode stores the results of a sub-batch's items.
+// decode parses the reply to sub-batch s and stores each item's result in b.results.
 func (b *dividedBatch) decode(s *subBatch, body []byte) error {
 	var results wire.ItemResults
 	if results.Decode(body) != nil || results.Len() != len(s.itemIndexes) {
@@ -134,7 +139,7 @@ func (b *dividedBatch) decode(s *subBatch, body []byte) error {
 	return nil
 }
 
-// appendBody encodes the results.
+// appendBody appends the encoded results to dst.
 func (b *dividedBatch) appendBody(dst []byte) []byte {
 	start := len(dst)
 	dst = wire.BeginBatch(dst)
@@ -146,8 +151,8 @@ func (b *dividedBatch) appendBody(dst []byte) []byte {
 	return dst
 }
 
-// joinHead combines the receipts of several replies into one with the weakest guarantees. The result has no log
-// index, because each partition has its own log.
+// joinHead merges the receipt of one reply into all, keeping the weaker of each pair of guarantees.
+// The merged receipt does not include a log index, because each partition has its own log.
 func joinHead(all, one *wire.Response, first bool) {
 	if first {
 		all.Flags = wire.ReplyReceipt | wire.ReplyTiming
@@ -155,7 +160,7 @@ func joinHead(all, one *wire.Response, first bool) {
 	}
 	all.Flags &= one.Flags
 	if all.Term != one.Term {
-		all.Term = 0 // terms of different partitions cannot be combined
+		all.Term = 0 // terms of different partitions are unrelated
 	}
 	all.Consistency = max(all.Consistency, one.Consistency)
 	all.Acks = max(all.Acks, one.Acks)

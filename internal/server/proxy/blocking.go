@@ -16,41 +16,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A blocking command such as BLPOP is forwarded as an attempt that never blocks at the leader. If the attempt
-// finds nothing, the proxy sends a second request (a long poll), which the leader answers when the key has an
-// element. Then the proxy makes another attempt. The long poll changes no data. So no element is lost if the
-// client disconnects meanwhile, and the poll can be repeated after a failure of the leader.
+// This file forwards blocking commands such as BLPOP.
 //
-// An attempt that finds nothing is not written to the log (wire.FlagProbe). The first poll ends at the command's
-// timeout, and the leader then reports whether the keys were empty. If they were, the client is an idle worker, and
-// its next command on the same keys begins with the poll. So an idle worker costs one request per timeout.
+// The proxy alternates between two kinds of request. An attempt executes the command at the leader
+// without blocking. If it finds nothing, the proxy sends a long poll, to which the leader replies
+// when the key has an element, and then makes another attempt. A long poll does not modify data. No
+// element is lost if the client disconnects while it is waiting, and the poll can safely be resent
+// if the leader fails.
 //
-// An attempt that gets no answer may have taken an element. So it is repeated under its idempotency key for as
-// long as the client waits, not only for request-timeout. If the client stops waiting first, or the partition no
-// longer knows the key, the reply says that the outcome is unknown.
+// Idle queue workers are cheap. An attempt that finds nothing is not written to the log
+// (wire.FlagProbe). The first poll lasts until the command's timeout, and the leader then reports
+// whether the keys were empty. If they were, the client's next command on the same keys skips the
+// initial attempt and starts with the poll. An idle worker therefore causes only one request per
+// timeout period.
 //
-// If this node leads the partition, the command waits in the queues of its engine instead, and makes an
-// attempt only when the key has an element. If the node loses the leadership, the command begins to poll the
-// new leader.
+// An attempt that receives no reply may have popped an element. It is retried with the same
+// idempotency key for as long as the client is waiting, even beyond request-timeout. If the client
+// stops waiting first, or the partition has discarded the idempotency key, the client is told that
+// the outcome is unknown.
 //
-// With keys in several partitions, the proxy asks each of their leaders, and the coordinator executes the
-// attempts. But BLPOP a b first tries BLPOP a: if a has an element, b does not matter.
+// If this node leads the partition, no poll is needed. The command waits in the local engine's wait
+// queues, and makes an attempt only when the key has an element. If the node loses leadership, the
+// command switches to polling the new leader.
+//
+// If the keys span several partitions, the proxy polls each of their leaders, and the coordinator
+// executes the attempts. As an optimization, BLPOP a b first tries just BLPOP a, because b is
+// irrelevant if a has an element.
 
 const (
-	// awaitTime is how long one request waits at a leader. Then it is sent again, in case the leader has failed
-	// without closing the connection.
+	// awaitTime is the maximum duration of one long poll. The poll is then resent, in case the
+	// leader has failed without closing the connection.
 	awaitTime = 30 * time.Second
-	// awaitPause is the backoff after a long poll has failed.
+	// awaitPause is the backoff after a failed long poll.
 	awaitPause = 50 * time.Millisecond
-	// proofTime is how long the timeout of a command may be delayed by the replies to its polls.
+	// pollGrace is how long after a command's timeout the proxy keeps waiting for the replies to
+	// its polls.
 	proofTime = request.MaxTimeoutSlack + 100*time.Millisecond
-	// withdrawTime is the timeout of the request that cancels a long poll.
+	// withdrawTime is the timeout for the request that cancels a long poll.
 	withdrawTime = time.Second
-	// forever is the limit of a command that waits without a timeout.
+	// forever is used as the timeout of a command that blocks indefinitely.
 	forever = 100 * 365 * 24 * time.Hour
 )
 
-// waiter is a blocking command at a proxy. It implements request.Waiter, and Task for resolveIDs.
+// waiter holds the state of one blocking command. It implements request.Waiter, through which the
+// front end asks it which attempt to make next. It also implements Task, in order to run resolveIDs
+// on a worker.
 type waiter struct {
 	conn   *ConnBackend
 	cmd    request.Command
@@ -58,57 +68,62 @@ type waiter struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	until       time.Time                 // the end of the command's own timeout
-	attemptedAt time.Time                 // the start of the latest attempt
-	stopsAt     atomic.Pointer[time.Time] // when StopRetrying cancels that attempt; nil before
+	until       time.Time                 // when the command's own timeout expires
+	attemptedAt time.Time                 // when the latest attempt started
+	stopsAt     atomic.Pointer[time.Time] // when StopRetrying will cancel it, or nil
 
-	// resolving is set while a worker runs resolveIDs. cmd and refusal belong to the worker then.
+	// resolving is set while a worker is running resolveIDs. During that time, the worker owns cmd
+	// and errReply.
 	resolving atomic.Bool
-	// resolved is false while the command has IDs whose meaning depends on the current data, such as the $ of XREAD.
+	// resolved is false as long as the command contains IDs that depend on the current data, such
+	// as $ in XREAD.
 	resolved bool
 	refusal  []byte
 
-	// local is the command's entry in the wait queues of this node's engine; nil: it has none.
+	// local is the command's entry in the local engine's wait queues, or nil if it is not waiting
+	// there.
 	local request.Waiter
 
-	// sources has the command's keys by partition, beginning with the partition of the first key.
-	// partitionCount is the number of partitions at the time of that grouping.
+	// sources holds the command's keys grouped by partition, starting with the first key's
+	// partition. partitionCount is the number of partitions at the time they were grouped.
 	sources        []*source
 	partitionCount int
 	dropSources    context.CancelFunc
-	// shortcut is the command with only its leading keys of one partition, such as BLPOP a for BLPOP a b. It
-	// needs no coordinator, so it is tried first. nil: there is none.
+	// fastPath is the command reduced to the leading keys that share a partition, such as BLPOP a
+	// for BLPOP a b. It is tried first, because it does not need the coordinator. It is nil if no
+	// such reduction applies.
 	shortcut [][]byte
 
-	shortcutDue, commandDue bool // the attempts that Next has yet to return
-	tried                   bool // Next has returned the whole command, or has skipped it
-	provenEmpty             bool // the leaders have proven that the keys were empty
-	// sawElement is set once a leader has reported an element for the command.
+	shortcutDue, commandDue bool // attempts that Next still has to return
+	tried                   bool // Next has returned or skipped the full command
+	provenEmpty             bool // the leaders confirmed that the keys were empty
+	// sawElement is set once a leader has reported that an element is available for the command.
 	sawElement atomic.Bool
 }
 
-// source waits for the keys of one partition. It implements Task.
+// source runs the long poll for a waiter's keys in one partition. It implements Task.
 type source struct {
 	waiter *waiter
 	ctx    context.Context
-	args   [][]byte // the command with only these keys
-	key    []byte   // one of them
-	// reservesElement is set if the leader reserves an element for this client when it answers the poll. The
-	// leader must then be told when the attempt is over, so that another client may take or remove the element.
+	args   [][]byte // the command, reduced to this partition's keys
+	key    []byte   // one of those keys, used to find the leader
+	// reservesElement is set if the element that the leader reserves for this client, when it
+	// replies to the poll, has to be released explicitly. The proxy then notifies the leader after
+	// the attempt, so that another client can pop or remove the element.
 	reservesElement bool
-	attempted       chan struct{} // closed after the attempt; it is replaced before each Run
+	attempted       chan struct{} // closed after the attempt; replaced before each Run
 	state           atomic.Uint32
-	polls           int  // counts the calls of Run, including the current one
+	polls           int  // number of calls to Run, including the current one
 	endsAtTimeout   bool // the current poll lasts until the command's timeout
 }
 
-// States of a source.
+// Values of source.state.
 const (
 	sourceIdle     = iota
-	sourceWaiting  // its request is in progress
-	sourceAnswered // the waiter has not made an attempt since the answer
-	sourceExpired  // the command has timed out without a proof
-	sourceEmpty    // the command has timed out, and the leader has proven that the keys were empty
+	sourceWaiting  // a long poll is in progress
+	sourceAnswered // the poll has returned, and an attempt is due
+	sourceExpired  // the command timed out, and the state of the keys is unknown
+	sourceEmpty    // the command timed out, and the leader confirmed empty keys
 )
 
 // Await implements request.Backend.
@@ -116,7 +131,7 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	cmd := r.Commands[0]
 	w := &waiter{conn: c, wake: wake, cmd: request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}}
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
-	limit, _, _ := cmd.Spec.Wait.Limit(cmd.Args) // the front end has checked it
+	limit, _, _ := cmd.Spec.Wait.Limit(cmd.Args) // already validated by the front end
 	w.until = time.Now().Add(cmp.Or(limit, forever))
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Tag != command.TagXRead || !slices.ContainsFunc(cmd.Args, isLastID)
@@ -127,7 +142,8 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	return w
 }
 
-// fingerprint identifies the command's keys in any order, and is never 0. A collision only costs a round trip.
+// fingerprint returns a nonzero hash of the command's keys that does not depend on their order. A
+// collision is harmless, and only adds a round trip.
 func (w *waiter) fingerprint() uint64 {
 	sum := uint64(1)
 	for key := range w.cmd.Keys {
@@ -136,7 +152,8 @@ func (w *waiter) fingerprint() uint64 {
 	return sum
 }
 
-// Next implements request.Waiter.
+// Next implements request.Waiter. It returns the arguments for the next attempt, or an error reply
+// that ends the command. If both are nil, the caller waits until it is woken.
 func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 	switch {
 	case w.resolving.Load():
@@ -153,8 +170,8 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 		w.local = w.conn.nodeBackend.Await(&request.Request{Commands: []request.Command{w.cmd}}, w.wake)
 	}
 	if w.local != nil {
-		// The check comes last, because the engine reports a change of leader only to waiters that are already
-		// in its queues.
+		// Check leadership again after calling Next. The engine reports a leader change only to
+		// waiters that are already in its queues, so an earlier check could miss one.
 		if args, refusal = w.local.Next(now); w.isForThisNode() {
 			if args != nil {
 				w.sawElement.Store(true)
@@ -183,7 +200,8 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 	return nil, nil
 }
 
-// isForThisNode reports whether all keys are in one partition, which this node leads.
+// isForThisNode reports whether all of the command's keys are in a single partition that this node
+// leads.
 func (w *waiter) isForThisNode() bool {
 	own := w.conn.nodeBackend
 	if own == nil {
@@ -194,7 +212,8 @@ func (w *waiter) isForThisNode() bool {
 	return partition != AnyPartition && !spans && own.Leads(partition)
 }
 
-// findSources groups the keys by partition, at the beginning and after a split.
+// findSources groups the command's keys by partition. It runs before the first attempt, and again
+// after a partition split.
 func (w *waiter) findSources(slots *ring.Table) {
 	if w.dropSources != nil {
 		w.dropSources()
@@ -207,12 +226,13 @@ func (w *waiter) findSources(slots *ring.Table) {
 	args := w.cmd.Args
 	keys := spec.KeysOf(args)
 	if keys.Len() == 0 {
-		return // the first attempt ends with an error
+		return // the first attempt will return an error
 	}
 	r := request.Request{Commands: []request.Command{w.cmd}}
 	_, spans := r.Locate(slots)
 	if !spans {
-		// The leader notices the attempt of a write by itself, but not that of XREAD.
+		// The leader releases the reservation when it sees the attempt of a write. It does not do
+		// so for a read such as XREAD.
 		isRead := spec.Kind == command.KindRead
 		w.sources = []*source{{waiter: w, ctx: ctx, args: args, key: keys.At(0), reservesElement: isRead}}
 		return
@@ -241,7 +261,8 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 }
 
-// pollSources schedules attempts if a source has been answered. Otherwise it starts a long poll for each idle source.
+// pollSources schedules an attempt if any source's poll has returned. Otherwise it starts a long
+// poll for each idle source.
 func (w *waiter) pollSources() {
 	for i, s := range w.sources {
 		if s.state.CompareAndSwap(sourceAnswered, sourceIdle) {
@@ -276,7 +297,8 @@ func (w *waiter) Attempted() {
 	}
 }
 
-// StopRetrying implements request.Waiter. The attempt keeps the request-timeout that any request has.
+// StopRetrying implements request.Waiter. The current attempt is not canceled immediately. It still
+// gets the usual request-timeout, measured from when it started.
 func (w *waiter) StopRetrying() {
 	c := w.conn
 	cancel := w.cancel
@@ -291,8 +313,9 @@ func (w *waiter) StopRetrying() {
 	})
 }
 
-// isAuthorized reports whether the client may still run the command. An attempt can be retried for any time, so it
-// must not keep the rights of its start. It is safe for concurrent use during an attempt.
+// isAuthorized reports whether the client is still permitted to run the command. An attempt can be
+// retried indefinitely, so it must not rely on the permissions that the user had when it started.
+// It is safe to call concurrently during an attempt.
 func (w *waiter) isAuthorized() bool {
 	return w.conn.client.PresentUser().Authorize(w.cmd.Spec, w.cmd.Args, auth.AnyDatabase) == nil
 }
@@ -321,9 +344,10 @@ func (w *waiter) Emptiness(now int64) request.Emptiness {
 	return result
 }
 
-// MerelyWaits reports whether the keys of the client's blocking command were empty when this server last knew their
-// state. Such a command may make attempts anyway: at its start, after a failed poll, and at its timeout.
-// foundNothing is set if one of them has returned nil.
+// MerelyWaits reports whether the client's blocking command is only waiting, meaning that its keys
+// were empty as far as this server last knew. Such a command can still make attempts, for example
+// when it starts, after a failed poll and at its timeout. foundNothing indicates that one of these
+// attempts has returned nil.
 func (c *ConnBackend) MerelyWaits(foundNothing bool) bool {
 	w := c.blocked
 	switch {
@@ -362,7 +386,7 @@ func (w *waiter) Leave(served bool) {
 	w.cancel()
 }
 
-// Run implements Task.
+// Run implements Task. It resolves the command's stream IDs and then wakes the connection.
 func (w *waiter) Run() {
 	if err := w.resolveIDs(); err != nil {
 		var reply resp.Writer
@@ -373,30 +397,31 @@ func (w *waiter) Run() {
 	w.wake()
 }
 
-// Run implements Task. The source is answered when the leader has something for the command, at the command's
-// timeout, or after awaitTime.
+// Run implements Task. It performs one long poll and then wakes the connection. The poll returns
+// when the leader has an element for the command, when the command times out, or after awaitTime.
 func (s *source) Run() {
 	w := s.waiter
 	attempted := s.attempted
 	endsAtTimeout := s.endsAtTimeout
 	req := newCommandRequest(wire.CommandReads|wire.CommandAwait, s.args)
-	req.Flags = wire.FlagSession // the session only identifies the poll, so that it can be canceled
+	req.Flags = wire.FlagSession // only identifies the poll, so that it can be canceled
 	req.Sequence = 1
 	rand.Read(req.Session[8:])
-	if s.polls == 1 { // later polls follow an attempt, which has reported any error
+	if s.polls == 1 { // later polls follow an attempt, which would have reported any error
 		req.Flags |= wire.FlagProbe
 	}
 	timeout := awaitTime
 	if endsAtTimeout {
 		left := max(time.Until(w.until), 0)
-		req.Flags |= wire.FlagDeadline | wire.FlagTimeLimit // so the Go client does not replace the deadline
+		// FlagTimeLimit prevents the Go client from replacing the deadline.
+		req.Flags |= wire.FlagDeadline | wire.FlagTimeLimit
 		req.DeadlineMs = uint32((left + request.AwaitMargin).Milliseconds() + 1)
 		timeout = left + proofTime
 	}
 	reply, err := w.send(s.ctx, timeout, s.key, req)
 	abandoned := err != nil && (endsAtTimeout || s.ctx.Err() != nil)
 	if err != nil && !abandoned {
-		time.Sleep(awaitPause) // the partition may have no leader at present
+		time.Sleep(awaitPause) // the partition may be between leaders
 	}
 	hasElement := err == nil && string(reply) == ":1\r\n"
 	if hasElement {
@@ -419,13 +444,14 @@ func (s *source) Run() {
 	} else if !abandoned {
 		return
 	}
-	// Cancel the poll, so that the leader no longer reserves an element for this client. If this request fails,
-	// the reservation expires.
+	// Cancel the poll, so that the leader releases any element that it has reserved for this
+	// client. The error can be ignored, because the reservation eventually expires.
 	req.Flags = wire.FlagSession
 	req.Sequence = 2
 	req.Acknowledged = 1
 	spec := w.cmd.Spec
-	req.Body = CommandBody(2, spec.Wait.Group(spec.KeysOf(s.args), 0, 1)) // one key is enough to find the leader
+	// One key is enough to route the request to the leader.
+	req.Body = CommandBody(2, spec.Wait.Group(spec.KeysOf(s.args), 0, 1))
 	_, _ = w.send(w.conn.cluster.ctx, withdrawTime, s.key, req)
 }
 
@@ -433,8 +459,8 @@ func newCommandRequest(flags uint8, args [][]byte) wire.Request {
 	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: CommandBody(2, args)}
 }
 
-// resolveIDs replaces the IDs $ of an XREAD with the last IDs of the streams, so that later attempts find
-// all entries that were added since.
+// resolveIDs replaces each $ in an XREAD with the current last ID of that stream, so that every
+// later attempt sees all entries added after this point.
 func (w *waiter) resolveIDs() error {
 	args := w.cmd.Args
 	keys := w.cmd.Spec.KeysOf(args)
@@ -451,7 +477,7 @@ func (w *waiter) resolveIDs() error {
 		}
 		*id = []byte("0-0")
 		for r, rest, ok := resp.CutReply(reply); ok; r, rest, ok = resp.CutReply(rest) {
-			if r.Kind == '$' { // the first string of [[id, fields]]
+			if r.Kind == '$' { // the ID is the first string in [[id, fields]]
 				*id = r.Bulk
 				break
 			}
@@ -460,7 +486,7 @@ func (w *waiter) resolveIDs() error {
 	return nil
 }
 
-// send sends a command that changes nothing to the leader of a key.
+// send forwards a read-only command to the leader of key's partition and waits for the reply.
 func (w *waiter) send(ctx context.Context, timeout time.Duration, key []byte, req wire.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

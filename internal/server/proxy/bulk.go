@@ -8,11 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A bulk job is a script or transaction that works through much data (docs/decisions/0128). The requests behind it
-// wait, as they would on Redis. The Go client extends an attempt in flight, and the proxy repeats refused attempts
-// beyond request-timeout.
+// A bulk job is a script or transaction that processes a large amount of data
+// (docs/decisions/0128). As in Redis, the requests behind it should wait for it rather than fail.
+// The Go client extends the timeout of an attempt that is in flight, and the code in this file
+// keeps retrying rejected attempts beyond request-timeout.
 
-// bulkWait returns how much longer than request-timeout a request may take now. It is 0 without a bulk job.
+// bulkWait returns how much time a request may currently take in addition to request-timeout. It
+// returns 0 if no bulk job is known to be running.
 func (c *ConnBackend) bulkWait() (wait time.Duration) {
 	if client := c.cluster.client.Load(); client != nil {
 		if d, ok := (*client).(dialed); ok {
@@ -25,19 +27,23 @@ func (c *ConnBackend) bulkWait() (wait time.Duration) {
 	return wait
 }
 
-// extraWait is bulkWait for one request. A native client keeps its own deadline.
+// extraWait returns the additional time that this particular request may take because of a bulk
+// job. It is always 0 for a native client, which sets its own deadline.
 func (p *partitionRequest) extraWait() time.Duration {
 	c := p.parent.conn
 	switch {
 	case !p.parent.isRESP:
 		return 0
-	case p.keyReserved: // the leader may not have got a PING from this process
+	case p.keyReserved:
+		// The proxy learns about bulk jobs through PING, and it may not have pinged this leader
+		// yet.
 		return max(c.bulkWait(), c.proxy.Live.Current().BulkTimeout)
 	}
 	return c.bulkWait()
 }
 
-// sendBehindBulkJobs calls send, and calls it again while the request runs out of time behind a bulk job.
+// sendBehindBulkJobs calls send, and keeps calling it with a new deadline as long as the request
+// times out because of a bulk job.
 func (p *partitionRequest) sendBehindBulkJobs() {
 	f := p.parent
 	timeout := f.conn.cluster.RequestTimeout()
@@ -50,7 +56,9 @@ func (p *partitionRequest) sendBehindBulkJobs() {
 		p.keyReserved = p.refusedWith(request.ErrKeyReserved)
 		status := statusOf(&p.reply, p.err)
 		refused := status == wire.Busy || status == wire.Unavailable || status == wire.Timeout
-		repeatable := refused || (p.mayHaveExecuted && status == wire.UnknownOutcome) // that write has our key
+		// An unknown outcome can be retried only if the write carries the proxy's own idempotency
+		// key.
+		repeatable := refused || (p.mayHaveExecuted && status == wire.UnknownOutcome)
 		outOfTime := time.Until(deadline) < timeout/2
 		if !repeatable || !outOfTime {
 			return
@@ -63,8 +71,9 @@ func (p *partitionRequest) sendBehindBulkJobs() {
 	}
 }
 
-// renewDeadline gives a script time for retries if its node has let the attempt last far beyond the deadline.
-// Otherwise any change of a leader during a bulk job would end in an unknown outcome.
+// renewDeadline resets a script's deadline if the node allowed the attempt to run far beyond it, as
+// it does for a bulk job. Otherwise there would be no time left for a retry, and any leader change
+// during a bulk job would result in an unknown outcome.
 func (p *partitionRequest) renewDeadline() {
 	f := p.parent
 	timeout := f.conn.cluster.RequestTimeout()

@@ -13,54 +13,65 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A short command costs little to execute. Most of its cost is overhead for each request: the frame, the read
-// barrier or the Raft proposal, and the stored reply. So consecutive commands of one scope form a bundle. A
-// bundle is one forwardedRequest that contains one transaction, which also keeps the order of the commands:
+// This file combines consecutive commands into bundles.
+//
+// Executing a short command is cheap compared to the overhead of forwarding it, which includes the
+// frame, a read barrier or Raft proposal, and the stored reply. To amortize that overhead,
+// consecutive commands in the same queue are sent as one forwardedRequest. It contains a single
+// transaction, which also preserves their order:
 //
 //	LPUSH q a; GET b   ─▶   VEGA EXEC 0 3 LPUSH q a 2 GET b
 //
-// A bundle of reads needs only one read barrier. Reads among writes are executed in the log entry, and the
-// partition stores their replies. So if the bundle is retried, its reads return the first replies, and cannot
-// see a write that came after them in the bundle.
+// A read-only bundle requires just one read barrier. In a bundle that contains writes, the reads
+// are executed as part of the log entry and the partition stores their replies. If the bundle is
+// retried, the reads therefore return their original results, and cannot observe a write that comes
+// later in the bundle.
 //
-// In the queue of a partition, only short reads and short writes can share a log entry. The bundle of a serial
-// connection (serial.go) runs as a job instead. So it takes any commands on any partitions, and also the scripts and
-// transactions that only read.
+// In a partition's queue, only short reads and short writes can share a log entry. On a serial
+// connection (serial.go), a bundle runs as a job instead. It can then contain any commands for any
+// partitions, as well as read-only scripts and transactions.
 //
-// A bundle accepts commands until it is sent: at the end of the current input (Flush), or when its predecessor
-// allows it. If the leader refuses the bundle, its commands are sent one by one, so that each gets the reply
-// that it would have got alone.
+// A bundle accepts more commands until it is sent. That happens at the end of the current input
+// (see Flush), or later if it has to wait for its predecessor. If the leader rejects the bundle,
+// the proxy resends its commands individually, so that each one gets the same reply as it would
+// have without bundling.
 
-// bundle has the fields of a forwardedRequest that describe the commands after its first one.
+// bundle is embedded in forwardedRequest. It describes the additional requests, called members,
+// that have joined the first one.
 type bundle struct {
-	open    bool // further commands may be added until it is sent
+	open    bool // more commands may be added until the bundle is sent
 	members []*request.Reply
-	args    int        // the number of arguments of VEGA EXEC
-	reads   int        // the sum of arrival.reads for its commands
-	user    *auth.User // whose permissions apply to the scripts in it
-	// transactions has the commands of each transaction in the bundle, without their arguments. The key is the
-	// position of the transaction: 0 for the first request, 1 for the first member, and so on.
+	args    int        // number of arguments of VEGA EXEC
+	reads   int        // sum of arrival.reads over all commands
+	user    *auth.User // the user whose permissions apply to bundled scripts
+	// transactions holds the commands of each bundled transaction, without their arguments. It is
+	// keyed by the transaction's position in the bundle, where 0 is the first request, 1 is the
+	// first member, and so on.
 	transactions map[int][]request.Command
 }
 
 const (
-	// maxBundled limits the commands of a bundle with writes. Their results together must still be a small
-	// reply (command.SmallReplyBytes), which the partition stores for a retry.
+	// maxBundled is the maximum number of commands in a bundle that contains writes. The partition
+	// stores their combined reply for retries, and it must still count as small
+	// (command.SmallReplyBytes).
 	maxBundled = 100
-	// maxBundledBytes limits the request of a bundle, and the expected replies of its reads among writes.
+	// maxBundledBytes limits the encoded size of a bundle. In a bundle that contains writes, it
+	// also limits the expected total size of the replies to its reads.
 	maxBundledBytes = 64 << 10
-	// maxBundledReplies limits the expected replies of a bundle of reads, in bytes.
+	// maxBundledReplies limits the expected total reply size of a read-only bundle, in bytes.
 	maxBundledReplies = 1 << 20
 )
 
-// mayBundle reports whether a request may be in a bundle. Examples that may not: BLPOP, WATCH, and a script that
-// may write.
+// mayBundle reports whether a request is eligible for bundling. BLPOP, WATCH and scripts that may
+// write are examples of requests that are not.
 func (c *ConnBackend) mayBundle(in *arrival) bool {
 	isScript := func(cmd request.Command) bool { return cmd.Spec.IsScript() }
 	switch {
 	case in.Tracker != nil && (in.writes || slices.ContainsFunc(in.Commands, isScript)):
-		return false // a node reports the keys that were used only for the request as a whole
-	case in.shape == program: // a killed script aborts its whole bundle, and only a read can simply run again
+		return false // a node reports used keys per request, not per command
+	case in.shape == program:
+		// Killing a script aborts its whole bundle, so bundle only read-only scripts, which can
+		// safely run again.
 		hasOwnOutcome := in.writes || len(in.Checks) > 0 || in.ScriptCalls != nil
 		isShort := len(in.Commands) <= maxBundled && !slices.ContainsFunc(in.Commands, c.takesLongToCompile)
 		return in.serial && !hasOwnOutcome && isShort && in.IsPlainRead() && c.jobsTakeAnything()
@@ -73,12 +84,12 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 	case in.FirstSpec().Role == command.RoleRefused:
 		return false
 	}
-	// Long writes stay out, because the replies of one log entry share a size limit.
+	// Exclude long writes, because all replies in a log entry share one size limit.
 	return !in.writes || (in.isShortWrite() && !in.crossPartition)
 }
 
-// readsOf returns the number of keys that a read would use in a log entry. It is above request.MaxReadsInEntry if
-// the command does not belong there.
+// readsOf returns the number of keys that a read command would access within a log entry. For a
+// command that is too expensive to run there, it returns more than request.MaxReadsInEntry.
 func readsOf(cmd *request.Command) int {
 	switch {
 	case cmd.Spec.IsLongRead():
@@ -90,18 +101,18 @@ func readsOf(cmd *request.Command) int {
 	return keys.Len()
 }
 
-// reads returns how much of a bundle's limits on reads the request uses.
+// reads returns the amount that the request counts toward a bundle's read limits.
 func (in *arrival) reads() int {
 	switch {
 	case in.isShortWrite():
 		return 0
-	case in.serial, in.shape > longRead: // a job has no limit on the number of keys
+	case in.serial, in.shape > longRead: // a job does not limit the number of keys
 		return 1
 	}
 	return readsOf(&in.Commands[0])
 }
 
-// accepts reports whether a request fits into the bundle f, which is the last of its queue.
+// accepts reports whether in can be added to the bundle f, which must be at the tail of its queue.
 func (f *forwardedRequest) accepts(in *arrival) bool {
 	c := f.conn
 	if !f.open || f.parts[0].phase != unsent || f.level != levelOf(in.Request) || f.serial != in.serial {
@@ -131,8 +142,8 @@ func (f *forwardedRequest) accepts(in *arrival) bool {
 	return in.streams && c.order.serial.wrote && c.jobsTakeAnything()
 }
 
-// addToBundle adds a request to the bundle at the end of its queue, and defers its reply. It returns
-// false if there is no open bundle, or the request would exceed one of its limits.
+// addToBundle adds a request to the bundle at the tail of its queue and defers its reply. It
+// returns false if there is no open bundle or the request does not fit.
 func (c *ConnBackend) addToBundle(in *arrival) bool {
 	f := c.order.last[in.scope]
 	if f == nil || !f.accepts(in) {
@@ -144,7 +155,8 @@ func (c *ConnBackend) addToBundle(in *arrival) bool {
 	case in.writes:
 		req.OpFlags &^= wire.CommandReads
 		req.Flags &^= wire.FlagConsistency
-	case f.writes == 0 && (in.shape == program || f.program != nil): // only a leader runs scripts
+	case f.writes == 0 && (in.shape == program || f.program != nil):
+		// Scripts can run only on the leader.
 		req.OpFlags &^= wire.CommandReads
 		req.Flags |= wire.FlagConsistency
 		req.Consistency = min(f.level, wire.Lease)
@@ -176,7 +188,7 @@ func (c *ConnBackend) addToBundle(in *arrival) bool {
 	return true
 }
 
-// extend adapts the route of a serial bundle to a new member.
+// extend updates the route of a serial connection's bundle to cover a new member.
 func (f *forwardedRequest) extend(in *arrival) {
 	if f.partition == AnyPartition {
 		f.partition = in.partition
@@ -187,15 +199,17 @@ func (f *forwardedRequest) extend(in *arrival) {
 	f.onePartition = f.onePartition && in.onePartition && !elsewhere
 	f.ownDeadline = f.ownDeadline || in.shape == program
 	if (f.streamable && !in.isShortWrite()) || in.shape == program {
-		f.conn.window.Widen() // the node limits the replies of the whole bundle
+		f.conn.window.Widen() // safe, because the node limits the bundle's total reply size
 	}
 }
 
-// beginEnvelope wraps the first request in VEGA EXEC, when a second one joins it.
+// beginEnvelope turns a single request into a bundle by wrapping it in VEGA EXEC. It is called when
+// the first member joins.
 func (f *forwardedRequest) beginEnvelope() {
 	req := &f.parts[0].req
 	var buffer [8][]byte
-	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // cannot fail: this process has encoded them
+	// Decoding cannot fail, because this process encoded the body.
+	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0])
 	head := envelopeHead
 	if f.serial && f.user != nil {
 		head = request.WrapRights(f.user, f.conn.address, head)
@@ -212,14 +226,18 @@ func (f *forwardedRequest) beginEnvelope() {
 	f.program = nil
 }
 
-// envelopeHead has the arguments before the first command of a bundle. Read only.
+// envelopeHead holds the arguments that precede the first command of a bundle. It must not be
+// modified.
 var envelopeHead = resp.Args("vega", request.BundleName, "0")
 
-// appendProgram appends the commands of a script or transaction, which is the newest request of the bundle.
+// appendProgram appends the commands of a script or transaction to the bundle. r must be the most
+// recently added request.
 func (f *forwardedRequest) appendProgram(r *request.Request) {
 	req := &f.parts[0].req
 	commands := slices.Clone(r.Commands)
-	f.conn.addSources(commands) // after a NOSCRIPT, the other commands would already have run
+	// Include script sources up front. A bundle cannot be resent after NOSCRIPT, because its other
+	// commands would already have run.
+	f.conn.addSources(commands)
 	for i, cmd := range commands {
 		f.conn.rememberSource(cmd)
 		req.Body = f.appendCommand(req.Body, cmd.Args)
@@ -234,7 +252,8 @@ func (f *forwardedRequest) appendProgram(r *request.Request) {
 	f.transactions[len(f.members)] = commands
 }
 
-// appendCommand appends a command to the body of the transaction.
+// appendCommand appends a command to the bundle's VEGA EXEC body, as an argument count followed by
+// the arguments.
 func (b *bundle) appendCommand(body []byte, args [][]byte) []byte {
 	var digits [20]byte
 	body = wire.AppendSized(body, strconv.AppendInt(digits[:0], int64(len(args)), 10))
@@ -245,7 +264,8 @@ func (b *bundle) appendCommand(body []byte, args [][]byte) []byte {
 	return body
 }
 
-// Flush implements request.Backend. It sends the requests that have waited for the end of the input.
+// Flush implements request.Backend. It sends the requests that were held back until the end of the
+// input in case more commands could join them.
 func (c *ConnBackend) Flush() {
 	for _, f := range c.unsent {
 		f.sendIfAllowed()
@@ -258,13 +278,14 @@ func (c *ConnBackend) Flush() {
 	c.reads.inInput = false
 }
 
-// sharedLimits are the errors for limits that apply to a transaction as a whole. Each read of a bundle may pass
-// them if it is sent alone. Read only.
+// sharedLimits lists the error texts for limits that apply to a transaction as a whole. The reads
+// of a bundle that exceeds one of these limits may still succeed individually. It must not be
+// modified.
 var sharedLimits = [][]byte{replyLimitText, []byte(command.ErrWorkLimit.Text)}
 
-// refusedAsBundle reports whether the commands of a bundle may succeed if they are sent one by one. If so, no
-// write of the bundle has been executed. Examples: the memory is full and one of them is a DEL, or the
-// partition was split.
+// rejectedAsBundle reports whether a bundle failed in such a way that its commands might succeed
+// individually. In that case, none of its writes has been executed. This happens, for example, if
+// memory is full but one of the commands is a DEL, or if the partition has been split.
 func (p *partitionRequest) refusedAsBundle() bool {
 	switch {
 	case len(p.parent.members) == 0, p.mayHaveExecuted, p.err != nil:
@@ -278,12 +299,13 @@ func (p *partitionRequest) refusedAsBundle() bool {
 	return request.ErrorCode(p.reply.Body) != "" || slices.ContainsFunc(sharedLimits, inReply)
 }
 
-// unbundle replaces a rejected bundle, which is the first of its queue, with the requests that it consists of.
+// unbundle replaces a rejected bundle with its individual requests, in their original order, and
+// starts the first of them. The bundle must be at the head of its queue.
 func (f *forwardedRequest) unbundle() {
 	c := f.conn
 	p := &f.parts[0]
 	p.dropReply()
-	// Decoding cannot fail: this process has encoded the commands.
+	// Decoding cannot fail, because this process encoded the commands.
 	envelope, _ := c.commandOf(p.req.Body, nil)
 	r := request.Request{Commands: []request.Command{envelope}}
 	_ = r.Unwrap(c.proxy.Commands, c.proxy.Users)
@@ -302,7 +324,9 @@ func (f *forwardedRequest) unbundle() {
 		to.onePartition = to.scope >= 0
 		to.scope = f.scope
 		piece := c.encode(&r, to, c.Slots(), later)
-		piece.streamable = false // in a stream, their large replies could together exceed the leader's buffers
+		// If the pieces were streamed, their large replies could together exhaust the leader's
+		// buffers.
+		piece.streamable = false
 		piece.share = f.share
 		piece.skipped = f.skipped
 		piece.writes = f.writes
@@ -317,7 +341,8 @@ func (f *forwardedRequest) unbundle() {
 	f.recycle()
 }
 
-// completeBundle gives each request its reply. After a failure, all get the same error.
+// completeBundle distributes a bundle's reply among its requests. If the bundle failed, they all
+// receive the same error.
 func completeBundle(f *forwardedRequest) {
 	var buffer [maxBundled][]byte
 	count := 1 + len(f.members)
@@ -325,7 +350,9 @@ func completeBundle(f *forwardedRequest) {
 		count += len(commands) - 1
 	}
 	replies, executed := divideReply(buffer[:0], f.parts[0].replyInRESP(), count)
-	for i := len(f.members); i >= 0; i-- { // backwards, because the first buffer may hold all replies
+	// Go backward, because the replies may be slices of the first request's buffer, which must be
+	// overwritten last.
+	for i := len(f.members); i >= 0; i-- {
 		commands := f.transactions[i]
 		start := len(replies) - max(len(commands), 1)
 		reply := replies[start]
@@ -344,7 +371,8 @@ func completeBundle(f *forwardedRequest) {
 
 var errBundleReply = []byte("-ERR a node sent an invalid reply\r\n")
 
-// divideReply appends the n elements of an array to dst, or n times an error.
+// divideReply splits an array reply into its n elements and appends them to dst. If reply is not
+// such an array, it returns n copies of an error reply, and executed is false.
 func divideReply(dst [][]byte, reply []byte, n int) (replies [][]byte, executed bool) {
 	head, rest, ok := resp.CutReply(reply)
 	ok = ok && head.Kind == '*' && head.Following() == n

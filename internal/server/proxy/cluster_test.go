@@ -14,7 +14,7 @@ func TestCluster_LogsOnlyChangesThatAnOperatorCanSee(t *testing.T) {
 	c.storeView(&View{Epoch: 1, Nodes: 3, Slots: ring.Even(1)}, nil)
 	for _, step := range []struct {
 		view View
-		want string // empty: nothing is logged
+		want string // empty if nothing should be logged
 	}{
 		{View{Epoch: 2, Nodes: 3, Slots: ring.Even(1)}, ""},
 		{View{Epoch: 3, Nodes: 4, Slots: ring.Even(1)}, `changed" nodes=4 partitions=1 down=0`},

@@ -12,9 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// forwardCommands sends the request of a RESP client to the partitions of its keys. The request joins an open bundle
-// if it can. Otherwise it becomes a forwardedRequest at the end of its scope's queue. The result is false if the
-// request has to wait for the pending ones instead: see stalls.
+// forwardCommands queues a RESP client's request for forwarding. The request joins an open bundle
+// if possible. Otherwise it becomes a new forwardedRequest at the tail of its scope's queue.
+// forwardCommands returns false if the request must instead be resubmitted after the pending
+// requests have completed (see stalls).
 func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) (accepted bool) {
 	failed := &c.order.failed
 	followsFailure := failed.includes(to.scope) || (to.scope >= 0 && failed.writes.hasOther(r.FirstSpec().Pushes))
@@ -22,7 +23,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	in.streams = in.writes || (to.serial && c.streamsRead(r))
 	bundles := !followsFailure && c.mayBundle(&in)
 	if bundles && in.isShortWrite() {
-		// The reply is short, so the write does not count against the window.
+		// The reply is known to be short, so do not let the write count against the window.
 		c.window.Widen()
 	}
 	if bundles && c.addToBundle(&in) {
@@ -32,7 +33,8 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 		return false
 	}
 
-	// Encode the request. A job without keys can be part of a stream only if a fixed partition stores its reply.
+	// Encode the request. To take part in a stream, a job without keys needs a fixed partition that
+	// stores its reply, so pin it to partition 0.
 	hasPredecessor := c.order.last[to.scope] != nil && in.streams && to.serial && c.jobsTakeAnything()
 	pinned := to.partition == AnyPartition && (hasPredecessor || in.shape == message)
 	if pinned {
@@ -46,13 +48,15 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 		f.track(r)
 	}
 	if f.level != wire.SessionReads {
-		c.sessionIndexes = nil // they would miss the index of this request
+		c.sessionIndexes = nil // the saved indexes will not cover this request
 	}
-	if !r.AtLeader && f.waiter == nil { // WATCH has short replies, and a blocking command is never in a pipeline
+	// WATCH and blocking commands are exempt from reply limits. WATCH has short replies, and a
+	// blocking command is never pipelined.
+	if !r.AtLeader && f.waiter == nil {
 		f.replyAllowance = c.newAllowance()
 	}
 
-	// Put it into its queue.
+	// Add the request to its queue.
 	f.skipped = followsFailure && f.parts[0].req.Writes()
 	if to.serial && (in.streams || bundles) {
 		f.streamable = in.streams
@@ -66,7 +70,8 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	f.onlyShortWrites = bundles
 	c.order.note(f, &in)
 
-	// Send it now, or at the end of the input if later commands may join its bundle or its stream.
+	// Send it now, unless later commands might join its bundle or stream. In that case, Flush sends
+	// it at the end of the input.
 	f.open = bundles && !pinned
 	if bundles || f.program != nil {
 		c.unsent = append(c.unsent, f)
@@ -76,24 +81,27 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	return true
 }
 
-// arrival is a request of a RESP client on its way into a queue.
+// arrival is a RESP client's request together with its classification, before it has been added to
+// a queue.
 type arrival struct {
 	*request.Request
 	route
 	shape   shape
 	writes  bool
-	streams bool // it needs a log entry, either as a write or because of streamsRead
+	streams bool // needs a log entry, as a write or because of streamsRead
 }
 
 func (in *arrival) isShortWrite() bool { return in.writes && in.shape < longRead }
 
-// note records an arrival that has become f, or a member of its bundle.
+// note updates f and the connection's ordering state after in has either become f or joined its
+// bundle.
 func (o *order) note(f *forwardedRequest, in *arrival) {
 	f.plain = f.plain && in.shape == plain
 	f.onlyShortWrites = f.onlyShortWrites && in.isShortWrite()
 	f.reads += in.reads()
 	if f.scope == allPartitions && !o.hasJobs {
-		// Only writes are always encoded directly as a log entry, and only a job limits the replies of long ones.
+		// Only plain writes can always be encoded directly as a log entry. Long writes need a job
+		// too, because only a job limits the size of their replies.
 		needsJob := func(cmd request.Command) bool { return cmd.Spec.Kind != command.KindWrite }
 		o.hasJobs = in.shape == longWrite || slices.ContainsFunc(in.Commands, needsJob)
 	}
@@ -110,7 +118,8 @@ func (o *order) note(f *forwardedRequest, in *arrival) {
 	}
 }
 
-// encode returns the forwardedRequest of a RESP client's request, whose reply is later.
+// encode builds the forwardedRequest for a RESP client's request. Its reply will be written to
+// later.
 func (c *ConnBackend) encode(r *request.Request, to route, slots *ring.Table, later *request.Reply) *forwardedRequest {
 	var f *forwardedRequest
 	if r.Form == request.Single && !r.FirstSpec().IsScript() && !r.FirstSpec().Has(command.Publishes) {
@@ -129,11 +138,11 @@ func (c *ConnBackend) encode(r *request.Request, to route, slots *ring.Table, la
 	return f
 }
 
-// newCommand returns the forwardedRequest of one command.
+// newCommand builds the forwardedRequest for a single command.
 func (c *ConnBackend) newCommand(
 	r *request.Request, to route, slots *ring.Table, later *request.Reply,
 ) *forwardedRequest {
-	if to.crossPartition && r.AtLeader { // WATCH needs each key's version from that key's leader
+	if to.crossPartition && r.AtLeader { // WATCH asks each key's own leader for its version
 		return c.newDivided(r, slots, later)
 	}
 	spec := r.FirstSpec()
@@ -160,7 +169,8 @@ func (c *ConnBackend) newCommand(
 	return f
 }
 
-// setCommand encodes args as the request to a partition. args is the command of r, perhaps with fewer keys.
+// setCommand encodes args as a COMMAND request for a partition. args is r's command, possibly
+// reduced to a subset of its keys.
 func (p *partitionRequest) setCommand(r *request.Request, partition int, args [][]byte) {
 	p.partition = partition
 	p.req.Op = wire.OpCommand
@@ -175,12 +185,14 @@ func (p *partitionRequest) setCommand(r *request.Request, partition int, args []
 
 func completeWithReply(f *forwardedRequest) { setReply(f.clientReply.W, f.parts[0].replyInRESP()) }
 
-// errQueryTimeout is shared, so never change it.
+// errQueryTimeout is returned for a search that exceeds request-timeout. The value is shared and
+// must not be modified.
 var errQueryTimeout = resp.Err(
 	"Timeout limit was reached: the router's request-timeout has ended the query, whatever its TIMEOUT is")
 
-// completeQuery is completeWithReply for a search, which may have been running when its deadline passed.
-// Libraries repeat a whole pipeline after CLUSTERDOWN, LOADING or TRYAGAIN, so a search does not use these codes.
+// completeQuery is like completeWithReply, but for a search, which may still have been running when
+// its deadline passed. It avoids the error codes CLUSTERDOWN, LOADING and TRYAGAIN, because client
+// libraries respond to them by retrying the whole pipeline.
 func completeQuery(f *forwardedRequest) {
 	switch p := &f.parts[0]; statusOf(&p.reply, p.err) {
 	case wire.Timeout:
@@ -191,7 +203,7 @@ func completeQuery(f *forwardedRequest) {
 	completeWithReply(f)
 }
 
-// newProgram returns the forwardedRequest of a script, a transaction or a PUBLISH.
+// newProgram builds the forwardedRequest for a script, a transaction or a PUBLISH.
 func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Reply) *forwardedRequest {
 	f := c.newForwardedRequest(later, 1)
 	f.program = f.spareProgram
@@ -201,7 +213,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Re
 	f.program.Set(r)
 	isScript := r.Form == request.Single && r.FirstSpec().IsScript()
 	f.isMessage = r.Form == request.Single && !isScript
-	if f.isMessage { // a node runs a command without keys as a job only in a transaction
+	if f.isMessage { // a keyless command runs as a job only inside a transaction
 		f.program.Form = request.Transaction
 	}
 	p := &f.parts[0]
@@ -212,7 +224,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Re
 	if r.ScriptCalls != nil {
 		p.req.OpFlags |= wire.CommandScriptCalls
 	}
-	f.ownDeadline = true // so that the node stops an endless script
+	f.ownDeadline = true // lets the node abort a script that never finishes
 	for _, cmd := range r.Commands {
 		if c.takesLongToCompile(cmd) {
 			f.onWorker = true
@@ -220,7 +232,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Re
 			f.clientReply.Script = s.Digest()
 		}
 	}
-	setLeaderLevel(&p.req, r.Level) // in case it only reads
+	setLeaderLevel(&p.req, r.Level) // applies if the request turns out to be read-only
 	f.encodeProgram()
 	f.streamable = isScript || (!r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob))
 	if to.crossPartition {
@@ -231,7 +243,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Re
 		return f
 	}
 
-	c.window.Widen() // for the short reply to MULTI or PUBLISH
+	c.window.Widen() // the reply to MULTI or PUBLISH is short
 	if f.isMessage {
 		f.complete = completeBundle
 		return f
@@ -243,7 +255,8 @@ func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Re
 	return f
 }
 
-// encodeProgram sets the body of a script or transaction. A single EVALSHA goes without its source.
+// encodeProgram encodes the request body for a script or transaction. A standalone EVALSHA is sent
+// without its source, because it can be resent after NOSCRIPT.
 func (f *forwardedRequest) encodeProgram() {
 	c := f.conn
 	r := f.program.Request
@@ -254,14 +267,16 @@ func (f *forwardedRequest) encodeProgram() {
 			first := request.Command{Spec: c.proxy.Commands.Find("select"), Args: args}
 			r.Commands = slices.Insert(r.Commands, 0, first)
 		}
-		c.addSources(r.Commands) // after a NOSCRIPT, the other commands would already have run
+		// Include script sources up front. A transaction cannot be resent after NOSCRIPT, because
+		// its other commands would already have run.
+		c.addSources(r.Commands)
 	}
 	req := &f.parts[0].req
 	req.Body = encodeCommand(req.Body, f.proto, c.wrap(&r))
 }
 
-// addMissingSource changes an EVALSHA into an EVAL, if the node does not know the script, and this
-// process does. It reports whether it has changed the request.
+// addMissingSource converts an EVALSHA into an EVAL if the node replied NOSCRIPT and this process
+// has the script's source. It reports whether it changed the request.
 func (p *partitionRequest) addMissingSource() bool {
 	f := p.parent
 	isScript := f.program != nil && f.program.Form == request.Single
@@ -276,8 +291,10 @@ func (p *partitionRequest) addMissingSource() bool {
 	return true
 }
 
-// expectNoScript puts an EVALSHA into a transaction if its connection has just received NOSCRIPT. A plain NOSCRIPT
-// ends its stream, so that addMissingSource keeps the order. In a transaction it is a reply like any other.
+// expectNoScript wraps an EVALSHA in a transaction if the connection has recently received
+// NOSCRIPT. A standalone NOSCRIPT interrupts its stream, so that the script can be resent with its
+// source before its successors run. Inside a transaction, NOSCRIPT is an ordinary reply and the
+// stream continues.
 func (f *forwardedRequest) expectNoScript() {
 	const recentMs = 1000
 	r := f.program
@@ -289,8 +306,9 @@ func (f *forwardedRequest) expectNoScript() {
 	}
 }
 
-// selectsDatabase reports whether a transaction needs a SELECT in front. Keys carry their database as a prefix,
-// but a command without keys, such as DBSIZE, does not tell another node its database.
+// selectsDatabase reports whether a SELECT must be prepended to a transaction. The database is
+// normally encoded in each key's prefix, but a command without keys, such as DBSIZE, has no other
+// way to convey it to the node.
 func selectsDatabase(r *request.Request) bool {
 	keyless := func(c request.Command) bool {
 		return c.Spec.Kind == command.KindServer && !c.Spec.Has(command.Publishes)
@@ -298,7 +316,8 @@ func selectsDatabase(r *request.Request) bool {
 	return r.Database != 0 && slices.ContainsFunc(r.Commands, keyless)
 }
 
-// completeTransaction makes the reply of EXEC, and counts its commands.
+// completeTransaction builds the reply to EXEC and counts the transaction's commands in the
+// statistics.
 func completeTransaction(f *forwardedRequest) {
 	r := &f.program.Request
 	reply := f.parts[0].replyInRESP()
@@ -324,26 +343,28 @@ func (c *ConnBackend) countCalls(commands []request.Command, replies [][]byte) {
 	}
 }
 
-// rememberSource stores the script of an EVAL here, too. A later EVALSHA may go to a node that has not
-// seen it. It returns nil unless the command has a valid script.
+// rememberSource caches the script of an EVAL in this process, because a later EVALSHA may be
+// routed to a node that has not seen it. It returns nil if cmd does not contain a valid script.
 func (c *ConnBackend) rememberSource(cmd request.Command) (s *script.Script) {
 	if cmd.Spec.Has(command.ScriptBySource) {
-		s, _ = c.proxy.Scripts.Load(string(cmd.Args[1])) // the node reports an error
+		s, _ = c.proxy.Scripts.Load(string(cmd.Args[1])) // the node will report any error
 	}
 	return s
 }
 
-// takesLongToCompile reports whether rememberSource would delay the other connections of an event loop.
+// takesLongToCompile reports whether rememberSource would take long enough to delay the other
+// connections on the event loop.
 func (c *ConnBackend) takesLongToCompile(cmd request.Command) bool {
-	const short, long = 2 << 10, 256 << 10 // bytes; even the digest of a long source takes too long
+	const short, long = 2 << 10, 256 << 10 // in bytes; above long, even hashing is too slow
 	if !cmd.Spec.Has(command.ScriptBySource) || len(cmd.Args[1]) <= short {
 		return false
 	}
 	return len(cmd.Args[1]) > long || c.proxy.Scripts.Find([]byte(script.Digest(string(cmd.Args[1])))) == nil
 }
 
-// addSources changes the first EVALSHA of each script into an EVAL, if the source is known here. It
-// reports whether it has changed any.
+// addSources converts the first EVALSHA of each script in commands into an EVAL, if this process
+// has the source and the cluster does not already store it. It reports whether it changed any
+// command.
 func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 	sent := map[string]bool{}
 	for i, cmd := range commands {
@@ -366,8 +387,9 @@ func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 	return changed
 }
 
-// isStored reports whether the leaders find a script themselves. Its source must not be sent then: this node
-// may have missed a SCRIPT FLUSH, and would undo it.
+// isStored reports whether the cluster stores the script, so that leaders can look it up
+// themselves. The source of such a script must not be sent. This node may have missed a SCRIPT
+// FLUSH, and sending the source would undo it.
 func (p *Proxy) isStored(s *script.Script) (stored bool) {
 	if p.Stored != nil {
 		_, stored = p.Stored(s.Digest())
@@ -375,8 +397,9 @@ func (p *Proxy) isStored(s *script.Script) (stored bool) {
 	return stored
 }
 
-// wrap returns the arguments with which a node executes a script or transaction for the client. The
-// node trusts this process, so the request carries the user's rights.
+// wrap returns the command that makes a node execute a script or transaction on the client's
+// behalf. It includes the user's permissions, because the node would otherwise run it with the full
+// trust that it places in this process.
 func (c *ConnBackend) wrap(r *request.Request) [][]byte {
 	args := r.Wrap()
 	if r.User == nil {
@@ -385,8 +408,9 @@ func (c *ConnBackend) wrap(r *request.Request) [][]byte {
 	return request.WrapRights(r.User, c.address, args)
 }
 
-// track registers the keys that a client with a cache is about to read, so that it gets their invalidations. It
-// also asks the node for the list of used keys, which reportKeys needs.
+// track supports client-side caching. It registers the keys that the request is about to read, so
+// that the client receives invalidations for them. It also asks the node to return the keys that
+// were actually used, for reportKeys.
 func (f *forwardedRequest) track(r *request.Request) {
 	r.TrackReads()
 	f.tracker = r.Tracker
@@ -394,8 +418,9 @@ func (f *forwardedRequest) track(r *request.Request) {
 	f.parts[0].req.OpFlags |= wire.CommandUsedKeys
 }
 
-// levelOf returns the consistency level of forwarded reads. A client with a cache reads at the leader:
-// a follower could return an old value after the leader's invalidation has arrived.
+// levelOf returns the consistency level to use for a forwarded read. A client that uses client-side
+// caching must not get stale reads, because a follower could return an old value after the leader's
+// invalidation has already arrived.
 func levelOf(r *request.Request) wire.Consistency {
 	mayUseFollower := r.Level != wire.ConsistencyDefault && r.Level != wire.Lease
 	if r.AtLeader {
@@ -407,12 +432,12 @@ func levelOf(r *request.Request) wire.Consistency {
 	return r.Level
 }
 
-// setConsistency adds the connection's consistency level (VEGA CONSISTENCY) to a request. Without one, the
-// node that executes the request uses its own setting.
+// setConsistency adds the connection's consistency level, as set by VEGA CONSISTENCY, to a request.
+// If no level is set, the executing node uses its own default.
 func setConsistency(r *request.Request, req *wire.Request) {
 	switch level := levelOf(r); {
 	case level == wire.SessionReads:
-		req.Flags |= wire.FlagReceipt // the receipt has the index that the reply includes
+		req.Flags |= wire.FlagReceipt // the receipt reports the reply's log index
 	case level != wire.ConsistencyDefault && !req.Writes():
 		req.Flags |= wire.FlagConsistency
 		req.Consistency = level
@@ -420,21 +445,23 @@ func setConsistency(r *request.Request, req *wire.Request) {
 	}
 }
 
-// setLeaderLevel adds a client's consistency level to a request that only the leader may execute. The levels that
-// would allow a follower become wire.Lease.
+// setLeaderLevel sets the consistency level of a request that must be executed by the leader.
+// Levels that would allow a follower to serve it are raised to wire.Lease.
 func setLeaderLevel(req *wire.Request, level wire.Consistency) {
 	req.Flags |= wire.FlagConsistency
 	req.Consistency = min(level, wire.Lease)
 }
 
-// requireSessionIndex adds the index that a read at the level SessionReads must include. If the connection has
-// not seen an index of the partition yet, the read goes to the leader. So it also includes the writes
-// that the connection has made at other levels.
+// requireSessionIndex sets the minimum log index that a read at the SessionReads level must
+// reflect. If the connection has not recorded an index for the partition, the read is made
+// linearizable instead. This ensures that it also sees writes that the connection made at other
+// levels.
 func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 	if p.req.Writes() {
 		return
 	}
-	if n := c.Slots().Len(); n != c.sessionPartitions { // after a split, an index can belong to another partition
+	// After a split, a recorded index may refer to a different partition's log.
+	if n := c.Slots().Len(); n != c.sessionPartitions {
 		c.sessionIndexes = nil
 		c.sessionPartitions = n
 	}
@@ -450,11 +477,11 @@ func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 	}
 }
 
-// recordSessionIndex records the index in a reply for later calls of requireSessionIndex.
+// recordSessionIndex records the log index from a reply, for use by requireSessionIndex.
 func (c *ConnBackend) recordSessionIndex(p *partitionRequest) {
 	f := p.parent
 	if p.partition == AnyPartition || f.crossPartition || p.reply.Flags&wire.ReplyIndex == 0 {
-		c.sessionIndexes = nil // the reply has no index for each partition, so the next read asks the leader
+		c.sessionIndexes = nil // no per-partition index, so the next read goes to the leader
 		return
 	}
 	if missing := p.partition + 1 - len(c.sessionIndexes); missing > 0 {

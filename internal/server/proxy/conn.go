@@ -16,93 +16,104 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// Proxy has the dependencies that all ConnBackends of a process share. All fields are required.
+// Proxy holds the dependencies shared by all ConnBackends in a process. All fields except Stored
+// are required.
 type Proxy struct {
 	Cluster  *Cluster
 	Commands *command.Table
 	Live     *config.Live
-	// Scripts has the sources of the scripts that clients have sent through this process.
+	// Scripts caches the scripts that clients have sent through this process.
 	Scripts *script.Engine
-	// Stored returns the scripts that the cluster stores. A router has none.
+	// Stored looks up a script that is stored in the cluster. It is nil in a router.
 	Stored func(digest string) (source []byte, stored bool)
 	Limits wire.Limits
 	// Connections returns the number of open connections, which share buffer-limit.
 	Connections func() int64
-	// NowMs returns the node's time, in unix ms.
+	// NowMs returns the node's current time in Unix milliseconds.
 	NowMs func() int64
-	// Users compiles the rules in VEGA AS.
+	// Users compiles the ACL rules carried by VEGA AS.
 	Users *auth.Users
-	// Publish sends a pub/sub message to the cluster, and returns the number of its receivers.
+	// Publish sends a Pub/Sub message to the whole cluster and returns the number of receivers.
 	Publish func(ctx context.Context, from wire.Publisher, m wire.Message) (int64, error)
 }
 
-// ConnBackend lets the leaders of the partitions execute the requests of one connection. It implements
-// request.Backend.
+// ConnBackend forwards the requests of one client connection to the partition leaders. It
+// implements request.Backend.
+//
+// It is confined to the connection's goroutine, except for post and the fields guarded by mu.
+// Requests enter through Execute, and the results of their attempts come back through post and
+// receive.
 type ConnBackend struct {
 	proxy      *Proxy
 	cluster    *Cluster
 	client     request.Client
-	address    string // of the client, for the audit log
-	clientLane uint32 // selects one of the Go client's connections to a node: see Client.Send
+	address    string // the client's address, for the audit log
+	clientLane uint32 // selects the Go client's connection to each node; see Client.Send
 
 	engine      request.Engine       // nil in a router
-	nodeBackend request.LocalBackend // the client's backend in engine; it knows which partitions the node leads
+	nodeBackend request.LocalBackend // the client's own backend in engine
 	local       *localEngine         // nil until the first attempt on this node
-	blocked     *waiter              // the client's blocking command; nil: none
-	// lastWaitFailed is set if the client's previous blocking command has ended without an element.
+	blocked     *waiter              // the client's blocking command, or nil
+	// lastWaitFailed is set if the client's previous blocking command finished without receiving an
+	// element.
 	lastWaitFailed bool
-	// idleKeys is the fingerprint of that command's keys if they were proven to be empty at its timeout, or else 0.
+	// idleKeys is the fingerprint of that command's keys, if the leaders confirmed that they were
+	// empty when it timed out. Otherwise it is 0.
 	idleKeys uint64
-	nowMs    int64 // unix ms at which the current input or the current replies arrived
+	nowMs    int64 // arrival time of the current input or replies, in Unix ms
 
 	mu      sync.Mutex
-	arrived []*partitionRequest // their attempts have ended; guarded by mu
-	// awake is set from a call of wake until receive returns. During that time post does not call wake again,
-	// because receive will find the new element of arrived anyway. Guarded by mu.
+	arrived []*partitionRequest // requests whose attempts have ended; guarded by mu
+	// awake is set from the time wake is called until receive returns. While it is set, post does
+	// not have to call wake again, because receive will still pick up new elements of arrived.
+	// Guarded by mu.
 	awake        bool
-	spareArrived []*partitionRequest // an empty buffer that takeArrived swaps with arrived
-	wake         func()              // lets the connection's goroutine call receive
-	ended        []*forwardedRequest // all their parts have results, so receive completes them
+	spareArrived []*partitionRequest // empty buffer that takeArrived swaps with arrived
+	wake         func()              // schedules receive on the connection's goroutine
+	ended        []*forwardedRequest // all parts have finished; receive completes them
 
-	ctx    context.Context // ends with the connection, because then no client waits for the replies
+	ctx    context.Context // canceled when the connection closes
 	cancel context.CancelFunc
 
-	pending      int // requests without a reply
-	acquired     int // those of them that count against max-requests
+	pending      int // number of requests that have not completed
+	acquired     int // number of max-requests slots held
 	pendingBytes int
 	native       bool
 	window       request.Window
 
-	// unsent has the bundles, scripts and transactions of the current input, in order. Flush sends them.
+	// unsent holds the bundles, scripts and transactions from the current input, in order, until
+	// Flush sends them.
 	unsent   []*forwardedRequest
 	order    order
 	reads    readRun
-	maxDepth int // the most requests of a stream that may be in flight: see firstMaxDepth
+	maxDepth int // maximum length of a stream in flight; see firstMaxDepth
 	pushes   request.RecentPushes
-	atRisk   [][]byte // pushes.AtRisk of the current request
+	atRisk   [][]byte // result of pushes.AtRisk for the current request
 	// streamsScripts is set if the last script or transaction was part of a stream.
 	streamsScripts bool
-	noScriptAt     int64 // unix ms of the last NOSCRIPT from a node
-	// sessionIndexes has, for each partition, the highest log index that a reply has shown. At the consistency
-	// level SessionReads, later reads must see at least that index (read your writes).
+	noScriptAt     int64 // time of the last NOSCRIPT from a node, in Unix ms
+	// sessionIndexes holds the highest log index that a reply has reported for each partition. At
+	// the SessionReads consistency level, later reads must reflect at least that index, so that the
+	// client reads its own writes.
 	sessionIndexes    []uint64
-	sessionPartitions int // the number of partitions for which sessionIndexes is valid
+	sessionPartitions int // partition count that sessionIndexes is valid for
 }
 
 const (
-	// maxForwards and MaxNativeForwards are the numbers of requests that a connection may have pending.
+	// maxForwards and MaxNativeForwards limit the number of pending requests on a RESP connection
+	// and a native connection, respectively.
 	maxForwards       = 1024
 	MaxNativeForwards = 4096
-	// firstWindow limits the requests that a connection may send before its first reply, when the size of its
-	// replies is still unknown. The limit is lower, down to minWindow, if so many replies with the largest
-	// possible values would exceed output-limit.
+	// firstWindow limits how many requests a new connection may have pending while the size of its
+	// replies is still unknown. The limit is reduced, but not below minWindow, if that many
+	// maximum-size values would exceed output-limit.
 	firstWindow = 32
 	minWindow   = 8
 )
 
-// Connect returns the backend of a new connection. address is the client's network address. engine is the
-// engine of this node, and own is the client's backend in that engine. Both are nil in a router. After the end of
-// ctx, no request is retried.
+// Connect returns the backend for a new client connection. address is the client's network address.
+// engine is this node's engine and own is the client's backend in that engine. Both are nil in a
+// router. Once ctx is canceled, requests are no longer retried.
 func (p *Proxy) Connect(
 	ctx context.Context, client request.Client, address string, engine request.Engine, own request.LocalBackend,
 ) *ConnBackend {
@@ -117,7 +128,8 @@ func (p *Proxy) Connect(
 	return c
 }
 
-// Admit implements request.Backend. The leader checks the memory limit.
+// Admit implements request.Backend. Except for commands queued in a transaction, it leaves the
+// memory limit for the leader to check.
 func (c *ConnBackend) Admit(r *request.Request) error {
 	maxValue := c.proxy.Live.Current().MaxValueBytes
 	for i := range r.Commands {
@@ -128,9 +140,9 @@ func (c *ConnBackend) Admit(r *request.Request) error {
 	if r.Form != request.Queued {
 		return nil
 	}
-	c.window.Widen() // the reply QUEUED is short, so it does not count against the window
+	c.window.Widen() // the QUEUED reply is short, so exempt it from the window
 	if c.nodeBackend != nil && r.FirstSpec().Flags&command.FlagDenyOOM != 0 {
-		// As in Redis, the client gets the OOM error when it queues the command, not only at EXEC.
+		// As in Redis, report OOM when the command is queued, without waiting for EXEC.
 		if key := r.FirstKey(); key != nil && c.nodeBackend.LacksMemoryFor(key) {
 			return request.ErrOutOfMemory
 		}
@@ -138,11 +150,14 @@ func (c *ConnBackend) Admit(r *request.Request) error {
 	return nil
 }
 
-// errTooManyRequests refuses a native request while max-requests are in progress. Never change it.
+// errTooManyRequests rejects a native request when all max-requests slots are in use. The value is
+// shared and must not be modified.
 var errTooManyRequests = wire.NewError(wire.Busy,
 	"as many requests as max-requests allows wait for the cluster; try again, or raise it")
 
-// Execute implements request.Backend.
+// Execute implements request.Backend. If a RESP request cannot be forwarded yet, Execute returns
+// request.ErrProxyWaits in out, and the front end resubmits the request later. A native request
+// fails instead.
 func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	if c.tryLocalRead(r, out) {
 		return false
@@ -180,7 +195,8 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	return pending
 }
 
-// startForwarding starts a request for which Cluster.Acquire has succeeded.
+// startForwarding routes a request and starts forwarding it. The caller must have acquired a slot
+// with Cluster.Acquire.
 func (c *ConnBackend) startForwarding(
 	r *request.Request, slots *ring.Table, out *request.Reply,
 ) (pending bool, err error) {
@@ -191,7 +207,8 @@ func (c *ConnBackend) startForwarding(
 	to := routeOf(r, slots)
 	to.onePartition = to.scope >= 0
 	if r.Form == request.Single && r.FirstSpec().Has(command.QueriesIndex) {
-		// Like any read across partitions, a query runs on this node. A router spreads its clients over the leaders.
+		// Like any cross-partition read, a search query runs on this node. A router has no node of
+		// its own, so it spreads its clients across the leaders.
 		to.partition = int(c.clientLane) % slots.Len()
 		to.crossPartition = true
 	}
@@ -211,11 +228,11 @@ func (c *ConnBackend) startForwarding(
 		return true, nil
 	}
 	c.order.serial.stalled = true
-	return false, request.ErrProxyWaits // the front end submits it again after the earlier replies
+	return false, request.ErrProxyWaits // resubmitted after the earlier replies
 }
 
-// post hands a partition request back to the connection's goroutine, which continues in receive. It is safe for
-// concurrent use, and does not block.
+// post returns a partition request to the connection's goroutine, where receive processes it. It is
+// safe for concurrent use and does not block.
 func (c *ConnBackend) post(p *partitionRequest) {
 	c.mu.Lock()
 	c.arrived = append(c.arrived, p)
@@ -227,14 +244,14 @@ func (c *ConnBackend) post(p *partitionRequest) {
 	}
 }
 
-// receive handles the partition requests that post has queued, and completes the requests that now have all
-// their results. It runs on the connection's goroutine.
+// receive processes the partition requests queued by post, and completes every request whose parts
+// have all finished. It runs on the connection's goroutine.
 func (c *ConnBackend) receive() {
 	for arrived := c.takeArrived(nil); len(arrived) > 0; arrived = c.takeArrived(arrived) {
 		c.nowMs = c.proxy.NowMs()
 		for _, p := range arrived {
 			p.handleReturn()
-			for i := 0; i < len(c.ended); i++ { // completing a request may append its successor
+			for i := 0; i < len(c.ended); i++ { // c.ended can grow during the loop
 				c.ended[i].completeAndStartNext()
 			}
 			clear(c.ended)
@@ -243,8 +260,8 @@ func (c *ConnBackend) receive() {
 	}
 }
 
-// takeArrived empties the queue that post fills, and returns its contents. handled is the result of the
-// previous call, whose buffer is reused, or nil.
+// takeArrived removes and returns all requests queued by post. handled is either nil or the result
+// of the previous call, in which case its buffer is reused.
 func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*partitionRequest) {
 	if handled != nil {
 		clear(handled)
@@ -261,11 +278,13 @@ func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*parti
 	return arrived
 }
 
-// closed reports whether the client has left. receive may then run on any goroutine, even while the node
-// holds its locks or stops. So it must not call the engine.
+// closed reports whether the client's connection has been closed. After that, receive may run on
+// any goroutine, including one that holds the node's locks or is shutting the node down, so it must
+// not call into the engine.
 func (c *ConnBackend) closed() bool { return c.client.State().Closed.Load() }
 
-// releasePending records that n requests have their replies, so they no longer count against any limit.
+// releasePending records that n requests have completed, and releases any max-requests slots that
+// are no longer needed.
 func (c *ConnBackend) releasePending(n int) {
 	c.pending -= n
 	if excess := c.acquired - c.pending; excess > 0 {
@@ -274,16 +293,18 @@ func (c *ConnBackend) releasePending(n int) {
 	}
 }
 
-// Full implements request.Backend.
+// Full implements request.Backend. It reports whether the connection has filled its window or
+// reached max-pipeline-bytes.
 func (c *ConnBackend) Full() bool {
 	requests, _ := c.windowSize()
-	// Finished replies count too, not only c.pending. Otherwise they would pile up without a limit behind one
-	// slow request.
+	// Unlike c.pending, this count includes finished replies that are waiting for an earlier one.
+	// Without that, they could pile up without limit behind one slow request.
 	inWindow := c.client.Unanswered()
 	return inWindow >= requests || int64(c.pendingBytes) >= c.proxy.Live.Current().MaxPipelineBytes
 }
 
-// unknownSlots is a placeholder for the table of slots until the cluster has answered. It never changes.
+// unknownSlots is a placeholder slot table that is used until the cluster has been reached. It must
+// not be modified.
 var unknownSlots = ring.Even(1)
 
 // Slots implements request.Backend.
@@ -300,7 +321,8 @@ func (c *ConnBackend) Trim() {
 	c.local = nil
 }
 
-// Interrupt implements request.Backend. Native requests that wait end at their deadline.
+// Interrupt implements request.Backend. It does nothing, because waiting native requests end at
+// their own deadline.
 func (c *ConnBackend) Interrupt() {}
 
 // Close implements request.Backend.
@@ -311,11 +333,11 @@ func (c *ConnBackend) Close() {
 	}
 }
 
-// RESPError converts an error of this package for a RESP client. It keeps the text from the other node, because
-// that has the details, such as which partition has no leader.
+// RESPError converts an error from this package into a RESP error. It preserves the remote node's
+// message, which contains details such as which partition has no leader.
 func RESPError(err error) *resp.Error { return request.RESPError(clientError(err, true)) }
 
-// clientError converts an error to the type that a RESP client or a native client expects.
+// clientError converts err into the error type that a RESP or native client expects.
 func clientError(err error, forRESP bool) error {
 	if _, isReply := errors.AsType[*resp.Error](err); isReply || request.IsBusy(err) {
 		return err
@@ -327,10 +349,11 @@ func clientError(err error, forRESP bool) error {
 	return wire.NewError(status, text)
 }
 
-// WriteError writes an error of this package for a RESP client.
+// WriteError writes an error from this package to w as a RESP error.
 func WriteError(w *resp.Writer, err error) { w.Error(RESPError(err)) }
 
-// NativeError returns an error of this package, or nil, for a native client.
+// NativeError converts an error from this package for a native client. It returns nil if err is
+// nil.
 func NativeError(err error) error {
 	if err == nil {
 		return nil

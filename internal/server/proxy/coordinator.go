@@ -6,34 +6,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A request with keys in several partitions is still one partitionRequest. It belongs to the partition of its
-// first key, which stores its session. But another node may execute it:
+// This file decides when a request is sent to the coordinator, the node that executes
+// cross-partition writes.
 //
-//	MSET a 1 b 2              the coordinator, with the flag wire.CommandAcross
-//	MGET a b                  this node, or in a router the leader of a
-//	EVAL script 1 a           the leader of a. If the script uses b, the reply is NEEDS_COORDINATOR,
-//	                          and the next attempt has the flag
+// A request whose keys span partitions is still a single partitionRequest. It belongs to the
+// partition of its first key, which stores its session, but it may be executed by a different node:
 //
-// All requests of a stream go to one node. So a pipeline must wait for a commit whenever the destination
-// changes, for example in a series of transactions on random keys. If that happens often, the stream goes via
-// the coordinator: the coordinator executes all its requests, also those within one partition, and commits them
-// together. After a failure there, a request goes to its own leader.
+//	MSET a 1 b 2      runs on the coordinator (wire.CommandAcross)
+//	MGET a b          runs on this node or, for a router, on the leader of a
+//	EVAL script 1 a   runs on the leader of a. If the script accesses b, the reply is
+//	                  NEEDS_COORDINATOR, and the next attempt goes to the coordinator
+//
+// All requests in a stream must go to the same node, so a pipeline has to wait for a commit
+// whenever its destination changes. A series of transactions on random keys would wait at almost
+// every step. If the destination changes often, the proxy therefore sends the whole stream via the
+// coordinator, including the requests that involve only one partition, and the coordinator commits
+// them together. If such a request fails there, it is retried at its own leader.
 
-// goesToCoordinator reports whether the request has the flag that sends it to the coordinator.
+// goesToCoordinator reports whether the request is currently addressed to the coordinator.
 func (p *partitionRequest) goesToCoordinator() bool {
 	return p.req.Op == wire.OpCommand && p.req.OpFlags&wire.CommandAcross != 0
 }
 
-// markCrossPartition prepares a request whose declared keys are in several partitions.
+// markCrossPartition sets up a request whose declared keys span several partitions. A write is
+// addressed to the coordinator.
 func (f *forwardedRequest) markCrossPartition(r *request.Request) {
 	if r.OnlyReads() {
-		f.streamable = false // in a stream, the reply would have to be stored in a log entry
+		f.streamable = false // streaming a read would require a log entry for its reply
 	} else {
 		f.parts[0].req.OpFlags |= wire.CommandAcross
 	}
 }
 
-// isKnownCrossPartition reports whether a request has a script that has recently needed the coordinator.
+// isKnownCrossPartition reports whether r contains a script that recently required the coordinator.
 func (c *Cluster) isKnownCrossPartition(r *request.Request, nowMs int64) bool {
 	for i := range r.Commands {
 		if cmd := &r.Commands[i]; cmd.Spec.IsScript() && c.crossPartitionScripts.Has(cmd.Args[1], nowMs) {
@@ -43,19 +48,21 @@ func (c *Cluster) isKnownCrossPartition(r *request.Request, nowMs int64) bool {
 	return false
 }
 
-// recordCrossPartition records that a request has needed the coordinator. It ignores transactions, because
-// there any of the commands may be the reason.
+// recordCrossPartition records that the script in r required the coordinator. It ignores
+// transactions, because it cannot tell which of their commands was responsible.
 func (c *Cluster) recordCrossPartition(r *request.Request, nowMs int64) {
 	if r.Form == request.Single && r.FirstSpec().IsScript() {
 		c.crossPartitionScripts.Add(r.Commands[0].Args[1], nowMs)
 	}
 }
 
-// atCoordinator is the destination of requests that need the coordinator. No partition has this number.
+// atCoordinator is the destination of requests that require the coordinator. It is not a valid
+// partition number.
 const atCoordinator = ring.Slots
 
-// destination returns the partition whose leader can execute the request, or atCoordinator. A script that has
-// recently needed the coordinator goes there immediately, which saves a refused attempt.
+// destination returns the partition whose leader can execute the request, or atCoordinator. A
+// script that recently required the coordinator is sent there directly, which avoids an attempt
+// that would be rejected.
 func (p *partitionRequest) destination() int {
 	f := p.parent
 	c := f.conn
@@ -66,7 +73,8 @@ func (p *partitionRequest) destination() int {
 	return p.partition
 }
 
-// chooseNode directs the next attempt to the request's destination, or to the coordinator if viaCoordinator is set.
+// chooseNode addresses the next attempt to the request's destination, or to the coordinator if
+// viaCoordinator is set.
 func (p *partitionRequest) chooseNode(viaCoordinator bool) {
 	needed := p.destination() == atCoordinator
 	if p.viaCoordinator {
@@ -79,15 +87,18 @@ func (p *partitionRequest) chooseNode(viaCoordinator bool) {
 }
 
 const (
-	// A stream goes via the coordinator if its destination changes minChanges times within lookAhead requests.
+	// A stream is sent via the coordinator if its destination changes at least minChanges times
+	// within the next lookAhead requests.
 	minChanges = 4
 	lookAhead  = 64
-	// maxDepthViaCoordinator is the length after which a stream no longer goes via the coordinator. The next
-	// stream decides again, because the workload may have changed.
+	// maxDepthViaCoordinator is the maximum length of a stream that is sent via the coordinator by
+	// choice. The decision is then made again for the next stream, because the workload may have
+	// changed.
 	maxDepthViaCoordinator = 256
 )
 
-// changesDestinationOften reports whether the stream that begins with the request should go via the coordinator.
+// changesDestinationOften reports whether the stream that starts at f should be sent via the
+// coordinator.
 func (f *forwardedRequest) changesDestinationOften() bool {
 	changes := 0
 	for n := 0; f.scope == allPartitions && n < lookAhead && f.next.continuesStream(); n++ {
@@ -99,17 +110,19 @@ func (f *forwardedRequest) changesDestinationOften() bool {
 	return changes >= minChanges
 }
 
-// mayGoViaCoordinator reports whether the coordinator may execute a request that does not need it. The
-// coordinator runs it as a job, so a request that already has an idempotency key must have been a job before:
-// see chooseJobOrDirect.
+// mayGoViaCoordinator reports whether the coordinator may execute a request that does not require
+// it. The coordinator runs every request as a job, so a request that already has an idempotency key
+// qualifies only if its earlier attempts were jobs too (see chooseJobOrDirect).
 func (p *partitionRequest) mayGoViaCoordinator() bool {
-	if len(p.parent.marked) > 0 && !p.parent.conn.jobsTakeAnything() { // an older one ignores the mark
+	// A coordinator from an older release would ignore wire.FlagHandover.
+	if len(p.parent.marked) > 0 && !p.parent.conn.jobsTakeAnything() {
 		return false
 	}
 	return !p.failedViaCoordinator && (p.key.session == nil || p.req.OpFlags&wire.CommandJob != 0)
 }
 
-// redirectToCoordinator handles the reply NEEDS_COORDINATOR: the next attempt goes there. A worker may call it.
+// redirectToCoordinator handles a NEEDS_COORDINATOR reply by addressing the next attempt to the
+// coordinator. It may be called from a worker.
 func (p *partitionRequest) redirectToCoordinator() {
 	f := p.parent
 	p.req.OpFlags |= wire.CommandAcross

@@ -12,22 +12,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// dialed implements Client with package client.
+// dialed implements Client on top of the Go client.
 type dialed struct {
 	*client.Client
 	rawclient.API
 }
 
-// Dial connects to the first address that answers.
+// Dial connects to the cluster through the first address that responds.
 func Dial(ctx context.Context, o client.Options) (Client, error) {
 	c, err := client.Open(ctx, o)
 	if err != nil {
-		return nil, err // not a nil *client.Client in an interface
+		return nil, err // avoid wrapping a nil *client.Client in the interface
 	}
 	return dialed{c, rawclient.Of(c)}, nil
 }
 
-// Send implements Client. Only the client's timeout ends the attempt, whatever happens to ctx.
+// Send implements Client. It ignores the context, so an attempt is limited only by the Go client's
+// timeout.
 func (d dialed) Send(
 	_ context.Context, partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver,
 ) {
@@ -47,6 +48,7 @@ func (d dialed) CountByDatabase(ctx context.Context, level wire.Consistency) ([]
 // Flush implements Client.
 func (d dialed) Flush(ctx context.Context, db int) error { return d.Client.Flush(ctx, within(db)...) }
 
+// within returns the options that restrict a call to database db, or no options for database.All.
 func within(db int) []client.Option {
 	if db == database.All {
 		return nil
@@ -54,7 +56,8 @@ func within(db int) []client.Option {
 	return []client.Option{client.WithDatabase(db)}
 }
 
-// View implements Client. It returns the topology that the client uses, and the limits of a connected node.
+// View implements Client. It combines the Go client's current topology with the limits reported by
+// a connected node.
 func (d dialed) View(ctx context.Context) (*View, error) {
 	if err := d.Ping(ctx); err != nil {
 		return nil, err

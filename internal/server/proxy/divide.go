@@ -8,13 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// newDivided returns the forwardedRequest of a WATCH with keys in several partitions. It asks the leader of each
-// key for its version, with one VEGA VERSION for each partition.
+// newDivided builds the forwardedRequest for a WATCH whose keys span several partitions. A key's
+// version must come from its own leader, so the request has one VEGA VERSION part per partition.
+// The replies are merged back into the original key order.
 func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, later *request.Reply) *forwardedRequest {
 	cmd := &r.Commands[0]
 	name := cmd.Args[:cmd.Spec.FirstKey]
 	keys := cmd.Args[cmd.Spec.FirstKey:]
-	indexes := make(map[int][]int) // the positions in keys, by partition
+	indexes := make(map[int][]int) // positions in keys, grouped by partition
 	for i, key := range keys {
 		partition := slots.Of(key)
 		indexes[partition] = append(indexes[partition], i)
@@ -33,7 +34,7 @@ func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, later *r
 			p := &f.parts[i]
 			reply := p.replyInRESP()
 			own, ok := request.Elements(reply, len(indexes[p.partition]))
-			if !ok { // an error
+			if !ok { // the reply is an error
 				setReply(f.clientReply.W, reply)
 				return
 			}

@@ -5,30 +5,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Within a partition, a failure must not leave a gap in a pipeline. Example: a client sends RPUSH q 1 ... RPUSH
-// q 9, and the cluster does not answer the fourth. Then the last five get no further attempt. They would leave
-// a gap in the list, and the fourth could still be executed after them. Each would also wait for the whole
-// request-timeout again.
+// This file ensures that a failure does not leave a gap in the commands that a pipeline applies to
+// a partition.
+//
+// Suppose that a client sends RPUSH q 1 through RPUSH q 9, and the fourth command times out. The
+// last five commands then fail without further attempts. If they were executed, the list could be
+// missing an element, or the fourth command could still take effect after them. Each of them might
+// also have to wait for the full request-timeout again.
 
-// errSkipped is the reply to a command that follows a failed one in its scope. Never change it.
+// errSkipped is the reply to a command that follows a failed command in the same scope. The value
+// is shared and must not be modified.
 var errSkipped = wire.NewError(wire.Unavailable,
 	"an earlier command of this pipeline has failed, so this one was not executed")
 
-// kindSet has a bit for each command.PushKind.
+// kindSet is a set of command.PushKind values, stored as a bit mask.
 type kindSet uint8
 
-// hasOther reports whether a write of this kind is a push that must follow a write of the set.
+// hasOther reports whether kind is a push and the set contains a write of a different kind. Such a
+// push must be ordered after that write.
 func (s kindSet) hasOther(kind command.PushKind) bool {
 	return kind != command.NoPush && s&^(1<<kind) != 0
 }
 
-// failedScopes has the scopes in which a write has failed while more input was unread. That input was
-// sent before the client could know of the failure.
+// failedScopes records the scopes in which a write failed while the connection still had unread
+// input. The client sent that input before it could have known about the failure, so the affected
+// writes in it must be skipped too.
 type failedScopes struct {
 	scopes map[scope]bool
-	writes kindSet // the kinds of the failed writes
-	// pipeline is the value of ClientState.Pipelines at the failure. When that value changes, the client has
-	// begun a new pipeline, and the scopes are forgotten.
+	writes kindSet // kinds of the failed writes
+	// pipeline is the value of ClientState.Pipelines at the time of the failure. When that counter
+	// changes, the client has started a new pipeline and the failures no longer apply.
 	pipeline uint64
 }
 
@@ -39,13 +45,14 @@ func (k *failedScopes) add(s scope) {
 	k.scopes[max(s, allPartitions)] = true
 }
 
-// includes reports whether s may have a key in common with a failed write.
+// includes reports whether a request in scope s could share a key with a failed write.
 func (k *failedScopes) includes(s scope) bool {
 	return len(k.scopes) > 0 && (s < 0 || k.scopes[s] || k.scopes[allPartitions])
 }
 
-// CheckEarlierWrites returns an error if a write of the current pipeline has failed, or has an unknown outcome. A
-// PUBLISH must not announce such a write.
+// CheckEarlierWrites returns an error if a write in the current pipeline has failed or has an
+// unknown outcome. It is called before a PUBLISH, which might otherwise announce a write that never
+// happened.
 func (c *ConnBackend) CheckEarlierWrites() error {
 	c.forgetOldPipeline()
 	if c.order.failed.includes(allPartitions) {
@@ -54,8 +61,8 @@ func (c *ConnBackend) CheckEarlierWrites() error {
 	return nil
 }
 
-// forgetOldPipeline resets the failed scopes when the client's pipeline has ended, and the serial state when the
-// connection has been idle.
+// resetOldPipeline clears the failed scopes if the client has started a new pipeline, and clears
+// the serial state if the connection is idle.
 func (c *ConnBackend) forgetOldPipeline() {
 	state := c.client.State()
 	if now := state.Pipelines.Load(); c.order.failed.pipeline != now {
@@ -66,8 +73,8 @@ func (c *ConnBackend) forgetOldPipeline() {
 	}
 }
 
-// failedTransiently reports whether the request has failed because of the cluster's state, as with a timeout,
-// and not because of its command, as with WRONGTYPE.
+// failedTransiently reports whether the request failed because of the cluster's condition, as with
+// a timeout, rather than because of the command itself, as with WRONGTYPE.
 func (p *partitionRequest) failedTransiently() bool {
 	err := p.failure()
 	if err == nil {
@@ -81,7 +88,9 @@ func (p *partitionRequest) failedTransiently() bool {
 	}
 }
 
-// skipSuccessors makes the later requests of a queue fail with errSkipped, if f has failed transiently.
+// skipSuccessors makes the requests behind f fail with errSkipped if f has failed transiently. It
+// marks only the next request, which passes the mark on when it fails in turn. If f is a write, it
+// also records the failure for the part of the pipeline that has not been read yet.
 func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
 	interrupted := false
 	for i := range f.parts {

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// hidingArguments returns complete, with one more step if the request is FUNCTION STATS of a user who
-// is no administrator. The node trusts this process, so it shows the arguments of another client's call.
+// hidingArguments wraps complete so that it redacts the reply to FUNCTION STATS for a user who is
+// not an administrator. The node trusts this process, so its reply includes the arguments of
+// another client's function call. For any other request, complete is returned unchanged.
 func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
 	spec := r.FirstSpec()
 	if spec.Tag != command.TagFunctionStats || r.Rights().MayAdmin() {
@@ -21,11 +22,12 @@ func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(
 	}
 }
 
-// withoutArguments shortens the command in a reply of FUNCTION STATS to FCALL and the function's name:
+// withoutArguments truncates the command in a FUNCTION STATS reply to FCALL and the function name.
+// The reply has this form:
 //
 //	{running_script: {name: f, command: [FCALL, f, 1, key, argument], ...}, ...}
 func withoutArguments(stats []byte) []byte {
-	const before, shown = 6, 2 // two headers of maps, and four strings
+	const before, shown = 6, 2 // two map headers and four strings precede the command
 	rest := stats
 	for range before {
 		part, after, ok := resp.CutReply(rest)

@@ -9,27 +9,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// In RPUSH q last; DEL q, a client that is blocked on q must get its element before the DEL. Only the proxy knows
-// that one client has sent both (request.RecentPushes), and only the leader knows the blocked clients. So the proxy
-// marks the DEL with wire.FlagHandover. If no client waits for q, the mark changes nothing. Otherwise the leader
-// refuses the DEL until that client is served, and the proxy repeats it.
+// This file ensures that a blocked client receives a pushed element before the pushing connection
+// can remove it again. This transfer is called a handover.
 //
-// Some requests do not go to the leader of q: FLUSHALL, or a DEL of keys in several partitions if the coordinator does
-// not lead q. A worker first sends a marked read of q in their place.
+// In Redis, the pipeline RPUSH q last; DEL q delivers the element to a client that is blocked on q.
+// In a cluster, the blocked client pops the element with a separate request, which the DEL could
+// overtake. Preventing that takes both sides, because only the proxy knows that the same client
+// sent both commands (request.RecentPushes), and only the leader knows which clients are blocked.
+// The proxy therefore marks the DEL with wire.FlagHandover. If no client is blocked on q, the flag
+// has no effect. Otherwise the leader rejects the DEL until that client has been served, and the
+// proxy retries it.
+//
+// Some requests are not sent to the leader of q, such as FLUSHALL, or a cross-partition DEL when
+// the coordinator does not lead q. For these, a worker first sends a marked read of q to its
+// leader, and forwards the request once that read has succeeded.
 
-// handoverPause is the time between the attempts of a marked request.
+// handoverPause is the delay between attempts of a marked request.
 const handoverPause = time.Millisecond
 
-// handover has the fields of a forwardedRequest that may have to wait for blocked clients.
+// handover is embedded in forwardedRequest. It holds the state of a request that may have to wait
+// for blocked clients.
 type handover struct {
-	marked    []int    // the positions of its commands that need the mark; only a bundle has more than one
-	probeKeys [][]byte // the keys for awaitHandover, if onWorker is set
+	marked    []int    // positions of the marked commands; only a bundle has several
+	probeKeys [][]byte // keys to pass to awaitHandover if onWorker is set
 
-	firstRefusal  time.Time // zero: it has not waited
-	fetchingSince time.Time // its first request.ErrHandover
+	firstRefusal  time.Time // zero if the request has not had to wait
+	fetchingSince time.Time // time of the first request.ErrHandover
 }
 
-// protectKeys makes a new request wait for the clients that are blocked on some keys.
+// protectKeys makes a new request wait until the clients that are blocked on keys have received
+// their elements.
 func (f *forwardedRequest) protectKeys(keys [][]byte) {
 	if len(keys) == 0 {
 		return
@@ -41,14 +50,17 @@ func (f *forwardedRequest) protectKeys(keys [][]byte) {
 	}
 }
 
-// uncheckedAtCoordinator reports whether the coordinator may have rejected a marked request because it does not lead
-// the keys. A bundle that needs the coordinator is split instead.
+// uncheckedAtCoordinator reports whether the coordinator may have rejected a marked request because
+// it does not lead the keys, and so cannot check for blocked clients. It returns false for a bundle
+// that requires the coordinator, because such a bundle is split up instead.
 func (p *partitionRequest) uncheckedAtCoordinator() bool {
 	marked := p.req.Flags&wire.FlagHandover != 0 && p.goesToCoordinator()
 	return marked && p.reply.Status == wire.TooLarge && (p.viaCoordinator || len(p.parent.members) == 0)
 }
 
-// setHandoverFlag marks the next attempt if necessary. A write that may have been executed must not be refused.
+// setHandoverFlag sets wire.FlagHandover for the next attempt if it is needed. The flag is omitted
+// once the request has waited for request.MaxHandover. It is also omitted for a write that may
+// already have been executed, because that write must not be rejected.
 func (p *partitionRequest) setHandoverFlag() {
 	f := p.parent
 	p.req.Flags &^= wire.FlagHandover
@@ -62,12 +74,12 @@ func (p *partitionRequest) setHandoverFlag() {
 	}
 }
 
-// refusedWith reports whether the last attempt has ended with this error.
+// rejectedWith reports whether the last attempt was rejected with the given error.
 func (p *partitionRequest) refusedWith(busy request.Busy) bool {
 	return p.reply.Status == wire.Busy && string(p.reply.Body) == string(busy)
 }
 
-// pauseForHandover repeats a refused request in a moment.
+// pauseForHandover schedules a retry after the leader has rejected a marked request.
 func (p *partitionRequest) pauseForHandover() {
 	f := p.parent
 	if f.firstRefusal.IsZero() {
@@ -80,8 +92,10 @@ func (p *partitionRequest) pauseForHandover() {
 	time.AfterFunc(handoverPause, p.Deliver)
 }
 
-// awaitHandover blocks until the woken clients have fetched their elements from some keys, or for
-// request.MaxHandover. The Go client repeats a refused read. After an error, the write proceeds anyway.
+// awaitHandover blocks until the clients that were woken by pushes to keys have fetched their
+// elements, or until request.MaxHandover has passed. It sends each leader a marked read, which the
+// Go client retries for as long as it is rejected. Errors are ignored, and the write proceeds
+// regardless.
 func (c *ConnBackend) awaitHandover(keys [][]byte) {
 	if len(keys) == 0 {
 		return
@@ -100,7 +114,7 @@ func (c *ConnBackend) awaitHandover(keys [][]byte) {
 		}
 		req := newCommandRequest(wire.CommandReads, append(resp.Args("exists"), keys...))
 		req.Flags = wire.FlagHandover | wire.FlagConsistency
-		req.Consistency = wire.Linearizable // so that it goes to the leader
+		req.Consistency = wire.Linearizable // routes the read to the leader
 		_ = c.cluster.forward(ctx, partition, &req, new(wire.Response), false)
 	}
 }

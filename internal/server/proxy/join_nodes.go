@@ -8,15 +8,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// These functions join the replies of several nodes to the same command. There is at least one
-// reply. A reply of another form, such as an error, becomes the result.
+// The functions in this file merge the RESP replies that several nodes returned for the same
+// command. They require at least one reply. If a reply does not have the expected type, for example
+// because it is an error, that reply becomes the result.
 
-// AnyOK returns OK if any node has answered OK, and otherwise the first reply.
+// AnyOK returns OK if any node replied OK, and otherwise the first reply.
 func AnyOK(replies [][]byte) []byte {
 	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) == "+OK\r\n" }))]
 }
 
-// Killed joins the replies to SCRIPT KILL. It prefers OK, and then the error of a node that has a script.
+// Killed merges the replies to SCRIPT KILL. It returns OK if any node killed a script. Otherwise it
+// prefers the error from a node that is running a script over NOTBUSY.
 func Killed(replies [][]byte) []byte {
 	isIdle := func(r []byte) bool { return request.ErrorCode(r) == "NOTBUSY" }
 	if others := slices.DeleteFunc(slices.Clone(replies), isIdle); len(others) > 0 {
@@ -25,7 +27,7 @@ func Killed(replies [][]byte) []byte {
 	return replies[0]
 }
 
-// Concat joins texts. They are bulk strings in RESP2, and verbatim strings in RESP3.
+// Concat concatenates text replies, which are bulk strings in RESP2 and verbatim strings in RESP3.
 func Concat(replies [][]byte) []byte {
 	w := resp.Writer{Proto: 2}
 	var all []byte
@@ -44,7 +46,7 @@ func Concat(replies [][]byte) []byte {
 	return w.Buf
 }
 
-// Union joins arrays into one sorted array without duplicates.
+// Union merges array replies into one sorted array without duplicates.
 func Union(replies [][]byte) []byte {
 	var all [][]byte
 	for _, reply := range replies {
@@ -58,8 +60,8 @@ func Union(replies [][]byte) []byte {
 	return request.Array(slices.CompactFunc(all, bytes.Equal))
 }
 
-// Filter returns an array of bulk strings without those for which keep returns false. It returns
-// other replies, such as errors, unchanged.
+// Filter removes the elements for which keep returns false from an array of bulk strings. Other
+// replies, such as errors, are returned unchanged.
 func Filter(reply []byte, keep func(text []byte) bool) []byte {
 	elements, ok := request.Elements(reply, -1)
 	if !ok {
@@ -68,13 +70,14 @@ func Filter(reply []byte, keep func(text []byte) bool) []byte {
 	return request.Array(slices.DeleteFunc(elements, func(e []byte) bool { return !keep(BulkText(e)) }))
 }
 
-// BulkText returns the content of a reply that is a bulk string.
+// BulkText returns the contents of a bulk string reply.
 func BulkText(reply []byte) []byte {
 	_, text, _ := bytes.Cut(reply, []byte("\r\n"))
 	return bytes.TrimSuffix(text, []byte("\r\n"))
 }
 
-// Sum adds integers, also those at the same index of arrays: [news 1] and [news 2] give [news 3].
+// Sum adds up integer replies. Arrays are summed element by element, so [news 1] and [news 2] yield
+// [news 3].
 func Sum(replies [][]byte) []byte {
 	first, isArray := request.Elements(replies[0], -1)
 	n := len(first)
@@ -112,7 +115,7 @@ func sumIntegers(replies [][]byte) []byte {
 	return w.Buf
 }
 
-// intReply reads a reply that is an integer and nothing else.
+// intReply parses a reply that consists of exactly one integer.
 func intReply(reply []byte) (n int64, ok bool) {
 	r, rest, ok := resp.CutReply(reply)
 	return r.N, ok && r.Kind == ':' && len(rest) == 0

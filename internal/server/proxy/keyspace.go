@@ -16,10 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file has the commands about all keys of the cluster, such as DBSIZE, FLUSHALL and SCAN. Each runs on a
-// worker, after the connection's earlier writes have their replies (order.go).
+// This file implements the commands that apply to the whole keyspace, such as DBSIZE, FLUSHALL and
+// SCAN. Each of them runs on a worker, after the connection's earlier writes have completed
+// (order.go).
 
-// forwardKeyspace executes a command without keys for a RESP client.
+// forwardKeyspace executes a keyspace-wide command for a RESP client.
 func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
 	spec := r.FirstSpec()
 	args := request.CloneArgs(r.Commands[0].Args)
@@ -60,22 +61,23 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 	return true, nil
 }
 
-// background is work about the whole cluster. It implements Task and request.Step.
+// background is a cluster-wide request that runs on a worker instead of going through a queue. It
+// implements Task and request.Step.
 type background struct {
-	replyAllowance      // set only for the scope unordered
-	discarded      bool // the work must be done again when it has its turn
+	replyAllowance      // set only for the unordered scope
+	discarded      bool // the result was discarded; run again on its turn
 
 	conn    *ConnBackend
 	later   *request.Reply
 	forRESP bool
 	isScan  bool
 	atRisk  [][]byte      // see awaitHandover
-	timeout time.Duration // 0: none
+	timeout time.Duration // 0 means no timeout
 	work    func(ctx context.Context, w *resp.Writer) error
 }
 
-// inBackground defers the reply, and lets a worker write it. If work fails, the client gets its error instead
-// of what it has written.
+// inBackground defers the reply to r and runs work on a worker to produce it. If work returns an
+// error, the client receives that error, and anything that work has written is discarded.
 func (c *ConnBackend) inBackground(
 	r *request.Request, timeout time.Duration, work func(context.Context, *resp.Writer) error,
 ) {
@@ -89,6 +91,7 @@ func (c *ConnBackend) inBackground(
 	c.cluster.Start(b)
 }
 
+// Run implements Task.
 func (b *background) Run() {
 	b.conn.awaitHandover(b.atRisk)
 	ctx := b.conn.ctx
@@ -109,6 +112,8 @@ func (b *background) Run() {
 	b.later.Done()
 }
 
+// Resume implements request.Step. It runs on the connection's goroutine after Run has finished. If
+// the result was discarded, it schedules the work to run again on its turn.
 func (b *background) Resume(*request.Reply, int64) (complete bool) {
 	if b.discarded {
 		b.conn.awaitTurn(b.later, func() {
@@ -124,7 +129,7 @@ func (b *background) Resume(*request.Reply, int64) (complete bool) {
 	return true
 }
 
-// clusterKeys is the request.KeySource of a whole cluster.
+// clusterKeys implements request.KeySource for the keys of the whole cluster.
 type clusterKeys struct {
 	ctx     context.Context
 	cluster *Cluster
@@ -133,8 +138,9 @@ type clusterKeys struct {
 	err     error
 }
 
-// Walk asks the leader whatever the connection's consistency level is, because each replica stores its keys in
-// another order. A cursor from one replica means nothing to another.
+// Walk fetches one page of keys. It always queries the leader, regardless of the connection's
+// consistency level, because each replica stores its keys in a different order and a cursor is
+// valid only on the replica that issued it.
 func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	ctx, cancel := context.WithTimeout(k.ctx, k.cluster.RequestTimeout())
 	defer cancel()
@@ -167,8 +173,9 @@ func (k *clusterKeys) Walk(_ *store.Filter, cursor uint64, limit int, visit func
 
 func (k *clusterKeys) Failure() error { return k.err }
 
-// KeyCounts asks the leaders concurrently. In a large cluster it asks only a random sample of the partitions,
-// and it does not wait long for a partition that is unavailable.
+// KeyCounts returns the number of keys in each partition, querying the leaders concurrently. In a
+// large cluster, it queries only a random sample of the partitions. The count is 0 for a partition
+// that was not queried or did not reply quickly.
 func (k *clusterKeys) KeyCounts(db int) []int64 {
 	const maxAsked, timeout = 64, 500 * time.Millisecond
 	counts := make([]int64, k.lister.Slots().Len())
@@ -194,12 +201,12 @@ func (k *clusterKeys) KeyCounts(db int) []int64 {
 	return counts
 }
 
-// prefix returns the bytes that begin all stored keys which match the pattern.
+// prefix returns a prefix that is shared by all stored keys that match the pattern.
 func (k *clusterKeys) prefix() []byte {
 	db := k.lister.Database
 	literal := glob.LiteralPrefix(k.lister.Args.Pattern)
 	if db == 0 && len(literal) > 0 && literal[0] == 0 {
-		return nil // some of these keys are stored with a prefix, and others without
+		return nil // some of these keys are stored with a database prefix, others not
 	}
 	return append(database.Prefix(db), literal...)
 }

@@ -12,12 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// unreachableAfter is how long a leader must fail to answer before that counts as a problem of this
-// router. If the leader has died, the cluster elects another one or marks it as down by then.
+// unreachableAfter is how long a leader must be unresponsive before the router concludes that the
+// problem is on its own side. If the leader had failed, the cluster would have replaced it or
+// marked it as down by then.
 const unreachableAfter = 5 * time.Second
 
-// UnreachableLeader returns the address of a leader that works for the cluster but does not answer
-// this router, or "". A partition without a leader does not count, because no router can use it.
+// UnreachableLeader returns the address of a leader that the cluster considers healthy but that
+// this router cannot reach, or "" if there is none. Leaderless partitions are ignored, because no
+// other router could serve them either.
 func (c *Cluster) UnreachableLeader() string {
 	if address := c.unreachable.Load(); address != nil {
 		return *address
@@ -25,7 +27,8 @@ func (c *Cluster) UnreachableLeader() string {
 	return ""
 }
 
-// ProofAge returns for how long this router has tried in vain to reach the leader of any partition.
+// SinceLastProbe returns how long this router has been trying to reach any partition leader without
+// success. It returns 0 if the latest probe reached one.
 func (c *Cluster) ProofAge() time.Duration {
 	if since := c.unanswered.Load(); since != nil {
 		return time.Since(*since)
@@ -33,9 +36,10 @@ func (c *Cluster) ProofAge() time.Duration {
 	return 0
 }
 
-// probeLeaders pings all leaders regularly, so that even an idle router notices a cut. It returns at Close.
+// probeLeaders periodically pings all leaders, so that even an idle router detects a network
+// partition. It returns when the Cluster is closed.
 func (c *Cluster) probeLeaders(db *client.Client) {
-	var failingSince map[string]time.Time // by address
+	var failingSince map[string]time.Time // keyed by address
 	for timeutil.Sleep(c.ctx, c.o.Poll) {
 		started := time.Now()
 		c.unanswered.CompareAndSwap(nil, &started)
@@ -53,7 +57,8 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 	}
 }
 
-// silentLeaders returns the addresses of the leaders that are up, but do not answer a PING in time.
+// failingLeaders pings the leaders that are marked as up, and returns the addresses of those that
+// do not respond in time.
 func (c *Cluster) silentLeaders(db *client.Client) (silent []string) {
 	ctx, cancel := context.WithTimeout(c.ctx, pollTimeout)
 	defer cancel()
@@ -66,7 +71,8 @@ func (c *Cluster) silentLeaders(db *client.Client) (silent []string) {
 			if err == nil {
 				c.unanswered.Store(nil)
 			}
-			// The cluster may have declared the node dead while the PING was waiting.
+			// Check again, because the cluster may have marked the node as down while the PING was
+			// in flight.
 			if failed && liveLeaders(ctx, db)[address] {
 				mu.Lock()
 				defer mu.Unlock()
@@ -78,9 +84,10 @@ func (c *Cluster) silentLeaders(db *client.Client) (silent []string) {
 	return silent
 }
 
-// liveLeaders returns the set of addresses of the leaders that the client's topology shows as up.
+// liveLeaders returns the addresses of the leaders that are not marked as down in the Go client's
+// topology.
 func liveLeaders(ctx context.Context, db *client.Client) map[string]bool {
-	topology, _ := db.Topology(ctx) // pollView reports an error
+	topology, _ := db.Topology(ctx) // errors are reported by pollView
 	leaders := map[string]bool{}
 	for _, p := range topology.Partitions {
 		if p.Leader >= 0 && topology.Nodes[p.Leader].State != wire.NodeDown {

@@ -12,26 +12,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// If this node leads the partition, an attempt goes to its engine as a function call. The engine gets the
-// same request as over the network, with its idempotency key and its predecessor. So the next attempt may
-// go to any node.
+// This file executes attempts on this node's own engine.
 //
-// The first attempt of a plain read also goes to the engine if this node is a follower. The engine refuses it
-// if the follower lags, and the next attempt goes to the leader (docs/decisions/0091).
+// If this node leads the partition, an attempt is a function call instead of a network request. The
+// engine receives exactly the request that a remote node would, including the idempotency key and
+// the predecessor, so a later attempt can safely go to any other node.
+//
+// The first attempt of a plain read also goes to the local engine if this node is a follower. If
+// the follower is lagging, the engine rejects the read, and the next attempt goes to the leader
+// (docs/decisions/0091).
 
-// localEngine executes the attempts of one connection. It is the request.Client of its backend, and
-// keeps the engine's replies from the client until the proxy has accepted them.
+// localEngine executes one connection's attempts on the local engine. It acts as the request.Client
+// of its backend, which lets it intercept the engine's replies so that the real client does not see
+// them until the proxy has accepted them.
 type localEngine struct {
 	request.Client
 	backend request.LocalBackend
 	state   request.ClientState
-	present *partitionRequest // the request that execute is passing to the engine, for Defer
+	present *partitionRequest // the request that execute is submitting, for Defer
 
 	request request.Request
 	command [1]request.Command
 }
 
-// localAttempt is the engine's reply to a partitionRequest.
+// localAttempt holds the local engine's reply to a partitionRequest.
 type localAttempt struct {
 	running bool
 	out     request.Reply
@@ -41,11 +45,12 @@ type localAttempt struct {
 // Defer implements request.Client.
 func (e *localEngine) Defer() *request.Reply { return &e.present.local.out }
 
-// State implements request.Client. The state is never closed. So a script ends only at its deadline, as it
-// would on another node, and not when the client leaves.
+// State implements request.Client. The returned state is never marked as closed. As on a remote
+// node, a script is therefore aborted only by its deadline, and not when the client disconnects.
 func (e *localEngine) State() *request.ClientState { return &e.state }
 
-// CountCalls implements request.Client. completeTransaction counts the commands outside of scripts.
+// CountCalls implements request.Client. It counts only commands that are called from scripts,
+// because completeTransaction counts the others.
 func (e *localEngine) CountCalls(spec *command.Spec, calls, errors uint64, failure []byte, inScript bool) {
 	if inScript {
 		e.Client.CountCalls(spec, calls, errors, failure, true)
@@ -55,7 +60,7 @@ func (e *localEngine) CountCalls(spec *command.Spec, calls, errors uint64, failu
 // Deliver is called by request.Reply.Done when the engine's deferred reply is ready.
 func (p *partitionRequest) Deliver() { p.parent.conn.post(p) }
 
-// isForThisNode reports whether the process has a node that can execute the request.
+// isForThisNode reports whether the local node, if this process has one, can execute the request.
 func (p *partitionRequest) isForThisNode() bool {
 	switch own := p.parent.conn.nodeBackend; {
 	case own == nil:
@@ -69,15 +74,17 @@ func (p *partitionRequest) isForThisNode() bool {
 	}
 }
 
-// suitsFollower reports whether a follower on this node may answer the request: it only reads keys that it
-// names, in one partition. For the weak consistency levels, the Go client chooses a replica instead. WATCH
-// fails the test of the flags, which is intended, because only the leader can give a version to an absent key.
+// suitsFollower reports whether a local follower may serve the request, which must only read
+// declared keys within one partition. It returns false for the weak consistency levels, where the
+// Go client picks the replica. The flag comparison intentionally excludes WATCH, because only the
+// leader can assign a version to a key that does not exist.
 func (p *partitionRequest) suitsFollower() bool {
 	f := p.parent
 	return p.req.OpFlags&^wire.CommandUsedKeys == wire.CommandReads && f.onePartition && f.level <= wire.Lease
 }
 
-// executeLocally is Client.Send for a request that isForThisNode: a function call instead of a round trip.
+// executeLocally is the equivalent of Client.Send for a request that this node can execute. It
+// calls the engine directly.
 func (p *partitionRequest) executeLocally() {
 	c := p.parent.conn
 	if c.local == nil {
@@ -95,12 +102,14 @@ func (p *partitionRequest) executeLocally() {
 	}
 }
 
-// maxPooledArgs is enough for most bundles. The arrays are pooled, because one for each connection would cost 12 KiB.
+// maxPooledArgs is the size of a pooled argument array, which is enough for most bundles. The
+// arrays are pooled because keeping one per connection would use 12 KiB each.
 const maxPooledArgs = 512
 
 var argsPool = sync.Pool{New: func() any { return new([maxPooledArgs][]byte) }}
 
-// execute decodes a partitionRequest, and passes it to the engine.
+// execute decodes a partitionRequest and submits it to the engine. It reports whether the reply was
+// deferred.
 func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 	c := p.parent.conn
 	r := &e.request
@@ -129,21 +138,21 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 		pending = e.backend.Execute(r, out)
 	}
 
-	clear(cmd.Args) // they would keep the request in memory
+	clear(cmd.Args) // do not pin the request body in memory
 	e.command[0].Args = nil
 	r.Commands = nil
 	r.Checks = nil
 	return pending
 }
 
-// resumeLocally turns the engine's reply into the one that another node would have sent. It returns false
-// if the engine has more steps to do, and will call Deliver again.
+// resumeLocally converts the engine's reply into the response that a remote node would have sent.
+// It returns false if the engine has more steps to run, in which case it will call Deliver again.
 func (p *partitionRequest) resumeLocally() (complete bool) {
 	f := p.parent
 	out := &p.local.out
 	switch {
 	case out.Step == nil:
-	case out.InOrder && f.conn.closed(): // the read has not looked at its keys yet
+	case out.InOrder && f.conn.closed(): // the read has not accessed its keys yet
 		out.Err = context.Canceled
 	case !out.Step.Resume(out, f.conn.nowMs):
 		return false
@@ -159,14 +168,16 @@ func (p *partitionRequest) resumeLocally() (complete bool) {
 	}
 	state := retry.State{Outcome: retry.Replied, Status: p.reply.Status}
 	p.retriable = state.Retriable(retry.Request{Writes: p.req.Writes(), Numbered: true}, true)
-	if !p.retriable && p.reply.Status != wire.NeedsCoordinator { // otherwise another node may execute it
+	// Record the run statistics only if no other node will execute the request again.
+	if !p.retriable && p.reply.Status != wire.NeedsCoordinator {
 		f.clientReply.Runs = out.Runs
 	}
 	p.chargeReply()
 	return true
 }
 
-// setLocalRefusal converts an error of the engine to the reply that another node would have sent for it.
+// setLocalError converts an engine error into the response that a remote node would have sent for
+// it.
 func (p *partitionRequest) setLocalRefusal(err error) {
 	p.dropReply()
 	if own, ok := errors.AsType[*resp.Error](err); ok {

@@ -6,55 +6,71 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Each request of a RESP connection has a scope, which is the data that it may use. The pending requests
-// of a scope form a queue, and take effect one after the other. With a and b in partition 1, and c in 2:
+// This file keeps the requests of a RESP connection in order.
+//
+// Every request has a scope, which describes the data that it may access. The pending requests in
+// each scope form a queue, and take effect one after another. For example, if keys a and b are in
+// partition 1 and c is in partition 2:
 //
 //	SET a 1; GET c; SET b 1     partition 1: SET a, SET b     partition 2: GET c
 //
-// A request is sent when its predecessor has its reply, or earlier if the partition can keep their order
-// (stream.go). Only the queues of different partitions are in progress together. A request that must follow the
-// requests of other queues stops the connection until they have their replies (mayEnter). The rule in serial.go
-// keeps such waits from adding up.
+// A request is sent when its predecessor has completed, or earlier if the two can form a stream
+// (stream.go). The queues of different partitions run concurrently, because they have no keys in
+// common. The cross-partition queue could overlap with any of them, so it is never active at the
+// same time as they are.
+//
+// If a request has to be ordered after requests in other queues, it is not admitted, and the
+// connection pauses until all pending requests have completed (see mayEnter). Serial connections
+// (serial.go) prevent such pauses from recurring throughout a pipeline.
 
-// scope is the number of a partition, or one of the constants below.
+// scope identifies the data that a request may access. It is either a partition number or one of
+// the negative constants below.
 type scope int
 
 const (
-	// allPartitions is for scripts and transactions, for commands with keys in several partitions, and for
-	// commands that use keys which they do not name, such as SORT BY.
+	// allPartitions is the scope of the cross-partition queue. It is used for scripts,
+	// transactions, commands whose keys span partitions, and commands that access undeclared keys,
+	// such as SORT BY.
 	allPartitions scope = -1
-	// exclusive is for commands without keys, such as FLUSHALL. No other request may be pending at the same
-	// time.
+	// exclusive is the scope of keyless commands such as FLUSHALL. No other request may be pending
+	// at the same time.
 	exclusive scope = -2
-	// unordered is for the commands of ReadsWholeCluster. They have no queue, and run beside any other reads. But
-	// they cannot be part of a stream, so no write may be pending at the same time.
+	// unordered is the scope of keyspace-wide reads (see ReadsWholeCluster). They are not queued,
+	// and run concurrently with other reads. They cannot take part in a stream, so no write may be
+	// pending at the same time.
 	unordered scope = -3
 )
 
-// maxUnordered limits the requests of the scope unordered that run concurrently, because each may be expensive.
+// maxUnordered limits the number of concurrent requests in the unordered scope, because each of
+// them can be expensive.
 const maxUnordered = 64
 
-// ReadsWholeCluster reports whether a command only reads, and concerns keys that it does not name.
+// ReadsWholeCluster reports whether a command is a read-only command that covers keys it does not
+// name, such as DBSIZE, SCAN or a search.
 func ReadsWholeCluster(spec *command.Spec) bool {
 	switch spec.Tag {
 	case command.TagDBSize, command.TagScan, command.TagKeys, command.TagRandomKey:
 		return true
 	}
-	return spec.Has(command.QueriesIndex) && spec.Tag != command.TagFTCursor // that one advances its cursor
+	// FT.CURSOR is excluded, because it modifies its cursor.
+	return spec.Has(command.QueriesIndex) && spec.Tag != command.TagFTCursor
 }
 
-// route says where a request goes.
+// route describes where a request is sent and which queue it belongs to.
 type route struct {
-	partition      int  // of its first key; AnyPartition: it has none
-	crossPartition bool // it names keys of other partitions, too
+	partition      int  // partition of the first key, or AnyPartition
+	crossPartition bool // the request also names keys in other partitions
 	scope          scope
-	// serial is set if the rule in serial.go applies to the request. Its scope is allPartitions then.
+	// serial is set if the request is handled as part of a serial connection (serial.go). Its scope
+	// is then allPartitions.
 	serial bool
-	// onePartition is set if the request can use only keys of its partition, whatever its scope is.
+	// onePartition is set if the request can access only keys in its own partition, even if its
+	// scope is wider.
 	onePartition bool
 }
 
-// routeOf returns the route of a RESP client's request. It uses only the command's Spec, never its name.
+// routeOf returns the route for a RESP client's request. The decision is based on the properties in
+// the command's Spec, never on its name.
 func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	to.scope = exclusive
 	if r.Form != request.Single {
@@ -82,29 +98,33 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	return to
 }
 
-// order has the queues of one connection.
+// order holds the queues of one connection, and the state that determines when a new request may
+// enter them. Each queue is a doubly linked list of forwardedRequests.
 type order struct {
-	last   map[scope]*forwardedRequest // the last request of each queue
-	newest scope                       // of the latest request that has a queue, or else unordered
-	// partitions is the number of partitions at the time when the pending requests got their scopes. A
-	// different number means that a split has happened.
+	last   map[scope]*forwardedRequest // tail of each queue
+	newest scope                       // scope of the newest queued request, or unordered
+	// partitions is the partition count at the time the pending requests were assigned their
+	// scopes. If the current count differs, a split has occurred.
 	partitions int
 	failed     failedScopes
-	// written has, for each kind of write, the partitions that have got one since no request was pending: 0 for
-	// none, the number of a single partition plus one, or severalPartitions.
+	// written records, for each kind of write, which partitions have received one since the
+	// connection last had no pending requests. The value is 0 for none, the partition number plus
+	// one for a single partition, or severalPartitions.
 	written [command.PushKinds]scope
-	// mayWrite and unordered describe the requests since none was pending: whether one of them was not a read, and
-	// how many had the scope unordered.
+	// mayWrite and unordered summarize the requests admitted since the connection last had none
+	// pending. mayWrite is set if any of them may write, and unordered counts those in the
+	// unordered scope.
 	mayWrite  bool
 	unordered int
 	serial    serialState
-	// hasJobs is set if the queue of allPartitions has had a request that needs a job, since it was last empty.
+	// hasJobs is set if the cross-partition queue has contained a request that must run as a job
+	// since the queue was last empty.
 	hasJobs bool
 }
 
 const severalPartitions scope = -1
 
-// noteWrite records a write in the queue of a partition.
+// noteWrite records that a write of the given kind was added to the queue of partition s.
 func (o *order) noteWrite(kind command.PushKind, s scope) {
 	if w := &o.written[kind]; *w == 0 {
 		*w = s + 1
@@ -113,9 +133,10 @@ func (o *order) noteWrite(kind command.PushKind, s scope) {
 	}
 }
 
-// pushMustWait reports whether a command in the queue of a partition is a push that must wait for other partitions.
-// A push can hand work to another client, which then expects the connection's earlier writes of other kinds, as in
-// SET job:1 data; LPUSH queue 1.
+// pushMustWait reports whether a command for partition s is a push that must wait for writes to
+// other partitions. A push can hand work to another client, and that client expects to see the
+// connection's earlier writes of other kinds. For example, after SET job:1 data; LPUSH queue 1, a
+// worker that pops the ID must be able to read job:1.
 func (o *order) pushMustWait(push command.PushKind, s scope) bool {
 	if push == command.NoPush {
 		return false
@@ -128,9 +149,12 @@ func (o *order) pushMustWait(push command.PushKind, s scope) bool {
 	return false
 }
 
-// mayEnter reports whether a request may begin now. Otherwise it must wait for the replies to all earlier
-// requests, because they may use the same keys in another queue. Examples: an EVAL after a SET, or any request
-// after a split, which has moved some keys into another scope.
+// mayEnter reports whether a request with scope s can be admitted now, and records its admission if
+// so. If not, the request must wait until all earlier requests have completed, because some of them
+// may be accessing the same keys through another queue. This applies, for example, to an EVAL that
+// follows a SET, and to any request after a split has moved keys to a different scope.
+//
+// A request is always admitted if the connection has no pending requests.
 func (c *ConnBackend) mayEnter(r *request.Request, s scope, slots *ring.Table) bool {
 	o := &c.order
 	writes := s == exclusive || r.MayWrite()
@@ -163,7 +187,7 @@ func (c *ConnBackend) mayEnter(r *request.Request, s scope, slots *ring.Table) b
 	return true
 }
 
-// add puts a request at the end of its queue.
+// add appends a request to the tail of its queue. Unordered requests are not queued.
 func (o *order) add(f *forwardedRequest) {
 	if f.scope == unordered {
 		return
@@ -174,7 +198,7 @@ func (o *order) add(f *forwardedRequest) {
 	o.insertAfter(o.last[f.scope], f)
 }
 
-// insertAfter puts a request behind prev, which is nil if the queue is empty.
+// insertAfter inserts f into its queue after prev. prev is nil if the queue is empty.
 func (o *order) insertAfter(prev, f *forwardedRequest) {
 	if prev != nil {
 		f.prev = prev
@@ -188,7 +212,7 @@ func (o *order) insertAfter(prev, f *forwardedRequest) {
 	}
 }
 
-// remove removes the first request of a queue, and returns the next one or nil.
+// remove removes f, which must be the head of its queue, and returns the new head or nil.
 func (o *order) remove(f *forwardedRequest) (next *forwardedRequest) {
 	if o.serial.lastWrite == f {
 		o.serial.lastWrite = nil
@@ -201,8 +225,8 @@ func (o *order) remove(f *forwardedRequest) (next *forwardedRequest) {
 	return f.next
 }
 
-// sendIfAllowed sends a new request if it is the first of its queue, or can follow its predecessor in a stream.
-// A second call has no effect.
+// sendIfAllowed sends a new request if it is at the head of its queue or can follow its predecessor
+// in a stream. Calling it more than once has no further effect.
 func (f *forwardedRequest) sendIfAllowed() {
 	if f.prev != nil {
 		f.prev.sendSuccessors()

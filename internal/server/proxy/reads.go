@@ -6,40 +6,47 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file is a shortcut for reads that this node can answer while no earlier request is pending. Such a read
-// needs no forwardedRequest. It stays in the input buffer until its read barrier has passed, and then the
-// engine writes the reply to the output. So a pipeline of reads costs nearly as little as on a single node, and
-// replies are made only as fast as the client takes them. If the engine cannot answer immediately, the read is
-// forwarded like any other request.
+// This file implements a fast path for reads that this node can serve itself while the connection
+// has no pending requests.
 //
-// A few reads among writes are cheaper in the bundle of those writes, because they need no read barrier there.
+// Such a read does not need a forwardedRequest. It stays in the input buffer until its read barrier
+// (the check that the replica is up to date) has passed, and the engine then writes the reply
+// directly to the output. A pipeline of reads is therefore almost as cheap as on a standalone node,
+// and replies are produced only as fast as the client consumes them. If the engine cannot serve the
+// read immediately, it is forwarded like any other request.
+//
+// A few reads that are interleaved with writes do not take the fast path. It is cheaper to bundle
+// them with the writes, because reads in a log entry do not need a read barrier.
 
-// readRun decides whether the reads of a connection are executed immediately.
+// readRun tracks a connection's current run of consecutive reads, in order to decide whether they
+// should take the fast path.
 type readRun struct {
-	inInput bool // the current input has had a read
-	mixed   bool // the last request that had to be forwarded came after a read in the same input
-	length  int  // reads that were forwarded since then, although this node can answer them
+	inInput bool // the current input contained a read
+	mixed   bool // the last request that had to be forwarded followed a read
+	length  int  // reads forwarded since then that this node could have served
 }
 
-// interrupt ends the run at a request that this node cannot answer by itself.
+// interrupt ends the run because of a request that cannot take the fast path.
 func (run *readRun) interrupt() {
 	run.mixed = run.inInput
 	run.length = 0
 }
 
-// InterruptReads must be called for a command that the front end leaves pending. Otherwise each read between two
-// such commands would wait for its own barrier.
+// InterruptReads ends the current run of reads. The front end must call it for every command that
+// it leaves pending. Otherwise, each read between two such commands would wait for a separate read
+// barrier.
 func (c *ConnBackend) InterruptReads() { c.reads.interrupt() }
 
-// maxForwardedRun is the number of consecutive reads that may join a bundle of writes. Further reads wait for
-// the replies to the writes, and then take the shortcut.
+// maxForwardedRun is the number of consecutive reads that may join a bundle of writes. Any further
+// reads wait for the writes to complete, and then take the fast path.
 const maxForwardedRun = request.MaxReadsInEntry
 
-// maxLocalWaits limits how often a pipeline waits in that way.
+// maxLocalWaits limits how many times one pipeline pauses in order to return to the fast path.
 const maxLocalWaits = 2
 
-// tryLocalRead executes a read immediately, or makes it wait with an error in out. It returns false if the request
-// must be forwarded.
+// tryLocalRead tries the fast path. It returns true if it has either executed the read or stored an
+// error in out that makes the front end resubmit it later. It returns false if the request must be
+// forwarded.
 func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (handled bool) {
 	node := c.nodeBackend
 	if node == nil || !r.Ordered() {
@@ -47,8 +54,8 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 	}
 	run := &c.reads
 	plainRead := r.Form == request.Single && r.FirstSpec().Kind == command.KindRead && r.FirstSpec().Wait == nil
-	// Only a forwardedRequest goes to the leader for WATCH, and records the keys for a client's cache and the
-	// indexes for SessionReads.
+	// The fast path cannot query the leader for WATCH, record keys for client-side caching, or
+	// track indexes for SessionReads.
 	needsForwarding := r.AtLeader || r.Tracker != nil || r.Level == wire.SessionReads
 	if !plainRead || needsForwarding {
 		run.interrupt()
@@ -60,7 +67,7 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 	if c.pending == 0 && !run.mixed {
 		run.length = 0
 		if node.TryRead(r, out) {
-			c.sessionIndexes = nil // they would miss the index of this read
+			c.sessionIndexes = nil // the saved indexes do not cover this read
 			return true
 		}
 	}
@@ -72,7 +79,8 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 		return false
 	}
 
-	// This node could answer the read after the pending requests. Waiting for them pays only for a long run.
+	// This node could serve the read once the pending requests have completed, but waiting for them
+	// is worthwhile only for a long run of reads.
 	run.length++
 	if run.length >= maxForwardedRun {
 		run.mixed = false
@@ -81,11 +89,12 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 		return false
 	}
 	serial.localWaits++
-	out.Err = request.ErrProxyWaits // the front end repeats it after the earlier replies
+	out.Err = request.ErrProxyWaits // resubmitted after the earlier replies
 	return true
 }
 
-// WantsPrefetch implements request.Backend. The engine prefetches the keys of a bundle itself.
+// WantsPrefetch implements request.Backend. Only reads on the fast path are prefetched here,
+// because the engine prefetches the keys of a bundle itself.
 func (c *ConnBackend) WantsPrefetch() bool {
 	return c.reads.inInput && c.pending == 0 && c.nodeBackend.WantsPrefetch()
 }

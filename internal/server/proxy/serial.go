@@ -10,62 +10,77 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// The queues of the partitions are cheap and independent, but some sequences of commands have to wait in them:
-// a long read between writes, a push after a write to another partition, or a command next to a script. If such
-// commands alternate, each of them would cost a round trip. One rule prevents that:
+// This file decides when a connection becomes serial.
 //
-//	Once a connection has to wait for its own requests, or sends one that may use any partition, it becomes serial:
-//	all its commands go into the queue of allPartitions, until they have stopped alternating.
+// Per-partition queues are cheap and independent, but some sequences of commands force them to
+// wait: a long read between writes, a push after a write to another partition, or a command next to
+// a script. A pipeline that keeps alternating between such commands would need a round trip for
+// each of them.
 //
-// Nothing waits twice in that queue, because a job (package engine/optimistic) can execute any mixture of commands:
+// To avoid this, a connection becomes serial once it has to wait for its own requests, or once it
+// sends a request that may use any partition. From then on, all of its commands go into the
+// cross-partition queue, until they stop alternating. Switching requires one wait for the
+// per-partition queues to drain. After that, no further waits are necessary, because a job (see
+// package engine/optimistic) can execute any mix of commands:
 //
-//   - While a write is pending, all requests form one stream of jobs, including the reads (stream.go).
-//   - Otherwise the reads that wait form one bundle, which needs no log entry (bundle.go).
+//   - While a write is pending, all requests form a single stream of jobs, including the reads
+//     (stream.go).
+//   - Otherwise, the waiting reads form a single bundle, which does not need a log entry
+//     (bundle.go).
+//
+// In the following example, the second HSET would have to wait behind an HGETALL that is itself
+// waiting, so the connection becomes serial at that point. Brackets denote bundles.
 //
 //	HSET h f 1; HGETALL h; HSET h f 2; HGETALL h; EVAL ...; GET a
 //
 //	partition 1:     HSET ─▶ HGETALL
 //	all partitions:                  ─▶ [HSET, HGETALL] EVAL [GET]
 //
-// Jobs cost more CPU time than direct writes, and their commands fail together. So a connection stays serial only
-// while that saves round trips, and a failure ends it. See docs/decisions/0163.
+// Serial mode has a price. Jobs use more CPU time than direct writes, and the commands in a job
+// fail together. A connection therefore stays serial only as long as that saves round trips, and
+// any failure returns it to normal. See docs/decisions/0169.
 
 const (
-	// serialCommands is the number of consecutive commands of one shape after which a connection is no longer serial.
+	// serialCommands is the number of consecutive commands of the same shape after which a
+	// connection stops being serial.
 	serialCommands = 256
-	// A pipeline of short reads and writes waits only around long runs of reads, and is much cheaper without jobs.
-	// So it becomes serial only if maxPlainWaits are ahead of it in one queue, and then stays so for
-	// plainSerialCommands.
+	// A pipeline of only short reads and writes has to wait only around long runs of reads, and it
+	// is much cheaper without jobs. It therefore becomes serial only when maxPlainWaits waits have
+	// accumulated in one queue, and it then stays serial for plainSerialCommands commands.
 	maxPlainWaits       = 4
 	plainSerialCommands = 4096
 )
 
-// serialState decides whether a connection is serial. It is cleared when the connection is idle, and after a failure.
+// serialState tracks whether a connection is serial. It is reset when the connection becomes idle
+// and after a failure.
 type serialState struct {
-	left  int   // how many further commands of this shape are serial
-	shape shape // of the last serial command, or plain
-	// wrote is set once a write was sent. The first write goes to its own partition, so that a cluster which cannot
-	// commit does not take the reads of a pipeline down with it.
+	left  int   // commands of this shape left before serial mode ends
+	shape shape // shape of the last serial command, or plain
+	// wrote is set once a write has been sent. The first write always goes to its own partition. If
+	// the cluster cannot commit, the connection finds out before it has made any reads depend on
+	// writes.
 	wrote bool
-	// stalled is set once the connection has waited for all its requests, none of which has failed.
+	// stalled is set once the connection has had to wait for all of its pending requests, provided
+	// that none of them failed.
 	stalled bool
-	// localWaits counts the waits of tryLocalRead.
+	// localWaits counts how often tryLocalRead has paused the pipeline.
 	localWaits int
 
-	lastWrite *forwardedRequest // the newest pending write in the queue of allPartitions, or nil
+	lastWrite *forwardedRequest // newest pending write in the cross-partition queue, or nil
 }
 
-// begin makes the connection serial for at least n commands.
+// begin makes the connection serial for at least the next n commands.
 func (s *serialState) begin(n int) { s.left = max(s.left, n) }
 
-// shape is a class of commands. Any number of consecutive commands of one shape can be in flight together without
-// being serial. The shape of a short write is its command.PushKind.
+// shape classifies commands by how they can be pipelined. Any number of consecutive commands with
+// the same shape can be in flight together without the connection being serial. The shape of a
+// short write is its command.PushKind.
 type shape uint8
 
 const (
 	plain     = shape(command.NoPush) // a short read, or a short write that is not a push
 	longRead  = shape(command.PushKinds) + iota
-	longWrite // its reply or its work can be large, as for LPOP with a count
+	longWrite // a write with a potentially large reply or cost, such as LPOP with a count
 	message   // PUBLISH
 	program   // a script or a transaction
 )
@@ -90,7 +105,8 @@ func shapeOf(r *request.Request) shape {
 	}
 }
 
-// serialize moves a request into the queue of allPartitions if its connection is serial.
+// serialize updates the connection's serial state for a new request, and reroutes the request to
+// the cross-partition queue if the connection is serial.
 func (c *ConnBackend) serialize(r *request.Request, to *route) {
 	s := &c.order.serial
 	if to.scope <= exclusive || (to.scope >= 0 && s.left == 0) {
@@ -98,7 +114,8 @@ func (c *ConnBackend) serialize(r *request.Request, to *route) {
 		return
 	}
 	current := shapeOf(r)
-	// A long run of messages leaves the queue, because they need no log entries on their own.
+	// A change of shape or a cross-partition request extends serial mode. Consecutive PUBLISH
+	// commands do not, because outside the queue they can be sent without log entries.
 	if current != s.shape || (to.scope == allPartitions && current != message) {
 		s.begin(serialCommands)
 	}
@@ -110,7 +127,8 @@ func (c *ConnBackend) serialize(r *request.Request, to *route) {
 	}
 }
 
-// maySerialize reports whether a request may share the jobs and the failures of requests for other partitions.
+// maySerialize reports whether a request may join the serial queue, where it shares jobs, and
+// therefore failures, with requests for other partitions.
 func (c *ConnBackend) maySerialize(r *request.Request, to route) bool {
 	o := &c.order
 	switch {
@@ -126,20 +144,23 @@ func (c *ConnBackend) maySerialize(r *request.Request, to route) bool {
 	return c.mayFailWithWrites(r)
 }
 
-// mayFailWithWrites reports whether a read may depend on a leader. At the levels bounded and local, it may do so
-// only after the connection has seen that the cluster works.
+// mayFailWithWrites reports whether a read may be made to depend on a leader. Reads at the bounded
+// and local consistency levels are expected to work without one, so they qualify only after the
+// connection has seen that the cluster is working.
 func (c *ConnBackend) mayFailWithWrites(r *request.Request) bool {
 	return r.Level < wire.Bounded || c.order.serial.stalled
 }
 
-// differsInJob reports whether a command must not share a batch with earlier requests. VEGA VERSION would
-// not see their writes, and a job cannot execute the commands that a transaction cannot contain.
+// differsInJob reports whether a command must not share a batch of jobs with earlier requests. This
+// applies to VEGA VERSION, which would not see their writes, and to commands that are not allowed
+// in a transaction, which a job cannot execute.
 func differsInJob(cmd request.Command) bool {
 	return cmd.Spec.Role == command.RoleRefused || (cmd.Spec.Has(command.Unbatched) && !cmd.Spec.MayWrite())
 }
 
-// stalls reports whether a new request for the queue of a partition would wait behind a request that is itself
-// waiting. If so, it makes the connection serial, and the request must be submitted again after the earlier replies.
+// stalls reports whether a new request for a partition's queue would have to wait behind a request
+// that is itself waiting. If so, it makes the connection serial, and the request must be
+// resubmitted after the pending requests have completed.
 func (c *ConnBackend) stalls(r *request.Request, to route, current shape) bool {
 	last := c.order.last[to.scope]
 	if to.scope < 0 || last == nil || last.prev == nil || last.continuesStream() {
@@ -169,38 +190,43 @@ func (c *ConnBackend) stalls(r *request.Request, to route, current shape) bool {
 	return true
 }
 
-// streamsRead reports whether a serial read joins the stream of the pending writes. Its reply is then stored in the
-// log, so that the next request can follow it.
+// streamsRead reports whether a read on a serial connection should join the stream of pending
+// writes. Its reply is then stored in the log, which allows the next request to name it as a
+// predecessor.
 func (c *ConnBackend) streamsRead(r *request.Request) bool {
 	o := &c.order
 	followsWrites := o.serial.lastWrite != nil && o.last[allPartitions].mayStream()
 	return followsWrites && c.repliesFitLog() && c.mayFailWithWrites(r)
 }
 
-// repliesFitLog reports whether the recent replies are small enough to be stored for a stream.
+// repliesFitLog reports whether recent replies have been small enough to be stored for a stream.
 func (c *ConnBackend) repliesFitLog() bool { return c.window.Largest <= request.MaxStreamedReplyBytes }
 
-// jobsTakeAnything reports whether all nodes limit the replies of a bundle that runs as a job, reject a marked
-// request whose blocked clients they cannot know (handover.go), and accept a job without keys in a stream.
+// mixedJobsEnabled reports whether the cluster version is high enough for jobs to contain any mix
+// of commands. This requires that all nodes limit the replies of a bundle that runs as a job,
+// reject a marked request if they cannot check for blocked clients (handover.go), and accept
+// keyless jobs in a stream.
 func (c *ConnBackend) jobsTakeAnything() bool {
 	return c.cluster.Version().Current() >= clusterversion.V4
 }
 
-// SerializesMessage reports whether the connection's next PUBLISH belongs in the queue of its other requests. If so,
-// the caller passes it to Execute, and it is delivered when the earlier writes are committed. Otherwise the caller
-// must wait for the pending requests, and send the message itself.
+// SerializesMessage reports whether the connection's next PUBLISH should be queued with its other
+// requests. If so, the caller passes it to Execute, and the message is delivered after the earlier
+// writes have committed. Otherwise, the caller must wait for the pending requests and then publish
+// the message itself.
 func (c *ConnBackend) SerializesMessage() bool {
 	c.forgetOldPipeline()
 	c.InterruptReads()
 	s := &c.order.serial
 	if c.pending > 0 && s.shape != message {
-		s.begin(1) // so that the result is the same if the caller has to wait
+		s.begin(1) // keeps the result stable if the caller has to wait and ask again
 	}
 	return s.left > 0 && c.jobsTakeAnything()
 }
 
-// publishIfRejected sends the message of a PUBLISH without a job if the log has rejected that job, for example
-// because the disk is full. It reports whether a worker has taken the request.
+// publishIfRejected handles a PUBLISH whose job was rejected by the log, for example because the
+// disk is full. It starts a worker that publishes the message directly, and reports whether it did
+// so.
 func (f *forwardedRequest) publishIfRejected() bool {
 	p := &f.parts[0]
 	if !f.isMessage || p.executed() || p.mayHaveExecuted || p.err != nil || p.failedTransiently() {
@@ -215,7 +241,7 @@ func (f *forwardedRequest) publishIfRejected() bool {
 	return true
 }
 
-// rejectedMessage is the Task of publishIfRejected.
+// rejectedMessage is the Task with which publishIfRejected publishes a message directly.
 type rejectedMessage struct{ p *partitionRequest }
 
 func (m rejectedMessage) Run() {

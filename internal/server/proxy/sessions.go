@@ -9,21 +9,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// sessions gives idempotency keys to the writes of RESP clients. A write keeps its key when it is
-// repeated, whether its first attempt was on this node or on another. It is safe for concurrent use.
+// sessions assigns idempotency keys to the writes of RESP clients, which cannot supply their own. A
+// key consists of a session and a sequence number. A partition stores the result of each write
+// under its key, so a retry with the same key is not executed twice, regardless of which node
+// handled the first attempt. sessions is safe for concurrent use.
 type sessions struct {
-	mu      sync.Mutex
-	current *retry.Session // for new writes; nil: none. mu guards it and all earlier sessions
+	mu sync.Mutex
+	// current is the session for new writes, or nil. mu guards it as well as all earlier sessions.
+	current *retry.Session
 }
 
-// writeKey is the idempotency key of one write. The zero value means none.
+// writeKey is the idempotency key of one write. The zero value means that no key is assigned.
 type writeKey struct {
 	session  *retry.Session
 	sequence uint64
 }
 
-// take returns a new key of the session in, or no key if that session is full or too old. If in is nil, take
-// uses the current session, and begins a new one when necessary.
+// take allocates a new key from the session in. It returns the zero key if that session is full or
+// too old. If in is nil, take uses the current session, and starts a new one if necessary.
 func (s *sessions) take(in *retry.Session, view *View, now time.Time) (key writeKey, acknowledged uint64) {
 	usable := func(s *retry.Session) bool { return s != nil && !s.Full() && s.Joins(retry.DefaultAges(), now) }
 	s.mu.Lock()
@@ -43,15 +46,16 @@ func (s *sessions) take(in *retry.Session, view *View, now time.Time) (key write
 	return writeKey{in, sequence}, acknowledged
 }
 
-// acknowledged returns the sequence number up to which all writes of a session are finished. Each request
-// carries it, so that the partitions can forget the stored results.
+// acknowledged returns the sequence number up to which all writes in a session have finished. Every
+// request carries this number, so that partitions can discard the stored results.
 func (s *sessions) acknowledged(of *retry.Session) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return of.Acked()
 }
 
-// release lets the partitions forget the result of a write, and clears its key.
+// release marks a write as finished, which allows its partition to discard the stored result, and
+// clears the key.
 func (s *sessions) release(key *writeKey) {
 	if key.session == nil {
 		return
@@ -62,7 +66,7 @@ func (s *sessions) release(key *writeKey) {
 	*key = writeKey{}
 }
 
-// retire ends a session for new writes, because a node has refused it.
+// retire stops using a session for new writes after a node has rejected it.
 func (s *sessions) retire(refused *retry.Session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,9 +75,10 @@ func (s *sessions) retire(refused *retry.Session) {
 	}
 }
 
-// setIdempotencyKey puts an idempotency key into the header of a write. A write that may have been executed keeps its
-// key. In a stream, the key must be a later one of the predecessor's session. The result is false if there is
-// no suitable key.
+// setIdempotencyKey adds an idempotency key to a write's header. A write that already has a key
+// keeps it, because it may have been executed. Within a stream, the key must belong to the
+// predecessor's session and have a higher sequence number. setIdempotencyKey returns false if no
+// suitable key is available.
 func (p *partitionRequest) setIdempotencyKey(predecessor writeKey) bool {
 	cluster := p.parent.conn.cluster
 	p.req.Flags &^= wire.FlagSession | wire.FlagAfter

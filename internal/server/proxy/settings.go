@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// StoreSetting changes a setting of the whole cluster. It does nothing if there is only one node, which
-// may belong to no cluster.
+// StoreSetting changes a cluster setting. It does nothing if there is only one node, because that
+// node may be a standalone server.
 func (c *Cluster) StoreSetting(ctx context.Context, key, value string) error {
 	c.Connect()
 	if view := c.awaitView(ctx); view != nil && view.Nodes == 1 {
@@ -19,26 +19,28 @@ func (c *Cluster) StoreSetting(ctx context.Context, key, value string) error {
 	return err
 }
 
-// Admin sends an administrative request to any node, and returns the reply as JSON. A refusal is a
-// *wire.Error. The statistics do not count it, because it is no request of a client.
+// Admin sends an admin request to any node and returns the JSON reply. If the node rejects the
+// request, the error is a *wire.Error. Admin requests are not counted in the statistics, because
+// they do not come from a client.
 func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error) {
 	var reply wire.Response
 	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply, false)
 	return reply.Body, cmp.Or(err, reply.Err())
 }
 
-// Member is a node of the cluster.
+// Member is a node in the cluster.
 type Member struct {
 	client.TopologyNode
 	via Client
 }
 
-// Forward sends a request to the node, and returns the body of its reply. It makes one attempt.
+// Forward sends a request to the node, without retries, and returns the reply body.
 func (m Member) Forward(ctx context.Context, req *wire.Request) ([]byte, error) {
 	return m.via.ForwardTo(ctx, m.ID, req)
 }
 
-// Members returns the nodes, including those that are down. The first call connects to the cluster.
+// Members returns all nodes, including those that are down. It connects to the cluster if
+// necessary.
 func (c *Cluster) Members(ctx context.Context) (members []Member, err error) {
 	to := c.awaitClient()
 	if to == nil {

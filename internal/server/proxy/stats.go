@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Stats count what was sent to the cluster.
+// Stats holds counters for the requests that were forwarded to the cluster.
 type Stats struct {
 	Total   uint64 `json:"total" metric:"forwards_total" help:"Requests sent to the cluster."`
 	Divided uint64 `json:"cut_total" metric:"commands_cut_total" help:"Requests divided by partition."`
@@ -14,12 +14,12 @@ type Stats struct {
 	Failed map[string]uint64 `json:"failed_total" metric:"forward_failures_total status" help:"Failed requests."`
 }
 
-// statusCount is above every status of package wire.
+// statusCount is greater than every status defined in package wire.
 const statusCount = 128
 
 type counters struct {
 	forwarded, divided atomic.Uint64
-	failures           [statusCount]atomic.Uint64 // by status, from InvalidArgument on
+	failures           [statusCount]atomic.Uint64 // indexed by status; only errors are counted
 }
 
 func (c *counters) countStatus(s wire.Status) {
@@ -32,7 +32,7 @@ func (c *counters) countStatus(s wire.Status) {
 	c.failures[s].Add(1)
 }
 
-// Stats returns the counters.
+// Stats returns a snapshot of the counters.
 func (c *Cluster) Stats() Stats {
 	s := Stats{
 		Total:   c.stats.forwarded.Load(),

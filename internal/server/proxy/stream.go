@@ -5,35 +5,42 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A write, script or transaction does not wait for the reply to the previous one of its scope. It is sent
-// immediately, and names the sequence number of that predecessor. The partition or the coordinator executes it
-// only if the predecessor was executed, and otherwise refuses it with BUSY.
+// This file implements streams, which let a connection have many ordered writes in flight.
+//
+// A write, script or transaction is sent without waiting for the reply to the previous one in its
+// queue. Instead, it carries that predecessor's sequence number. The partition or coordinator
+// executes it only if the predecessor has been executed, and otherwise rejects it with BUSY. A lost
+// request can therefore cause rejections, but never reordering. For example, during a failover:
 //
 //	RPUSH q a   sequence 7            ─▶ lost with the old leader
-//	RPUSH q b   sequence 8, after 7   ─▶ refused by the new leader
-//	RPUSH q a   sequence 7            ─▶ executed, or answered from the session
+//	RPUSH q b   sequence 8, after 7   ─▶ rejected by the new leader
+//	RPUSH q a   sequence 7            ─▶ executed, or its stored reply is returned
 //	RPUSH q b   sequence 9            ─▶ executed
 //
-// So only the first request of a stream is ever retried by a worker. The others are sent again behind a
-// new attempt of their predecessor, or when they have become the first (go-back-N).
+// Recovery follows the go-back-N scheme. Only the first request in a stream is ever retried by a
+// worker. The others are resent either behind a new attempt of their predecessor, or when they
+// reach the head of the queue. The first request never waits for the ones behind it, so a stream
+// always drains from the front.
 
-// streamLink is the position of a request in its queue (order.go), and in its stream.
+// streamLink is embedded in forwardedRequest. It holds the request's position in its queue
+// (order.go) and in its stream.
 type streamLink struct {
-	streamable  bool              // it may be part of a stream
-	prev, next  *forwardedRequest // nil: none, or prev has its result
-	prevAttempt int               // the number of prev's attempt behind which this request was last sent
-	depth       int               // how many requests of the stream were sent before it; 0 for the first
-	// prevKey is the idempotency key of a predecessor that already has its result. It is released only when
-	// this request is answered, because the partition needs the predecessor's stored result to accept this
-	// request.
+	streamable  bool              // the request is eligible for streaming
+	prev, next  *forwardedRequest // neighbors in the queue; prev is nil at the head
+	prevAttempt int               // which attempt of prev this request last followed
+	depth       int               // position in the stream, starting at 0
+	// prevKey is the idempotency key of a predecessor that has already finished. It is not released
+	// until this request's attempt returns, because the partition accepts this request only if it
+	// still has the predecessor's stored result.
 	prevKey writeKey
 }
 
-// firstMaxDepth is ConnBackend.maxDepth of a new connection. It grows with each reply.
+// firstMaxDepth is the initial value of ConnBackend.maxDepth, which then grows with each reply.
 const firstMaxDepth = maxForwards
 
-// shortenStreams lowers maxDepth to a quarter when a stream has to be sent again. Otherwise a stream of n
-// failing writes would cost n²/2 attempts, because each failure repeats all later writes.
+// shortenStreams reduces maxDepth to a quarter when a stream has to be resent. Each failure causes
+// all later writes to be resent, so without this limit a stream of n failing writes would take n²/2
+// attempts.
 func (c *ConnBackend) shortenStreams() { c.maxDepth = min(c.maxDepth, firstMaxDepth)/4 + 1 }
 
 // mayStream reports whether the request can be part of a stream.
@@ -41,26 +48,29 @@ func (f *forwardedRequest) mayStream() bool {
 	return f.streamable && !f.onWorker && f.partition != AnyPartition && f.bytes <= client.MaxOrderedBytes
 }
 
-// continuesStream reports whether the request may be sent before its predecessor has its reply, if one node
-// gets both. f may be nil.
+// continuesStream reports whether f may be sent before its predecessor has completed, provided that
+// both go to the same node. f may be nil.
 func (f *forwardedRequest) continuesStream() bool {
 	return f != nil && f.prev != nil && f.mayStream() && f.prev.mayStream()
 }
 
-// hasStreamSuccessor reports whether the next request continues the stream of this one, and has the same destination.
+// hasStreamSuccessor reports whether the next request in the queue continues f's stream and has the
+// same destination.
 func (f *forwardedRequest) hasStreamSuccessor() bool {
 	return f.next.continuesStream() && f.next.parts[0].destination() == f.parts[0].destination()
 }
 
-// sendSuccessors sends the rest of the stream behind a new attempt.
+// sendSuccessors sends as many of the following requests as can be streamed behind f's current
+// attempt.
 func (f *forwardedRequest) sendSuccessors() {
 	for next := f.next; next != nil && next.sendBehindPredecessor(); {
 		next = next.next
 	}
 }
 
-// sendBehindPredecessor sends the request behind the current attempt of its predecessor, if it needs another attempt
-// and may have one. It reports whether it has sent the request.
+// sendBehindPredecessor sends f as the successor of its predecessor's current attempt, if f needs
+// an attempt and the rules for streams allow it. It reports whether it sent the request. A request
+// that is not sent here stays in the queue, and is started at the latest when it reaches the head.
 func (f *forwardedRequest) sendBehindPredecessor() bool {
 	c := f.conn
 	prev := f.prev
@@ -68,18 +78,18 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	if !f.continuesStream() || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
-	if !prev.firstRefusal.IsZero() { // see handover.go
+	if !prev.firstRefusal.IsZero() { // the predecessor is waiting for a handover
 		return false
 	}
 	before := &prev.parts[0]
 	needsAttempt := p.phase == unsent || (p.phase == answered && !p.hasFinalResult())
-	// The request names the predecessor by its idempotency key, and follows each of its attempts at most once.
+	// The predecessor must be in flight and have an idempotency key by which it can be named. The
+	// request follows each of the predecessor's attempts at most once.
 	mayFollow := before.phase == sent && before.key.session != nil && before.count != f.prevAttempt
 	if !needsAttempt || !mayFollow {
 		return false
 	}
-	// All requests of a stream must go to the same node, because only that node can keep their
-	// order.
+	// All requests in a stream must go to the same node, because order can be enforced only there.
 	destination := p.destination()
 	streamAtCoordinator := before.goesToCoordinator()
 	followsStream := streamAtCoordinator && prev.depth < maxDepthViaCoordinator && p.mayGoViaCoordinator()
@@ -103,11 +113,13 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	return true
 }
 
-// chooseJobOrDirect marks a request of a stream to run as a job, if others of the stream do. A direct write
-// would reach the log before the jobs that precede it, and be refused. A job also stores the reply of a read,
-// which the next request needs as proof that its predecessor was executed.
+// chooseJobOrDirect makes a streamed request run as a job if other requests in its stream do. A
+// direct write would reach the log ahead of the jobs that precede it, and would be rejected.
+// Running as a job also stores the reply of a read, which the node needs in order to verify that
+// the next request's predecessor was executed.
 //
-// The stored results of the two forms differ, so all attempts with one key must have the same form.
+// Jobs and direct writes store their results in different formats, so all attempts that share an
+// idempotency key must use the same form.
 func (p *partitionRequest) chooseJobOrDirect() {
 	f := p.parent
 	amongJobs := f.scope == allPartitions && (p.goesToCoordinator() || f.conn.order.hasJobs)
@@ -118,8 +130,8 @@ func (p *partitionRequest) chooseJobOrDirect() {
 	}
 }
 
-// passKeyToNext passes the key of a request that has its result to the next one, if that is in flight: see
-// streamLink.prevKey.
+// passKeyToNext transfers a finished request's idempotency key to its successor, if the successor
+// is in flight. See streamLink.prevKey.
 func (f *forwardedRequest) passKeyToNext() {
 	if next := f.next; next != nil && next.parts[0].phase == sent {
 		next.prevKey = f.parts[0].key
@@ -127,7 +139,8 @@ func (f *forwardedRequest) passKeyToNext() {
 	}
 }
 
-// leaveStream lets the connection's streams grow after a request of a stream has got its reply.
+// leaveStream is called when a request completes. If the request was eligible for streaming, it
+// raises the connection's limit on stream length.
 func (f *forwardedRequest) leaveStream() {
 	if !f.streamable {
 		return
@@ -135,7 +148,7 @@ func (f *forwardedRequest) leaveStream() {
 	c := f.conn
 	c.maxDepth++
 	if f.program != nil {
-		c.window.Widen() // once more than usual: each round trip of scripts costs a commit
+		c.window.Widen() // widen faster for scripts, where each round trip costs a commit
 		c.streamsScripts = f.hasStreamSuccessor() || f.prevAttempt != 0
 	}
 }

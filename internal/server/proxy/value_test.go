@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// drawValue writes a random reply of every kind a node may send.
+// drawValue writes a random reply to w. The reply may be of any RESP type that a node can send,
+// with aggregates nested at most depth levels deep.
 func drawValue(t *rapid.T, w *resp.Writer, depth int) {
 	kinds := 11
 	if depth > 0 {
@@ -96,8 +97,8 @@ func TestReply_MalformedRepliesAreRefused(t *testing.T) {
 	}
 }
 
-// FuzzReplyValue promises that no reply of a node makes the router panic, look beyond
-// it, or allocate.
+// FuzzReplyValue checks that no reply from a node can make the router panic, read past the end of
+// the reply, or allocate memory.
 func FuzzReplyValue(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nabc\r\n_\r\n"))
 	f.Add([]byte("%1\r\n+a\r\n*1\r\n:1\r\n"))
@@ -110,7 +111,8 @@ func FuzzReplyValue(f *testing.F) {
 		if ok && (n < 3 || n > len(data)) {
 			t.Fatalf("%q takes %d bytes of %d", data, n, len(data))
 		}
-		if spent := after.TotalAlloc - before.TotalAlloc; spent > 64<<10 { // whatever else the process does
+		// TotalAlloc covers the whole process, so leave some slack for other goroutines.
+		if spent := after.TotalAlloc - before.TotalAlloc; spent > 64<<10 {
 			t.Fatalf("%d bytes allocated", spent)
 		}
 		intReply(data)

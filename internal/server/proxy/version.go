@@ -10,9 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// followVersion lets a router refuse new commands as a node does, because an old leader could not
-// name the nodes to upgrade. It reads the cluster's status until the upgrade is complete. If the
-// router's user may not read the status, the leaders refuse the commands.
+// followVersion tracks the cluster version in a router during a rolling upgrade. This lets the
+// router reject commands that the cluster does not support yet, with an error that names the nodes
+// to upgrade. A leader running an old release could not produce that error.
+//
+// It polls the cluster's status until the upgrade is complete. If the router's user is not
+// permitted to read the status, it gives up and leaves it to the leaders to reject such commands.
 func (c *Cluster) followVersion(cluster *client.Client) {
 	request := (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil)
 	for {

@@ -11,56 +11,63 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Kind is what a subscriber has subscribed to.
+// Kind is the type of a subscription.
 type Kind uint8
 
-// The kinds.
+// The kinds of subscription. Sharded channels have their own namespace, separate from ordinary
+// channels.
 const (
 	Channel Kind = wire.KindChannel // SUBSCRIBE
 	Pattern Kind = wire.KindPattern // PSUBSCRIBE
-	Sharded Kind = wire.KindSharded // SSUBSCRIBE: a namespace of its own
+	Sharded Kind = wire.KindSharded // SSUBSCRIBE
 	kinds        = Sharded + 1
 )
 
-// action returns what a subscription of this kind needs the right to.
+// action returns the ACL action that a user must be permitted in order to hold a subscription of
+// this kind.
 func (k Kind) action() auth.Action {
 	return [...]auth.Action{auth.Subscribe, auth.SubscribePattern, auth.SubscribeSharded}[k]
 }
 
-// Message is what one subscription has received.
+// A Message is a published message as delivered to one channel or pattern. It is shared by all
+// subscribers of that channel or pattern and must not be modified.
 type Message struct {
 	Kind    Kind
-	Name    string // of the subscription: a channel or a pattern
+	Name    string // the subscribed channel or pattern
 	Channel []byte
 	Payload []byte
-	Key     []byte // the stored key that a notification is about; nil in other messages
-	After   uint64 // log position that must be safe before a client gets the message
-	Relayed bool   // a keyspace event of another node, only for clients that see the whole cluster
+	Key     []byte // the stored key of a keyspace event; nil for other messages
+	After   uint64 // the log position that must be safe before the message is sent
+	Relayed bool   // a keyspace event from another node; only proxied clients receive it
 
-	// original is the message for an earlier subscription, whose slices this one shares. It may be nil.
+	// When one publication matches several channels or patterns, their messages share the same
+	// slices. original points to the first of these messages, which is charged for the slices. It
+	// is nil in the first message.
 	original *Message
-	holders  int32 // the number of queues and messages that point to this one; accessed atomically
+	holders  int32 // number of queues and messages that refer to this one; accessed atomically
 }
 
-// Subscriber receives messages.
+// A Subscriber receives messages from a Broker.
 type Subscriber interface {
-	// Receive must return quickly, and must not call the Broker. It may be called from any goroutine.
+	// Receive delivers a message. It may be called from any goroutine. It must return quickly and
+	// must not call back into the Broker.
 	Receive(*Message)
 }
 
-// topic is a channel or a pattern with subscribers.
+// A topic is a channel or pattern that has at least one subscriber.
 type topic struct {
-	pattern     *glob.Pattern // only for patterns
+	pattern     *glob.Pattern // nil unless the topic is a pattern
 	subscribers []Subscriber
 }
 
-// Broker knows the subscriptions of one node. It is safe for concurrent use.
+// A Broker holds the subscriptions of one node and delivers published messages to them. It is safe
+// for concurrent use.
 type Broker struct {
 	mu     sync.RWMutex
 	topics [kinds]map[string]*topic
 }
 
-// New returns a broker without subscriptions.
+// New returns an empty Broker.
 func New() *Broker {
 	b := &Broker{}
 	for k := range b.topics {
@@ -69,8 +76,8 @@ func New() *Broker {
 	return b
 }
 
-// Subscribe adds a subscription. The caller makes sure that it is new. An error means that the
-// pattern is invalid.
+// Subscribe subscribes s to a channel or pattern. The caller must ensure that s is not already
+// subscribed to it. Subscribe fails only if the pattern is invalid.
 func (b *Broker) Subscribe(kind Kind, name string, s Subscriber) error {
 	var pattern *glob.Pattern
 	if kind == Pattern {
@@ -90,8 +97,8 @@ func (b *Broker) Subscribe(kind Kind, name string, s Subscriber) error {
 	return nil
 }
 
-// Unsubscribe removes a subscription. When it returns, all messages that Publish has counted for the
-// subscription have been passed to Receive.
+// Unsubscribe removes a subscription. By the time it returns, every message that Publish counted
+// for this subscription has been passed to Receive.
 func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -105,14 +112,15 @@ func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 	}
 }
 
-// Revoked returns the ids of the connections whose users have lost the right to a subscription.
+// Revoked returns the IDs of the connections that hold a subscription that their user's permissions
+// no longer allow.
 func (b *Broker) Revoked() map[uint64]bool {
 	return b.subscribersWhere(func(c *Client, kind Kind, name string) bool {
 		return !c.conn.User().MayOnChannel(kind.action(), []byte(name))
 	})
 }
 
-// Subscribers returns the ids of the connections that have a subscription.
+// Subscribers returns the IDs of the connections that have at least one subscription.
 func (b *Broker) Subscribers() map[uint64]bool {
 	return b.subscribersWhere(func(*Client, Kind, string) bool { return true })
 }
@@ -133,13 +141,16 @@ func (b *Broker) subscribersWhere(holds func(c *Client, kind Kind, name string) 
 	return ids
 }
 
-// Publish passes a message to the subscribers of a channel, and of the patterns that match its
-// name, and returns how many it has. kind is Channel or Sharded. The broker copies channel and payload.
+// Publish delivers a message to the subscribers of the channel and of all patterns that match it,
+// and returns the number of deliveries. kind must be Channel or Sharded. The message is not sent to
+// clients until the log position after is safe. Publish copies channel and payload, so the caller
+// may reuse them.
 func (b *Broker) Publish(kind Kind, channel, payload []byte, after uint64) int {
 	return b.publish(Message{Kind: kind, Channel: channel, Payload: payload, After: after})
 }
 
-// publish sends a copy of m to each subscription that matches.
+// publish delivers a copy of m to each matching channel or pattern. It clones m's slices once, and
+// only if there is a subscriber.
 func (b *Broker) publish(m Message) (receivers int) {
 	b.match(m.Kind, m.Channel, func(kind Kind, name string, t *topic) {
 		if receivers == 0 {
@@ -161,7 +172,7 @@ func (b *Broker) publish(m Message) (receivers int) {
 	return receivers
 }
 
-// match calls visit for the topics that a message in a channel belongs to.
+// match calls visit for each topic that should receive a message published to channel.
 func (b *Broker) match(kind Kind, channel []byte, visit func(Kind, string, *topic)) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -177,14 +188,16 @@ func (b *Broker) match(kind Kind, channel []byte, visit func(Kind, string, *topi
 	}
 }
 
-// Receivers returns how many subscribers a message in a channel would have now.
+// Receivers returns the number of subscribers that would receive a message published to channel
+// right now.
 func (b *Broker) Receivers(kind Kind, channel []byte) int {
 	n := 0
 	b.match(kind, channel, func(_ Kind, _ string, t *topic) { n += len(t.subscribers) })
 	return n
 }
 
-// Names returns the channels with subscribers that match a pattern; nil means all.
+// Names returns the sorted names of the channels that have subscribers and match pattern. A nil
+// pattern matches all channels.
 func (b *Broker) Names(kind Kind, pattern *glob.Pattern) []string {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -208,7 +221,7 @@ func (b *Broker) Count(kind Kind, name string) int {
 	return 0
 }
 
-// Patterns returns the number of patterns with subscribers.
+// Patterns returns the number of distinct patterns that have subscribers.
 func (b *Broker) Patterns() int {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

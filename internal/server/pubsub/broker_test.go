@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+// recorder is a Subscriber that records the messages it receives.
 type counter struct {
 	mu  sync.Mutex
 	got []string
@@ -32,7 +33,7 @@ func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 	if n := b.Publish(Channel, []byte("a"), payload, 0); n != 2 {
 		t.Errorf("%d receivers", n)
 	}
-	payload[0] = 'x' // the caller's memory is its own again
+	payload[0] = 'x' // Publish must have copied the payload
 	if n := b.Publish(Sharded, []byte("a"), []byte("2"), 0); n != 1 {
 		t.Errorf("%d receivers", n)
 	}
@@ -45,7 +46,8 @@ func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 	}
 }
 
-// Subscriptions come and go while messages are published. The race detector looks on.
+// A permanent subscriber must receive every message while other subscribers come and go. The test
+// is most useful under the race detector.
 func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
 	b := New()
 	stays := &counter{}

@@ -7,51 +7,59 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
-// Connection is what this package needs from the session of a client. Its methods must not block.
-// All but Wrote may be called from any goroutine.
+// Connection is the interface through which this package uses a client's session. Its methods must
+// not block, and all except Wrote may be called from any goroutine.
 type Connection interface {
 	ID() uint64
-	// User returns the user with its present rights; nil: not logged in.
+	// User returns the connection's user with its current permissions, or nil if the client is not
+	// authenticated.
 	User() *auth.User
-	// Queue counts a message of this size as unread, and charges the memory that only this connection
-	// needs for it. If Queue returns false, the message is dropped, the connection is being closed, and
-	// all later calls return false too. Dequeue reverses Queue.
+	// Queue accounts for a message that is waiting to be sent. It adds size to the client's unread
+	// bytes, and charges the connection for memory, the bytes that the message needs for this
+	// connection alone. If Queue returns false, the message must be dropped. The connection is then
+	// being closed, and all later calls also return false. Dequeue undoes a successful Queue.
 	Queue(size, memory int) bool
 	Dequeue(size, memory int)
-	// Wake makes the connection's goroutine call ScheduleMessages and WriteInvalidations soon.
+	// Wake asks the connection's goroutine to call ScheduleMessages and WriteInvalidations soon.
 	Wake()
-	// Wrote reports bytes of messages in the output. They must not be sent before the log is safe up
-	// to the position after.
+	// Wrote reports that the given number of bytes of pushed messages were appended to the output.
+	// They must not be sent until the log position after is safe.
 	Wrote(bytes int, after uint64)
 }
 
-// Client has the subscriptions and the tracking of one connection, and what waits for it. Only the
-// connection's goroutine may call its methods.
+// A Client holds one connection's subscriptions and tracking state, along with the messages and
+// invalidations that are queued for it. Unless documented otherwise, its methods may be called only
+// from the connection's goroutine.
 type Client struct {
 	hub  *Hub
 	conn Connection
-	// proxied is set for a client of the client port or a router, which sees the whole cluster.
+	// proxied is set if the client is connected to the client port or to a router, and therefore
+	// sees the whole cluster.
 	proxied   bool
 	usesRelay bool
 
 	subscriptions subscriptions
-	tracker       *Tracker // nil: CLIENT TRACKING is off
-	restOfPayload []byte   // the unwritten part of the first message, if WriteScheduled has stopped in it
+	tracker       *Tracker // nil if CLIENT TRACKING is off
+	// restOfPayload is the unwritten part of the first message's payload, if WriteScheduled stopped
+	// in the middle of that message.
+	restOfPayload []byte
 
 	mu        sync.Mutex
 	closed    bool       // guarded by mu
 	messages  []*Message // guarded by mu
-	scheduled int        // guarded by mu; this many of the first messages have a position in the output
+	scheduled int        // guarded by mu; number of leading messages with a position in the output
 	after     uint64     // guarded by mu; the highest Message.After so far
 	inbox     inbox      // guarded by mu
 }
 
-// NewClient returns the state of a connection. proxied is set for a client that sees a cluster as one server.
+// NewClient returns the Pub/Sub and tracking state for a new connection. proxied must be true if
+// the client sees the cluster as a single server.
 func (h *Hub) NewClient(conn Connection, proxied bool) *Client {
 	return &Client{hub: h, conn: conn, proxied: proxied}
 }
 
-// Reset ends all subscriptions and the tracking, and drops what waits, except for scheduled messages.
+// Reset removes all subscriptions, turns tracking off, and discards all queued messages and
+// invalidations, except for messages that are already scheduled.
 func (c *Client) Reset() {
 	c.StopTracking()
 	c.unsubscribeFromAll()
@@ -60,7 +68,8 @@ func (c *Client) Reset() {
 	c.takeInbox()
 }
 
-// Close is Reset for a connection that has ended.
+// Close releases all of the client's state after its connection has closed. Unlike Reset, it also
+// discards scheduled messages.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -76,9 +85,10 @@ func (c *Client) isClosed() bool {
 	return c.closed
 }
 
-// JoinCluster makes the events of other nodes reach this client, if it is proxied. It returns false
-// while they are not on their way yet, for at most three seconds. CLIENT TRACKING ON, and SUBSCRIBE
-// to a channel for which IsEventChannel is true, should then be tried again in a moment.
+// JoinCluster starts the event relay, if necessary, so that a proxied client receives events from
+// other nodes. It returns false while the relay is still starting, which lasts at most three
+// seconds. The caller should then retry the command shortly. JoinCluster must be called before
+// CLIENT TRACKING ON, and before subscribing to a channel for which IsEventChannel is true.
 func (c *Client) JoinCluster() (ready bool) {
 	if !c.proxied {
 		return true
@@ -90,7 +100,7 @@ func (c *Client) JoinCluster() (ready bool) {
 	return !c.hub.relay.starting()
 }
 
-// releaseRelay reverses JoinCluster if the client needs no events any more.
+// releaseRelay undoes JoinCluster if the client no longer needs events from other nodes.
 func (c *Client) releaseRelay() {
 	if c.usesRelay && c.tracker == nil && c.subscriptions.count == 0 {
 		c.usesRelay = false

@@ -1,9 +1,11 @@
-// Package pubsub has everything that a client receives without a request: messages in channels,
-// keyspace events, and the invalidations of client-side caching (CLIENT TRACKING).
+// Package pubsub delivers everything that the server pushes to a client without a request: Pub/Sub
+// messages, keyspace events, and the invalidations that support client-side caching (CLIENT
+// TRACKING).
 //
-// A process has one [Hub]. A connection that subscribes or tracks keys has a [Client], and
-// implements [Connection]. The package does no I/O on connections: it queues what arrives, calls
-// Connection.Wake, and the connection's goroutine then writes it to the output.
+// Each process has one [Hub]. A connection that subscribes or tracks keys implements [Connection]
+// and keeps its state in a [Client]. This package never performs I/O on a connection. It queues
+// each push and calls Connection.Wake, after which the connection's own goroutine writes the push
+// to its output.
 //
 //	PUBLISH ───────────────────────────────▶ Broker ──▶ Client.WriteScheduled
 //	                     ┌─ keyspace event ────▲
@@ -12,50 +14,61 @@
 //
 // # Client-side caching
 //
-// The table knows which clients have read which keys. A session brackets each command of a
-// tracking client:
+// A tracking table records which clients have read which keys. When a key changes, the table sends
+// each of those clients an invalidation, which tells it to remove the key from its cache. To keep
+// the table up to date, the session wraps every command of a tracking client in a Request:
 //
 //	r := tracker.Begin()    // before the command runs
-//	r.Read(key)             // for each key that it has really read
-//	r.Wrote(key, version)   // for each key that it has written
-//	r.Finish(w, start)      // when its reply is in w.Buf[start:]
+//	r.Read(key)             // for each key that it actually read
+//	r.Wrote(key, version)   // for each key that it wrote
+//	r.Finish(w, start)      // once its reply is in w.Buf[start:]
 //
-// Keys are registered in Finish, because only then does a script know them. A key may have changed
-// between the read and Finish, so the table remembers the latest changes while a request is open,
-// and Finish looks for its keys among them.
+// Keys are not registered in the table until Finish, because the keys of a script are not known any
+// earlier. A key could therefore change after it was read but before it is registered. To catch
+// such changes, the table keeps a list of recent changes while any request is open, and Finish
+// checks the request's keys against that list.
 //
-// An invalidation must not overtake a reply with the old value, or the client would cache that
-// value for ever. So the Tracker delays an invalidation until the requests that were open at its
-// arrival have finished. By then it also knows whether the client has made the change itself.
+// An invalidation must not overtake a reply that contains the old value, or the client would cache
+// the stale value forever. The Tracker therefore holds each invalidation back until all requests
+// that were open when it arrived have finished. By then, the Tracker also knows whether the client
+// made the change itself.
 //
 // # The client port and the router
 //
-// Their clients read keys of all partitions, so they need the changes of all partitions. While
-// such a client exists, the relay of its process polls the leader of each partition (long polling,
-// WATCH with the flag wire.WatchEvents). The leader keeps the latest changes in a feed: names of
-// keys and events, in memory only. A position in a feed means nothing to another node. So whenever
-// changes may be missing (a new leader, a split, a lost connection, a relay that is too slow), the
-// relay invalidates everything. Decision 0053 has the alternatives.
+// Clients of the client port or of a router can read keys in any partition, so they need to hear
+// about changes in all partitions. The leader of each partition records its recent changes in a
+// feed, an in-memory buffer of key names and event names. While a process has such a client, its
+// event relay (relay.go) long-polls every leader's feed, using WATCH with the wire.WatchEvents
+// flag.
 //
-// A change can reach the relay after the reply to its write. So Finish itself invalidates the keys
-// that the request has written, for that client only, and the Tracker drops the change when it arrives.
-// It recognizes the change by key and version. Without a version, the client gets two invalidations.
+// A position in a feed is meaningful only to the node that issued it, so the relay cannot always
+// resume where it left off. Whenever it may have missed changes (after a leader change, a split or
+// a lost connection, or because it fell behind), it invalidates all keys. Decision 0053 discusses
+// the alternatives.
+//
+// A change can reach the relay after the writer has received its reply. To let a client read its
+// own writes, Finish directly invalidates the keys that the request wrote, for that client only.
+// When the change arrives later, the Tracker recognizes it by key and version and discards it. If
+// the version is unknown, the client receives two invalidations.
 //
 // # Invariants
 //
-//   - A message that Publish has counted is written before the confirmation of UNSUBSCRIBE.
-//   - Messages arrive in the order of the calls of Publish. Package bus orders them between servers. Publishers
-//     does so for the clients and nodes of release 0.3.0, and drops a message that is too late.
-//   - A Message is shared by all subscribers, and never changes. Its memory is charged once (messages.go).
-//   - A client may get an invalidation for a key that has not changed. It never misses one.
+//   - A message that Publish has counted as delivered is written before the reply to UNSUBSCRIBE.
+//   - Messages arrive in the order of the Publish calls. Package bus preserves this order between
+//     servers. For clients and nodes that run release 0.3.0, Publishers preserves it by dropping
+//     messages that arrive too late.
+//   - A Message is immutable and shared by all its subscribers. Its memory is charged only once
+//     (messages.go).
+//   - A client may receive a spurious invalidation, but it never misses one.
 //   - The invalidation for a client's own write precedes the reply to its next command.
-//   - Nothing is sent before the log position of its cause is safe (Connection.Wrote).
-//   - Rights are checked when a message is written, not only when the client subscribes.
+//   - Nothing is sent until the log position of the write that caused it is safe
+//     (Connection.Wrote).
+//   - Permissions are checked when a message is written, as well as when the client subscribes.
 //
-// # Locks
+// # Lock order
 //
-//	stripe of a key → table.mu → Tracker.mu → Client.mu
-//	stripe of a key → Broker.mu → Client.mu
-//	stripe of a key → feed.mu
+//	key's lock stripe → table.mu → Tracker.mu → Client.mu
+//	key's lock stripe → Broker.mu → Client.mu
+//	key's lock stripe → feed.mu
 //	publisher.sending → Broker.mu
 package pubsub

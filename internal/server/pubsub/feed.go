@@ -12,40 +12,46 @@ import (
 )
 
 const (
-	// maxFeedBytes limits the events that one feed keeps: about 25,000 with short keys.
+	// maxFeedBytes is the maximum size of one feed. It is enough for about 25,000 events with short
+	// keys.
 	maxFeedBytes = 1 << 20
-	// feedShare: all feeds together take at most this part of buffer-limit, 1/16.
+	// feedShare limits the total size of all feeds to 1/feedShare of buffer-limit.
 	feedShare = 16
-	// feedLifetime is how long a feed records events after its last reader has left.
+	// feedLifetime is how long a feed keeps recording after its last reader has left.
 	feedLifetime = 10 * time.Second
-	// fromSplit is the position with which a relay asks for all events of a partition that has just been split off.
+	// fromSplit is a special position that requests a partition's events from the very first one. A
+	// relay uses it for a partition that a split has just created.
 	fromSplit = 1
 )
 
-// feeds has the latest events of each partition that a relay polls on this node.
+// feeds holds this node's feeds, one for each partition. A feed records events only while some
+// relay is polling it.
 type feeds struct {
 	node    Node
 	buffers *budget.Budget
-	active  atomic.Int64 // feeds that record
-	all     []feed       // by partition
-	// firstNew is the number of the first partition that a split has created since the feeds became active. Such a
-	// partition records from its first event on, because the relays learn of it only later.
+	active  atomic.Int64 // number of feeds that are recording
+	all     []feed       // indexed by partition
+	// firstNew is the number of partitions that existed when the first feed became active.
+	// Partitions from this number up were created by later splits. Their feeds start recording at
+	// the first event instead of the first poll, because relays take a while to discover a new
+	// partition.
 	firstNew atomic.Int64
 }
 
-// feed has the latest events of one partition. A position is an offset in the stream of all encoded
-// events. The stream begins at a random offset, so a position of another node, or of an earlier
-// life of this feed, is out of range.
+// A feed buffers the recent events of one partition. A position is a byte offset in the stream of
+// all encoded events. Each time the feed starts recording, the stream begins at a random offset. A
+// position that came from another node or from an earlier recording therefore falls out of range,
+// which tells the reader that it may have missed events.
 type feed struct {
-	recording atomic.Bool // changes with mu held
-	used      atomic.Bool // it has recorded at some time
+	recording atomic.Bool // written only with mu held
+	used      atomic.Bool // whether the feed has ever recorded
 
 	mu      sync.Mutex
 	events  []byte
 	start   uint64        // position of events[0]
-	arrived chan struct{} // closed at the next event; nil: no reader waits
+	arrived chan struct{} // closed on the next event; nil if no reader is waiting
 	readers int
-	whole   bool // events begins with the first event of the partition
+	whole   bool // whether events starts with the partition's first event
 	expiry  *time.Timer
 }
 
@@ -57,8 +63,10 @@ func (fs *feeds) init(node Node, buffers *budget.Budget) {
 	}
 }
 
-// ReadEvents answers a WATCH with the flag wire.WatchEvents. It returns the events of a partition
-// from a position on, and waits for the first one until ctx ends. The partition must exist.
+// ReadEvents serves a WATCH request with the wire.WatchEvents flag. It returns the partition's
+// events starting at position from. If there are none yet, it waits until one arrives or ctx is
+// done. If the position is out of range, the reply contains a single empty event, which means that
+// any key may have changed. The partition must exist.
 func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64) (reply []byte) {
 	f := &h.feeds.all[partition]
 	h.feeds.enter(partition)
@@ -74,10 +82,12 @@ func (h *Hub) ReadEvents(ctx context.Context, partition int, from uint64) (reply
 	return append(reply, f.events[from-f.start:]...)
 }
 
-// end returns the position of the next event. f.mu is held.
+// end returns the position of the next event. f.mu must be held.
 func (f *feed) end() uint64 { return f.start + uint64(len(f.events)) }
 
-// await waits for the next event, if the reader has seen all events so far. It returns the reader's position.
+// await blocks until the next event arrives or ctx is done, unless there is already something to
+// report to a reader at position from. It returns the reader's position, with fromSplit resolved if
+// possible.
 func (f *feed) await(ctx context.Context, from uint64) uint64 {
 	f.mu.Lock()
 	if from == fromSplit && f.whole {
@@ -99,7 +109,7 @@ func (f *feed) await(ctx context.Context, from uint64) uint64 {
 	return from
 }
 
-// enter adds a reader, and starts to record if it is the first one.
+// enter registers a reader of the partition's feed, and starts recording if the feed is idle.
 func (fs *feeds) enter(partition int) {
 	f := &fs.all[partition]
 	f.mu.Lock()
@@ -120,7 +130,8 @@ func (fs *feeds) enter(partition int) {
 	fs.node.Observation().Interest(1)
 }
 
-// isNew reports whether a partition was split off while the feeds were active, and has not recorded yet.
+// isNew reports whether the partition was created by a split while the feeds were active, and its
+// feed has never recorded.
 func (fs *feeds) isNew(partition int) bool {
 	return int64(partition) >= fs.firstNew.Load() && !fs.all[partition].used.Load()
 }
@@ -132,7 +143,7 @@ func (fs *feeds) leave(f *feed) {
 	f.expiry.Reset(feedLifetime)
 }
 
-// stopUnused frees a feed that has no reader.
+// stopUnused stops recording and frees the feed's buffer, unless the feed has a reader.
 func (fs *feeds) stopUnused(f *feed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -153,8 +164,11 @@ func (fs *feeds) close() {
 	}
 }
 
-// add records an event in the feed of its key's partition. Relays poll only leaders, so a miss of the
-// coordinator in another partition goes into the feed of partition 0, which it leads.
+// add records an event in the feed of its key's partition.
+//
+// A keymiss event needs special care, because the coordinator can read keys in partitions that it
+// does not lead, and relays poll only leaders. Such an event goes into the feed of partition 0,
+// which the coordinator leads.
 func (fs *feeds) add(e *wire.Event) {
 	if fs.active.Load() == 0 {
 		return
@@ -189,7 +203,8 @@ func (fs *feeds) record(f *feed, e *wire.Event) {
 	f.events = wire.AppendEvent(f.events, e)
 	limit := int(min(maxFeedBytes, fs.buffers.Base()/feedShare/fs.active.Load()))
 	if len(f.events) > limit {
-		// This may cut an event in two. No reader has a position inside an event.
+		// Discard the oldest events. This may cut an event in two, which is harmless because a
+		// reader's position is always at an event boundary.
 		dropped := len(f.events) - limit/2
 		f.start += uint64(dropped)
 		f.whole = false

@@ -7,29 +7,33 @@ import (
 )
 
 const (
-	// invalidationChannel is where a RESP2 client gets the invalidations of others (REDIRECT).
+	// invalidationChannel is the channel on which a RESP2 client receives the invalidations that
+	// other connections redirect to it.
 	invalidationChannel = "__redis__:invalidate"
-	// invalidationOverhead is the memory of a waiting invalidation beside its key.
+	// invalidationOverhead is the memory used by a queued invalidation, not counting its key.
 	invalidationOverhead = 96
-	// maxInvalidationBytes limits the invalidations in one queue: about 10,000 short keys. More
-	// become one invalidation of all keys.
+	// maxInvalidationBytes is the maximum size of one invalidation queue, enough for about 10,000
+	// short keys. A queue that overflows is replaced by a single invalidation of all keys.
 	maxInvalidationBytes = 1 << 20
 )
 
-// invalidation makes a client drop a key from its cache, or all keys.
+// An invalidation tells a client to remove one key, or all keys, from its cache.
 type invalidation struct {
 	key     string // stored key
 	all     bool
-	version uint64 // index of the log entry that has changed the key; 0: none
-	after   uint64 // log position that must be safe first
-	// prefix is that of BCAST. The keys of a prefix share a message, as in Redis.
+	version uint64 // index of the log entry that changed the key, or 0
+	after   uint64 // log position that must be safe before sending
+	// prefix is the BCAST prefix that the key matched, or nil. As in Redis, keys with the same
+	// prefix are sent in one message.
 	prefix *string
 }
 
 func (inv *invalidation) bytes() int { return len(inv.key) + invalidationOverhead }
 
-// visibleTo hides the name of a key from a user without access to it. A client that has read the
-// key with earlier rights still has to drop it, so it gets an invalidation of all keys.
+// visibleTo returns the invalidation in a form that may be shown to user, or false if nothing
+// should be sent. A user must not learn the name of a key that it has no access to. However, the
+// client may have cached the key before its permissions changed, so it receives an invalidation of
+// all keys instead. BCAST invalidations of such keys are simply omitted.
 func (inv invalidation) visibleTo(user *auth.User) (shown invalidation, ok bool) {
 	if inv.all || user.Unrestricted() || user.SeesKey([]byte(inv.key)) {
 		return inv, true
@@ -37,19 +41,22 @@ func (inv invalidation) visibleTo(user *auth.User) (shown invalidation, ok bool)
 	return invalidation{all: true, after: inv.after}, inv.prefix == nil
 }
 
-// inbox has the invalidations that wait for the goroutine of their target.
+// An inbox holds the invalidations that are waiting for the receiving connection's goroutine to
+// write them.
 type inbox struct {
 	keys  []invalidation
-	bytes int // of keys; charged with Connection.Queue
+	bytes int // total size of keys, charged with Connection.Queue
 	all   bool
 	after uint64
-	// brokenRedirect is the ID of a closed connection that should have got invalidations; 0: none.
+	// brokenRedirect is the ID of the REDIRECT target if an invalidation could not be delivered
+	// because the target is closed. Otherwise it is zero.
 	brokenRedirect uint64
 }
 
 func (in *inbox) empty() bool { return len(in.keys) == 0 && !in.all && in.brokenRedirect == 0 }
 
-// queueInvalidation returns false if the connection is closed. It is safe for concurrent use.
+// queueInvalidation adds inv to the client's inbox and wakes the connection. It returns false if
+// the connection is closed. It is safe for concurrent use.
 func (c *Client) queueInvalidation(inv invalidation) bool {
 	c.mu.Lock()
 	if c.closed {
@@ -72,7 +79,8 @@ func (c *Client) queueInvalidation(inv invalidation) bool {
 	return true
 }
 
-// queueBrokenRedirect is safe for concurrent use.
+// queueBrokenRedirect queues a notification that the client's REDIRECT target has closed. It is
+// safe for concurrent use.
 func (c *Client) queueBrokenRedirect(target uint64) {
 	c.mu.Lock()
 	c.inbox.brokenRedirect = target
@@ -89,7 +97,8 @@ func (c *Client) takeInbox() inbox {
 	return in
 }
 
-// WriteInvalidations writes the invalidations that have arrived. w must end with a complete reply.
+// WriteInvalidations writes all queued invalidations to w, which must not end in the middle of a
+// reply.
 func (c *Client) WriteInvalidations(w *resp.Writer) {
 	if in := c.takeInbox(); !in.empty() {
 		c.writeInbox(w, in)
@@ -112,13 +121,14 @@ func (c *Client) writeInbox(w *resp.Writer, in inbox) {
 	c.conn.Wrote(len(w.Buf)-start, in.after)
 }
 
-// messages returns the stored keys of each message for a user. nil stands for all keys.
+// messages groups the invalidations that user may see into messages, and returns the stored keys
+// for each message. A nil element means that all keys are invalidated.
 func (in *inbox) messages(user *auth.User) (messages [][]string) {
 	if in.all {
 		return [][]string{nil}
 	}
-	messageOf := map[*string]int{} // by prefix
-	listed := map[string]bool{}    // keys in the messages of prefixes
+	messageOf := map[*string]int{} // index in messages, by prefix
+	listed := map[string]bool{}    // keys already listed in a prefix's message
 	for _, inv := range in.keys {
 		shown, ok := inv.visibleTo(user)
 		i, known := messageOf[inv.prefix]

@@ -10,35 +10,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// A message is stored once, and each subscriber's queue points to it. It stays in that queue until
-// the subscriber's socket can accept it:
+// This file implements a client's message queue. A published message is stored once, and the queue
+// of each subscriber holds a pointer to it until that subscriber's socket is ready for it. The
+// message goes through three steps:
 //
 //	Receive          appends the message to the queue
 //	ScheduleMessages fixes its position among the replies of the connection
 //	WriteScheduled   encodes it, in pieces that the connection sends immediately
 //
-// So the memory for a broadcast does not grow with its size times the number of subscribers.
+// As a result, broadcasting a large message does not need a copy of it for every subscriber.
 
 const (
-	// framingBytes approximates the RESP encoding of a message without its names and payload.
+	// framingBytes is the approximate size of a message's RESP encoding, not counting its names and
+	// payload.
 	framingBytes = 64
-	// messageStructBytes approximates the memory of a Message without the slices that it points to.
+	// messageStructBytes is the approximate size of a Message, not counting the slices that it
+	// points to.
 	messageStructBytes = 160
-	// keepMessages is the maximum capacity that an empty queue keeps.
+	// keepMessages is the largest capacity that a queue retains once it is empty.
 	keepMessages = 512
 )
 
 // queueBytes returns the memory that a client is charged for a queue of n pointers, including spare
-// capacity. It grows in steps, so that most messages do not touch the client's account.
+// capacity. The charge grows in steps of 64 messages, so that most messages do not touch the
+// client's account.
 func queueBytes(n int) int { return n / 64 * 64 * 16 }
 
-// unreadBytes returns how much m counts against the limit on a client's unread messages.
+// unreadBytes returns the size that m counts toward a client's limit on unread messages.
 func (m *Message) unreadBytes() int {
 	return len(m.Name) + len(m.Channel) + len(m.Payload) + len(m.Key) + framingBytes
 }
 
-// addHolder adds (delta is 1) or removes (delta is -1) a reference to m. The message is charged to
-// buffers while it has any.
+// addHolder adjusts m's reference count by delta, which must be 1 or -1. The message's memory is
+// charged to buffers for as long as the count is positive.
 func (m *Message) addHolder(delta int32, buffers *budget.Budget) {
 	isFirstOrLast := atomic.AddInt32(&m.holders, delta) == max(delta, 0)
 	if !isFirstOrLast {
@@ -53,10 +57,11 @@ func (m *Message) addHolder(delta int32, buffers *budget.Budget) {
 	buffers.Add(int(delta) * size)
 }
 
-// Receive queues a message. It implements Subscriber, and is safe for concurrent use.
+// Receive appends a message to the client's queue. It implements Subscriber and is safe for
+// concurrent use.
 //
-// If the connection rejects the message, it is closing and rejects all later messages too, so the
-// client never receives anything past a gap.
+// If the connection rejects the message, the connection is closing and will reject all later
+// messages too. The client therefore never sees a gap in the sequence of messages.
 func (c *Client) Receive(m *Message) {
 	if m.Relayed && !c.proxied {
 		return
@@ -77,7 +82,8 @@ func (c *Client) Receive(m *Message) {
 	}
 }
 
-// ScheduleMessages returns the number of messages that have arrived since the last call, and the log
+// ScheduleMessages marks all messages that have arrived since the last call as scheduled, meaning
+// that the caller has assigned them a position in the output. It returns their number and the log
 // position that they depend on. The caller must later write them with WriteScheduled.
 func (c *Client) ScheduleMessages() (count int, after uint64) {
 	c.mu.Lock()
@@ -87,11 +93,12 @@ func (c *Client) ScheduleMessages() (count int, after uint64) {
 	return count, c.after
 }
 
-// WriteScheduled writes up to count scheduled messages, and returns how many it has finished. It stops
-// when w holds about limit bytes, even in the middle of a message. The next call continues there.
+// WriteScheduled writes up to count scheduled messages to w and returns the number that it wrote
+// completely. It stops once w holds about limit bytes, even in the middle of a message, in which
+// case the next call resumes at that point.
 func (c *Client) WriteScheduled(w *resp.Writer, count, limit int) (finished int) {
 	c.mu.Lock()
-	messages := c.messages[:count] // other goroutines only append
+	messages := c.messages[:count] // safe to read unlocked, since other goroutines only append
 	c.mu.Unlock()
 	finished = c.writeMessages(w, messages, limit, &c.restOfPayload)
 	size := c.releaseMessages(messages[:finished])
@@ -103,8 +110,8 @@ func (c *Client) WriteScheduled(w *resp.Writer, count, limit int) (finished int)
 	return finished
 }
 
-// WriteMessages copies all messages that are not scheduled yet to w. It is for callers in the middle of
-// a command, whose reply must follow these messages.
+// WriteMessages writes all unscheduled messages to w. A command handler calls it when its reply
+// must come after these messages.
 func (c *Client) WriteMessages(w *resp.Writer) {
 	c.mu.Lock()
 	messages := c.messages[c.scheduled:]
@@ -119,7 +126,7 @@ func (c *Client) WriteMessages(w *resp.Writer) {
 	c.conn.Wrote(len(w.Buf)-start, after)
 }
 
-// DropMessages discards up to count of the oldest messages that are not scheduled yet.
+// DropMessages discards the oldest count unscheduled messages, or all of them if there are fewer.
 func (c *Client) DropMessages(count int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +135,8 @@ func (c *Client) DropMessages(count int) {
 	c.removeMessages(c.scheduled, count, c.releaseMessages(messages[:count]))
 }
 
-// releaseMessages removes the client's references to messages, and returns their unreadBytes.
+// releaseMessages releases the client's references to messages and returns the sum of their
+// unreadBytes.
 func (c *Client) releaseMessages(messages []*Message) (size int) {
 	for _, m := range messages {
 		m.addHolder(-1, c.hub.buffers)
@@ -137,15 +145,17 @@ func (c *Client) releaseMessages(messages []*Message) (size int) {
 	return size
 }
 
-// removeMessages removes count released messages of this total size from the queue, starting at an
-// index. c.mu is held.
+// removeMessages removes count messages from the queue, starting at index. The messages must have
+// been released, and size is their total size. c.mu must be held.
 func (c *Client) removeMessages(index, count, size int) {
 	n := len(c.messages)
 	c.conn.Dequeue(size, queueBytes(n)-queueBytes(n-count))
 	switch {
 	case count == n && cap(c.messages) > keepMessages:
 		c.messages = nil
-	case index == 0 && count < n/2: // do not move a long queue for each piece
+	case index == 0 && count < n/2:
+		// Reslice instead of shifting, so that a long queue is not copied for every chunk that is
+		// written.
 		clear(c.messages[:count])
 		c.messages = c.messages[count:]
 	default:
@@ -153,15 +163,15 @@ func (c *Client) removeMessages(index, count, size int) {
 	}
 }
 
-// writeMessages writes messages until w holds limit bytes, and returns how many it has finished. It skips
-// those that the user may not receive. *rest is the unwritten part of the payload of a message that was
-// interrupted, both before and after the call.
+// writeMessages writes messages to w until it holds limit bytes, and returns the number of messages
+// that it completed. Messages that the user is not permitted to receive are skipped. *rest carries
+// the unwritten part of an interrupted message's payload from one call to the next.
 //
-// Consecutive messages of one channel are checked once, and begin with the same bytes.
+// Consecutive messages on the same channel share one permission check and reuse the encoded header.
 func (c *Client) writeMessages(w *resp.Writer, messages []*Message, limit int, rest *[]byte) (finished int) {
 	user := c.conn.User()
 	var last *Message
-	var head []byte // of last
+	var head []byte // encoded header of last
 	for i, m := range messages {
 		sameSubscription := last != nil && m.Kind == last.Kind && m.Name == last.Name
 		switch {
@@ -199,7 +209,7 @@ func (c *Client) writeMessages(w *resp.Writer, messages []*Message, limit int, r
 	return len(messages)
 }
 
-// writeMessageHead writes a message without its payload.
+// writeMessageHead writes the part of a message that precedes its payload.
 func writeMessageHead(w *resp.Writer, m *Message) {
 	switch m.Kind {
 	case Pattern:

@@ -7,27 +7,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// recentPublishers is how many of the latest publishers a process remembers at least. It keeps up to twice as
-// many, in about 5 MiB.
+// recentPublishers is the minimum number of recently active publishers that a process tracks. It
+// tracks at most twice as many, which uses about 5 MiB.
 const recentPublishers = 32768
 
-// Publishers keeps the order of the messages that arrive in the native protocol, also if they take different
-// connections or come from different nodes. A message is dropped if a later one of its publisher has overtaken it.
-// It is safe for concurrent use.
+// Publishers preserves the order of each publisher's messages in the native protocol, even if they
+// arrive on different connections or from different nodes. It does so by dropping any message that
+// has been overtaken by a later one from the same publisher. It is safe for concurrent use.
 type Publishers struct {
 	mu sync.Mutex
-	// recent and older have the publishers by their IDs. When recent is full, it replaces older. mu guards both.
+	// recent and older map IDs to publishers. When recent is full, it replaces older, which evicts
+	// the publishers that have been inactive the longest. mu guards both.
 	recent, older map[uint64]*publisher
 }
 
+// A publisher records the latest message that was seen from one sender.
 type publisher struct {
-	// sending is locked for reading while a message is sent, and for writing to change latest.
+	// sending is read-locked while a message is being sent, and write-locked to update latest.
 	sending sync.RWMutex
 	latest  wire.Publisher
 }
 
-// InOrder calls send, unless the publisher of req has already sent a later message. It first waits for the
-// earlier messages that are being sent.
+// InOrder calls send, unless req's publisher has already sent a later message. Before calling send,
+// it waits for any earlier messages from that publisher that are still being sent.
 func (ps *Publishers) InOrder(req *wire.Request, send func()) {
 	if req.Flags&wire.FlagPublisher == 0 {
 		send()
@@ -47,7 +49,8 @@ func (ps *Publishers) InOrder(req *wire.Request, send func()) {
 	}
 }
 
-// isBehind reports whether a message is later than all so far. It needs p.sending.
+// isBehind reports whether m is later than every message seen from p so far. p.sending must be
+// held.
 func (p *publisher) isBehind(m wire.Publisher) bool {
 	return cmp.Or(cmp.Compare(m.Request, p.latest.Request), cmp.Compare(m.Generation, p.latest.Generation)) > 0
 }

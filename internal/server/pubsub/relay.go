@@ -12,35 +12,39 @@ import (
 )
 
 const (
-	// pollWait is how long a leader waits for an event before it answers without one.
+	// pollWait is how long a leader waits for an event before it sends an empty reply.
 	pollWait = time.Second
-	// pollTimeout limits a poll. So a cache is at most this much out of date if a leader is lost.
+	// pollTimeout is the timeout for one poll. It bounds how stale a client's cache can become when
+	// a leader is lost.
 	pollTimeout = 3 * time.Second
-	// pollBackoff is the pause after a poll that has failed.
+	// pollBackoff is the delay before a failed poll is retried.
 	pollBackoff = 500 * time.Millisecond
-	// superviseEvery is how often the relay looks for new partitions, and whether it is still needed.
+	// superviseEvery is how often the relay checks for new partitions and whether it still has
+	// users.
 	superviseEvery = 100 * time.Millisecond
-	// connectEvery replaces superviseEvery until the cluster has answered.
+	// connectEvery is used instead of superviseEvery until the cluster first responds.
 	connectEvery = 5 * time.Millisecond
 )
 
-// relay brings the events of all partitions to this process while it has users. It runs one
-// goroutine that supervises, and one for each partition.
+// A relay fetches the events of all partitions by long-polling their leaders, and delivers them to
+// this process's clients. It runs only while it has users, with one supervisor goroutine and one
+// goroutine per partition.
 type relay struct {
 	hub  *Hub
 	work sync.WaitGroup
 
 	mu     sync.Mutex
 	users  int       // guarded by mu
-	run    *relayRun // guarded by mu; nil: stopped
+	run    *relayRun // guarded by mu; nil while stopped
 	closed bool      // guarded by mu
 }
 
-// relayRun is the time from a start of the relay to its stop.
+// A relayRun holds the state of the relay from the time it starts until it stops.
 type relayRun struct {
 	began time.Time
 	stop  context.CancelFunc
-	// starting counts the partitions whose first poll has not ended, and 1 until they are known.
+	// starting is the number of partitions whose first poll has not completed, plus one until the
+	// list of partitions is known.
 	starting atomic.Int64
 }
 
@@ -65,7 +69,8 @@ func (r *relay) release() {
 	r.users--
 }
 
-// starting reports whether the first polls are still on their way.
+// starting reports whether the relay is still waiting for its first polls to complete. It returns
+// false once pollTimeout has passed.
 func (r *relay) starting() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,7 +87,7 @@ func (r *relay) close() {
 	r.work.Wait()
 }
 
-// stopUnused ends the run if the relay has no users.
+// stopUnused stops the relay if it has no users.
 func (r *relay) stopUnused() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,7 +97,8 @@ func (r *relay) stopUnused() {
 	}
 }
 
-// supervise starts a goroutine for each partition, also for those that a split makes later.
+// supervise starts a polling goroutine for each partition, including partitions that later splits
+// create. It stops the relay once the last user is gone.
 func (r *relay) supervise(ctx context.Context, run *relayRun) {
 	polled := map[int]bool{}
 	for ctx.Err() == nil {
@@ -107,6 +113,8 @@ func (r *relay) supervise(ctx context.Context, run *relayRun) {
 	}
 }
 
+// pollNewPartitions starts polling every partition that is not yet in polled. A partition that
+// appears after the first call must come from a split, so it is polled from its first event.
 func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, polled map[int]bool) {
 	r.hub.cluster.Connect()
 	slots := r.hub.cluster.Slots()
@@ -128,8 +136,9 @@ func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, polled map
 	}
 }
 
-// pollPartition polls the leader of a partition until ctx ends. No feed has the position 0, so
-// the first reply to it invalidates the keys that were read before.
+// pollPartition polls the partition's leader until ctx is done. After a failed poll, it invalidates
+// all keys, because changes may have gone unnoticed. Position 0 is out of range in every feed, so a
+// first poll from that position also invalidates any keys that were read before polling began.
 func (r *relay) pollPartition(ctx context.Context, run *relayRun, partition int, position uint64) {
 	started := sync.OnceFunc(func() { run.starting.Add(-1) })
 	for {
@@ -170,10 +179,10 @@ func (r *relay) poll(ctx context.Context, partition int, from uint64) (wire.Even
 	return wire.DecodeEvents(reply.Body)
 }
 
-// dispatch passes the events of a partition to the clients of this process.
+// dispatch delivers a partition's events to this process's clients.
 func (r *relay) dispatch(partition int, events *wire.Events) {
 	h := r.hub
-	letters := events.Letters // a router has no setting of its own
+	letters := events.Letters // a router uses the leader's setting, since it has none of its own
 	if h.node != nil {
 		letters = h.eventLetters()
 	}
@@ -192,8 +201,9 @@ func (r *relay) dispatch(partition int, events *wire.Events) {
 	}
 }
 
-// happensHere reports whether this node publishes such an event by itself. Every replica applies a
-// change, but only the leader executes a read.
+// generatedLocally reports whether this node generates events of the given class for the partition
+// itself, in which case the relay must not publish them a second time. Every replica applies a
+// change, but only the leader executes reads and sees misses.
 func (r *relay) happensHere(partition int, class byte) bool {
 	node := r.hub.node
 	switch {

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// maxSubscriptionBytes limits the memory of one client's channels and patterns: about 100,000
-	// short names.
+	// maxSubscriptionBytes limits the memory used by one client's subscriptions. It is enough for
+	// about 100,000 short names.
 	maxSubscriptionBytes = 32 << 20
-	// guaranteedSubscriptionBytes lets each connection have a few subscriptions even when other
-	// clients have filled the pool.
+	// guaranteedSubscriptionBytes is the memory that every connection may use for subscriptions,
+	// even when other clients have exhausted the client state pool.
 	guaranteedSubscriptionBytes = 2 << 10
-	// subscriptionOverhead is about what a subscription takes beside its name.
+	// subscriptionOverhead is the approximate memory used by a subscription, not counting its name.
 	subscriptionOverhead = 256
 )
 
-// Errors of SUBSCRIBE and its relatives. They are shared, so never change them.
+// Errors returned by the subscribe commands. They are shared and must not be modified.
 var (
 	errTooManySubscriptions = resp.Errf(
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
@@ -28,21 +28,21 @@ var (
 		"a router serves this subscription only when all nodes run release 0.4.0 or later: subscribe at a node")
 )
 
-// subscriptions are the channels and patterns of a client.
+// subscriptions holds the channels and patterns that a client is subscribed to.
 type subscriptions struct {
 	names [kinds]map[string]struct{}
 	count int
-	peak  int // the greatest count since the maps were made
-	bytes int // charged to the pool of client state
+	peak  int // highest count since the maps were allocated
+	bytes int // memory charged to the client state pool
 }
 
-// Subscribed reports whether the client has a subscription.
+// Subscribed reports whether the client has any subscriptions.
 func (c *Client) Subscribed() bool { return c.subscriptions.count > 0 }
 
-// Count returns the number of the client's subscriptions of one kind.
+// Count returns the number of subscriptions of the given kind.
 func (c *Client) Count(kind Kind) int { return len(c.subscriptions.names[kind]) }
 
-// Names returns the client's channels or patterns, in any order.
+// Names returns the names of the client's subscriptions of the given kind, in no particular order.
 func (c *Client) Names(kind Kind) (names [][]byte) {
 	for name := range c.subscriptions.names[kind] {
 		names = append(names, []byte(name))
@@ -50,7 +50,8 @@ func (c *Client) Names(kind Kind) (names [][]byte) {
 	return names
 }
 
-// IsEventChannel reports whether a subscription can receive keyspace events.
+// IsEventChannel reports whether a subscription to the given channel or pattern could receive
+// keyspace events.
 func IsEventChannel(kind Kind, name []byte) bool {
 	if kind == Pattern {
 		literal := glob.LiteralPrefix(name)
@@ -61,7 +62,8 @@ func IsEventChannel(kind Kind, name []byte) bool {
 	return kind != Sharded && hasEventPrefix(name)
 }
 
-// Subscribe adds a subscription, unless the client has it already. The caller has checked its rights.
+// Subscribe subscribes the client to a channel or pattern, unless it is already subscribed. The
+// caller must have checked the user's permissions.
 func (c *Client) Subscribe(kind Kind, name []byte) error {
 	u := &c.subscriptions
 	size := subscriptionBytes(kind, name)
@@ -92,13 +94,14 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	return nil
 }
 
-// reachesRouter reports whether a router gets all messages of a subscription even without the bus.
+// reachesRouter reports whether a router receives all messages for the subscription even without
+// the bus. This is true of invalidations and keyspace events, which arrive through the relay.
 func reachesRouter(kind Kind, name []byte) bool {
 	return kind != Sharded && (string(name) == invalidationChannel || hasEventPrefix(name))
 }
 
-// Unsubscribe removes a subscription, if the client has it. Its messages that have arrived still
-// wait: call WriteMessages before the confirmation is written.
+// Unsubscribe removes a subscription, if it exists. Messages that have already arrived stay in the
+// queue, so the caller must call WriteMessages before it writes the confirmation.
 func (c *Client) Unsubscribe(kind Kind, name []byte) {
 	u := &c.subscriptions
 	if _, known := u.names[kind][string(name)]; !known {
@@ -115,8 +118,8 @@ func (c *Client) Unsubscribe(kind Kind, name []byte) {
 	c.releaseRelay()
 }
 
-// Confirm writes the reply to one name of a command such as "subscribe". name is nil if an "unsubscribe" has found
-// no subscription.
+// Confirm writes the confirmation for one channel or pattern of a command such as "subscribe". name
+// is nil if the command was an "unsubscribe" that found no subscriptions.
 func (c *Client) Confirm(w *resp.Writer, command string, kind Kind, name []byte) {
 	w.Push(3)
 	w.BulkString(command)
@@ -140,7 +143,7 @@ func (c *Client) unsubscribeFromAll() {
 	}
 }
 
-// subscriptionBytes returns the memory of a subscription.
+// subscriptionBytes returns the memory used by one subscription.
 func subscriptionBytes(kind Kind, name []byte) int {
 	size := subscriptionOverhead + len(name)
 	if kind == Pattern {
@@ -149,7 +152,7 @@ func subscriptionBytes(kind Kind, name []byte) int {
 	return size
 }
 
-// reserve charges the memory of a subscription, and reports whether there was room.
+// reserve charges size bytes for a subscription, and reports whether enough memory was available.
 func (c *Client) reserve(size int) bool {
 	pool := &c.hub.buffers.Pool
 	if c.subscriptions.bytes+size <= guaranteedSubscriptionBytes {
@@ -166,7 +169,8 @@ func (c *Client) release(size int) {
 	c.hub.buffers.Pool.Give(size)
 }
 
-// shrink replaces the maps when most subscriptions have ended, because a map never gets smaller.
+// shrink reallocates the maps once half or more of the subscriptions are gone, because Go maps
+// never release memory.
 func (u *subscriptions) shrink() {
 	const small = 8
 	if u.peak <= max(2*u.count, small) {

@@ -12,38 +12,40 @@ import (
 )
 
 const (
-	// The memory of a key beside its name, and of each of its readers. A reader may be all that is
-	// left of a connection, so it counts with the size of its Tracker.
+	// trackedKeyOverhead is the memory used by a tracked key, not counting its name, and
+	// readerOverhead is the memory used by each of its readers. A reader includes the size of its
+	// Tracker, because the table can keep a Tracker alive after its connection has closed.
 	trackedKeyOverhead = 80
 	readerOverhead     = 16 + int(unsafe.Sizeof(Tracker{}))
-	// recentChanges is how many changes a table remembers for open requests. A request that is open
-	// for longer invalidates the keys that it has read.
+	// recentChanges is the number of changes that a table retains for open requests. If more
+	// changes happen while a request is open, all keys that the request read are invalidated.
 	recentChanges = 8192
 )
 
-// table knows which clients have read which keys, and invalidates a key once when it changes. It is
-// safe for concurrent use.
+// A table is a tracking table for client-side caching. It records which clients have read which
+// keys. When a key changes, the table sends its readers one invalidation and unregisters them until
+// they read the key again. It is safe for concurrent use.
 type table struct {
 	buffers *budget.Budget
 	seed    maphash.Seed
 
-	// These counters let most changes pass without the lock.
+	// These counters allow most changes to skip the table without taking the lock (see concerns).
 	clients    atomic.Int64
 	broadcasts atomic.Int64          // clients with BCAST
 	requests   atomic.Int64          // open requests that will register keys
-	filled     [1 << 14]atomic.Int32 // registered keys, by hash
-	changes    atomic.Uint64         // number of the next entry of recent; changes with mu held
+	filled     [1 << 14]atomic.Int32 // number of registered keys per hash bucket
+	changes    atomic.Uint64         // number of changes ever added to recent; written with mu held
 
 	mu       sync.Mutex
 	readers  map[string][]*Tracker // by key; guarded by mu
-	bytes    int                   // of readers, charged to buffers; guarded by mu
+	bytes    int                   // size of readers, charged to buffers; guarded by mu
 	trackers map[*Tracker]struct{} // guarded by mu
-	prefixes map[*Tracker][]string // of clients with BCAST; guarded by mu
+	prefixes map[*Tracker][]string // BCAST clients only; guarded by mu
 	after    uint64                // log position of the latest change; guarded by mu
-	recent   []recentChange        // a ring; guarded by mu
+	recent   []recentChange        // ring buffer; guarded by mu
 }
 
-// recentChange is an invalidation with the hash of its key.
+// A recentChange is a compact record of an invalidation, which identifies the key by its hash.
 type recentChange struct{ hash, version, after uint64 }
 
 func (t *table) init(buffers *budget.Budget) {
@@ -57,8 +59,12 @@ func (t *table) hash(key string) uint64 { return maphash.String(t.seed, key) }
 
 func (t *table) counter(hash uint64) *atomic.Int32 { return &t.filled[hash%uint64(len(t.filled))] }
 
-// concerns reports whether invalidate has to be called for a key that has just changed. A request
-// registers its keys before it stops counting as open, so the order of the loads matters.
+// concerns reports, without locking, whether invalidate must be called for a key that has just
+// changed.
+//
+// The order of the loads matters. A request registers its keys before it decrements t.requests.
+// Loading t.requests first therefore guarantees that we see either the open request or its
+// registered keys.
 func (t *table) concerns(key []byte) bool {
 	if t.clients.Load() == 0 {
 		return false
@@ -67,7 +73,8 @@ func (t *table) concerns(key []byte) bool {
 		t.counter(maphash.Bytes(t.seed, key)).Load() > 0
 }
 
-// invalidate passes the change of a key to the clients that may have cached it.
+// invalidate sends inv to every client that may have cached the key, and records the change for
+// open requests.
 func (t *table) invalidate(inv invalidation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -86,7 +93,8 @@ func (t *table) invalidate(inv invalidation) {
 	}
 }
 
-// prefixOf returns the prefix that a stored key has, or nil. A client's prefixes do not overlap.
+// prefixOf returns a pointer to the element of prefixes that matches the stored key, or nil. At
+// most one can match, because a client's prefixes never overlap.
 func prefixOf(key string, prefixes []string) *string {
 	_, name := database.Split([]byte(key))
 	for i, prefix := range prefixes {
@@ -97,8 +105,8 @@ func prefixOf(key string, prefixes []string) *string {
 	return nil
 }
 
-// takeCached returns an invalidation for each of the keys that one client may have cached, and ends
-// their registration.
+// takeCached returns an invalidation for each of the given keys that reader may have cached, and
+// unregisters reader from those keys.
 func (t *table) takeCached(reader *Tracker, keys []string) (cached []invalidation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -112,21 +120,23 @@ func (t *table) takeCached(reader *Tracker, keys []string) (cached []invalidatio
 	return cached
 }
 
-// invalidateAll sends every client the message that any key may have changed.
+// invalidateAll empties the table and tells the clients that any key may have changed.
 func (t *table) invalidateAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clear()
 	for tracker := range t.trackers {
-		// FLUSHALL gets here once for each partition. With BCAST, any connection may fill the cache.
+		// FLUSHALL calls this once per partition, so skip clients that cannot have cached anything
+		// since the last call. BCAST clients are never skipped, because their cache may be filled
+		// through other connections.
 		if tracker.active.Swap(false) || tracker.hasOpenRequests() || t.prefixes[tracker] != nil {
 			tracker.invalidate(invalidation{all: true})
 		}
 	}
 }
 
-// register adds the keys that a request has read. A key that has changed since the change with the
-// number since is invalidated instead.
+// register records that reader has read the given keys. since is the value of t.changes when the
+// request began. A key that has changed since then is invalidated instead of being registered.
 func (t *table) register(reader *Tracker, keys []string, since uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -149,7 +159,9 @@ func (t *table) register(reader *Tracker, keys []string, since uint64) {
 	}
 }
 
-// invalidateChanged returns the keys that need no registration any more. t.mu is held.
+// invalidateChanged sends reader an invalidation for each of the keys that appears in t.recent at
+// or after change number since. In the returned map, the keys that no longer need to be registered
+// are true. t.mu must be held.
 func (t *table) invalidateChanged(reader *Tracker, keys []string, since uint64) map[string]bool {
 	byHash := make(map[uint64]string, len(keys))
 	for _, key := range keys {
@@ -168,7 +180,7 @@ func (t *table) invalidateChanged(reader *Tracker, keys []string, since uint64) 
 	return invalid
 }
 
-// add registers a key, and evicts others if the table is full. t.mu is held.
+// add registers reader for a key, and evicts other keys if the table is full. t.mu must be held.
 func (t *table) add(key string, reader *Tracker) {
 	known := t.readers[key]
 	if slices.Contains(known, reader) {
@@ -184,21 +196,21 @@ func (t *table) add(key string, reader *Tracker) {
 	t.readers[key] = append(known, reader)
 	t.charge(readerOverhead)
 	t.shrink(key)
-	if t.mustShrink() { // the readers of this key alone are too many
+	if t.mustShrink() { // this key's readers alone exceed the limit
 		t.evict(key)
 	}
 }
 
-// mustShrink reports whether the table must give up keys. It is only a cache, and would grow until
-// the pool is full, so it yields as soon as all client state together takes half of the pool.
-// t.mu is held.
+// mustShrink reports whether the table must evict keys. Left alone, the table would grow until it
+// filled the client state pool. Since evicting is always safe, it starts doing so as soon as the
+// pool as a whole is half full. t.mu must be held.
 func (t *table) mustShrink() bool {
 	pool := &t.buffers.Pool
 	return t.bytes > budget.Small && pool.Used() > pool.Limit()/2
 }
 
-// shrink invalidates keys other than keep although they have not changed, as Redis does at
-// tracking-table-max-keys. t.mu is held.
+// shrink evicts keys other than keep until the table is small enough, as Redis does when it reaches
+// tracking-table-max-keys. t.mu must be held.
 func (t *table) shrink(keep string) {
 	for key := range t.readers {
 		if !t.mustShrink() {
@@ -210,7 +222,8 @@ func (t *table) shrink(keep string) {
 	}
 }
 
-// evict invalidates a key that has not changed. t.mu is held.
+// evict removes a key from the table and sends its readers an invalidation, even though the key has
+// not changed. t.mu must be held.
 func (t *table) evict(key string) {
 	t.removeReaders(key, func(reader *Tracker) bool {
 		reader.invalidate(invalidation{key: key})
@@ -218,7 +231,8 @@ func (t *table) evict(key string) {
 	})
 }
 
-// removeReaders calls remove once for each reader of a key. t.mu is held.
+// removeReaders calls remove once for each reader of the key, and unregisters the readers for which
+// it returns true. t.mu must be held.
 func (t *table) removeReaders(key string, remove func(*Tracker) bool) {
 	readers, ok := t.readers[key]
 	if !ok {
@@ -235,13 +249,13 @@ func (t *table) removeReaders(key string, remove func(*Tracker) bool) {
 	t.charge(-len(key) - trackedKeyOverhead)
 }
 
-// charge adds n bytes, which may be negative, to the size of the table. t.mu is held.
+// charge adds n bytes, which may be negative, to the size of the table. t.mu must be held.
 func (t *table) charge(n int) {
 	t.bytes += n
 	t.buffers.Pool.Add(n)
 }
 
-// clear removes all keys. t.mu is held.
+// clear removes all keys. t.mu must be held.
 func (t *table) clear() {
 	for key := range t.readers {
 		t.counter(t.hash(key)).Add(-1)
@@ -250,7 +264,8 @@ func (t *table) clear() {
 	t.charge(-t.bytes)
 }
 
-// join adds a client, or replaces its prefixes. Only a client with BCAST has prefixes.
+// join adds a client to the table, or replaces its prefixes if it has already joined. prefixes is
+// empty unless the client uses BCAST.
 func (t *table) join(tracker *Tracker, prefixes []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -265,7 +280,8 @@ func (t *table) join(tracker *Tracker, prefixes []string) {
 	t.count()
 }
 
-// leave removes a client. Its keys stay until they change or are evicted, or the last client leaves.
+// leave removes a client from the table. Its registrations remain until the keys change or are
+// evicted, or until the last client leaves.
 func (t *table) leave(tracker *Tracker) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -278,7 +294,7 @@ func (t *table) leave(tracker *Tracker) {
 	}
 }
 
-// count updates the numbers of clients. t.mu is held.
+// count updates t.clients and t.broadcasts. t.mu must be held.
 func (t *table) count() {
 	t.clients.Store(int64(len(t.trackers)))
 	t.broadcasts.Store(int64(len(t.prefixes)))

@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// testNode is a single node with one partition.
+// testNode is a fake standalone node with one partition.
 type testNode struct{ observation store.Observation }
 
 func (*testNode) MaxPartitions() int                { return 1 }
@@ -34,7 +34,7 @@ func (*testNode) VersionOffset() wire.VersionOffset { return 0 }
 func (*testNode) LogPosition(int, uint64) uint64    { return 0 }
 func (n *testNode) Observation() *store.Observation { return &n.observation }
 
-// testConn is a RESP3 connection.
+// testConn is a fake RESP3 connection.
 type testConn struct {
 	*Client
 	t       *testing.T
@@ -61,13 +61,14 @@ func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
 	return h
 }
 
+// track returns a new connection that has enabled tracking with the given options.
 func track(t *testing.T, h *Hub, o TrackingOptions) *testConn {
 	c := &testConn{t: t, w: resp.Writer{Proto: 3}}
 	c.account.Open(h.local.buffers)
 	c.Client = h.NewClient(c, h.node == nil)
 	t.Cleanup(c.Close)
 	for !c.JoinCluster() {
-		time.Sleep(time.Millisecond) // of a synthetic clock
+		time.Sleep(time.Millisecond) // fake time, under synctest
 	}
 	if err := c.StartTracking(o); err != nil {
 		t.Fatal(err)
@@ -75,7 +76,7 @@ func track(t *testing.T, h *Hub, o TrackingOptions) *testConn {
 	return c
 }
 
-// finish answers a request that has read a key.
+// finish completes r as a request that read key, and writes the reply "value-of-<key>".
 func (c *testConn) finish(r *Request, key string) {
 	r.Read([]byte(key))
 	start := len(c.w.Buf)
@@ -83,7 +84,8 @@ func (c *testConn) finish(r *Request, key string) {
 	r.Finish(&c.w, start)
 }
 
-// expect checks the replies and the invalidated keys since its last call. "_" stands for all keys.
+// expect checks the output since the previous call. want lists the replies and the invalidated keys
+// in order, with "_" for an invalidation of all keys.
 func (c *testConn) expect(want string) {
 	c.t.Helper()
 	c.WriteInvalidations(&c.w)
@@ -116,7 +118,7 @@ func TestRequest_InvalidatesAKeyThatChangedBeforeItWasRegistered(t *testing.T) {
 
 	r = c.Tracker().Begin()
 	change(h, "k", 4)
-	for i := range recentChanges { // the table forgets that change
+	for i := range recentChanges { // push that change out of table.recent
 		change(h, "unread", uint64(5+i))
 	}
 	c.finish(r, "k")
@@ -161,10 +163,10 @@ func TestNoLoop_DropsOnlyOwnWritesWheneverTheyArrive(t *testing.T) {
 	c.expect("k")
 }
 
-// testCluster passes the polls of a relay to the hub of a leader.
+// testCluster is a fake Cluster that forwards a relay's polls to the leader's Hub.
 type testCluster struct {
-	leader atomic.Pointer[Hub] // nil: no node answers
-	delay  atomic.Int64        // of each request
+	leader atomic.Pointer[Hub] // nil if no node responds
+	delay  atomic.Int64        // added to each request
 }
 
 func (*testCluster) Connect()           {}
@@ -189,6 +191,9 @@ func (c *testCluster) Forward(ctx context.Context, p int, req *wire.Request, rep
 	return nil
 }
 
+// A router's client caches a key, and the test then disturbs the relay in various ways. An idle
+// period must invalidate nothing, and a write only its own key. A leader change, an unreachable
+// leader and a feed overflow must each invalidate all keys.
 func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := testHub(t, &testNode{}, nil)
@@ -207,12 +212,12 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 		after(func() { change(first, "k", 1) }, "k")
 		after(func() { cluster.leader.Store(second) }, "_")
 		after(func() { cluster.leader.Store(nil) }, "_")
-		after(func() {}, "_") // again, as long as no leader answers
+		after(func() {}, "_") // repeated for as long as no leader responds
 		after(func() { cluster.leader.Store(second) }, "_")
 		cluster.delay.Store(int64(time.Second))
 		after(func() {
 			change(second, "other", 2)
-			synctest.Wait() // the next poll is on its way
+			synctest.Wait() // the next poll is now in flight
 			for i := range maxFeedBytes / 1000 {
 				change(second, fmt.Sprintf("%01000d", i), 3)
 			}
@@ -226,8 +231,8 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 	})
 }
 
-// A client reads and caches one key while another goroutine changes it. After each last change, the
-// client must not be left with an older value.
+// In each iteration, a client reads and caches a key while another goroutine changes it. However
+// the two interleave, the client must not end up with a stale value in its cache.
 func TestTracker_LeavesNoOldValueInACacheBesideAWriter(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	h := testHub(t, &testNode{}, nil)

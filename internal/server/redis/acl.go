@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// aclHandlers returns the handlers of the ACL subcommands.
 func aclHandlers() map[string]handler {
 	listing := func(text func(*auth.User) string) handler {
 		return func(s *frontEnd, _ call) {
@@ -24,7 +25,8 @@ func aclHandlers() map[string]handler {
 	}
 	return map[string]handler{
 		"acl|whoami": func(s *frontEnd, _ call) {
-			s.out.BulkString(cmp.Or(s.conn.Login.User, &auth.User{}).Name) // nil: removed during its EXEC
+			// The user is nil if it was deleted earlier in the same transaction.
+			s.out.BulkString(cmp.Or(s.conn.Login.User, &auth.User{}).Name)
 		},
 		"acl|users":   listing(func(u *auth.User) string { return u.Name }),
 		"acl|list":    listing((*auth.User).Line),
@@ -44,7 +46,8 @@ func errACLArguments(args [][]byte) *resp.Error {
 	return resp.Errf("unknown subcommand or wrong number of arguments for '%s'. Try ACL HELP.", args[1])
 }
 
-// parseACLNumber parses the optional number after a subcommand of ACL.
+// parseACLNumber parses the optional numeric argument of an ACL subcommand, and returns
+// defaultValue if it is absent.
 func parseACLNumber(args [][]byte, byDefault int64) (int64, *resp.Error) {
 	switch {
 	case len(args) == 2:
@@ -59,8 +62,9 @@ func parseACLNumber(args [][]byte, byDefault int64) (int64, *resp.Error) {
 	return n, nil
 }
 
-// handleACLGetUser adds Valkey's field databases where it disturbs no client of Redis: at the end, and in
-// selectors only if the user is limited to databases.
+// handleACLGetUser executes ACL GETUSER. The reply includes Valkey's "databases" field, placed so
+// that it does not confuse Redis clients: it comes last, and it appears in selectors only if the
+// user is restricted to certain databases.
 func handleACLGetUser(s *frontEnd, cmd call) {
 	u := s.shared.Users.Find(string(cmd.args[2]))
 	w := s.out
@@ -85,7 +89,7 @@ func handleACLGetUser(s *frontEnd, cmd call) {
 	w.Pairs(append(fields, "selectors", writeSelectors, "databases", root.Databases)...)
 }
 
-// fieldsOf returns the rules of a selector as names and values for ACL GETUSER.
+// fieldsOf returns a selector's rules as the alternating names and values that ACL GETUSER reports.
 func fieldsOf(r auth.Rights) []any {
 	return []any{
 		"commands", strings.Join(r.Commands, " "),

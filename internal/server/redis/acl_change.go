@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// The commands that change users. A change is stored for the whole cluster. On a node that keeps its data
-// in memory, it lasts until the node stops.
+// This file implements the ACL commands that modify users. Changes are stored for the whole
+// cluster. On an in-memory node, they last only until the node stops.
 
 func handleACLSetUser(s *frontEnd, cmd call) {
 	words := resp.Words(cmd.args[2:])
@@ -57,7 +57,9 @@ func handleACLSave(s *frontEnd, cmd call) {
 
 var errRequirePassInExec = resp.Err("requirepass cannot be set inside a transaction")
 
-// setRequirePass executes a CONFIG SET with requirepass, which is also the password of the user default.
+// setRequirePass executes a CONFIG SET that includes requirepass. That setting is also the default
+// user's password, so both must change together. If the password cannot be stored, the settings are
+// rolled back.
 func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 	if s.withinExec {
 		s.out.Error(errRequirePassInExec)
@@ -89,10 +91,12 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 	})
 }
 
-// usersChange changes the users, and writes the reply. An error replaces the reply. by is the client's user.
+// A usersChange modifies the users and writes the reply to w. If it returns an error, the error
+// replaces that reply. by is the user who issued the command.
 type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error
 
-// changeUsers is runWithUsers, but also reports the servers that do not confirm the change.
+// changeUsers is like runWithUsers, but it also waits for all servers to confirm the change, and
+// replies with an error that lists any that did not.
 func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	runWithUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		if err := change(ctx, w, users, by); err != nil {
@@ -105,8 +109,9 @@ func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	})
 }
 
-// runWithUsers runs change in the background. If the client has removed its own user, it gets the reply
-// before its connection ends.
+// runWithUsers runs change in the background, and then closes the connections whose access it
+// revoked. A client that deleted its own user still receives the reply before its connection is
+// closed.
 func runWithUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	users := s.shared.UserManager
 	by := s.conn.Login.User

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// noteDenied records a command in ACL LOG if err says that the user may not run it.
+// recordDenial adds an entry to the ACL LOG if err is a permission denial.
 func noteDenied(s *frontEnd, err error, spec *command.Spec) {
 	denial, ok := errors.AsType[*auth.Denial](err)
 	if !ok {
@@ -25,7 +25,7 @@ func noteDenied(s *frontEnd, err error, spec *command.Spec) {
 	s.conn.Login.NoteDenial(denial, context)
 }
 
-// DescribeClient returns the line of CLIENT LIST for a session. It is safe for concurrent use.
+// DescribeClient returns a session's CLIENT LIST line. It is safe for concurrent use.
 func DescribeClient(conn *session.Session) string {
 	c := Describe(conn)
 	return strings.TrimSpace(c.Line(conn.Shared.NowMs()))

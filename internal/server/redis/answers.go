@@ -12,21 +12,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// question is a command that needs neither data nor a connection. So a client, a transaction and a
-// script get its reply from the same function.
+// A statelessCall is an invocation of a command that needs neither data nor a connection, such as
+// PING or TIME. The same function can therefore serve it whether it comes directly from a client,
+// from a transaction or from a script.
 type question struct {
 	request.Command
 	user *auth.User
-	now  time.Time // it stands still while a script runs
-	// redisCluster is set for a client of the Redis Cluster port.
+	now  time.Time // frozen for the duration of a script
+	// redisCluster is set if the client is connected to the Redis Cluster port.
 	redisCluster bool
 }
 
-// answer writes the reply to a question.
+// A statelessFunc executes a statelessCall and writes the reply to w.
 type answer func(s *Service, w *resp.Writer, q question)
 
-// newAnswers returns the answers by Spec.ID; nil for other commands. Some of these commands also have a
-// handler, because they can wait or say more if a connection sends them. Example: WAIT.
+// newStatelessFuncs returns the stateless functions, indexed by Spec.ID, with nil entries for all
+// other commands. Some of these commands, such as WAIT, also have a handler, because they can block
+// or report more when they arrive directly on a connection.
 func newAnswers(table *command.Table) []answer {
 	named := map[string]answer{
 		"ping":     func(_ *Service, w *resp.Writer, q question) { writePing(w, q.Args) },
@@ -34,7 +36,7 @@ func newAnswers(table *command.Table) []answer {
 		"time":     func(_ *Service, w *resp.Writer, q question) { writeTime(w, q.now) },
 		"unwatch":  func(_ *Service, w *resp.Writer, _ question) { w.OK() },
 		"lastsave": func(s *Service, w *resp.Writer, _ question) { w.Int(s.lastSaveUnix()) },
-		// These two cannot ask other nodes here, so they know of no replica.
+		// WAIT and WAITAOF cannot query other nodes from here, so they report zero replicas.
 		"wait": func(_ *Service, w *resp.Writer, _ question) { w.Int(0) },
 		"waitaof": func(s *Service, w *resp.Writer, _ question) {
 			t, _ := s.Local.Topology()
@@ -73,9 +75,9 @@ func newAnswers(table *command.Table) []answer {
 	return all
 }
 
-// handleQuestion is the handler of the commands that have only an answer.
+// handleStateless is the handler for commands that are implemented only by a statelessFunc.
 func handleQuestion(s *frontEnd, cmd call) {
-	// The reply to COMMAND grows by kilobytes with each name in the request.
+	// Limit the reply's size, because each name in a COMMAND request adds kilobytes to it.
 	request.BeginLimit(s.out, &s.limit, s.settings().OutputLimit, s.conn.Client())
 	q := question{
 		Command: request.Command{Spec: cmd.spec, Args: cmd.args},

@@ -12,46 +12,55 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// blocked is a command such as BLPOP that waits until one of its keys has something for it (see
-// request.Waiter). Only the session's goroutine uses the fields, except events, and spec and args, which never change.
+// blocked holds the state of a blocking command, such as BLPOP, that is waiting for data on one of
+// its keys.
+//
+// The backend never blocks. Instead, the front end executes the command in non-blocking attempts,
+// and a request.Waiter tells it when the next attempt is worthwhile. Wake-ups, the timeout and
+// other interruptions reach the session's goroutine as events (see handleEvents).
+//
+// Only the session's goroutine may use the fields. The exceptions are events, which is atomic, and
+// spec and args, which never change.
 type blocked struct {
 	s       *frontEnd
 	spec    *command.Spec
 	args    [][]byte
-	pending *session.PendingReply // takes the reply
+	pending *session.PendingReply // receives the final reply
 	waiter  request.Waiter
 
-	deadline time.Time   // zero: none
-	timer    *time.Timer // nil: it has not waited yet, or has no deadline
-	waits    bool        // it counts as a blocked client
+	deadline time.Time   // zero if there is no timeout
+	timer    *time.Timer // nil until the command waits with a deadline
+	waits    bool        // whether it is counted as a blocked client
 	over     bool
 
-	attempting bool   // the reply of an attempt is pending
-	postponed  uint32 // events that have to wait for it
-	// attempted is the command of the latest attempt. If the backend was busy, that attempt has not looked at
-	// the keys. So it is repeated, and the timeout must not claim meanwhile that they are empty.
+	attempting bool   // whether an attempt is in flight
+	postponed  uint32 // events deferred until that attempt completes
+	// attempted holds the arguments of the latest attempt, and retry is set if they must be
+	// executed again. For example, an attempt that finds the backend busy has not examined the
+	// keys. Until it has been retried, the timeout must not report the keys as empty.
 	attempted [][]byte
 	repeat    bool
-	// untried has the remaining parts of an attempt with very many keys.
+	// untried holds the remaining parts of an attempt that was split because it had too many keys.
 	untried [][][]byte
-	// Waiting does not prove that the keys were empty: a waiter may see a pop that is not durable, or leave an
-	// element to an earlier waiter that never takes it. So the timeout makes a last attempt, unless an earlier attempt
-	// has found nothing or the waiter has a proof.
+	// Having waited does not prove that the keys were empty. A waiter may have observed a pop that
+	// is not durable, or left an element for an earlier waiter that never took it. At the timeout,
+	// the command therefore makes one last attempt (isLastAttempt), unless an earlier attempt or
+	// the waiter has already shown that the keys were empty (foundNothing).
 	foundNothing  bool
 	isLastAttempt bool
 
 	events atomic.Uint32        // events that the session has not handled yet
-	event  session.PendingReply // passes them to the session's goroutine
+	event  session.PendingReply // runs handleEvents on the session's goroutine
 }
 
-// Events of a blocked command.
+// Events that can be signaled to a blocked command.
 const (
-	eventWoken     = 1 << iota // one of its keys may have something for it
-	eventLate                  // it has waited as long as it may
+	eventWoken     = 1 << iota // one of its keys may have data
+	eventLate                  // its timeout has expired
 	eventUnblocked             // CLIENT UNBLOCK with ERROR
-	eventHungUp                // the client sends nothing more, so it has probably disconnected
-	eventStopped               // the server stops
-	eventCutOff                // the server is cut off from its cluster
+	eventHungUp                // the client closed its side and has probably disconnected
+	eventStopped               // the server is shutting down
+	eventCutOff                // the server is isolated from its cluster
 )
 
 var (
@@ -62,18 +71,20 @@ var (
 		"force unblock from blocking operation, the server is shutting down")
 )
 
-// block executes an admitted command that can wait. It returns false if this request must not wait.
+// block starts an admitted blocking command. It returns false if this invocation must not block, in
+// which case the caller executes it like any other command.
 func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
 	limit, waits, err := spec.Wait.Limit(args)
 	if err != nil || !waits {
-		return false // an error is also the command's reply
+		return false // normal execution will report any error
 	}
 	b := &blocked{s: s, spec: spec, args: request.CloneArgs(args), pending: s.conn.NewPendingReply()}
 	if limit > 0 {
 		b.deadline = time.Now().Add(request.AlignTimeout(limit))
 	}
 	b.event = s.conn.NewSignal(b.handleEvents)
-	b.pending.Charge(s.conn.Memory.Request) // once more, for its place in the queue of each key
+	// Charge the request a second time, for its entry in each key's wait queue.
+	b.pending.Charge(s.conn.Memory.Request)
 	if s.tracked != nil {
 		s.tracked.Blocks()
 	}
@@ -86,14 +97,15 @@ func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
 	return true
 }
 
-// signal passes an event to the session's goroutine. It is safe for concurrent use.
+// signal delivers an event to the session's goroutine. It is safe for concurrent use.
 func (b *blocked) signal(event uint32) {
 	if b.events.Or(event) == 0 {
 		b.event.Deliver()
 	}
 }
 
-// signalBlocked passes an event to the session's blocked command or WAIT. It returns false if there is none.
+// signalBlocked delivers an event to the session's blocked command or pending WAIT. It returns
+// false if the session has neither.
 func (s *frontEnd) signalBlocked(event uint32) bool {
 	if w := s.copyWait.Load(); w != nil {
 		w.events.Or(event)
@@ -107,7 +119,8 @@ func (s *frontEnd) signalBlocked(event uint32) bool {
 	return b != nil
 }
 
-// keysOfBlockedClients counts the keys for which the RESP clients of this process wait.
+// keysOfBlockedClients returns the number of distinct keys that this process's RESP clients are
+// blocked on, and how many of them are streams.
 func (s *Service) keysOfBlockedClients() (all, streams int) {
 	keys := map[string]bool{}
 	streamKeys := map[string]bool{}
@@ -130,10 +143,13 @@ func (s *Service) keysOfBlockedClients() (all, streams int) {
 	return len(keys), len(streamKeys)
 }
 
+// handleEvents processes all signaled events on the session's goroutine. It first decides whether a
+// timeout can take effect now, must be deferred, or needs a last attempt. It then acts on the most
+// important remaining event.
 func (b *blocked) handleEvents() {
 	events := b.events.Swap(0) | b.postponed
 	b.postponed = 0
-	b.pending.Began = time.Now() // the time of waiting is not the command's
+	b.pending.Began = time.Now() // time spent blocked is not command latency
 	if b.repeat && !b.over && events&eventLate != 0 {
 		events &^= eventLate
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventLate) })
@@ -143,7 +159,8 @@ func (b *blocked) handleEvents() {
 		case request.EmptinessProven:
 			b.foundNothing = true
 		case request.EmptinessPending:
-			isDue := !b.deadline.IsZero() && !time.Now().Before(b.deadline) // CLIENT UNBLOCK does not wait
+			// CLIENT UNBLOCK signals the timeout before it is due, and must not be deferred.
+			isDue := !b.deadline.IsZero() && !time.Now().Before(b.deadline)
 			if isDue && events&^eventWoken == eventLate {
 				b.postponed = eventLate
 				return
@@ -165,22 +182,23 @@ func (b *blocked) handleEvents() {
 		}
 	case events&eventUnblocked != 0:
 		b.fail(errUnblocked)
-	case events&eventStopped != 0: // a driver that stops reading also reports a hang-up
+	case events&eventStopped != 0: // checked first, because a shutdown also causes a hang-up
 		b.fail(errStopsBlocking)
-	case events&eventHungUp != 0: // as in Redis, there is no reply, and later input is not executed
+	case events&eventHungUp != 0: // as in Redis, don't reply, and ignore later input
 		b.s.conn.Closing = true
 		b.end(false)
 	case events&eventCutOff != 0:
-		b.fail(errCutOff) // see closeIfCutOff
+		b.fail(errCutOff) // see closeIfIsolated
 	case events&eventLate != 0:
 		b.timeOut()
-	case !b.repeat && !b.admit(b.args): // the user's rights or the partition's leader may have changed
+	case !b.repeat && !b.admit(b.args): // the permissions or the partition's leader may have changed
 	default:
 		b.try()
 	}
 }
 
-// admit makes the Request of an attempt. If that is refused, it ends the command and returns false.
+// admit builds and admits the Request for one attempt. If the request is rejected, admit fails the
+// command and returns false.
 func (b *blocked) admit(args [][]byte) bool {
 	s := b.s
 	s.conn.Hint = request.Hint{}
@@ -198,10 +216,11 @@ func (b *blocked) admit(args [][]byte) bool {
 	return false
 }
 
-// try makes attempts while the waiter finds something. Then the command waits.
+// try makes attempts for as long as the waiter reports data. It returns when the command has
+// finished, has an attempt in flight, or must wait.
 func (b *blocked) try() {
 	for !b.over && !b.attempting {
-		if b.s.conn.State.HungUp.Load() { // nobody would receive the element
+		if b.s.conn.State.HungUp.Load() { // don't pop an element that nobody would receive
 			b.signal(eventHungUp)
 			return
 		}
@@ -219,7 +238,8 @@ func (b *blocked) try() {
 	}
 }
 
-// next is request.Waiter.Next, unless the latest attempt must be repeated.
+// next returns the arguments of the next attempt. They come from request.Waiter.Next, unless the
+// previous attempt must be retried.
 func (b *blocked) next() (args [][]byte, refusal []byte) {
 	if !b.repeat {
 		b.attempted, refusal = b.waiter.Next(b.s.conn.Now)
@@ -231,11 +251,12 @@ func (b *blocked) next() (args [][]byte, refusal []byte) {
 	return b.attempted, refusal
 }
 
-// keysPerAttempt limits the keys in one request. An attempt can be a write, which delays its partition while it
-// looks at the keys. A lower limit would cost more round trips.
+// keysPerAttempt is the maximum number of keys in one request. An attempt can be a write, which
+// holds up its partition while it examines the keys. A lower limit would mean more round trips.
 const keysPerAttempt = 2048
 
-// divideAttempt moves the keys beyond keysPerAttempt to further requests.
+// divideAttempt trims the attempt to keysPerAttempt keys, and stores the remaining keys in
+// b.untried as further requests.
 func (b *blocked) divideAttempt() {
 	keys := b.spec.KeysOf(b.attempted)
 	for first := keysPerAttempt; first < keys.Len(); first += keysPerAttempt {
@@ -246,7 +267,8 @@ func (b *blocked) divideAttempt() {
 	}
 }
 
-// attempt executes the admitted request. It returns true if it has found nothing and may be repeated now.
+// attempt executes the admitted request. It returns true if the request found nothing and the next
+// attempt may start immediately.
 func (b *blocked) attempt() (again bool) {
 	s := b.s
 	if tracked := noteOf(b.pending).tracked; tracked != nil {
@@ -255,7 +277,9 @@ func (b *blocked) attempt() (again bool) {
 		s.conn.RequestReusable = false
 	}
 	s.scratch = resp.Writer{Proto: s.out.Proto}
-	s.conn.State.Input++ // the read barrier of an earlier attempt proves nothing about the present
+	// Require a new read barrier, since the barrier of an earlier attempt does not cover writes
+	// made after it.
+	s.conn.State.Input++
 	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
 	b.waiter.Attempted()
 	if pending == nil {
@@ -273,7 +297,8 @@ func (b *blocked) attempt() (again bool) {
 	return false
 }
 
-// takeReply ends the command with the reply of an attempt. It returns true if that has found nothing.
+// takeReply handles the reply to an attempt, and finishes the command if the reply is final. It
+// returns true if the attempt found nothing and another one may follow.
 func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	body := reply.W.Buf
 	isNull := request.IsNull(body)
@@ -305,7 +330,8 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	return false
 }
 
-// beginWaiting starts the timeout, when the command has found nothing for the first time.
+// beginWaiting counts the client as blocked and starts the timer. It does so only once, the first
+// time that the keys turn out to be empty.
 func (b *blocked) beginWaiting() {
 	s := b.s
 	if b.waits || !b.waiter.Waits() {
@@ -319,7 +345,7 @@ func (b *blocked) beginWaiting() {
 	s.signalMissedEvents()
 }
 
-// signalMissedEvents reports a hang-up or a shutdown that came before the command started to wait.
+// signalMissedEvents signals a hang-up or shutdown that happened before the command began to wait.
 func (s *frontEnd) signalMissedEvents() {
 	switch {
 	case s.conn.State.HungUp.Load():
@@ -329,14 +355,15 @@ func (s *frontEnd) signalMissedEvents() {
 	}
 }
 
-// countsAsEmpty reports whether the command answers nil if its last attempt fails with this error code. As in
-// Redis, a lack of memory or rights does not spoil a timeout, nor does a key that was replaced meanwhile. Any
-// other error reaches the client, above all an unknown outcome.
+// countsAsEmpty reports whether the command should reply with nil when its last attempt fails with
+// the given error code. As in Redis, a timeout still yields nil if memory has run out, permissions
+// were revoked or the key was replaced during the wait. All other errors are passed to the client,
+// most importantly an unknown outcome.
 func countsAsEmpty(code string) bool {
 	return code == "OOM" || code == "NOPERM" || code == "WRONGTYPE" || code == "NOGROUP"
 }
 
-// fail ends the command with an error.
+// fail finishes the command with an error.
 func (b *blocked) fail(err error) {
 	if b.isLastAttempt && countsAsEmpty(request.RESPError(err).Code) {
 		b.timeOut()
@@ -346,13 +373,14 @@ func (b *blocked) fail(err error) {
 	b.end(false)
 }
 
-// timeOut ends the command with a null reply.
+// timeOut finishes the command with a null reply.
 func (b *blocked) timeOut() {
 	b.pending.Buf.NullArray()
 	b.end(false)
 }
 
-// end completes the reply. served says that the client has got an element.
+// finish stops waiting and completes the pending reply. served indicates whether the client
+// received an element.
 func (b *blocked) end(served bool) {
 	s := b.s
 	b.over = true

@@ -19,50 +19,59 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Each node and router has its own clients, subscribers, running scripts, script cache and settings. A command
-// with command.ScopeCluster that concerns these is broadcast: a node sends it to all nodes and routers, and joins
-// their replies. A router lets one node do that, because only nodes know the routers (routers.go).
+// Each node and router has its own clients, subscribers, running scripts, script cache and
+// settings. To make the cluster look like one server, commands that concern this state and have
+// command.ScopeCluster are broadcast: a node sends the command to all nodes and routers, and merges
+// their replies. A router delegates the broadcast to a node, because only nodes know which routers
+// exist (routers.go).
 //
-//	client ─▶ router ─▶ node ─┬─▶ each node, including itself: a native COMMAND
-//	                          └─▶ each router: the reply to its poll
+//	client ─▶ router ─▶ node ─┬─▶ every node, including itself, as a native COMMAND
+//	                          └─▶ every router, as the reply to its poll
 
-// broadcastCommand is such a command.
+// A broadcastCommand describes how to execute a command on several processes and merge the results.
 type broadcastCommand struct {
-	// here executes it for this process. SCRIPT KILL and its relatives may wait in a cluster.
+	// here executes the command in this process only. In a cluster, it may block for commands such
+	// as SCRIPT KILL.
 	here func(s *Service, w *resp.Writer, args [][]byte)
 
 	join func(replies [][]byte) []byte
-	// everywhere executes it for the cluster, if that takes more than to join the replies.
+	// everywhere executes the command for the whole cluster. It is set only if merging the replies
+	// with join is not enough.
 	everywhere func(ctx context.Context, s *Service, w *resp.Writer, args [][]byte)
 	reach      reach
-	// anyPort is set for commands that are broadcast from a Redis Cluster port, too. For the others, clients
-	// of Redis Cluster ask each node themselves.
+	// anyPort is set if the command is broadcast even when it arrives on the Redis Cluster port.
+	// For other commands, Redis Cluster clients contact each node themselves.
 	anyPort bool
-	// idempotent is set if running the command twice does no harm. untilDown implies it.
+	// idempotent is set if the command is safe to run twice. A reach of untilDown implies this.
 	idempotent bool
-	// oneClient is set if the command concerns a single client, and so need not go on if this process has it.
+	// oneClient is set if the command targets a single client, so that the broadcast can be skipped
+	// if that client is connected to this process.
 	oneClient bool
-	// lists is set if the reply is a list of channels, of which a user sees only its own.
+	// lists is set if the reply is a list of channels, which must be filtered by the user's
+	// permissions.
 	lists bool
 }
 
-// reach says which processes get a broadcast, and which of them must answer. By default, all get it, and those
-// must answer that are not known to be down: they serve no client.
+// reach is a set of flags that determine which processes receive a broadcast and which of them must
+// reply. By default, all processes receive it, and all must reply except those that are known to be
+// down, since they have no clients.
 type reach uint8
 
 const (
-	// nodesOnly leaves out the routers.
+	// nodesOnly excludes routers.
 	nodesOnly reach = 1 << iota
-	// evenIfDown makes it an error that a process is down, because it would return without the change.
+	// evenIfDown treats a process that is down as an error, because it would come back without the
+	// change.
 	evenIfDown
-	// bestEffort makes it no error that a process does not answer.
+	// bestEffort ignores processes that do not reply.
 	bestEffort
-	// untilDown repeats a command that only reads until each node has answered or is known to be down. So a failover
-	// delays it, like a command on keys, instead of failing it.
+	// untilDown retries a read-only command until every node has either replied or is known to be
+	// down. A failover then delays the command instead of failing it, just as it does for commands
+	// on keys.
 	untilDown
 )
 
-// broadcastCommands returns the commands by their full names.
+// broadcastCommands returns the broadcast commands, keyed by full name.
 func broadcastCommands() map[string]*broadcastCommand {
 	findScripts := &broadcastCommand{
 		here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true, idempotent: true,
@@ -92,10 +101,11 @@ func broadcastCommands() map[string]*broadcastCommand {
 
 func handleBroadcast(s *frontEnd, cmd call) { s.broadcast(cmd, nil) }
 
-// handleSlowBroadcast is for a command that takes long even in one process.
+// handleSlowBroadcast handles a broadcast command that is slow even within one process, and so
+// always runs in the background.
 func handleSlowBroadcast(s *frontEnd, cmd call) { s.broadcastInBackground(cmd) }
 
-// reachesOthers reports whether the client's broadcastCommand concerns other processes.
+// reachesOthers reports whether this client's broadcast command must be sent to other processes.
 func (s *frontEnd) reachesOthers(spec *command.Spec) bool {
 	if s.conn.RedisCluster && !s.service.broadcasts[spec.FullName()].anyPort {
 		return false
@@ -103,7 +113,8 @@ func (s *frontEnd) reachesOthers(spec *command.Spec) bool {
 	return s.shared.HasProxy() || len(s.service.routers.all()) > 0
 }
 
-// broadcast executes a broadcastCommand for the client. For finish, see replyNote.
+// broadcast executes a broadcast command on behalf of the client. finish, if not nil,
+// post-processes the reply (see replyNote).
 func (s *frontEnd) broadcast(cmd call, finish func(start int)) {
 	if s.reachesOthers(cmd.spec) {
 		noteOf(s.broadcastInBackground(cmd)).finish = finish
@@ -137,14 +148,16 @@ func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
 	return pending
 }
 
-// Broadcast executes a broadcastCommand in this process, or in all. The caller has checked the user's right to it.
+// Broadcast executes a broadcast command in this process or, if toAll is set, in all processes. The
+// caller must have checked that the user may run the command.
 func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
 	spec *command.Spec, args [][]byte, toAll bool,
 ) {
 	c := s.broadcasts[spec.FullName()]
 	switch {
 	case user != auth.Everybody() && setsRequirePass(spec, args):
-		w.Error(errRequirePassForwarded) // only a node that has stored the password sends it
+		// Only a node that has already stored the password may forward this setting.
+		w.Error(errRequirePassForwarded)
 	case c.lists && !user.Unrestricted():
 		all := resp.Writer{Proto: w.Proto}
 		s.Broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
@@ -167,13 +180,14 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 	}
 }
 
-// succeedsHere executes a command for this process, and reports whether it has found its client.
+// succeedsHere executes a oneClient command in this process, and reports whether it found the
+// target client.
 func (s *Service) succeedsHere(ctx context.Context, args [][]byte) bool {
 	reply, _ := s.executeHere(ctx, 2, args)
 	return string(reply) == ":1\r\n"
 }
 
-// delegate lets a node broadcast a router's command.
+// delegate forwards a router's command to a node, which broadcasts it.
 func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) {
 	req := commandRequest(w.Proto, args)
 	req.OpFlags = wire.CommandToAll
@@ -186,14 +200,14 @@ func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) {
 	}
 }
 
-// recipient is a process that gets a broadcast.
+// A recipient is a process that receives a broadcast.
 type recipient struct {
-	name string // for errors
+	name string // used in error messages
 	down bool
 	ask  func(ctx context.Context, proto int, args [][]byte) ([]byte, error)
 }
 
-// recipients returns the processes that a broadcast from this one can reach.
+// recipients returns the processes that a broadcast with the given reach should be sent to.
 func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, err error) {
 	if to&nodesOnly == 0 {
 		all = s.routers.all()
@@ -218,7 +232,8 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 	return all, err
 }
 
-// askUntilDown sends a request to a node until it answers. It returns errDown as soon as the node is known to be down.
+// sendUntilDown sends a request to a node, retrying until the node replies or ctx is done. It
+// returns errDown as soon as the node is known to be down.
 func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire.Request) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -244,7 +259,7 @@ func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire
 	}
 }
 
-// executeHere executes the share of this process in a broadcast.
+// executeHere executes this process's part of a broadcast and returns the encoded reply.
 func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]byte, error) {
 	spec, err := s.Commands.Resolve(args)
 	if err != nil || !s.IsBroadcast(spec) {
@@ -255,23 +270,27 @@ func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]by
 	return w.Buf, nil
 }
 
-// A process has these times for its reply. With the default of request-timeout, the error that names the process
-// reaches a router before that gives up.
+// Timeouts for a process's reply to a broadcast. They are shorter than the default request-timeout,
+// so that a router receives the error that names the unresponsive process before its own request
+// times out.
 const (
 	broadcastTimeout = 3 * time.Second
-	untilDownTimeout = 4 * time.Second // a node counts as down after three seconds of silence
+	untilDownTimeout = 4 * time.Second // a node is considered down after three seconds of silence
 )
 
 var errDown = wire.NewError(wire.Unavailable, "it is down")
 
-// askAll sends a command to other processes, and returns the replies that arrive in time. Unless it also returns an
-// error, there is at least one. The error names each process that must answer and has not, or that has refused a
-// command which another has executed. A process that has not answered may still execute the command.
+// sendToAll sends a command to all recipients and returns the replies that arrive in time. If the
+// error is nil, there is at least one reply.
+//
+// The error names every process that was required to reply but did not, and every process that
+// rejected the command while others executed it. A process that did not reply may still execute the
+// command.
 func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach) ([][]byte, *resp.Error) {
 	timeout := broadcastTimeout
 	if to&untilDown != 0 {
 		if s.HasNode() && s.HasProxy() && !s.Local.Ready() {
-			return nil, session.ErrLoading // this node would refuse each attempt
+			return nil, session.ErrLoading // this node would reject every attempt
 		}
 		timeout = untilDownTimeout
 	}
@@ -329,10 +348,12 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	return arrived, nil
 }
 
-// confirmedWords identify the error of a command that has not reached all servers.
+// confirmedWords is the phrase that identifies the error for a command that reached only some of
+// the servers.
 const confirmedWords = "servers have confirmed the command"
 
-// commandRequest wraps a command for other nodes, which then reply in this version of RESP.
+// commandRequest wraps a RESP command in a native request for another node, which will reply in
+// RESP version proto.
 func commandRequest(proto int, args [][]byte) *wire.Request {
 	return &wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(proto, args)}
 }

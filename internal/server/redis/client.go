@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// publishInfo updates the client's data for CLIENT LIST, when something of it has changed.
+// publishInfo publishes the client's names, flags and subscription counts for CLIENT LIST. It must
+// be called whenever one of them changes.
 func (s *frontEnd) publishInfo() {
 	info := session.ClientInfo{
 		Name: s.names.Name, LibName: s.names.LibName, LibVersion: s.names.LibVersion,
@@ -29,8 +30,8 @@ func (s *frontEnd) publishInfo() {
 	s.conn.PublishInfo(info)
 }
 
-// publishWork updates what CLIENT LIST says about the client's requests. It is called after each
-// batch of them, so it writes only what has changed.
+// publishWork publishes the client's command and transaction statistics for CLIENT LIST. It is
+// called after every batch of commands, so it writes only the values that have changed.
 func (s *frontEnd) publishWork() {
 	m := &s.conn.Status.Activity
 	t := &s.transaction
@@ -45,7 +46,7 @@ func (s *frontEnd) publishWork() {
 	m.Calls.Set(s.calls)
 }
 
-// Describe returns the session for CLIENT LIST. It is safe for concurrent use.
+// Describe returns a session's CLIENT LIST entry. It is safe for concurrent use.
 func Describe(conn *session.Session) clients.Entry {
 	meta := &conn.Status
 	c := clients.Entry{
@@ -62,13 +63,14 @@ func Describe(conn *session.Session) clients.Entry {
 	return c
 }
 
-// clientScope returns what the conditions of a command refer to. self is the ID of its client; 0: none.
+// clientScope returns the context in which the filters of CLIENT LIST and CLIENT KILL are
+// evaluated. self is the ID of the calling client, or 0 if there is none.
 func (s *Service) clientScope(self uint64) clients.Scope {
 	return clients.Scope{Now: s.NowMs(), Self: self, HasUser: s.hasUser}
 }
 
-// exceptCaller adds a condition to CLIENT LIST or CLIENT KILL that excludes the client itself. The
-// processes that execute a broadcast do not know whose command it is.
+// exceptCaller appends a filter to a CLIENT LIST or CLIENT KILL command that excludes the calling
+// client. This is necessary because the recipients of a broadcast do not know who issued it.
 func (s *frontEnd) exceptCaller(args [][]byte) [][]byte {
 	return slices.Concat(args, resp.Args("not-id", strconv.FormatUint(s.conn.ID, 10)))
 }
@@ -86,7 +88,7 @@ func handleClientList(s *frontEnd, cmd call) {
 	handleBroadcast(s, cmd)
 }
 
-// listClients executes CLIENT LIST for this process.
+// listClients executes CLIENT LIST in this process.
 func listClients(s *Service, w *resp.Writer, args [][]byte) {
 	var all []clients.Entry
 	for _, conn := range s.Clients() {
@@ -95,7 +97,7 @@ func listClients(s *Service, w *resp.Writer, args [][]byte) {
 	clients.WriteList(w, args, s.clientScope(0), all)
 }
 
-// unblockClient executes CLIENT UNBLOCK for this process.
+// unblockClient executes CLIENT UNBLOCK in this process.
 func unblockClient(s *Service, w *resp.Writer, args [][]byte) {
 	var event uint32
 	switch reason := strings.ToLower(string(args[len(args)-1])); {
@@ -124,13 +126,14 @@ func unblockClient(s *Service, w *resp.Writer, args [][]byte) {
 // clientNames holds the names that a client has set for itself and its library.
 type clientNames struct{ Name, LibName, LibVersion string }
 
-// MaxNameBytes limits the names of a client and its library. SLOWLOG and ACL LOG keep copies.
+// MaxNameBytes is the maximum length of a client or library name. It is limited because SLOWLOG and
+// ACL LOG entries hold copies of these names.
 const MaxNameBytes = 1 << 10
 
 var ErrLongName = resp.Errf("a name may have at most %d bytes", MaxNameBytes)
 
-// checkName returns an error if a name is too long, or has a byte that is not a visible ASCII character. what
-// names it in the error.
+// checkName returns an error if name is too long or contains anything but visible ASCII characters.
+// what describes the name in the error message.
 func checkName(what string, name []byte) *resp.Error {
 	if slices.ContainsFunc(name, func(b byte) bool { return b < '!' || b > '~' }) {
 		return resp.Errf("%s cannot contain spaces, newlines or special characters.", what)
@@ -141,7 +144,7 @@ func checkName(what string, name []byte) *resp.Error {
 	return nil
 }
 
-// setName sets one of the client's names if it is valid, and writes the reply.
+// setName validates name, stores it in *field, and writes the reply.
 func (s *frontEnd) setName(field *string, what string, name []byte) {
 	err := checkName(what, name)
 	if err == nil {

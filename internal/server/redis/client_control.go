@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/redis/clients"
 )
 
-// Commands that change what other connections, or this one, may do.
+// This file implements the commands that control what this connection or others may do, such as
+// CLIENT PAUSE, CLIENT KILL and CLIENT REPLY.
 
-// handleClientSwitch checks for ON or OFF. CLIENT NO-EVICT needs no more, because VegaDB disconnects no
-// clients to free memory.
+// handleClientSwitch replies with OK if the argument is ON or OFF. That is all that CLIENT NO-EVICT
+// needs, because VegaDB does not disconnect clients to free memory for data.
 func handleClientSwitch(s *frontEnd, cmd call) {
 	if !resp.EqualFold(cmd.args[2], "on") && !resp.EqualFold(cmd.args[2], "off") {
 		s.out.Error(request.ErrSyntax)
@@ -31,8 +32,9 @@ func handleClientNoTouch(s *frontEnd, cmd call) {
 	handleClientSwitch(s, cmd)
 }
 
-// handleClientCapa records the capabilities of a client for CLIENT LIST, and ignores unknown ones. Valkey
-// sends REDIRECT to such clients at a replica; the client port forwards their requests instead.
+// handleClientCapa records a client's capabilities for CLIENT LIST and ignores unknown ones. A
+// Valkey replica sends REDIRECT errors to clients with the redirect capability, but the client port
+// forwards their requests instead.
 func handleClientCapa(s *frontEnd, cmd call) {
 	for _, capability := range cmd.args[2:] {
 		s.followsRedirects = s.followsRedirects || resp.EqualFold(capability, "redirect")
@@ -41,7 +43,7 @@ func handleClientCapa(s *frontEnd, cmd call) {
 	s.out.OK()
 }
 
-// handleImportSource answers as Valkey does without import-mode, which VegaDB cannot turn on.
+// handleImportSource replies as Valkey does when import-mode is off. VegaDB has no import mode.
 func handleImportSource(s *frontEnd, cmd call) {
 	if !resp.EqualFold(cmd.args[2], "off") {
 		s.out.Errf("Server is not in import mode")
@@ -50,7 +52,7 @@ func handleImportSource(s *frontEnd, cmd call) {
 	s.out.OK()
 }
 
-// pauseClients executes CLIENT PAUSE for this process.
+// pauseClients executes CLIENT PAUSE in this process.
 func pauseClients(s *Service, w *resp.Writer, args [][]byte) {
 	d, err := parseTimeout(args[2])
 	all := len(args) == 3 || resp.EqualFold(args[3], "all")
@@ -72,10 +74,11 @@ func unpauseClients(s *Service, w *resp.Writer, _ [][]byte) {
 	w.OK()
 }
 
-// hasUser reports whether there is a user with this name.
+// hasUser reports whether a user with the given name exists.
 func (s *Service) hasUser(name string) bool { return s.Users.Find(name) != nil }
 
-// handleClientKill lets a broadcast close the other connections. The client's own one is closed after the reply.
+// handleClientKill executes CLIENT KILL. Other connections are closed by a broadcast. If the filter
+// also matches the caller, its connection is closed after the reply.
 func handleClientKill(s *frontEnd, cmd call) {
 	filter, err := clients.ParseKill(cmd.args[2:], s.service.clientScope(s.conn.ID))
 	if err != nil {
@@ -83,7 +86,7 @@ func handleClientKill(s *frontEnd, cmd call) {
 		return
 	}
 	killsItself := filter.Matches(new(Describe(s.conn)))
-	old := len(cmd.args) == 3 // CLIENT KILL 127.0.0.1:4000
+	old := len(cmd.args) == 3 // the old syntax: CLIENT KILL 127.0.0.1:4000
 	if old {
 		cmd.args = resp.Args("client", "kill", "addr", string(cmd.args[2]))
 	}
@@ -108,7 +111,8 @@ func handleClientKill(s *frontEnd, cmd call) {
 	})
 }
 
-// killClients executes CLIENT KILL for this process, and replies with the number of closed connections.
+// killClients executes CLIENT KILL in this process, and replies with the number of connections that
+// it closed.
 func killClients(s *Service, w *resp.Writer, args [][]byte) {
 	filter, err := clients.ParseKill(args[2:], s.clientScope(0))
 	if err != nil {
@@ -125,12 +129,12 @@ func killClients(s *Service, w *resp.Writer, args [][]byte) {
 	w.Count(killed)
 }
 
-// replyMode says which replies a connection does not want (CLIENT REPLY).
+// replyMode is the mode set by CLIENT REPLY, which lets a client suppress replies.
 type replyMode uint8
 
 const (
 	replyOn   replyMode = iota
-	replySkip           // not the reply to the next command
+	replySkip           // suppress the reply to the next command
 	replyOff
 )
 
@@ -152,12 +156,13 @@ func handleClientReply(s *frontEnd, cmd call) {
 	}
 }
 
-// executeSilently executes a command whose reply the client does not want. Messages, and the
-// confirmations of SUBSCRIBE and its relatives, are sent all the same.
+// executeSilently executes a command and suppresses its reply. Messages and the confirmations of
+// the subscribe and unsubscribe commands are still sent.
 func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error) {
 	before := s.replyMode
 	s.conn.Muted = spec == nil || !spec.Has(command.Subscribes)
-	// otherwise earlier replies may be added, and this one has a pending reply
+	// The reply can be truncated from the output only if no earlier replies are pending. Otherwise,
+	// they could be appended after mark, and this command gets a muted pending reply instead.
 	mark := len(s.out.Buf)
 	alone := !s.hasPending()
 	if before == replySkip {
@@ -173,7 +178,7 @@ func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error)
 	s.conn.Muted = false
 }
 
-// errNoDebugger refuses SCRIPT DEBUG YES.
+// errNoDebugger is the reply to SCRIPT DEBUG YES.
 var errNoDebugger = resp.Err("there is no debugger for scripts")
 
 func handleScriptDebug(s *frontEnd, cmd call) {

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// clusterHandlers reply as a Redis Cluster does.
+// clusterHandlers returns the handlers of the commands that emulate Redis Cluster.
 func clusterHandlers() map[string]handler {
 	return map[string]handler{
 		"asking":                  func(s *frontEnd, _ call) { s.out.OK() },
@@ -31,9 +31,11 @@ func clusterHandlers() map[string]handler {
 
 var errClusterDisabled = resp.Err("This instance has cluster support disabled")
 
-// restrictToClusterPort makes all other ports reject the cluster commands, as a standalone Redis does. Programs
-// send these commands to detect the kind of server. If one succeeds, they rename their keys, reject requests for
-// several slots, or spread a pipeline over all nodes. See docs/decisions/0152.
+// restrictToClusterPort wraps the cluster commands so that they fail on every port but the Redis
+// Cluster port, as they do on a standalone Redis. Applications send these commands to detect the
+// kind of server. If one succeeded, they would switch to cluster behavior, such as renaming their
+// keys, rejecting multi-slot requests or spreading a pipeline over all nodes. See
+// docs/decisions/0152.
 func restrictToClusterPort(table *command.Table, handlers []handler, answers []answer) {
 	specs := []*command.Spec{table.Find("asking"), table.Find("clusterscan")}
 	for _, spec := range append(specs, table.Find("cluster").Subs...) {
@@ -45,7 +47,7 @@ func restrictToClusterPort(table *command.Table, handlers []handler, answers []a
 			}
 			handle(s, cmd)
 		}
-		if reply := answers[spec.ID]; reply != nil { // scripts can call it
+		if reply := answers[spec.ID]; reply != nil { // scripts can call this command too
 			answers[spec.ID] = func(s *Service, w *resp.Writer, q question) {
 				if !q.redisCluster {
 					w.Error(errClusterDisabled)
@@ -57,18 +59,20 @@ func restrictToClusterPort(table *command.Table, handlers []handler, answers []a
 	}
 }
 
-// isAbsentClusterCommand reports whether a request is a subcommand of CLUSTER that only Redis has, such as MEET.
+// isAbsentClusterCommand reports whether args is a CLUSTER subcommand that Redis has but VegaDB
+// does not, such as MEET.
 func isAbsentClusterCommand(args [][]byte) bool {
 	return len(args) > 1 && resp.EqualFold(args[0], "cluster") &&
 		auth.IsAbsent("cluster|"+strings.ToLower(string(command.Quoted(args[1]))))
 }
 
+// MyRedisID returns this server's ID in Redis's format.
 func (s *Service) MyRedisID() string {
 	id, _ := s.Identity()
 	return redisNodeID(id)
 }
 
-// viewOf returns the cluster as the client is shown it.
+// viewOf returns the cluster as it is presented to this client.
 func viewOf(s *frontEnd) clusterView {
 	self, _ := s.shared.Identity()
 	return clusterView{
@@ -77,7 +81,8 @@ func viewOf(s *frontEnd) clusterView {
 	}
 }
 
-// fromView returns the handler for a subcommand without arguments.
+// fromView returns a handler for a CLUSTER subcommand without arguments that only describes the
+// cluster.
 func fromView(write func(clusterView, *resp.Writer)) handler {
 	return func(s *frontEnd, _ call) { write(viewOf(s), s.out) }
 }

@@ -7,55 +7,58 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A clusterView shows a topology in the form of Redis Cluster: the replies to CLUSTER SLOTS, SHARDS,
-// NODES and their relatives. It has no state.
+// This file maps VegaDB's topology onto the shards of Redis Cluster, for the replies to CLUSTER
+// SLOTS, SHARDS, NODES and related commands.
 //
-// In Redis Cluster, a shard is a master, its slots, and its replicas. A
-// node belongs to one shard, and clients rely on that. If CLUSTER SLOTS or SHARDS lists a node as both
-// master and replica, go-redis and redis-py skip some masters in a scan and miss keys, and rueidis forgets
-// slots.
+// In Redis Cluster, a shard consists of a master, its slots and its replicas. Each node belongs to
+// exactly one shard, and clients rely on that. If CLUSTER SLOTS or SHARDS lists a node as both a
+// master and a replica, go-redis and redis-py skip some masters during a scan and miss keys, and
+// rueidis loses track of slots.
 //
-// In VegaDB, each partition has its own leader and replicas. So a node can lead some partitions and follow
-// in others. The replies to CLUSTER are therefore simplified:
+// In VegaDB, each partition has its own leader and replicas, so a node can lead some partitions
+// while following in others. The replies therefore present a simplified picture:
 //
-//   - A node that leads partitions is the master of one shard with all slots that it leads. It is never
-//     listed as a replica.
-//   - A node that leads nothing is listed as a replica of the first shard for which it has all data. If
-//     there is none, it is a master without slots.
+//   - A node that leads any partitions is the master of a single shard, which contains all the
+//     slots that it leads. It is never listed as a replica.
+//   - A node that leads no partitions is listed as a replica of the first shard whose data it holds
+//     in full. If there is no such shard, it is listed as a master without slots.
 
-// slotRange is a range of slots, including both ends.
+// A slotRange is an inclusive range of slots.
 type slotRange struct{ first, last uint16 }
 
-// shard is a leader with its slots and replicas. Nodes are indexes into the nodes of the topology.
+// A shard is a master with its slots and replicas. Nodes are identified by their index in the
+// topology.
 type shard struct {
 	master   uint16
-	replicas []uint16    // nodes that lead nothing and have a replica of all ranges
-	ranges   []slotRange // ascending; adjacent ranges are merged
+	replicas []uint16    // nodes that lead nothing and replicate every range
+	ranges   []slotRange // in ascending order, with adjacent ranges merged
 }
 
-// nodes returns the master and then the replicas.
+// nodes returns the master followed by the replicas.
 func (s *shard) nodes() []uint16 { return append([]uint16{s.master}, s.replicas...) }
 
-// shardMap is a topology in the form of Redis Cluster.
+// A shardMap is a topology expressed as Redis Cluster shards.
 type shardMap struct {
-	shards []shard        // sorted by their first slots
-	of     map[uint16]int // node → its shard, if it has one
+	shards []shard        // sorted by first slot
+	of     map[uint16]int // index in shards, for each node that belongs to a shard
 }
 
-// slotsOf returns the table of a topology of this process.
+// slotsOf returns the slot table of a topology that this process produced.
 func slotsOf(t *wire.Topology) *ring.Table {
 	table, err := ring.FromFirsts(len(t.Partitions), t.Firsts)
-	if err != nil { // without any partition
+	if err != nil { // the topology has no partitions
 		return ring.Even(1)
 	}
 	return table
 }
 
+// shardsOf groups the partitions of a topology into shards, following the rules at the top of this
+// file.
 func shardsOf(t *wire.Topology) *shardMap {
 	m := &shardMap{of: map[uint16]int{}}
 	slots := slotsOf(t)
 	for slot := 0; slot < ring.Slots && len(t.Partitions) > 0; {
-		// partitions that were split off are not in the order of their slots
+		// Iterate by slot, because after a split the partitions are no longer in slot order.
 		i := slots.OfSlot(uint16(slot))
 		first, last := slots.Range(i)
 		if p := &t.Partitions[i]; p.Leader != wire.NoLeader || len(p.Replicas) > 0 {
@@ -76,9 +79,10 @@ func shardsOf(t *wire.Topology) *shardMap {
 	return m
 }
 
-// shownLeader returns the leader of a partition. If that is unknown or down, it returns a running replica, which will
-// soon know the new leader. Without any node for a slot, some clients would not ask again for a long time. So if all
-// replicas are down, it still returns one, as Redis does.
+// shownLeader returns the node to present as a partition's master. This is normally the leader. If
+// the leader is unknown or down, it is a running replica, which will soon know the new leader. If
+// all replicas are down, shownLeader still returns one of them, as Redis does, because some clients
+// wait a long time before they refresh a slot that has no node.
 func shownLeader(t *wire.Topology, p *wire.TopologyPartition) uint16 {
 	candidates := p.Replicas
 	if p.Leader != wire.NoLeader {
@@ -88,7 +92,7 @@ func shownLeader(t *wire.Topology, p *wire.TopologyPartition) uint16 {
 	return candidates[max(running, 0)]
 }
 
-// add adds a partition's slots to the shard of a master.
+// add adds a partition's slots to the given master's shard, creating the shard if necessary.
 func (m *shardMap) add(p *wire.TopologyPartition, master uint16, r slotRange) {
 	i, known := m.of[master]
 	if !known {
@@ -105,7 +109,7 @@ func (m *shardMap) add(p *wire.TopologyPartition, master uint16, r slotRange) {
 	}
 }
 
-// masterOf returns the master of a node's shard, or the node itself if it has none.
+// masterOf returns the master of node n's shard, or n itself if it does not belong to a shard.
 func (m *shardMap) masterOf(n uint16) uint16 {
 	if i, ok := m.of[n]; ok {
 		return m.shards[i].master
@@ -113,7 +117,7 @@ func (m *shardMap) masterOf(n uint16) uint16 {
 	return n
 }
 
-// rangesOf returns the slots that a node leads.
+// rangesOf returns the slot ranges for which node n is the master.
 func (m *shardMap) rangesOf(n uint16) []slotRange {
 	if i, ok := m.of[n]; ok && m.shards[i].master == n {
 		return m.shards[i].ranges

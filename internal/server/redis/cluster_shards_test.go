@@ -10,7 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Whatever the topology, every slot belongs to the shard of its leader, and no node to two shards.
+// For any topology, every slot must belong to exactly one shard, whose master is the slot's leader,
+// and no node may appear in two shards.
 func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 7).Draw(t, "nodes")

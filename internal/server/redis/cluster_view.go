@@ -13,34 +13,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// clusterView is a cluster as one client is shown it.
+// A clusterView presents the cluster to one client in the terms of Redis Cluster. Its methods write
+// the replies to the CLUSTER subcommands.
 type clusterView struct {
 	Topology *wire.Topology
-	Self     string // id of the node that answers
-	TLS      bool   // the ports use TLS
-	// TLSOptional is set if the ports also serve clients without TLS.
+	Self     string // ID of the node that is replying
+	TLS      bool   // whether the ports use TLS
+	// TLSOptional is set if the ports also accept connections without TLS.
 	TLSOptional bool
 }
 
-// redisNodeID converts a node's id to the form of Redis Cluster: 40 hexadecimal digits.
+// redisNodeID pads a node ID to the 40 hexadecimal digits that Redis Cluster uses.
 func redisNodeID(id string) string { return id + "00000000" }
 
-// indexOf returns the index of the node with a redisNodeID, or -1.
+// indexOf returns the index of the node whose redisNodeID is redisID, or -1 if there is none.
 func (v clusterView) indexOf(redisID string) int {
 	return slices.IndexFunc(v.Topology.Nodes, func(n wire.TopologyNode) bool { return redisNodeID(n.ID) == redisID })
 }
 
-// portOf returns the port of an address, or 0.
+// portOf returns the port number of addr, or 0 if it has no valid port.
 func portOf(addr string) int64 {
 	_, text := request.SplitAddress(addr)
 	port, _ := strconv.ParseUint(text, 10, 16)
 	return int64(port)
 }
 
-// WriteInfo answers CLUSTER INFO.
+// WriteInfo writes the reply to CLUSTER INFO.
 func (v clusterView) WriteInfo(w *resp.Writer) {
 	t := v.Topology
-	// number of slots
+	// Count the slots that have no leader, and those whose leader is down.
 	leaderless := 0
 	failed := 0
 	table := slotsOf(t)
@@ -104,7 +105,7 @@ func (v clusterView) nodeLine(m *shardMap, n uint16) string {
 	return line
 }
 
-// WriteNodes answers CLUSTER NODES.
+// WriteNodes writes the reply to CLUSTER NODES.
 func (v clusterView) WriteNodes(w *resp.Writer) {
 	t := v.Topology
 	m := shardsOf(t)
@@ -115,7 +116,7 @@ func (v clusterView) WriteNodes(w *resp.Writer) {
 	w.Verbatim("txt", b.String())
 }
 
-// WriteMyShardID returns the id of the shard's master as the id of the shard.
+// WriteMyShardID writes the reply to CLUSTER MYSHARDID. A shard uses its master's ID as its own.
 func (v clusterView) WriteMyShardID(w *resp.Writer) {
 	t := v.Topology
 	id := v.Self
@@ -125,7 +126,7 @@ func (v clusterView) WriteMyShardID(w *resp.Writer) {
 	w.BulkString(redisNodeID(id))
 }
 
-// WriteReplicas lists the replicas of a master.
+// WriteReplicas writes the reply to CLUSTER REPLICAS for the given master.
 func (v clusterView) WriteReplicas(w *resp.Writer, master []byte) {
 	t := v.Topology
 	at := v.indexOf(string(master))
@@ -148,7 +149,7 @@ func (v clusterView) WriteReplicas(w *resp.Writer, master []byte) {
 	}
 }
 
-// WriteSlots answers CLUSTER SLOTS.
+// WriteSlots writes the reply to CLUSTER SLOTS.
 func (v clusterView) WriteSlots(w *resp.Writer) {
 	t := v.Topology
 	shards := shardsOf(t).shards
@@ -158,7 +159,8 @@ func (v clusterView) WriteSlots(w *resp.Writer) {
 	}
 	w.Array(ranges)
 	for _, shard := range shards {
-		// This reply cannot mark a node as failed, and some clients read from every replica in it.
+		// Omit replicas that are down. This reply has no way to mark a node as failed, and some
+		// clients read from every replica that it lists.
 		nodes := slices.DeleteFunc(shard.nodes(), func(n uint16) bool {
 			return n != shard.master && t.Nodes[n].State == wire.StateDown
 		})
@@ -175,7 +177,7 @@ func (v clusterView) WriteSlots(w *resp.Writer) {
 	}
 }
 
-// WriteShards answers CLUSTER SHARDS.
+// WriteShards writes the reply to CLUSTER SHARDS.
 func (v clusterView) WriteShards(w *resp.Writer) {
 	t := v.Topology
 	shards := shardsOf(t).shards
@@ -226,8 +228,8 @@ func (v clusterView) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master
 	)...)
 }
 
-// WriteLinks lists the peers from which this node receives messages. Redis's statistics about each
-// link are missing.
+// WriteLinks writes the reply to CLUSTER LINKS, which lists the peers that this node is receiving
+// messages from. Redis's per-link statistics are omitted.
 func (v clusterView) WriteLinks(w *resp.Writer) {
 	peers := slices.DeleteFunc(slices.Clone(v.Topology.Nodes), func(n wire.TopologyNode) bool {
 		return n.ID == v.Self || n.State == wire.StateDown

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// commandLogHandlers returns COMMANDLOG, and SLOWLOG, which is its log of slow commands.
+// commandLogHandlers returns the handlers for COMMANDLOG and SLOWLOG. SLOWLOG is equivalent to
+// COMMANDLOG with the type "slow".
 func commandLogHandlers() map[string]handler {
 	handlers := map[string]handler{}
 	for name, execute := range map[string]func(s *frontEnd, log *metrics.CommandLog, args [][]byte){
@@ -37,7 +38,7 @@ func commandLogHandlers() map[string]handler {
 	return handlers
 }
 
-// commandLog returns the log with a name, or nil.
+// commandLog returns the log with the given name, or nil if there is none.
 func (s *Service) commandLog(name []byte) *metrics.CommandLog {
 	switch strings.ToLower(string(name)) {
 	case "slow":
@@ -50,7 +51,7 @@ func (s *Service) commandLog(name []byte) *metrics.CommandLog {
 	return nil
 }
 
-// writeCommandLog writes the newest commands of a log. args may have their number.
+// writeCommandLog writes the most recent entries of a log. args holds the optional count argument.
 func writeCommandLog(s *frontEnd, log *metrics.CommandLog, args [][]byte) {
 	count := int64(10)
 	if len(args) > 0 {

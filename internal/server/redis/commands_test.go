@@ -23,7 +23,7 @@ func argsOf(line string) (args [][]byte) {
 	return args
 }
 
-// reply is what write writes, in RESP2.
+// reply calls write with a RESP2 writer and returns the output.
 func reply(write func(w *resp.Writer)) string {
 	w := resp.Writer{Proto: 2}
 	write(&w)

@@ -16,7 +16,7 @@ func handleConfigGet(s *frontEnd, cmd call) {
 	}
 	pairs := s.shared.Parameters(matchSettings(cmd.args))
 	for i, p := range pairs {
-		switch { // some clients tell the kind of server by these settings
+		switch { // some clients use these settings to detect a cluster
 		case !s.conn.RedisCluster:
 		case p.Name == "databases":
 			pairs[i].Value = "1"
@@ -38,7 +38,7 @@ func handleConfigSet(s *frontEnd, cmd call) {
 		measured := s.conn.Meter.TimesEach()
 		began := time.Now()
 		err = s.service.acceptSettings(pairs)
-		if !measured && s.conn.Meter.TimesEach() { // the new limit applies to this command too
+		if !measured && s.conn.Meter.TimesEach() { // apply the new slow log threshold to this command too
 			noteIfSlow(s, cmd.spec, cmd.args, time.Since(began))
 		}
 	}
@@ -52,12 +52,13 @@ func handleConfigSet(s *frontEnd, cmd call) {
 	}, nil)
 }
 
-// changeSettings changes all of the settings or none, and returns the error of CONFIG SET.
+// changeSettings applies the changes atomically, so that either all of them take effect or none.
+// Its error is formatted for CONFIG SET.
 func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
 	return settingError(s.Live.Set(pairs, s.applySettings))
 }
 
-// rewriteHere executes CONFIG REWRITE for this node.
+// rewriteHere executes CONFIG REWRITE on this node.
 func rewriteHere(s *Service, w *resp.Writer, _ [][]byte) {
 	if s.RewriteSettings == nil {
 		w.Errf("The server is running without a config file")
@@ -71,8 +72,8 @@ func rewriteHere(s *Service, w *resp.Writer, _ [][]byte) {
 	w.OK()
 }
 
-// applySettings applies changes of CONFIG SET that need an action. Other settings are read each time they
-// are used.
+// applySettings propagates changed settings to the components that need to be notified. All other
+// settings are read each time they are used.
 func (s *Service) applySettings(old, now *config.Server) error {
 	s.Local.Memory.SetMemoryLimit(now.MemoryLimit)
 	s.Local.Memory.SetEviction(now.Eviction)

@@ -14,7 +14,8 @@ import (
 
 const configFailed = "CONFIG SET failed (possibly related to argument '%s') - %s"
 
-// parseSettings returns the arguments of CONFIG SET, with the names in lower case.
+// parseSettings parses the arguments of CONFIG SET into name-value pairs, converting the names to
+// lower case.
 func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 	if len(args)%2 != 0 {
 		return nil, resp.Err("wrong number of arguments for 'config|set' command")
@@ -32,7 +33,8 @@ func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 	return pairs, nil
 }
 
-// ownName returns the same name for both names of a setting.
+// canonicalName returns VegaDB's own name for the setting in p, which may be given by its Redis
+// alias.
 func ownName(p config.Pair) string {
 	if s := config.Lookup(p.Name); s != nil {
 		return s.Name
@@ -40,7 +42,8 @@ func ownName(p config.Pair) string {
 	return p.Name
 }
 
-// checkSettings returns the error that each node has for these changes, whatever its other settings are.
+// checkSettings validates the changes without applying them. It finds only the errors that every
+// node would report, regardless of its other settings.
 func checkSettings(pairs []config.Pair) *resp.Error {
 	scratch := config.Default()
 	for _, p := range pairs {
@@ -54,7 +57,7 @@ func checkSettings(pairs []config.Pair) *resp.Error {
 	return nil
 }
 
-// settingError returns the error of CONFIG SET for the results of config.Live.Set.
+// settingError converts the results of config.Live.Set into an error for CONFIG SET.
 func settingError(name string, err error) *resp.Error {
 	switch {
 	case err == nil:
@@ -68,7 +71,8 @@ func settingError(name string, err error) *resp.Error {
 	}
 }
 
-// matchSettings returns a function that reports whether CONFIG GET asks for a name.
+// matchSettings returns a function that reports whether a name matches any of the patterns in a
+// CONFIG GET command.
 func matchSettings(args [][]byte) func(name string) bool {
 	return func(name string) bool {
 		return slices.ContainsFunc(args[2:], func(pattern []byte) bool {
@@ -77,7 +81,7 @@ func matchSettings(args [][]byte) func(name string) bool {
 	}
 }
 
-// writeSettings answers CONFIG GET.
+// writeSettings writes the reply to CONFIG GET.
 func writeSettings(w *resp.Writer, pairs []config.Pair) {
 	w.Map(len(pairs))
 	for _, p := range pairs {
@@ -86,10 +90,10 @@ func writeSettings(w *resp.Writer, pairs []config.Pair) {
 	}
 }
 
-// isRequirePass reports whether p sets the password of the user default.
+// isRequirePass reports whether p sets the default user's password.
 func isRequirePass(p config.Pair) bool { return p.Name == "requirepass" }
 
-// setsRequirePass reports whether a command is a valid CONFIG SET with requirepass.
+// setsRequirePass reports whether the command is a valid CONFIG SET that includes requirepass.
 func setsRequirePass(spec *command.Spec, args [][]byte) bool {
 	if spec.Tag != command.TagConfigSet {
 		return false
@@ -98,10 +102,11 @@ func setsRequirePass(spec *command.Spec, args [][]byte) bool {
 	return slices.ContainsFunc(pairs, isRequirePass)
 }
 
-// eventsSetting is the name of the setting that is also stored in the cluster.
+// eventsSetting is the name of the one setting that CONFIG SET also stores in the cluster (see
+// config_sender.go).
 const eventsSetting = "notify-keyspace-events"
 
-// isEventsSetting reports whether p sets eventsSetting, by either of its names.
+// isEventsSetting reports whether p sets eventsSetting, under either of its names.
 func isEventsSetting(p config.Pair) bool {
 	return p.Name == eventsSetting || p.Name == "keyspace-events"
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// The commands of this file are for package settings, and for the processes that use it.
+// This file implements CONFIG SET and CONFIG GET as broadcast commands, both for the process that
+// starts the broadcast and for the processes that receive it.
 
 var (
 	errRouterSettings = resp.Errf(
@@ -16,7 +17,8 @@ var (
 	errRequirePassForwarded = resp.Err("requirepass can only be set by a Redis client of a node")
 )
 
-// acceptSettings changes the settings of this node. A router only checks that nodes could change them.
+// acceptSettings applies the changes on a node. On a router, it only checks that the nodes would
+// accept them.
 func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 	if s.HasNode() {
 		return s.changeSettings(pairs)
@@ -27,12 +29,13 @@ func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 	return checkSettings(pairs)
 }
 
-// isOfRouter reports whether a name is that of a router's own setting, which hides the one of the nodes.
+// isRouterSetting reports whether name is one of the router's own settings, which shadow the node
+// settings of the same name.
 func (s *Service) isOfRouter(name string) bool {
 	return name == "requirepass" || len(s.Parameters(func(own string) bool { return own == name })) > 0
 }
 
-// setHere executes CONFIG SET for another process.
+// setHere executes a CONFIG SET that was broadcast by another process.
 func setHere(s *Service, w *resp.Writer, args [][]byte) {
 	pairs, err := parseSettings(args)
 	if err == nil {
@@ -40,7 +43,9 @@ func setHere(s *Service, w *resp.Writer, args [][]byte) {
 		defer s.eventsMu.Unlock()
 		err = s.changeSettings(pairs)
 		if err == nil && slices.ContainsFunc(pairs, isEventsSetting) {
-			s.clusterEvents = s.Local.State.KeyspaceEvents() // it may be an earlier value, which must not follow
+			// The cluster's stored value may be older than the one just set. Mark it as seen, so
+			// that FollowEventsSetting does not apply it.
+			s.clusterEvents = s.Local.State.KeyspaceEvents()
 		}
 	}
 	writeOKOr(w, err)
@@ -58,13 +63,13 @@ func setEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byt
 	writeOKOr(w, err)
 }
 
-// getHere executes CONFIG GET for another process.
+// getHere executes a CONFIG GET that was broadcast by another process.
 func getHere(s *Service, w *resp.Writer, args [][]byte) {
 	writeSettings(w, s.Parameters(matchSettings(args)))
 }
 
-// nodeParameters returns the names that a router's CONFIG GET has to ask a node for: those that match, and
-// that CONFIG SET changes on the nodes.
+// nodeParameters returns the names that a router must fetch from a node in order to serve a CONFIG
+// GET. These are the matching settings that CONFIG SET would change on the nodes.
 func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 	for _, p := range config.Parameters(new(config.Default()), matchSettings(args)) {
 		if config.CanChange(p.Name) && !s.isOfRouter(p.Name) {
@@ -74,8 +79,9 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 	return names
 }
 
-// getWithNodes executes CONFIG GET at the client port or the router. A router adds the settings of one
-// node to its own. If no node answers, that is an error unless the router has a setting that matches.
+// getWithNodes executes CONFIG GET on the client port or on a router. A router replies with its own
+// settings plus the settings of one node. If no node replies, the command fails, unless some of the
+// router's own settings matched.
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	pairs := s.Parameters(matchSettings(args))
 	if names := s.nodeParameters(args); !s.HasNode() && len(names) > 0 {
@@ -89,7 +95,8 @@ func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte
 	writeSettings(w, pairs)
 }
 
-// FollowEventsSetting applies the setting of the cluster if it has changed. The pusher calls it.
+// FollowEventsSetting applies the cluster-wide notify-keyspace-events setting to this node, if it
+// has changed. native.Service.RunPusher calls it whenever the topology may have changed.
 func (s *Service) FollowEventsSetting() {
 	s.eventsMu.Lock()
 	defer s.eventsMu.Unlock()

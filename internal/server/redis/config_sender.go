@@ -18,19 +18,22 @@ import (
 
 // This file sends CONFIG SET and CONFIG GET to the nodes of a cluster.
 //
-// Each node has its own settings. The client port and the router look like one server, so they send
-// CONFIG SET to all nodes, and answer OK only if each node has. A restart undoes the change, as in Redis.
+// Each node has its own settings. Because the client port and the router present the cluster as one
+// server, they send CONFIG SET to all nodes and reply with OK only if every node does. As in Redis,
+// the change is lost when a node restarts.
 //
-// Applications set notify-keyspace-events once, at their start, and would lose events after a restart of
-// one node. So that setting is also stored in the cluster, for nodes that are down, restart or join later.
+// The exception is notify-keyspace-events. Applications typically set it once at startup, and would
+// silently lose events after a single node restarted. It is therefore also stored in the cluster,
+// so that it reaches nodes that are down, restart or join later.
 
-// settingsSender keeps the changes of one process in their order on the way to the nodes.
+// A settingsSender sends one process's setting changes to the nodes, one change at a time so that
+// they arrive in order.
 type settingsSender struct {
 	service *Service
-	sending longlock.Mutex // held while changes are sent
+	sending longlock.Mutex // held while a change is being sent
 }
 
-// Send changes settings on all nodes.
+// Send applies the changes on all nodes.
 func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Error {
 	x.sending.Lock()
 	defer x.sending.Unlock()
@@ -41,22 +44,24 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 	args := resp.Args("config", "set")
 	for i, p := range pairs {
 		if isEventsSetting(p) {
-			// The cluster stores only short values.
+			// Use the short form, because the cluster limits the length of stored values.
 			p = config.Pair{Name: eventsSetting, Value: config.ShortKeyspaceEvents(p.Value)}
 			pairs[i] = p
 		}
 		args = append(args, []byte(p.Name), []byte(p.Value))
 	}
 	if len(pairs) == 1 && isRequirePass(pairs[0]) {
-		// The password is already stored with the users. The nodes need the setting for CONFIG REWRITE
-		// and ACL LOAD.
+		// The password is already stored with the users, so a best effort is enough. The nodes need
+		// the setting itself only for CONFIG REWRITE and ACL LOAD.
 		return x.execute(ctx, args, bestEffort)
 	}
 	events := slices.IndexFunc(pairs, isEventsSetting)
 	if events < 0 {
 		return x.setUntilEqual(ctx, args, pairs)
 	}
-	if len(pairs) > 1 { // the nodes may refuse another value, and then nothing may be stored
+	// Send the other settings first. If the nodes reject one of them, nothing must be stored in the
+	// cluster.
+	if len(pairs) > 1 {
 		if err := x.setUntilEqual(ctx, args, pairs); err != nil {
 			return err
 		}
@@ -67,21 +72,25 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 	return x.execute(ctx, resp.Args("config", "set", eventsSetting, pairs[events].Value), bestEffort)
 }
 
-// maxRounds limits how often setUntilEqual sends a change.
+// maxRounds is the maximum number of times that setUntilEqual sends a change.
 const maxRounds = 8
 
-// maxRoundPause limits the random pause between two rounds, without which two processes could collide each time.
+// maxRoundPause is the longest random pause between two rounds. Without the pause, two processes
+// could collide in every round.
 const maxRoundPause = 10 * time.Millisecond
 
 var errContended = resp.Errf(
 	"the nodes have different values, because other clients change the same setting; repeat the command")
 
-// setUntilEqual sends the CONFIG SET in args to all nodes. The changes of two processes can reach the
-// nodes in different orders. So each process then reads the values, and the last one sees a difference.
+// setUntilEqual sends the CONFIG SET in args to all nodes, and retries until they all have the same
+// values. Concurrent changes from two processes can reach the nodes in different orders and leave
+// them inconsistent. Each process therefore reads the values back after writing them, so that the
+// last one to finish notices any difference.
 func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs []config.Pair) *resp.Error {
 	get := resp.Args("config", "get")
 	for _, p := range pairs {
-		// The cluster orders the changes of eventsSetting. Derived parameters depend on each node's other settings.
+		// Skip eventsSetting, whose changes the cluster already orders, and derived parameters,
+		// which depend on each node's other settings.
 		if config.Lookup(p.Name) != nil && !isEventsSetting(p) && !isRequirePass(p) {
 			get = append(get, []byte(p.Name))
 		}
@@ -93,7 +102,7 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 		values, err := x.service.askAll(ctx, 2, get, nodesOnly|evenIfDown)
 		switch {
 		case err != nil && err.Code == "NOPERM":
-			return nil // the user of a router may set, but not read
+			return nil // the router's user may set values but not read them
 		case err != nil:
 			return err
 		case len(slices.CompactFunc(values, bytes.Equal)) == 1:
@@ -113,8 +122,9 @@ func (x *settingsSender) execute(ctx context.Context, args [][]byte, to reach) *
 	return err
 }
 
-// sendError returns the error of a change that has reached no node. A node changes its own settings before it
-// sends them, so the error must not only say that nothing was done.
+// sendError returns the error for a change that no node has confirmed. A node applies a change to
+// itself before it sends it to the others, so on a node the error must not suggest that nothing
+// happened.
 func (x *settingsSender) sendError(cause *resp.Error) *resp.Error {
 	if !x.service.HasNode() {
 		return cause
@@ -123,13 +133,13 @@ func (x *settingsSender) sendError(cause *resp.Error) *resp.Error {
 		cause.Text)
 }
 
-// errorOfReply returns the error in a reply, such as "-ERR text\r\n".
+// errorOfReply parses an encoded error reply, such as "-ERR text\r\n".
 func errorOfReply(reply []byte) *resp.Error {
 	code, text, _ := strings.Cut(strings.TrimSpace(string(reply[1:])), " ")
 	return resp.NewError(code, text)
 }
 
-// Get returns the reply of one node to a CONFIG GET.
+// Get sends a CONFIG GET to the nodes and returns the settings from one of the replies.
 func (x *settingsSender) Get(ctx context.Context, args [][]byte) (pairs []config.Pair, _ *resp.Error) {
 	replies, err := x.service.askAll(ctx, 2, args, nodesOnly|bestEffort)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// handlePing answers in the form of a message while a RESP2 client listens to channels, because it
-// expects nothing else then.
+// handlePing executes PING. A subscribed RESP2 client expects only messages, so it receives the
+// reply in the form of a message.
 func handlePing(s *frontEnd, cmd call) {
 	if !s.subscribed() || s.out.Proto > 2 {
 		writePing(s.out, cmd.args)
@@ -33,11 +33,11 @@ func handleQuit(s *frontEnd, _ call) {
 	s.conn.Fail(metrics.ClosedByPeer, nil)
 }
 
-// handleReset sets the connection back to its initial state.
+// handleReset executes RESET, which restores the connection to its initial state.
 func handleReset(s *frontEnd, _ call) {
 	resetPubSub(s)
 	s.out.Proto = 2
-	s.names.Name = "" // the library's name stays, as in Redis
+	s.names.Name = "" // as in Redis, the library name is kept
 	s.Database = 0
 	s.reads = readLevel{}
 	s.fromReplicas = false
@@ -65,8 +65,8 @@ func handleAuth(s *frontEnd, cmd call) {
 	}
 }
 
-// authenticate checks a password on its own goroutine and then replies. The check takes too long for an
-// event loop.
+// authenticate logs the client in, and calls success to write the reply. Verifying a password is
+// too slow for an event loop, so it happens on a separate goroutine.
 func authenticate(s *frontEnd, spec *command.Spec, name, password string, success func(*resp.Writer)) {
 	user := s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), name)
 	if user != nil {
@@ -74,7 +74,7 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 		success(s.out)
 		return
 	}
-	s.publishWork() // for the entry in ACL LOG
+	s.publishWork() // in case a failure is added to the ACL LOG
 	var reply *session.PendingReply
 	reply = s.async(spec, func(context.Context, *resp.Writer) (err error) {
 		if user, err = s.conn.Login.Authenticate(strings.ToUpper(spec.Name), name, password); err != nil {
@@ -89,14 +89,15 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 	})
 }
 
-// handleHello sets the protocol version. It can also log the user in and set the connection's name.
+// handleHello executes HELLO, which sets the protocol version and can also authenticate the client
+// and set its name.
 func handleHello(s *frontEnd, cmd call) {
 	h, err := parseHello(cmd.args, s.out.Proto)
 	if err != nil {
 		s.out.Error(err)
 		return
 	}
-	newName := string(h.Name) // the arguments are no longer valid after the login
+	newName := string(h.Name) // copied, because the arguments do not outlive an asynchronous login
 	finish := func(w *resp.Writer) {
 		s.out.Proto, w.Proto = h.Proto, h.Proto
 		if h.Name != nil {
@@ -125,7 +126,7 @@ func handleHello(s *frontEnd, cmd call) {
 	}
 }
 
-// redisMode is the mode's name in HELLO and INFO.
+// redisMode returns the name of the server mode for HELLO and INFO.
 func redisMode(cluster bool) string {
 	if cluster {
 		return "cluster"
@@ -137,14 +138,15 @@ func redisMode(cluster bool) string {
 // which commands they can send.
 const Version = "8.8.0"
 
-// helloArgs holds the arguments of a HELLO. Missing arguments are nil.
+// helloArgs holds the arguments of HELLO. Omitted arguments are nil.
 type helloArgs struct {
 	Proto          int
 	User, Password []byte
 	Name           []byte
 }
 
-// parseHello parses the arguments of HELLO. proto is the connection's present RESP version.
+// parseHello parses the arguments of HELLO. proto is the connection's current RESP version, which
+// is used as the default.
 func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 	h.Proto = proto
 	if len(args) > 1 {
@@ -176,7 +178,7 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 	return h, nil
 }
 
-// writePing answers PING [message].
+// writePing writes the reply to PING [message].
 func writePing(w *resp.Writer, args [][]byte) {
 	switch len(args) {
 	case 1:
@@ -188,7 +190,7 @@ func writePing(w *resp.Writer, args [][]byte) {
 	}
 }
 
-// loginError returns the reply for an error of auth.Users.Login.
+// loginError converts an error from auth.Users.Login into a RESP error.
 func loginError(err error) *resp.Error {
 	if _, hasStatus := errors.AsType[*wire.Error](err); hasStatus { // the node is loading, or was removed
 		return request.RESPError(err)
@@ -200,11 +202,12 @@ func loginError(err error) *resp.Error {
 	return errWrongPassword
 }
 
-// Errors of RESP commands, with the texts of Redis. They are shared, so never change them.
+// Authentication errors, in Redis's wording. They are shared and must not be modified.
 var (
 	errNoAuth        = resp.NewError("NOAUTH", "Authentication required.")
 	errWrongPassword = resp.NewError("WRONGPASS", "invalid username-password pair or user is disabled.")
-	// errHelloNoAuth is the reply to a HELLO without the necessary AUTH.
+	// errHelloNoAuth is the reply to a HELLO from an unauthenticated client that omits the AUTH
+	// option.
 	errHelloNoAuth = resp.NewError("NOAUTH",
 		"HELLO must be called with the client already authenticated, "+
 			"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to "+

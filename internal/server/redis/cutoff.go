@@ -14,31 +14,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// A Redis client looks for another server only when its connection breaks. So a node or router that is cut off
-// from its cluster closes the connections that it cannot serve. See docs/decisions/0123.
+// A typical Redis client looks for another server only when its connection breaks. A node or router
+// that is isolated from its cluster therefore closes the connections that it cannot serve. See
+// docs/decisions/0123.
 //
-// After a disconnect, clients resend the commands that have no reply, or even their whole pipeline. So the
-// disconnect replaces an error only if no command of the pipeline can have taken effect. Otherwise every command
-// gets a reply first. The server cannot see where a client's pipeline ends, so it counts as one pipeline all
-// commands that arrive until the connection is idle again.
+// This needs care, because after a disconnect, clients resend their unanswered commands or even
+// their whole pipeline. The server replaces an error reply with a disconnect only if no command in
+// the pipeline can have taken effect. Otherwise, it replies to every command before it closes the
+// connection. The server cannot see where a client's pipeline ends, so it treats all commands that
+// arrive before the connection is idle again as one pipeline.
 
-// suspectAfter is the time without a working leader from which a failed command closes its connection. It is
-// shorter than nodeapi.CutOffAfter, because the first commands time out just before that, and a single error
-// ends a worker of Celery.
+// disconnectAfter is how long the server must have been without a working leader before a failed
+// command closes its connection. It is shorter than nodeapi.IsolatedAfter because the first
+// commands time out just before that point, and a Celery worker exits after a single error.
 const suspectAfter = 2 * time.Second
 
 var errCutOff = wire.NewError(wire.Unavailable, "this server is cut off from its cluster: see /readyz")
 
-// isCutOff reports whether this server has reached no working leader for some seconds.
+// isIsolated reports whether this server has been unable to reach any working leader for several
+// seconds.
 func (s *Service) isCutOff() bool { return s.HasProxy() && s.ProofAge() > nodeapi.CutOffAfter }
 
-// needsDisconnect reports whether a RESP client moves on only after a disconnect. Clients of Redis Cluster know
-// the other nodes, and the console belongs to this one. It is safe for concurrent use.
+// needsDisconnect reports whether the client will switch to another server only if it is
+// disconnected. That is not true of Redis Cluster clients, which know the other nodes, or of the
+// console, which is tied to this node. It is safe for concurrent use.
 func needsDisconnect(conn *session.Session) bool {
 	return (conn.Status.Proxied.Load() || conn.Discovery) && conn.Meter.OfClient()
 }
 
-// hasEffect reports whether it can matter that a command is executed twice.
+// hasEffect reports whether executing the command twice could differ from executing it once.
 func hasEffect(spec *command.Spec) bool {
 	if spec.Kind == command.KindRead {
 		return false
@@ -47,14 +51,16 @@ func hasEffect(spec *command.Spec) bool {
 		spec.Access == command.AccessAdmin
 }
 
-// startsPipeline reports whether all earlier input has been executed and answered. Consume calls it first.
+// startsPipeline reports whether new input begins a new pipeline, because all earlier commands have
+// been executed and replied to. Consume calls it before it parses the input.
 func (s *frontEnd) startsPipeline() bool {
 	hasInput := s.conn.State.Unread.Load() > 0 || s.transaction.open
 	return !hasInput && s.conn.Idle() && len(s.out.Buf) == 0
 }
 
-// closeIfCutOff closes the connection if the reply at start in the output is an error that another server might
-// not return. If it sets dropsReplies, the caller must drop that reply and all later ones.
+// closeIfIsolated closes the connection if the reply at offset start in the output is an outage
+// error that another server might not return. If it sets s.dropsReplies, the caller must discard
+// that reply and all later ones.
 func (s *frontEnd) closeIfCutOff(spec *command.Spec, start int) {
 	reply := s.out.Buf[start:]
 	if request.CountError(reply) == 0 || spec == nil || !needsDisconnect(s.conn) {
@@ -64,7 +70,7 @@ func (s *frontEnd) closeIfCutOff(spec *command.Spec, start int) {
 	isOwnTool := s.conn.Status.Info.Load().LibName == "vega-client"
 	isForAdmins := spec.Access == command.AccessAdmin || spec.Access == command.AccessInspect
 	if isLogin || isOwnTool || isForAdmins {
-		return // an operator needs the reason
+		return // an operator needs to see the error
 	}
 	if s.shared.ProofAge() <= suspectAfter {
 		return
@@ -85,8 +91,10 @@ func (s *frontEnd) closeIfCutOff(spec *command.Spec, start int) {
 	s.conn.Fail(metrics.ClosedCutOff, errCutOff)
 }
 
-// discountIfWaiting lets the connection close silently after a blocking command that was merely waiting, even though
-// its last attempt has an unknown outcome. An idle worker of Celery sends BRPOP every second, and exits at an error.
+// discountIfWaiting stops counting a blocking command toward frontEnd.effects if it was only
+// waiting, even though its last attempt has an unknown outcome. The connection can then be closed
+// without an error reply. This matters for Celery, whose idle workers send BRPOP every second and
+// exit on an error.
 func (b *blocked) discountIfWaiting() {
 	text := string(b.pending.Buf.Buf)
 	if err := b.pending.Reply.Err; err != nil {
@@ -98,17 +106,20 @@ func (b *blocked) discountIfWaiting() {
 	}
 }
 
-// closeAfterReplies rejects all further commands, and closes the connection when each command has its reply.
+// closeAfterReplies rejects all further commands, and closes the connection once every command has
+// received a reply.
 func (s *frontEnd) closeAfterReplies() { s.conn.Leave(metrics.ClosedCutOff, errCutOff) }
 
-// CloseWaitingClients closes the blocked and subscribed connections whenever the server is cut off. It
-// returns when the server stops.
+// CloseWaitingClients closes blocked and subscribed connections for as long as the server is
+// isolated. It runs until the server stops.
 func (s *Service) CloseWaitingClients() {
 	wasCutOff := false
 	for timeutil.Sleep(s.Ctx, time.Second) {
 		cutOff := s.isCutOff()
 		switch {
-		case cutOff && wasCutOff: // not the first time: a process that was only paused has a new proof in a moment
+		case cutOff && wasCutOff:
+			// Act only on the second check in a row. A process that was merely paused completes a
+			// new probe almost immediately.
 			for _, conn := range s.Sessions.Open() {
 				s.closeIfWaiting(conn)
 			}
@@ -128,8 +139,9 @@ func (s *Service) closeIfWaiting(conn *session.Session) {
 		return
 	}
 	switch b := front.blocked.Load(); {
-	case b != nil && !s.HasNode(): // a router outlasts an outage, so that it loses no popped element
-	case front.signalBlocked(eventCutOff): // a pending attempt can still return an element
+	case b != nil && !s.HasNode():
+		// A router waits out the outage, so that it never loses an element that was already popped.
+	case front.signalBlocked(eventCutOff): // an attempt in flight can still return an element
 	case front.subscribed():
 		signal := conn.NewSignal(front.closeAfterReplies)
 		signal.Deliver()

@@ -5,12 +5,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// handleMove reports why a MOVE cannot be executed. Valid MOVE commands never get here, because
+// dispatch rewrites them as renames.
 func handleMove(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errf("MOVE is not allowed in cluster mode")
 		return
 	}
-	_, invalid := request.RewriteMove(s.shared.Commands, cmd.args) // dispatch has rewritten every valid MOVE
+	_, invalid := request.RewriteMove(s.shared.Commands, cmd.args)
 	s.out.Error(invalid)
 }
 
@@ -42,7 +44,7 @@ func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
 	return db, err
 }
 
-// selectDatabase sets the database of the next commands.
+// selectDatabase sets the database for subsequent commands.
 func (s *frontEnd) selectDatabase(db int) {
 	if s.Database != db {
 		s.Database = db

@@ -11,10 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// The discovery port (sentinel-addr) serves Sentinel clients without a login. Its sessions never have a user, run
-// only the handlers of this file's table, and subscribe at a hub that gets only Sentinel's events.
+// This file implements the discovery port (sentinel-addr), which serves Sentinel clients without
+// authentication. To keep that safe, its sessions never have a user, can run only the handlers
+// listed in newDiscoveryHandlers, and subscribe to a separate hub that carries only Sentinel
+// events.
 
-// Limits of the subscriptions of one connection. Redis Sentinel has about 40 kinds of events.
+// Limits on one connection's subscriptions. Redis Sentinel has about 40 kinds of events.
 const (
 	maxEventChannels    = 64
 	maxEventChannelName = 128
@@ -27,13 +29,15 @@ var (
 		maxEventChannels, maxEventChannelName)
 )
 
-// discoveryLimits leave room for one command with all subscriptions.
+// discoveryLimits returns the parser limits for the discovery port. They are large enough for one
+// command that lists the maximum number of subscriptions.
 func discoveryLimits() resp.Limits {
 	const size = 2 * maxEventChannels * maxEventChannelName
 	return resp.Limits{MaxArgs: 1 + maxEventChannels, MaxBulk: size, MaxQuery: size, MaxInline: size}
 }
 
-// newDiscoveryHandlers returns the handlers of the discovery port by Spec.ID. usual has those of the other ports.
+// newDiscoveryHandlers returns the handlers for the discovery port, keyed by Spec.ID. usual holds
+// the handlers for the other ports, some of which are reused.
 func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]handler {
 	handlers := map[uint16]handler{
 		table.Find("auth").ID:       handleDiscoveryAuth,
@@ -42,7 +46,7 @@ func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]hand
 		table.Find("role").ID:       func(s *frontEnd, _ call) { s.out.List("sentinel", s.service.sentinelNames()) },
 		table.Find("subscribe").ID:  subscribeToEvents(pubsub.Channel),
 		table.Find("psubscribe").ID: subscribeToEvents(pubsub.Pattern),
-		// rueidis sends this on every connection. There are no keys to track here.
+		// rueidis sends this command on every connection. There are no keys to track here.
 		table.Find("client|tracking").ID: func(s *frontEnd, _ call) { s.out.OK() },
 	}
 	for _, name := range []string{
@@ -57,7 +61,7 @@ func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]hand
 	return handlers
 }
 
-// refuseAtDiscovery is refuse for the discovery port.
+// checkDiscovery is the part of checkState that applies to the discovery port.
 func (s *frontEnd) refuseAtDiscovery(spec *command.Spec) error {
 	switch {
 	case s.service.discoveryHandlers[spec.ID] == nil:
@@ -68,8 +72,8 @@ func (s *frontEnd) refuseAtDiscovery(spec *command.Spec) error {
 	return nil
 }
 
-// handleDiscoveryAuth answers like a Redis Sentinel without a password. It checks no password, so that nobody
-// can test guesses here.
+// handleDiscoveryAuth replies like a Redis Sentinel that has no password. It never checks a real
+// password, so that the port cannot be used to guess passwords.
 func handleDiscoveryAuth(s *frontEnd, cmd call) {
 	switch {
 	case len(cmd.args) == 2:
@@ -81,8 +85,8 @@ func handleDiscoveryAuth(s *frontEnd, cmd call) {
 	}
 }
 
-// handleDiscoveryInfo replies as a Redis Sentinel does. The client has not logged in, so the reply contains nothing
-// about the data or the process.
+// handleDiscoveryInfo replies to INFO as a Redis Sentinel does. The client is not authenticated, so
+// the reply reveals nothing about the data or the process.
 func handleDiscoveryInfo(s *frontEnd, cmd call) {
 	server := func(_ infoView, b *infoText) {
 		b.Add("redis_version", Version, "redis_mode", "sentinel", "run_id", s.service.MyRedisID(),
@@ -93,7 +97,7 @@ func handleDiscoveryInfo(s *frontEnd, cmd call) {
 	writeInfo(s.out, cmd.args, infoView{}, sections)
 }
 
-// describeMasters writes the section Sentinel of INFO.
+// describeMasters writes the Sentinel section of INFO.
 func describeMasters(b *infoText, names []string, v sentinelView) {
 	b.Add("sentinel_masters", len(names), "sentinel_tilt", 0)
 	status := "ok"
@@ -124,7 +128,7 @@ func handleDiscoveryHello(s *frontEnd, cmd call) {
 		"mode", "sentinel", "modules", func() { s.out.Array(0) })
 }
 
-// subscribeToEvents is subscribeHandler with limits that suit clients without a login.
+// subscribeToEvents wraps subscribeHandler with stricter limits for unauthenticated clients.
 func subscribeToEvents(kind pubsub.Kind) handler {
 	subscribe := subscribeHandler(kind)
 	isTooLong := func(name []byte) bool { return len(name) > maxEventChannelName }

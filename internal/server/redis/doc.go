@@ -1,40 +1,48 @@
-// Package redis is the front end for RESP, the protocol of Redis clients. It turns commands on data into a
-// request.Request, and executes the commands about connections and the server itself.
+// Package redis is the server's front end for RESP, the protocol that Redis clients speak. It
+// parses commands, turns each data command into a request.Request for the session's backend, and
+// executes the commands that concern connections or the server itself.
 //
-// A Service exists once for each server, and makes a session.FrontEnd for each connection. A command takes
-// this way (dispatch.go):
+// Each server has one Service, which creates a session.FrontEnd for every RESP connection. A
+// command takes one of four paths through the front end (dispatch.go):
 //
-//	Consume ──▶ dispatch ─┬─▶ queueCommand   after MULTI; EXEC makes one Request (transaction.go)
-//	                      ├─▶ block          BLPOP and its relatives: a Request for each attempt (blocking.go)
-//	                      ├─▶ submit         any other command on data: one Request (request.go)
+//	Consume ──▶ dispatch ─┬─▶ queueCommand   after MULTI; EXEC submits one Request (transaction.go)
+//	                      ├─▶ block          blocking commands: one Request per attempt (blocking.go)
+//	                      ├─▶ submit         all other data commands: one Request (request.go)
 //	                      └─▶ handler        CLIENT, INFO, ACL, CLUSTER, SUBSCRIBE, … (handlers.go)
 //
-// Commands that need neither data nor a connection, such as PING and TIME, have an "answer" instead of a
-// handler: a function without a connection, so that scripts can call it too (answers.go). Each command without
-// keys has a command.Scope. Those that every node and router must execute, such as CLIENT KILL, are in
-// broadcast.go.
+// Commands that need neither data nor a connection, such as PING and TIME, are implemented as
+// stateless functions, so that scripts can call them too (stateless.go). Every keyless command has
+// a command.Scope. Commands that must run on every node and router, such as CLIENT KILL, are
+// broadcast (broadcast.go).
 //
-// # Order
+// # Ordering
 //
-// Replies are the same as if the commands had run one after the other. The backend keeps the order of
-// commands on data. A command with a handler is postponed until all earlier ones are answered, because it
-// must see their effects (postpone.go). Behind a proxy, PING, SELECT, MULTI, PUBLISH and the like need not wait
-// (overlap.go). A handler that takes long calls async, and the connection executes nothing else until it is
-// done. It may do so inside EXEC too (transaction_reply.go).
+// A client receives the same replies as if its commands had run one at a time. The backend keeps
+// data commands in order. A command with a handler must see the effects of all earlier commands, so
+// it is postponed until they have completed (postpone.go). When the backend is the proxy, some
+// common commands such as PING, SELECT, MULTI and PUBLISH are exempt from this wait (overlap.go).
 //
-// A server that is cut off from its cluster closes a connection instead of failing its command (cutoff.go).
+// A slow handler calls async to do its work in the background, and the connection executes nothing
+// else until that work is done. This also works inside EXEC (transaction_reply.go).
 //
-// # Measuring
+// # Isolation
 //
-// SLOWLOG, COMMANDLOG and HOTKEYS get their commands from measure.go.
+// A server that is isolated from its cluster closes the connection instead of failing a command,
+// which makes the client look for another server (isolation.go).
 //
-// # Rights
+// # Measurement
 //
-// Each command is checked against the user's present rights, also again at EXEC and before each attempt of
-// a blocked command. Code that acts later, such as the delivery of a message, asks for them again.
+// The code in measure.go times and sizes commands for SLOWLOG, COMMANDLOG and HOTKEYS.
 //
-// # Messages
+// # Permissions
 //
-// Package pubsub finds subscribers and tracks keys. A message waits for the log like a reply, because it
-// can reveal a write (pubsub.go). In a cluster, package bus carries messages and subscriptions between servers.
+// Every command is checked against the user's current permissions. The check is repeated at EXEC
+// and before each attempt of a blocked command. Code that acts on the client's behalf later, such
+// as message delivery, also checks the permissions again.
+//
+// # Pub/Sub
+//
+// Package pubsub matches messages to subscribers and tracks keys for client-side caching. A message
+// can reveal a write, so like a reply, it is withheld until that write is safe in the log
+// (pubsub.go). In a cluster, package bus carries messages and subscriptions between servers.
 package redis

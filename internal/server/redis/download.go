@@ -13,44 +13,49 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// This file has the part of Redis's replication that redis-cli --rdb uses:
+// This file implements the subset of Redis's replication protocol that redis-cli --rdb uses to
+// download a snapshot:
 //
 //	REPLCONF capa eof      +OK
 //	REPLCONF rdb-only 1    +OK
 //	SYNC                   $EOF:MARK\r\n, a snapshot file, MARK; the server closes the connection
 //
-// MARK is 40 random characters. So the file is sent while it is made, and needs no disk. The session
-// takes one piece at a time, when the client has read the earlier ones. If the transfer fails after
-// its first piece, the connection ends without the mark, and the log has the reason.
+// MARK is a string of 40 random characters that delimits the file. The size therefore need not be
+// known in advance, and the file is streamed as it is generated, without touching the disk. The
+// session sends one piece at a time, once the client has read the earlier pieces. If the transfer
+// fails after the first piece, the connection is closed without the final mark and the reason is
+// logged.
 //
-// A client that wants the later writes too is refused: vega-client lead serves replicas.
+// A client that also wants to receive later writes is rejected. Redis replicas are served by
+// vega-client lead instead.
 
 const (
-	// pieceBytes is the most that one step adds to the session's output.
+	// pieceBytes is the maximum number of bytes added to the session's output in one step.
 	pieceBytes = 256 << 10
 	unsentPoll = 2 * time.Millisecond
 )
 
-// errReplica refuses a bare SYNC. redis-cli --cluster backup sends that to every primary, and each file would
-// have the whole cluster.
+// errReplica is the reply to a plain SYNC. redis-cli --cluster backup sends that command to every
+// primary, and each of the resulting files would contain the whole cluster's data.
 var errReplica = resp.Err("SYNC is only for redis-cli --rdb of version 6.2 or later. " +
 	"Instead of --cluster backup, use --rdb at one node: its file has the whole cluster. " +
 	"vega-client lead serves replicas")
 
-// download is the state of one connection. Only the session's goroutine may use it.
+// download holds a connection's snapshot download state. Only the session's goroutine may use it.
 type download struct {
 	acceptsMark, fileOnly, functionsOnly bool // set by REPLCONF
 
-	transfer *transfer // nil: none is in progress
+	transfer *transfer // nil unless a transfer is in progress
 }
 
+// A transfer is a snapshot file that is being streamed to the client.
 type transfer struct {
 	file   *io.PipeReader
 	ctx    context.Context
 	cancel context.CancelFunc
 	mark   string
 	piece  []byte
-	begun  bool // the client has got the header
+	begun  bool // whether the header has been sent
 }
 
 // Configure executes REPLCONF.
@@ -77,7 +82,8 @@ func (d *download) Configure(out *resp.Writer, args [][]byte) {
 	out.OK()
 }
 
-// Begin executes SYNC. Until Active is false, the front end must call Continue as its postponed request.
+// Begin executes SYNC. For as long as Active returns true, the front end must call Continue in
+// place of running a postponed command.
 func (d *download) Begin(conn *session.Session) {
 	if !d.acceptsMark || !d.fileOnly {
 		conn.Out.Error(errReplica)
@@ -98,13 +104,15 @@ func (d *download) Begin(conn *session.Session) {
 // Active reports whether a file is being sent.
 func (d *download) Active() bool { return d.transfer != nil }
 
-// Continue pauses the session, and adds the next piece to its output when that is made.
+// Continue pauses the session until the next piece of the file has been generated, and then appends
+// it to the output.
 func (d *download) Continue(conn *session.Session) {
 	t := d.transfer
 	var n int
 	var err error
 	pending := conn.InBackground(func(context.Context, *resp.Writer) error {
-		// The driver would buffer more and more for a client that reads nothing, as it must for a pipeline.
+		// Wait for the client to catch up. The driver would otherwise keep buffering output for a
+		// client that is not reading, as it must for pipelines.
 		for conn.Status.Activity.Unsent.Load() > pieceBytes && timeutil.Sleep(t.ctx, unsentPoll) {
 		}
 		n, err = t.file.Read(t.piece)
@@ -140,7 +148,7 @@ func (d *download) send(conn *session.Session, piece []byte, err error) {
 	}
 }
 
-// Close ends a transfer, if there is one.
+// Close aborts the transfer, if one is in progress.
 func (d *download) Close() {
 	if d.transfer != nil {
 		d.transfer.cancel()

@@ -9,20 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// handler executes a command of kind KindServer. It writes the reply to s.out, or starts an asynchronous
-// reply.
+// A handler executes a KindServer command. It either writes the reply to s.out or starts an
+// asynchronous reply.
 type handler func(s *frontEnd, cmd call)
 
-// call is a command as the client has sent it. args[0] is its name.
+// A call is a command as the client sent it. args[0] is the command name.
 type call struct {
 	spec *command.Spec
 	args [][]byte
 }
 
-// newHandlers returns the handlers of the KindServer commands by Spec.ID. It panics if a command has no handler, or
-// a handler has no command.
+// newHandlers returns the handlers of all KindServer commands, indexed by Spec.ID. It panics if a
+// command has no handler or a handler has no command.
 //
-// Without a node (in vega-router), commands about a single node are refused.
+// If hasNode is false, as it is in vega-router, the commands that concern a single node get
+// handlers that reject them.
 func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler {
 	named := basicHandlers()
 	for _, group := range []map[string]handler{
@@ -53,7 +54,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 			h[id] = handleBroadcast
 		case answers[id] != nil:
 			h[id] = handleQuestion
-		case len(spec.Subs) > 0: // Resolve returns one of them, or an error
+		case len(spec.Subs) > 0: // a container, for which Resolve returns a subcommand or an error
 		default:
 			panic(fmt.Sprintf("server: no handler for %s", name))
 		}
@@ -66,7 +67,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler
 	return h
 }
 
-// basicHandlers returns the handlers that belong to no larger group.
+// basicHandlers returns the handlers that are not part of a larger group.
 func basicHandlers() map[string]handler {
 	return map[string]handler{
 		// The connection
@@ -137,7 +138,7 @@ func basicHandlers() map[string]handler {
 	}
 }
 
-// refuseWith returns a handler that always replies with an error.
+// rejectWith returns a handler that always replies with the given error text.
 func refuseWith(text string) handler {
 	return func(s *frontEnd, _ call) { s.out.Error(resp.Err(text)) }
 }

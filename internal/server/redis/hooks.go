@@ -7,15 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/redis/hotkeys"
 )
 
-// commandHooks run before each RESP command: MONITOR, and the measuring for HOTKEYS or
-// a low limit of COMMANDLOG. While none is in use, they cost a command one atomic load.
+// commandHooks tracks the features that must observe every RESP command: MONITOR, HOTKEYS
+// profiling, and the per-command timing that low COMMANDLOG thresholds require. While none of them
+// is in use, the overhead is one atomic load of Active per command.
 type commandHooks struct {
 	Active atomic.Bool
 
 	mu       sync.Mutex
-	monitors []*monitor // guarded by mu; replaced, never changed
-	timed    bool       // guarded by mu; each command is timed
-	profiled bool       // guarded by mu; HOTKEYS is collecting
+	monitors []*monitor // guarded by mu; copy-on-write
+	timed    bool       // guarded by mu; whether every command is timed
+	profiled bool       // guarded by mu; whether HOTKEYS is collecting
 }
 
 // change calls edit with mu held, and then updates Active.
@@ -26,22 +27,23 @@ func (x *commandHooks) change(edit func()) {
 	x.update()
 }
 
-// update sets Active. mu is held.
+// update recomputes Active. x.mu must be held.
 func (x *commandHooks) update() {
 	x.Active.Store(len(x.monitors) > 0 || x.timed || x.profiled)
 }
 
-// present returns the monitors.
+// currentMonitors returns the clients that are running MONITOR. The caller must not modify the
+// slice.
 func (x *commandHooks) present() []*monitor {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.monitors
 }
 
-// timeEach sets whether each command is timed by itself.
+// timeEach sets whether commands are timed individually instead of in batches.
 func (x *commandHooks) timeEach(each bool) { x.change(func() { x.timed = each }) }
 
-// followProfiler activates the hooks as long as HOTKEYS collects.
+// followProfiler enables or disables the HOTKEYS hook, depending on whether p is collecting.
 func (x *commandHooks) followProfiler(p *hotkeys.Profiler) {
 	x.change(func() { x.profiled = p.Active() })
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/redis/hotkeys"
 )
 
-// hotKeysHandlers returns HOTKEYS. measure.go passes the commands to its profiler.
+// hotKeysHandlers returns the handlers of the HOTKEYS subcommands. They control the profiler, which
+// is fed by the code in measure.go.
 func hotKeysHandlers() map[string]handler {
 	handlers := map[string]handler{}
 	for name, execute := range map[string]func(s *frontEnd, args [][]byte, now time.Time){

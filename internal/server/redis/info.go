@@ -22,15 +22,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// infoView is the server as one client is shown it.
+// An infoView is the server as INFO presents it to one client.
 type infoView struct {
 	*Service
-	asCluster bool // at the Redis Cluster port
-	viaProxy  bool // other nodes may have the keys of the client that asks
-	// databases has the figures of the whole cluster. nil: the section Keyspace is about this node.
+	asCluster bool // the client is connected to the Redis Cluster port
+	viaProxy  bool // the client's keys may be on other nodes
+	// databases holds the key counts of the whole cluster. If it is nil, the Keyspace section
+	// describes only this node.
 	databases []wire.DatabaseCount
 }
 
+// infoSections returns the INFO sections that apply to this server, in output order.
 func infoSections(s *Service) []infoSection {
 	all := []infoSection{
 		{Name: "Server", Write: infoServer},
@@ -56,9 +58,11 @@ func infoSections(s *Service) []infoSection {
 	return all
 }
 
+// handleInfo executes INFO. It replies in the background if it has to count the keys of the whole
+// cluster or scan the keys for the Keysizes section.
 func handleInfo(s *frontEnd, cmd call) {
 	if s.shared.Engine != nil {
-		s.conn.DependOn(s.shared.Local.Partitions.Latest()) // it counts keys
+		s.conn.DependOn(s.shared.Local.Partitions.Latest()) // the key counts can reveal writes
 	}
 	view := infoView{Service: s.service, asCluster: s.conn.RedisCluster, viaProxy: s.conn.UsesProxy()}
 	withSizes := asksForKeySizes(cmd.args) && s.shared.Engine != nil && s.shared.Local.Ready()
@@ -80,10 +84,11 @@ func handleInfo(s *frontEnd, cmd call) {
 	}, nil)
 }
 
-// infoCountTimeout is how long INFO waits for the leaders.
+// infoCountTimeout is how long INFO waits for the partition leaders to report their key counts.
 const infoCountTimeout = time.Second
 
-// countInCluster returns nil if a leader is missing or slow: INFO must answer in an outage, too.
+// countInCluster returns the key counts of the whole cluster. It returns nil if a leader is missing
+// or slow, because INFO must keep working during an outage.
 func (s infoView) countInCluster(ctx context.Context) []wire.DatabaseCount {
 	if v := s.Cluster.View(); v != nil && v.Leaderless > 0 {
 		return nil
@@ -150,7 +155,7 @@ func infoClients(s infoView, b *infoText) {
 		"blocked_clients", s.CountBlocked(),
 		"tracking_clients", s.Hub.TrackingClients(),
 		"total_blocking_keys", keys,
-		"total_blocking_keys_on_nokey", streams, // their readers look again when the key is deleted
+		"total_blocking_keys_on_nokey", streams, // stream readers are woken when their key is deleted
 	)
 }
 
@@ -221,8 +226,8 @@ func infoStats(s infoView, b *infoText) {
 	)
 }
 
-// infoReplication reports every node as a master, because each leads partitions or could do so. On a standby, all
-// are replicas.
+// infoReplication writes the Replication section. Every node reports itself as a master, because
+// any node can lead partitions. In a standby cluster, every node reports itself as a replica.
 func infoReplication(s infoView, b *infoText) {
 	b.Add(
 		"role", s.replicationRole("slave"),
@@ -310,7 +315,8 @@ func infoCluster(s infoView, b *infoText) {
 
 func infoKeyspace(s infoView, b *infoText) {
 	counts := s.databases
-	if counts == nil && s.Engine != nil && s.Local.Ready() { // before that, the tables are being loaded
+	// The key counts are unavailable until the node has finished loading its tables.
+	if counts == nil && s.Engine != nil && s.Local.Ready() {
 		counts = s.Engine.Databases()
 	}
 	for db, n := range counts {
@@ -327,7 +333,8 @@ func okOrErr(ok bool) string {
 	return "err"
 }
 
-// infoForwarding adds information about forwarded requests and the cluster.
+// infoForwarding writes the Forwarding section, which describes forwarded requests and the proxy's
+// view of the cluster.
 func infoForwarding(s infoView, b *infoText) {
 	st := s.Cluster.Stats()
 	b.Add(
@@ -340,12 +347,12 @@ func infoForwarding(s infoView, b *infoText) {
 		return
 	}
 	b.Add("cluster_partitions", v.Slots.Len(), "cluster_partitions_without_leader", v.Leaderless)
-	if !s.HasNode() { // a node reports these in the section Cluster
+	if !s.HasNode() { // a node reports these in the Cluster section
 		b.Add("cluster_epoch", v.Epoch, "cluster_nodes", v.Nodes, "cluster_nodes_down", v.NodesDown)
 	}
 }
 
-// role returns the name of the program in INFO.
+// role returns the value of the vegadb_program field of INFO.
 func (s *Service) role() string {
 	if s.HasNode() {
 		return "node"
@@ -369,7 +376,7 @@ func infoMemory(s infoView, b *infoText) {
 	b.Add(
 		"total_system_memory", machine,
 		"total_system_memory_human", humanSize(machine),
-		"used_memory_lua", size, // the interpreters share Go's heap, so only the scripts can be counted
+		"used_memory_lua", size, // scripts only, since interpreters share the Go heap
 		"used_memory_lua_human", humanSize(int64(size)),
 		"used_memory_scripts", size,
 		"number_of_cached_scripts", scripts,
@@ -423,7 +430,7 @@ func infoNodeMemory(s infoView, b *infoText) {
 	)
 }
 
-// humanSize formats bytes as Redis does in INFO: 512B, 64.45K, 19.95M.
+// humanSize formats a byte count as Redis does in INFO, for example 512B, 64.45K or 19.95M.
 func humanSize(n int64) string {
 	if n < 1024 {
 		return strconv.FormatInt(n, 10) + "B"
@@ -436,11 +443,11 @@ func humanSize(n int64) string {
 	return fmt.Sprintf("%.2f%c", size, "KMGTP"[unit])
 }
 
-// memoryFigures describe the memory of the process, in bytes.
+// memoryFigures describes the memory usage of the process, in bytes.
 type memoryFigures struct {
-	heap     int64 // the Go heap: connections, buffers, indexes
-	resident int64 // in physical memory
-	peak     int64 // the most that was resident
+	heap     int64 // Go heap, including connections, buffers and indexes
+	resident int64 // resident set size
+	peak     int64 // peak resident set size
 }
 
 func (s *Service) memoryFigures() memoryFigures {

@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Redis updates the histograms of INFO keysizes with each write. Here writes pay nothing for them, and the
-// section visits all keys instead. So it is not part of INFO and INFO ALL, which monitoring calls every few seconds.
+// Redis updates the histograms for INFO keysizes on every write. VegaDB avoids that overhead, and
+// instead scans all keys when the section is requested. The section is therefore left out of plain
+// INFO and INFO ALL, which monitoring systems call every few seconds.
 
 func asksForKeySizes(args [][]byte) bool {
 	return slices.ContainsFunc(args[1:], func(section []byte) bool {
@@ -15,7 +16,8 @@ func asksForKeySizes(args [][]byte) bool {
 	})
 }
 
-// writeInfoWithKeySizes counts all keys and answers INFO. It must not run on an event loop.
+// writeInfoWithKeySizes scans all keys and writes an INFO reply that includes the Keysizes section.
+// It is slow and must not run on an event loop.
 func writeInfoWithKeySizes(w *resp.Writer, args [][]byte, view infoView) error {
 	sizes, err := view.Engine.KeySizes()
 	if err != nil {

@@ -8,10 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// infoText is the text of INFO and similar commands: lines of name:value.
+// infoText builds the reply to INFO and similar commands, which consists of name:value lines.
 type infoText struct{ strings.Builder }
 
-// Add adds lines. Its arguments are alternating names and values. It writes a bool as 1 or 0.
+// Add appends one line for each pair of arguments, which are alternating names and values. A bool
+// is written as 1 or 0.
 func (b *infoText) Add(namesAndValues ...any) {
 	for pair := range slices.Chunk(namesAndValues, 2) {
 		value := pair[1]
@@ -33,11 +34,11 @@ func boolToInt(v bool) int {
 // infoSection is one section of INFO.
 type infoSection struct {
 	Name  string
-	Write func(of infoView, b *infoText) // without the heading
-	Extra bool                           // only shown if requested by name, or with "all" or "everything"
+	Write func(of infoView, b *infoText) // writes the fields, but not the heading
+	Extra bool                           // shown only by name, or with "all" or "everything"
 }
 
-// sectionNames has the arguments of INFO, in lower case.
+// sectionNames is the set of arguments to INFO, in lower case.
 type sectionNames map[string]bool
 
 func wantedSections(args [][]byte) sectionNames {
@@ -53,7 +54,7 @@ func (n sectionNames) include(section infoSection) bool {
 	return byDefault || n["all"] || n["everything"] || n[strings.ToLower(section.Name)]
 }
 
-// writeInfo answers INFO [section …].
+// writeInfo writes the reply to INFO [section …].
 func writeInfo(w *resp.Writer, args [][]byte, of infoView, sections []infoSection) {
 	wanted := wantedSections(args)
 	var b infoText

@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Measuring commands for SLOWLOG, COMMANDLOG and HOTKEYS. Usually the session times whole batches, and only
-// commands from config.LargeBytes on come here. With low limits, or while HOTKEYS collects, each command does.
+// This file measures commands for SLOWLOG, COMMANDLOG and HOTKEYS. Normally the session times whole
+// batches of commands, and only commands of at least config.LargeBytes are examined here. When the
+// thresholds are low, or while HOTKEYS is collecting, every command is measured individually.
 
-// serveMeasured is serve with a clock.
+// serveMeasured calls serve and records the command's duration and sizes.
 func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	each := s.conn.Meter.TimesEach()
 	use := keyUse(s, spec, args)
@@ -28,7 +29,7 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	took := time.Since(began) + s.conn.Meter.Waited
 	replyBytes := len(s.out.Buf) - mark
 	if s.conn.Postponed {
-		return // it is served again
+		return // the command is measured when it is retried
 	}
 	var deferred *session.PendingReply // see measureDeferred
 	if w := s.conn.Queue.Tail; w != last {
@@ -54,7 +55,7 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	}
 }
 
-// measureDeferred is the rest of the measuring for a reply that has come later.
+// measureDeferred completes the measurement of a command whose reply arrived asynchronously.
 func measureDeferred(s *frontEnd, w *session.PendingReply, replyBytes int) {
 	note := noteOf(w)
 	if note.use != nil {
@@ -69,7 +70,7 @@ func measureDeferred(s *frontEnd, w *session.PendingReply, replyBytes int) {
 	s.shared.NoteLarge(s.conn, &s.shared.LargeReplies, c.LargeRepliesKept, logged.Words(), replyBytes)
 }
 
-// noteIfSlow adds a command to SLOWLOG if it has reached the limit.
+// logIfSlow adds a command to the SLOWLOG if its duration reached the threshold.
 func noteIfSlow(s *frontEnd, spec *command.Spec, args [][]byte, took time.Duration) {
 	if took < s.shared.SlowLimit() {
 		return
@@ -80,14 +81,15 @@ func noteIfSlow(s *frontEnd, spec *command.Spec, args [][]byte, took time.Durati
 	s.shared.NoteSlow(s.conn, c, took, request.Runs{Count: 1, Time: took - meter.Waited})
 }
 
-// noteLarge is noteSizes, unless serveMeasured will call that.
+// logLarge calls logSizes, unless the command was postponed or serveMeasured is going to do so.
 func noteLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 	if !s.conn.Postponed && !s.conn.Meter.TimesEach() {
 		noteSizes(s, spec, args, replyBytes)
 	}
 }
 
-// noteSizes adds a command to the logs whose limits it has reached. replyBytes is 0 for a deferred reply.
+// logSizes adds a command to the large-request and large-reply logs if it reached their thresholds.
+// replyBytes is 0 if the reply is deferred.
 func noteSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 	shared := s.shared
 	c := s.settings()
@@ -99,10 +101,11 @@ func noteSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 	}
 }
 
-// reaches compares a size with a limit of COMMANDLOG, which is -1 for never.
+// reaches reports whether a size reaches a COMMANDLOG threshold. A threshold of -1 disables the
+// log.
 func reaches(bytes, limit int) bool { return bytes > 0 && limit >= 0 && bytes >= limit }
 
-// requestBytes returns the size of a command in RESP.
+// requestBytes returns the size of a command's RESP encoding.
 func requestBytes(args [][]byte) int {
 	var digits [20]byte
 	header := func(n int) int { return len(strconv.AppendInt(digits[:0], int64(n), 10)) + len("*\r\n") }
@@ -113,8 +116,8 @@ func requestBytes(args [][]byte) int {
 	return size
 }
 
-// keyUse returns a command for HOTKEYS, with copies of its keys; nil if HOTKEYS does not collect. EXEC has the
-// keys and the bytes of its commands.
+// keyUse returns the HOTKEYS record for a command, with copies of its keys, or nil if HOTKEYS is
+// not collecting. The record for EXEC includes the keys and sizes of all queued commands.
 func keyUse(s *frontEnd, spec *command.Spec, args [][]byte) *hotkeys.Use {
 	if !s.service.hotKeys.Active() || !s.conn.Meter.OfClient() {
 		return nil

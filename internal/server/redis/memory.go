@@ -5,11 +5,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// cost returns the memory of a transaction, including the copies that EXEC makes.
+// cost returns the memory used by the transaction, including the copies that EXEC will make.
 func (t *transaction) cost() int { return 3*t.bytes + len(t.queue)*session.ItemBytes }
 
-// reserveForCommand charges a RESP command that needs more than the account covers. It returns
-// false if the command was refused, or has to wait for the replies to earlier ones.
+// reserveForCommand charges the memory for a command that the connection's account does not already
+// cover. It returns false if the command was rejected, or was postponed until the earlier commands
+// have completed.
 func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	memory := &s.conn.Memory
 	if s.hasPending() && s.shared.LowOnBuffers() {
@@ -22,9 +23,9 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	}
 	more := 0
 	switch {
-	case queued || spec.Tag == command.TagWatch: // its part of transaction.cost is larger than RequestCost
+	case queued || spec.Tag == command.TagWatch: // transaction.cost will exceed RequestCost
 		more = memory.Request / 2
-	case spec.Wait != nil: // see block
+	case spec.Wait != nil: // block charges the request twice
 		more = memory.Request
 	}
 	err := memory.Charge(more)
@@ -43,5 +44,5 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	return false
 }
 
-// fail frees the commands of a transaction that EXEC will not execute.
+// fail marks the transaction as broken, so that EXEC will abort, and frees its queued commands.
 func (t *transaction) fail() { *t = transaction{open: true, broken: true, database: t.database} }

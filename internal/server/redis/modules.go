@@ -6,13 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// VegaDB loads no modules. But libraries look for those of Redis before they use Bloom filters, JSON or search.
-// Read only.
+// modules lists the Redis modules that the server claims to have. VegaDB does not load modules, but
+// client libraries check for these before they use Bloom filters, JSON or search. The slice must
+// not be modified.
 var modules = []string{"bf", "ReJSON", "search"}
 
 const moduleVersion = 80800
 
-// writeModules writes the list of MODULE LIST and HELLO.
+// writeModules writes the module list for MODULE LIST and HELLO.
 func writeModules(w *resp.Writer) {
 	w.Array(len(modules))
 	for _, name := range modules {

@@ -15,14 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// MONITOR shows most commands when they arrive. But a script may run on another node, and more than once.
-// So the commands of its last attempt return with its reply, and are shown then, directly after the EVAL.
-// A transaction is shown in the same way, and so are the later commands of a pipeline, to keep their order.
+// This file implements MONITOR. Most commands are shown as soon as they arrive. A script, however,
+// may run on another node and may be attempted more than once. The commands of its final attempt
+// are therefore returned with its reply and shown at that point, directly after the EVAL.
+// Transactions are also shown when their reply arrives, and so are any later commands in the same
+// pipeline, which keeps them in order.
 
-// monitor is a client that sees the commands of all others.
+// A monitor is a client that has sent MONITOR and receives a line for every command.
 type monitor struct {
 	s       *frontEnd
-	arrived session.PendingReply // passes lines to the session's goroutine
+	arrived session.PendingReply // runs deliver on the session's goroutine
 	mu      sync.Mutex
 	lines   []byte // guarded by mu
 }
@@ -39,7 +41,7 @@ func handleMonitor(s *frontEnd, _ call) {
 	s.out.OK()
 }
 
-// stopMonitor ends MONITOR.
+// stopMonitor takes the client out of MONITOR mode, if it is in it.
 func stopMonitor(s *frontEnd) {
 	if s.monitor == nil {
 		return
@@ -52,14 +54,16 @@ func stopMonitor(s *frontEnd) {
 	s.monitoring.Store(false)
 }
 
-// shownCommand is a command for the monitors, as request.MonitorLines.
+// A shownCommand is a command formatted for monitors. Its fields use the format of
+// request.MonitorLines.
 type shownCommand struct {
 	own    string
-	queued string // the commands of EXEC, with request.EndOfScript after each script
+	queued string // the commands run by EXEC, with request.EndOfScript after each script
 	calls  string // see request.Caller.ScriptCalls
 }
 
-// monitorCommand shows a command that is about to run, or leaves it in s.unshown until it has its reply.
+// monitorCommand shows a command that is about to run to the monitors. If it must not be shown
+// until its reply is ready, monitorCommand stores it in s.unshown instead.
 func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 	if len(s.service.Hooks.present()) == 0 {
 		return
@@ -87,7 +91,8 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 	s.service.Hooks.show(shown, nil)
 }
 
-// show sends a command to all monitors. The reply of EXEC says whether its commands have run.
+// show sends a command to all monitors. For EXEC, reply determines whether the queued commands ran
+// and should be shown too.
 func (x *commandHooks) show(c *shownCommand, reply []byte) {
 	text := c.own
 	calls := c.calls
@@ -121,7 +126,8 @@ func (m *monitor) receive(lines []byte) {
 	}
 }
 
-// deliver writes the lines to the output. It ends MONITOR if the user has lost the right to it.
+// deliver writes the queued lines to the monitor's output. If the user no longer has permission to
+// run MONITOR, it discards them and stops monitoring.
 func (m *monitor) deliver() {
 	m.mu.Lock()
 	lines := m.lines

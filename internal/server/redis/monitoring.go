@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
+// monitoringHandlers returns the handlers for ROLE, WAIT, WAITAOF, LATENCY and MEMORY PURGE.
 func monitoringHandlers() map[string]handler {
 	return map[string]handler{
 		"role":              handleRole,
@@ -27,7 +28,8 @@ func monitoringHandlers() map[string]handler {
 	}
 }
 
-// replicationRole returns "master", or on a standby the word that a reply has for a replica.
+// replicationRole returns "master", unless this node is part of a standby cluster. It then returns
+// replica, which is the word that the caller's reply uses for that role.
 func (s *Service) replicationRole(replica string) string {
 	if s.IsStandby() {
 		return replica
@@ -36,23 +38,23 @@ func (s *Service) replicationRole(replica string) string {
 }
 
 func handleRole(s *frontEnd, _ call) {
-	if s.shared.IsStandby() { // only its follower knows the source's address and the state of the link
+	if s.shared.IsStandby() { // only the standby's follower knows the source address and link state
 		s.out.List("slave", "", 0, "unknown", s.service.logOffset())
 		return
 	}
 	s.out.List("master", s.service.logOffset(), []string{})
 }
 
-// logOffset is what ROLE and INFO show as the replication offset: the size of all that was logged.
-// It grows with each write.
+// logOffset returns the value that ROLE and INFO report as the replication offset. It is the total
+// number of bytes appended to the log, so it grows with every write.
 func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordBytes) }
 
-// latencyEvent is the one kind of event that LATENCY knows: a slow command.
+// latencyEvent is the only event type that LATENCY reports. It stands for a slow command.
 const latencyEvent = "command"
 
 func slowMs(c metrics.LoggedCommand) int64 { return int64(c.Seconds * 1000) }
 
-// latencies returns the events since the last LATENCY RESET, the oldest first.
+// latencies returns the slow commands since the last LATENCY RESET, oldest first.
 func (s *Service) latencies() []metrics.LoggedCommand {
 	since := s.SlowLog.Forgotten.Load()
 	all := slices.DeleteFunc(s.SlowLog.Commands(), func(c metrics.LoggedCommand) bool { return c.ID <= since })
@@ -133,9 +135,9 @@ func handleLatencyHistogram(s *frontEnd, cmd call) {
 	}
 }
 
-// writeHistogram writes the limits of the buckets in microseconds, each with the number of calls up
-// to there. It leaves out limits at which this number does not grow. The last bucket has no limit
-// and is written as four times the one before.
+// writeHistogram writes a cumulative histogram as pairs of a bucket's upper bound, in microseconds,
+// and the number of calls up to that bound. Empty buckets are omitted. The last bucket is
+// unbounded, but is reported with four times the previous bound.
 func writeHistogram(w *resp.Writer, buckets []uint64) {
 	var pairs []any
 	limit := 1

@@ -6,17 +6,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// A handler normally waits for the replies to all earlier requests. In a cluster that costs a round trip, so the
-// commands that applications send between their reads and writes do not wait.
+// A handler normally runs only after all earlier requests have completed. In a cluster, that wait
+// adds a network round trip. This file lets the commands that applications commonly mix into their
+// pipelines, such as PING, SELECT, MULTI and PUBLISH, skip the wait when it is safe to do so.
 
-// mayOverlap reports whether the handler of a command may run while earlier requests are pending.
+// mayOverlap reports whether the command's handler may run while earlier requests are still
+// pending.
 func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 	t := &s.transaction
 	queue := &s.conn.Queue
 	switch {
 	case s.awaitingBus > 0 && spec.Has(command.Publishes|command.Subscribes):
 		isJob := spec.Has(command.Publishes) && s.serializesMessage()
-		// A server changes its subscriptions immediately, so these must not overtake its messages, or the reverse.
+		// A server applies subscription changes immediately, so they could be reordered with
+		// messages that are still on the bus. Only commands of the same kind may overlap.
 		sameKind := spec.Has(command.Publishes) == noteOf(s.lastOnBus).spec.Has(command.Publishes)
 		return !isJob && sameKind && queue.Open < maxPendingReplies && !s.shared.LowOnBuffers() && s.onlyAwaitsBus()
 	case s.conn.Backend != s.conn.Proxy, s.conn.Switched, queue.Open >= maxPendingReplies:
@@ -30,11 +33,13 @@ func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 	case !t.open:
 		return spec.Tag == command.TagMulti || s.repeatsScriptLookup(s.service.lookupKey(spec, args))
 	}
-	// The proxy keeps the order of a transaction. But its messages could overtake the bus.
+	// The proxy keeps a transaction in order with earlier requests, but the transaction's messages
+	// could overtake messages that are still on the bus.
 	return spec.Tag == command.TagExec && s.awaitingBus == 0 && len(t.watched) == 0 && !t.affectsConnection(s.Database)
 }
 
-// onlyAwaitsBus reports whether all commands have taken effect, except those that the bus keeps in order.
+// onlyAwaitsBus reports whether all earlier commands have taken effect, apart from those that the
+// bus keeps in order.
 func (s *frontEnd) onlyAwaitsBus() bool {
 	for w := s.lastOnBus.Next; w != nil; w = w.Next {
 		if (!w.Done || w.Reply.InOrder) && !isScriptLookup(noteOf(w).spec) {
@@ -44,14 +49,16 @@ func (s *frontEnd) onlyAwaitsBus() bool {
 	return true
 }
 
-// serializesMessage reports whether a PUBLISH goes to the proxy, which keeps it behind the connection's writes.
+// serializesMessage reports whether PUBLISH should go through the proxy, which orders it after the
+// connection's earlier writes.
 func (s *frontEnd) serializesMessage() bool {
 	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
 	return ok && s.conn.UsesProxy() && forwarder.SerializesMessage()
 }
 
-// isImmediate reports whether the handler of a command replies immediately, and neither depends on the requests
-// before it nor affects them. Examples are PING, SELECT and CLIENT SETNAME.
+// isImmediate reports whether the command's handler replies immediately and is independent of
+// earlier requests, neither depending on them nor affecting them. Examples are PING, SELECT and
+// CLIENT SETNAME.
 func isImmediate(spec *command.Spec) bool {
 	aboutConnection := spec.Role == command.RoleFrontEnd && spec.Scope == command.ScopeConnection
 	aboutNextCommands := spec.Tag == command.TagClientReply || spec.Tag == command.TagClientCaching
@@ -61,20 +68,21 @@ func isImmediate(spec *command.Spec) bool {
 	return needsNoData && !waits && spec.Access == command.AccessRead
 }
 
-// serveAhead runs the handler of an immediate command, and queues its reply behind the pending ones.
+// serveAhead runs the handler of an immediate command now, and queues its reply behind the pending
+// replies.
 func (s *frontEnd) serveAhead(cmd call) {
 	w := s.conn.NewPendingReply()
-	w.Reply.Waited = true // its time is that of the earlier requests
+	w.Reply.Waited = true // its latency is due to the earlier requests
 	s.enqueue(w, cmd.spec)
-	if cmd.spec.Tag == command.TagTime { // the time must not precede the earlier commands
+	if cmd.spec.Tag == command.TagTime { // read the clock only after the earlier commands complete
 		noteOf(w).finish = func(int) { writeTime(s.out, s.shared.Clock()) }
 	} else {
 		out := s.out
 		s.out = &w.Buf
-		s.conn.RequestReusable = false // the handler may change the settings that a Request has
+		s.conn.RequestReusable = false // the handler may change state that the Request has copied
 		s.service.handlers[cmd.spec.ID](s, cmd)
 		s.out = out
-		w.Muted = s.conn.Muted // CLIENT REPLY ON has a reply
+		w.Muted = s.conn.Muted // CLIENT REPLY ON unmutes its own reply
 	}
 	s.conn.MarkDone(w)
 }

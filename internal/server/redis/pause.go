@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// scriptCheck says whether all scripts of a request have the flag no-writes, and so pass CLIENT PAUSE WRITE.
+// A scriptCheck records whether all scripts in a request have the no-writes flag, which exempts
+// them from CLIENT PAUSE WRITE.
 type scriptCheck uint8
 
 const (
@@ -21,7 +22,8 @@ const (
 	scriptsOnlyRead
 )
 
-// waitIfPaused postpones an admitted command if CLIENT PAUSE stops it. It returns false if the command may run now.
+// waitIfPaused postpones an admitted command if CLIENT PAUSE applies to it. It returns false if the
+// command may run now.
 func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
 	active, all := s.shared.Pause.State()
 	if !active || spec.Has(command.NeverPaused) || s.conn.Discovery {
@@ -31,7 +33,7 @@ func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
 	if spec.Tag == command.TagExec {
 		r.Commands = s.transaction.queue
 	} else if spec.Has(command.Envelope) {
-		r.Commands = s.conn.Request.Commands // admit has unwrapped them
+		r.Commands = s.conn.Request.Commands // already unwrapped by admit
 	}
 	onlyReads := s.pausedScripts == scriptsOnlyRead || !r.MayWrite()
 	if onlyReads && !all {
@@ -48,8 +50,9 @@ func (s *frontEnd) waitIfPaused(spec *command.Spec, args [][]byte) bool {
 	return true
 }
 
-// checkScripts starts to look up the flags of scripts, which may need other nodes, and then sets pausedScripts. It
-// returns false if another one of the commands may write anyway.
+// checkScripts starts a background lookup of the scripts' flags, which may involve other nodes, and
+// stores the result in s.pausedScripts. It returns false without starting a lookup if one of the
+// commands may write and is not a script.
 func (s *frontEnd) checkScripts(commands []request.Command) (started bool) {
 	s.pausedScripts = scriptsMayWrite
 	var scripts []request.Command
@@ -63,7 +66,7 @@ func (s *frontEnd) checkScripts(commands []request.Command) (started bool) {
 		scripts = append(scripts, request.Command{Spec: c.Spec, Args: request.CloneArgs(c.Args[:2])})
 	}
 	result := scriptsMayWrite
-	w := s.conn.InBackground(func(ctx context.Context, _ *resp.Writer) error { // it has no reply
+	w := s.conn.InBackground(func(ctx context.Context, _ *resp.Writer) error { // the reply stays empty
 		ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
 		defer cancel()
 		for _, c := range scripts {
@@ -79,7 +82,8 @@ func (s *frontEnd) checkScripts(commands []request.Command) (started bool) {
 	return true
 }
 
-// declaresNoWrites reports whether the script or function of a command is found, and has the flag no-writes.
+// declaresNoWrites reports whether the script or function that c calls exists and has the no-writes
+// flag.
 func (s *Service) declaresNoWrites(ctx context.Context, c request.Command) bool {
 	switch {
 	case c.Spec.Has(command.ScriptBySource):
@@ -91,12 +95,13 @@ func (s *Service) declaresNoWrites(ctx context.Context, c request.Command) bool 
 		function, err := s.Engine.FindFunction(ctx, c.Args[1])
 		return err == nil && function.Flags().NoWrites
 	}
-	var reply wire.Response // a router has no libraries
+	var reply wire.Response // a router has no libraries, so query a node
 	err := s.Cluster.Forward(ctx, proxy.AnyPartition, commandRequest(2, resp.Args("function", "list")), &reply)
 	return err == nil && listsNoWrites(reply.Body, c.Args[1])
 }
 
-// listsNoWrites reports whether a function has the flag no-writes in a RESP2 reply to FUNCTION LIST.
+// listsNoWrites reports whether the named function has the no-writes flag, according to a RESP2
+// reply to FUNCTION LIST.
 func listsNoWrites(reply, name []byte) bool {
 	libraries, _ := request.Elements(reply, -1)
 	for _, library := range libraries {
@@ -110,7 +115,8 @@ func listsNoWrites(reply, name []byte) bool {
 	return false
 }
 
-// fieldOf returns the encoded value of a field in an array of names and values, or nil.
+// fieldOf returns the encoded value of the named field in a RESP array of alternating names and
+// values, or nil if the field is absent.
 func fieldOf(array []byte, name string) []byte {
 	pairs, _ := request.Elements(array, -1)
 	for i := 0; i+1 < len(pairs); i += 2 {

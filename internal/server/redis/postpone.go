@@ -7,14 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// postpone stores a command and stops reading input.
+// postpone saves a copy of a command that cannot run yet, and pauses the session. The session later
+// calls RunPostponed to try again.
 func (s *frontEnd) postpone(args [][]byte) {
 	s.conn.Paused = true
 	s.conn.Postponed = true
 	s.postponed.set(args)
 }
 
-// RunPostponed executes the stored command. It reports whether the session can continue.
+// RunPostponed executes the postponed command, and reports whether the session can resume reading
+// input.
 func (s *frontEnd) RunPostponed() bool {
 	conn := s.conn
 	if s.download.Active() {
@@ -24,7 +26,7 @@ func (s *frontEnd) RunPostponed() bool {
 	h := &s.postponed
 	conn.Postponed = false
 	args := h.args
-	h.args = nil // this command may stop the session again
+	h.args = nil // the command may be postponed again
 	conn.Meter.BeginBatch()
 	if s.awaitsReadBarrier {
 		s.awaitsReadBarrier = false
@@ -43,7 +45,7 @@ func (s *frontEnd) RunPostponed() bool {
 	conn.Meter.EndBatch()
 	s.publishWork()
 	if !conn.Postponed && len(args) <= session.KeepArgs {
-		clear(args) // they would keep the buffer in memory
+		clear(args) // the slices would keep the buffer alive
 		h.args = args[:0]
 	}
 	if cap(h.buf) > session.KeepBufferBytes && !conn.Postponed {
@@ -52,12 +54,14 @@ func (s *frontEnd) RunPostponed() bool {
 	return !conn.Paused && !conn.Closing
 }
 
-// maxLookAhead limits the commands for which awaitReadBarriers requests read barriers. Later commands mostly use the
-// same partitions; otherwise the session waits once more.
+// maxLookAhead is the maximum number of upcoming commands for which awaitReadBarriers requests read
+// barriers. Later commands usually read the same partitions. If they do not, the session simply
+// waits again.
 const maxLookAhead = 256
 
-// awaitReadBarriers stops the session until the read barriers of the postponed read and of the reads at the
-// start of rest have passed.
+// awaitReadBarriers pauses the session until the postponed read's barrier has passed. It also
+// requests barriers for the reads at the start of rest, the unparsed input, so that a pipeline of
+// reads shares a single wait.
 func (s *frontEnd) awaitReadBarriers(rest []byte) {
 	conn := s.conn
 	for i, more := 0, true; more && i < maxLookAhead && len(rest) > 0 && rest[0] == '*'; i++ { // see parseForPrefetch
@@ -77,13 +81,14 @@ func (s *frontEnd) awaitReadBarriers(rest []byte) {
 	s.parser.Reset()
 	s.Release()
 	conn.DropArgs()
-	w := conn.NewPendingReply() // it has no reply
+	w := conn.NewPendingReply() // only a placeholder; it stays empty
 	conn.Queue.Push(w)
 	s.waitingSince = w.Began
 	conn.Engine.AwaitReadBarriers(&w.Reply)
 }
 
-// argsCopy is a copy of a command's arguments. It is needed because the session reuses its input buffer.
+// argsCopy holds a copy of a command's arguments. A postponed command needs one because the session
+// reuses its input buffer.
 type argsCopy struct {
 	buf  []byte
 	args [][]byte

@@ -20,11 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// subscribed reports whether the client has a subscription.
+// subscribed reports whether the client has any subscriptions.
 func (s *frontEnd) subscribed() bool { return s.conn.Status.Subscribed.Load() }
 
-// refuseWhileSubscribed returns an error for commands whose replies a RESP2 client could not tell
-// from messages.
+// checkWhileSubscribed returns an error if a subscribed RESP2 client may not run the command,
+// because it could not distinguish the reply from a message.
 func refuseWhileSubscribed(spec *command.Spec) error {
 	if spec.Has(command.WhileSubscribed) {
 		return nil
@@ -54,12 +54,13 @@ func subscribeHandler(kind pubsub.Kind) handler {
 				client.Confirm(w, cmd.spec.Name, kind, name)
 			}
 		})
-		s.conn.State.Input++ // later reads must see the writes whose messages the client has missed
+		s.conn.State.Input++ // later reads must see any write whose message the client missed
 	}
 }
 
-// changeSubscriptions calls change, which writes the confirmations. In a cluster, they are held back until all
-// nodes know of the change, and so are the messages that arrive in the meantime.
+// changeSubscriptions calls change, which updates the subscriptions and writes the confirmations.
+// In a cluster, the confirmations are held back until all nodes know about the change, and so are
+// any messages that arrive in the meantime.
 func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.Writer)) {
 	client := s.pubsub()
 	joinsCluster := s.shared.HasProxy() && s.shared.Starting()
@@ -67,7 +68,9 @@ func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.W
 		change(s.out)
 	} else {
 		w := s.awaitBus(spec)
-		if s.programs > 0 && !s.withinExec { // a long pipeline of such commands must not hold back all messages
+		// Flush the waiting messages, so that a long pipeline of subscription changes does not hold
+		// them back indefinitely.
+		if s.programs > 0 && !s.withinExec {
 			client.WriteMessages(&w.Buf)
 		}
 		change(&w.Buf)
@@ -78,7 +81,7 @@ func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.W
 		}
 		subscribed := client.Subscribed()
 		s.shared.Bus.Confirm(func(_ int64, err error) {
-			if err != nil && subscribed { // the client has subscriptions for which the guarantee does not hold
+			if err != nil && subscribed { // delivery to the client's subscriptions cannot be guaranteed
 				w.Buf.Buf = nil
 				w.Reply.Err = proxy.RESPError(bus.ErrIsolated)
 				w.Then = func() { s.conn.Fail(metrics.ClosedMissedMessages, err) }
@@ -90,7 +93,8 @@ func (s *frontEnd) changeSubscriptions(spec *command.Spec, change func(w *resp.W
 	s.publishInfo()
 }
 
-// awaitBus returns the pending reply of a command that waits for the bus. Its finish must decrement awaitingBus.
+// awaitBus creates and queues the pending reply for a command that waits for the bus. The caller
+// must set a finish function that decrements s.awaitingBus.
 func (s *frontEnd) awaitBus(spec *command.Spec) *session.PendingReply {
 	w := s.conn.NewPendingReply()
 	s.enqueue(w, spec)
@@ -99,7 +103,7 @@ func (s *frontEnd) awaitBus(spec *command.Spec) *session.PendingReply {
 	return w
 }
 
-// spanSlots reports whether channels are in several slots.
+// spanSlots reports whether the channels hash to more than one slot.
 func spanSlots(channels [][]byte) bool {
 	var slot request.OneSlot
 	return slices.ContainsFunc(channels, func(name []byte) bool { return !slot.Admits(request.SlotOfKey(name)) })
@@ -119,7 +123,7 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 		s.changeSubscriptions(cmd.spec, func(w *resp.Writer) {
 			for _, name := range names {
 				client.Unsubscribe(kind, name)
-				if !s.withinExec { // otherwise the messages follow the reply to EXEC
+				if !s.withinExec { // inside EXEC, the messages follow the whole reply
 					client.WriteMessages(w)
 				}
 				client.Confirm(w, cmd.spec.Name, kind, name)
@@ -131,8 +135,8 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 	}
 }
 
-// hasFetchedMessages reports whether UNSUBSCRIBE can go ahead. A publisher does not wait for routers, so a router
-// first fetches the messages that were acknowledged before the command arrived.
+// hasFetchedMessages reports whether UNSUBSCRIBE may proceed. Publishers do not wait for routers,
+// so a router must first fetch all messages that were acknowledged before the command arrived.
 func (s *frontEnd) hasFetchedMessages() bool {
 	if s.shared.HasNode() || !s.shared.UsesBus() || !s.subscribed() || s.withinExec || s.awaitingBus > 0 {
 		return true
@@ -147,7 +151,7 @@ func (s *frontEnd) hasFetchedMessages() bool {
 	return true
 }
 
-// resetPubSub ends the client's subscriptions and its tracking, for RESET.
+// resetPubSub removes the client's subscriptions and turns tracking off, as part of RESET.
 func resetPubSub(s *frontEnd) {
 	if u := s.subscriber.Load(); u != nil {
 		u.writeMessages()
@@ -170,7 +174,8 @@ func publishHandler(kind pubsub.Kind) handler {
 			return
 		}
 		m = m.Clone()
-		// Another node may have sent the messages of the client's last script or transaction.
+		// The client's last script or transaction may have published messages from another node,
+		// and this message must not overtake them.
 		needsFence := s.ranProgram
 		s.ranProgram = false
 		if shared.UsesBus() && !needsFence {
@@ -189,7 +194,8 @@ func publishHandler(kind pubsub.Kind) handler {
 	}
 }
 
-// publishOnBus sends a message without stopping the connection.
+// publishOnBus publishes a message through the bus, without pausing the connection until it is
+// acknowledged.
 func (s *frontEnd) publishOnBus(cmd call, m wire.Message) {
 	if s.shared.Bus.Full() {
 		s.retrySoon(cmd.args)
@@ -207,7 +213,7 @@ func (s *frontEnd) publishOnBus(cmd call, m wire.Message) {
 	})
 }
 
-// kindOfChannels returns the channels that a subcommand of PUBSUB is about.
+// kindOfChannels returns the kind of channel that a PUBSUB subcommand applies to.
 func kindOfChannels(subcommand []byte) pubsub.Kind {
 	if bytes.HasPrefix(bytes.ToLower(subcommand), []byte("shard")) {
 		return pubsub.Sharded
@@ -239,16 +245,16 @@ func countPatterns(s *Service, w *resp.Writer, _ [][]byte) {
 	w.Count(s.Hub.Patterns())
 }
 
-// subscriber connects a RESP session with package pubsub. It implements pubsub.Connection.
+// A subscriber connects a RESP session to package pubsub. It implements pubsub.Connection.
 type subscriber struct {
 	s       *frontEnd
 	client  *pubsub.Client
 	arrived session.PendingReply // runs writePushes on the session's goroutine
-	woken   atomic.Bool          // arrived is on its way
+	woken   atomic.Bool          // whether arrived has been signaled but has not run yet
 }
 
-// pubsub returns the session's subscriptions and tracking, and creates them if necessary. It is
-// safe for concurrent use, because another client may redirect its invalidations to this one.
+// pubsub returns the session's Pub/Sub and tracking state, creating it on first use. It is safe for
+// concurrent use, because another client may redirect its invalidations to this one.
 func (s *frontEnd) pubsub() *pubsub.Client {
 	if u := s.subscriber.Load(); u != nil {
 		return u.client
@@ -271,7 +277,7 @@ func (u *subscriber) ID() uint64 { return u.s.conn.ID }
 
 func (u *subscriber) User() *auth.User {
 	if u.s.conn.Discovery {
-		return auth.Everybody() // all messages of its hub are public
+		return auth.Everybody() // all messages on the discovery hub are public
 	}
 	return u.s.conn.Login.LoadUser()
 }
@@ -291,8 +297,8 @@ func (u *subscriber) Wrote(bytes int, after uint64) {
 	u.s.conn.Messages.Wrote(bytes)
 }
 
-// writePushes adds the messages and invalidations that have arrived to the output. It must be called
-// between commands: see Session.StreamMessages.
+// writePushes adds the queued messages and invalidations to the output. It must be called only
+// between commands. See Session.StreamMessages.
 func (u *subscriber) writePushes() {
 	conn := u.s.conn
 	if conn.Closing || conn.Closed() {
@@ -305,22 +311,24 @@ func (u *subscriber) writePushes() {
 	}
 }
 
-// writeMessages copies the messages that writePushes has not seen yet to the output.
+// writeMessages copies the messages that writePushes has not yet scheduled to the output.
 func (u *subscriber) writeMessages() {
 	if u.acceptsMessages() {
 		u.client.WriteMessages(u.s.out)
 	}
 }
 
-// acceptsMessages reports whether messages may be added to the output now. While a script or transaction
-// of the client runs, which may have published them, they wait for its reply, as in Redis: see FinishReply.
+// acceptsMessages reports whether messages may be added to the output now. While one of the
+// client's scripts or transactions is running, messages are held back until after its reply, as in
+// Redis, because it may have published them itself. See FinishReply.
 func (u *subscriber) acceptsMessages() bool {
 	s := u.s
 	if s.programs > 0 || s.conn.Closing {
 		return false
 	}
 	if s.out.Proto == 2 && !u.client.Subscribed() {
-		// A transaction has ended the subscriptions. The client would take a message for a reply.
+		// A transaction has removed the last subscription, so the RESP2 client would mistake a
+		// message for a reply.
 		u.client.DropMessages(math.MaxInt)
 		return false
 	}

@@ -13,11 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// A cluster keeps scripts in two ways. SCRIPT LOAD stores a script in the meta group, so every node has it, also
-// after a restart. A script of EVAL is only in the caches of the processes that have seen it, because
-// applications can send a new one with each call. A node that lacks a script asks the others (FindScript).
+// A cluster stores scripts in two ways. SCRIPT LOAD stores a script in the meta group, so that it
+// is available on every node and survives restarts. A script sent with EVAL is only cached by the
+// processes that have seen it, because applications may send a different script with every call. A
+// node that is missing a script requests it from the others (see FindScript).
 
-// loadScript executes SCRIPT LOAD for this process.
+// loadScript executes SCRIPT LOAD in this process.
 func loadScript(s *Service, w *resp.Writer, args [][]byte) {
 	if loaded, err := s.Scripts.Load(string(args[2])); err != nil {
 		request.WriteError(w, request.ScriptError(err))
@@ -26,8 +27,9 @@ func loadScript(s *Service, w *resp.Writer, args [][]byte) {
 	}
 }
 
-// loadEverywhere executes SCRIPT LOAD. A script that the cluster cannot store goes into all caches instead.
-// A node that misses it there asks for it later.
+// loadEverywhere executes SCRIPT LOAD for the cluster. If the cluster cannot store the script, it
+// is sent to every process's cache instead. A node that misses that broadcast fetches the script
+// when it needs it.
 func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	loaded, err := s.Scripts.Load(string(args[2]))
 	if err != nil {
@@ -47,7 +49,7 @@ func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]by
 
 var errFlushOption = resp.Err("SCRIPT FLUSH only support SYNC|ASYNC option")
 
-// flushScripts executes SCRIPT FLUSH for the cache of this process.
+// flushScripts executes SCRIPT FLUSH on this process's cache.
 func flushScripts(s *Service, w *resp.Writer, args [][]byte) {
 	if request.CheckFlush(args[1:]) != nil {
 		w.Error(errFlushOption)
@@ -58,8 +60,8 @@ func flushScripts(s *Service, w *resp.Writer, args [][]byte) {
 	w.OK()
 }
 
-// flushEverywhere executes SCRIPT FLUSH. A process that is down empties its cache
-// when it returns: see script.Options.Flushes.
+// flushEverywhere executes SCRIPT FLUSH for the cluster. A process that is down empties its cache
+// when it comes back (see script.Options.Flushes).
 func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	if request.CheckFlush(args[1:]) != nil {
 		w.Error(errFlushOption)
@@ -73,7 +75,7 @@ func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]b
 	writeOKOr(w, err)
 }
 
-// findScriptsHere executes SCRIPT EXISTS and SCRIPT SHOW for this process.
+// findScriptsHere executes SCRIPT EXISTS or SCRIPT SHOW in this process.
 func findScriptsHere(s *Service, w *resp.Writer, args [][]byte) {
 	s.writeScripts(s.Ctx, w, args, s.ownScript)
 }
@@ -103,8 +105,9 @@ func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args
 	})
 }
 
-// writeScripts answers SCRIPT EXISTS or SCRIPT SHOW. A node first catches up, so that it neither shows a
-// script that was flushed, nor gives it to another node.
+// writeScripts writes the reply to SCRIPT EXISTS or SCRIPT SHOW, using find to look up each script.
+// A node first catches up with the meta group, so that it never reports a flushed script to a
+// client or passes one to another node.
 func (s *Service) writeScripts(
 	ctx context.Context, w *resp.Writer, args [][]byte, find func(digest []byte) (source []byte, found bool),
 ) {
@@ -127,7 +130,8 @@ func (s *Service) writeScripts(
 	}
 }
 
-// ownScript returns a script of this process's cache, or of its replica of the stored scripts.
+// ownScript looks up a script in this process's cache, and then in its replica of the stored
+// scripts.
 func (s *Service) ownScript(digest []byte) (source []byte, found bool) {
 	if cached := s.Scripts.Find(digest); cached != nil {
 		return []byte(cached.Source()), true
@@ -138,18 +142,21 @@ func (s *Service) ownScript(digest []byte) (source []byte, found bool) {
 	return s.Local.Scripts.Source(strings.ToLower(string(digest)))
 }
 
-// findTimeout limits the search for a script at other nodes. Other clients may wait for the keys of its EVALSHA.
+// findTimeout limits the time spent searching other nodes for a script. It is short because other
+// clients may be waiting for the keys of the EVALSHA that triggered the search.
 const findTimeout = time.Second
 
-// FindScript is request.Host.FindScript.
+// FindScript implements request.Host.FindScript.
 //
-// The node may have missed a SCRIPT LOAD, for example during a short network cut. NOSCRIPT would be wrong
-// then, so it first catches up. Only a node that has lost the meta group for a while goes on without
-// that, because clients need NOSCRIPT to fall back on EVAL.
+// The node may have missed a SCRIPT LOAD, for example during a brief network partition. Replying
+// with NOSCRIPT would then be wrong, so it first catches up with the meta group. If that fails, it
+// returns the error, unless it has been out of contact with the meta group for a while. In that
+// case it continues, because clients need the NOSCRIPT reply in order to fall back to EVAL.
 //
-// An unsuccessful search is valid for all requests that had arrived before it began, so a pipeline shares it.
+// A failed search is valid for every request that arrived before the search began, so all the
+// commands in a pipeline share one search.
 func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) (source []byte, found bool, err error) {
-	key := script.Digest(string(digest)) // the argument may have any length
+	key := script.Digest(string(digest)) // hashed, because the argument may be arbitrarily long
 	if source, found = s.ownScript(digest); found || !s.HasProxy() || s.lookups.timeOf(key) > arrived {
 		return source, found, nil
 	}
@@ -169,7 +176,7 @@ func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) 
 	return source, found, nil
 }
 
-// searchScript returns a script of this process, or else of another one.
+// searchScript looks up a script in this process, and then in all other processes.
 func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byte, found bool) {
 	source, found = s.ownScript(digest)
 	if found || !s.HasProxy() {
@@ -181,16 +188,17 @@ func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byt
 	replies, _ := s.askAll(ctx, 2, resp.Args("script", "show", string(digest)), bestEffort)
 	at := slices.IndexFunc(replies, func(reply []byte) bool { return reply[0] == '$' })
 	if at < 0 || s.ScriptFlushes() != flushes {
-		return s.ownScript(digest) // it may have been loaded again
+		return s.ownScript(digest) // it may have been loaded again in the meantime
 	}
 	return proxy.BulkText(replies[at]), true
 }
 
-// killScript returns SCRIPT KILL or FUNCTION KILL for this process.
+// killScript returns a function that executes SCRIPT KILL, or FUNCTION KILL if function is set, in
+// this process.
 func killScript(function bool) func(*Service, *resp.Writer, [][]byte) {
 	return func(s *Service, w *resp.Writer, _ [][]byte) {
 		if s.Engine == nil {
-			return // nodes do not send it to routers
+			return // unreachable, since nodes do not send this command to routers
 		}
 		if err := s.Engine.KillScript(function); err != nil {
 			request.WriteError(w, err)

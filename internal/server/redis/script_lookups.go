@@ -10,21 +10,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// scriptLookups remembers what this process has learned about the cluster's scripts, so that a pipeline does not
-// wait for the same question again. It has two kinds of entries: the searches of FindScript that have failed, and
-// the SCRIPT LOAD and SCRIPT EXISTS commands that have found all their scripts. It is safe for concurrent use.
+// scriptLookups caches the results of cluster-wide script lookups, so that a pipeline does not wait
+// for the same lookup repeatedly. It holds two kinds of entries: FindScript searches that failed,
+// and SCRIPT LOAD or SCRIPT EXISTS commands that found all of their scripts. It is safe for
+// concurrent use.
 type scriptLookups struct {
-	flushes atomic.Uint64 // counts SCRIPT FLUSH, also where Shared.ScriptFlushes does not: without a cluster
+	// flushes counts SCRIPT FLUSH commands. Unlike Shared.ScriptFlushes, it also counts them when
+	// there is no cluster.
+	flushes atomic.Uint64
 
 	mu    sync.Mutex
-	times map[string]int64 // in unix ms, by a SHA-1 digest of the lookup; guarded by mu
+	times map[string]int64 // lookup time in Unix ms, keyed by SHA-1 digest; guarded by mu
 }
 
 const (
 	maxScriptLookups = 4096
-	maxLookupBytes   = 256 << 10 // the digest of a longer command would delay the event loop
-	maxBeforeLookup  = 512       // pending replies; each lookup among them has a goroutine
-	// lookupLifetimeMs limits how long a script is assumed to exist, because it can also be evicted.
+	maxLookupBytes   = 256 << 10 // hashing a longer command would stall the event loop
+	maxBeforeLookup  = 512       // limit on pending replies, since each lookup needs a goroutine
+	// lookupLifetimeMs limits how long a script is assumed to still exist, because scripts can be
+	// evicted as well as flushed.
 	lookupLifetimeMs = 10_000
 )
 
@@ -37,19 +41,20 @@ func (l *scriptLookups) add(key string, time int64) {
 	l.times[key] = time
 }
 
-// timeOf returns 0 for an unknown lookup.
+// timeOf returns the time of the lookup with the given key, or 0 if it is not cached.
 func (l *scriptLookups) timeOf(key string) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.times[key]
 }
 
-// isScriptLookup accepts nil.
+// isScriptLookup reports whether spec is SCRIPT LOAD or SCRIPT EXISTS. spec may be nil.
 func isScriptLookup(spec *command.Spec) bool {
 	return spec != nil && (spec.Tag == command.TagScriptLoad || spec.Tag == command.TagScriptExists)
 }
 
-// lookupKey identifies a SCRIPT LOAD or SCRIPT EXISTS until the next SCRIPT FLUSH. It is empty for other commands.
+// lookupKey returns the cache key for a SCRIPT LOAD or SCRIPT EXISTS command. The key changes with
+// every SCRIPT FLUSH. lookupKey returns "" for other commands and for very long ones.
 func (s *Service) lookupKey(spec *command.Spec, args [][]byte) string {
 	if !isScriptLookup(spec) || memoryOf(args) > maxLookupBytes {
 		return ""
@@ -57,8 +62,9 @@ func (s *Service) lookupKey(spec *command.Spec, args [][]byte) string {
 	return script.Digest(fmt.Sprintf("%d %d %s", s.ScriptFlushes()+s.lookups.flushes.Load(), spec.ID, args[2:]))
 }
 
-// repeatsScriptLookup reports whether the command with this lookupKey is about scripts that the cluster already has.
-// It is still executed, but it neither affects the connection's other requests nor depends on them.
+// repeatsScriptLookup reports whether the command with the given lookupKey concerns only scripts
+// that the cluster is known to have. Such a command is still executed, but it is independent of the
+// connection's other requests and can overlap with them.
 func (s *frontEnd) repeatsScriptLookup(key string) bool {
 	forwarder, ok := s.conn.Backend.(*proxy.ConnBackend)
 	if !ok || !s.conn.UsesProxy() || key == "" || s.conn.Queue.Open >= maxBeforeLookup {

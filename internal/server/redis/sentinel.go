@@ -16,19 +16,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Clients that find their server through Redis Sentinel get the address of a client port. In a cluster,
-// nodeapi.Sentinel chooses the node. A router or a single node names itself.
+// This file emulates Redis Sentinel for clients that use it to discover their server. The "master"
+// that they are given is the address of a client port. In a cluster, nodeapi.Sentinel chooses which
+// node's address to return. A router or a standalone node returns its own.
 
-// successorTimeout is how long a question about the master waits for the successor of one that is stopping.
+// successorTimeout is how long a query for the master waits for a successor when the current master
+// is shutting down.
 const successorTimeout = 2 * time.Second
 
-// downAfter is the time after which a silent node counts as down, in milliseconds.
+// downAfter is the reported down-after-milliseconds value: how long a node may be silent before it
+// is considered down.
 const downAfter = "3000"
 
 var (
 	errNoMaster  = resp.Err("No such master with that name")
 	errNoReplica = resp.NewError("NOGOODSLAVE", "No suitable replica to promote")
-	// errNoSentinel is for tools that take every server for a sentinel if it answers SENTINEL MASTERS.
+	// errNoSentinel is returned when sentinel-names is empty. Disabling the command helps with
+	// tools that treat any server that replies to SENTINEL MASTERS as a sentinel.
 	errNoSentinel = resp.Err("unknown command 'sentinel': the setting sentinel-names is empty")
 )
 
@@ -56,7 +60,8 @@ func sentinelHandlers() map[string]handler {
 	return handlers
 }
 
-// ofMaster refuses a subcommand unless its argument is one of sentinel-names.
+// forKnownMaster wraps h so that the subcommand is rejected unless its argument is listed in
+// sentinel-names.
 func ofMaster(h handler) handler {
 	return func(s *frontEnd, cmd call) {
 		if !slices.Contains(s.service.sentinelNames(), string(cmd.args[2])) {
@@ -67,21 +72,23 @@ func ofMaster(h handler) handler {
 	}
 }
 
-// sentinelNames returns the names under which clients find this server.
+// sentinelNames returns the master names under which clients can discover this server.
 func (s *Service) sentinelNames() []string {
 	return strings.FieldsFunc(s.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// sentinelView is the cluster as one client sees it.
+// A sentinelView is the cluster as it is presented to one Sentinel client.
 type sentinelView struct {
 	*nodeapi.SentinelView
-	// names is empty if this server knows no usable master, so that the client asks the next sentinel.
+	// names lists the master names. It is empty if this server does not know a usable master, which
+	// makes the client try its next sentinel.
 	names []string
-	// sentinels are the other nodes, with the address of the kind of port that the client uses.
+	// sentinels lists the other nodes. Their addresses refer to the same kind of port that the
+	// client is connected to.
 	sentinels []nodeapi.SentinelNode
 }
 
-// sentinelViewOf is safe for concurrent use.
+// sentinelViewOf returns the current view for a client. It is safe for concurrent use.
 func sentinelViewOf(s *frontEnd) sentinelView {
 	self, _ := s.shared.Identity()
 	v := sentinelView{SentinelView: s.service.refreshSentinelView()}
@@ -103,7 +110,7 @@ func sentinelViewOf(s *frontEnd) sentinelView {
 	return v
 }
 
-// ownClientAddr returns the address at which a client reaches the client port of this process.
+// ownClientAddr returns the address at which the client can reach this process's client port.
 func ownClientAddr(s *frontEnd) string {
 	addr := s.conn.LocalAddr
 	if s.conn.RedisCluster || s.conn.Discovery {
@@ -115,8 +122,9 @@ func ownClientAddr(s *frontEnd) string {
 	return cmp.Or(s.settings().AdvertiseAddr, addr.String())
 }
 
-// aboutMaster returns the handler of a subcommand that names the master. While the master is stopping, the reply
-// waits for its successor: a client would use up its retries at the old address, or stay there for good.
+// aboutMaster returns the handler for a subcommand whose reply contains the master's address. While
+// the master is shutting down, the reply is delayed until a successor is known. Otherwise, the
+// client could exhaust its retries on the old address, or never leave it.
 func aboutMaster(write func(w *resp.Writer, v sentinelView, name string)) handler {
 	return func(s *frontEnd, cmd call) {
 		name := string(cmd.args[len(cmd.args)-1])
@@ -164,7 +172,8 @@ func writeMaster(w *resp.Writer, v sentinelView, name string) {
 		"quorum", strconv.Itoa(len(v.Nodes)/2+1), "failover-timeout", "2000", "parallel-syncs", "1")
 }
 
-// writeInstance writes the fields that masters, replicas and sentinels have in common, and then more.
+// writeInstance writes the fields that masters, replicas and sentinels have in common, followed by
+// the names and values in more.
 func writeInstance(w *resp.Writer, name, role string, n nodeapi.SentinelNode, more ...any) {
 	host, port := request.SplitAddress(n.Addr)
 	flags := role
@@ -180,7 +189,7 @@ func writeInstance(w *resp.Writer, name, role string, n nodeapi.SentinelNode, mo
 	w.Pairs(append(fields, more...)...)
 }
 
-// replicasOf returns all nodes but the master.
+// replicasOf returns all nodes except the master.
 func replicasOf(v *nodeapi.SentinelView) []nodeapi.SentinelNode {
 	isMaster := func(n nodeapi.SentinelNode) bool { return n.Addr == v.Master.Addr }
 	return slices.DeleteFunc(slices.Clone(v.Nodes), isMaster)
@@ -216,12 +225,12 @@ func handleSentinels(s *frontEnd, _ call) {
 	}
 }
 
-// handleCheckQuorum reports whether a majority of the nodes is up.
+// handleCheckQuorum executes SENTINEL CKQUORUM, which succeeds if a majority of the nodes is up.
 func handleCheckQuorum(s *frontEnd, _ call) {
 	nodes := sentinelViewOf(s).Nodes
 	self, _ := s.shared.Identity()
 	usable := 1
-	cutOff := s.service.isCutOff() // the states of the others are then outdated
+	cutOff := s.service.isCutOff() // if so, the other nodes' states are stale
 	for _, n := range nodes {
 		usable += boolToInt(n.ID != self && !n.Down && !cutOff)
 	}
@@ -233,7 +242,7 @@ func handleCheckQuorum(s *frontEnd, _ call) {
 	s.out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 }
 
-// handleFailover replies when another node is the master.
+// handleFailover executes SENTINEL FAILOVER. It replies once another node has become the master.
 func handleFailover(s *frontEnd, cmd call) {
 	if s.shared.Sentinel == nil {
 		s.out.Error(errNoReplica)

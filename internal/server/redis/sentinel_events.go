@@ -9,10 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// PublishSentinelEvents tells subscribers about changes of the master and of the other nodes. It returns when the
-// server stops.
+// PublishSentinelEvents notifies subscribers when the master or the state of another node changes.
+// It runs until the server stops.
 func (s *Service) PublishSentinelEvents() {
-	ticker := time.NewTicker(time.Second) // a node that falls silent causes no signal
+	ticker := time.NewTicker(time.Second) // Changed does not fire when a node goes silent
 	defer ticker.Stop()
 	for {
 		select {
@@ -25,8 +25,9 @@ func (s *Service) PublishSentinelEvents() {
 	}
 }
 
-// refreshSentinelView is nodeapi.Sentinel.View, but also publishes the changes since the last call. So every address
-// that a client has got is followed by a message, even if that node was the master only for a moment.
+// refreshSentinelView returns nodeapi.Sentinel.View, after publishing any changes since the
+// previous call. Because every view goes through this function, a client that was given a master's
+// address is always notified when that node is replaced, even if it was the master only briefly.
 func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 	if s.Sentinel == nil {
 		return nil
@@ -38,7 +39,7 @@ func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 		return view
 	}
 	if view.Master.Addr == "" {
-		view.Master = s.announced.Master // until the cluster has chosen the next one
+		view.Master = s.announced.Master // keep the old master until a new one is chosen
 	}
 	if s.announced.Master.Addr != "" {
 		for _, name := range s.sentinelNames() {
@@ -49,10 +50,12 @@ func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 	return view
 }
 
-// publishChanges publishes the events of Redis Sentinel that lead from one view to the next.
+// publishChanges publishes the Redis Sentinel events that describe the transition from one view to
+// the next.
 //
-// node-redis 6.4 never receives +switch-master, and asks for the master after each of the other events. So unlike in
-// Redis, +sdown of a master comes only when its successor is known.
+// Unlike Redis, it publishes +sdown for a master only once the successor is known. The reason is
+// that node-redis 6.4 never receives +switch-master, and instead queries the master after each of
+// the other events.
 func (s *Service) publishChanges(name string, before, now *nodeapi.SentinelView) {
 	oldMaster := hostAndPort(before.Master.Addr)
 	master := hostAndPort(now.Master.Addr)
@@ -90,7 +93,7 @@ func (s *Service) publishEvent(channel, format string, args ...any) {
 	s.DiscoveryHub.Publish(pubsub.Channel, []byte(channel), message, 0)
 }
 
-// hostAndPort returns an address as two words.
+// hostAndPort formats an address as "host port".
 func hostAndPort(addr string) string {
 	host, port := request.SplitAddress(addr)
 	return host + " " + port

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// lastSaveUnix returns when the last snapshot was completed, or when the server started.
+// lastSaveUnix returns the Unix time at which the last snapshot completed, or the server's start
+// time if there has been none.
 func (s *Service) lastSaveUnix() int64 {
 	if at := s.Local.Snapshots.Status().LastOK; !at.IsZero() {
 		return at.Unix()
@@ -23,7 +24,8 @@ func handleSave(s *frontEnd, cmd call) {
 	}, nil)
 }
 
-// handleRewrite starts snapshots, after which the files have no old deleted values.
+// handleRewrite executes BGREWRITEAOF. It starts snapshots that purge previously deleted values
+// from the files on disk.
 func handleRewrite(s *frontEnd, _ call) {
 	if err := s.shared.Local.Snapshots.Erase(); err != nil {
 		request.WriteError(s.out, err)
@@ -57,7 +59,7 @@ func handleBGSave(s *frontEnd, cmd call) {
 // uptime returns how long the server has been running.
 func (s *Service) uptime() time.Duration { return s.Clock().Sub(s.Counters.StartedAt) }
 
-// writeTime answers TIME.
+// writeTime writes the reply to TIME.
 func writeTime(w *resp.Writer, now time.Time) {
 	w.Array(2)
 	w.BulkInt(now.Unix())

@@ -14,12 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Service is what the RESP connections of a server have in common, beside session.Shared. It is safe for
-// concurrent use.
+// A Service holds the state that all of a server's RESP connections share, in addition to the
+// protocol-independent session.Shared. It is safe for concurrent use.
 type Service struct {
 	*session.Shared
 
-	handlers   []handler // by Spec.ID
+	handlers   []handler // indexed by Spec.ID
 	answers    []answer
 	broadcasts map[string]*broadcastCommand
 	routers    routerRegistry
@@ -27,20 +27,21 @@ type Service struct {
 	Hooks      commandHooks
 	hotKeys    hotkeys.Profiler
 
-	requirePassMu longlock.Mutex // held while the setting requirepass and the stored password change together
+	requirePassMu longlock.Mutex // held while requirepass and the stored password are updated together
 
 	sender settingsSender
 
 	eventsMu      sync.Mutex
-	clusterEvents string // the cluster's setting as this node has last seen it; guarded by eventsMu
+	clusterEvents string // the cluster's eventsSetting as last seen by this node; guarded by eventsMu
 
-	discoveryHandlers map[uint16]handler // by Spec.ID
+	discoveryHandlers map[uint16]handler // keyed by Spec.ID
 
 	announcedMu sync.Mutex
-	announced   nodeapi.SentinelView // what subscribers know (sentinel_events.go); guarded by announcedMu
+	announced   nodeapi.SentinelView // the view last published to subscribers; guarded by announcedMu
 }
 
-// NewService panics if a command of the table has no handler.
+// NewService returns the RESP service for a server. It panics if a command in the command table has
+// no handler.
 func NewService(shared *session.Shared) *Service {
 	s := &Service{Shared: shared, answers: newAnswers(shared.Commands), broadcasts: broadcastCommands()}
 	s.sender.service = s
@@ -59,7 +60,8 @@ func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	return front
 }
 
-// Answer is request.Host.Answer.
+// Answer implements request.Host.Answer. It executes a stateless command for a script, and returns
+// false if c is not such a command.
 func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Command, now time.Time) bool {
 	answer := s.answers[c.Spec.ID]
 	if answer != nil {
@@ -68,11 +70,12 @@ func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Comma
 	return answer != nil
 }
 
-// IsBroadcast reports whether Broadcast can execute a command.
+// IsBroadcast reports whether the command can be executed with Broadcast.
 func (s *Service) IsBroadcast(spec *command.Spec) bool { return s.broadcasts[spec.FullName()] != nil }
 
-// IsIdempotent reports whether a command of Broadcast may run again after a lost reply. CLIENT KILL, for example,
-// would also hit the clients that have reconnected since.
+// IsIdempotent reports whether a broadcast command is safe to retry after its reply was lost.
+// CLIENT KILL, for example, is not, because it would also close the connections of clients that
+// have since reconnected.
 func (s *Service) IsIdempotent(spec *command.Spec) bool {
 	c := s.broadcasts[spec.FullName()]
 	return c != nil && (c.idempotent || c.reach&untilDown != 0)

@@ -11,10 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// handleShutdown stops the process like SIGTERM does. Acknowledged writes are already safe. SAVE only
-// writes a snapshot, so that the next start is faster; NOSAVE does not. As in Redis, a SAVE that fails keeps
-// the server running unless FORCE is given: an in-memory node would otherwise lose the data that it was asked
-// to save. A node always transfers its leaderships before it stops, so FAILOVER needs no action.
+// handleShutdown executes SHUTDOWN, which stops the process in the same way as SIGTERM.
+//
+// Acknowledged writes are already safe, so SAVE only writes a snapshot to speed up the next
+// startup, and NOSAVE skips it. As in Redis, the server keeps running if SAVE fails, unless FORCE
+// is given. An in-memory node would otherwise lose the data that it was asked to save. FAILOVER
+// needs no special handling, because a node always transfers leadership of its partitions before it
+// stops.
 func handleShutdown(s *frontEnd, cmd call) {
 	options := map[string]bool{}
 	for _, arg := range cmd.args[1:] {
@@ -40,7 +43,7 @@ func handleShutdown(s *frontEnd, cmd call) {
 	}, func() { s.conn.Fail(metrics.ClosedShutdown, nil) })
 }
 
-// refuseShutdown returns the error of a SHUTDOWN that must not stop the process, or nil.
+// checkShutdown returns an error if a SHUTDOWN with the given options must not stop the process.
 func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 	switch {
 	case options["abort"] && len(options) > 1, options["save"] && options["nosave"]:
@@ -62,7 +65,8 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 	return nil
 }
 
-// partitionsNeeding counts the partitions with a voter on a node whose other voters are no majority.
+// partitionsNeeding returns the number of partitions that would have no majority of live voters
+// without the given node.
 func partitionsNeeding(t *wire.Topology, nodeID string) (n int) {
 	for _, p := range t.Partitions {
 		voters := p.Voters()

@@ -44,8 +44,10 @@ func handleTracking(s *frontEnd, cmd call) {
 	writeOKOr(s.out, err)
 }
 
-// redirectTarget returns a connection that may get this client's invalidations, or nil. They could
-// flood another user's connection, and would destroy the frames of the native protocol.
+// redirectTarget returns the client with the given ID if this client may redirect its invalidations
+// there, and nil otherwise. Only administrators may target another user's connection, since
+// invalidations could flood it. Native connections are never eligible, because invalidations would
+// corrupt their framing.
 func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 	user := s.conn.Login.User
 	for _, other := range s.shared.Sessions.Open() {
@@ -57,14 +59,16 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 			continue
 		}
 		target := front.pubsub()
-		if !other.Closed() { // afterwards: Close closes only a client that exists
+		// Check this only after creating the pubsub.Client, because frontEnd.Close closes it only
+		// if it already exists.
+		if !other.Closed() {
 			return target
 		}
 	}
 	return nil
 }
 
-// serveTracked executes a command of a client with CLIENT TRACKING ON.
+// serveTracked executes a command for a client that has CLIENT TRACKING enabled.
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
 	s.tracked = tracker.Begin()
@@ -78,7 +82,7 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 		tracker.ForgetChoice()
 	}
 	switch {
-	case s.tracked == nil: // the pending reply of the reply has it
+	case s.tracked == nil: // the command's pending reply now owns the request
 	case alone && !s.conn.Muted && !s.conn.Postponed:
 		s.tracked.Finish(s.out, start)
 	default:

@@ -10,36 +10,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// transaction is what a connection has sent since MULTI, and the keys that it watches.
+// A transaction holds the commands that a connection has queued since MULTI, and the keys that it
+// is watching. For example:
 //
-//	WATCH stock        version 7 is noted
-//	GET stock          executed immediately
+//	WATCH stock        records that stock is at version 7
+//	GET stock          executes immediately
 //	MULTI
-//	DECR stock         QUEUED, after the checks that do not depend on the data
-//	EXEC               one Request: is stock still at version 7?, DECR stock
+//	DECR stock         replies QUEUED, after the checks that do not depend on the data
+//	EXEC               submits one Request: if stock is still at version 7, DECR stock
 //
-// The backend executes the Request. Commands that need no data, such as PING and CLIENT SETNAME, are
-// executed here afterwards, and their replies are put into their places.
+// The backend executes the Request. Queued commands that need no data, such as PING and CLIENT
+// SETNAME, are executed by the front end afterward, and their replies are merged into the reply to
+// EXEC at the right positions.
 type transaction struct {
 	open     bool
-	broken   bool // a command was refused, so EXEC will execute nothing
-	lost     bool // the watched keys have another leader, so EXEC will answer nil
-	database int  // of the connection at MULTI. It has that one again if nothing is executed
-	bytes    int  // memory of the queued commands and of the watched keys
+	broken   bool // a command was rejected, so EXEC will abort
+	lost     bool // the leader of the watched keys changed, so EXEC will reply with nil
+	database int  // selected at MULTI, and restored if the transaction does not execute
+	bytes    int  // memory used by the queued commands and watched keys
 
 	queue    []request.Command
 	buffers  *transactionBuffers
-	keyless  int  // number of commands in the queue that need no data
-	stateful bool // one of them reads or changes the state of the connection or the server, other than the database
+	keyless  int  // number of queued commands that need no data
+	stateful bool // one of them uses connection or server state other than the database
 
 	watched []request.Check
-	// watchedBy has the partitions at the time of the first WATCH.
+	// watchedBy is the slot table at the time of the first WATCH.
 	watchedBy *ring.Table
-	// watchedIn has the partitions of the watched keys in that table, each once.
+	// watchedIn lists the distinct partitions of the watched keys, according to watchedBy.
 	watchedIn []int
 }
 
-// transactionBuffers is the memory of a transaction. Allocating it each time would take half of the time.
+// transactionBuffers holds the reusable memory of a transaction. It is pooled because allocating it
+// would account for half of a transaction's running time.
 type transactionBuffers struct {
 	arena request.Arena
 	queue []request.Command
@@ -50,8 +53,9 @@ var transactionPool = sync.Pool{New: func() any { return new(transactionBuffers)
 const (
 	maxQueuedCommands = 1 << 16
 	maxWatchedKeys    = 1 << 16
-	argOverhead       = 32 // memory of an argument beside its bytes
-	// keepTransactionBytes is the size of the commands above which the buffers are not used again.
+	argOverhead       = 32 // memory used by an argument in addition to its bytes
+	// keepTransactionBytes is the size of the largest transaction whose buffers are returned to the
+	// pool.
 	keepTransactionBytes = 8 << 10
 )
 
@@ -65,7 +69,7 @@ var (
 	errTooManyWatched      = resp.Errf("too many watched keys: a connection may have %d", maxWatchedKeys)
 )
 
-// memoryOf returns the memory of a copy of arguments, in bytes.
+// memoryOf returns the number of bytes needed to store a copy of args.
 func memoryOf(args [][]byte) (size int) {
 	for _, arg := range args {
 		size += len(arg) + argOverhead
@@ -73,16 +77,18 @@ func memoryOf(args [][]byte) (size int) {
 	return size
 }
 
-// affectsConnection reports whether the commands after EXEC must wait for its reply, because they depend on
-// whether it is executed. database is the one that its last SELECT has chosen.
+// affectsConnection reports whether the commands after EXEC must wait for its reply, because the
+// connection's state depends on whether the transaction executes. database is the database chosen
+// by the transaction's last SELECT.
 func (t *transaction) affectsConnection(database int) bool {
 	return t.stateful || database != t.database
 }
 
-// reset ends the transaction. The watched keys are forgotten with it.
+// reset clears the transaction, including its watched keys.
 func (t *transaction) reset() { *t = transaction{} }
 
-// recycle is reset for a transaction whose commands are no longer needed.
+// recycle is like reset, but also returns the buffers to the pool. The queued commands must no
+// longer be in use.
 func (t *transaction) recycle() {
 	if b := t.buffers; b != nil && t.bytes <= keepTransactionBytes {
 		b.arena.Reset()
@@ -93,13 +99,15 @@ func (t *transaction) recycle() {
 	t.reset()
 }
 
-// dropTransaction ends the transaction without executing it.
+// dropTransaction discards the transaction without executing it, and restores the database that was
+// selected at MULTI.
 func (s *frontEnd) dropTransaction() {
 	s.selectDatabase(s.transaction.database)
 	s.transaction.reset()
 }
 
-// queueCommand queues a command after MULTI. err is the error of its name or arity.
+// queueCommand queues a command after MULTI. err is the error from resolving the command's name and
+// arity, if any.
 func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 	t := &s.transaction
 	if s.conn.Queue.Open >= maxPendingReplies {
@@ -110,7 +118,7 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 		err = s.addToTransaction(spec, args)
 	}
 	if err != nil && len(t.watched) > 0 && redirects(request.RESPError(err).Code) {
-		t.lost = true // it counts as queued, because EXEC will answer nil
+		t.lost = true // report it as queued, since EXEC will reply with nil
 		err = nil
 	}
 	if err != nil {
@@ -121,7 +129,7 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 	}
 	if spec.Tag == command.TagSelect {
 		if db, err := parseSelect(s, args); err == nil {
-			s.selectDatabase(db) // for the keys of the next commands
+			s.selectDatabase(db) // the keys of later commands belong to this database
 		}
 	}
 	s.writer().Simple("QUEUED")
@@ -159,8 +167,8 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	return nil
 }
 
-// admitQueued lets the backend check a command that is about to be queued. It borrows the Request of
-// admitCommand, so that a pipeline need not make one for each command.
+// admitQueued asks the backend to check a command that is about to be queued. It reuses the same
+// Request as admitCommand, to avoid building a new one for each command in a pipeline.
 func (s *frontEnd) admitQueued(spec *command.Spec, args [][]byte) error {
 	conn := s.conn
 	r := &conn.Request
@@ -194,7 +202,7 @@ func handleMulti(s *frontEnd, cmd call) {
 	s.transaction.database = s.Database
 	s.writer().OK()
 	if w := s.conn.Queue.Tail; w != nil {
-		w.Reply.Waited = true // its time is that of the earlier requests
+		w.Reply.Waited = true // its latency is due to the earlier requests
 		s.annotate(w, cmd.spec)
 	}
 }
@@ -208,6 +216,9 @@ func handleDiscard(s *frontEnd, _ call) {
 	s.out.OK()
 }
 
+// handleExec executes EXEC. It submits the queued data commands and the version checks of the
+// watched keys to the backend as one Request. The remaining commands run in finishExec, once the
+// backend has replied.
 func handleExec(s *frontEnd, cmd call) {
 	t := &s.transaction
 	switch {
@@ -223,21 +234,21 @@ func handleExec(s *frontEnd, cmd call) {
 		s.out.NullArray()
 		return
 	}
-	s.conn.Memory.Request = t.cost() // a pending reply keeps this charge after the transaction has ended
+	s.conn.Memory.Request = t.cost() // a pending reply holds this charge after t is reset
 
 	r := s.newRequest(request.Transaction)
 	r.Database = t.database
 	r.Checks = t.watched
 	r.Commands = t.queue
-	var here []bool // for each command, whether this session executes it
+	var here []bool // for each command, whether the front end executes it
 	var err error
 	if t.keyless > 0 {
 		r.Commands, here, err = t.divide(r, s.settings().MaxValueBytes)
 	}
 	if err == nil {
-		err = s.conn.Admit(r, false) // rights, memory and leader may have changed since the commands were queued
+		err = s.conn.Admit(r, false) // permissions, memory or the leader may have changed by now
 	}
-	if err != nil && s.hasPending() { // the error comes after the earlier replies
+	if err != nil && s.hasPending() { // the error must follow the earlier replies
 		s.retrySoon(cmd.args)
 		return
 	}
@@ -266,7 +277,8 @@ func handleExec(s *frontEnd, cmd call) {
 	submitExec(s, cmd.spec, cmd.args, finish)
 }
 
-// replyInOrder calls write as soon as the earlier replies are in the output. start is the length of the output.
+// replyInOrder calls write once all earlier replies are in the output, passing it the output's
+// length at that point.
 func (s *frontEnd) replyInOrder(spec *command.Spec, write func(start int)) {
 	if s.hasPending() {
 		s.enqueueDone(spec, nil, write)
@@ -275,17 +287,17 @@ func (s *frontEnd) replyInOrder(spec *command.Spec, write func(start int)) {
 	}
 }
 
-// submitExec executes the admitted Request of the transaction, and ends the transaction.
+// submitExec executes the transaction's admitted Request and resets the transaction.
 func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(start int)) {
 	queued := s.transaction
-	s.transaction.reset() // finish may execute commands
+	s.transaction.reset() // reset first, because finish may execute commands
 	s.submit(spec, args, finish)
 	switch {
-	case s.conn.Postponed: // EXEC is repeated
+	case s.conn.Postponed: // EXEC will be retried
 		s.transaction = queued
 		return
 	case s.hasPending() && queued.stateful:
-		s.conn.Barrier = true // until finishExec, which executes the other commands
+		s.conn.Barrier = true // cleared by finishExec, which runs the remaining commands
 	case s.hasPending() && s.conn.Backend != s.conn.Proxy:
 		s.stopUntil(s.conn.Queue.Tail, nil)
 	}
@@ -294,12 +306,14 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 	}
 }
 
-// divide returns the commands for the backend, and marks those that the session executes. It checks the
-// rights for these again.
+// divide splits the queue between the backend and the front end. It returns the backend's commands
+// in onData, and sets here[i] if the front end executes the i'th command. It rechecks the
+// permissions for the front end's commands.
 func (t *transaction) divide(
 	r *request.Request, maxValue int64,
 ) (onData []request.Command, here []bool, err error) {
-	// A command about all keys needs the database that an earlier SELECT has chosen.
+	// A command that applies to all keys depends on the database chosen by an earlier SELECT, so in
+	// that case the backend must see the SELECT too.
 	needsSelect := slices.ContainsFunc(t.queue, func(c request.Command) bool {
 		return c.Spec.Kind == command.KindServer && c.Spec.Role == command.RoleOnData
 	})
@@ -317,7 +331,7 @@ func (t *transaction) divide(
 	return onData, here, nil
 }
 
-// refuseExec ends a transaction that was not admitted.
+// rejectExec discards a transaction that was not admitted, and writes the reply to EXEC.
 func refuseExec(s *frontEnd, err error) {
 	refusal := request.RESPError(err)
 	watched := len(s.transaction.watched) > 0

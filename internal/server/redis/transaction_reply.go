@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// finishExec makes the reply of EXEC from that of the backend, which begins at start in the output. here marks the
-// commands that the front end executes, and is nil if there are none.
+// finishExec turns the backend's reply, which begins at offset start in the output, into the reply
+// to EXEC. here marks the commands that the front end must execute, and is nil if there are none.
 func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	reply := s.out.Buf[start:]
 	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
@@ -23,7 +23,7 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	if t.stateful {
 		s.conn.Barrier = false
 	} else {
-		defer s.selectDatabase(s.Database) // later commands may have selected another one
+		defer s.selectDatabase(s.Database) // later pipelined commands may have changed the database
 	}
 	replies, executed := request.Elements(bytes.Clone(reply), -1)
 	if !executed {
@@ -36,19 +36,21 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	e.proceed(start)
 }
 
-// execReply joins the backend's replies with those of the commands that the front end executes.
+// An execReply builds the reply to EXEC by merging the backend's replies with the replies to the
+// commands that the front end executes.
 type execReply struct {
 	s           *frontEnd
 	queue       []request.Command
 	here        []bool
-	fromBackend [][]byte // the replies that are not used yet
+	fromBackend [][]byte // backend replies that have not been merged yet
 	next        int      // index in queue
-	// held is the beginning of the reply, if a command has worked in the background. It waits outside of the
-	// output, so that no message gets into the middle of the array.
+	// held is the part of the reply that was built before a command went into the background. It is
+	// kept out of the output so that a pushed message cannot end up in the middle of the array.
 	held []byte
 }
 
-// proceed adds the replies of the remaining commands. The part after held begins at start in the output.
+// proceed appends the replies to the remaining commands, stopping early if one of them goes into
+// the background. The part of the reply that follows e.held begins at offset start in the output.
 func (e *execReply) proceed(start int) {
 	s := e.s
 	for e.next < len(e.queue) {
@@ -68,7 +70,8 @@ func (e *execReply) proceed(start int) {
 	s.out.Buf = slices.Insert(s.out.Buf, start, e.held...)
 }
 
-// await proceeds when a command has its reply. Example: CLIENT LIST in a cluster.
+// await suspends the EXEC reply until w is done, and then resumes with proceed. This is needed for
+// asynchronous commands, such as CLIENT LIST in a cluster.
 func (e *execReply) await(w *session.PendingReply, start int) {
 	s := e.s
 	e.held = append(e.held, s.out.Buf[start:]...)
@@ -89,10 +92,10 @@ func (e *execReply) await(w *session.PendingReply, start int) {
 	}
 }
 
-// execute calls the handler of a command.
+// execute runs the handler of one queued command.
 func (e *execReply) execute(c request.Command) {
 	s := e.s
-	if e.held != nil { // the rights may have changed during the wait
+	if e.held != nil { // the permissions may have changed during the wait
 		if err := s.conn.Login.LoadUser().Authorize(c.Spec, c.Args, s.Database); err != nil {
 			noteDenied(s, err, c.Spec)
 			request.WriteError(s.out, err)
@@ -101,12 +104,12 @@ func (e *execReply) execute(c request.Command) {
 	}
 	start := len(s.out.Buf)
 	s.conn.Login.Audit(c.Spec, c.Args)
-	s.conn.RequestReusable = false // the handler may change the settings that a Request has
+	s.conn.RequestReusable = false // the handler may change state that the Request has copied
 	last := s.conn.Queue.Tail
 	s.withinExec = true
 	s.service.handlers[c.Spec.ID](s, call{c.Spec, c.Args})
 	s.withinExec = false
-	if s.conn.Queue.Tail == last { // otherwise it is counted with its reply
+	if s.conn.Queue.Tail == last { // an asynchronous command is counted when its reply arrives
 		counts := &s.conn.Meter.Counts.Commands[c.Spec.ID]
 		failed := request.CountError(s.out.Buf[start:]) > 0
 		counts.Observe(0, failed)

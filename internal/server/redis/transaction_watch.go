@@ -10,22 +10,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A connection that watches keys must not be redirected. After MOVED, TRYAGAIN or CLUSTERDOWN, cluster
-// clients repeat the rest of the transaction at the new leader. That node knows nothing of the WATCH, so
-// another client's update would be lost. So the Redis Cluster port forwards the transaction, and the commands
-// on the partitions of the watched keys (session.Session.Admit). If that fails, EXEC answers nil, as if a
-// watched key had changed. The client then begins again with WATCH.
+// This file implements WATCH, and ensures that a connection with watched keys is never redirected.
+//
+// After MOVED, TRYAGAIN or CLUSTERDOWN, cluster clients retry the rest of the transaction on the
+// new leader. That node never saw the WATCH, so it could overwrite another client's update. To
+// prevent this, the Redis Cluster port forwards the transaction instead of redirecting it, along
+// with any commands on the partitions of the watched keys (see session.Session.Admit). If
+// forwarding fails, EXEC replies with nil, as if a watched key had changed, and the client starts
+// over with WATCH.
 
-// errWatchLost answers a command between WATCH and MULTI. Its code is one that no client retries.
+// errWatchLost replaces a redirection for a command between WATCH and MULTI. It uses an error code
+// that no client retries automatically.
 var errWatchLost = resp.Err(
 	"the leader of the watched keys has changed, and nothing was executed: begin again with WATCH")
 
-// redirects reports whether an error code makes cluster clients repeat a request by themselves.
+// redirects reports whether an error code causes cluster clients to retry the request
+// automatically.
 func redirects(code string) bool {
 	return code == "MOVED" || code == "TRYAGAIN" || code == "CLUSTERDOWN"
 }
 
-// handleWatch asks the backend for the versions of keys.
+// handleWatch executes WATCH by requesting the keys' current versions from the backend.
 func handleWatch(s *frontEnd, cmd call) {
 	t := &s.transaction
 	size := memoryOf(cmd.args[1:])
@@ -42,7 +47,7 @@ func handleWatch(s *frontEnd, cmd call) {
 	}
 	keys := request.CloneArgs(cmd.args[1:])
 	r := s.newRequest(request.Single)
-	r.User = nil // the user may run WATCH, but perhaps not the command that it needs
+	r.User = nil // a user who may run WATCH need not be allowed to run VEGA VERSION
 	r.AtLeader = true
 	r.Commands = []request.Command{{
 		Spec: s.shared.Commands.Find("vega|version"),
@@ -57,7 +62,7 @@ func handleWatch(s *frontEnd, cmd call) {
 	}
 	slots := s.conn.Backend.Slots()
 	tracked := s.tracked
-	s.tracked = nil // the client has not read the keys
+	s.tracked = nil // WATCH does not count as reading the keys
 	s.submit(cmd.spec, cmd.args, func(start int) { finishWatch(s, keys, size, slots, start) })
 	s.tracked = tracked
 	if s.conn.Queue.Tail != nil && !s.conn.Postponed {
@@ -65,12 +70,13 @@ func handleWatch(s *frontEnd, cmd call) {
 	}
 }
 
-// finishWatch takes the versions from the backend's reply, which begins at start in the output.
+// finishWatch records the versions in the backend's reply, which begins at offset start in the
+// output, and replaces that reply with OK.
 func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start int) {
 	t := &s.transaction
 	versions, ok := request.Elements(s.out.Buf[start:], len(keys))
 	if !ok {
-		return // the error is the reply
+		return // leave the backend's error as the reply
 	}
 	if len(t.watched) == 0 {
 		t.watchedBy = slots
@@ -95,7 +101,7 @@ func handleUnwatch(s *frontEnd, _ call) {
 	s.out.OK()
 }
 
-// watchedKeysMoved reports whether a split has given a watched key to another partition.
+// watchedKeysMoved reports whether a split has moved a watched key to another partition.
 func watchedKeysMoved(s *frontEnd) bool {
 	t := &s.transaction
 	if len(t.watched) == 0 {
@@ -106,7 +112,8 @@ func watchedKeysMoved(s *frontEnd) bool {
 	return slots != t.watchedBy && slices.ContainsFunc(t.watched, moved)
 }
 
-// nearWatchedKeys reports whether a command of a cluster client is for a partition of its watched keys.
+// nearWatchedKeys reports whether a Redis Cluster client's command targets the same partition as
+// one of its watched keys.
 func (s *frontEnd) nearWatchedKeys(spec *command.Spec, args [][]byte) bool {
 	t := &s.transaction
 	if len(t.watched) == 0 || t.open || !s.conn.RedisCluster {
@@ -116,8 +123,9 @@ func (s *frontEnd) nearWatchedKeys(spec *command.Spec, args [][]byte) bool {
 	return keys.Len() > 0 && slices.Contains(t.watchedIn, t.watchedBy.Of(keys.At(0)))
 }
 
-// losesWatch reports whether an error code is the first redirection away from the watched keys. Later ones
-// pass, because some clients never send UNWATCH.
+// losesWatch reports whether code is the first redirection since the keys were watched, and if so
+// marks the watch as lost. Later redirections are passed through to the client, because some
+// clients never send UNWATCH.
 func (s *frontEnd) losesWatch(code string) bool {
 	t := &s.transaction
 	if t.lost || len(t.watched) == 0 || !redirects(code) {
@@ -127,7 +135,8 @@ func (s *frontEnd) losesWatch(code string) bool {
 	return true
 }
 
-// replaceRedirection replaces a reply for which losesWatch is true. It begins at start in the output.
+// replaceRedirection replaces the reply at offset start in the output with errWatchLost if
+// losesWatch reports true for it.
 func (s *frontEnd) replaceRedirection(start int) {
 	if s.losesWatch(request.ErrorCode(s.out.Buf[start:])) {
 		s.out.Truncate(start)

@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
+// This file implements the VEGA subcommands that the front end handles itself: CONSISTENCY, INFO
+// and TRACE.
+
 func handleVegaConsistency(s *frontEnd, cmd call) {
 	if len(cmd.args) == 2 {
 		s.out.BulkString(s.readLevel().String())
@@ -24,7 +27,7 @@ func handleVegaConsistency(s *frontEnd, cmd call) {
 	s.out.OK()
 }
 
-// readLevel returns the connection's consistency level.
+// readLevel returns the consistency level in effect for the connection's reads.
 func (s *frontEnd) readLevel() readLevel {
 	level := s.reads
 	if level.Level == wire.ConsistencyDefault && !s.conn.UsesProxy() {
@@ -66,7 +69,7 @@ func handleVegaInfo(s *frontEnd, _ call) {
 // readLevel is the consistency level of a connection's reads.
 type readLevel struct {
 	Level    wire.Consistency
-	MaxAgeMs uint64 // for Bounded
+	MaxAgeMs uint64 // used only with wire.Bounded
 }
 
 // String returns the level in the form that VEGA CONSISTENCY accepts.
@@ -77,7 +80,8 @@ func (r readLevel) String() string {
 	return r.Level.Name()
 }
 
-// maxReadAgeMs is the maximum age for level Bounded: one hour, as in the setting read-max-age.
+// maxReadAgeMs is the largest age that the bounded level accepts. It is one hour, the same as for
+// the read-max-age setting.
 const maxReadAgeMs = 3_600_000
 
 // parseReadLevel parses the arguments of VEGA CONSISTENCY. There must be at least one.
@@ -88,7 +92,7 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 			"unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
 	}
 	r.Level = level
-	if len(args) != 3+boolToInt(level == wire.Bounded) { // only bounded has an argument
+	if len(args) != 3+boolToInt(level == wire.Bounded) { // only the bounded level takes an argument
 		return r, request.ErrSyntax
 	}
 	if level == wire.Bounded {
@@ -101,7 +105,8 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 	return r, nil
 }
 
-// handleVegaTrace sets the trace that the next commands of the connection belong to.
+// handleVegaTrace executes VEGA TRACE, which sets the trace that the connection's subsequent
+// commands belong to.
 func handleVegaTrace(s *frontEnd, cmd call) {
 	var parent *otlp.Parent
 	if len(cmd.args) == 3 {
@@ -111,7 +116,7 @@ func handleVegaTrace(s *frontEnd, cmd call) {
 			return
 		}
 	}
-	s.conn.Meter.EndBatch() // what came before belongs to the old trace
+	s.conn.Meter.EndBatch() // earlier commands belong to the old trace
 	s.conn.Meter.Parent = parent
 	s.conn.Meter.BeginBatch()
 	s.out.OK()

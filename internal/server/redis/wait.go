@@ -15,20 +15,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// WAIT and WAITAOF ask the nodes which of them have the connection's writes. A write leaves only a
-// bit for its slots (request.ClientState.Written). Each node then catches up with the leaders of
-// these slots, syncs its log for WAITAOF, and confirms the slots that it has (partition.Set.Confirm).
-// No log index is remembered, so a failover or a split after the write makes no difference.
-// See decision 0105.
+// This file implements WAIT and WAITAOF, which work by asking all nodes whether they have the
+// connection's writes.
+//
+// To keep writes cheap, a write only sets a bit for its slots (request.ClientState.Written). When
+// asked, each node catches up with the leaders of those slots, syncs its log if the command is
+// WAITAOF, and confirms the slots that it holds (partition.Set.Confirm). Because no log index is
+// recorded, the scheme is unaffected by a failover or a split after the write. See decision 0105.
 
 var (
 	errTimeout         = resp.Err("timeout is not an integer or out of range")
 	errNegativeTimeout = resp.Err("timeout is negative")
 )
 
-const longestTimeout = 100 * 365 * 24 * time.Hour // a time.Duration holds 292 years
+const longestTimeout = 100 * 365 * 24 * time.Hour // a time.Duration overflows at 292 years
 
-// parseTimeout parses milliseconds.
+// parseTimeout parses a timeout in milliseconds.
 func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
 	ms, ok := resp.ParseInt(arg)
 	switch {
@@ -77,18 +79,19 @@ func handleWaitAOF(s *frontEnd, cmd call) {
 	}
 }
 
-// copies counts the nodes that have some writes. The leader takes the place of Redis's master.
+// copies counts the nodes that hold a set of writes. The partition's leader plays the role of
+// Redis's master.
 type copies struct{ leader, replicas int64 }
 
-// copyWait is a WAIT or WAITAOF in progress.
+// A copyWait holds the state of a WAIT or WAITAOF that is in progress.
 type copyWait struct {
 	want    copies
-	timeout time.Duration // 0: none
-	sync    bool          // only copies on disk count
+	timeout time.Duration // zero means no timeout
+	sync    bool          // count only copies that are on disk
 	slots   ring.SlotSet
 
 	got    copies        // the highest counts so far
-	events atomic.Uint32 // the events of a blocked command that have interrupted it
+	events atomic.Uint32 // the events (see blocking.go) that interrupted the wait
 	cancel context.CancelFunc
 }
 
@@ -96,15 +99,15 @@ func (w *copyWait) satisfied() bool {
 	return w.got.leader >= w.want.leader && w.got.replicas >= w.want.replicas
 }
 
-// interruptedBy reports whether an event has ended the wait before its time.
+// interruptedBy reports whether the given event interrupted the wait before it was satisfied.
 func (w *copyWait) interruptedBy(event uint32) bool {
 	return w.events.Load()&event != 0 && !w.satisfied()
 }
 
-// awaitCopies blocks the connection until there are enough copies, or until the timeout.
+// awaitCopies blocks the connection until enough nodes hold its writes or the timeout expires.
 func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	w.slots = cmp.Or(s.conn.State.Written, ring.AllSlots)
-	if s.conn.RedisCluster { // its writes do not pass the proxy
+	if s.conn.RedisCluster { // its writes bypass the proxy, so they are not recorded
 		w.slots = ring.AllSlots
 	}
 	ctx, cancel := context.WithTimeout(s.shared.Ctx, cmp.Or(w.timeout, longestTimeout))
@@ -124,7 +127,7 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 			return errStopsBlocking
 		case w.interruptedBy(eventCutOff):
 			return errCutOff
-		case w.interruptedBy(eventHungUp): // as in Redis, there is no reply, and later input is not executed
+		case w.interruptedBy(eventHungUp): // as in Redis, don't reply, and ignore later input
 		case w.sync:
 			out.List(w.got.leader, w.got.replicas)
 		default:
@@ -135,11 +138,13 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	reply.SlowOnPurpose = true
 }
 
-// firstRoundTimeout is how long a node that does not answer can delay a WAIT that needs only the others.
+// firstRoundTimeout is the timeout for the first round of pollCopies. It bounds how long an
+// unresponsive node can delay a WAIT that the other nodes can satisfy.
 const firstRoundTimeout = 100 * time.Millisecond
 
-// pollCopies asks the nodes in rounds until w is satisfied or ctx ends. The first round ignores ctx,
-// so that even the shortest wait counts the copies. Later rounds give slow nodes more time.
+// pollCopies queries all nodes repeatedly until w is satisfied or ctx is done. The first round
+// ignores ctx, so that even a very short wait returns real counts. Each later round has a longer
+// timeout, to give slow nodes more time.
 func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 	body := (&wire.AdminRequest{Op: wire.AdminConfirm, Slots: uint64(w.slots), Sync: w.sync}).Append(nil)
 	parent := s.Ctx
@@ -155,8 +160,8 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 	}
 }
 
-// askAllNodes returns the replies to an administrative request. A node that fails
-// has confirmed nothing, so errors do not matter.
+// queryAllNodes sends an administrative request to all nodes and returns their replies. Errors are
+// ignored, because a node that fails has simply confirmed nothing.
 func (s *Service) askAllNodes(ctx context.Context, body []byte) [][]byte {
 	if !s.HasProxy() {
 		reply, _ := s.Local.Admin.Execute(ctx, body)
@@ -166,7 +171,8 @@ func (s *Service) askAllNodes(ctx context.Context, body []byte) [][]byte {
 	return replies
 }
 
-// countCopies returns the lowest counts that the replies to wire.AdminConfirm prove for any of the slots.
+// countCopies counts the confirmed copies of each slot in the replies to wire.AdminConfirm, and
+// returns the minimum over the given slots.
 func countCopies(replies [][]byte, slots ring.SlotSet) copies {
 	var bySlot [ring.Slots]struct{ nodes, leader, replicas uint8 }
 	for _, reply := range replies {
@@ -178,7 +184,8 @@ func countCopies(replies [][]byte, slots ring.SlotSet) copies {
 			for slot := c.First; slot <= min(c.Last, ring.Slots-1); slot++ {
 				count := &bySlot[slot]
 				count.leader = max(count.leader, c.Leader)
-				count.replicas = max(count.replicas, c.Replicas, count.nodes) // all nodes but one
+				// All but one of the nodes that confirmed the slot count as replicas.
+				count.replicas = max(count.replicas, c.Replicas, count.nodes)
 				count.nodes++
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Admin executes an encoded wire.AdminRequest on a node, for a user whose right to it the caller has
-// checked. It returns the reply as JSON.
+// Admin executes an encoded wire.AdminRequest on a node and returns the reply as JSON. The caller
+// must have checked that the user, by, is permitted to perform the operation.
 func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte, error) {
 	var r wire.AdminRequest
 	if err := r.Decode(body); err != nil {
@@ -45,7 +45,8 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	return json.Marshal(reply)
 }
 
-// SlowRequests returns the slow requests of all nodes, as far as a user may see them.
+// SlowRequests returns the slow requests from all nodes, with the details that user may not see
+// removed.
 func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.SlowRequests, err error) {
 	switch {
 	case !user.May(auth.SlowLog):
@@ -66,7 +67,7 @@ func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.Sl
 	for i := range all.Requests {
 		r := &all.Requests[i]
 		RestrictSlowRequest(r, user)
-		if !user.MayAdmin() { // as for CLIENT LIST
+		if !user.MayAdmin() { // same rule as for CLIENT LIST
 			r.Remote = ""
 			r.Name = ""
 		}
@@ -74,8 +75,9 @@ func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.Sl
 	return all, nil
 }
 
-// adminUsers executes the operation users. The reply has the current users of the cluster, also if this
-// node was lagging: routers rely on that.
+// adminUsers executes the wire.AdminUsers operation, which lists or replaces the cluster's users.
+// The reply reflects the current users even if this node was lagging behind. Routers rely on this
+// guarantee.
 func adminUsers(
 	ctx context.Context, users *auth.Manager, by *auth.User, r *wire.AdminRequest,
 ) (reply wire.AdminUsersReply, err error) {

@@ -9,31 +9,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// The audit log: each command of command.AccessAdmin leaves a line with its user and address. The
-// line is written before the command runs, so that a crash or a lost reply cannot suppress it.
+// This file implements the audit log. Every command with command.AccessAdmin is logged, along with
+// the client's user and address. The line is written before the command runs, so that neither a
+// crash nor a lost reply can suppress it.
 
-// auditMessage is the message of all those lines.
+// auditMessage is the log message used for all audit lines.
 const auditMessage = "administrative command"
 
-// AuditBytes limits each text from a client in a line.
+// AuditBytes is the maximum length of each client-supplied string in an audit line.
 const AuditBytes = 256
 
-// Audit logs a command that the session may run, if it is for administrators.
+// Audit writes an audit line if the command is an administrative one. It is called for commands
+// that have passed the permission check.
 func (l *Login) Audit(spec *command.Spec, args [][]byte) {
 	if spec.Access == command.AccessAdmin {
 		l.AuditOperation(spec.FullName(), subjectOf(spec, args))
 	}
 }
 
-// AuditOperation logs an operation, unless the node that forwards it has done so.
+// AuditOperation writes an audit line for an operation, unless another node forwarded the operation
+// and has therefore already logged it.
 func (l *Login) AuditOperation(name, subject string) {
 	if !l.session.State.FromNode {
 		l.logAudit(name, subject, nil)
 	}
 }
 
-// logAudit writes a line. claimed is the client of a forwarding node or router, from VEGA AS; nil: none. It is
-// safe for concurrent use.
+// logAudit writes an audit line. If a node or router forwarded the request with VEGA AS, claimed
+// identifies the original client; otherwise it is nil. logAudit is safe for concurrent use.
 func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	s := l.session
 	shared := s.Shared
@@ -52,7 +55,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	}
 	if claimed == nil {
 		attrs = append(attrs, "user", user, "remote", remote)
-	} else { // any administrator can send VEGA AS, so the line names the sender, too
+	} else { // any administrator can send VEGA AS, so log the sender too
 		attrs = append(attrs, "user", shortened(claimed.User), "remote", shortened(claimed.Address),
 			"via_user", user, "via", remote)
 		remote = shortened(claimed.Address) + ", via " + user + " at " + remote
@@ -72,8 +75,8 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 
 func shortened(text string) string { return resp.OneLine([]byte(text[:min(len(text), AuditBytes)])) }
 
-// subjectOf returns the users or settings that a command changes. It leaves out rules and values,
-// because they may be passwords.
+// subjectOf returns the names of the users or settings that a command changes. It omits ACL rules
+// and setting values, which may contain passwords.
 func subjectOf(spec *command.Spec, args [][]byte) string {
 	step := 1
 	switch spec.Tag {

@@ -14,23 +14,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
-// The reply to a pop may be the only copy of a job, so a shortage of buffers never drops the reply
-// to a write, and never closes a client that is reading. Instead, the server delays the requests
-// that would make the shortage worse, before it executes them:
+// This file applies backpressure when replies use too much buffer memory.
+//
+// The reply to a pop may be the only remaining copy of a job. For that reason, the server never
+// responds to a memory shortage by dropping the reply to a write, or by closing a client that is
+// still reading. Instead, it delays the requests that would make the shortage worse:
 //
 //	a read                       runs, and is retried later if its reply does not fit
 //	a write that returns data    waits if the estimated size of its reply does not fit
 //	any other request            does not wait
 //
-// Requests with small replies never wait, with one exception. The replies of scripts, and all replies
-// in a router, cannot be estimated. While such replies overdraw the buffers, every write that returns
-// data waits.
+// Requests with small replies do not wait, with one exception. Reply sizes cannot be estimated for
+// scripts, or for any request on a router. While such replies have overdrawn the budget, every
+// write that returns data waits.
 //
-// Waiting ends when the clients read their replies, or when those that have stopped reading are
-// closed. See docs/decisions/0145.
+// Waiting requests proceed once clients read their replies, or once the clients that stopped
+// reading have been disconnected. See docs/decisions/0145.
 
-// ReplyMustWait reports whether a request whose reply will have this many bytes must wait until
-// clients have read other replies.
+// ReplyMustWait reports whether a request with a reply of the given size must wait until clients
+// have read other replies.
 func (s *Shared) ReplyMustWait(bytes int) bool {
 	if !s.lacksBuffersFor(bytes, 0) {
 		return false
@@ -39,14 +41,16 @@ func (s *Shared) ReplyMustWait(bytes int) bool {
 	return true
 }
 
-// lacksBuffersFor is ReplyMustWait when promised bytes are about to be used by other replies.
+// isShortOfBuffers implements ReplyMustWait. The promised argument is the number of bytes that
+// other replies are about to use.
 //
-// Replies are always entitled to a part of the buffers, because waiting for them cannot help if
-// something else has taken the memory. So a full node can still be drained.
+// Replies are always entitled to a share of the budget, because waiting for clients to read cannot
+// help when something other than replies is using the memory. This guarantees that a full node can
+// still be drained.
 func (s *Shared) lacksBuffersFor(bytes, promised int) bool {
 	replies := s.Unsent.Load() + int64(promised)
 	switch {
-	case replies <= request.PromptReplyBytes: // the usual case
+	case replies <= request.PromptReplyBytes: // the common case
 		return false
 	case bytes <= request.PromptReplyBytes:
 		estimatesFail := s.NowMs()-s.underestimatedAt.Load() < 2*netloop.StalledAfter.Milliseconds()
@@ -55,21 +59,21 @@ func (s *Shared) lacksBuffersFor(bytes, promised int) bool {
 	return s.Buffers.Shortfall(bytes+promised) > 0 && replies > s.Buffers.RequestCapacity()/4
 }
 
-// bufferQueue holds the requests that wait for buffers, in the order of their arrival.
+// bufferQueue holds the requests that are waiting for buffer memory, in arrival order.
 type bufferQueue struct {
 	mu      sync.Mutex
-	waiters []bufferWaiter // guarded by mu; serveBufferQueue runs while there are any
+	waiters []bufferWaiter // guarded by mu; serveBufferQueue runs while it is not empty
 }
 
 type bufferWaiter struct {
 	bytes   int
-	isWrite bool // tooManyInFlight applies
+	isWrite bool // whether tooManyInFlight applies
 	givesUp func() bool
 	wake    func()
 }
 
-// bufferPoll is how often waiting requests are checked. Polling keeps the paths that free memory
-// fast, and also notices when the capacity grows.
+// bufferPoll is the interval at which waiting requests are rechecked. Polling keeps the code that
+// frees memory fast, and it also detects when the capacity has grown.
 const bufferPoll = time.Millisecond
 
 func (s *Shared) enqueueForBuffers(w bufferWaiter) {
@@ -82,7 +86,8 @@ func (s *Shared) enqueueForBuffers(w bufferWaiter) {
 	}
 }
 
-// serveBufferQueue wakes as many waiters as the free buffers can serve, until none is left.
+// serveBufferQueue periodically wakes as many waiters as the free memory can accommodate, along
+// with any that have given up. It returns when the queue is empty.
 func (s *Shared) serveBufferQueue() {
 	q := &s.bufferQueue
 	for more := true; more; {
@@ -116,7 +121,7 @@ func (s *Session) enqueueForBuffers(w bufferWaiter) {
 	s.Shared.enqueueForBuffers(w)
 }
 
-// hasLeft reports whether the client has hung up, or the server is closing the connection.
+// hasLeft reports whether the client has hung up or the server is closing the connection.
 func (s *Session) hasLeft() bool { return s.Closed() || s.State.HungUp.Load() || s.Shared.Draining() }
 
 func (c backendClient) ReplyMustWait(bytes int) bool {
@@ -138,15 +143,15 @@ func (c backendClient) AwaitBuffers(ctx context.Context, bytes int) bool {
 	return !givesUp()
 }
 
-// noEstimate is the estimate for a request that does not need one.
+// noEstimate marks a request whose reply size does not need to be estimated.
 const noEstimate = -1
 
-// admitWrite decides whether a write that returns data may run now. It also returns the estimated
-// size of the reply.
+// admitWrite reports whether a write that returns data may run now, and returns the estimated size
+// of its reply.
 func (s *Session) admitWrite(r *request.Request) (estimate int, ok bool) {
 	shared := s.Shared
-	// A standalone node makes one reply at a time, so the next write sees the memory of this one. In a
-	// cluster, many writes are in flight before the first reply exists.
+	// A standalone node produces one reply at a time, so each write already sees the memory used by
+	// the previous reply. In a cluster, many writes can be in flight before the first reply exists.
 	isStandalone := s.Engine != nil && !s.Engine.InCluster()
 	if isStandalone && shared.Unsent.Load() <= request.PromptReplyBytes {
 		return noEstimate, true
@@ -154,7 +159,8 @@ func (s *Session) admitWrite(r *request.Request) (estimate int, ok bool) {
 	if shared.Engine != nil && s.Ready {
 		estimate = shared.Engine.EstimateReply(r)
 	}
-	if estimate > request.PromptReplyBytes { // a wrong estimate must not serialize the writes
+	// Cap the estimate, so that an overestimate cannot force writes to run one at a time.
+	if estimate > request.PromptReplyBytes {
 		estimate = min(estimate, int(shared.Buffers.RequestCapacity()/4))
 	}
 	if s.Backend == s.Proxy && shared.tooManyInFlight(estimate, 0) {
@@ -164,10 +170,10 @@ func (s *Session) admitWrite(r *request.Request) (estimate int, ok bool) {
 	return estimate, !backendClient{s}.ReplyMustWait(estimate)
 }
 
-// tooManyInFlight reports whether a write with a reply of this size must wait for the large replies
-// to earlier writes. A partition stores only a limited amount of replies for each proxy
-// (docs/decisions/0048), and rejects further writes. These would use up their timeouts in retries, so
-// they wait here instead, where no timeout runs.
+// tooManyInFlight reports whether a write with a reply of the given size must wait for earlier
+// writes with large replies to complete. A partition stores only a limited volume of replies per
+// proxy (docs/decisions/0048) and rejects writes beyond it. Rejected writes would spend their
+// timeouts on retries, so they wait here instead, where the timeout is not running.
 func (s *Shared) tooManyInFlight(bytes, promised int) bool {
 	inFlight := s.reserved.Load() + int64(promised)
 	if bytes <= request.PromptReplyBytes || inFlight == 0 {
@@ -177,7 +183,7 @@ func (s *Shared) tooManyInFlight(bytes, promised int) bool {
 	return inFlight+int64(bytes) > max(s.Live.Current().MaxValueBytes, minStoredBytes)/4
 }
 
-// reserve changes the memory that is set aside for a pending reply.
+// reserve sets the amount of memory reserved for a pending reply.
 func (s *Session) reserve(w *PendingReply, bytes int) {
 	if w.reserved != bytes {
 		s.Shared.reserved.Add(int64(bytes - w.reserved))
@@ -185,15 +191,17 @@ func (s *Session) reserve(w *PendingReply, bytes int) {
 	}
 }
 
-// checkEstimate records whether a reply that was expected to be small has turned out large.
+// checkEstimate records the current time if a reply that was estimated to be small turned out to be
+// large. isShortOfBuffers distrusts small estimates for a while afterward.
 func (s *Session) checkEstimate(estimate, bytes int) {
 	if bytes > request.PromptReplyBytes && estimate != noEstimate && estimate <= request.PromptReplyBytes {
 		s.Shared.underestimatedAt.Store(s.Now)
 	}
 }
 
-// delayForBuffers returns the error of a request that must wait for buffers. A RESP front end
-// retries the request after Busy errors: see AfterBusy.
+// delayForBuffers returns the error for a request that must wait for buffer memory. Normally this
+// is a Busy error, after which the RESP front end retries the request (see AfterBusy). Once a RESP
+// request has waited too long or its client has left, the error is final.
 func (s *Session) delayForBuffers(isWrite bool) error {
 	d := &s.delay
 	d.isWrite = isWrite
@@ -209,11 +217,11 @@ func (s *Session) delayForBuffers(isWrite bool) error {
 	return request.ErrBuffersShort
 }
 
-// RetryDelay is how long a request waits if its backend is busy.
+// RetryDelay is how long a request waits before it is retried on a busy backend.
 const RetryDelay = time.Millisecond
 
-// AfterBusy calls wake on another goroutine when the request that has just failed with a Busy error
-// may be retried.
+// AfterBusy arranges for wake to be called on another goroutine when the request that just failed
+// with a Busy error may be retried.
 func (s *Session) AfterBusy(wake func()) {
 	if s.delay.since == 0 {
 		time.AfterFunc(RetryDelay, wake)
@@ -223,8 +231,8 @@ func (s *Session) AfterBusy(wake func()) {
 	s.enqueueForBuffers(bufferWaiter{bytes: int(s.delay.bytes.Load()), isWrite: isForwardedWrite, wake: wake})
 }
 
-// closeStalledReaders closes clients that have stopped reading, if their replies have delayed other
-// requests or memory is short. It begins with the client that holds the most memory.
+// closeStalledReaders disconnects clients that have stopped reading, if their replies have delayed
+// other requests or memory is short. It starts with the client that holds the most memory.
 func (s *Shared) closeStalledReaders(now int64) {
 	lack := max(s.excess(), -s.Budget.Room())
 	if s.repliesWaited.Swap(false) {
@@ -241,12 +249,14 @@ func (s *Shared) closeStalledReaders(now int64) {
 	var stalled []reader
 	for _, ses := range s.Sessions.Open() {
 		since := ses.Status.OutSince.Load()
-		// The connection of another node or a router carries the replies of many clients.
+		// Never close a connection from another node or a router, because it carries the replies
+		// for many clients.
 		isClient := !ses.State.FromNode && !ses.fromRouter()
 		switch {
 		case !isClient || since == 0 || now-since <= netloop.StalledAfter.Milliseconds():
 		case isLow && ses.Messages.Queued.Load() > budget.Small:
-			// Messages are shared, so their memory is free only when all such clients are closed.
+			// Subscribers share each message, so its memory is freed only when all the stalled
+			// subscribers have been closed.
 			s.Disconnect(ses, metrics.ClosedBufferLimit,
 				"the client has stopped reading its messages, and other clients need their memory")
 		default:

@@ -9,22 +9,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// This file decides who gets memory when buffer-limit is used up. memory.go counts the
-// memory of a connection, and the engine that of scripts. backpressure.go handles replies. See
-// docs/decisions/0046.
+// This file decides how memory is reclaimed and shared out when buffer-limit is exhausted. The
+// accounting itself is done elsewhere: in memory.go for connections, in backpressure.go for
+// replies, and in the engine for scripts. See docs/decisions/0046.
 
-// LowOnBuffers reports whether more than half of buffer-limit is in use. Then pipelines are slowed down
-// (backpressure), which keeps the other half for requests that cannot be divided.
+// LowOnBuffers reports whether more than half of buffer-limit is in use. In that state, the server
+// applies backpressure to pipelines, which preserves the other half for large requests that cannot
+// be split.
 func (s *Shared) LowOnBuffers() bool { return s.wouldBeLow(0) }
 
-// wouldBeLow reports whether LowOnBuffers would be true with n more bytes in use.
+// wouldBeLow reports whether LowOnBuffers would be true if n more bytes were in use.
 func (s *Shared) wouldBeLow(n int) bool { return s.Buffers.Above(50, n) }
 
-// excess returns by how many bytes buffer-limit is exceeded. It is negative while there is room.
+// excess returns the number of bytes by which usage exceeds buffer-limit. The result is negative
+// while memory is available.
 func (s *Shared) excess() int64 { return s.Buffers.Used() - s.Buffers.Capacity() }
 
-// trimPool lets the idle buffers of the pool have a quarter of buffer-limit, as long as requests use at most half
-// of it. So both together stay within the limit.
+// trimPool shrinks the pool of idle buffers. The pool may keep a quarter of buffer-limit while
+// requests use at most half of it, and nothing otherwise, so that the total stays within the limit.
 func (s *Shared) trimPool() {
 	if s.LowOnBuffers() {
 		buffers.Trim(0)
@@ -33,9 +35,10 @@ func (s *Shared) trimPool() {
 	}
 }
 
-// reclaimBorrowed ends the largest connections and scripts if the data needs the memory that they have borrowed.
+// reclaimBorrowed evicts the largest connections and scripts when memory that they borrowed is
+// needed for data.
 func (s *Shared) reclaimBorrowed() {
-	const maxEvictions = 16 // each one looks at all connections
+	const maxEvictions = 16 // each eviction scans all connections
 	for range maxEvictions {
 		excess := min(s.excess(), s.Buffers.Used()-s.Buffers.Base())
 		if excess <= 0 || s.evictAbove(0, excess) {
@@ -44,7 +47,8 @@ func (s *Shared) reclaimBorrowed() {
 	}
 }
 
-// bufferErrors returns the errors that name the limit in force.
+// bufferErrors returns the out-of-memory errors that name the limit currently in effect, which is
+// either buffer-limit or the container's memory.
 func (s *Shared) bufferErrors() (full, tooSmall error) {
 	if s.Buffers.Capacity() < s.Buffers.Limit() {
 		return request.ErrContainerFull, request.ErrContainerTooSmall
@@ -52,8 +56,9 @@ func (s *Shared) bufferErrors() (full, tooSmall error) {
 	return request.ErrBuffersFull, request.ErrBuffersTooSmall
 }
 
-// TakeBuffers charges n bytes to an account. If the budget is used up, it ends a connection or script
-// that holds much more than this account would. Otherwise one client could keep the whole budget.
+// TakeBuffers charges n bytes to account. If the budget is exhausted, it evicts a connection or
+// script that holds more than twice as much as account would. Without eviction, a single client
+// could monopolize the budget.
 func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	if s.wouldBeLow(n) {
 		buffers.Trim(0)
@@ -66,20 +71,22 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	freed := s.evictAbove(2*wanted, s.Buffers.Shortfall(n))
 	full, tooSmall := s.bufferErrors()
 	switch {
-	case freed && account.TakeReserve(n): // until the evicted memory is free
+	case freed && account.TakeReserve(n):
+		// Borrow from the reserve until the evicted memory has been freed.
 		return nil
-	case account.Take(n): // an earlier eviction has ended during the search
+	case account.Take(n): // an earlier eviction completed during the scan
 		return nil
 	case !freed && wanted > max(s.Buffers.Base(), s.Buffers.RequestCapacity())/2 && !soon:
-		return tooSmall // another attempt would hardly help
+		return tooSmall // a retry is unlikely to succeed
 	}
 	s.BufferRefusals.Add(1)
 	return full
 }
 
-// evictAbove reports whether lack bytes will be free in a moment. Unless earlier evictions free that
-// much, it ends the connection or script that holds the most memory, if that is more than least
-// bytes and more than budget.Small. Replies do not count, because eviction does not drop them.
+// evictAbove tries to free shortfall bytes and reports whether they will be available shortly. If
+// the evictions already in progress do not free enough, it evicts the connection or script that
+// holds the most memory, provided that it holds more than both threshold and budget.Small. Memory
+// used by replies is not counted, because eviction does not discard replies.
 func (s *Shared) evictAbove(least, lack int64) bool {
 	most := max(least, budget.Small)
 	var largest *Session
@@ -89,7 +96,9 @@ func (s *Shared) evictAbove(least, lack int64) bool {
 			lack -= ses.Account.Held()
 		case ses.evicted.Load():
 			lack -= held
-		case held > most && ses.RemoteAddr.IsValid(): // another node's connection serves many clients
+		case held > most && ses.RemoteAddr.IsValid():
+			// Connections without an address are exempt, because they come from another node and
+			// serve many clients.
 			most = held
 			largest = ses
 		}
@@ -110,13 +119,15 @@ func (s *Shared) evictAbove(least, lack int64) bool {
 		return false
 	}
 	if !largest.evicted.Swap(true) {
-		go largest.evict(most) // it may lock the session, and the caller may have locked another one
+		// Evict on a new goroutine, because evict may lock the session and the caller may already
+		// hold another session's lock.
+		go largest.evict(most)
 	}
 	return most >= lack
 }
 
-// evict drops the requests of the connection that were not executed, and closes it after the
-// replies to the others. It is safe for concurrent use.
+// evict discards the connection's unexecuted requests, and closes the connection once the replies
+// to the executed ones have been sent. It is safe for concurrent use.
 func (s *Session) evict(held int64) {
 	closeWithError := s.NewSignal(func() {
 		if s.Closing || s.Closed() {

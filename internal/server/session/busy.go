@@ -1,9 +1,10 @@
 package session
 
-// Busy decides whether the commands of one client get the error BUSY.
+// Busy tracks whether a client's commands should be rejected with the BUSY error because a script
+// has been running for too long.
 type Busy struct {
 	On        bool  // a script has exceeded busy-reply-threshold
-	notBefore int64 // unix ms; see NoteEndOfScript
+	notBefore int64 // in Unix milliseconds; see NoteEndOfScript
 }
 
 func (b *Busy) update(overdue bool, nowMs int64) {
@@ -14,8 +15,10 @@ func (b *Busy) update(overdue bool, nowMs int64) {
 	b.On = nowMs >= b.notBefore
 }
 
-// NoteEndOfScript is called with the reply to a script. If that script was the cause of BUSY, its node may
-// report the end later than the reply has arrived. The client's next commands must not get BUSY meanwhile.
+// NoteEndOfScript is called when the client receives the reply to a script. If that script caused
+// the BUSY state, the node that ran it may report that it finished only after the reply has
+// arrived. NoteEndOfScript suppresses BUSY for a short time so that the client's next commands are
+// not rejected.
 func (b *Busy) NoteEndOfScript(nowMs int64) {
 	const reportMs = 500
 	if b.On {

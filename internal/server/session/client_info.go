@@ -9,46 +9,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
-// ClientInfo is what changes rarely. It is never modified, only replaced, so other goroutines can read it.
+// ClientInfo holds the properties of a connection that rarely change. It is immutable and is
+// replaced as a whole, so other goroutines can read it without locking.
 type ClientInfo struct {
 	Name, LibName, LibVersion string
-	User                      string // "": not logged in
+	User                      string // empty if not logged in
 	RESP                      int    // 2 or 3
 	Database                  int
-	Subscriptions             [3]int // by pubsub.Kind
-	Tracking, Broadcast       bool   // CLIENT TRACKING, and its option BCAST
-	FollowsRedirects          bool   // the client has sent CLIENT CAPA redirect
-	NoTouch                   bool   // the client has sent CLIENT NO-TOUCH ON
-	Redirect                  int64  // of CLIENT TRACKING: the client's ID; 0: none, -1: no tracking
+	Subscriptions             [3]int // indexed by pubsub.Kind
+	Tracking, Broadcast       bool   // CLIENT TRACKING and its BCAST option
+	FollowsRedirects          bool   // set by CLIENT CAPA redirect
+	NoTouch                   bool   // set by CLIENT NO-TOUCH ON
+	// Redirect is the ID of the client that receives this client's tracking invalidations. It is 0
+	// if they are not redirected, and -1 if tracking is off.
+	Redirect int64
 }
 
-// ClientActivity is what changes with requests.
+// ClientActivity holds the per-connection statistics that change with each request.
 type ClientActivity struct {
-	Command     Gauge // ID of the last command's spec, and 1; 0: none
+	Command     Gauge // 1 + the spec ID of the last command, or 0 if none
 	Calls       Gauge // commands executed
 	In, Out     Gauge // bytes received and sent
-	Unread      Gauge // bytes of an incomplete command or of commands that wait
-	Unsent      Gauge // bytes
-	Queued      Gauge // commands in an open transaction; -1: none is open
-	Watched     Gauge // keys
-	Transaction Gauge // bytes that the two take
+	Unread      Gauge // bytes of incomplete or waiting commands
+	Unsent      Gauge // bytes of output not yet sent
+	Queued      Gauge // commands in the open transaction, or -1 outside of one
+	Watched     Gauge // number of watched keys
+	Transaction Gauge // bytes used by the queued commands and watched keys
 }
 
 // Gauge is a number that one goroutine writes and others read.
 type Gauge struct{ atomic.Int64 }
 
-// Set stores n if it differs from the current value. An atomic store costs much more than a load.
+// Set stores n, but only if it differs from the current value, because an atomic store is much more
+// expensive than a load.
 func (g *Gauge) Set(n int64) {
 	if g.Load() != n {
 		g.Store(n)
 	}
 }
 
-// UnixPeer returns the remote address of all clients of the Unix socket.
+// UnixPeer returns the placeholder remote address that all Unix socket clients share.
 func UnixPeer() netip.AddrPort { return netloop.UnixPeer() }
 
-// FormatAddr is an address in CLIENT LIST. Connections inside the process, such as that of the
-// proxy, have none.
+// FormatAddr formats an address for CLIENT LIST. In-process connections, such as the proxy's, have
+// no address and are shown as "internal:0".
 func FormatAddr(a netip.AddrPort) string {
 	if !a.IsValid() {
 		return "internal:0"
@@ -56,9 +60,11 @@ func FormatAddr(a netip.AddrPort) string {
 	return a.String()
 }
 
-// fromRouter reports whether a router forwards requests on this connection. Only an enabled administrator can claim
-// that, and only until its passwords change. So a name hides no user who was turned off, and no thief of an old
-// password. It is safe for concurrent use.
+// fromRouter reports whether this connection carries requests forwarded by a router. A connection
+// identifies itself as a router by its client name, but the claim is honored only for an enabled
+// administrator whose passwords have not changed since the handshake. This prevents a disabled
+// user, or someone who stole an old password, from hiding behind the name. fromRouter is safe for
+// concurrent use.
 func (s *Session) fromRouter() bool {
 	native := metrics.Protocol(s.Status.Protocol.Load()) == metrics.ProtocolNative
 	if !native || s.Status.Info.Load().Name != wire.RouterName {
@@ -70,7 +76,8 @@ func (s *Session) fromRouter() bool {
 	return isAdmin && (atLogin == nil || user.HasSameLogin(atLogin))
 }
 
-// PublishInfo replaces what CLIENT LIST says about the connection. It fills in User and RESP.
+// PublishInfo replaces the connection's ClientInfo, which CLIENT LIST displays. It fills in the
+// User and RESP fields itself.
 func (s *Session) PublishInfo(info ClientInfo) {
 	info.RESP = s.Out.Proto
 	info.User = ""

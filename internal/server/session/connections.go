@@ -11,31 +11,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
-// Each connection is charged to the pool of client state (budget.Pool). When the pool is full, an
-// operator must still be able to connect and find the cause, but a new connection does not reveal
-// who its client is. So the server accepts a few spare connections beyond the pool. A spare
-// connection may log in and run commands about the server, such as INFO and CLIENT KILL. Any other
-// request gets Redis's error for too many clients and closes the connection, unless memory has
-// become free meanwhile. A new spare connection replaces the one that has been idle the longest.
+// This file limits the number of connections according to the available memory.
+//
+// Each connection is charged to the client state pool (budget.Pool). An operator must still be able
+// to connect and investigate when the pool is full, but the server cannot tell who a client is when
+// it accepts the connection. It therefore accepts a few spare connections beyond the pool's
+// capacity. A spare connection may log in and run commands that inspect or manage the server, such
+// as INFO and CLIENT KILL. Any other request fails with Redis's "max number of clients" error and
+// closes the connection, unless memory has become available by then. When all the spare connections
+// are in use, a new one replaces the one that has been idle the longest.
 
-// The memory of a connection without requests, in bytes. Both include freeBytes.
+// These are the fixed memory costs of an idle connection, in bytes. Both include freeBytes.
 const (
 	loopConnectionBytes   = 12 << 10
-	streamConnectionBytes = 48 << 10 // with two goroutines, or the buffers of TLS
+	streamConnectionBytes = 48 << 10 // includes two goroutines or the TLS buffers
 )
 
 const (
-	// leastConnections are allowed with any buffer-limit.
+	// minConnections is the number of connections that are allowed no matter how small buffer-limit
+	// is.
 	leastConnections = 64
-	// spareConnections is the number of connections beyond the pool.
+	// spareConnections is the number of connections accepted beyond the pool's capacity.
 	spareConnections = 16
 )
 
-// errTooManyClients rejects an ordinary request on a spare connection.
+// errTooManyClients is returned for an ordinary request on a spare connection.
 var errTooManyClients = wire.NewError(wire.Busy, "max number of clients reached")
 
-// UseDriver sets what each connection is charged when it is accepted, which depends on the driver of
-// the client port.
+// UseDriver sets the amount of memory charged for each accepted connection, which depends on the
+// driver that serves the client port.
 func (s *Shared) UseDriver(driver netloop.Driver) {
 	s.connectionBytes = loopConnectionBytes
 	if _, streams := driver.(*netloop.Streams); streams || s.TLS != nil {
@@ -43,13 +47,14 @@ func (s *Shared) UseDriver(driver netloop.Driver) {
 	}
 }
 
-// connectionsInPool returns how many connections the pool could hold if it held nothing else.
+// connectionsInPool returns the number of connections that would fit in an otherwise empty pool.
 func (s *Shared) connectionsInPool() int64 {
 	return max(s.Buffers.Pool.Limit()/int64(s.connectionBytes), leastConnections)
 }
 
-// connectionsFit reports whether there is memory for the open connections. Subscriptions and cursors
-// may have filled the pool before the data grew, so some connections fit in any case.
+// connectionsFit reports whether there is enough memory for the open connections. A minimum number
+// of connections always fit, because subscriptions and cursors may have filled the pool before the
+// data grew.
 func (s *Shared) connectionsFit() bool {
 	open := s.openConnections()
 	guaranteedBytes := min(s.Buffers.MinCapacity()/2, s.Buffers.Limit()/8)
@@ -57,7 +62,8 @@ func (s *Shared) connectionsFit() bool {
 	return open <= guaranteed || s.Buffers.Pool.Used() <= s.Buffers.Pool.Limit()
 }
 
-// Admit adds a new connection, or returns why it is rejected.
+// Admit registers a new connection and returns its session. If the connection is rejected, Admit
+// returns nil and the reason.
 func (s *Shared) Admit(from, to netip.AddrPort, l Link) (*Session, metrics.CloseReason) {
 	c := s.Live.Current()
 	ses, reason := s.Sessions.Admit(from.Addr(), s.MaxConnections(c), c.MaxConnectionsPerAddress, func() *Session {
@@ -69,7 +75,8 @@ func (s *Shared) Admit(from, to netip.AddrPort, l Link) (*Session, metrics.Close
 	return ses, reason
 }
 
-// addSpare makes a new connection a spare one, and closes another if there are too many.
+// addSpare marks a new connection as spare. If there are already too many spare connections, it
+// closes the one that has been idle the longest.
 func (s *Shared) addSpare(ses *Session) {
 	ses.Spare.Store(true)
 	s.sparesMu.Lock()
@@ -86,8 +93,9 @@ func (s *Shared) addSpare(ses *Session) {
 	s.spares = append(s.spares, ses)
 }
 
-// AdmitOnSpare is called for an ordinary request on a spare connection. If there is still no memory
-// for the connection, it returns the error for the request and closes the connection afterwards.
+// AdmitOnSpare is called when an ordinary request arrives on a spare connection. If memory has
+// become available, it promotes the connection to a regular one and returns nil. Otherwise it
+// returns the error to reply with, and the connection is closed after that reply.
 func (s *Session) AdmitOnSpare() error {
 	if s.Shared.connectionsFit() {
 		s.Spare.Store(false)
@@ -98,20 +106,23 @@ func (s *Session) AdmitOnSpare() error {
 	return errTooManyClients
 }
 
-// MaxConnections returns the maximum number of client connections. The free memory may allow fewer.
+// MaxConnections returns the maximum number of client connections. The effective limit may be lower
+// if memory is short.
 func (s *Shared) MaxConnections(c *config.Server) int {
-	byDescriptors := cmp.Or(s.Descriptors.Clients, c.MaxConnections) // 0: the limit on open files is unknown
+	byDescriptors := cmp.Or(s.Descriptors.Clients, c.MaxConnections) // 0 if the open file limit is unknown
 	return min(c.MaxConnections, byDescriptors)
 }
 
-// CheckConnections logs the real limit if the process cannot have max-connections connections.
+// CheckConnections logs a warning with the effective limit if the process cannot support
+// max-connections connections.
 func (s *Shared) CheckConnections(c *config.Server) {
 	if most := s.MaxConnections(c); most < c.MaxConnections {
 		s.Logger.Warn("max-connections is above what the limit on open files allows: "+
 			"raise the limit (ulimit -n, LimitNOFILE) or lower the setting",
 			"max_connections", c.MaxConnections, "open_files_limit", s.Descriptors.Limit, "connections_allowed", most)
 	}
-	isDefault := c.MaxConnections == config.Default().MaxConnections // a small container is no mistake
+	// The default may not fit in a small container, but that is not a configuration mistake.
+	isDefault := c.MaxConnections == config.Default().MaxConnections
 	if most := s.connectionsInPool(); most < int64(c.MaxConnections) && !isDefault {
 		s.Logger.Warn("max-connections is above what the memory for clients allows: "+
 			"raise buffer-limit or the server's memory, or lower max-connections",

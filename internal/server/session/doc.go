@@ -1,71 +1,89 @@
-// Package session is the part of a client's connection that is the same in both protocols: buffers, limits,
-// the login, the order of replies, and the choice of a backend.
+// Package session implements the protocol-independent part of a client connection: buffering,
+// limits, authentication, reply ordering and the choice of a backend. It sits between the network
+// code in package netloop and the backends that execute requests.
 //
-// A Session is one connection, and Shared is what all sessions of a server have in common. A session does
-// no I/O. A driver of package netloop passes it bytes and takes its replies (driver.go). It parses nothing
-// either: its FrontEnd does, from package redis or native. A first byte of 0x80 or more selects native.
+// A Session represents one connection, and Shared holds the state that all of a server's sessions
+// share. A session does no I/O and no parsing. It relies on three collaborators:
+//
+//   - The driver, from package netloop, owns the socket. It passes received bytes to the session
+//     and collects the replies (driver.go).
+//   - The FrontEnd, from package redis or native, parses requests and encodes replies. A connection
+//     uses the native protocol if its first byte is 0x80 or greater, and RESP otherwise.
+//   - The backend executes requests. It is either the engine, which serves this node's data, or the
+//     proxy, which forwards each request to the node that leads its partition.
+//
+// A request flows through them like this:
 //
 //	        bytes ──▶ Input ──▶ FrontEnd.Consume ──▶ Execute ──▶ request.Backend
-//	driver                             │ at once                    │ later, on another goroutine
+//	driver                             │ immediately                │ later, on another goroutine
 //	        bytes ◀── gate ◀── Out ◀───┴── Complete ◀── PendingReply.Deliver
 //
 // # Backends
 //
-// A RESP client of the client port sees one server. Its backend is the engine on a single node, and the
-// proxy from the moment that the node has peers (backend.go). A native client finds the leaders itself, so
-// it uses the engine. So does a client of the Redis Cluster port, except for transactions (redis_cluster.go).
+// To a RESP client on the client port, the cluster looks like a single server. Its session uses the
+// engine on a standalone node, and the proxy as soon as the node has peers (backend.go). A native
+// client locates the partition leaders itself, so its session uses the engine. The same is true of
+// clients on the Redis Cluster port, except that their transactions go through the proxy
+// (redis_cluster.go).
 //
-// # Order
+// # Reply order
 //
-// A request that is not answered immediately gets a PendingReply (queue.go). RESP replies are sent in the order
-// of the requests, so all later ones queue behind it. Native replies have the id of their request, and are
-// sent when they are ready.
+// A request that cannot be completed immediately is represented by a PendingReply (queue.go). RESP
+// replies must be sent in request order, so all later replies queue behind a pending one. Native
+// replies carry the ID of their request and are sent as soon as they are ready.
 //
 // # The gate
 //
-// On a single node, data changes before the log is safe (durable, with fsync always). So the session
-// records which log position its output depends on (DependOn): for a write its own, for a read that of the
-// write that it has seen. The driver flushes the log once for all sessions of an iteration. Then it calls
-// NextOutput, which delays replies until their position is safe (gate.go). Delayed replies count as output
+// A standalone node applies a write before the write's log position is safe, which under fsync
+// always means durable. To avoid revealing a write that could still be lost, the session records
+// the log position that its output depends on (DependOn). A write depends on its own position, and
+// a read depends on the position of the write that it observed. The driver flushes the log once per
+// iteration for all sessions and then calls NextOutput, which withholds each reply until its
+// position is safe. This mechanism is called the gate (gate.go). Withheld replies count as output
 // that the client has not read.
 //
-// Pub/Sub messages are not copied to the output. The gate records their position among the replies, and
-// encodes them in pieces whenever the socket has accepted everything before them (messages.go).
+// Pub/Sub messages are not copied into the output buffer. Instead, the gate records where they
+// belong among the replies, and encodes them in chunks whenever the socket has accepted all earlier
+// output (messages.go).
 //
 // # Backpressure
 //
-// A few bytes of input can cause much output, and a disk is slower than a network. So a session pauses
-// while much output is ready, while its backend is full, while a read waits for its read barrier, or while a
-// command runs in the background: see CanResume. The driver does not resume it while the client leaves much
-// output unread, and stops reading from the socket while the session has much unread input.
+// A few bytes of input can produce a lot of output, and disks are slower than networks. A session
+// therefore pauses while it has a lot of output ready to send, while its backend is full, while a
+// read is waiting for its read barrier, or while a command is running in the background (see
+// CanResume). The driver does not resume a session whose client has left too much output unread,
+// and it stops reading from the socket when the session has too much unprocessed input.
 //
 // # Limits
 //
-// Everything has a limit: the size of a command, unread input, output, unread messages, pending requests,
-// and connections in total and per address. There are time limits for the handshake, a frame, an unread
-// reply, and idle connections (reaper.go). A connection that exceeds a limit is closed, and a log line names
-// the limit.
+// The server limits the size of a command, unprocessed input, output, unread messages, pending
+// requests, and the number of connections, both in total and per address. It also enforces timeouts
+// for the handshake, incomplete frames, unread replies and idle connections (reaper.go). A
+// connection that exceeds a limit is closed, and the server logs which limit it was.
 //
-// All memory of connections and scripts counts against one budget, the setting buffer-limit (buffers.go).
-// A request is charged before it is executed (memory.go). A request whose reply does not fit waits
-// (backpressure.go), and connections themselves draw on the pool of client state (connections.go).
+// All memory used by connections and scripts is charged to a single budget, which is set by
+// buffer-limit (buffers.go). Each request is charged before it is executed (memory.go), and it
+// waits if its reply would not fit (backpressure.go). The fixed cost of a connection is charged to
+// the client state pool (connections.go).
 //
 // # Concurrency
 //
-// Only its driver and its front end may use a Session, and only one goroutine at a time. Other goroutines
-// may use Status, Account, the addresses, and the methods that say so. They return results through
-// PendingReply.Deliver. The node may hold locks when it calls that, so Deliver must not call the node.
+// A Session may be used only by its driver and its front end, and by one goroutine at a time. Other
+// goroutines may use Status, Account, the addresses, and the methods that are documented as safe
+// for concurrent use. They return results to the session through PendingReply.Deliver. The node may
+// hold locks when it calls Deliver, so Deliver must not call back into the node.
 //
 // # Closing
 //
-// When a session ends (QUIT, a protocol error, a limit), it reads no more input. Its connection is closed
-// after all earlier requests were answered and the replies sent.
+// After QUIT, a protocol error or an exceeded limit, the session stops reading input. The
+// connection is closed once all earlier requests have completed and their replies have been sent.
 //
 // # Invariants
 //
-//   - No reply is sent before all writes that it depends on are safe. After an error of the log, nothing is
-//     sent.
-//   - Every accepted request is answered exactly once, or its connection is closed.
-//   - A shortage of buffers never drops the reply to a write while its client is reading.
-//   - A pipelined GET or SET allocates no memory; tests check this.
+//   - A reply is never sent before all the writes that it depends on are safe. After a log error,
+//     nothing more is sent.
+//   - Every accepted request receives exactly one reply, unless its connection is closed.
+//   - The reply to a write is never dropped for lack of buffer memory, as long as the client keeps
+//     reading.
+//   - A pipelined GET or SET does not allocate. Tests enforce this.
 package session

@@ -9,7 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// An evicted connection returns its share of buffer-limit immediately, and other connections take it.
+// An evicted connection releases its share of buffer-limit immediately, and other connections may
+// then use it. Its buffers must therefore be collectable after Close, even while a pending reply
+// keeps the session reachable.
 func TestClose_FreesTheBuffersOfASessionThatIsStillReferredTo(t *testing.T) {
 	buffers := map[string]weak.Pointer[byte]{}
 	allocate := func(name string) []byte {

@@ -7,45 +7,48 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Gate holds replies back until the log is safe up to the position that they depend on: durable
-// with fsync always (node.Safe). The data changes as soon as a write arrives, so a reply to a
-// write, and a reply to a read that has seen it, must not be sent earlier.
+// Gate withholds a session's replies until the log is safe up to the position that they depend on.
+// Under fsync always, safe means durable (see node.Safe). A write changes the data as soon as it
+// arrives, so neither its own reply nor the reply to a read that observed it may be sent before
+// then.
 //
-// Replies to RESP requests keep their order: a reply also waits for all earlier ones. Native
-// replies have no order, so those that depend on nothing are sent immediately.
+// RESP replies stay in order, so each one also waits for all earlier replies. Native replies are
+// unordered, so those without a dependency are sent immediately.
 //
-// The gate also holds the positions of Pub/Sub messages among the replies, until the socket can accept
-// the messages: see Session.StreamMessages.
+// The gate also records where Pub/Sub messages belong among the replies, until the socket is ready
+// to accept them. See Session.StreamMessages.
 type Gate struct {
 	// Until is the log position that the output in Session.Out depends on. It never decreases.
 	Until uint64
-	// free lists the parts of that output that depend on nothing, in ascending order.
+	// free lists the parts of Session.Out that have no dependency and may be sent immediately, in
+	// ascending order.
 	free []span
 
-	Delayed []delayedReplies // oldest first; their positions ascend
-	bytes   int              // size of the replies in Delayed
-	late    []lateCalls      // of the replies in Delayed; their positions ascend
+	Delayed []delayedReplies // oldest first, in order of log position
+	bytes   int              // total size of the replies in Delayed
+	late    []lateCalls      // statistics for the replies in Delayed, by log position
 
-	subscriber *pubsub.Client // stores the messages in Delayed
-	messages   int            // the number of those messages
+	subscriber *pubsub.Client // holds the messages that Delayed refers to
+	messages   int            // total number of messages in Delayed
 }
 
-// span is a part of a buffer: [from:to].
+// span identifies the bytes [from:to] of a buffer.
 type span struct{ from, to int }
 
-// delayedReplies is either encoded output in buf, or a number of messages.
+// delayedReplies is a piece of output that waits for the log position Pos. It holds either encoded
+// replies in buf or a count of Pub/Sub messages that are yet to be encoded.
 type delayedReplies struct {
 	buf      []byte
 	messages int
-	proto    int // the version of RESP for the messages
+	proto    int // RESP version in which to encode the messages
 	Pos      uint64
 }
 
 // DependOn records that the session's output depends on the log up to pos.
 func (s *Session) DependOn(pos uint64) { s.Gate.Until = max(s.Gate.Until, pos) }
 
-// BeginUnorderedReply begins a native request. The caller passes the result to EndUnorderedReply
-// after it has executed the request.
+// BeginUnorderedReply starts tracking the log dependency of a single native request. After
+// executing the request, the caller must pass the results to EndUnorderedReply.
 func (s *Session) BeginUnorderedReply() (start int, until uint64) {
 	start = len(s.Out.Buf)
 	until = s.Gate.Until
@@ -53,8 +56,9 @@ func (s *Session) BeginUnorderedReply() (start int, until uint64) {
 	return start, until
 }
 
-// EndUnorderedReply ends a native request. If its reply depends on nothing that is not safe yet,
-// the reply will not wait for the others. Otherwise EndUnorderedReply returns true.
+// EndUnorderedReply finishes a native request and reports whether its reply must wait for the log.
+// If everything that the reply depends on is already safe, the reply may overtake earlier ones that
+// are still waiting.
 func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 	g := &s.Gate
 	waits = !s.Shared.Local.Safe(g.Until)
@@ -69,21 +73,25 @@ func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 	return waits
 }
 
-// NextOutput takes the next replies that may be sent now, or returns nil. The caller owns the
-// buffer. Drivers call NextOutput after node.FlushLog, until it returns nil.
+// NextOutput removes and returns the next replies that may be sent, or nil if there are none. The
+// caller takes ownership of the buffer. After node.FlushLog, a driver calls NextOutput repeatedly
+// until it returns nil.
 func (s *Session) NextOutput() []byte { return s.nextOutput(true) }
 
-// nextOutput is NextOutput that returns messages only if drained is set: see netloop.Session.Output.
+// nextOutput is like NextOutput, but it normally encodes Pub/Sub messages only if drained is true.
+// See netloop.Session.Output.
 func (s *Session) nextOutput(drained bool) []byte {
 	out := s.takeSafe(drained)
 	if s.Gate.messages > 0 && out == nil && cap(s.Out.Buf) > KeepBufferBytes {
-		s.Out.Buf = nil // a subscriber that has to wait must not keep the empty buffer that its driver has lent
+		// A waiting subscriber must not hold on to the empty buffer that the driver lent it.
+		s.Out.Buf = nil
 	}
 	if s.Memory.Charged > 0 || s.Memory.output > 0 {
-		s.Memory.Recount() // the driver charges the output from now on
+		s.Memory.Recount() // from here on, the driver charges for the output
 	}
 	if len(s.Gate.late) > 0 {
-		// afterwards, because the log may become safe at any moment, and no call of NextOutput follows the last reply
+		// This must come after takeSafe. The log can become safe at any moment, and NextOutput is
+		// not called again once the last reply has been taken.
 		s.Meter.countLate()
 	}
 	return out
@@ -102,8 +110,10 @@ func (s *Session) takeSafe(drained bool) []byte {
 			return out
 		}
 	}
-	// A client that sends a long pipeline before it reads must not be stopped by the replies behind its
-	// messages. Only the driver can let such output grow, so it gets a copy of the messages.
+	// Messages normally wait until the socket has drained. However, a client that sends a long
+	// pipeline before it reads must not be blocked by the replies that pile up behind its messages.
+	// Only the driver can let such output grow, so in that case the messages are encoded and passed
+	// to the driver anyway.
 	mayEncode := drained || g.bytes >= PauseOutput || len(g.Delayed) > maxBehindMessages
 	for len(g.Delayed) > 0 && s.Shared.Local.Safe(g.Delayed[0].Pos) {
 		first := &g.Delayed[0]
@@ -117,14 +127,15 @@ func (s *Session) takeSafe(drained bool) []byte {
 		if first.messages == 0 {
 			g.removeFirst()
 		}
-		if len(out) > 0 { // otherwise the user has no permission for the messages
+		if len(out) > 0 { // empty if the user may not receive the messages
 			return out
 		}
 	}
 	return nil
 }
 
-// delay keeps output, and returns the part of it that depends on nothing.
+// delay adds out to the delayed output, except for the parts that have no dependency, which it
+// returns.
 func (g *Gate) delay(out []byte) (free []byte) {
 	if len(g.free) > 0 {
 		var rest []byte
@@ -138,7 +149,9 @@ func (g *Gate) delay(out []byte) (free []byte) {
 		g.free = g.free[:0]
 	}
 	if g.messages > 0 && cap(out) > 2*len(out) {
-		out = bytes.Clone(out) // it may wait for a long time, and only its length is charged
+		// The output may wait for a long time, and only its length is charged, so release the
+		// excess capacity.
+		out = bytes.Clone(out)
 	}
 	if len(out) > 0 {
 		g.Delayed = append(g.Delayed, delayedReplies{buf: out, Pos: g.Until})
@@ -156,8 +169,10 @@ func (g *Gate) removeFirst() {
 	}
 }
 
-// maxBehindMessages is the length of Delayed above which messages no longer wait for the socket.
+// maxBehindMessages is the length of Delayed beyond which messages are encoded without waiting for
+// the socket to drain.
 const maxBehindMessages = 1024
 
-// keepDelayed is the maximum length of the list that an idle connection keeps.
+// keepDelayed is the largest capacity that Gate.Delayed and Gate.late retain when they become
+// empty.
 const keepDelayed = 16

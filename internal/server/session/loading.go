@@ -7,16 +7,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// These errors refuse a request until the node has its data, in RESP and in the native protocol. Never change them.
+// These errors are returned, in RESP and in the native protocol respectively, until the node has
+// loaded its data. They must not be modified.
 var (
 	ErrLoading       = resp.NewError("LOADING", "VegaDB is loading the dataset in memory")
 	ErrNativeLoading = wire.NewError(wire.Loading, "the node is loading its data")
 )
 
-// loadingBackend is the backend of every session until recovery has published the tables. It admits no request. So
-// also a command that may run during recovery, such as WATCH or EXEC, cannot reach the engine.
+// loadingBackend is every session's backend until recovery has published the tables. It rejects all
+// requests, so that even commands that are allowed during recovery, such as WATCH and EXEC, cannot
+// reach the engine.
 type loadingBackend struct {
-	request.Backend // nil; its other methods need an admitted request
+	request.Backend // nil; the other methods are called only for admitted requests
 	shared          *Shared
 }
 

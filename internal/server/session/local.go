@@ -5,8 +5,9 @@ import (
 	"encoding/hex"
 )
 
-// AttachNode connects the server with the node of its process. vega-router has none: all its sessions forward
-// their requests, and it refuses the commands that need a node (nodeCommands).
+// AttachNode connects the server to the node that runs in the same process. It does nothing in
+// vega-router, which has no node. There, all sessions forward their requests, and commands that
+// require a node are rejected (nodeCommands).
 func (s *Shared) AttachNode() {
 	if !s.HasNode() {
 		return
@@ -19,7 +20,8 @@ func (s *Shared) AttachNode() {
 	s.Local.Memory.ChargeTo(s.Buffers)
 }
 
-// Identity returns the ids of the node and its cluster. A router has a random id, and no cluster id.
+// Identity returns the node ID and the cluster ID. A router returns its random ID and an empty
+// cluster ID.
 func (s *Shared) Identity() (nodeID, clusterID string) {
 	if !s.HasNode() {
 		return s.RouterID, ""
@@ -27,7 +29,8 @@ func (s *Shared) Identity() (nodeID, clusterID string) {
 	return s.Local.State.Identity()
 }
 
-// NowMs returns the node's time in unix ms. It is used for expiry, timestamps and limits.
+// NowMs returns the node's current time in Unix milliseconds. It is used for expiration, timestamps
+// and timeouts.
 func (s *Shared) NowMs() int64 {
 	if !s.HasNode() {
 		return s.Clock().UnixMilli()
@@ -35,7 +38,8 @@ func (s *Shared) NowMs() int64 {
 	return s.Local.State.Now()
 }
 
-// PartitionCount returns the number of partitions that the node knows now; 0 without a node.
+// PartitionCount returns the number of partitions that the node currently knows about, or 0 if
+// there is no node.
 func (s *Shared) PartitionCount() int {
 	if !s.HasNode() {
 		return 0
@@ -43,15 +47,16 @@ func (s *Shared) PartitionCount() int {
 	return s.Slots.Load().Len()
 }
 
-// HasNode reports whether this process has its own partitions. vega-router has none.
+// HasNode reports whether this process runs a node with its own partitions. It is false in
+// vega-router.
 func (s *Shared) HasNode() bool { return s.Local.Exists() }
 
-// HasProxy reports whether other processes may have data or subscribers: this is a router, or a node with a peer
-// address.
+// HasProxy reports whether other processes may hold data or subscribers. This is the case for a
+// router and for a node with a peer address.
 func (s *Shared) HasProxy() bool { return s.Cluster != nil }
 
-// IsStandby reports whether the cluster refuses the writes of clients. On a router, the answer may be
-// up to a second old.
+// IsStandby reports whether the cluster is a standby, which rejects client writes. On a router, the
+// result may be up to a second out of date.
 func (s *Shared) IsStandby() bool {
 	if s.HasNode() {
 		return s.Local.State.IsStandby()
@@ -63,6 +68,6 @@ func (s *Shared) IsStandby() bool {
 // RandomHex returns n hexadecimal digits from a cryptographically secure source.
 func RandomHex(n int) string {
 	random := make([]byte, (n+1)/2)
-	rand.Read(random) // never fails: see its documentation
+	rand.Read(random) // documented never to fail
 	return hex.EncodeToString(random)[:n]
 }

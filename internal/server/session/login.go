@@ -10,34 +10,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// Login is the user of a connection.
+// Login tracks the user that a connection is authenticated as.
 type Login struct {
 	session *Session
 
-	User *auth.User // nil: not logged in, or removed
-	// Rights is the value of request.Caller.User: nil if the user default has all rights and no password, so
-	// that a server without users checks nothing.
-	Rights  *auth.User
-	removed bool // the user was removed, so the connection must not become one of default
-	// Early is set if the client is a guest, or has no user because the server does not know them yet.
-	// Most of its requests get LOADING.
+	User *auth.User // nil if not logged in, or if the user was removed
+	// Permissions is the user that requests are checked against (request.Caller.User). It is nil if
+	// the user is the default user with full permissions and no password, so that a server without
+	// ACLs skips all checks.
+	Rights *auth.User
+	// removed is set if the user was deleted. The connection must not fall back to the default user
+	// in that case.
+	removed bool
+	// Early is set if the client connected before the server had loaded its users. Such a client is
+	// either provisionally admitted (see auth.User.Guest) or has no user at all. Most of its
+	// requests fail with LOADING.
 	Early bool
 
-	// ChangesUsers is set while a command of this session changes the users. It gets its reply even if
-	// the change ends the connection: see Shared.EndRevoked.
+	// ChangesUsers is set while this session is running a command that modifies users. That command
+	// receives its reply even if the change revokes the connection's own login. See
+	// Shared.CloseRevoked.
 	ChangesUsers atomic.Bool
 }
 
-// loginRecord has the user of a connection as it was at the login.
+// loginRecord records when a connection logged in, and its user as of that time.
 type loginRecord struct {
 	user *auth.User
 	at   time.Time
 }
 
-// nobody is a user without rights. Never change it.
+// nobody is a user with no permissions. It must not be modified.
 var nobody = &auth.User{}
 
-// setUser changes the session's user; nil logs the connection out.
+// setUser changes the session's user. A nil user logs the connection out.
 func (l *Login) setUser(user *auth.User) {
 	s := l.session
 	l.User = user
@@ -57,7 +62,7 @@ func (l *Login) setUser(user *auth.User) {
 	s.FrontEnd.UserChanged()
 }
 
-// begin is setUser for a new login.
+// begin records a new login and then calls setUser.
 func (l *Login) begin(user *auth.User) {
 	s := l.session
 	var record *loginRecord
@@ -68,13 +73,15 @@ func (l *Login) begin(user *auth.User) {
 	l.setUser(user)
 }
 
-// revoked reports whether the connection must end: see auth.Users.Revoked. It is safe for concurrent use.
+// revoked reports whether the connection's login has been revoked, so that the connection must be
+// closed (see auth.Users.Revoked). It is safe for concurrent use.
 func (l *Login) revoked() bool {
 	record := l.session.Status.login.Load()
 	return record != nil && l.session.Shared.Users.Revoked(record.user, record.at)
 }
 
-// Reset gives the session the user of a new connection: default, if that needs no password.
+// Reset returns the session to the login state of a new connection, which is logged in as the
+// default user if that user has no password.
 func (l *Login) Reset() {
 	l.removed = false
 	if l.session.State.FromNode {
@@ -86,44 +93,53 @@ func (l *Login) Reset() {
 		return
 	}
 	users := l.session.Shared.Users
-	known := users.Known() // first, so that a cluster without passwords never answers NOAUTH
+	// Check this before looking up the user, so that a cluster without passwords never replies
+	// NOAUTH.
+	known := users.Known()
 	l.begin(users.Anonymous(l.session.RemoteAddr.Addr()))
 	if l.User == nil && !known {
 		l.Early = true
 	}
 }
 
-// CurrentUser gives the session's user its present rights, and returns it. The result is nil if the
-// client has to log in. Session.Refresh calls it, so a change counts for all input that arrives later.
+// CurrentUser refreshes the session's user with its latest permissions and returns it. It returns
+// nil if the client must log in. Session.Refresh calls CurrentUser, so a permission change applies
+// to all input that arrives after it.
 func (l *Login) CurrentUser() *auth.User {
 	user := l.session.Shared.Users.Current(l.User)
 	switch {
 	case user != l.User:
-		if l.revoked() { // EndRevoked closes the connection later, or has run just before the login
+		// CloseRevoked either has yet to close this connection, or missed it by running just before
+		// the login.
+		if l.revoked() {
 			user = nil
 		}
 		l.removed = user == nil
 		l.setUser(user)
-	case user == nil && !l.removed: // default may have lost its password
+	case user == nil && !l.removed: // the default user may no longer need a password
 		l.Reset()
 	}
 	return l.User
 }
 
-// LoadUser is CurrentUser for other goroutines than the session's.
+// LoadUser returns the session's user with its latest permissions. Unlike CurrentUser, it may be
+// called from any goroutine.
 func (l *Login) LoadUser() *auth.User {
 	return l.session.Shared.Users.Current(l.session.Status.user.Load())
 }
 
-// IsolatedGuest reports whether the client is a guest of a node that finds no majority. It may then see
-// the node's status, and read at the level local: all that data was written when it needed no password.
+// IsolatedGuest reports whether the client was provisionally admitted (see auth.User.Guest) by a
+// node that cannot reach a majority. Such a client may view the node's status and read at the local
+// consistency level, because all of the node's data was written while no password was required.
 func (l *Login) IsolatedGuest() bool {
 	return l.Early && l.User != nil && l.session.Shared.Local.State.Isolated()
 }
 
-// Authenticate checks a password, and records a failure under the name of the command. It can block for
-// seconds on a busy server, which is not the client's fault: handshake-timeout stands still meanwhile.
-// Call it on another goroutine than the session's.
+// Authenticate checks a password and returns the user. A failure is recorded in the ACL log under
+// the given command name.
+//
+// Authenticate can block for seconds on a busy server, so it must not be called on the session's
+// goroutine. The delay is not caused by the client and does not count toward handshake-timeout.
 func (l *Login) Authenticate(command, name, password string) (*auth.User, error) {
 	shared := l.session.Shared
 	status := &l.session.Status
@@ -139,7 +155,8 @@ func (l *Login) Authenticate(command, name, password string) (*auth.User, error)
 	return user, err
 }
 
-// noteLockout is the auth.RefusedFunc of all ports. It logs no user name, which may be a misplaced password.
+// noteLockout counts and logs a login that was rejected by the rate limiter, on any port. It does
+// not log the user name, which may be a password typed in the wrong place.
 func (s *Shared) noteLockout(addr netip.Addr, report bool) {
 	s.Counters.AuthLockouts.Add(1)
 	if report {
@@ -148,8 +165,10 @@ func (s *Shared) noteLockout(addr netip.Addr, report bool) {
 	}
 }
 
-// UnlessRemoved returns err, except that a removed node does not answer auth.ErrLoading: it will never get the
-// users. Both protocols call it before they send that error.
+// UnlessRemoved returns err unchanged, except that it replaces auth.ErrLoading with the removal
+// error if this node has been removed from its cluster. A removed node will never receive the
+// users, so waiting would not help. Both protocols call UnlessRemoved before they send
+// auth.ErrLoading.
 func (s *Shared) UnlessRemoved(err error) error {
 	if removal := s.Removal; err == auth.ErrLoading && removal != nil {
 		return cmp.Or(removal(), err)
@@ -157,20 +176,20 @@ func (s *Shared) UnlessRemoved(err error) error {
 	return err
 }
 
-// LogIn sets the session's user.
+// LogIn logs the session in as user.
 func (l *Login) LogIn(user *auth.User) {
 	l.begin(user)
 	l.CurrentUser() // the users may have changed during the password check
 	l.session.PublishInfo(*l.session.Status.Info.Load())
 }
 
-// Revoked is why EndRevoked closes connections.
+// Revoked is the reason that is logged when CloseRevoked closes a connection.
 const Revoked = "the user was removed, has lost the right to a subscription, " +
 	"or has changed while this server was cut off"
 
-// EndRevoked closes the connections whose login is revoked, or whose user has lost the right to one of their
-// subscriptions. It spares those that are changing the users, and reports whether own is one of them.
-// own may be nil.
+// CloseRevoked closes every connection whose login has been revoked, or whose user is no longer
+// permitted one of its subscriptions. It skips connections that are in the middle of changing
+// users, and reports whether own was skipped for that reason. own may be nil.
 func (s *Shared) EndRevoked(own *Session) (ownRevoked bool) {
 	subscribers := s.Hub.Revoked()
 	for _, ses := range s.Sessions.Open() {

@@ -1,41 +1,48 @@
 package session
 
-// Memory counts the memory of a connection's requests, in bytes. Only the session's goroutine
-// uses it. The sum is charged to Session.Account in steps, so a small request costs one comparison.
+// Memory tracks the memory used by a connection's requests, in bytes. It is used only by the
+// session's goroutine. The total is charged to Session.Account in fixed steps, so accounting for a
+// small request usually takes a single comparison.
 //
-// A request is charged before it is executed, for all copies that its execution makes. If its reply
-// has to wait, the pending reply keeps that charge. So commands need no accounting of their own.
+// A request is charged before it is executed, and the charge covers every copy that execution will
+// make. If the reply is deferred, the PendingReply takes over the charge. As a result, commands do
+// not need to do any accounting of their own.
 type Memory struct {
 	session *Session
 
-	Request int // the request that is being executed
-	waiting int // requests that have no reply yet
-	buffers int // the session's own buffers, at the last call of Needed
-	output  int // the part of buffers that is output, and counts in Shared.Unsent
-	Charged int // the part of the account that covers these and the transaction
+	Request int // the request being executed
+	waiting int // requests that are waiting for their replies
+	buffers int // the session's own buffers, as of the last call to Needed
+	output  int // the part of buffers that is output; included in Shared.Unsent
+	Charged int // amount charged to the account for the above and the transaction
 }
 
 const (
-	// freeBytes are part of the charge for the connection itself.
+	// freeBytes is the amount of memory that a session may use without a charge, because the fixed
+	// cost of the connection already covers it.
 	freeBytes = 8 << 10
-	// chargeStep is the unit in which a session charges its account.
+	// chargeStep is the granularity with which a session charges its account.
 	chargeStep = 16 << 10
-	// SmallRequest is the cost up to which a request that leaves nothing behind is never refused.
+	// SmallRequest is the cost up to which a request is never rejected for lack of memory, provided
+	// that it retains nothing afterward.
 	SmallRequest = 4 << 10
 
-	// ArgBytes is the memory of an argument beside its bytes: its slice headers, and the header of its copy.
+	// ArgBytes is the memory overhead of an argument, in addition to its contents. It covers the
+	// argument's slice headers and the header of its copy.
 	ArgBytes = 96
-	// ItemBytes is the same for an item of a native batch, or a command in a transaction.
+	// ItemBytes is the memory overhead of an item in a native batch request, or of a command in a
+	// transaction.
 	ItemBytes = 256
-	// pendingReplyBytes is the memory of a pending reply with a small reply.
+	// pendingReplyBytes is the memory used by a PendingReply that holds a small reply.
 	pendingReplyBytes = 1 << 10
 )
 
-// RequestCost returns the memory that a request of size bytes needs beside the input buffer: a copy
-// of its arguments, and its encoding for the log or for another node.
+// RequestCost returns the memory that a request of the given size and argument count needs in
+// addition to the input buffer. This covers a copy of its arguments and its encoding for the log or
+// for another node.
 func RequestCost(size, args int) int { return 2*size + args*ArgBytes }
 
-// Needed returns what the session has to charge now.
+// Needed measures the session's buffers and returns the total that should currently be charged.
 func (m *Memory) Needed() int {
 	s := m.session
 	parser, transaction := s.FrontEnd.Memory()
@@ -45,7 +52,8 @@ func (m *Memory) Needed() int {
 	return m.Request + m.waiting + m.buffers + transaction - freeBytes
 }
 
-// countOutput counts a large output buffer among the unsent replies, until the driver takes it.
+// countOutput includes a large output buffer in the total of unsent replies, until the driver takes
+// the buffer.
 func (m *Memory) countOutput() {
 	s := m.session
 	size := len(s.Out.Buf)
@@ -58,13 +66,14 @@ func (m *Memory) countOutput() {
 	}
 }
 
-// Covers reports whether the current request needs no call of Charge. transaction is as in
-// FrontEnd.Memory.
+// Covers reports whether the existing charge already covers the current request, so that Charge
+// need not be called. transaction is the value returned by FrontEnd.Memory.
 func (m *Memory) Covers(transaction int) bool {
 	return m.Request+m.waiting+m.buffers+transaction-freeBytes <= m.Charged
 }
 
-// Charge makes sure that the account covers the session's memory and more bytes.
+// Charge ensures that the account covers the session's current memory plus more bytes. It returns
+// an error if the budget is exhausted.
 func (m *Memory) Charge(more int) error {
 	s := m.session
 	missing := m.Needed() + more - m.Charged
@@ -81,14 +90,15 @@ func (m *Memory) Charge(more int) error {
 
 func roundToStep(n int) int { return (n + chargeStep - 1) / chargeStep * chargeStep }
 
-// Recount updates the account after a batch of requests or replies.
+// Recount brings the account up to date after a batch of requests or replies.
 func (m *Memory) Recount() {
 	need := m.Needed()
 	if need <= 0 && m.Charged == 0 {
 		return
 	}
 	need = roundToStep(max(need, 0))
-	// One spare step stays charged, so that a connection near a boundary does not change the account each time.
+	// Leave up to one extra step charged, so that a connection whose usage hovers around a step
+	// boundary does not update the account every time.
 	overcharged := need < m.Charged-chargeStep || (need == 0 && m.Charged > 0)
 	if need > m.Charged || overcharged {
 		m.session.Account.Add(need - m.Charged)
@@ -96,7 +106,7 @@ func (m *Memory) Recount() {
 	}
 }
 
-// Charge charges n bytes until the reply is in the output.
+// Charge charges n bytes to the session until the reply is moved to the output.
 func (w *PendingReply) Charge(n int) {
 	w.cost += n
 	w.s.Memory.waiting += n

@@ -9,25 +9,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// MaxUnreadMessages is how many bytes of messages may wait for a client, as by default in Redis. A
-// client that reads too slowly is disconnected, because it must not stop the publishers.
+// MaxUnreadMessages is the maximum number of bytes of messages that may be waiting for one client.
+// It matches the Redis default. A client that reads too slowly is disconnected, so that it cannot
+// block publishers.
 const MaxUnreadMessages = 32 << 20
 
-// UnreadMessages counts the messages that a client gets without asking: those of channels, of
-// MONITOR and of CLIENT TRACKING. A message first waits in a queue for the session's goroutine, and
-// then in the output. The limit is for both places together.
+// UnreadMessages tracks the size of the push messages that a client has not read yet: Pub/Sub
+// messages, MONITOR lines and CLIENT TRACKING invalidations. A message waits first in a queue for
+// the session's goroutine, and then in the output. MaxUnreadMessages applies to the sum of the two.
 type UnreadMessages struct {
 	session *Session
 
 	Queued atomic.Int64
-	// written is an upper bound of the messages in the output. Replies are in the same buffers, so the
-	// exact size is not known. Only the session's goroutine changes it.
+	// written is an upper bound on the size of the messages in the output. The exact size is
+	// unknown because messages and replies share the same buffers. Only the session's goroutine
+	// modifies it.
 	written atomic.Int64
 }
 
-// Queue counts a message of this size that is about to be queued, and charges the memory that only this
-// connection needs for it. If Queue returns false, the caller drops the message. The connection is then being
-// closed, and all later calls return false too. It is safe for concurrent use.
+// Queue accounts for a message of the given size that is about to be queued. The memory argument is
+// the part of the message's memory that is not shared with other connections, which is charged to
+// this one.
+//
+// If Queue returns false, the connection is being closed and the caller must discard the message.
+// All later calls also return false. Queue is safe for concurrent use.
 func (m *UnreadMessages) Queue(size, memory int) bool {
 	s := m.session
 	waiting := m.Queued.Add(int64(size)) + m.written.Load()
@@ -48,9 +53,10 @@ func (m *UnreadMessages) Queue(size, memory int) bool {
 	return false
 }
 
-// exhaustsBuffers reports whether the server cannot afford another message of this size for a client that is
-// backlog bytes behind. A client whose backlog fills half of the buffers is closed shortly before requests
-// would be rejected. Once the buffers are overdrawn, so is any client whose socket is full.
+// exhaustsBuffers reports whether there is too little memory to queue another message of the given
+// size for a client that is backlog bytes behind. A client whose backlog fills half of the budget
+// is disconnected shortly before the server would start rejecting requests. Once the budget is
+// overdrawn, any client with a full socket is disconnected as well.
 func (m *UnreadMessages) exhaustsBuffers(backlog int64, size int) bool {
 	shared := m.session.Shared
 	if !shared.Buffers.Above(75, size) {
@@ -62,7 +68,7 @@ func (m *UnreadMessages) exhaustsBuffers(backlog int64, size int) bool {
 
 const slowSubscriber = "the client leaves 32 MiB of messages unread (SUBSCRIBE, MONITOR or CLIENT TRACKING)"
 
-// Dequeue reverses Queue.
+// Dequeue undoes the accounting done by Queue.
 func (m *UnreadMessages) Dequeue(size, memory int) {
 	if memory > 0 {
 		m.session.Account.Give(memory)
@@ -70,10 +76,12 @@ func (m *UnreadMessages) Dequeue(size, memory int) {
 	m.Queued.Add(-int64(size))
 }
 
-// StreamMessages appends count messages that client has scheduled to the output, without copying them: the
-// gate encodes them when the socket can accept them. They depend on the log up to after.
+// StreamMessages adds the next count messages that are scheduled in client to the output. The
+// messages are not copied. Instead, the gate encodes them once the log is safe up to the position
+// after and the socket can accept them.
 //
-// It moves the content of s.Out to the gate, so no reply may be in progress.
+// StreamMessages moves the contents of s.Out into the gate, so it must not be called while a reply
+// is being written.
 func (s *Session) StreamMessages(client *pubsub.Client, count int, after uint64) {
 	if count == 0 {
 		return
@@ -87,7 +95,8 @@ func (s *Session) StreamMessages(client *pubsub.Client, count int, after uint64)
 	g.subscriber = client
 	g.messages += count
 	if n := len(g.Delayed); n > 0 {
-		// Raising the position of the first entry again and again could delay it forever.
+		// Merge the messages into the last entry if possible. Never raise the position of the first
+		// entry, because doing so repeatedly could delay it forever.
 		last := &g.Delayed[n-1]
 		if last.messages > 0 && last.proto == s.Out.Proto && (n > 1 || last.Pos == g.Until) {
 			last.messages += count
@@ -98,21 +107,21 @@ func (s *Session) StreamMessages(client *pubsub.Client, count int, after uint64)
 	g.Delayed = append(g.Delayed, delayedReplies{Pos: g.Until, messages: count, proto: s.Out.Proto})
 }
 
-// Messages are encoded in pieces. A connection whose socket is full keeps the rest of one piece, so pieces
-// are small once such output takes a noticeable part of the buffers. The charge for the connection itself
-// covers a small piece.
+// Messages are encoded in pieces of one of these sizes. A connection with a full socket retains the
+// unsent part of one piece, so the server switches to small pieces once unsent output uses a
+// significant part of the budget. The fixed cost of a connection already covers one small piece.
 const (
 	largePiece = 60 << 10
-	smallPiece = KeepBufferBytes - 256 // leaves space for the head of the last message
+	smallPiece = KeepBufferBytes - 256 // leaves space for the last message's header
 )
 
-// encodeMessages returns the next piece of the messages in d.
+// encodeMessages encodes and returns the next piece of the messages in d.
 func (s *Session) encodeMessages(d *delayedReplies) []byte {
 	limit := largePiece
 	if unsent := s.Shared.Unsent.Load(); unsent > largePiece && unsent > s.Shared.Buffers.RequestCapacity()/8 {
 		limit = smallPiece
 	}
-	w := &s.Out // empty, but it may have a buffer from the driver
+	w := &s.Out // empty, but may hold a buffer lent by the driver
 	proto := w.Proto
 	w.Proto = d.proto
 	w.Buf = slices.Grow(w.Buf, min(limit, int(s.Messages.Queued.Load())))
@@ -126,8 +135,8 @@ func (s *Session) encodeMessages(d *delayedReplies) []byte {
 	return piece
 }
 
-// Wrote records that n bytes of messages were added to the output. The driver charges them
-// to buffer-limit with the replies.
+// Wrote records that n bytes of messages were added to the output. The driver charges them to
+// buffer-limit along with the replies.
 func (m *UnreadMessages) Wrote(n int) {
 	s := m.session
 	if n > 0 && m.written.Add(int64(n)) > MaxUnreadMessages {
@@ -135,8 +144,8 @@ func (m *UnreadMessages) Wrote(n int) {
 	}
 }
 
-// recordUnsent records the size of all output that the client has not received. The driver calls it
-// after each attempt to send.
+// recordUnsent records the total size of the output that has not been sent to the client. The
+// driver calls it after each attempt to send.
 func (s *Session) recordUnsent(size int) {
 	n := int64(size)
 	s.Status.Activity.Unsent.Set(n)

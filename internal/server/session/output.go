@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
-// OutputError is why a client that does not read its replies is disconnected.
+// OutputError explains why a client that was not reading its replies is being disconnected.
 type OutputError struct {
 	reason metrics.CloseReason
 	text   string
@@ -17,7 +17,8 @@ func (e *OutputError) Error() string {
 	return e.text + ": read replies while you send, or send fewer commands at once"
 }
 
-// ChargeOutput updates the total size of unsent output. *held is the connection's old value, now its new one.
+// ChargeOutput changes the charge for a piece of unsent output from *held to now bytes, and stores
+// the new value in *held. It updates both the session's account and the server-wide total.
 func (s *Session) ChargeOutput(held *int, now int) {
 	if *held != now {
 		s.Account.Add(now - *held)
@@ -26,14 +27,16 @@ func (s *Session) ChargeOutput(held *int, now int) {
 	}
 }
 
-// countReplies records that the connection holds n more bytes of replies. n may be negative.
+// countReplies adds n, which may be negative, to the connection's and the server's totals of unsent
+// reply bytes.
 func (s *Session) countReplies(n int) {
 	s.replyBytes.Add(int64(n))
 	s.Shared.Unsent.Add(int64(n))
 }
 
-// CheckOutput closes a connection if its client leaves too much output unread. held is the size of unsent
-// output. progress is true if the client has read something since the last call.
+// CheckOutput closes the connection if the client has left too much output unread, and maintains
+// the timestamp for write-timeout. held is the size of the unsent output, and progress reports
+// whether the client has read anything since the previous call.
 func (s *Session) CheckOutput(held int, progress bool) {
 	switch {
 	case held == 0:
@@ -45,7 +48,7 @@ func (s *Session) CheckOutput(held int, progress bool) {
 	s.limitOutput(held)
 }
 
-// limitOutput closes the connection if it holds more unsent output than allowed.
+// limitOutput closes the connection if held bytes of unsent output exceed output-limit.
 func (s *Session) limitOutput(held int) {
 	c := s.Shared.Live.Current()
 	if c.OutputLimit > 0 && int64(held) > c.OutputLimit {
@@ -56,17 +59,18 @@ func (s *Session) limitOutput(held int) {
 	}
 }
 
-// maxDiscoveryOutput replaces output-limit at sentinel-addr, whose clients need no login.
+// maxDiscoveryOutput is used instead of output-limit for clients on sentinel-addr, which are
+// unauthenticated.
 const maxDiscoveryOutput = 256 << 10
 
-// dropSlowReader ends the connection without sending the waiting replies.
+// dropSlowReader closes the connection without sending the remaining replies.
 func (s *Session) dropSlowReader(why string) {
 	s.Closing = true
 	s.abrupt = true
 	s.Shared.Disconnect(s, metrics.ClosedOutputLimit, why)
 }
 
-// refuseOutput ends the connection after the waiting replies, with the error as the last reply.
+// failOutput closes the connection after sending the remaining replies, followed by err.
 func (s *Session) refuseOutput(err *OutputError) {
 	if s.Closing {
 		return
@@ -76,11 +80,12 @@ func (s *Session) refuseOutput(err *OutputError) {
 	s.Fail(err.reason, err)
 }
 
-// PauseOutput is the amount of output above which the session executes no more commands until some of it
-// was sent. A few bytes of input can create much output.
+// PauseOutput is the amount of buffered output at which the session stops executing commands until
+// some of the output has been sent. The limit is needed because a few bytes of input can produce a
+// lot of output.
 const PauseOutput = netloop.PauseOutput
 
-// PauseIfOutputFull stops the session if it has enough output for now.
+// PauseIfOutputFull pauses the session if its output buffer is full, and reports whether it did.
 func (s *Session) PauseIfOutputFull() bool {
 	if !s.outputFull() {
 		return false
@@ -89,12 +94,13 @@ func (s *Session) PauseIfOutputFull() bool {
 	return true
 }
 
-// outputFull reports whether the driver must take the output before the session continues.
+// outputFull reports whether the driver must collect the output before the session can continue.
 func (s *Session) outputFull() bool {
 	return len(s.Out.Buf) >= chargeStep && s.Shared.pausesOutput(len(s.Out.Buf))
 }
 
-// pausesOutput is the rare part of outputFull. It is apart, so that the rest is inlined.
+// pausesOutput is the slow path of outputFull. It is a separate function so that outputFull can be
+// inlined.
 //
 //go:noinline
 func (s *Shared) pausesOutput(bytes int) bool { return bytes >= PauseOutput || s.LowOnBuffers() }

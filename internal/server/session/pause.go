@@ -8,13 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// pauseStep is how often a paused client checks whether it may continue.
+// pauseStep is the interval at which a paused client checks whether it may continue.
 const pauseStep = 10 * time.Millisecond
 
-// ClientPause is the state of CLIENT PAUSE, which applies to the clients of both protocols. It is safe for
-// concurrent use.
+// ClientPause holds the state of CLIENT PAUSE, which applies to clients of both protocols. It is
+// safe for concurrent use.
 type ClientPause struct {
-	mu      sync.Mutex // serializes Start
+	mu      sync.Mutex // serializes calls to Start
 	current atomic.Pointer[pausePeriod]
 }
 
@@ -23,7 +23,8 @@ type pausePeriod struct {
 	all   bool // reads are paused too
 }
 
-// Start executes CLIENT PAUSE. It never shortens a pause in progress, and never limits one to writes.
+// Start implements CLIENT PAUSE. If a pause is already in effect, Start can extend it or widen it
+// to all commands, but never shortens it or narrows it to writes.
 func (p *ClientPause) Start(d time.Duration, all bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -37,13 +38,14 @@ func (p *ClientPause) Start(d time.Duration, all bool) {
 	p.current.Store(&next)
 }
 
-// End executes CLIENT UNPAUSE.
+// End implements CLIENT UNPAUSE.
 func (p *ClientPause) End() { p.current.Store(nil) }
 
-// Possible is a test for the hot path. It is true during a pause, and until State has noticed its end.
+// Possible is a cheap check for the hot path that reports whether a pause may be in effect. It
+// keeps returning true after a pause has expired, until State notices the expiration.
 func (p *ClientPause) Possible() bool { return p.current.Load() != nil }
 
-// State reports whether a pause is in effect, and whether it stops reads too.
+// State reports whether a pause is in effect, and whether it applies to reads as well as writes.
 func (p *ClientPause) State() (active, all bool) {
 	period := p.current.Load()
 	if period == nil {
@@ -56,8 +58,9 @@ func (p *ClientPause) State() (active, all bool) {
 	return true, period.all
 }
 
-// WaitForUnpause suspends the session for a moment, after which the front end must check its request again.
-// It returns an error instead if the server is stopping, because the pause may outlast shutdown-timeout.
+// WaitForUnpause suspends the session briefly, after which the front end must check the request
+// again. If the server is shutting down, it returns an error instead, because the pause could
+// outlast shutdown-timeout.
 func (s *Session) WaitForUnpause() error {
 	if s.Shared.Draining() {
 		return request.ErrShutdown
@@ -70,7 +73,7 @@ func (s *Session) WaitForUnpause() error {
 	return nil
 }
 
-// EndWaitForUnpause records that the request which has called WaitForUnpause no longer waits.
+// EndWaitForUnpause records that the request that called WaitForUnpause is no longer waiting.
 func (s *Session) EndWaitForUnpause() {
 	if s.waitsForUnpause {
 		s.waitsForUnpause = false
@@ -78,5 +81,6 @@ func (s *Session) EndWaitForUnpause() {
 	}
 }
 
-// IsForwarder reports whether the peer is a node or a router, which has already applied CLIENT PAUSE to its clients.
+// IsForwarder reports whether the peer is a node or a router. Such a peer has already applied
+// CLIENT PAUSE to its own clients.
 func (s *Session) IsForwarder() bool { return s.State.FromNode || s.fromRouter() }

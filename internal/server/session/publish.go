@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// ClusterVersion returns the version that all nodes support, as far as this process knows.
+// ClusterVersion returns the cluster version that all nodes support, to the best of this process's
+// knowledge.
 func (s *Shared) ClusterVersion() clusterversion.Version {
 	if s.HasNode() && s.HasProxy() {
 		return s.Cluster.Version().Current()
@@ -20,11 +21,13 @@ func (s *Shared) ClusterVersion() clusterversion.Version {
 	return s.NodesVersion.Current()
 }
 
-// UsesBus reports whether the messages of this process's clients go through the bus. A standalone node delivers
-// them itself, and a cluster that still has nodes of release 0.3.0 sends each message to each node.
+// UsesBus reports whether the messages published by this process's clients go through the message
+// bus. The bus is not used by a standalone node, which delivers messages directly, or by a cluster
+// that still contains 0.3.0 nodes, which sends every message to every node.
 func (s *Shared) UsesBus() bool { return s.HasProxy() && s.Bus.Enabled() }
 
-// Starting reports whether this is a node that does not know the current state of its cluster yet.
+// Starting reports whether this process is a node that has not yet caught up with the current state
+// of its cluster.
 func (s *Shared) Starting() bool { return s.HasNode() && (!s.Local.Ready() || !s.Users.Known()) }
 
 func (s *Shared) newBus() *bus.Bus {
@@ -47,7 +50,7 @@ func (s *Shared) newBus() *bus.Bus {
 	})
 }
 
-// otherNodes returns the IDs of the nodes of the cluster, except for this one.
+// otherNodes returns the IDs of all cluster nodes except this one.
 func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
 	if !s.HasNode() {
 		members, err := s.Cluster.Members(ctx)
@@ -83,14 +86,15 @@ func (s *Shared) disconnectSubscribers() {
 	}
 }
 
-// PublishHere delivers a message on a standalone node, and returns the number of its receivers. Subscribers get it
-// when the log is safe up to position.
+// PublishHere delivers a message on a standalone node and returns the number of receivers.
+// Subscribers receive the message once the log is safe up to position.
 func (s *Shared) PublishHere(m wire.Message, position uint64) int {
 	return s.Hub.Publish(pubsub.Kind(m.Kind), m.Channel, m.Payload, position) + s.Bus.Record(m, position)
 }
 
-// PublishAndWait sends a message to the cluster, and returns the number of its receivers. It keeps m. The message
-// follows all that were acknowledged before the call, whichever server has sent them.
+// PublishAndWait publishes a message to the whole cluster and returns the number of receivers. The
+// message is ordered after every message that was acknowledged before the call, regardless of which
+// server published it. PublishAndWait retains m.
 func (s *Shared) PublishAndWait(ctx context.Context, from wire.Publisher, m wire.Message) (int64, error) {
 	if !s.UsesBus() {
 		return s.Cluster.Publish(ctx, from, m.Kind == wire.KindSharded, string(m.Channel), m.Payload)
@@ -106,11 +110,13 @@ func (s *Shared) PublishAndWait(ctx context.Context, from wire.Publisher, m wire
 	return bus.Wait(ctx, func(done bus.Done) { s.Bus.Publish(m, done) })
 }
 
-// countTimeout is short, because a script waits for the count while other clients wait for its keys.
+// countTimeout limits how long CountReceivers waits. It is short because a script may be waiting
+// for the count while other clients wait for the script's keys.
 const countTimeout = 500 * time.Millisecond
 
-// CountReceivers returns how many clients of all servers would receive a message now. It only waits while the
-// cluster has nodes of release 0.3.0, and on a router. Then it leaves out the nodes that do not respond in time.
+// CountReceivers returns the number of clients, across all servers, that would receive m if it were
+// published now. It blocks only on a router, or while the cluster contains 0.3.0 nodes. In those
+// cases it queries every node and omits the nodes that do not respond in time.
 func (s *Shared) CountReceivers(ctx context.Context, m *wire.Message) int64 {
 	if !s.HasProxy() || (s.HasNode() && s.UsesBus()) {
 		return int64(s.Bus.Receivers(m))
@@ -134,7 +140,8 @@ func (s *Shared) CountReceivers(ctx context.Context, m *wire.Message) int64 {
 	return sum
 }
 
-// AwaitSafe waits until replies that depend on a log position may be sent.
+// AwaitSafe blocks until the log is safe up to position, so that replies that depend on that
+// position may be sent.
 func (s *Shared) AwaitSafe(ctx context.Context, position uint64) error {
 	for !s.Local.Safe(position) {
 		if err := s.Local.Log.FlushLog(position); err != nil {

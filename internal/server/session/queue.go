@@ -11,44 +11,47 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// PendingReply is a request whose reply cannot be written yet: the backend has deferred it, or it
-// is work on another goroutine. When the reply is done, the driver returns the pending reply to the
-// session, and emit moves the reply to the output.
+// PendingReply represents a request whose reply cannot be written yet, either because the backend
+// deferred it or because it is running on another goroutine. When the reply is ready, the driver
+// returns the PendingReply to the session, and emit moves the reply to the output.
 //
-// A pending reply belongs to its session, which reuses it. While the request is pending, another goroutine uses
-// reply and buf. In this time, the session must not read them.
+// A PendingReply is owned and reused by its session. While the request is pending, another
+// goroutine may be using Reply and Buf, so the session must not read them.
 type PendingReply struct {
 	s    *Session
-	Next *PendingReply // in the session's queue or free list
+	Next *PendingReply // next in the session's queue or free list
 
 	Reply request.Reply
-	Buf   resp.Writer // reply.W, unless a read writes directly to the output
+	Buf   resp.Writer // target of Reply.W, unless a read writes directly to the output
 
-	Done        bool // the reply is sent as soon as all earlier ones are
+	Done        bool // ready to be sent after all earlier replies
 	Muted       bool // the client does not want the reply
-	cost        int  // memory of the request, see Charge
-	queuedBytes int  // size of a reply that waits for earlier ones
-	reserved    int  // the part of estimate that is charged
-	estimate    int  // the expected size of the reply: see admitWrite
+	cost        int  // memory charged for the request; see Charge
+	queuedBytes int  // size of the reply while it waits behind earlier ones
+	reserved    int  // the part of estimate that has been charged
+	estimate    int  // expected size of the reply; see admitWrite
 	Began       time.Time
 	parent      *otlp.Parent // trace that the command belongs to
-	SlowArgs    []string     // of the request, for SLOWLOG; nil: not remembered
+	SlowArgs    []string     // the request's arguments for SLOWLOG, or nil if not recorded
 	Subject     Subject
-	Counts      *metrics.Calls // of its command; nil: it is not a command
+	Counts      *metrics.Calls // the command's counters, or nil if this is not a command
 
-	// Then runs on the session's goroutine when the reply is done. It may be nil.
+	// Then, if not nil, is called on the session's goroutine when the reply is done.
 	Then func()
-	// Detached is set if the pending reply is not in the queue, and writes nothing to the output: only Then runs.
+	// Detached is set if the pending reply is not in the queue and produces no output. Its only
+	// effect is to run Then.
 	Detached bool
-	// signal is set if the pending reply is no request, but something that the session's goroutine must call.
+	// signal, if not nil, is a function to call on the session's goroutine. Such a PendingReply
+	// does not represent a request. See NewSignal.
 	signal func()
-	// onTurn continues a request that waits for room in the output: see request.Client.AwaitTurn.
+	// onTurn resumes a request that is waiting for space in the output. See
+	// request.Client.AwaitTurn.
 	onTurn func()
 
-	SlowOnPurpose bool // a login, which SLOWLOG leaves out
+	SlowOnPurpose bool // set for logins, which SLOWLOG omits
 
-	// Note is what the front end needs to finish the reply. It stays when the pending reply is used
-	// again, so that it is allocated only once.
+	// Note holds whatever state the front end needs to finish the reply. It is preserved when the
+	// PendingReply is reused, so that it is allocated only once.
 	Note any
 }
 
@@ -63,20 +66,20 @@ func (w *PendingReply) reset() {
 	w.Reply.Owner = w
 }
 
-// ReplyQueue holds the requests of a connection that have no reply yet. For RESP, they are in the order
-// of the requests. A native request enters it only if its reply has to wait for space in the output.
+// ReplyQueue holds a connection's pending replies. For RESP, it holds them in request order. A
+// native request enters the queue only if its reply must wait for space in the output.
 type ReplyQueue struct {
 	Head, Tail  *PendingReply
-	Open        int  // number of requests without a reply
-	QueuedBytes int  // bytes of large replies that wait for earlier ones
-	stalled     bool // the first request in the queue waits for room in the output
+	Open        int  // number of requests awaiting a reply
+	QueuedBytes int  // size of the large replies waiting behind earlier ones
+	stalled     bool // Head is waiting for space in the output
 
-	spare     *PendingReply // for Client.Defer
-	Free      *PendingReply // finished pending replies for reuse
+	spare     *PendingReply // returned by Client.Defer
+	Free      *PendingReply // finished pending replies, kept for reuse
 	freeCount int
 }
 
-// unusedReply returns a pending reply that is not in use.
+// unusedReply returns a PendingReply from the free list, or allocates one if the list is empty.
 func (s *Session) unusedReply() *PendingReply {
 	w := s.Queue.Free
 	if w == nil {
@@ -87,7 +90,8 @@ func (s *Session) unusedReply() *PendingReply {
 	return w
 }
 
-// NewPendingReply returns a pending reply for the current request. For RESP, push it to the queue next.
+// NewPendingReply returns a pending reply for the current request. For RESP, the caller must then
+// push it onto the queue.
 func (s *Session) NewPendingReply() *PendingReply {
 	w := s.unusedReply()
 	w.reset()
@@ -95,7 +99,7 @@ func (s *Session) NewPendingReply() *PendingReply {
 	return w
 }
 
-// beginPending counts the pending reply of the current request.
+// beginPending associates w with the current request, charges its memory and counts it as open.
 func (s *Session) beginPending(w *PendingReply) {
 	w.Muted = s.Muted
 	w.Began = s.Meter.Batch.Arrival()
@@ -105,8 +109,9 @@ func (s *Session) beginPending(w *PendingReply) {
 	s.Shared.InFlight.Add(1)
 }
 
-// InBackground runs work on a goroutine of its own, so that it does not block other connections. If work
-// returns an error, that is the reply.
+// InBackground runs work on a new goroutine, so that it does not block other connections, and
+// returns the pending reply. If work returns an error, the error replaces anything that work has
+// written.
 func (s *Session) InBackground(work func(ctx context.Context, w *resp.Writer) error) *PendingReply {
 	w := s.NewPendingReply()
 	ctx, cancel := s.Shared.Users.InEpoch(s.Shared.Ctx)
@@ -123,7 +128,8 @@ func (s *Session) InBackground(work func(ctx context.Context, w *resp.Writer) er
 	return w
 }
 
-// Push adds a pending reply to the end of the queue, so its reply comes after those of earlier requests.
+// Push appends a pending reply to the queue, so that it is sent after the replies to earlier
+// requests.
 func (q *ReplyQueue) Push(w *PendingReply) {
 	if q.Tail == nil {
 		q.Head = w
@@ -143,13 +149,15 @@ func (q *ReplyQueue) pop() {
 	}
 }
 
-// Maximum numbers of pending replies that a session keeps for reuse, until it is idle (Session.Trim).
+// These constants limit the number of pending replies that a session keeps for reuse. Session.Trim
+// frees them when the session is idle.
 const (
-	maxFreeReplies = 1024 // a thousand goroutines can share one connection of the Go client
-	fewFreeReplies = 4    // while Shared.LowOnBuffers
+	maxFreeReplies = 1024 // a thousand goroutines may share one Go client connection
+	fewFreeReplies = 4    // applies while Shared.LowOnBuffers is true
 )
 
-// endPending removes a pending reply from the counters of open requests, and keeps it for reuse.
+// endPending reverses beginPending, releases the reply's memory charges, and adds w to the free
+// list unless the list is full.
 func (s *Session) endPending(w *PendingReply) {
 	q := &s.Queue
 	q.Open--
@@ -163,13 +171,15 @@ func (s *Session) endPending(w *PendingReply) {
 		if w.Reply.Pooled {
 			buffers.Put(w.Buf.Buf)
 		}
-		w.Buf.Buf = nil // nobody pays for it any more, and its request may still refer to w
+		// The buffer is no longer charged to anyone, so release it even though the request may
+		// still refer to w.
+		w.Buf.Buf = nil
 	}
 	hasEnough := q.freeCount >= maxFreeReplies || (q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers())
 	if hasEnough {
 		return
 	}
-	// These may refer to the arguments of a job or a transaction.
+	// Clear these fields because they may refer to the arguments of a job or a transaction.
 	w.Reply.Step = nil
 	w.Then = nil
 	w.Next = q.Free
@@ -177,8 +187,8 @@ func (s *Session) endPending(w *PendingReply) {
 	q.freeCount++
 }
 
-// Complete processes pending replies that were passed to Link.Deliver, and moves finished replies
-// to the output. After the last of several calls, call Resume.
+// Complete processes pending replies that were passed to Link.Deliver, and moves the finished ones
+// to the output. The caller must call Resume after a series of calls to Complete.
 func (s *Session) Complete(waits ...any) {
 	s.Refresh()
 	s.Status.LastActive.Store(s.Now)
@@ -194,22 +204,24 @@ func (s *Session) Complete(waits ...any) {
 	}
 }
 
-// receive processes a delivered pending reply.
+// receive processes one delivered pending reply.
 func (s *Session) receive(w *PendingReply) {
 	if w.signal != nil {
-		s.Drain() // replies that have arrived before come first
+		s.Drain() // replies that arrived earlier go first
 		w.signal()
 		return
 	}
 	reply := &w.Reply
-	runsNow := !reply.InOrder || w.Detached // otherwise Drain runs the step, at the front of the queue
+	// The step of an in-order reply does not run here. Drain runs it when the reply reaches the
+	// front of the queue.
+	runsNow := !reply.InOrder || w.Detached
 	if reply.Step != nil && runsNow && !reply.Step.Resume(reply, s.Now) {
 		return
 	}
 	s.MarkDone(w)
 }
 
-// MarkDone marks a pending reply as done. The caller must call Drain.
+// MarkDone marks a pending reply as done. The caller must call Drain afterward.
 func (s *Session) MarkDone(w *PendingReply) {
 	w.Done = true
 	s.checkEstimate(w.estimate, len(w.Buf.Buf))
@@ -219,7 +231,7 @@ func (s *Session) MarkDone(w *PendingReply) {
 	switch {
 	case w.Detached:
 		s.endPending(w)
-	case w == s.Queue.Head: // Drain emits it
+	case w == s.Queue.Head: // Drain will emit it
 	case w.Reply.InOrder && s.unordered:
 		s.Queue.Push(w)
 	case s.isLargeFrame(w):
@@ -233,15 +245,17 @@ func (s *Session) MarkDone(w *PendingReply) {
 	}
 }
 
-// isLargeFrame reports whether a finished native reply must wait for space in the output. Many of
-// them can finish at the same time, and appending one to another would copy all earlier ones.
+// isLargeFrame reports whether w is a finished native reply that is large enough to have to wait
+// for space in the output. Many such replies can finish at the same time, and appending each one to
+// the output would copy all the earlier ones.
 func (s *Session) isLargeFrame(w *PendingReply) bool {
 	return s.unordered && len(w.Buf.Buf) > PauseOutput
 }
 
-// chargeQueuedReply counts a large reply if it has to wait for a slow earlier request.
+// chargeQueuedReply charges for a large reply that is stuck behind a slow earlier request, and
+// enforces output-limit on such replies.
 func (s *Session) chargeQueuedReply(w *PendingReply) {
-	if w.cost == 0 { // Drain has sent it
+	if w.cost == 0 { // Drain has already emitted it
 		return
 	}
 	w.queuedBytes = len(w.Buf.Buf)
@@ -250,9 +264,9 @@ func (s *Session) chargeQueuedReply(w *PendingReply) {
 	s.limitOutput(s.Queue.QueuedBytes)
 }
 
-// Drain moves the finished replies at the front of the queue to the output. It also executes reads when they
-// reach the front. If the output is too full for the reply of a read, it stops until the driver has sent some
-// output.
+// Drain moves the finished replies at the front of the queue to the output. It also executes
+// in-order reads as they reach the front. If the output is too full for a read's reply, Drain
+// stops, and continues after the driver has sent some output.
 func (s *Session) Drain() {
 	q := &s.Queue
 	q.stalled = false
@@ -269,7 +283,7 @@ func (s *Session) Drain() {
 			s.Out.Proto = w.Buf.Proto
 			if !w.Reply.Step.Resume(&w.Reply, s.Now) {
 				w.Done = false
-				if s.unordered { // many clients may share its connection
+				if s.unordered { // many clients may share this connection, so do not block them
 					q.pop()
 				}
 				continue
@@ -281,7 +295,8 @@ func (s *Session) Drain() {
 	if s.Closed() {
 		q.takeTurn()
 	} else if q.Head != nil && q.Head.onTurn != nil {
-		// Only the driver knows how much the client has left unread. It calls Resume when there is room.
+		// Only the driver knows how much output the client has left unread. It calls Resume when
+		// there is space.
 		q.stalled = true
 		s.Paused = true
 	}
@@ -290,7 +305,7 @@ func (s *Session) Drain() {
 	}
 }
 
-// takeTurn continues the first request of the queue, if it waits for its turn.
+// takeTurn resumes the request at the front of the queue if it is waiting for its turn.
 func (q *ReplyQueue) takeTurn() {
 	if w := q.Head; w != nil && w.onTurn != nil {
 		run := w.onTurn
@@ -299,12 +314,13 @@ func (q *ReplyQueue) takeTurn() {
 	}
 }
 
-// A reply above maxCopiedReply bytes becomes the output buffer if that is empty. A copy would delay the
-// other connections of the event loop.
+// maxCopiedReply is the largest reply that emit copies into an empty output buffer. A larger reply
+// becomes the output buffer instead, because copying it would delay the other connections on the
+// event loop.
 const maxCopiedReply = 4 << 20
 
-// emit moves a finished reply to the output, and frees the pending reply. A read has written its reply already,
-// from start on.
+// emit moves a finished reply to the output and frees the PendingReply. start is the offset in the
+// output at which the reply begins. An in-order read has already written its reply there.
 func (s *Session) emit(w *PendingReply, start int) {
 	failed := false
 	if s.Closed() {
@@ -323,7 +339,7 @@ func (s *Session) emit(w *PendingReply, start int) {
 	s.endPending(w)
 }
 
-// countPending adds a deferred request to the statistics, the slow log and the traces.
+// countPending records a deferred request in the statistics, the slow log and the traces.
 func (m *Meter) countPending(w *PendingReply, failed bool) {
 	s := m.session
 	var took time.Duration
@@ -342,8 +358,9 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 	}
 }
 
-// CanResume reports whether the session can continue: there is unread input and nothing to wait for, or
-// there are reads that can be executed now.
+// CanResume reports whether a paused session can make progress, either because it no longer has
+// anything to wait for before processing its buffered input, or because queued reads can now be
+// executed.
 func (s *Session) CanResume() bool {
 	switch {
 	case s.Queue.stalled:
@@ -353,7 +370,8 @@ func (s *Session) CanResume() bool {
 	return !s.outputFull()
 }
 
-// Resume continues with the unread input if the session does not have to wait.
+// Resume continues processing a paused session's queued reads and buffered input. It does nothing
+// if the session must keep waiting.
 func (s *Session) Resume() {
 	if !s.CanResume() {
 		return
@@ -371,16 +389,18 @@ func (s *Session) Resume() {
 	s.consumeBuffered()
 }
 
-// ResumeAfter stops the session for some time.
+// ResumeAfter suspends the session for the duration d.
 func (s *Session) ResumeAfter(d time.Duration) { time.AfterFunc(d, s.Suspend()) }
 
-// Suspend stops the session until resume is called, which is safe on any goroutine.
+// Suspend pauses the session until the returned function is called. That function may be called
+// from any goroutine.
 func (s *Session) Suspend() (resume func()) {
 	s.Paused = true
-	timer := s.NewPendingReply() // it has no reply
+	timer := s.NewPendingReply() // a placeholder that produces no reply
 	if s.unordered {
 		timer.Detached = true
-		s.Barrier = true // the driver sends the replies so far, instead of resuming immediately
+		// Make the driver send the replies so far rather than resume the session immediately.
+		s.Barrier = true
 		timer.Then = func() { s.Barrier = false }
 	} else {
 		s.Queue.Push(timer)
@@ -388,5 +408,6 @@ func (s *Session) Suspend() (resume func()) {
 	return timer.Deliver
 }
 
-// NewSignal returns a pending reply that is no request. Each Deliver lets the session's goroutine call run.
+// NewSignal returns a PendingReply that does not represent a request. Each call to its Deliver
+// method causes run to be called on the session's goroutine.
 func (s *Session) NewSignal(run func()) PendingReply { return PendingReply{s: s, signal: run} }

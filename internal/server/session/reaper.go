@@ -9,18 +9,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// reapEvery is the interval at which time limits of connections are checked.
+// This file implements the reaper, a background goroutine that enforces connection timeouts and
+// frees the buffers of idle connections.
+
+// reapEvery is the interval at which the reaper checks the connections.
 const reapEvery = time.Second
 
-// TrimAfter is the idle time after which a session frees its buffers.
+// TrimAfter is how long a session must be idle before its buffers are freed.
 const TrimAfter = 3 * time.Second
 
-// refusedTimeout limits the time without any traffic after refuseOutput. After that, the remaining replies
-// are dropped.
+// finalErrorTimeout is how long a connection may remain without traffic after failOutput has queued
+// its final error. When it expires, the remaining replies are discarded.
 const refusedTimeout = 5 * time.Second
 
-// refuse counts and logs a refused connection, and returns the reply for it. Its protocol is still unknown, so it
-// gets a RESP error, which people can read too. The Go client knows these texts.
+// reject counts and logs a rejected connection, and returns the reply to send before closing it.
+// The client's protocol is not known yet, so the reply is a RESP error, which is also
+// human-readable. The Go client recognizes these messages.
 func (s *Shared) refuse(remote netip.AddrPort, reason metrics.CloseReason) []byte {
 	count := s.Counters.Closed[reason].Add(1)
 	if _, ok := s.refusalLog.MayLog(s.NowMs()); ok {
@@ -32,7 +36,7 @@ func (s *Shared) refuse(remote netip.AddrPort, reason metrics.CloseReason) []byt
 	return []byte("-ERR max number of clients reached\r\n")
 }
 
-// recordClose counts and logs a connection that the server closes.
+// recordClose counts and logs a connection that the server is closing.
 func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error) {
 	ses.Meter.Traffic.Closed[reason].Add(1)
 	if reason == metrics.ClosedByPeer {
@@ -42,7 +46,7 @@ func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error
 		"remote", ses.RemoteAddr, "client", ses.ID, "reason", reason.String(), "err", err)
 }
 
-// recordEnd counts a connection that ends without a call of recordClose.
+// recordEnd counts a connection that was closed without a call to recordClose.
 func (s *Shared) recordEnd(ses *Session) {
 	switch {
 	case ses.Closing, ses.Disconnecting.Load():
@@ -53,7 +57,8 @@ func (s *Shared) recordEnd(ses *Session) {
 	}
 }
 
-// RunReaper closes connections that exceed a time limit.
+// RunReaper periodically closes connections that have timed out and reclaims unused memory. It
+// returns when s.Ctx is canceled.
 func (s *Shared) RunReaper() {
 	s.trimPool()
 	for range timeutil.Ticks(s.Ctx.Done(), reapEvery) {
@@ -66,7 +71,8 @@ func (s *Shared) RunReaper() {
 	}
 }
 
-// ReapAll closes stalled readers if buffers are short, and calls Reap for all connections.
+// ReapAll closes stalled readers if buffer memory is short, and then calls Reap for every
+// connection.
 func (s *Shared) ReapAll(now int64) {
 	s.closeStalledReaders(now)
 	for _, ses := range s.Sessions.Open() {
@@ -74,7 +80,8 @@ func (s *Shared) ReapAll(now int64) {
 	}
 }
 
-// Reap closes a connection that has exceeded a timeout, or frees its buffers if it is idle. now is in unix ms.
+// Reap closes a connection if it has exceeded a timeout, or frees its buffers if it is idle. now is
+// in Unix milliseconds.
 func (s *Shared) Reap(ses *Session, now int64) {
 	c := s.Live.Current()
 	over := func(since int64, limit time.Duration) bool {
@@ -82,13 +89,13 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	}
 	m := &ses.Status
 	if !m.LoggedIn.Load() && !s.Users.Known() {
-		m.excusedMs.Store(now - m.OpenedAt) // nobody can log in yet
+		m.excusedMs.Store(now - m.OpenedAt) // logins are not possible yet
 	}
 	mayIdle := m.Subscribed.Load() || m.pending.Load() || ses.State.FromNode
 	switch {
 	case !m.LoggedIn.Load() && !m.hashing.Load() && over(m.OpenedAt+m.excusedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
-	case m.working.Load(): // the client waits for the server, so none of the limits below applies
+	case m.working.Load(): // the client is waiting for the server, so no timeout applies
 		m.LastActive.Store(now)
 	case over(m.frameSince.Load(), c.FrameTimeout):
 		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")
@@ -106,11 +113,15 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	}
 }
 
-// Disconnect closes a connection from a goroutine that is not its driver's.
+// Disconnect closes a connection and logs the reason. It may be called from goroutines other than
+// the driver's.
 func (s *Shared) Disconnect(ses *Session, reason metrics.CloseReason, why string) {
 	if ses.Disconnecting.Swap(true) {
 		return // the driver will close it soon
 	}
 	s.recordClose(ses, reason, errors.New(why))
-	go ses.Link.Disconnect() // it may lock the session, and so may the caller: PUBLISH to a channel of its own
+	// Disconnect on a new goroutine, because the link may lock the session and the caller may
+	// already hold that lock, for example when a client publishes to a channel that it subscribes
+	// to.
+	go ses.Link.Disconnect()
 }

@@ -6,23 +6,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// At the Redis Cluster port, the keys of a request must be in one slot, also on a single node. So a program
-// that works there keeps working after a split. The engine executes what this node leads, and answers
-// MOVED for the rest.
+// This file routes the requests that arrive on the Redis Cluster port.
 //
-// Only transactions go to the proxy, because some clients lose writes after a MOVED inside MULTI. So do
-// WATCH and the commands near watched keys, because a client that follows MOVED leaves its WATCH behind.
-// While some node has no Redis Cluster port, all requests go to the proxy: see RedisTopology.
-// This is decided before the execution: the engine never returns a request. See docs/decisions/0089.
+// On this port, all keys in a request must hash to the same slot. The rule applies even on a single
+// node, so that an application that works there keeps working after a split. The engine executes
+// requests for the partitions that this node leads, and replies MOVED for the others.
+//
+// Transactions are the exception and go through the proxy, because some clients lose writes when
+// they receive MOVED inside MULTI. WATCH and subsequent commands on the watched partitions also use
+// the proxy, because a client that follows MOVED would leave its WATCH behind. Finally, as long as
+// any node does not have a Redis Cluster port, all requests go through the proxy (see
+// RedisTopology).
+//
+// The backend is chosen before a request is executed. The engine never passes a request back. See
+// docs/decisions/0089.
 
-// Admit is request.Backend.Admit for a RESP request. It may change the session's Backend: see Switched.
-// nearWatchedKeys is set for a command between WATCH and MULTI that is about their partitions.
+// Admit chooses the backend for a RESP request and calls its Admit method. It may therefore change
+// the session's Backend (see Switched). nearWatchedKeys is true for a command between WATCH and
+// MULTI that accesses the partition of a watched key.
 func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 	if !s.RedisCluster || !s.Ready {
 		return s.Backend.Admit(r)
 	}
 	if err := checkSlots(r); err != nil {
-		for _, cmd := range r.Commands { // as in Redis, a lack of rights comes first
+		for _, cmd := range r.Commands { // as in Redis, permission errors take precedence
 			if err := r.Check(cmd.Spec, cmd.Args, s.Shared.Live.Current().MaxValueBytes); err != nil {
 				return err
 			}
@@ -33,7 +40,8 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 	forwards := s.Shared.HasProxy() && (inTransaction || (!s.canRedirect() && !r.FirstSpec().Has(command.NeedsNode)))
 	s.useProxy(forwards)
 	if forwards {
-		// Neither backend knows what the connection has seen through the other one.
+		// Neither backend knows what the connection has observed through the other, so a
+		// session-level read must be upgraded to a linearizable one.
 		s.Engine.NoteForwarded()
 		if r.Level == wire.SessionReads {
 			r.Level = wire.Linearizable
@@ -43,8 +51,8 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 	return s.Backend.Admit(r)
 }
 
-// checkSlots returns an error unless the commands of a request stay in one slot. As in Redis, watched keys
-// may be in other slots.
+// checkSlots returns an error unless all commands in the request use the same slot. As in Redis,
+// watched keys may be in other slots.
 func checkSlots(r *request.Request) error {
 	var slot request.OneSlot
 	for _, cmd := range r.Commands {
@@ -55,7 +63,8 @@ func checkSlots(r *request.Request) error {
 	return nil
 }
 
-// trackLedKeys prepares a request of a caching client that may read on other nodes.
+// trackLedKeys wraps the tracker of a request from a client that uses client-side caching, if the
+// request may read keys on other nodes.
 func (s *Session) trackLedKeys(r *request.Request) {
 	readsOneLocalKey := s.Backend != s.Proxy && r.Form == request.Single && r.FirstSpec().OneKey()
 	if s.Shared.HasProxy() && !readsOneLocalKey {
@@ -63,8 +72,9 @@ func (s *Session) trackLedKeys(r *request.Request) {
 	}
 }
 
-// ledKeys is the request.Tracker of such a request. The Redis Cluster port learns only of the changes on
-// its own node. So after a read elsewhere, the client must drop its whole cache.
+// ledKeys is a request.Tracker for a request that may read keys on other nodes. The Redis Cluster
+// port is notified only of changes on its own node, so a client that has read a key elsewhere must
+// be told to invalidate its entire cache.
 type ledKeys struct {
 	request.Tracker
 	own request.LocalBackend

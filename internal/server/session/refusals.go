@@ -9,9 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
-// Refusals has the last logins and commands that were refused, for ACL LOG. It is safe for concurrent use.
+// ACLLog holds the most recent rejected logins and commands, for the ACL LOG command. It is safe
+// for concurrent use.
 type Refusals struct {
-	// Denied counts all refused commands by auth.Reason. Reset does not change it.
+	// Denied counts all rejected commands, indexed by auth.Reason. Reset does not clear it.
 	Denied [auth.NoChannel + 1]atomic.Uint64
 
 	mu     sync.Mutex
@@ -19,24 +20,26 @@ type Refusals struct {
 	all    []Refusal // guarded by mu; newest first
 }
 
-// Refusal stands for equal refusals that are at most a minute apart.
+// ACLLogEntry is one entry in ACL LOG. Identical rejections that occur at most a minute apart are
+// merged into a single entry.
 type Refusal struct {
 	ID, Count      int64
-	Reason, Object string // Reason is "auth", or an auth.Reason
+	Reason, Object string // Reason is "auth" or an auth.Reason
 	Context        string
 	User           string
-	Client         string // the latest, as a line of CLIENT LIST
-	First, Latest  int64  // unix ms
+	Client         string // the most recent client, as a CLIENT LIST line
+	First, Latest  int64  // in Unix milliseconds
 }
 
-// The values of Refusal.Context.
+// The values of ACLLogEntry.Context.
 const (
 	AtTopLevel    = "toplevel"
 	InTransaction = "multi"
 	InScript      = "lua"
 )
 
-// NoteDenial records a command that the user may not run. It is safe for concurrent use.
+// NoteDenial records in the ACL log that the user was not permitted to run a command. It is safe
+// for concurrent use.
 func (l *Login) NoteDenial(d *auth.Denial, context string) {
 	l.session.Shared.Refusals.Denied[d.Reason].Add(1)
 	l.recordRefusal(Refusal{Reason: d.Reason.String(), Context: context, Object: d.Object, User: d.User})
@@ -74,7 +77,7 @@ func (l *Refusals) add(r Refusal, keep int) {
 	l.all = slices.Delete(l.all, min(len(l.all), keep), len(l.all))
 }
 
-// Newest returns at most n entries, the newest first.
+// Newest returns up to n entries, newest first.
 func (l *Refusals) Newest(n int64) []Refusal {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// registry counts open connections and enforces the limits on them. It is safe for concurrent use.
+// registry tracks the open connections and enforces the connection limits. It is safe for
+// concurrent use.
 type registry struct {
 	mu         sync.Mutex
 	closed     bool                  // guarded by mu
@@ -18,8 +19,9 @@ type registry struct {
 
 }
 
-// Admit adds a new connection, or returns why it is refused. It calls enter to create the connection while
-// the registry is locked.
+// Admit registers a new connection from the given address, or returns the reason for rejecting it.
+// A limit of zero means no limit. Admit calls enter to create the session while holding the
+// registry's lock.
 func (d *registry) Admit(
 	from netip.Addr, most, mostPerAddress int, enter func() *Session,
 ) (*Session, metrics.CloseReason) {
@@ -40,7 +42,7 @@ func (d *registry) Admit(
 	return c, metrics.ClosedNot
 }
 
-// Leave removes a connection. It reports whether the connection was there.
+// Leave removes a connection and reports whether it was registered.
 func (d *registry) Leave(c *Session) bool {
 	from := c.RemoteAddr.Addr()
 	d.mu.Lock()
@@ -56,14 +58,14 @@ func (d *registry) Leave(c *Session) bool {
 	return true
 }
 
-// Close lets the registry refuse all new connections.
+// Close makes the registry reject all new connections.
 func (d *registry) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.closed = true
 }
 
-// Closed reports whether Close was called.
+// Closed reports whether Close has been called.
 func (d *registry) Closed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -5,10 +5,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Resident measures the physical memory of the process, and divides it into parts. node is zero in a router.
+// Resident measures the physical memory of the process and breaks it down by use. In a router, node
+// is the zero value.
 //
-// Some counters are too high: a page is resident only after its first write, buffers are estimates, and copies of a key
-// share memory. So each part is limited to the rest of the memory that contains it.
+// Some of the underlying counters overstate their share, because a page becomes resident only when
+// it is first written, buffer sizes are estimates, and copies of a key share memory. Each part is
+// therefore capped at what remains of the region that contains it.
 func (s *Shared) Resident(node stats.Memory) stats.Resident {
 	process := footprint.Measure()
 	tables := node.TableBytes

@@ -13,33 +13,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// A node trusts a router to check the rights of its clients, and treats it as it treats a peer (peers.Trust). Each
-// connection of the router starts with the users. The router's polls confirm later changes. The node closes the
-// connections of a router whose users have expired.
+// This file tracks which revision of the users each connected router has.
+//
+// A node trusts a router to check its clients' permissions, just as it trusts a peer (see
+// peers.Trust). The router receives the current users at the start of each connection, and confirms
+// later changes in its polls. If a router's copy of the users expires, the node closes that
+// router's connections.
 
 const (
-	// confirmTimeout is how long a change of the users waits for the other servers.
+	// confirmTimeout is how long a change to the users waits for the other servers to confirm it.
 	confirmTimeout = 2 * time.Second
 	confirmPause   = 2 * time.Millisecond
-	// expiredRouterTime is how long changes still report a router that was disconnected and has not returned.
+	// expiredRouterTime is how long a router that was disconnected, and has not reconnected, is
+	// still reported as not having confirmed a change.
 	expiredRouterTime = time.Minute
 )
 
-// routerConns has the open connections of routers, and those that have recently expired. It is safe for concurrent use.
+// routerConns tracks the open connections from routers, as well as those that recently expired. It
+// is safe for concurrent use.
 type routerConns struct {
 	mu    sync.Mutex
-	conns map[*Session]*routerConn // guarded by mu, and so are the values
+	conns map[*Session]*routerConn // guarded by mu, including the values
 }
 
 type routerConn struct {
 	routerID string
-	name     string // of the router; its id until it has polled
-	revision uint64 // of the router's users
-	initial  uint64 // the revision with which the connection has started
-	expired  bool   // this node has closed the connection, and the router has not polled since
+	name     string // the router's name, or its ID until its first poll
+	revision uint64 // the revision of the users that the router has
+	initial  uint64 // the revision sent when the connection was opened
+	expired  bool   // closed by this node, with no poll from the router since
 }
 
-// add registers a connection, and reports whether it is new.
+// add registers a connection and reports whether it is new.
 func (r *routerConns) add(ses *Session, routerID string, revision uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,19 +62,19 @@ func (r *routerConns) remove(ses *Session) {
 	delete(r.conns, ses)
 }
 
-// expire marks a connection as expired if its users are, and reports that.
+// expire reports whether the users on a connection's router have expired, and records the result.
 func (r *routerConns) expire(ses *Session, users *auth.Users) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.conns[ses]
-	if c == nil { // the server is stopping
+	if c == nil { // the server is shutting down
 		return false
 	}
 	c.expired = users.Expired(c.revision)
 	return c.expired
 }
 
-// behind returns the sorted names of the routers that lack a revision.
+// behind returns the sorted names of the routers that have not confirmed the given revision.
 func (r *routerConns) behind(revision uint64) (names []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -82,8 +87,9 @@ func (r *routerConns) behind(revision uint64) (names []string) {
 	return slices.Compact(names)
 }
 
-// IntroduceRouter answers the first request of a router's connection. The router applies the result before it sends
-// another request.
+// IntroduceRouter handles the first request on a connection from a router, and returns the update
+// that brings the router's users up to date. The router applies the update before it sends another
+// request.
 func (s *Shared) IntroduceRouter(ses *Session, poll *wire.RouterPoll) wire.UsersUpdate {
 	users := s.Users.Newest()
 	if s.routerConns.add(ses, poll.RouterID, users.Revision) {
@@ -92,7 +98,7 @@ func (s *Shared) IntroduceRouter(ses *Session, poll *wire.RouterPoll) wire.Users
 	return users.For(poll.UsersRevision)
 }
 
-// watchRouter closes a connection when the users of its router expire.
+// watchRouter closes a router's connection when the router's copy of the users expires.
 func (s *Shared) watchRouter(ses *Session) {
 	defer s.routerConns.remove(ses)
 	trusted, cancel := s.Users.While(s.Ctx, func() bool {
@@ -106,21 +112,23 @@ func (s *Shared) watchRouter(ses *Session) {
 	}
 }
 
-// RecordRouterUsers takes the revision in a router's poll for all connections of that router.
+// RecordRouterUsers records the revision reported in a router's poll for all of that router's
+// connections.
 func (s *Shared) RecordRouterUsers(poll *wire.RouterPoll) {
 	s.routerConns.mu.Lock()
 	defer s.routerConns.mu.Unlock()
 	for _, c := range s.routerConns.conns {
 		if c.routerID == poll.RouterID {
 			c.name = poll.Router
-			c.revision = max(poll.UsersRevision, c.initial) // the poll may have waited for the connection
+			c.revision = max(poll.UsersRevision, c.initial) // the poll may predate the connection
 			c.expired = false
 		}
 	}
 }
 
-// ConfirmUsers waits until the other nodes, and the routers that are connected to this node, have its users. It
-// logs and returns the names of those that do not confirm them in time: see Options.ConfirmNodes.
+// ConfirmUsers waits until the other nodes, and the routers connected to this node, have received
+// this node's current users. It logs and returns the names of the servers that did not confirm in
+// time. See Options.ConfirmNodes.
 func (s *Shared) ConfirmUsers() (unconfirmed, stopped []string) {
 	ctx, cancel := context.WithTimeout(s.Ctx, confirmTimeout)
 	defer cancel()

@@ -14,49 +14,56 @@ import (
 
 // Link is the session's handle on its driver. It is safe for concurrent use.
 type Link interface {
-	// Deliver hands a finished pending reply to the session's goroutine, which then calls Session.Complete.
+	// Deliver passes a finished pending reply to the session's goroutine, which then calls
+	// Session.Complete.
 	Deliver(w *PendingReply)
-	// Disconnect closes the connection soon, without waiting for unsent replies.
+	// Disconnect closes the connection asynchronously, without waiting for unsent replies.
 	Disconnect()
-	// Trim makes the session's goroutine call Session.Trim.
+	// Trim arranges for Session.Trim to be called on the session's goroutine.
 	Trim()
 }
 
-// Session is the state of one client connection.
+// Session holds the state of one client connection.
 //
-// It has no lock. Its driver and its front end use it from one goroutine at a time, which the comments call
-// "the session's goroutine". Other goroutines may use only the first two groups of fields.
+// A Session is not protected by a lock. Its driver and front end use it from one goroutine at a
+// time, which this package calls "the session's goroutine". Other goroutines may access only the
+// first two groups of fields.
 type Session struct {
-	// The identity of the connection. These fields are set before the first input, and never change.
+	// These fields identify the connection. They are set before the first input arrives and never
+	// change.
 
 	Shared       *Shared
 	Link         Link
-	ID           uint64 // as in CLIENT ID
+	ID           uint64 // as returned by CLIENT ID
 	RemoteAddr   netip.AddrPort
 	LocalAddr    netip.AddrPort
-	RedisCluster bool // the client has connected to the Redis Cluster port: see redis_cluster.go
-	Discovery    bool // the client has connected to sentinel-addr, and can never log in
+	RedisCluster bool // connected to the Redis Cluster port; see redis_cluster.go
+	Discovery    bool // connected to sentinel-addr, where logging in is not possible
 
-	// State that is shared with other goroutines.
+	// These fields are shared with other goroutines.
 
-	// Status has the data for CLIENT LIST and for the timeouts.
+	// Status holds the data for CLIENT LIST and for enforcing timeouts.
 	Status Status
-	// State tells the backends whether the client still waits for its replies.
+	// State tells the backends whether the client is still waiting for its replies.
 	State request.ClientState
-	// Account is the connection's share of buffer-limit. Closing the connection returns all its bytes.
+	// Account holds the connection's charges against buffer-limit. They are all released when the
+	// connection is closed.
 	Account budget.Account
-	// replyBytes is the part of Account that holds replies.
+	// replyBytes is the part of Account that is charged for replies.
 	replyBytes atomic.Int64
-	// evicted is set once the connection was told to close and free its requests: see evict.
+	// evicted is set once the connection has been told to discard its requests and close. See
+	// evict.
 	evicted atomic.Bool
-	// Spare is set while the connection is only for operators: see connections.go.
+	// Spare is set while the connection is restricted to operator commands because memory is short.
+	// See connections.go.
 	Spare atomic.Bool
 	// Messages counts the Pub/Sub messages, invalidations and MONITOR lines that the client has not read.
 	Messages UnreadMessages
-	// Disconnecting is set once another goroutine has started to close the connection, and has logged the reason.
+	// Disconnecting is set once another goroutine has started to close the connection and has
+	// logged the reason.
 	Disconnecting atomic.Bool
-	// authorized ends when revoke is called, because the user has lost the connection. Its requests that still
-	// wait for other nodes then get no further attempt.
+	// authorized is canceled, by calling revoke, when the connection's login is revoked. Requests
+	// that are still waiting for other nodes are then no longer retried.
 	authorized context.Context
 	revoke     context.CancelFunc
 
@@ -64,12 +71,12 @@ type Session struct {
 
 	input    inputBuffer
 	Protocol metrics.Protocol // unknown until the first byte arrives
-	FrontEnd FrontEnd         // the one for RESP, unless the first byte selects the native protocol
+	FrontEnd FrontEnd         // RESP, unless the first byte selects the native protocol
 	Login    Login
 
-	portsCheckedAt  uint64 // the version of the topology that canRedirect has checked
-	portMissing     bool   // in that topology, a node has no Redis Cluster port
-	waitsForUnpause bool   // CLIENT PAUSE is stopping the next request
+	portsCheckedAt  uint64 // the topology version that canRedirect last checked
+	portMissing     bool   // some node in that topology has no Redis Cluster port
+	waitsForUnpause bool   // the next request is blocked by CLIENT PAUSE
 
 	// Flow control. CanResume decides when a paused session continues.
 
@@ -77,49 +84,56 @@ type Session struct {
 	Paused bool
 	// Barrier keeps the session paused until work on another goroutine is done, such as a password check.
 	Barrier bool
-	// Postponed is set while the front end holds a parsed request that cannot run yet: see FrontEnd.RunPostponed.
+	// Postponed is set while the front end holds a parsed request that cannot run yet. See
+	// FrontEnd.RunPostponed.
 	Postponed bool
-	// Closing is set when the session ignores further input. The driver sends the remaining replies, and then
-	// closes the connection.
+	// Closing is set once the session has stopped accepting input. The driver sends the remaining
+	// replies and then closes the connection.
 	Closing bool
-	// leaveError and leaveReason are the arguments of Leave. leaveError is nil before that call.
+	// leaveError and leaveReason are the arguments passed to Leave. leaveError is nil until Leave
+	// is called.
 	leaveError  error
 	leaveReason metrics.CloseReason
-	// abrupt makes a closing session drop its remaining replies, because the client does not read them.
+	// abrupt makes a closing session discard its remaining replies, because the client is not
+	// reading them.
 	abrupt bool
-	// delay describes the request that waits for buffers: see backpressure.go.
+	// delay describes the request that is waiting for buffer memory, if any. See backpressure.go.
 	delay struct {
-		since   int64        // the time of its first attempt in unix ms; zero if no request waits
-		bytes   atomic.Int64 // the size of its reply
+		since   int64        // first attempt, in Unix milliseconds; 0 if none is waiting
+		bytes   atomic.Int64 // expected size of the reply
 		isWrite bool
 	}
 
-	// Execution: requests for data go to Backend.
+	// Execution: data requests go to Backend.
 
-	// Backend is Engine or Proxy. Until the node is ready, it is a loadingBackend, which refuses everything.
+	// Backend is either Engine or Proxy. Until the node is ready, it is a loadingBackend, which
+	// rejects every request.
 	Backend request.Backend
-	Engine  request.LocalBackend // the data of this node; nil in a router
-	Proxy   request.Backend      // the data of the whole cluster; nil until the session needs it
-	// Switched is set while requests are still pending on the previous Backend. Only sessions of the Redis Cluster
-	// port switch backends. New requests must wait meanwhile, because a backend orders only its own requests.
+	Engine  request.LocalBackend // serves this node's data; nil in a router
+	Proxy   request.Backend      // serves the whole cluster's data; nil until needed
+	// Switched is set while requests are still pending on the previous Backend. New requests must
+	// wait until it is cleared, because each backend orders only its own requests. Only sessions on
+	// the Redis Cluster port switch backends.
 	Switched bool
 
-	// Values that Refresh reads once for each batch of input, so that a request does not have to.
+	// Refresh caches these values once per batch of input, so that individual requests do not have
+	// to read them.
 
-	Now   int64 // unix ms
+	Now   int64 // in Unix milliseconds
 	Ready bool  // the node has loaded its data
 	Busy  Busy  // a script has been running for too long
 
-	// The current request. The next one reuses these fields, so a request allocates nothing.
+	// These fields describe the current request. They are reused to avoid allocating for each
+	// request.
 
 	Request request.Request
-	Command [1]request.Command // the storage of Request.Commands for a single command
-	Args    [][]byte           // the storage for parsed arguments, which point into the input
-	Hint    request.Hint       // the location of the first key, if it was prefetched
-	Reply   request.Reply      // the result, unless the backend has deferred it
+	Command [1]request.Command // backs Request.Commands for a single command
+	Args    [][]byte           // parsed arguments, which point into the input
+	Hint    request.Hint       // location of the first key, if it was prefetched
+	Reply   request.Reply      // the result, unless the backend deferred it
 	Muted   bool               // the client does not want the reply (CLIENT REPLY)
-	// RequestReusable is set if the next command can use Request as it is, and only has to replace Command.
-	// Filling in all of Request for each command would add 5% to the cost of a GET.
+	// RequestReusable is set if the next command can reuse Request by replacing only Command.
+	// Filling in the whole Request for each command would add 5% to the cost of a GET.
 	RequestReusable bool
 
 	// Output: a reply goes to Out, directly or through Queue. Gate then holds it until the log is safe.
@@ -132,49 +146,49 @@ type Session struct {
 
 	// Accounting.
 
-	Memory Memory // the bytes that are charged to Account
-	Meter  Meter  // the counts and latencies of commands
+	Memory Memory // tracks the bytes charged to Account
+	Meter  Meter  // records command counts and latencies
 }
 
-// Status is the part of a session that any goroutine may read. All times are in unix ms.
+// Status is the part of a session that any goroutine may read. All times are in Unix milliseconds.
 type Status struct {
-	// What CLIENT LIST shows.
+	// These fields are displayed by CLIENT LIST.
 
 	OpenedAt   int64
 	LastActive atomic.Int64  // the time of the last request or reply
 	Protocol   atomic.Uint32 // a copy of Session.Protocol
 	Subscribed atomic.Bool   // the client has subscribed to channels
-	Proxied    atomic.Bool   // the client sees the cluster as one server: see AttachProxy
+	Proxied    atomic.Bool   // the client sees the cluster as one server; see AttachProxy
 	Info       atomic.Pointer[ClientInfo]
 	Activity   ClientActivity
 
-	// The user.
+	// These fields describe the user.
 
-	user      atomic.Pointer[auth.User]   // a copy of Login.User: see LoadUser
-	login     atomic.Pointer[loginRecord] // nil: not logged in
-	HelloUser atomic.Pointer[auth.User]   // the user of a native client, as it was during the handshake
+	user      atomic.Pointer[auth.User]   // a copy of Login.User; see LoadUser
+	login     atomic.Pointer[loginRecord] // nil if not logged in
+	HelloUser atomic.Pointer[auth.User]   // a native client's user as of the handshake
 
-	// What the reaper needs to enforce the timeouts (reaper.go).
+	// The reaper uses these fields to enforce timeouts (reaper.go).
 
-	LoggedIn   atomic.Bool  // the client has logged in, or needs no login
+	LoggedIn   atomic.Bool  // the client has logged in or does not need to
 	hashing    atomic.Bool  // the server is checking the client's password
-	excusedMs  atomic.Int64 // delays caused by the server, which handshake-timeout does not count
-	working    atomic.Bool  // the server is executing the client's input, so no timeout applies
-	pending    atomic.Bool  // a request has no reply yet, so the client is not idle
-	frameSince atomic.Int64 // when an incomplete request started to arrive; 0: there is none
-	OutSince   atomic.Int64 // when the client last read some of the waiting output; 0: no output waits
-	refused    atomic.Bool  // the client has exceeded an output limit: see refuseOutput
+	excusedMs  atomic.Int64 // server-side delay, excluded from handshake-timeout
+	working    atomic.Bool  // input is being executed, so no timeout applies
+	pending    atomic.Bool  // a reply is pending, so the client is not idle
+	frameSince atomic.Int64 // when the incomplete request began, or 0 if none
+	OutSince   atomic.Int64 // when waiting output last made progress, or 0 if none
+	refused    atomic.Bool  // a final error has been queued; see failOutput
 	trimmed    atomic.Int64 // when the reaper last freed the session's buffers
 }
 
-// KeepBufferBytes is the maximum size of a buffer that an idle connection keeps.
+// KeepBufferBytes is the size of the largest buffer that an idle connection retains.
 const KeepBufferBytes = 4 << 10
 
-// KeepArgs is the maximum capacity of an argument list that is kept for the next command.
+// KeepArgs is the capacity of the largest argument slice that is retained for the next command.
 const KeepArgs = 64
 
-// Refresh reads the clock, the node's state and the user's current rights. The session calls it once for each
-// batch of input, and all requests of that batch use the results.
+// Refresh reads the clock, the node's state and the user's current permissions. The session calls
+// it once per batch of input, and all requests in the batch use the cached results.
 func (s *Session) Refresh() {
 	s.Now = s.Shared.NowMs()
 	if !s.Ready {
@@ -185,15 +199,15 @@ func (s *Session) Refresh() {
 	scriptOverdue := s.Ready && engine != nil && engine.ScriptOverdue(s.Status.Proxied.Load())
 	s.Busy.update(scriptOverdue, s.Now)
 
-	s.RequestReusable = false // Request has the old time and the old rights
+	s.RequestReusable = false // the time and permissions in Request are stale
 	s.Login.CurrentUser()
 }
 
-// Idle reports whether all requests so far have been answered.
+// Idle reports whether the session has replied to all requests received so far.
 func (s *Session) Idle() bool { return s.Queue.Open == 0 && !s.Paused && len(s.Gate.Delayed) == 0 }
 
-// Trim frees the buffers that the session keeps for reuse, so that an idle connection needs little memory. It does
-// nothing while a request is in progress or incomplete.
+// Trim frees the buffers that the session retains for reuse, so that an idle connection uses little
+// memory. It does nothing while a request is in progress or only partially received.
 func (s *Session) Trim() {
 	if !s.Idle() || s.input.unread() > 0 {
 		return
@@ -211,8 +225,8 @@ func (s *Session) Trim() {
 	s.Memory.Recount()
 }
 
-// DropArgs clears all references to the arguments of the executed commands. They point into the input buffer, and
-// would keep the garbage collector from freeing it.
+// DropArgs clears all references to the arguments of executed commands. The arguments point into
+// the input buffer and would prevent it from being garbage collected.
 func (s *Session) DropArgs() {
 	s.RequestReusable = false
 	s.Command[0].Args = nil
@@ -227,8 +241,8 @@ func (s *Session) DropArgs() {
 	s.Args = s.Args[:0]
 }
 
-// Fail closes the connection after the remaining replies. It counts and logs the reason, unless the session is
-// already closing.
+// Fail closes the connection once the remaining replies have been sent, and counts and logs the
+// reason. It does nothing if the session is already closing.
 func (s *Session) Fail(reason metrics.CloseReason, err error) {
 	if s.Closing {
 		return
@@ -237,8 +251,8 @@ func (s *Session) Fail(reason metrics.CloseReason, err error) {
 	s.Shared.recordClose(s, reason, err)
 }
 
-// Leave is like Fail, but first waits until every request that has arrived has its reply. Meanwhile, the front end
-// should reject new requests.
+// Leave is like Fail, but it first waits until every request received so far has a reply. The front
+// end should reject new requests during that time.
 func (s *Session) Leave(reason metrics.CloseReason, err error) {
 	s.leaveReason = reason
 	s.leaveError = err
@@ -250,7 +264,8 @@ func (s *Session) Leaving() bool { return s.leaveError != nil }
 // Closed reports whether the driver has closed the connection. It is safe for concurrent use.
 func (s *Session) Closed() bool { return s.State.Closed.Load() }
 
-// Interrupt ends the blocked requests of the connection, such as BLPOP. It is safe for concurrent use.
+// Interrupt cancels the connection's blocked requests, such as BLPOP. It is safe for concurrent
+// use.
 func (s *Session) Interrupt(why Interruption) {
 	if front := s.LoadFrontEnd(); front != nil {
 		front.Interrupt(why) // RESP commands wait in the front end
@@ -260,9 +275,10 @@ func (s *Session) Interrupt(why Interruption) {
 	}
 }
 
-// HangUp is called when the client has closed its side of the connection. It ends the blocked requests, because
-// a BLPOP could otherwise remove an element that no client receives. Other requests continue, even if the client
-// no longer reads their replies. It is safe for concurrent use.
+// HangUp is called when the client has closed its side of the connection. It cancels blocked
+// requests, because a BLPOP could otherwise remove an element that no client would receive. Other
+// requests continue to run, even if the client is no longer reading their replies. HangUp is safe
+// for concurrent use.
 func (s *Session) HangUp() {
 	s.State.HungUp.Store(true)
 	s.Interrupt(ClientHungUp)

@@ -33,128 +33,140 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Options configure a server.
+// Options holds the configuration and dependencies of a server.
 type Options struct {
-	// Commands is required.
+	// Commands is the command table. It is required.
 	Commands *command.Table
-	// Local is the node of this process, and NewEngine makes the engine for its data. vega-router has
-	// neither.
+	// Local is the node that runs in this process, and NewEngine creates the engine for its data.
+	// Neither is set in vega-router.
 	Local     nodeapi.Local
 	NewEngine func(request.Environment) request.Engine
-	// Cluster executes the requests of clients that see one server, and all requests if there is no Node.
-	// It is nil on a standalone node.
+	// Cluster executes the requests of clients that see the cluster as a single server, and all
+	// requests if there is no local node. It is nil on a standalone node.
 	Cluster *proxy.Cluster
 	Live    *config.Live
-	Budget  *footprint.Budget // of the process; nil: none
-	// Removal returns an error if the node was removed from its cluster. It may be nil.
+	Budget  *footprint.Budget // the process's memory budget; may be nil
+	// Removal returns an error if the node has been removed from its cluster. It may be nil.
 	Removal func() error
-	// ProofAge returns how long ago this process has last reached a working leader; nil: always 0.
+	// SinceLastProbe returns the time since this process last reached a working leader. If it is
+	// nil, that time is taken to be zero.
 	ProofAge func() time.Duration
-	// ConfirmNodes is peers.Trust.Confirm. It is nil without peers.
+	// ConfirmNodes waits for the other nodes to confirm a revision of the users (see
+	// peers.Trust.Confirm). It is nil if the node has no peers.
 	ConfirmNodes func(ctx context.Context, revision uint64) (unconfirmed, stopped []string)
-	// Sentinel is nil without peers.
+	// Sentinel backs the Redis Sentinel emulation. It is nil if the node has no peers.
 	Sentinel nodeapi.Sentinel
-	// RouterID identifies a process without a node: 32 hexadecimal digits, new at each start.
+	// RouterID identifies a process that has no node. It consists of 32 hexadecimal digits and
+	// changes on every restart.
 	RouterID string
-	// NodesVersion is the highest cluster version that a node has reported to this router. A node has none.
+	// NodesVersion is the highest cluster version that any node has reported to this router. It is
+	// not set on a node.
 	NodesVersion *clusterversion.Gate
-	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
-	// vega-router has none. Without both, there is only the user default, without a password.
+	// Users holds the users that clients can log in as. If it is nil, the users of UserManager are
+	// used. UserManager applies changes to the users, and is nil in vega-router. If both are nil,
+	// the only user is the default user, with no password.
 	Users       *auth.Users
 	UserManager *auth.Manager
-	Network     network.Network // nil: that of the operating system
-	TLS         *tls.Config     // nil: plain TCP
+	Network     network.Network // if nil, the operating system's network is used
+	TLS         *tls.Config     // nil if TLS is disabled
 	Logger      *slog.Logger
 	Clock       func() time.Time
-	// Shutdown is called when a client requests the end of the process. It must return immediately.
+	// Shutdown is called when a client asks the process to shut down. It must not block.
 	Shutdown func()
-	// SettingsChanged is called after CONFIG SET. If it returns an error, the change is undone. May be nil.
+	// SettingsChanged, if not nil, is called after CONFIG SET. If it returns an error, the change
+	// is rolled back.
 	SettingsChanged func(old, now *config.Server) error
-	// RewriteSettings writes the settings into the configuration file, for CONFIG REWRITE. nil: there is none.
+	// RewriteSettings implements CONFIG REWRITE by saving the settings to the configuration file.
+	// It is nil if there is no such file.
 	RewriteSettings func(now *config.Server) error
-	// Parameters returns the settings for CONFIG GET; nil: those of Live.
+	// Parameters returns the matching settings for CONFIG GET. If it is nil, they are taken from
+	// Live.
 	Parameters func(match func(name string) bool) []config.Pair
-	// Facts returns the data for STATS in the native protocol, which is sent as JSON.
+	// Facts returns the reply to the native protocol's STATS request, which is encoded as JSON.
 	Facts func() any
-	// CollectSlow returns the slow requests of all nodes. Without it, the request goes to Cluster.
+	// CollectSlow returns the slow requests from all nodes. If it is nil, the query is forwarded to
+	// Cluster.
 	CollectSlow func(context.Context) wire.SlowRequests
-	// WriteRDB writes the whole cluster as a snapshot file of Redis, for SYNC. Without entries, the file has
-	// only the function libraries. A node needs it.
+	// WriteRDB implements SYNC by writing the whole cluster's data as a Redis snapshot file. If
+	// entries is false, the file contains only the function libraries. WriteRDB is required on a
+	// node.
 	WriteRDB func(ctx context.Context, out io.Writer, entries bool) error
-	// Traces gets spans for slow commands, for those that clients trace, and for one in TraceEvery
-	// others (0: none). nil: no traces.
+	// Traces receives spans for slow commands, for commands that clients ask to trace, and for one
+	// in every TraceEvery other commands. If TraceEvery is zero, other commands are not sampled. If
+	// Traces is nil, tracing is disabled.
 	Traces     *otlp.Exporter
 	TraceEvery int
-	// Version is shown in HELLO, INFO and the native handshake.
+	// Version is the server version reported by HELLO, INFO and the native handshake.
 	Version string
 }
 
-// Shared is what all sessions of a process have in common. Its methods are safe for concurrent use, once
-// the server has set the fields that NewShared leaves empty.
+// Shared holds the state that all sessions in a process share. Its methods are safe for concurrent
+// use once the server has set the fields that NewShared leaves empty.
 type Shared struct {
 	Options
 	Limits       wire.Limits
 	LoginLimiter *auth.Limiter
 
-	// The server sets these before it accepts connections.
+	// The server sets these fields before it accepts connections.
 	NewRESP, NewNative func(*Session) FrontEnd
-	DescribeClient     func(*Session) string          // the line of CLIENT LIST
-	Engine             request.Engine                 // nil without a node
-	Addr               atomic.Pointer[netip.AddrPort] // of the client port; zero until it is bound
+	DescribeClient     func(*Session) string          // returns a CLIENT LIST line
+	Engine             request.Engine                 // nil if there is no node
+	Addr               atomic.Pointer[netip.AddrPort] // client port address; zero until bound
 
-	Slots      *atomic.Pointer[ring.Table] // the node's; nil without one
-	Durability wire.Durability             // of writes
+	Slots      *atomic.Pointer[ring.Table] // the node's slot table; nil if there is no node
+	Durability wire.Durability             // the durability that writes are given
 	proxies    proxy.Proxy
-	Scripts    *script.Engine // compiles and caches them
-	// RouterFlushes is the highest count of SCRIPT FLUSH that a node has reported to this router.
+	Scripts    *script.Engine // compiles and caches scripts
+	// RouterFlushes is the highest SCRIPT FLUSH count that any node has reported to this router.
 	RouterFlushes atomic.Uint64
 	routerConns   routerConns
 
 	Hub          *pubsub.Hub
 	Bus          *bus.Bus
-	DiscoveryHub *pubsub.Hub // gets only the events of Sentinel
-	led          []bool      // partitions at the last call of CheckLeaders
-	ledBy        *ring.Table // the slots at that time
+	DiscoveryHub *pubsub.Hub // carries only Sentinel events
+	led          []bool      // which partitions this node led at the last CheckLeaders
+	ledBy        *ring.Table // the slot table at that time
 
 	Sessions    registry
-	refusalLog  metrics.LogLimiter // so that refused connections cannot fill the disk
+	refusalLog  metrics.LogLimiter // keeps rejected connections from flooding the log
 	NextID      atomic.Uint64
 	Descriptors netloop.Descriptors
-	// Buffers counts the memory of all connections and scripts against buffer-limit. Memory that
-	// belongs to one connection is charged through Session.Account.
+	// Buffers charges the memory of all connections and scripts against buffer-limit. Memory that
+	// belongs to a single connection is charged through Session.Account.
 	Buffers          *budget.Budget
-	BufferRefusals   atomic.Uint64 // counts the requests that have found Buffers used up
+	BufferRefusals   atomic.Uint64 // requests rejected because Buffers was exhausted
 	connectionBytes  int           // see UseDriver
 	bufferQueue      bufferQueue
-	repliesWaited    atomic.Bool  // a request has waited for buffers since the reaper last ran
+	repliesWaited    atomic.Bool  // a request has waited for memory since the last reaper pass
 	reserved         atomic.Int64 // the sum of PendingReply.reserved
-	underestimatedAt atomic.Int64 // in unix ms: see checkEstimate
+	underestimatedAt atomic.Int64 // in Unix milliseconds; see checkEstimate
 
 	sparesMu sync.Mutex
 	spares   []*Session // see connections.go; guarded by sparesMu
 
 	Counters         metrics.Counters
-	internalCounters metrics.Counters // of the console and of forwarding nodes, which are not part of the load
-	Audited          metrics.Events   // the last lines of the audit log
+	internalCounters metrics.Counters // console and forwarded traffic, excluded from the load
+	Audited          metrics.Events   // the most recent audit log lines
 	Refusals         Refusals
 	Rates            metrics.Rates
 	SlowLog          metrics.SlowLog
 	LargeRequests    metrics.CommandLog
 	LargeReplies     metrics.CommandLog
 	HotKeySampler    metrics.HotKeys
-	tracer           *metrics.Tracer // nil: no traces
+	tracer           *metrics.Tracer // nil if tracing is disabled
 	InFlight         atomic.Int64    // requests whose replies are not in an output buffer yet
-	PlainClients     atomic.Int64    // connections without TLS that tls-optional has admitted
-	BlockedClients   atomic.Int64    // RESP clients that wait for keys
+	PlainClients     atomic.Int64    // non-TLS connections allowed by tls-optional
+	BlockedClients   atomic.Int64    // RESP clients that are waiting for keys
 	Pause            ClientPause
-	Unsent           atomic.Int64 // bytes of replies that wait, a part of buffers
+	Unsent           atomic.Int64 // bytes of unsent replies; included in Buffers
 
 	Background sync.WaitGroup
-	Ctx        context.Context // of the work in the background
+	Ctx        context.Context // context for background work
 	Cancel     context.CancelFunc
 }
 
-// NewShared returns the state for the sessions of one server. redisVersion is what scripts see.
+// NewShared creates the shared state for one server's sessions. redisVersion is the Redis version
+// reported to scripts.
 func NewShared(o Options, redisVersion string) *Shared {
 	o.setDefaults()
 	c := o.Live.Current()
@@ -210,15 +222,17 @@ func NewShared(o Options, redisVersion string) *Shared {
 	return s
 }
 
-// firstClientID returns the number from which a process of a cluster counts its clients. It is random, so that
-// ids are unique without coordination, even before a node has found its cluster, and after a restart. Ids stay below
-// 2^53, so they are exact in JavaScript and Lua. Standalone nodes count from 1.
+// firstClientID returns the starting point for client IDs on a cluster member or router. Choosing
+// it at random makes IDs unique without coordination, even across restarts and before a node has
+// found its cluster. IDs stay below 2^53, so JavaScript and Lua can represent them exactly.
+// Standalone nodes count from 1 instead.
 func firstClientID() uint64 {
 	const lowest, choices = 1 << 48, 1 << 52
 	return lowest + rand.Uint64N(choices)
 }
 
-// ScriptFlushes returns the number of times that the cluster has executed SCRIPT FLUSH, as far as this process knows.
+// ScriptFlushes returns the number of times that the cluster has executed SCRIPT FLUSH, to the best
+// of this process's knowledge.
 func (s *Shared) ScriptFlushes() uint64 {
 	if s.HasNode() {
 		return s.Local.Scripts.Flushes()
@@ -226,7 +240,7 @@ func (s *Shared) ScriptFlushes() uint64 {
 	return s.RouterFlushes.Load()
 }
 
-// Clients returns the connections that CLIENT LIST and CLIENT KILL are about.
+// Clients returns the connections that are visible to CLIENT LIST and CLIENT KILL.
 func (s *Shared) Clients() []*Session {
 	return slices.DeleteFunc(s.Sessions.Open(), func(ses *Session) bool {
 		return ses.Disconnecting.Load() || ses.IsForwarder()
@@ -245,7 +259,8 @@ func (o *Options) setDefaults() {
 		o.Parameters = func(match func(string) bool) []config.Pair { return config.Parameters(o.Live.Current(), match) }
 	}
 	if o.Users == nil && o.UserManager == nil {
-		o.UserManager, _ = auth.NewManager(o.Commands, nil, &config.Server{InMemory: true}, o.Logger) // no file
+		// An in-memory manager has no file to read, so this cannot fail.
+		o.UserManager, _ = auth.NewManager(o.Commands, nil, &config.Server{InMemory: true}, o.Logger)
 	}
 	if o.Users == nil {
 		o.Users = o.UserManager.Users
@@ -253,10 +268,11 @@ func (o *Options) setDefaults() {
 	o.Network = cmp.Or(o.Network, network.OS())
 }
 
-// Draining reports whether Stop was called.
+// Draining reports whether the server has started to shut down and is no longer accepting
+// connections.
 func (s *Shared) Draining() bool { return s.Sessions.Closed() }
 
-// Remove frees the resources of a closed connection.
+// Remove unregisters a closed connection and frees its resources.
 func (s *Shared) Remove(ses *Session) {
 	ses.State.Closed.Store(true)
 	for _, backend := range ses.backends() {
@@ -270,7 +286,7 @@ func (s *Shared) Remove(ses *Session) {
 	}
 }
 
-// newSession makes the session of a new connection, and counts it in traffic.
+// newSession creates the session for a new connection and counts the connection in traffic.
 func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Counters) *Session {
 	s.Buffers.Pool.Add(s.connectionBytes)
 	traffic.Accepted.Add(1)
@@ -303,11 +319,12 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 func nativeLimits(c *config.Server) wire.Limits {
 	l := wire.DefaultLimits()
 	l.MaxValue = uint32(c.MaxValueBytes)
-	l.MaxFrame = max(l.MaxFrame, l.MaxValue+1<<20) // with room for its key
+	l.MaxFrame = max(l.MaxFrame, l.MaxValue+1<<20) // leave space for the key
 	return l
 }
 
-// durabilityOf returns the durability for receipts.
+// durabilityOf converts the name of an fsync policy to the durability that is reported in write
+// receipts.
 func durabilityOf(name string) wire.Durability {
 	switch name {
 	case "always":
@@ -325,7 +342,8 @@ func (s *Shared) openConnections() (n int64) {
 	return n
 }
 
-// compileBudget is the script.Budget of compilations. Each is judged by its own size.
+// compileBudget is the script.Budget used for compiling scripts. It charges each compilation to a
+// separate account, so that eviction decisions consider only the size of that compilation.
 type compileBudget struct{ srv *Shared }
 
 func (b compileBudget) Take(n int) error {

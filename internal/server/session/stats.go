@@ -19,7 +19,7 @@ func (s *Shared) Stats() metrics.Stats {
 	return st
 }
 
-// CountBlocked returns the number of clients that wait for keys.
+// CountBlocked returns the number of clients that are blocked waiting for keys.
 func (s *Shared) CountBlocked() int64 {
 	if s.Engine == nil {
 		return s.BlockedClients.Load()

@@ -11,16 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// Subject has the first scripts and keys of a request or a pipelined batch, for the slow log. The arguments are
-// gone by the time a request turns out to be slow, so a Subject copies these names, without an allocation.
+// Subject records the first few scripts and keys used by a request or a batch of pipelined
+// requests, for the slow log. By the time a request turns out to be slow, its arguments are no
+// longer available, so Subject copies the names in advance. It uses a fixed-size array to avoid
+// allocating.
 type Subject struct {
-	spec *command.Spec // of the last request, if that is a single command
-	name string        // of the last request, if that has several commands
+	spec *command.Spec // the last request's command, if it had only one
+	name string        // the last request's name, if it had several commands
 
-	size    int       // the used part of items
-	full    bool      // nothing more is added
-	partial bool      // a request of the batch was left out
-	items   [256]byte // each is a kind, a length and a name
+	size    int       // number of bytes used in items
+	full    bool      // no more items fit
+	partial bool      // a request in the batch was skipped
+	items   [256]byte // each item is a kind byte, a length byte and a name
 }
 
 // The kinds of items.
@@ -32,7 +34,7 @@ const (
 
 const (
 	itemHeaderBytes = 2
-	maxItemBytes    = 128 // as for an argument in the slow log of Redis
+	maxItemBytes    = 128 // same as the argument limit in Redis's slow log
 )
 
 // Reset empties the subject.
@@ -44,8 +46,8 @@ func (s *Subject) Reset() {
 	s.partial = false
 }
 
-// addToBatch adds a request that was answered immediately. Except for the first one, it leaves out the commands
-// that are always fast, so that a pipeline of GETs copies one key.
+// addToBatch adds a request that completed immediately. Commands that are always fast are skipped
+// unless they come first, so that a pipeline of GETs copies only one key.
 func (s *Subject) addToBatch(r *request.Request, out *request.Reply) {
 	if s.size > 0 && isAlwaysFast(r) {
 		s.partial = true
@@ -86,7 +88,8 @@ func (s *Subject) add(r *request.Request) {
 	}
 }
 
-// addFirstScript keeps the keys of earlier commands from crowding out a transaction's script.
+// addFirstScript adds the first script in a transaction ahead of any keys, so that the keys of
+// earlier commands cannot crowd it out.
 func (s *Subject) addFirstScript(commands []request.Command) {
 	for i := range commands {
 		if c := &commands[i]; namesScript(c) {
@@ -110,7 +113,8 @@ func (s *Subject) addCommand(c *request.Command) {
 	}
 }
 
-// namesScript reports whether the first argument is a digest or a function's name. A source may contain values.
+// namesScript reports whether the command's first argument is a script digest or a function name.
+// Script source is never recorded, because it may contain values.
 func namesScript(c *request.Command) bool {
 	return c.Spec.IsScript() && !c.Spec.Has(command.ScriptBySource)
 }
@@ -130,7 +134,8 @@ func (s *Subject) addItem(kind byte, name []byte) {
 	s.size += itemHeaderBytes + copy(free[itemHeaderBytes:], name)
 }
 
-// Describe returns the entry of a command log, with each script and key once.
+// Describe returns a command log entry with the given name that lists each recorded script and key
+// once.
 func (s *Subject) Describe(name string) (c metrics.LoggedCommand) {
 	c.Command = name
 	c.MoreKeys = s.full || s.partial
@@ -159,7 +164,8 @@ func addScript(c *metrics.LoggedCommand, name string) {
 	}
 }
 
-// innerName returns the name of the last request without its envelope, or "" for a native operation.
+// innerName returns the name of the last request, ignoring any envelope that it was forwarded in.
+// It returns "" for a native operation.
 func (s *Subject) innerName() string {
 	if s.spec != nil {
 		return s.spec.FullName()

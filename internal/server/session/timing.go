@@ -14,31 +14,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// Meter counts and times the commands of a session, for the statistics, SLOWLOG and traces.
+// Meter counts and times a session's commands for the statistics, SLOWLOG and traces. It works on
+// batches of commands, where a batch is the commands executed from one piece of input.
 type Meter struct {
 	session *Session
 	Batch   metrics.Batch
-	Subject Subject // of the batch
+	Subject Subject // scripts and keys of the current batch
 	Counts  *metrics.Counters
-	// Traffic counts the connection, its bytes and its native operations. It differs from Counts if
-	// another node forwards requests, because that node has counted them.
+	// Traffic counts the connection itself, its bytes and its native operations. It differs from
+	// Counts when the peer is a forwarding node, because that node has already counted them.
 	Traffic *metrics.Counters
-	Parent  *otlp.Parent // trace of the client that the commands belong to; nil: none
-	// Waited is how long the current commands have waited for their read barriers. It is part of their latency.
+	Parent  *otlp.Parent // the client's trace for these commands, or nil
+	// Waited is how long the current commands waited for their read barriers. It is included in
+	// their latency.
 	Waited time.Duration
 
-	pipeline *slowPipeline // nil until a request has been slow
+	pipeline *slowPipeline // nil until the first slow request
 }
 
-// slowPipeline remembers the session's last entry in the slow log, so that the requests that were
-// pipelined behind it can share it.
+// slowPipeline describes the session's most recent slow log entry, so that requests that were
+// pipelined behind the slow request can be merged into the same entry.
 type slowPipeline struct {
 	id           int64
-	began, ended time.Time    // of the entry's first request
-	runs         request.Runs // of that request; all requests of a bundle report the same
+	began, ended time.Time    // start and end of the entry's first request
+	runs         request.Runs // its executions, which all requests in a bundle share
 }
 
-// continuesPipeline reports whether a slow request was only delayed together with the session's last one.
+// continuesPipeline reports whether a request was slow only because it was delayed along with the
+// session's previous slow request.
 func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) bool {
 	p := m.pipeline
 	logsEverything := m.session.Shared.SlowLimit() == 0
@@ -53,7 +56,8 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 	return !ranSlowly
 }
 
-// sameArrival is how far apart the start times of requests from one read may be.
+// sameArrival is the maximum difference between the start times of requests that are considered to
+// have arrived in the same read.
 const sameArrival = time.Millisecond
 
 // BeginBatch starts a batch of commands.
@@ -62,7 +66,7 @@ func (m *Meter) BeginBatch() {
 	m.Subject.Reset()
 }
 
-// EndBatch adds the commands of the session's batch to the counters.
+// EndBatch finishes the current batch of commands and adds it to the counters.
 func (m *Meter) EndBatch() {
 	var each time.Duration
 	if runs := m.Batch.Runs(); len(runs) > 0 {
@@ -77,13 +81,13 @@ func (m *Meter) EndBatch() {
 	m.Batch.End(m.Counts, each)
 }
 
-// trace sends a span for commands of the session that end now.
+// trace emits a span for commands that have just finished.
 func (m *Meter) trace(c metrics.Traced) {
 	c.Client = m.session.RemoteAddr.Addr()
 	m.session.Shared.tracer.Trace(c)
 }
 
-// SlowLimit returns the duration from which on a command is logged.
+// SlowLimit returns the minimum duration for a command to be recorded in the slow log.
 func (s *Shared) SlowLimit() time.Duration {
 	if limit := s.Live.Current().SlowAfter; limit >= 0 {
 		return time.Duration(limit) * time.Microsecond
@@ -91,12 +95,13 @@ func (s *Shared) SlowLimit() time.Duration {
 	return math.MaxInt64
 }
 
-// OfClient reports whether the session is that of a client: not the console's, and not one on which
-// a node forwards requests.
+// OfClient reports whether the session belongs to a real client, as opposed to the console or a
+// forwarding node.
 func (m *Meter) OfClient() bool { return m.Traffic == &m.session.Shared.Counters }
 
-// describe returns the slow log's entry for some calls. Proxies send native requests with names such as vega|as, so
-// it prefers the name of the request inside.
+// describe returns the slow log entry for a number of calls. Proxies wrap the requests that they
+// forward in native requests with names such as vega|as, so describe prefers the name of the
+// wrapped request.
 func (m *Meter) describe(subject *Subject, name string, calls uint64) metrics.LoggedCommand {
 	if m.session.unordered && calls == 1 {
 		name = cmp.Or(subject.innerName(), name)
@@ -104,8 +109,8 @@ func (m *Meter) describe(subject *Subject, name string, calls uint64) metrics.Lo
 	return subject.Describe(name)
 }
 
-// NoteSlow logs a request of a client or of another node that has just ended. A pipeline whose requests
-// were delayed together gets a single entry.
+// NoteSlow records a slow request, from a client or another node, that has just finished. Pipelined
+// requests that were delayed together share a single entry.
 func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Duration, runs request.Runs) {
 	setClient(&c, ses)
 	c.Seconds = took.Seconds()
@@ -134,15 +139,16 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 	id := log.Keep(c, s.Live.Current().SlowKept, maxBytes)
 	m.pipeline = &slowPipeline{id: id, began: c.Began, ended: c.Ended, runs: runs}
 	if c.Forwarded || took < metrics.SlowAfter {
-		return // only the slow log has it
+		return // record it in the slow log only
 	}
-	if skipped, ok := s.SlowLog.MayLog(c.At); ok { // without the arguments, which may be secret
+	if skipped, ok := s.SlowLog.MayLog(c.At); ok { // omit the arguments, which may be secret
 		s.Logger.Warn("slow command", "command", c.Command, "took", took.Round(time.Millisecond),
 			"client", ses.ID, "remote", ses.RemoteAddr, "others_not_logged", skipped)
 	}
 }
 
-// NoteLarge adds a command of a client to the log of large requests or replies, which keeps most commands.
+// NoteLarge adds a client's command to the log of large requests or large replies. The log retains
+// up to maxEntries commands.
 func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, most int, args []string, bytes int) {
 	if ses.Meter.OfClient() {
 		c := metrics.LoggedCommand{Args: args, Bytes: int64(bytes)}
@@ -157,23 +163,25 @@ func setClient(c *metrics.LoggedCommand, s *Session) {
 	c.Name = s.Status.Info.Load().Name
 }
 
-// RestrictSlowRequest removes the keys that a user may not see. The slice of keys is shared, so it makes a new one.
+// RestrictSlowRequest removes from r the keys that user may not see. It replaces r.Keys with a new
+// slice, because the original is shared.
 func RestrictSlowRequest(r *wire.SlowRequest, user *auth.User) {
 	r.Keys = slices.DeleteFunc(slices.Clone(r.Keys), func(key wire.SlowKey) bool {
-		if key.Cut { // a pattern such as *:public may match the start of a key, but not the key
+		// A pattern such as *:public could match the truncated key without matching the full key.
+		if key.Cut {
 			return !user.MayOnPrefix(auth.SlowLog, key.Stored)
 		}
 		return !user.SeesKey(key.Stored)
 	})
 }
 
-// TimesEach reports whether each command of the session is timed by itself: those of the native
-// protocol are not.
+// TimesEach reports whether the session's commands are timed individually rather than per batch.
+// Native protocol commands never are.
 func (m *Meter) TimesEach() bool {
 	return !m.session.unordered && m.session.Shared.Live.Current().MeasuresEach()
 }
 
-// noteBatch logs commands that were executed together, if they were slow, and traces them.
+// noteBatch traces a batch of commands, and adds it to the slow log if it was slow.
 func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	s := m.session
 	var names []string
@@ -181,7 +189,7 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	failed := false
 	for _, run := range runs {
 		name := run.Command.Name()
-		if run.Calls == 0 || name == "vega|trace" { // late, or no work
+		if run.Calls == 0 || name == "vega|trace" { // counted later, or does no work
 			continue
 		}
 		names = append(names, name)
@@ -201,25 +209,26 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	}
 }
 
-// lateCalls are calls of one command that were executed, and whose replies wait for a sync of the
-// log. Their latency includes that time. Other fsync policies than always do not let a reply wait
-// for the disk.
+// lateCalls describes calls to one command that have been executed, but whose replies are waiting
+// for the log to be synced. They are counted late so that their latency includes the wait. This
+// happens only under fsync always, since no other policy makes replies wait for the disk.
 type lateCalls struct {
 	metrics.Run
-	pos  uint64        // in the log, that the replies wait for
-	each time.Duration // of the execution
-	done time.Time     // when they had been executed
-	// parent is the trace that they belong to.
+	pos  uint64        // log position that the replies are waiting for
+	each time.Duration // execution time per call
+	done time.Time     // when execution finished
+	// parent is the trace that the calls belong to.
 	parent *otlp.Parent
 
-	// The first lateCalls of a batch describe the whole batch for the slow log.
-	batchRuns int // the number of its lateCalls; 0 in the others
+	// The first lateCalls in a batch also describes the batch as a whole, for the slow log.
+	batchRuns int // number of lateCalls in the batch; 0 in all but the first
 	batchTime time.Duration
 	subject   Subject
 }
 
-// deferCounting takes those calls out of a batch that will be counted when their replies are sent.
-// Replies to RESP requests keep their order, so one that waits holds up all of the batch.
+// deferCounting moves the calls whose replies must wait for the log out of the current batch, so
+// that they are counted when the replies are sent. RESP replies stay in order, so a single waiting
+// reply delays the entire batch.
 func (m *Meter) deferCounting(runs []metrics.Run, each, took time.Duration) {
 	s := m.session
 	if s.Shared.Durability != wire.DurabilityAlways || s.Shared.Local.Safe(s.Gate.Until) {
@@ -242,7 +251,8 @@ func (m *Meter) deferCounting(runs []metrics.Run, each, took time.Duration) {
 	}
 }
 
-// noteLateBatch logs a slow batch whose replies have waited for a sync of the log.
+// noteLateBatch adds a slow log entry for a batch of commands whose replies had to wait for a log
+// sync.
 func (m *Meter) noteLateBatch(batch []lateCalls, waited time.Duration) {
 	var names []string
 	var calls uint64
@@ -255,7 +265,7 @@ func (m *Meter) noteLateBatch(batch []lateCalls, waited time.Duration) {
 	m.session.Shared.NoteSlow(m.session, c, ran+waited, request.Runs{Count: 1, Time: ran})
 }
 
-// countLate counts the calls whose replies may be sent now.
+// countLate counts the deferred calls whose replies may now be sent.
 func (m *Meter) countLate() {
 	s := m.session
 	g := &s.Gate

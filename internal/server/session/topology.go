@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Topology returns the topology for this session's client. If a node does not know its own address, the
-// topology contains the address that the client has used.
+// Topology returns the cluster topology as it should be presented to this session's client. If a
+// node does not know its own address, Topology substitutes the address that the client connected
+// to.
 func (s *Session) Topology() (t *wire.Topology, version uint64) {
 	if s.Status.Proxied.Load() {
 		return s.proxyTopology(), 0
@@ -27,8 +28,8 @@ func (s *Session) Topology() (t *wire.Topology, version uint64) {
 	return &shown, version
 }
 
-// proxyTopology returns the topology for clients that see one server: one node that leads all partitions,
-// at the address that the client has used.
+// proxyTopology returns the topology for a client that sees the cluster as a single server. It
+// consists of one node, at the address that the client connected to, which leads all partitions.
 func (s *Session) proxyTopology() *wire.Topology {
 	id, clusterID := s.Shared.Identity()
 	if s.UsesProxy() {
@@ -47,10 +48,12 @@ func (s *Session) proxyTopology() *wire.Topology {
 	return t
 }
 
-// RedisTopology returns what the Redis Cluster port shows. The address of each node is its Redis Cluster port.
+// RedisTopology returns the topology presented on the Redis Cluster port, in which each node's
+// address is its Redis Cluster port.
 //
-// A node without that port is left out, because its other ports reject the cluster commands. Its partitions still
-// need a master, so the first running node is then shown as the master of all slots, and forwards the requests.
+// Nodes without that port are omitted, because their other ports reject cluster commands. Their
+// partitions still need a master, so in that case the first running node is presented as the master
+// of all slots, and it forwards the requests.
 func (s *Session) RedisTopology() *wire.Topology {
 	t, _ := s.Shared.Local.Topology()
 	if len(t.Nodes) == 0 || t.Nodes[0].Address == "" { // a standalone node
@@ -79,7 +82,8 @@ func lacksRedisClusterPort(n wire.TopologyNode) bool { return n.RedisClusterAddr
 
 func isRunning(n wire.TopologyNode) bool { return n.State != wire.StateDown }
 
-// canRedirect reports whether every node has a Redis Cluster port that MOVED could name.
+// canRedirect reports whether every node has a Redis Cluster port that a MOVED reply could point
+// to.
 func (s *Session) canRedirect() bool {
 	if t, version := s.Shared.Local.Topology(); version != s.portsCheckedAt {
 		s.portsCheckedAt = version
@@ -88,8 +92,9 @@ func (s *Session) canRedirect() bool {
 	return !s.portMissing
 }
 
-// advertisedRedisCluster returns the address that the client has used, unless the settings name another one. Behind
-// NAT, a node sees a different address than its clients do.
+// advertisedRedisCluster returns the Redis Cluster address to advertise to the client. This is the
+// address that the client connected to, unless the settings override it. An override is needed
+// behind NAT, where the node sees a different address than its clients do.
 func (s *Session) advertisedRedisCluster() string {
 	c := s.Shared.Live.Current()
 	addr := s.LocalAddr.String()

@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// ranks are all registers of a value.
+// ranks holds all the registers of a value, unpacked to one byte each.
 type ranks [registers]uint8
 
-// Masks for a word of eight registers.
+// These masks are used to pack and unpack eight registers in a 64-bit word.
 const (
 	low12    = 0x00000fff_00000fff   // two registers in each half
 	low6     = 0x003f_003f_003f_003f // one register in each quarter
 	highBits = 0x80808080_80808080
 )
 
-// ranksOf returns the registers of the union of some values.
+// ranksOf returns the registers for the union of the given values.
 func ranksOf(values ...[]byte) (*ranks, error) {
 	all := new(ranks)
 	for _, v := range values {
@@ -27,16 +27,16 @@ func ranksOf(values ...[]byte) (*ranks, error) {
 	return all, nil
 }
 
-// raise sets each register to that of v if it is lower.
+// raise sets each register to the maximum of itself and the corresponding register in v.
 func (all *ranks) raise(v []byte) error {
 	if IsDense(v) {
-		// Eight registers at a time, each in one byte of a word.
+		// Process eight registers at a time, by spreading them over the bytes of a word.
 		for i := 0; i < registers; i += 8 {
 			theirs := uint64(fourAt(v, i)) | uint64(fourAt(v, i+4))<<32
 			theirs = theirs&low12 | theirs>>12&low12<<16
 			theirs = theirs&low6 | theirs>>6&low6<<8
 			ours := binary.LittleEndian.Uint64(all[i:])
-			atLeast := ((ours | highBits) - theirs) & highBits // the high bit stays where ours >= theirs
+			atLeast := ((ours | highBits) - theirs) & highBits // the high bit survives where ours >= theirs
 			keep := atLeast - atLeast>>7
 			binary.LittleEndian.PutUint64(all[i:], ours&keep|theirs&^keep)
 		}
@@ -58,7 +58,8 @@ func (all *ranks) raise(v []byte) error {
 	return nil
 }
 
-// Merge returns a value with the elements of all values, which Check accepts. It is dense if one of them is.
+// Merge returns the union of the given values, all of which must pass Check. The result is dense if
+// any input is dense.
 func Merge(values ...[]byte) ([]byte, error) {
 	all, err := ranksOf(values...)
 	if err != nil {
@@ -73,7 +74,7 @@ func Merge(values ...[]byte) ([]byte, error) {
 }
 
 func newDense(all *ranks) []byte {
-	v := make([]byte, denseBytes+2) // the last word has two bytes too many
+	v := make([]byte, denseBytes+2) // the last 8-byte store overruns by two bytes
 	copy(v, "HYLL")
 	v[StaleAt] = StaleBit
 	for i := 0; i < registers; i += 8 {
@@ -85,13 +86,15 @@ func newDense(all *ranks) []byte {
 	return v[:denseBytes]
 }
 
-// newSparse returns nil if the value must be dense.
+// newSparse encodes the registers as a sparse value. It returns nil if they require the dense
+// encoding.
 func newSparse(all *ranks) []byte {
 	v := New()[:header]
 	for i := 0; i < registers; {
 		rank := all[i]
 		n := 1
-		for i+n < registers && all[i+n] == rank && (rank == 0 || n < runMost) { // only runs of zeros can be longer
+		// Only runs of zeros can exceed the maximum run length.
+		for i+n < registers && all[i+n] == rank && (rank == 0 || n < runMost) {
 			n++
 		}
 		v = appendRun(v, n, rank)
@@ -103,14 +106,15 @@ func newSparse(all *ranks) []byte {
 	return v
 }
 
-// fourAt returns the registers i to i+3 of a dense value, the first one in the lowest bits. i is a
-// multiple of 4.
+// fourAt returns registers i through i+3 of a dense value, with the first in the lowest bits. i
+// must be a multiple of 4.
 func fourAt(v []byte, i int) uint32 {
 	b := v[header+i/4*3:][:3]
 	return uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16
 }
 
-// Count estimates how many different elements the values have together. Check must accept them.
+// Count estimates the number of distinct elements in the union of the given values, all of which
+// must pass Check.
 func Count(values ...[]byte) (uint64, error) {
 	var h histogram
 	if len(values) == 1 {
@@ -129,13 +133,15 @@ func Count(values ...[]byte) (uint64, error) {
 	return h.estimate(), err
 }
 
-// histogram has for each rank the number of registers that have it.
+// histogram holds the number of registers with each rank.
 type histogram [64]int
 
-// count adds the registers of a value.
+// count adds the registers of v to the histogram.
 func (h *histogram) count(v []byte) error {
 	if IsDense(v) {
-		var other histogram // two, used alternately: a number is rarely needed again before it is stored
+		// Alternate between two histograms, so that an increment rarely has to wait for the
+		// previous store to the same counter.
+		var other histogram
 		for i := 0; i < registers; i += 4 {
 			four := fourAt(v, i)
 			h[four&63]++
@@ -162,8 +168,8 @@ func (h *histogram) count(v []byte) error {
 	return nil
 }
 
-// estimate is algorithm 6 of Ertl's paper. The conversions to float64 keep processors from fusing
-// two operations into one, which would give other results.
+// estimate implements algorithm 6 from Ertl's paper. The explicit float64 conversions prevent fused
+// multiply-add operations, which would produce different results on different processors.
 func (h *histogram) estimate() uint64 {
 	const m = registers
 	z := m * tau(float64(m-h[rankBits+1])/m)

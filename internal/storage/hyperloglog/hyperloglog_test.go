@@ -30,7 +30,7 @@ func estimate(t testing.TB, values ...[]byte) uint64 {
 	return n
 }
 
-// Redis 7.2 was asked for these values after PFADD k 0 1 2 ...
+// The expected values were recorded from Redis 7.2 after PFADD k 0 1 2 ...
 func TestHyperLogLog_ValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
 	v := New()
 	added := 0
@@ -38,7 +38,7 @@ func TestHyperLogLog_ValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
 		elements int
 		estimate uint64
 		bytes    int
-		digest   string // of the value without its stored estimate
+		digest   string // of the value, excluding its cached estimate
 	}{
 		{1, 1, 21, "0eb7b538a1d9"},
 		{10, 10, 48, "4a17d6e55cd1"},
@@ -149,7 +149,7 @@ func TestHyperLogLog_StoredEstimateIsUsed(t *testing.T) {
 	}
 }
 
-// Strings come from clients: none may cause a panic.
+// FuzzCorruptValues checks that arbitrary strings, which clients can supply, never cause a panic.
 func FuzzDamagedValues(f *testing.F) {
 	f.Add(New(), []byte("a"))
 	f.Add(add(f, New(), 0, 50), []byte("a"))

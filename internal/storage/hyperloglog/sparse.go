@@ -2,14 +2,14 @@ package hyperloglog
 
 import "slices"
 
-// A run is a number of equal registers in a sparse value.
+// A run is a sequence of registers with the same rank in a sparse value.
 type run struct {
-	at, size int // where its bytes are
+	at, size int // offset and length of the run's encoding
 	n        int
 	rank     uint8
 }
 
-// runAt reads the run at offset at. n is 0 if there is none.
+// runAt decodes the run at offset at. The result has n == 0 if there is no complete run there.
 func runAt(v []byte, at int) run {
 	if at >= len(v) {
 		return run{at: at}
@@ -26,11 +26,12 @@ func runAt(v []byte, at int) run {
 }
 
 const (
-	rankMost = 32 // in a run
-	runMost  = 4  // registers in a run with a rank
+	rankMost = 32 // highest rank that a run can encode
+	runMost  = 4  // longest run of nonzero registers
 )
 
-// appendRun appends n registers with a rank. Only a run of zeros can be longer than runMost.
+// appendRun appends a run of n registers with the given rank. Only a run of zeros may be longer
+// than maxRunLen.
 func appendRun(v []byte, n int, rank uint8) []byte {
 	switch {
 	case n == 0:
@@ -43,8 +44,8 @@ func appendRun(v []byte, n int, rank uint8) []byte {
 	return append(v, 0x40|byte((n-1)>>8), byte(n-1))
 }
 
-// setSparse sets a register of a sparse value to rank if it is lower. It returns a new value, which
-// may be dense, or nil if nothing changes.
+// setSparse raises the register at index to rank. It returns a new value, which may be dense, or
+// nil if the register is already at least that high.
 func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	before := header
 	r := runAt(v, header)
@@ -83,8 +84,8 @@ func setInDense(v []byte, index int, rank uint8) ([]byte, error) {
 	return newDense(all), nil
 }
 
-// joinRuns joins neighbours with the same rank from offset at to the run at offset end, if together
-// they are short enough for one.
+// joinRuns merges adjacent runs that have the same rank and whose combined length fits in a single
+// run. It examines the runs from offset at through the run at offset end.
 func joinRuns(v []byte, at, end int) []byte {
 	for at < end {
 		a := runAt(v, at)

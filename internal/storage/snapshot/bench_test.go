@@ -11,20 +11,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// benchEntries is one partition's share of 5 M entries over 10 partitions: the
-// file is past every cache.
+// benchEntries is one partition's share of 5 million entries spread over 10 partitions. The
+// resulting file is larger than any CPU cache.
 const benchEntries = 500_000
 
-// slab is a Source over entries of one size that lie side by side.
+// slab is a Source of fixed-size entries that are stored contiguously.
 type slab struct {
 	data       []byte
 	klen, vlen int
 	next       int
 }
 
-// newSlab makes n entries with 16-byte keys and 64-byte values. Values are
-// random bytes (worst for compression) or text of a small alphabet with a
-// repeated front, such as documents have.
+// newSlab creates n entries with 16-byte keys and 64-byte values. If random is true, the values are
+// random bytes, which is the worst case for compression. Otherwise they resemble documents, with a
+// common prefix followed by text from a small alphabet.
 func newSlab(n int, random bool) *slab {
 	s := &slab{klen: 16, vlen: 64}
 	rng := rand.NewChaCha8([32]byte{1})
@@ -107,8 +107,8 @@ func BenchmarkLoad(b *testing.B) {
 	}
 }
 
-// BenchmarkTable is the way there and back of one partition: from its table's
-// view to a file, and from the file into a table of the right size.
+// BenchmarkTable measures a round trip for one partition: writing a view of its table to a file,
+// and loading the file into a presized table.
 func BenchmarkTable(b *testing.B) {
 	img := newSlab(benchEntries, true)
 	table := store.New(store.Options{SizeHint: benchEntries})

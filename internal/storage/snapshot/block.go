@@ -15,25 +15,25 @@ const (
 	codecS2     = 1
 )
 
-// blockHeader is the header of a block, without its checksum.
+// blockHeader is a decoded block header, excluding the checksum.
 type blockHeader struct {
 	kind    uint8
 	codec   uint8
-	stored  uint32 // length of the body in the file
+	stored  uint32 // length of the body as stored in the file
 	decoded uint32
-	entries uint32 // number of entries that begin in it, where each part of a collection counts
+	entries uint32 // number of entries and collection parts that begin in the block
 }
 
-// sums computes the checksums of the blocks of one file. It is a type because of its buffer: a local array
-// would escape to the heap with each block.
+// sums computes the block checksums for one file. The scratch buffer is a field because a local
+// array would escape to the heap for every block.
 type sums struct {
-	seed    uint32 // CRC of the header
-	chain   uint32 // over the CRCs of the blocks so far
+	seed    uint32 // CRC of the file header
+	chain   uint32 // running CRC of the block CRCs so far
 	scratch [12]byte
 }
 
-// seal completes the header of a block whose body is at b[blockHeaderBytes:], and adds the block to the
-// chain.
+// seal fills in the header, including the checksum, of a block whose body is at
+// b[blockHeaderBytes:]. It also adds the block to the chain.
 func (s *sums) seal(b []byte, h blockHeader, number uint64) {
 	b[4] = h.kind
 	b[5] = h.codec
@@ -45,8 +45,8 @@ func (s *sums) seal(b []byte, h blockHeader, number uint64) {
 	le.PutUint32(b, s.block(b, number))
 }
 
-// block adds a block to the chain and returns its CRC. The CRC covers the block's position, its header
-// after the CRC, and its body.
+// block computes the CRC of block b, adds it to the chain and returns it. The CRC covers the file
+// header's CRC, the block number, and everything in the block after the CRC field.
 func (s *sums) block(b []byte, number uint64) uint32 {
 	le.PutUint32(s.scratch[:], s.seed)
 	le.PutUint64(s.scratch[4:], number)
@@ -56,8 +56,8 @@ func (s *sums) block(b []byte, number uint64) uint32 {
 	return crc
 }
 
-// decodeBlockHeader reads the header of a block. If it returns nil, the lengths are at most MaxBlockBytes,
-// but the checksum is not yet verified.
+// decodeBlockHeader decodes and validates a block header. On success, both lengths are at most
+// MaxBlockBytes. It does not verify the checksum.
 func decodeBlockHeader(b []byte) (blockHeader, error) {
 	h := blockHeader{
 		kind:    b[4],

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// interruptedView calls a function before its first read.
+// interruptedView is a view that calls interrupt before its first read.
 type interruptedView struct {
 	*store.TableView
 	interrupt func()
@@ -26,7 +26,9 @@ func (v *interruptedView) Next(dst []store.Entry) []store.Entry {
 	return v.TableView.Next(dst)
 }
 
-// writeDuringShortage writes a snapshot of 8 MB of zeros. Meanwhile the budget is exhausted, and all values change.
+// writeDuringShortage writes a snapshot of a table that holds 8 MB of zeros. Just before the first
+// entry is read, it exhausts the memory budget and overwrites every value, which forces the view to
+// spill the old values.
 func writeDuringShortage(t *testing.T, fs vfs.FS, spill store.Spill) (Info, error) {
 	budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
 	usage := store.NewMemory(0).Within(budget)
@@ -87,7 +89,7 @@ func TestWrite_SpillsOldValuesWhenTheBudgetIsExhausted(t *testing.T) {
 	})
 }
 
-// faultySpillDisk passes each write through a function.
+// faultySpillDisk calls fault before each write, which may fail, delay or corrupt it.
 type faultySpillDisk struct {
 	vfs.FS
 	vfs.File
@@ -133,7 +135,7 @@ func TestCancelsViews_LastsOnlyUntilTheViewIsClosed(t *testing.T) {
 	table := store.New(store.Options{Memory: usage, Stripes: 4})
 	defer table.Close()
 	budget.AddTables(2 * budget.Size())
-	usage.Discount(budget.Size()) // as if a view kept that much
+	usage.Discount(budget.Size()) // as if a view retained that much
 	view := table.NewView()
 	if usage.CancelsViews() {
 		t.Error("deletions wait for a view that cannot be cancelled")

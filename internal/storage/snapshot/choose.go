@@ -2,20 +2,20 @@ package snapshot
 
 import "github.com/prakashpandey/vegadb/internal/base/vfs"
 
-// Candidates are the snapshots from which a group can be loaded.
+// Candidates lists the snapshots from which a group can be loaded.
 type Candidates struct {
 	Group uint32
-	// Files are in the order to try them: newest first. Headers and footers are verified (Info.Err). Blocks
-	// are verified while loading.
+	// Files lists the snapshots in the order in which to try them, newest first. Their headers and
+	// footers have been checked (see Info.Err), but blocks are verified only during loading.
 	Files []Info
-	// MustReach is the highest index of any snapshot that was ever published of the group, including
-	// damaged files and those renamed to *.bad.
+	// MustReach is the highest index of any snapshot published for the group, including corrupt
+	// files and files renamed to *.bad.
 	MustReach uint64
-	// Bad is the highest index of the files renamed to *.bad, or 0 if there are none.
+	// Bad is the highest index among the files renamed to *.bad, or 0 if there are none.
 	Bad uint64
 }
 
-// newestBytes returns the size of the file that is tried first.
+// newestBytes returns the size of the newest file, or 0 if there are no files.
 func (c *Candidates) newestBytes() int64 {
 	if len(c.Files) == 0 {
 		return 0
@@ -23,7 +23,7 @@ func (c *Candidates) newestBytes() int64 {
 	return c.Files[0].Bytes
 }
 
-// Choose returns the candidates of each group, in the order of groups.
+// Choose returns the candidates for each of the given groups, in the same order.
 func Choose(fs vfs.FS, dir string, groups []uint32) ([]Candidates, error) {
 	infos, err := List(fs, dir)
 	if err != nil {

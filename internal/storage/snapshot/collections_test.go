@@ -22,7 +22,7 @@ func collection(t *store.Table, key string, kind uint8, fn func(c *store.Collect
 
 var collectionKinds = map[string]uint8{"hash": store.KindHash, "set": store.KindSet, "scores": store.KindSorted, "list": store.KindList, "stream": store.KindStream}
 
-// fill writes n elements to a collection of each kind.
+// fill creates one collection of each kind with n elements.
 func fill(t *store.Table, prefix string, n int) {
 	for name, kind := range collectionKinds {
 		collection(t, prefix+name, kind, func(c *store.Collection) {
@@ -47,8 +47,8 @@ func fill(t *store.Table, prefix string, n int) {
 	}
 }
 
-// TestCollections_ComeBackFromAFile writes collections that take many blocks, one element that is larger than a block, and
-// small collections.
+// TestCollections_SurviveRoundTrip writes and reloads small collections, collections that span many
+// blocks, and an element that is larger than a block.
 func TestCollections_ComeBackFromAFile(t *testing.T) {
 	table := store.New(store.Options{})
 	back := store.New(store.Options{})

@@ -15,13 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// crashSeeds is how many of the outcomes of a power cut are tried at each
-// boundary, beside the strictest.
+// crashSeeds is the number of random power failure outcomes that are tried at each crash point, in
+// addition to the one that loses all unsynced data.
 const crashSeeds = 12
 
-// crashEverywhere runs work on a disk prepared by setup and looks, before each
-// operation that can change what a power cut leaves, and after the last, at
-// what would be left.
+// crashEverywhere runs work on a disk prepared by setup, and simulates a power failure before every
+// operation that modifies the disk and after the last one. It calls inspect with the file system
+// that would survive each failure.
 func crashEverywhere(t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, look func(after string, left vfs.FS)) {
 	t.Helper()
 	disk := newMem(t)
@@ -47,7 +47,8 @@ func crashEverywhere(t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, 
 	}
 }
 
-// loadNewest is a start: clean, load, and give the entries of group 1.
+// loadNewest simulates startup by calling Clean and LoadAll, and returns the result and the entries
+// for group 1.
 func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 	t.Helper()
 	check(t, Clean(fs, testDir))
@@ -72,7 +73,7 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 }
 
 func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
-	// the new one has several blocks
+	// The new snapshot spans several blocks.
 	old := numbered(50)
 	next := incompressible(300, 1000, 9)
 	oldMeta := withState(testMeta(1, 50), 30)
@@ -139,7 +140,7 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			// A later write goes on from there, and prunes.
+			// Write a newer snapshot and prune. The corrupt file must survive both.
 			if _, err := Write(context.Background(), fs, testDir, testMeta(1, 80), numbered(80), WriteOptions{}); err != nil {
 				return err
 			}
@@ -162,9 +163,11 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 		})
 }
 
+// discardEntries is a LoadOptions.Open function that ignores all entries.
 func nowhere(Meta) (Sink, error) { return Each(func(*store.Entry) error { return nil }), nil }
 
-// TestCrash_FailingDiskPublishesNothing fails each operation of a write in turn.
+// TestCrash_FailingDiskPublishesNothing fails each disk operation performed by Write in turn, and
+// checks that no partial file is left behind.
 func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 	for _, failure := range []error{syscall.EIO, syscall.ENOSPC} {
 		for n := 0; ; n++ {
@@ -174,7 +177,7 @@ func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 			failed := vfs.Op{}
 			fs := vfs.Inject(disk, func(op vfs.Op) error {
 				if op.Kind == vfs.OpRemove {
-					return nil // cleaning up works
+					return nil // let cleanup succeed
 				}
 				if count++; count == n+1 {
 					failed = op
@@ -192,7 +195,7 @@ func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 			}
 			want := []string{FileName(1, 50)}
 			if failed.Kind == vfs.OpSyncDir {
-				want = append(want, FileName(1, 90)) // whole; only its durability is unknown
+				want = append(want, FileName(1, 90)) // complete, but possibly not durable
 			}
 			assertNames(t, disk, want...)
 			if l, _ := loadNewest(t, disk); l.Path == "" {
@@ -222,8 +225,8 @@ func TestCrash_FullDiskGivesItsSpaceBackAndRecovers(t *testing.T) {
 	}
 }
 
-// shortReads is a file that gives less than it has: what a file that shrinks
-// while it is read looks like.
+// shortReads is a file that returns EOF for block reads, as if it had been truncated after it was
+// opened.
 type shortReads struct{ vfs.File }
 
 func (f shortReads) ReadAt(b []byte, off int64) (int, error) {

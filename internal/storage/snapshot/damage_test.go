@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// blocksOf cuts a file's blocks apart.
+// blocksOf splits a snapshot file into its blocks.
 func blocksOf(file []byte) [][]byte {
 	var out [][]byte
 	for rest := file[headerBytes : len(file)-footerBytes]; len(rest) > 0; {
@@ -26,7 +26,8 @@ func blocksOf(file []byte) [][]byte {
 	return out
 }
 
-// incompressible makes a Source of a few blocks, some of them stored.
+// incompressible returns a Source of n entries with pseudorandom values of the given size, so that
+// its blocks are stored uncompressed.
 func incompressible(n, size int, seed byte) *entries {
 	s := &entries{}
 	x := uint64(seed) + 1
@@ -43,7 +44,8 @@ func incompressible(n, size int, seed byte) *entries {
 	return s
 }
 
-// refused asserts that Load and Verify fail as corrupt, and name the file.
+// assertCorrupt checks that both Load and Verify reject file as corrupt, and that the error gives
+// the path and a valid offset.
 func refused(t *testing.T, what string, file []byte) *FileError {
 	t.Helper()
 	fs := newMem(t)
@@ -64,7 +66,7 @@ func refused(t *testing.T, what string, file []byte) *FileError {
 	return fe
 }
 
-// wholeFiles are small ones of every make: with and without entries and state.
+// wholeFiles returns small valid snapshot files with every combination of entries and state.
 func wholeFiles(t *testing.T) map[string][]byte {
 	fs := newMem(t)
 	return map[string][]byte{
@@ -86,7 +88,7 @@ func everyFlippedBit(t *testing.T, file []byte) {
 		bad := bytes.Clone(file)
 		bad[i] ^= 1 << (i % 8)
 		fe := refused(t, fmt.Sprintf("bit %d of byte %d", i%8, i), bad)
-		// The error points at the header, the block or the footer it is in.
+		// The reported offset must be in the same section of the file as the flipped bit.
 		var from, to int64
 		switch {
 		case i < headerBytes:
@@ -160,7 +162,8 @@ func TestDamage_FileUnderAnotherSnapshotsNameIsRefused(t *testing.T) {
 			t.Errorf("Verify(%s) = %v, want ErrCorrupt that names the real group and index", filepath.Base(path), err)
 		}
 	}
-	// A copy under a name of its own, say a backup, is not held against it.
+	// A name that does not look like a snapshot name, such as a backup's, is not checked against
+	// the header.
 	writeFileBytes(t, fs, testDir+"/backup", readFile(t, fs, info.Path))
 	if _, err := Verify(fs, testDir+"/backup"); err != nil {
 		t.Error(err)
@@ -183,7 +186,7 @@ func TestDamage_NewerFormatVersionIsNotCalledDamage(t *testing.T) {
 	file := readFile(t, fs, info.Path)
 	binary.LittleEndian.PutUint32(file[8:], formatVersion+1)
 	binary.LittleEndian.PutUint32(file[headerCRCOff:], crc32.Checksum(file[:headerCRCOff], castagnoli))
-	// Whatever else that version has changed.
+	// A newer version may change everything after the header.
 	file = append(file[:headerBytes], make([]byte, 500)...)
 	writeFileBytes(t, fs, info.Path, file)
 	_, err := Verify(fs, info.Path)
@@ -192,13 +195,13 @@ func TestDamage_NewerFormatVersionIsNotCalledDamage(t *testing.T) {
 	}
 }
 
-// forge makes a file with valid checksums around the blocks given: what only a
-// faulty writer could have produced.
+// forge builds a file from the given blocks and gives it valid checksums, simulating the output of
+// a buggy writer. If change is not nil, it may alter the footer.
 func forge(blocks []blockHeader, bodies [][]byte, change func(*footer)) []byte {
 	return forgeState(0, blocks, bodies, change)
 }
 
-// forgeState is forge of a file whose header announces so many bytes of state.
+// forgeState is like forge, but the header declares stateBytes bytes of state.
 func forgeState(stateBytes uint32, blocks []blockHeader, bodies [][]byte, change func(*footer)) []byte {
 	h := header{Meta: testMeta(1, 40), version: formatVersion, stateBytes: stateBytes}
 	file := h.encode()
@@ -227,7 +230,7 @@ func forgeState(stateBytes uint32, blocks []blockHeader, bodies [][]byte, change
 	return append(file, f.encode()...)
 }
 
-// unknownFlags is a file without a block whose header has a flag too many.
+// unknownFlags returns a file with no blocks whose header has an undefined flag set.
 func unknownFlags() []byte {
 	file := forge(nil, nil, nil)
 	file[44] = 2
@@ -241,7 +244,7 @@ func TestDamage_ContradictionsWithValidChecksumsAreRefused(t *testing.T) {
 	piece := bytes.Repeat([]byte{0}, MaxBlockBytes)
 	copy(piece, appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: make([]byte, MaxBlockBytes+5)}))
 	first := blockHeader{kind: kindFirst, entries: 1}
-	tail := make([]byte, int(5+1+5+1)) // the prefix takes 1+1+3+1
+	tail := make([]byte, int(5+1+5+1)) // the prefix is 1+1+3+1 bytes
 
 	state := blockHeader{kind: kindState}
 	s := []byte("state")

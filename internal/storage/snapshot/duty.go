@@ -9,30 +9,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// DutyCycle limits background work to about half of a core (its duty cycle): after a slice of work it rests for
-// as long as the work took. On a busy machine a slice takes longer, and so does the rest. A nil *DutyCycle does
-// not rest. It belongs to one goroutine.
+// DutyCycle limits background work to about half of a CPU core. After each slice of work, it sleeps
+// for as long as the slice took. On a busy machine the slices take longer, so the pauses grow as
+// well.
+//
+// A nil *DutyCycle never pauses. A DutyCycle is not safe for concurrent use.
 type DutyCycle struct {
 	clock func() time.Time
-	begun time.Time // start of the current slice; zero: the next call starts a slice
-	busy  time.Time // no yield before this time
+	begun time.Time // start of the current slice; zero before the first call
+	busy  time.Time // do not yield before this time
 }
 
 const (
-	// dutySlice is the length of a slice of work: short compared with the time that an operating system
-	// lets other threads wait.
+	// dutySlice is the length of one slice of work. It is short compared with how long an operating
+	// system may keep other threads waiting.
 	dutySlice = time.Millisecond
-	// dutyRest is the longest rest, in case the work was blocked for a long time.
+	// maxDutyPause caps the length of a pause, in case the work was blocked for a long time.
 	dutyRest = 100 * time.Millisecond
-	// dutyEntries is the least number of entries between two looks at the clock.
+	// dutyEntries is the minimum number of entries processed between reads of the clock.
 	dutyEntries = 64
 )
 
 // NewDutyCycle returns a DutyCycle that measures time with clock.
 func NewDutyCycle(clock func() time.Time) *DutyCycle { return &DutyCycle{clock: clock} }
 
-// Rest is called between two pieces of the work, as often as the caller likes. It sleeps only when a slice
-// is over. Within a slice, it lets requests go first that wait for this processor.
+// Throttle should be called between units of work, and may be called as often as is convenient. If
+// the current slice has been used up, it sleeps. Otherwise it yields to any requests that are
+// waiting for this processor.
 func (d *DutyCycle) Rest(ctx context.Context) error {
 	if d == nil {
 		return nil
@@ -49,8 +52,9 @@ func (d *DutyCycle) Rest(ctx context.Context) error {
 	return nil
 }
 
-// yield gives the processor away for a moment. That time is no work. If it was long, the machine is
-// saturated: then there is no yield for a while, or the work would hardly advance.
+// yield briefly gives up the processor. The time spent waiting does not count as work. A long wait
+// means that the machine is saturated, in which case yielding is suspended for a while so that the
+// work can still make progress.
 func (d *DutyCycle) yield() {
 	before := d.clock()
 	if before.Before(d.busy) {
@@ -64,8 +68,8 @@ func (d *DutyCycle) yield() {
 	}
 }
 
-// due returns how long to rest now: 0 within a slice. A new slice begins with the first call and after each
-// rest.
+// due returns how long to pause now, which is 0 until the current slice has been used up. A new
+// slice begins on the first call and after each pause.
 func (d *DutyCycle) due() time.Duration {
 	now := d.clock()
 	if d.begun.IsZero() || now.Before(d.begun) {
@@ -78,7 +82,7 @@ func (d *DutyCycle) due() time.Duration {
 	return 0
 }
 
-// Sink returns a Sink that passes entries to sink and rests in between.
+// Sink wraps sink so that the calls to it are throttled by d.
 func (d *DutyCycle) Sink(ctx context.Context, sink Sink) Sink {
 	if d == nil {
 		return sink

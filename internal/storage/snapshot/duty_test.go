@@ -14,10 +14,10 @@ func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 		t.Fatalf("rest before any work: %v", got)
 	}
 	for _, c := range []struct{ worked, rest time.Duration }{
-		{dutySlice - 1, 0},                         // within the slice
-		{1, dutySlice},                             // which ends here
-		{3 * dutySlice, 4 * dutySlice},             // all the time since it began
-		{time.Hour, dutyRest}, {-2 * time.Hour, 0}, // a clock that was set back starts again
+		{dutySlice - 1, 0},                         // still within the slice
+		{1, dutySlice},                             // the slice ends here
+		{3 * dutySlice, 4 * dutySlice},             // all the time since the slice began
+		{time.Hour, dutyRest}, {-2 * time.Hour, 0}, // a backward clock jump starts a new slice
 		{dutySlice, dutySlice},
 	} {
 		now = now.Add(c.worked)

@@ -6,19 +6,19 @@ import (
 )
 
 var (
-	// ErrCorrupt means that the file is damaged. Errors that match it are of type *FileError and contain
-	// the position.
+	// ErrCorrupt indicates that a file is corrupt. It is wrapped in a *FileError that gives the
+	// location.
 	ErrCorrupt = errors.New("snapshot is corrupt")
-	// ErrVersion means that the file is intact, but this program does not know its format version. This is
-	// not damage: the file keeps its name.
+	// ErrVersion indicates that a file is intact but uses a format version that this binary does
+	// not support. This is not corruption, so the file is not renamed.
 	ErrVersion = errors.New("snapshot has an unknown format version")
-	// ErrForeign means that the file is intact, but belongs to another cluster or to a data directory with
-	// another number of partitions.
+	// ErrForeign indicates that a file is intact but belongs to another cluster, or to a data
+	// directory with a different number of partitions.
 	ErrForeign = errors.New("snapshot belongs to another data directory")
 )
 
-// FileError describes what is wrong with one file, and where. It matches (errors.Is) its Kind: ErrCorrupt,
-// ErrVersion or ErrForeign.
+// FileError describes a problem at a specific offset in a snapshot file. It wraps Kind, which is
+// ErrCorrupt, ErrVersion or ErrForeign.
 type FileError struct {
 	Path   string
 	Offset int64

@@ -9,11 +9,11 @@ import (
 
 var le = binary.LittleEndian
 
-// The layout is drawn in doc.go.
+// The file layout is described in doc.go.
 const (
 	formatVersion = 1
 
-	metaRaft = 1 << 0 // flag: Meta.Raft
+	metaRaft = 1 << 0 // header flag for Meta.Raft
 
 	headerBytes      = 128
 	headerCRCOff     = headerBytes - 4
@@ -21,20 +21,21 @@ const (
 	footerCRCOff     = footerBytes - 4
 	blockHeaderBytes = 20
 
-	// blockTargetBytes is the size at which a block is closed. It is large enough that the cost of a header
-	// and a write(2) per entry is negligible, and small enough that the block stays in the processor's
-	// cache until it is compressed and written.
+	// blockTargetBytes is the size at which the writer finishes a block. It is large enough to make
+	// the per-entry cost of the block header and the write(2) call negligible, and small enough for
+	// the block to stay in the CPU cache until it has been compressed and written.
 	blockTargetBytes = 128 << 10
 
-	// MaxBlockBytes is the largest body of a block, both stored and decoded. It is also the most that a
-	// reader allocates because of a length field.
+	// MaxBlockBytes is the maximum size of a block's body, both as stored and after decompression.
+	// It is also the most memory that a length field alone can make a reader allocate.
 	MaxBlockBytes = 1 << 20
 
-	// MaxEntryBytes is the largest encoding of one entry. The entry's buffer grows with the bytes received,
-	// so this is a plausibility check, not a memory limit.
+	// MaxEntryBytes is the maximum encoded size of one entry. It is a sanity check rather than a
+	// memory limit, because an entry's buffer grows only as data arrives.
 	MaxEntryBytes = 2 << 30
 
-	// MaxStateBytes is the largest Meta.State. It has space for the stored replies of sessions.
+	// MaxStateBytes is the maximum size of Meta.State. It is large enough for the replies stored in
+	// client sessions.
 	MaxStateBytes = 1<<31 - 2
 )
 
@@ -43,69 +44,75 @@ var (
 	footerMagic = [8]byte{'V', 'E', 'G', 'A', 'S', 'E', 'N', 'D'}
 )
 
-// castagnoli is hardware-assisted on amd64 and arm64. Never written to.
+// castagnoli is the CRC-32C table, which is hardware-accelerated on amd64 and arm64. It is never
+// modified.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Meta identifies a snapshot: its group, its index, and the data directory it belongs to.
+// Meta identifies a snapshot by its group, its log index, and the data directory that it belongs
+// to.
 type Meta struct {
 	Group     uint32
 	Term      uint64
-	Index     uint64 // the snapshot contains the effect of all log records of the group up to this index
-	Timestamp int64  // the group's log time at Index, unix ms
-	Entries   uint64 // in the file; Write ignores it
+	Index     uint64 // the snapshot reflects all of the group's log records up to this index
+	Timestamp int64  // the group's log time at Index, in Unix milliseconds
+	Entries   uint64 // number of entries in the file; ignored by Write
 
-	// Raft is true if the replica belonged to a Raft group with several members. A start needs to know this
-	// before it reads the log, whose first records with this information may have been truncated: entries
-	// of such a group are not committed merely because they are in the log.
+	// Raft is true if the replica belonged to a Raft group with several members. In such a group, a
+	// record is not necessarily committed just because it is in the log. Recovery needs to know
+	// this before it reads the log, and the log records that would reveal it may have been
+	// truncated.
 	Raft bool
 
-	Partitions uint32   // partitions of the data directory; it decides which slots belong to a partition
-	Cluster    [16]byte // id of the cluster
+	Partitions uint32   // the data directory's partition count, which determines each partition's slots
+	Cluster    [16]byte // cluster ID
 
-	// State is the replicated state of the group besides its entries, for example its members. It is opaque
-	// here, at most MaxStateBytes long, and nil if there is none. Functions that read only headers and
-	// footers ([List], the check of [Receive]) leave it nil.
+	// State is the group's replicated state other than its entries, such as its members. It is
+	// opaque to this package, at most MaxStateBytes long, and nil if there is none. It is also nil
+	// in [List] results and in the argument to the check function of [Receive], which read only
+	// headers and footers.
 	State []byte
-	// KeepExpired lets Write keep entries that have expired. It is not stored.
+	// KeepExpired makes Write include expired entries. It is not stored in the file.
 	KeepExpired bool
 }
 
-// header is Meta as stored at the beginning of the file, and the checksum that connects every block and the
-// footer to this file.
+// header is the decoded file header. In addition to Meta, it holds the checksum that ties every
+// block and the footer to this file.
 type header struct {
 	Meta
 	version    uint32
-	created    int64  // wall clock, unix ms
+	created    int64  // wall clock time, in Unix milliseconds
 	stateBytes uint32 // length of State, which may not have been read yet
 	crc        uint32
 }
 
-// fields lists the fields after the magic bytes, in the order of the file. flags stands for Raft.
+// fields returns pointers to the fields that follow the magic bytes, in file order. The flags word,
+// which encodes Raft, is supplied by the caller.
 func (h *header) fields(flags *uint32) []any {
 	return []any{
 		&h.version, &h.Group, &h.Term, &h.Index, &h.Timestamp, &h.Partitions, flags, &h.Cluster, &h.created, &h.stateBytes,
 	}
 }
 
-// encodeFields returns a header or a footer of size bytes: magic, fields, zeros and a checksum.
+// encodeFields encodes a header or footer of the given size, consisting of the magic bytes, the
+// fields, zero padding and a checksum.
 func encodeFields(magic [8]byte, size int, fields []any) []byte {
 	b := magic[:]
 	for _, field := range fields {
-		b, _ = binary.Append(b, binary.LittleEndian, field) // all have a fixed size
+		b, _ = binary.Append(b, binary.LittleEndian, field) // cannot fail for fixed-size fields
 	}
 	b = append(b, make([]byte, size-4-len(b))...)
 	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// decodeFields reads the fields of a header or a footer.
+// decodeFields decodes the fields of a header or footer.
 func decodeFields(b []byte, fields []any) {
 	r := bytes.NewReader(b[len(headerMagic):])
 	for _, field := range fields {
-		_ = binary.Read(r, binary.LittleEndian, field) // b has space for all
+		_ = binary.Read(r, binary.LittleEndian, field) // b is long enough for all fields
 	}
 }
 
-// encode also sets crc.
+// encode returns the encoded header and sets h.crc.
 func (h *header) encode() []byte {
 	var flags uint32
 	if h.Raft {
@@ -116,8 +123,9 @@ func (h *header) encode() []byte {
 	return b
 }
 
-// decodeHeader decodes the first headerBytes of a file. It verifies the checksum before the version, so
-// that a flipped bit in the version field is reported as damage and not as a newer version.
+// decodeHeader decodes the first headerBytes of a file. It verifies the checksum before it checks
+// the version, so that a flipped bit in the version field is reported as corruption rather than as
+// a newer version.
 func decodeHeader(path string, b []byte) (header, error) {
 	var h header
 	if [8]byte(b[:8]) != headerMagic {
@@ -146,15 +154,16 @@ func decodeHeader(path string, b []byte) (header, error) {
 	return h, nil
 }
 
-// footer is the expected content of the file. Each count is checked while loading.
+// footer is the decoded file footer. It summarizes the file's contents, and the reader checks its
+// counts against the blocks while loading.
 type footer struct {
 	blocks    uint64
 	entries   uint64
-	expired   uint64 // entries left out because they had expired
+	expired   uint64 // entries omitted because they had expired
 	fileBytes uint64
-	bodyBytes uint64 // decoded
+	bodyBytes uint64 // after decompression
 	headerCRC uint32
-	chain     uint32 // over all blocks' CRCs
+	chain     uint32 // CRC of all the block CRCs
 }
 
 func (f *footer) encode() []byte { return encodeFields(footerMagic, footerBytes, f.fields()) }
@@ -163,7 +172,7 @@ func (f *footer) fields() []any {
 	return []any{&f.blocks, &f.entries, &f.expired, &f.fileBytes, &f.bodyBytes, &f.headerCRC, &f.chain}
 }
 
-// decodeFooter decodes the last footerBytes of a file with the given size and header.
+// decodeFooter decodes and validates the last footerBytes of a file with the given size and header.
 func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) {
 	var f footer
 	off := size - footerBytes
@@ -179,8 +188,8 @@ func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) 
 		return f, corrupt(path, off+32, "footer says %d bytes, the file has %d", f.fileBytes, size)
 	case f.headerCRC != h.crc:
 		return f, corrupt(path, off+48, "footer belongs to another file's header")
-	// This check limits the number of entries, and so the memory that a caller allocates for them, by the
-	// size of the file.
+	// The remaining checks bound the entry count by the file size, and with it the memory that a
+	// caller allocates for the entries.
 	case f.blocks > uint64(off-headerBytes)/blockHeaderBytes:
 		return f, corrupt(path, off+8, "%d blocks cannot fit in %d bytes", f.blocks, size)
 	case f.bodyBytes > f.blocks*MaxBlockBytes:

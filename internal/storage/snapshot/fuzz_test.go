@@ -13,13 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// fuzzAllocBytes is what reading a file may allocate beside what is put together
-// from its blocks and a small multiple of its own length: two block buffers, each
-// at most grown once, and the read window.
+// fuzzAllocBytes is the fixed allocation allowance for reading a file. It covers the read window
+// and two block buffers, each of which may grow once. The tests add allowances for the file's
+// length and for gatheredBytes.
 const fuzzAllocBytes = 6 << 20
 
-// gatheredBytes is how much the blocks that are there hold of what is put
-// together: state and large entries. It takes several times that to grow to it.
+// gatheredBytes returns the decoded size of the blocks in file that the reader assembles in memory,
+// which are the state and the large entries. Growing the buffers for them allocates several times
+// this amount.
 func gatheredBytes(file []byte) uint64 {
 	sum := uint64(0)
 	for rest := file[min(headerBytes, len(file)):]; len(rest) >= blockHeaderBytes; {
@@ -36,8 +37,8 @@ func gatheredBytes(file []byte) uint64 {
 	return sum
 }
 
-// FuzzFile reads arbitrary bytes as a file. So that the fuzzer gets past the
-// checksums, each input is read as it is and with its checksums made right.
+// FuzzFile loads arbitrary bytes as a snapshot file. If mend is true, it first repairs the
+// checksums so that the fuzzer can reach the code behind them.
 func FuzzFile(f *testing.F) {
 	fs := newMem(f)
 	for i, src := range []*entries{{}, numbered(1), numbered(30), incompressible(3, 500, 1)} {
@@ -48,7 +49,7 @@ func FuzzFile(f *testing.F) {
 		f.Add(readFile(f, fs, write(f, fs, m, numbered(2)).Path), true)
 		f.Add(readFile(f, fs, write(f, fs, m, nil).Path), true)
 	}
-	zeros := bytes.Repeat([]byte{0}, MaxBlockBytes) // small in the file
+	zeros := bytes.Repeat([]byte{0}, MaxBlockBytes) // compresses to almost nothing
 	packed := blockHeader{kind: kindState, codec: codecS2, decoded: MaxBlockBytes}
 	f.Add(forgeState(3<<20, []blockHeader{packed, packed, packed}, [][]byte{s2.Encode(nil, zeros), s2.Encode(nil, zeros), s2.Encode(nil, zeros)}, nil), true)
 	entry := append(appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v")}), "kv"...)
@@ -91,8 +92,8 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// mended returns file with checksums, and the counts they depend on, made right
-// as far as its structure goes.
+// mended returns a copy of file in which the magic bytes, the checksums and the file length are
+// correct, as far as the file's structure allows.
 func mended(file []byte) []byte {
 	file = bytes.Clone(file)
 	if len(file) < headerBytes+footerBytes {
@@ -120,8 +121,8 @@ func mended(file []byte) []byte {
 	return file
 }
 
-// FuzzEntry decodes arbitrary bytes as an entry; what it takes, it writes back
-// to the same bytes' worth of meaning.
+// FuzzEntry decodes arbitrary bytes as an entry. Any entry that decodes successfully must survive
+// being encoded and decoded again.
 func FuzzEntry(f *testing.F) {
 	for _, e := range []store.Entry{{}, {Key: []byte("k"), Value: []byte("v"), Version: 3}, {Key: []byte("k"), ExpireAt: -5, Kind: 9}} {
 		f.Add(append(append(appendPrefix(nil, 100, &e), e.Key...), e.Value...))

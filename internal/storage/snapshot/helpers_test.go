@@ -15,8 +15,8 @@ import (
 
 const testDir = "/data/snapshots"
 
-// entries is a Source over a slice. As with a real view, what Next gave is
-// overwritten by the next call.
+// entries is a Source backed by a slice. Like a real view, it overwrites the entries returned by
+// Next on the following call.
 type entries struct {
 	all     []store.Entry
 	next    int
@@ -44,7 +44,7 @@ func (s *entries) Next(dst []store.Entry) []store.Entry {
 	return dst[:n]
 }
 
-// numbered gives n small entries.
+// numbered returns a Source of n small entries.
 func numbered(n int) *entries {
 	s := &entries{}
 	for i := range n {
@@ -61,7 +61,7 @@ func testMeta(group uint32, index uint64) Meta {
 	return Meta{Group: group, Term: 3, Index: index, Timestamp: 1_000_000, Partitions: 64, Cluster: [16]byte{7}}
 }
 
-// withState gives m a state of n bytes that do not compress.
+// withState returns m with n bytes of incompressible state.
 func withState(m Meta, n int) Meta {
 	m.State = incompressible(1, n, byte(m.Group)).all[0].Value
 	m.Raft = true
@@ -94,7 +94,7 @@ func write(t testing.TB, fs vfs.FS, m Meta, img Source) Info {
 	return info
 }
 
-// collect loads a file into a slice of copies.
+// collect loads a file and returns copies of its entries.
 func collect(fs vfs.FS, path string) (Meta, []store.Entry, error) {
 	var got []store.Entry
 	m, err := Load(fs, path, func(Meta) (Sink, error) {

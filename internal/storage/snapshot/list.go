@@ -15,24 +15,25 @@ type Info struct {
 	Meta
 	Path    string
 	Bytes   int64
-	Created int64  // wall clock, unix ms
-	Expired uint64 // entries left out because they had expired as of Timestamp
+	Created int64  // wall clock time, in Unix milliseconds
+	Expired uint64 // entries omitted because they had expired as of Timestamp
 	MaxKind uint8  // the largest store.Entry.Kind; set by Write and Verify
-	Hidden  uint64 // entries with the definitions of search indexes; set by Verify
-	Payload int64  // bytes of all keys and values without compression; set by Write and Verify
+	Hidden  uint64 // entries that hold search index definitions; set by Verify
+	Payload int64  // uncompressed size of all keys and values; set by Write and Verify
 
-	// Err is set by List if the header or footer is invalid. Then only Group and Index of Meta are set,
-	// taken from the file name.
+	// Err is set by List if the header or footer is invalid. In that case, Meta contains only Group
+	// and Index, which are taken from the file name.
 	Err error
 }
 
-// List describes the published snapshots in dir, by group, newest first. It verifies the header and footer
-// of each file, but not the blocks, and does not read State. A file that fails is listed with its Err.
+// List returns the published snapshots in dir, sorted by group and then newest first. It verifies
+// each file's header and footer, but does not read the state or the other blocks. A file that fails
+// verification is included with its Err field set.
 func List(fs vfs.FS, dir string) ([]Info, error) {
 	return list(fs, dir, func(uint32) bool { return true })
 }
 
-// ListGroup is List for a single group. It does not open the files of other groups.
+// ListGroup is like List, but for a single group. It does not open other groups' files.
 func ListGroup(fs vfs.FS, dir string, group uint32) ([]Info, error) {
 	return list(fs, dir, func(g uint32) bool { return g == group })
 }
@@ -63,7 +64,8 @@ func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error)
 	return infos, nil
 }
 
-// Prune passes all but the newest keep valid snapshots of a group to remove. It leaves damaged files.
+// Prune calls remove for each of a group's valid snapshots except the newest keep. It leaves
+// corrupt files in place.
 func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path string) error) error {
 	infos, err := ListGroup(fs, dir, group)
 	if err != nil {
@@ -85,15 +87,15 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path strin
 		}
 		removed = true
 	}
-	// If this fails, a removed snapshot may come back after a power cut; that is harmless, because it is
-	// valid. The sync lets the file system free the space.
+	// Sync the directory so that the file system can free the space. If the sync fails, a removed
+	// snapshot may reappear after a power failure, which is harmless because the snapshot is valid.
 	if removed {
 		failed = append(failed, syncDir(fs, dir))
 	}
 	return errors.Join(failed...)
 }
 
-// Bad returns the paths of a group's files that were renamed to *.bad.
+// Bad returns the paths of a group's files that have been renamed to *.bad.
 func Bad(fs vfs.FS, dir string, group uint32) (paths []string, err error) {
 	names, err := listNames(fs, dir)
 	if err != nil {
@@ -107,9 +109,9 @@ func Bad(fs vfs.FS, dir string, group uint32) (paths []string, err error) {
 	return paths, nil
 }
 
-// Drop removes all files of a group, including *.bad files, because its replica on this node has been
-// removed for good. The log must already say so durably: if a crash interrupts Drop, the next start finds
-// that record and calls Drop again.
+// Drop removes all of a group's files, including *.bad files. It is called when the group's replica
+// has been permanently removed from this node. The removal must already be durable in the log, so
+// that if a crash interrupts Drop, the node finds that record at startup and calls Drop again.
 func Drop(fs vfs.FS, dir string, group uint32) error {
 	names, err := listNames(fs, dir)
 	if err != nil {
@@ -131,7 +133,7 @@ func Drop(fs vfs.FS, dir string, group uint32) error {
 	return syncDir(fs, dir)
 }
 
-// groupOf returns the group of a file of any kind.
+// groupOf returns the group that a published, corrupt or temporary file belongs to.
 func groupOf(name string) (group uint32, ok bool) {
 	if group, _, ok = ParseName(name); ok {
 		return group, true
@@ -142,17 +144,21 @@ func groupOf(name string) (group uint32, ok bool) {
 	return parseUnfinished(name)
 }
 
-// JoinIndex returns the index up to which the log of a group may be truncated without losing the fallback.
-// The rule: each kept snapshot must still join up with the log, so that all but one of them may turn out to
-// be damaged. The result is the index of the keep-th newest good snapshot, or 0 while there are fewer than
-// keep: then the log itself is the fallback. infos is the result of List.
+// JoinIndex returns the index up to which a group's log may be truncated while preserving the
+// ability to fall back to an older snapshot. infos is the result of List.
 //
-// Example: keep is 2 and there are good snapshots at the indexes 500 and 900. The log may be truncated up
-// to 500. If the file of 900 is damaged, the node loads 500 and replays the log from 501.
+// The log must continue from every retained snapshot without a gap, so that the group can recover
+// even if all but one of them turn out to be corrupt. JoinIndex therefore returns the index of the
+// oldest of the newest keep valid snapshots. If there are fewer than keep, it returns 0, because
+// the complete log is then the fallback.
 //
-// A group without new writes would block the truncation of the log for all groups, because a second
-// snapshot at the same index replaces the first. To solve this, append a record to the group that changes
-// nothing, and write another snapshot.
+// For example, if keep is 2 and there are valid snapshots at indexes 500 and 900, the log may be
+// truncated up to 500. If the snapshot at 900 is corrupt, the node loads the one at 500 and replays
+// the log from 501.
+//
+// An idle group would block log truncation for all groups, because a second snapshot at the same
+// index replaces the first. To avoid this, the caller should append a no-op record to the group and
+// write another snapshot.
 func JoinIndex(infos []Info, group uint32, keep int) uint64 {
 	good := 0
 	for _, info := range infos {

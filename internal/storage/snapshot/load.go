@@ -10,10 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Sink receives the entries of one snapshot, each once, in no particular order. A large collection
-// comes in several parts, one directly after the other: see store.Table.Load. A call has between 1
-// and sinkEntries entries, so that a table can sort them by stripe. They and their slices are
-// valid until the call returns.
+// Sink is a callback that receives the entries of one snapshot. Each entry is delivered once, in no
+// particular order. A large collection is delivered as several consecutive parts (see
+// store.Table.Load).
+//
+// Each call receives between 1 and sinkEntries entries, which allows a table to sort them by lock
+// stripe. The entries and the memory that they point to are valid only until the call returns.
 type Sink = func([]store.Entry) error
 
 const sinkEntries = store.LoadAtOnce
@@ -30,32 +32,37 @@ func Each(fn func(*store.Entry) error) Sink {
 	}
 }
 
-// Load reads one file. When header, footer and state have been verified, it calls open once, with the state
-// and the exact number of entries. open returns the Sink for the entries. Blocks are verified as they are
-// read, so the Sink may receive entries before damage is found in a later block. After any error the caller
-// must discard all of them.
+// Load reads one snapshot file. After verifying the header, footer and state, it calls open once
+// with the state and the exact number of entries, and passes the entries to the Sink that open
+// returns.
+//
+// Blocks are verified as they are read, so the Sink may receive some entries before corruption is
+// detected in a later block. If Load returns an error, the caller must discard all the entries that
+// it received.
 func Load(fs vfs.FS, path string, open func(Meta) (Sink, error)) (Meta, error) {
 	return load(context.Background(), fs, path, nil, open, nil, 0)
 }
 
-// File is an open snapshot file, which need not be on a disk. A vfs.File is one.
+// File is an open snapshot file, which does not have to be on a local disk. A vfs.File satisfies
+// this interface.
 type File interface {
 	io.ReaderAt
 	io.Closer
 	Size() (int64, error)
-	Name() string // the path or URL, for errors
+	Name() string // the path or URL, for error messages
 }
 
-// LoadFile is Load for an open file, which it closes.
+// LoadFile is like Load, but reads from an open file and closes it.
 func LoadFile(f File, open func(Meta) (Sink, error)) (Meta, error) {
 	return LoadFiltered(f, nil, open)
 }
 
-// Bookmark is the position of a block in an open file.
+// Bookmark records the position of a block in an open file, so that loading can be restarted from
+// there.
 type Bookmark struct{ reader fileReader }
 
-// LoadTracked is like LoadFile, but does not close the file. During each call of the Sink, *position is the block in
-// which the first of the entries begins.
+// LoadTracked is like LoadFile, but does not close the file. During each call to the Sink,
+// *position identifies the block in which the first of the delivered entries begins.
 func LoadTracked(f File, position *Bookmark, open func(Meta) (Sink, error)) (Meta, error) {
 	r := &fileReader{f: f, path: f.Name(), position: position}
 	if err := r.readEnds(); err != nil {
@@ -64,14 +71,14 @@ func LoadTracked(f File, position *Bookmark, open func(Meta) (Sink, error)) (Met
 	return r.load(context.Background(), open, nil, 0)
 }
 
-// Load reads the file again, from the bookmark until the end or until the Sink returns an error. It does not disturb
-// other loads of the same file.
+// Load rereads the file from the bookmark until it reaches the end or the Sink returns an error. It
+// does not affect other loads of the same file.
 func (b *Bookmark) Load(ctx context.Context, sink Sink) error {
 	r := b.reader
 	return r.each(ctx, sink, nil)
 }
 
-// VerifyFile is Verify for an open file, which it closes.
+// VerifyFile is like Verify, but reads from an open file and closes it.
 func VerifyFile(f File) (Info, error) {
 	r, err := newReader(f, f.Name())
 	if err != nil {
@@ -81,7 +88,7 @@ func VerifyFile(f File) (Info, error) {
 	return r.verify(context.Background(), nil)
 }
 
-// Verify reads a whole file and makes all the checks of Load. The result includes State.
+// Verify reads an entire file and performs the same checks as Load. The result includes State.
 func Verify(fs vfs.FS, path string) (Info, error) {
 	return verify(context.Background(), fs, path, nil)
 }
@@ -114,8 +121,9 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 	return info, nil
 }
 
-// load is Load with an optional function that checks and configures the reader, a context, progress, and a number of
-// further goroutines that call the Sink.
+// load is the general form of Load. If prepare is not nil, it is called to check and configure the
+// reader before any block is read. If progress is not nil, it receives the number of bytes read.
+// helpers is the number of additional goroutines that call the Sink.
 func load(ctx context.Context, fs vfs.FS, path string, prepare func(*fileReader) error,
 	open func(Meta) (Sink, error), progress func(int64), helpers int,
 ) (Meta, error) {
@@ -158,7 +166,7 @@ func (r *fileReader) load(
 	return r.h.Meta, nil
 }
 
-// ReadInfo reads and verifies header, footer and state of a file.
+// ReadInfo reads and verifies a file's header, footer and state.
 func ReadInfo(fs vfs.FS, path string) (Info, error) {
 	r, err := openReader(fs, path)
 	if err != nil {

@@ -14,33 +14,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// LoadOptions configure LoadAll.
+// LoadOptions configures LoadAll.
 type LoadOptions struct {
-	// Workers is the number of files that are read at the same time; less than 1 means 1.
+	// Workers is the number of files to read concurrently. Values below 1 are treated as 1.
 	Workers int
-	// ConcurrentSinks allows several calls of one Sink at the same time. Then a large file gets its share of
-	// the Workers. The parts of a collection still come in their order.
+	// ConcurrentSinks allows a Sink to be called concurrently from several goroutines. A large file
+	// is then loaded by a share of the Workers that is proportional to its size. The parts of a
+	// collection are still delivered in order.
 	ConcurrentSinks bool
-	// Cluster and Partitions must match those of the files. Zero values match any file.
+	// Cluster and Partitions must match the values in each file's header. A zero value matches any
+	// file.
 	Cluster    [16]byte
 	Partitions uint32
-	// Open is called by a worker before the first entry of a file, with the group's state and the exact
-	// number of entries. If that file proves damaged, Open is called again for the same group: the entries
-	// so far are then invalid, and Open must empty or replace the table. If there is no older file, that call
-	// has a Meta with nothing but the group. There are never two calls for one group at the same time.
+	// Open is called before the first entry of a file is delivered, with the group's state and the
+	// exact number of entries. It is never called concurrently for the same group.
+	//
+	// If the file turns out to be corrupt, Open is called again for the same group. The entries
+	// delivered so far are then invalid, and Open must empty or replace the table. If there is no
+	// older file to fall back to, only Group is set in the Meta for that call.
 	Open func(Meta) (Sink, error)
-	// Reserve, if not nil, is called before an entry that is larger than a block is read into memory. An error
-	// ends the load. release is called in any case, when the entry is no longer needed.
+	// Reserve, if not nil, is called before an entry larger than a block is read into memory. If it
+	// returns an error, the load is aborted. The release function is always called once the entry
+	// is no longer needed.
 	Reserve func(bytes int64) (release func(), err error)
-	// Progress, if not nil, is called with the number of bytes read and the total. The total grows if a
-	// file proves damaged. There are never two calls at the same time.
+	// Progress, if not nil, is called with the number of bytes read so far and the total to be
+	// read. The total grows when a corrupt file forces a fallback. Calls are never concurrent.
 	Progress func(done, total int64)
 }
 
 // Problem describes a file that could not be used.
 type Problem struct {
 	Path  string // original path
-	Aside string // new path of a damaged file; empty if it was not moved
+	Aside string // new path if the file was corrupt and renamed, otherwise empty
 	Err   error
 }
 
@@ -54,29 +59,31 @@ func (p Problem) String() string {
 // Loaded is the result of LoadAll for one group.
 type Loaded struct {
 	Group uint32
-	// Meta and Path describe the loaded snapshot. Path is empty if the group has no usable snapshot; its
-	// table is then empty, at index 0.
+	// Meta and Path describe the snapshot that was loaded. If the group has no usable snapshot,
+	// Path is empty and the group starts with an empty table at index 0.
 	Meta Meta
 	Path string
-	// MustReach is the highest index of any snapshot that was ever published of the group, even if that
-	// file is damaged now. If snapshot and log together do not reach this index, writes are missing.
+	// MustReach is the highest index of any snapshot published for the group, even if that file is
+	// now corrupt. If the loaded snapshot and the log together do not reach this index, writes have
+	// been lost.
 	MustReach uint64
-	// Bad is the highest index of a snapshot that could not be used, now or at an earlier start, or 0 if
-	// there is none.
+	// Bad is the highest index of any snapshot that was found unusable, either now or during an
+	// earlier startup. It is 0 if there is none.
 	Bad      uint64
 	Problems []Problem
 }
 
-// LoadAll loads the newest usable snapshot of each group, several groups at the same time. The results are
-// in the order of groups.
+// LoadAll loads the newest usable snapshot of each group, working on several groups concurrently.
+// The results are in the same order as groups.
 //
-// A damaged file is renamed to *.bad, and the previous snapshot is tried. A file that cannot be read is
-// left in place and skipped. Both are listed in Problems. LoadAll returns an error, and the node must not
-// start, in these cases: a file has an unknown version or belongs to another cluster, Open or a Sink
-// failed, a damaged file cannot be renamed, or ctx is done.
+// A corrupt file is renamed to *.bad, and an unreadable file is left in place. In both cases
+// LoadAll records the file in Problems and tries the previous snapshot. Using an older snapshot is
+// safe only if the log still contains all later records. To check this, pass the result and the log
+// to a raftgroup.Recovery.
 //
-// Using an older snapshot is safe only if the log still has all later records. Pass the result and the log
-// to a raftgroup.Recovery to check this.
+// LoadAll returns an error if a file has an unknown version or belongs to another cluster, if Open
+// or a Sink fails, if a corrupt file cannot be renamed, or if ctx is done. The node must not start
+// in those cases.
 func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o LoadOptions) ([]Loaded, error) {
 	chosen, err := Choose(fs, dir, groups)
 	if err != nil {
@@ -104,6 +111,7 @@ func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o Load
 	return out, nil
 }
 
+// loader holds the state that the workers of one LoadAll call share.
 type loader struct {
 	fs vfs.FS
 	o  LoadOptions
@@ -112,7 +120,7 @@ type loader struct {
 	done, total int64 // guarded by mu
 }
 
-// group loads the first usable one of a group's files, and records the result in p.
+// group loads the first usable snapshot in files and records the result in p.
 func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 	opened := false
 	open := func(m Meta) (Sink, error) {
@@ -128,7 +136,7 @@ func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 			left -= n
 			l.progress(n, 0)
 		}, l.helpersFor(c.Bytes))
-		l.progress(left, 0) // header and footer, or the unread part of a damaged file
+		l.progress(left, 0) // the header and footer, or the unread part of a corrupt file
 		if err == nil {
 			p.Meta = meta
 			p.Path = c.Path
@@ -152,14 +160,16 @@ func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 	if !opened {
 		return nil
 	}
-	// The log is replayed from its start, which must not find the first blocks of a damaged file.
+	// The log will be replayed from the beginning, so clear any entries that were loaded from the
+	// first blocks of a corrupt file.
 	_, err := l.o.Open(Meta{Group: p.Group})
 	return err
 }
 
-// helpersFor returns the number of goroutines that a file of this size gets beside its reader.
+// helpersFor returns the number of helper goroutines to use, in addition to the reader, for a file
+// of the given size.
 func (l *loader) helpersFor(bytes int64) int {
-	const most = 15 // a reader cannot keep more of them busy
+	const most = 15 // one reader cannot keep more than this busy
 	if !l.o.ConcurrentSinks || l.o.Workers <= 1 {
 		return 0
 	}
@@ -169,14 +179,14 @@ func (l *loader) helpersFor(bytes int64) int {
 	return min(max(int(math.Ceil(share*float64(l.o.Workers)))-1, 0), most)
 }
 
-// prepare is called before the blocks of a file are read.
+// prepare configures a reader and checks its header before any blocks are read.
 func (l *loader) prepare(r *fileReader) error {
 	r.reserve = l.o.Reserve
 	return l.check(r.path, r.h.Meta)
 }
 
-// check returns an error if a file belongs to another cluster or data directory. That is an operator's
-// mistake, not damage: the file keeps its name and the node does not start.
+// check returns an error if a file belongs to another cluster or data directory. This indicates an
+// operator error rather than corruption, so the file is not renamed and the node does not start.
 func (l *loader) check(path string, m Meta) error {
 	var zero [16]byte
 	switch {

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// tables counts what each group's last opened sink was given.
+// tables counts the entries received by each group's most recently opened Sink.
 type tables struct {
 	mu     sync.Mutex
 	counts map[uint32]int
@@ -40,7 +40,7 @@ func (ts *tables) open(m Meta) (Sink, error) {
 	}), nil
 }
 
-// flip damages the middle of a file.
+// flip corrupts a file by flipping a bit in the middle.
 func flip(t *testing.T, fs vfs.FS, path string) {
 	t.Helper()
 	b := readFile(t, fs, path)
@@ -51,12 +51,12 @@ func flip(t *testing.T, fs vfs.FS, path string) {
 func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	fs := newMem(t)
-	groups := []uint32{9, 0, 2, 3, 4, 5} // 9 has no snapshot; the order is the caller's
+	groups := []uint32{9, 0, 2, 3, 4, 5} // 9 has no snapshot; results must keep this order
 	for _, g := range groups[1:] {
 		write(t, fs, testMeta(g, 10), numbered(10))
 		write(t, fs, withState(testMeta(g, 100+uint64(g)), 50), numbered(100+int(g)))
 	}
-	write(t, fs, testMeta(77, 5), numbered(5)) // nobody asks for it
+	write(t, fs, testMeta(77, 5), numbered(5)) // not requested
 	var ts tables
 	var lastDone, lastTotal int64
 	loaded, err := LoadAll(context.Background(), fs, testDir, groups, LoadOptions{
@@ -132,7 +132,7 @@ func TestLoadAll_BadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
 	}
 	assertNames(t, fs, FileName(1, 10), FileName(1, 600)+".bad", FileName(1, 700)+".bad")
 
-	// The next start finds no bad file and still knows how far the group was.
+	// The next startup reports no problems, but still knows which index the group had reached.
 	loaded, err = LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: ts.open})
 	check(t, err)
 	if l := loaded[0]; l.Meta.Index != 10 || l.MustReach != 700 || l.Problems != nil {
@@ -275,7 +275,7 @@ func TestLoadAll_LogMayGoUpToTheOldestSnapshotThatIsKept(t *testing.T) {
 		want  uint64
 	}{
 		{1, 1, 100}, {1, 2, 7}, {1, 3, 3}, {1, 4, 0}, {1, 0, 100},
-		{2, 1, 50}, {2, 2, 0}, // only one is good: the log is the fallback
+		{2, 1, 50}, {2, 2, 0}, // only one valid snapshot, so the log is the fallback
 		{3, 1, 0}, {3, 2, 0},
 	} {
 		if got := JoinIndex(infos, tc.group, tc.keep); got != tc.want {

@@ -12,16 +12,16 @@ import (
 
 const (
 	suffix    = ".snap"
-	tmpSuffix = ".tmp" // being written, received or sent; never published
-	badSuffix = ".bad" // damaged
+	tmpSuffix = ".tmp" // being written, received or sent; not published
+	badSuffix = ".bad" // found to be corrupt
 )
 
-// FileName returns the file name of the snapshot of a group at index.
+// FileName returns the name of the snapshot file for a group at the given index.
 func FileName(group uint32, index uint64) string {
 	return fmt.Sprintf("p%05d-%020d%s", group, index, suffix)
 }
 
-// ParseName is the inverse of FileName. It accepts only names that FileName can return.
+// ParseName is the inverse of FileName. It accepts only names that FileName could have produced.
 func ParseName(name string) (group uint32, index uint64, ok bool) {
 	if _, err := fmt.Sscanf(name, "p%d-%d", &group, &index); err != nil || FileName(group, index) != name {
 		return 0, 0, false
@@ -29,14 +29,14 @@ func ParseName(name string) (group uint32, index uint64, ok bool) {
 	return group, index, true
 }
 
-// receivedName returns the temporary name of a file that is being received or sent. tag makes the name
-// unique to this transfer, because the same snapshot may arrive twice at the same time.
+// receivedName returns the temporary name for a file that is being received or sent. The tag makes
+// the name unique to one transfer, because the same snapshot may be received twice concurrently.
 func receivedName(group uint32, index uint64, tag [8]byte) string {
 	return fmt.Sprintf("%s.%x%s", FileName(group, index), tag, tmpSuffix)
 }
 
-// parseUnfinished returns the group of a temporary file of a snapshot. ok is false if name is not the name
-// of such a file.
+// parseUnfinished returns the group that a temporary snapshot file belongs to. ok is false if name
+// is not such a file.
 func parseUnfinished(name string) (group uint32, ok bool) {
 	base, isTmp := strings.CutSuffix(name, tmpSuffix)
 	if !isTmp {
@@ -51,7 +51,7 @@ func parseUnfinished(name string) (group uint32, ok bool) {
 	return group, ok
 }
 
-// parseBadName parses a name that SetAside has given.
+// parseBadName parses the name of a file that was renamed by SetAside.
 func parseBadName(name string) (group uint32, index uint64, ok bool) {
 	at := strings.LastIndex(name, badSuffix)
 	if at < 0 {
@@ -65,8 +65,8 @@ func parseBadName(name string) (group uint32, index uint64, ok bool) {
 	return ParseName(name[:at])
 }
 
-// SetAside renames a damaged file to *.bad (or *.bad.2, … if that name exists). The file is then not used
-// again, but still there for analysis. SetAside returns the new path.
+// SetAside renames a corrupt file to *.bad, or to *.bad.2, *.bad.3 and so on if that name is taken,
+// and returns the new path. The file is never loaded again, but it remains available for analysis.
 func SetAside(fs vfs.FS, path string) (string, error) {
 	to, err := vfs.RenameAside(fs, path, path+badSuffix)
 	if err != nil {
@@ -75,10 +75,12 @@ func SetAside(fs vfs.FS, path string) (string, error) {
 	return to, nil
 }
 
-// Clean prepares dir at start. It removes the *.tmp files of unfinished writes and transfers, and syncs the
-// directory. The sync is needed because a killed process may have renamed a snapshot without syncing the
-// directory. If the log were then truncated, a power cut could undo the rename, and both snapshot and log
-// would be lost.
+// Clean prepares dir at startup by removing the *.tmp files left by unfinished writes and
+// transfers, and then syncing the directory.
+//
+// The sync is necessary because the previous process may have been killed after it renamed a
+// snapshot but before it synced the directory. If the log were then truncated, a power failure
+// could undo the rename, and both the snapshot and the log records would be lost.
 func Clean(fs vfs.FS, dir string) error {
 	names, err := listNames(fs, dir)
 	if err != nil {

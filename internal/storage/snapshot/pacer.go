@@ -8,22 +8,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Pacer is a rate limit, in bytes per second, for all the snapshot writes that share it. A nil *Pacer does
-// not wait.
+// Pacer limits the combined rate, in bytes per second, of all the snapshot writes that share it. A
+// nil *Pacer imposes no limit.
 type Pacer struct {
 	clock func() time.Time
 
 	mu     sync.Mutex
 	perSec int64     // guarded by mu; 0 means no limit
-	free   time.Time // guarded by mu: when the next byte may be written
+	free   time.Time // guarded by mu; when the next byte may be written
 }
 
-// NewPacer returns a Pacer with a limit in bytes per second (0: none).
+// NewPacer returns a Pacer that allows bytesPerSec bytes per second. Zero means no limit.
 func NewPacer(bytesPerSec int64, clock func() time.Time) *Pacer {
 	return &Pacer{clock: clock, perSec: max(bytesPerSec, 0)}
 }
 
-// Wait waits until the rate limit allows n more bytes.
+// Wait blocks until the rate limit allows n more bytes to be written, or until ctx is done.
 func (p *Pacer) Wait(ctx context.Context, n int) error {
 	if err := ctx.Err(); err != nil || p == nil {
 		return err
@@ -34,8 +34,8 @@ func (p *Pacer) Wait(ctx context.Context, n int) error {
 	return nil
 }
 
-// reserve books n bytes and returns how long to wait before writing them. Unused time does not accumulate:
-// a pause is not followed by a burst.
+// reserve accounts for n bytes and returns how long to wait before writing them. Unused time does
+// not accumulate, so an idle period is not followed by a burst.
 func (p *Pacer) reserve(n int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

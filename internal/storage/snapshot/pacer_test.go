@@ -15,7 +15,8 @@ func TestPacer_KeepsItsRate(t *testing.T) {
 		for range 101 {
 			check(t, p.Wait(context.Background(), 100<<10))
 		}
-		// All but the last are paid for: 100 × 100 KiB at 1 MiB a second.
+		// The last call does not wait for its own bytes, so the total is 100 × 100 KiB at 1 MiB per
+		// second.
 		want := time.Duration(float64(100*100<<10) / (1 << 20) * float64(time.Second))
 		if got := time.Since(start); got < want-time.Millisecond || got > want+time.Millisecond {
 			t.Errorf("took %v, want %v", got, want)

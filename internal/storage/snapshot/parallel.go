@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// helpers are goroutines that call the Sink of one file. Storing an entry takes about ten times as long
-// as reading it, so one reader keeps several of them busy. The reader calls the Sink itself if all are
-// busy, and for the parts of large collections, which must stay in their order.
+// helpers is a pool of goroutines that call the Sink for one file. Storing an entry takes about ten
+// times as long as reading it, so a single reader can keep several helpers busy. The reader calls
+// the Sink itself when all helpers are busy, and for the parts of large collections, which must be
+// delivered in order.
 type helpers struct {
 	sink   Sink
 	full   chan *decodedBlock
@@ -19,13 +20,13 @@ type helpers struct {
 	failed atomic.Pointer[error]
 }
 
-// decodedBlock has the entries of one block, which are views into body.
+// decodedBlock holds the entries of one block. Their keys and values point into body.
 type decodedBlock struct {
 	body    []byte
 	entries []store.Entry
 }
 
-// blocksPerHelper limits the memory: one block that the helper works on, and two that wait.
+// blocksPerHelper bounds memory use. Each helper has one block in progress and two waiting.
 const blocksPerHelper = 3
 
 func startHelpers(count int, sink Sink) *helpers {
@@ -56,7 +57,7 @@ func (b *decodedBlock) pass(sink Sink) error {
 	return nil
 }
 
-// take returns an unused block; nil if the helpers have enough work, or if h is nil.
+// take returns an unused block. It returns nil if h is nil or the helpers already have enough work.
 func (h *helpers) take() *decodedBlock {
 	if h == nil {
 		return nil
@@ -70,7 +71,8 @@ func (h *helpers) take() *decodedBlock {
 	}
 }
 
-// give passes the entries of a block from take to the Sink, now or later.
+// give delivers the entries of a block obtained from take. It calls the Sink directly if the block
+// contains parts of a collection, and otherwise queues the block for a helper.
 func (h *helpers) give(b *decodedBlock) error {
 	if slices.ContainsFunc(b.entries, func(e store.Entry) bool { return e.Part != store.Whole }) {
 		err := b.pass(h.sink)
@@ -88,7 +90,7 @@ func (h *helpers) err() error {
 	return nil
 }
 
-// finish waits for the helpers, and returns the first error of the Sink.
+// finish waits for the helpers to exit and returns the first error from the Sink.
 func (h *helpers) finish() error {
 	close(h.full)
 	h.wg.Wait()

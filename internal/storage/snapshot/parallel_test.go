@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// TestLoadAll_SeveralWorkersShareOneFile loads one file with concurrent calls to the Sink. It
+// checks that strings and large collections arrive intact, and that an error from the Sink is
+// returned.
 func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 	const keys = 20_000
 	table := store.New(store.Options{})

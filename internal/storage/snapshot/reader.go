@@ -13,11 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// readChunkBytes is the size of one read from the file.
+// readChunkBytes is the usual size of a read from the file.
 const readChunkBytes = 256 << 10
 
-// readError means that a file could not be read, for example because of an I/O error. The next attempt may
-// succeed, so the file is not renamed to *.bad.
+// readError indicates that a file could not be read, for example because of an I/O error. A later
+// attempt may succeed, so the file is not renamed to *.bad.
 type readError struct {
 	path string
 	off  int64
@@ -30,8 +30,8 @@ func (e *readError) Error() string {
 
 func (e *readError) Unwrap() error { return e.err }
 
-// fileReader reads one file once, from front to back. The slices that it returns are views into its buffers
-// and valid until the next call.
+// fileReader makes a single sequential pass over a snapshot file. The slices that it returns point
+// into its buffers and are valid only until the next call.
 type fileReader struct {
 	f    File
 	path string
@@ -39,27 +39,28 @@ type fileReader struct {
 	h    header
 	foot footer
 	sums sums
-	got  footer // counts so far: blocks, entries, bodyBytes
+	got  footer // blocks, entries and bodyBytes seen so far
 
-	buf    []byte // window of the file; bytes lo to hi are not yet consumed
+	buf    []byte // window into the file; buf[lo:hi] has not been consumed
 	lo, hi int
 	off    int64 // file offset of buf[lo]
 
-	plain      []byte // a decompressed body
-	large      []byte // a large entry, assembled from its pieces
-	largeBytes int64  // its complete length, according to its first piece
+	plain      []byte // the current block's body after decompression
+	large      []byte // a large entry being assembled from its pieces
+	largeBytes int64  // its full length, as declared in the first piece
 
-	filter      LargeFilter                                   // nil: all large entries are read
-	bytesToSkip uint64                                        // the rest of a large entry that filter does not want
+	filter      LargeFilter                                   // if nil, all large entries are read
+	bytesToSkip uint64                                        // unread rest of an entry that filter rejected
 	reserve     func(bytes int64) (release func(), err error) // see LoadOptions.Reserve
-	release     func()                                        // for large; nil: nothing is reserved
+	release     func()                                        // releases the reservation for large, if any
 
-	helpers *helpers // nil: the reader passes all entries to the sink itself
+	helpers *helpers // if nil, the reader calls the Sink itself
 
 	position *Bookmark // see LoadTracked; may be nil
 }
 
-// openReader reads and verifies header and footer, and checks that the file's name matches its header.
+// openReader opens a file, verifies its header and footer, and checks that its name matches the
+// header.
 func openReader(fs vfs.FS, path string) (*fileReader, error) {
 	f, err := fs.Open(path)
 	if err != nil {
@@ -68,7 +69,8 @@ func openReader(fs vfs.FS, path string) (*fileReader, error) {
 	return newReader(f, path)
 }
 
-// newReader is openReader for an open file. It closes the file after an error.
+// newReader is like openReader, but for a file that is already open. It closes the file if it
+// returns an error.
 func newReader(f File, path string) (*fileReader, error) {
 	r := &fileReader{f: f, path: path}
 	if err := r.readEnds(); err != nil {
@@ -78,6 +80,8 @@ func newReader(f File, path string) (*fileReader, error) {
 	return r, nil
 }
 
+// readEnds reads and verifies the header and the footer, and positions the reader at the first
+// block.
 func (r *fileReader) readEnds() error {
 	size, err := r.f.Size()
 	if err != nil {
@@ -131,8 +135,8 @@ func (r *fileReader) readAt(b []byte, off int64) error {
 	return &readError{r.path, off, err}
 }
 
-// peek returns the next n bytes without consuming them, or nil if fewer bytes remain before the footer. n
-// is at most the size of a block.
+// peek returns the next n bytes without consuming them. It returns nil if fewer than n bytes remain
+// before the footer. n must not exceed the maximum size of a block.
 func (r *fileReader) peek(n int) ([]byte, error) {
 	if r.hi-r.lo >= n {
 		return r.buf[r.lo : r.lo+n], nil
@@ -164,8 +168,8 @@ func (r *fileReader) consume(n int) {
 	r.off += int64(n)
 }
 
-// readState reads the blocks of the state, which come before all others, into h.State. The buffer grows
-// with the blocks, and its final length must match the header.
+// readState reads the state blocks, which precede all other blocks, into h.State. The buffer grows
+// as blocks are read, and its final length must match the length in the header.
 func (r *fileReader) readState(ctx context.Context) error {
 	for want := int(r.h.stateBytes); len(r.h.State) < want; {
 		if err := ctx.Err(); err != nil {
@@ -187,8 +191,8 @@ func (r *fileReader) readState(ctx context.Context) error {
 	return nil
 }
 
-// each verifies every block after the state and passes the entries to sink. progress, if not nil, receives
-// the number of bytes read since its last call.
+// each reads and verifies all blocks after the state, and passes their entries to sink. If progress
+// is not nil, it is called after each block with the number of bytes read since the previous call.
 func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes int64)) error {
 	defer r.releaseLarge()
 	scratch := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
@@ -286,7 +290,8 @@ func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 	return s2.Decode(r.plain[:n], packed)
 }
 
-// entries decodes a block at file offset at into scratch, and passes its entries to sink.
+// entries decodes the entries block at file offset at, and passes its entries to an idle helper if
+// there is one, or directly to sink otherwise.
 func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if r.large != nil {
 		return corrupt(r.path, at, "a piece of a large entry is missing before this block")
@@ -305,6 +310,7 @@ func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []st
 	return r.decode(at, bh, body, scratch, sink)
 }
 
+// decode decodes the entries in body and passes them to sink, up to len(scratch) at a time.
 func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	count := uint32(0)
 	some := scratch[:0]
@@ -329,8 +335,8 @@ func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []sto
 	return nil
 }
 
-// piece adds a block to a large entry, and passes the entry to sink when it is complete. The buffer
-// grows with the pieces.
+// piece appends a block to the large entry being assembled, and passes the entry to sink once it is
+// complete. The buffer grows as pieces arrive.
 func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if skipped, err := r.skipPiece(bh, body); skipped || err != nil {
 		return err
@@ -367,7 +373,7 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 	if _, err := decodeEntry(r.large, r.h.Index, e); err != nil {
 		return corrupt(r.path, at, "%v", err)
 	}
-	// Do not keep the buffer: it may be as large as the largest value.
+	// Do not retain the buffer, which may be as big as the largest value.
 	r.large = nil
 	r.count(e)
 	return sink(scratch[:1])
@@ -380,9 +386,10 @@ func (r *fileReader) releaseLarge() {
 	}
 }
 
-// growLarge makes room for the next piece. It takes few steps, and the last one has the exact size, because a container
-// may have no room for a third copy of the value. A wrong length allocates at most the size of the file, or four
-// times the pieces so far.
+// growLarge grows r.large to make space for the next piece. It reallocates only a few times, and
+// the final allocation has exactly the entry's size, because a container may not have enough memory
+// for a third copy of the value. If the declared length is wrong, the allocation is still bounded
+// by the file size or by four times the data read so far, whichever is larger.
 func (r *fileReader) growLarge(piece int) {
 	needed := int64(len(r.large) + piece)
 	if needed <= int64(cap(r.large)) {
@@ -395,7 +402,8 @@ func (r *fileReader) growLarge(piece int) {
 	r.large = append(make([]byte, 0, size), r.large...)
 }
 
-// count counts an entry. Only the first part of a large collection counts.
+// count adds e to the number of entries read. A large collection is counted once, for its first
+// part.
 func (r *fileReader) count(e *store.Entry) {
 	if e.Part != store.NextPart {
 		r.got.entries++

@@ -9,10 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Rebase writes the entries of the snapshot at path as a new snapshot of m in dir. An empty path means no
-// entries. The new snapshot declares the data of an earlier index to be the data of a later one, so the log
-// records in between are lost. It is for repairs, when these records cannot be applied any more. The state
-// comes from the file, unless m has a state.
+// Rebase copies the entries of the snapshot at path into a new snapshot in dir, which is described
+// by m. If path is empty, the new snapshot has no entries. The state is copied as well, unless
+// m.State is set.
+//
+// The new snapshot presents the data from an earlier index as the data at a later one, so the
+// effects of the log records in between are lost. Rebase is intended for repairs in which those
+// records can no longer be applied.
 func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, error) {
 	if path == "" {
 		return Write(ctx, fs, dir, m, nil, WriteOptions{})
@@ -29,7 +32,7 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 		_, src.err = load(ctx, fs, path, nil, func(Meta) (Sink, error) {
 			return func(entries []store.Entry) error {
 				if !yield(entries) {
-					return context.Canceled // the writer has failed and returns the reason
+					return context.Canceled // the writer failed and will report why
 				}
 				return nil
 			}, nil
@@ -38,8 +41,8 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 	defer stop()
 	src.next = next
 	return Write(ctx, fs, dir, m, src, WriteOptions{
-		// If the file proves damaged in the middle, the entries end early. This check finds the damage
-		// before the new snapshot is published.
+		// Corruption in the middle of the source file just makes the entries end early, so check
+		// for it before the new snapshot is published.
 		BeforePublish: func(context.Context) error {
 			if src.err != nil {
 				return fmt.Errorf("read %s: %w", path, src.err)
@@ -49,8 +52,9 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 	})
 }
 
-// pulled is a Source for the entries of a file. The other side of iter.Pull writes its fields, but never
-// runs at the same time.
+// fileSource is a Source that yields the entries of a snapshot file. The iterator behind iter.Pull
+// writes to its fields, which is safe because the iterator never runs concurrently with its
+// consumer.
 type pulled struct {
 	next func() ([]store.Entry, bool)
 	err  error

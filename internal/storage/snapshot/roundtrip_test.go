@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// sizes around everything that has an edge: varints, blocks, pieces.
+// sizes lists lengths near the boundaries of varints, blocks and pieces.
 var sizes = []int{0, 1, 16, 127, 128, 300, 16383, 16384, blockTargetBytes - 10, blockTargetBytes, MaxBlockBytes - 40, MaxBlockBytes}
 
 func drawEntry(t *rapid.T, index uint64) store.Entry {
@@ -203,7 +203,8 @@ func TestWrite_NothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 10), numbered(10), WriteOptions{
 		BeforePublish: func(context.Context) error {
 			assertNames(t, fs, FileName(1, 10)+tmpSuffix)
-			// Already durable: what a power cut leaves now is the whole file.
+			// The contents must already be durable, so a power failure now leaves the complete
+			// file.
 			check(t, fs.SyncDir(testDir))
 			writeFileBytes(t, fs, pathOf(1, 10), readFile(t, fs.CrashClone(nil), pathOf(1, 10)+tmpSuffix))
 			if _, err := Verify(fs, pathOf(1, 10)); err != nil {
@@ -238,7 +239,7 @@ func TestWrite_CreatedComesFromTheClock(t *testing.T) {
 	}
 }
 
-// assertNames checks what the directory holds.
+// assertNames checks that the snapshot directory contains exactly the given files.
 func assertNames(t testing.TB, fs vfs.FS, want ...string) {
 	t.Helper()
 	got, err := fs.List(testDir)
@@ -248,7 +249,7 @@ func assertNames(t testing.TB, fs vfs.FS, want ...string) {
 	}
 }
 
-// watchedSource calls a function for each batch of entries.
+// watchedSource is a Source that calls each before every batch of entries.
 type watchedSource struct {
 	Source
 	each func()

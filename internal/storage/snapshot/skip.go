@@ -6,12 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// LargeFilter decides whether an entry that exceeds a block is read into memory. e lacks its value, which has
-// valueBytes bytes. An error stops the load.
+// LargeFilter decides whether an entry that is larger than a block should be read into memory.
+// e.Value is not set, and valueBytes is its length. Returning an error aborts the load.
 type LargeFilter func(e *store.Entry, valueBytes int64) (wanted bool, err error)
 
-// LoadFiltered is like LoadFile, but verifies and skips the large entries that filter does not want. The Sink still
-// receives all other entries. So a caller that keeps only a few entries needs only a few MiB for any file.
+// LoadFiltered is like LoadFile, but it skips the large entries that filter rejects. Their blocks
+// are still verified, and the Sink still receives all other entries. A caller that retains only a
+// few entries can therefore process any file in a few MiB of memory.
 func LoadFiltered(f File, filter LargeFilter, open func(Meta) (Sink, error)) (Meta, error) {
 	r, err := newReader(f, f.Name())
 	if err != nil {
@@ -22,7 +23,7 @@ func LoadFiltered(f File, filter LargeFilter, open func(Meta) (Sink, error)) (Me
 	return r.load(context.Background(), open, nil, 0)
 }
 
-// skipPiece reports whether a block belongs to a large entry that r.filter does not want.
+// skipPiece reports whether a block belongs to a large entry that r.filter rejected.
 func (r *fileReader) skipPiece(bh blockHeader, body []byte) (skipped bool, err error) {
 	if bh.kind == kindFirst && r.filter != nil {
 		var p prefix

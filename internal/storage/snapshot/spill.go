@@ -13,20 +13,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// spillTimeout is how long a hung disk can hold up the writers of a table.
+// spillTimeout limits how long a hung disk can block writers to the table.
 const spillTimeout = 300 * time.Millisecond
 
 var errSpillStalled = errors.New("an earlier write to the spill file has not finished")
 
-// spillFile is a temporary file that is created by the first Put. Each buffer is followed by its CRC-32.
+// spillFile implements store.Spill with a temporary file, which is created by the first call to
+// Put. Each buffer in the file is followed by its CRC-32.
 type spillFile struct {
 	open    func() (vfs.File, error)
 	end     atomic.Int64
-	stalled atomic.Int32 // writes that have timed out, and are still running
+	stalled atomic.Int32 // number of writes that timed out but are still running
 	writing sync.WaitGroup
 }
 
-// NewSpill returns the store.Spill for the view of a snapshot. After a crash, [Clean] removes its file.
+// NewSpill returns a store.Spill to which a snapshot's view can move old values when memory is
+// short. If the process crashes, [Clean] removes the file.
 func NewSpill(fs vfs.FS, dir string, m Meta) store.Spill {
 	return &spillFile{open: sync.OnceValues(func() (vfs.File, error) {
 		path := temporary(dir, m)
@@ -40,7 +42,7 @@ func (s *spillFile) Put(buf []byte) (int64, error) {
 	if s.stalled.Load() > 0 {
 		return 0, errSpillStalled
 	}
-	record := append(buffers.Get(len(buf)+crc32.Size), buf...) // the write may outlive buf
+	record := append(buffers.Get(len(buf)+crc32.Size), buf...) // copy, because the write may outlive buf
 	record = binary.LittleEndian.AppendUint32(record, crc32.ChecksumIEEE(buf))
 	at := s.end.Add(int64(len(record))) - int64(len(record))
 	written := make(chan error, 1)
@@ -91,6 +93,6 @@ func (s *spillFile) Close() {
 	}
 	s.writing.Wait()
 	if file, err := s.open(); err == nil {
-		_ = file.Close() // the next start removes the file otherwise
+		_ = file.Close() // if this fails, Clean removes the file at startup
 	}
 }

@@ -21,7 +21,7 @@ func TestState_BeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 		t.Errorf("error is %v", err)
 	}
 	assertNames(t, fs)
-	m.State = make([]byte, 65<<20) // with a reply of the default max-value-bytes
+	m.State = make([]byte, 65<<20) // enough for a reply of the default max-value-bytes
 	info := write(t, fs, m, nil)
 	got, err := Verify(fs, info.Path)
 	check(t, err)
@@ -30,7 +30,7 @@ func TestState_BeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestState_ListDoesNotReadTheState: it is called after every snapshot, of all groups.
+// List must stay cheap, because it is called for all groups after every snapshot.
 func TestState_ListDoesNotReadTheState(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, withState(testMeta(0, 7), 1<<20), nil)
@@ -48,7 +48,8 @@ func TestState_ListDoesNotReadTheState(t *testing.T) {
 	}
 }
 
-// TestState_MetaGroupIsAGroupLikeOthers: number 0, no entries, only state.
+// The meta group has the number 0 and only state, but pruning and fallback must work as for any
+// other group.
 func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
 	fs := newMem(t)
 	meta := func(index uint64) Meta { return withState(testMeta(0, index), int(index)) }

@@ -12,10 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// OpenForSend opens the published snapshot at path, to send it to another node unchanged. size is the
-// length in bytes. Header, footer and state have been verified; the receiver verifies the rest. If the
-// receiver reports damage, the caller should call Verify on this file. The file may be pruned meanwhile.
-// The caller closes f.
+// OpenForSend opens the published snapshot at path so that it can be sent to another node
+// unchanged. It returns the file's contents, its size in bytes and its metadata. The caller must
+// close f, which remains readable even if the snapshot is pruned.
+//
+// OpenForSend verifies only the header, footer and state, and leaves the rest to the receiver. If
+// the receiver reports corruption, the caller should call Verify on the file.
 func OpenForSend(fs vfs.FS, path string) (f io.ReadCloser, size int64, meta Meta, err error) {
 	r, err := openReader(fs, path)
 	if err != nil {
@@ -28,15 +30,15 @@ func OpenForSend(fs vfs.FS, path string) (f io.ReadCloser, size int64, meta Meta
 	return &outgoing{io.NewSectionReader(r.f, 0, r.size), r.f}, r.size, r.h.Meta, nil
 }
 
-// outgoing reads a file from its beginning, independent of earlier reads.
+// outgoing reads a file from the beginning, regardless of any earlier reads.
 type outgoing struct {
 	*io.SectionReader
 	io.Closer
 }
 
-// WriteForSend writes img as a snapshot for another node or a backup. It works like [Write], but the file keeps
-// its temporary name and is never synced, so that it delays neither the log nor other users of the disk.
-// Closing f removes the file; after a crash [Clean] does.
+// WriteForSend writes src as a snapshot for another node or a backup, and returns a reader for it.
+// Unlike [Write], it never publishes or syncs the file, so it does not delay the log or other users
+// of the disk. The file is removed when f is closed, or by [Clean] after a crash.
 func WriteForSend(
 	ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions,
 ) (f io.ReadCloser, info Info, err error) {
@@ -62,36 +64,41 @@ type transient struct {
 	path string
 }
 
-// Close implements io.Closer. Drop may already have removed the file.
+// Close closes and removes the file. It is not an error if Drop has already removed it.
 func (t *transient) Close() error { return discard(t.fs, t.path, t.File.Close()) }
 
-// temporary returns a path for a temporary snapshot file, with a random part.
+// temporary returns a unique, randomized path for a temporary snapshot file.
 func temporary(dir string, m Meta) string {
 	var tag [8]byte
 	rand.Read(tag[:]) // never fails
 	return filepath.Join(dir, receivedName(m.Group, m.Index, tag))
 }
 
-// ReceiveOptions configure Receive. All fields are optional.
+// ReceiveOptions configures Receive. All fields are optional.
 type ReceiveOptions struct {
-	// DutyCycle limits the share of a core that the reception uses.
+	// DutyCycle limits the CPU time spent verifying the received file.
 	DutyCycle *DutyCycle
-	// BeforePublish is called when the file is complete, verified, and durable under its temporary name.
-	// info includes State, and Path is that name. After an error, the file is removed instead of published.
+	// BeforePublish is called once the file is complete, verified and durable under its temporary
+	// name. info includes State, and info.Path is the temporary name. If BeforePublish returns an
+	// error, the file is removed instead of published.
 	BeforePublish func(ctx context.Context, info Info) error
 }
 
-// Receive reads a snapshot of size bytes from r, as sent with OpenForSend on another node, into dir, and
-// publishes it like Write. When it returns nil, the file is durable under its final name. It replaces a
-// file of the same group and index: both have the same state. After an error the file does not
-// exist, except, as with Write, when the directory could not be synced.
+// Receive reads a snapshot that another node sent using OpenForSend, stores it in dir, and
+// publishes it in the same way as Write. It reads at most size bytes from r.
 //
-// Receive calls check (optional) with the data of the header before it writes anything. State and Entries
-// are not known then. check must refuse a snapshot that is not wanted here: another group, cluster or
-// number of partitions, or an index that is too old. Receive never reads more than size bytes. If the data
-// is damaged or is not a snapshot, the error matches ErrCorrupt or ErrVersion.
+// If Receive succeeds, the file is durable under its final name. It replaces any existing file for
+// the same group and index, which must have the same contents. If Receive fails, the file does not
+// exist, unless the only failure was syncing the directory. If the data is corrupt or is not a
+// supported snapshot, the error matches ErrCorrupt or ErrVersion.
 //
-// Receive checks ctx between reads. The caller that cancels ctx must also make a pending Read of r return.
+// If check is not nil, Receive calls it with the header's contents before writing anything. State
+// and Entries are not yet known at that point. check must reject a snapshot that does not belong
+// here, such as one with the wrong group, cluster or partition count, or with an index that is too
+// old.
+//
+// Receive checks ctx only between reads, so a caller that cancels ctx must also unblock any pending
+// Read on r.
 func Receive(
 	ctx context.Context,
 	fs vfs.FS,
@@ -116,7 +123,7 @@ func Receive(
 	return info, nil
 }
 
-// incoming is one file that is being received.
+// incoming holds the state of one call to Receive.
 type incoming struct {
 	fs   vfs.FS
 	dir  string
@@ -126,10 +133,11 @@ type incoming struct {
 
 	front [headerBytes]byte
 	h     header
-	tmp   string // path until it is published
+	tmp   string // the file's path until it is published
 }
 
-// begin reads the header, calls check and chooses the file name. It writes nothing.
+// begin reads the header, calls check and chooses the temporary file name. It does not write
+// anything.
 func (in *incoming) begin(check func(Meta) error) error {
 	if in.size < headerBytes+footerBytes {
 		return fmt.Errorf("%d bytes were announced; header and footer alone take %d", in.size, headerBytes+footerBytes)
@@ -151,7 +159,8 @@ func (in *incoming) begin(check func(Meta) error) error {
 	return nil
 }
 
-// read fills b with the bytes at offset off of the file.
+// read fills b with the next bytes from the sender. off is their offset in the file, and is used
+// only in error messages.
 func (in *incoming) read(b []byte, off int64) error {
 	n, err := io.ReadFull(in.r, b)
 	switch {
@@ -163,7 +172,7 @@ func (in *incoming) read(b []byte, off int64) error {
 	return nil
 }
 
-// finish writes the file, verifies it by reading it back, and renames it.
+// finish writes the file, verifies it by reading it back, and renames it to its final name.
 func (in *incoming) finish(ctx context.Context) (Info, error) {
 	if err := in.writeFile(ctx); err != nil {
 		return Info{}, err
@@ -193,10 +202,10 @@ func (in *incoming) writeFile(ctx context.Context) error {
 	return cmp.Or(err, f.Close())
 }
 
-// copyTo writes the whole file to f, and syncs it in steps.
+// copyTo copies the entire incoming file to f, syncing periodically.
 func (in *incoming) copyTo(ctx context.Context, f vfs.File) error {
 	buf := make([]byte, min(in.size, readChunkBytes))
-	have := copy(buf, in.front[:]) // these bytes were already read
+	have := copy(buf, in.front[:]) // begin has already read the header
 	unsynced := 0
 	for off := int64(0); off < in.size; {
 		n := int(min(int64(len(buf)), in.size-off))

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// send reads all that OpenForSend gives.
+// send calls OpenForSend and returns the file's contents and metadata.
 func send(t testing.TB, fs vfs.FS, path string) ([]byte, Meta) {
 	t.Helper()
 	f, size, m, err := OpenForSend(fs, path)
@@ -53,7 +53,7 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 			sent := write(t, from, c.meta, c.img)
 			b, meta := send(t, from, sent.Path)
 			var asked Meta
-			// One byte at a time is as good as any other way to cut the stream.
+			// Deliver one byte at a time, to show that it does not matter how the stream is split.
 			info, err := Receive(context.Background(), to, testDir, iotest.OneByteReader(bytes.NewReader(b)), int64(len(b)), func(m Meta) error {
 				asked = m
 				return nil
@@ -95,7 +95,7 @@ func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T)
 	if info.Entries != published.Entries || !equalMeta(info.Meta, published.Meta) {
 		t.Errorf("received %+v, want %+v", info, published)
 	}
-	assertNames(t, fs.CrashClone(nil)) // nothing of it was synced
+	assertNames(t, fs.CrashClone(nil)) // nothing was synced
 	check(t, f.Close())
 	assertNames(t, fs)
 }
@@ -104,7 +104,7 @@ func TestTransfer_WhatIsLeftOfASendIsCleanedUp(t *testing.T) {
 	fs := newMem(t)
 	_, _, err := WriteForSend(context.Background(), fs, testDir, testMeta(1, 40), numbered(40), WriteOptions{})
 	check(t, err)
-	check(t, fs.SyncDir(testDir)) // by something else, and then the process is killed
+	check(t, fs.SyncDir(testDir)) // an unrelated sync, after which the process is killed
 	check(t, Clean(fs, testDir))
 	assertNames(t, fs)
 }
@@ -156,8 +156,8 @@ func TestTransfer_WhatCannotBeSentIsSaidBeforeItIs(t *testing.T) {
 	}
 }
 
-// TestTransfer_DamageOnTheWayIsRefusedAndLeavesNothing flips a bit of each byte, and ends the
-// stream at each.
+// For every byte offset, this test flips a bit there and separately truncates the stream there.
+// Receive must fail each time and leave no files behind.
 func TestTransfer_DamageOnTheWayIsRefusedAndLeavesNothing(t *testing.T) {
 	for name, file := range wholeFiles(t) {
 		fs := newMem(t)
@@ -206,7 +206,7 @@ func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 		options ReceiveOptions
 		want    error
 		says    string
-		read    int64 // at most
+		read    int64 // maximum number of bytes that may be read
 	}{
 		"check says no":         {check: func(Meta) error { return no }, want: no, says: testDir, read: headerBytes},
 		"too small":             {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
@@ -252,7 +252,7 @@ func TestTransfer_ReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
 		if len(names) != 1 || !unfinished(names[0]) {
 			t.Fatalf("the directory holds %q", names)
 		}
-		check(t, fs.SyncDir(testDir)) // its contents are durable, whatever becomes of its name
+		check(t, fs.SyncDir(testDir)) // persist the name; the contents must already be durable
 		if !bytes.Equal(readFile(t, fs.CrashClone(nil), testDir+"/"+names[0]), file) {
 			t.Error("it is not durable yet")
 		}
@@ -278,7 +278,7 @@ func TestTransfer_TwoReceptionsOfOneSnapshotDoNotMeet(t *testing.T) {
 		all.Go(func() {
 			info, err := receive(fs, file, ReceiveOptions{BeforePublish: func(context.Context, Info) error {
 				together.Done()
-				together.Wait() // all of them are complete under their own names
+				together.Wait() // wait until all the temporary files are complete
 				return nil
 			}})
 			if err != nil || info.Path != pathOf(1, 700) {
@@ -323,7 +323,8 @@ func TestTransfer_CrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) 
 		})
 }
 
-// TestTransfer_FailingDiskReceivesNothing fails each operation of a reception in turn.
+// TestTransfer_FailingDiskReceivesNothing fails each disk operation performed by Receive in turn,
+// and checks that no partial file is left behind.
 func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 	source := newMem(t)
 	file := readFile(t, source, write(t, source, withState(testMeta(1, 90), 1000), incompressible(300, 1000, 9)).Path)
@@ -334,7 +335,7 @@ func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 			failed := vfs.Op{}
 			fs := vfs.Inject(disk, func(op vfs.Op) error {
 				if op.Kind == vfs.OpRemove {
-					return nil // cleaning up works
+					return nil // let cleanup succeed
 				}
 				if count++; count == n+1 {
 					failed = op
@@ -348,14 +349,15 @@ func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 				break
 			}
 			if failed.Kind == vfs.OpClose && err == nil {
-				assertNames(t, disk, FileName(1, 90)) // of the file that was read back
+				// Failing to close the file after verifying it is harmless.
+				assertNames(t, disk, FileName(1, 90))
 				continue
 			}
 			if !errors.Is(err, failure) || !strings.Contains(err.Error(), testDir) {
 				t.Errorf("%s of %s fails: Receive gives %v", failed.Kind, failed.Name, err)
 			}
 			if failed.Kind == vfs.OpSyncDir {
-				assertNames(t, disk, FileName(1, 90)) // whole; only its durability is unknown
+				assertNames(t, disk, FileName(1, 90)) // complete, but possibly not durable
 			} else {
 				assertNames(t, disk)
 			}
@@ -389,7 +391,7 @@ func TestTransfer_ReceivingEndsWithTheContext(t *testing.T) {
 	sender.Go(func() {
 		_, err := w.Write(file[:readChunkBytes]) // returns when the first chunk has been read
 		cancel()
-		if err == nil { // only the context ends the transfer: the sender continues
+		if err == nil { // keep sending, so that only the context can stop Receive
 			_, err = w.Write(file[readChunkBytes:])
 		}
 		w.CloseWithError(err)
@@ -445,8 +447,8 @@ func TestTransfer_UnfinishedNamesAreRecognisedExactly(t *testing.T) {
 	}
 }
 
-// FuzzReceive receives arbitrary bytes: what is published verifies, and of what is
-// not nothing stays.
+// FuzzReceive passes arbitrary bytes to Receive. Any file that it publishes must pass Verify, and a
+// failure must leave no files behind.
 func FuzzReceive(f *testing.F) {
 	fs := newMem(f)
 	for _, m := range []Meta{testMeta(1, 40), withState(testMeta(0, 40), 300)} {

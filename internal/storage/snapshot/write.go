@@ -15,55 +15,63 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// syncEveryBytes is the maximum number of bytes of a file that are written but not synced.
+// syncEveryBytes is the amount of data that is written to a snapshot file between syncs.
 const syncEveryBytes = 32 << 20
 
-// nextEntries is the number of entries requested from the view at a time: enough to make the cost of the
-// call small per entry, few enough to stay in the processor's cache.
+// nextEntries is the number of entries requested from the Source at a time. It is large enough to
+// amortize the cost of the call, and small enough for the entries to stay in the CPU cache.
 const nextEntries = 256
 
-// Source is the view to write, for example a *store.TableView. Next returns the next entries in dst[:0], valid
-// until the next call; an empty result means the end.
+// Source supplies the entries for a snapshot. It is usually a *store.TableView. Next appends the
+// next entries to dst[:0] and returns them. They are valid until the next call, and an empty result
+// marks the end.
 type Source interface {
 	Next(dst []store.Entry) []store.Entry
 }
 
-// cancellable is a Source that is a *store.TableView, or embeds one.
+// cancellable is implemented by a Source that is or embeds a *store.TableView.
 type cancellable interface {
 	AllowCancel()
 	Cancelled() bool
 	Spills() bool
 }
 
-// ErrNoMemory ends a write whose view has grown too large.
+// ErrNoMemory is returned when a write is aborted because its view has retained too many old
+// values.
 var ErrNoMemory = errors.New("the values that changed during the snapshot have used up the memory limit of the " +
 	"container; try again, or lower memory-limit")
 
-// WriteOptions configure Write. All fields are optional.
+// WriteOptions configures Write. All fields are optional.
 type WriteOptions struct {
-	// Pacer limits the rate of writing. All writes should share one.
+	// Pacer limits the write rate. All snapshot writes should share one Pacer.
 	Pacer *Pacer
-	// DutyCycle limits the share of a core that the writing uses.
+	// DutyCycle limits the CPU time spent writing.
 	DutyCycle *DutyCycle
-	// Memory counts the old values that the view keeps. While they take memory that the process needs, DutyCycle
-	// does not apply, nor does Pacer while they make writes wait. If they use it up, the write fails with ErrNoMemory.
+	// Memory tracks the old values that the view retains, which lets the write finish sooner when
+	// memory is short. DutyCycle is ignored while those values use memory that the process needs,
+	// and Pacer is ignored too while they are delaying client writes. If they exhaust the memory,
+	// the write fails with ErrNoMemory.
 	Memory *store.Memory
-	// BeforePublish is called when the file is complete and durable under its temporary name. An error
-	// prevents the publication. The node uses it to make the log durable up to the snapshot's index: if a
-	// snapshot were ahead of the durable log, a power cut would leave a gap between them.
+	// BeforePublish is called once the file is complete and durable under its temporary name. If it
+	// returns an error, the file is not published. The node uses this hook to make the log durable
+	// up to the snapshot's index, because a power failure would otherwise leave a gap between the
+	// durable log and the snapshot.
 	BeforePublish func(context.Context) error
-	// Now returns the wall clock time for Info.Created; nil leaves Created zero.
+	// Now returns the wall clock time for Info.Created. If it is nil, Created is zero.
 	Now func() time.Time
 }
 
-// Write writes img as the snapshot of m.Group at m.Index in dir, and publishes it. When it returns nil, the
-// file is durable under its final name, and the caller may truncate the log. After an error the file does
-// not exist, with one exception: if only syncing the directory failed, the complete file may exist, which
-// does no harm. After any error the caller must keep the log.
+// Write writes the entries from src to dir as the snapshot of m.Group at m.Index, and publishes it.
 //
-// Write leaves out entries that had expired at m.Timestamp, unless m.KeepExpired is set. No later
-// command can see them, because log time never goes back. Write does not close the view; a nil
-// view has no entries. m.State must not change during the call.
+// If Write succeeds, the file is durable under its final name and the caller may truncate the log.
+// If it fails, the caller must keep the log. The file then does not exist, unless the only failure
+// was syncing the directory, in which case a complete and harmless file may remain.
+//
+// Unless m.KeepExpired is set, Write omits entries that had expired as of m.Timestamp. No later
+// command could see them, because log time never moves backward.
+//
+// A nil src means that there are no entries. Write does not close src, and m.State must not be
+// modified during the call.
 func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions) (Info, error) {
 	path := filepath.Join(dir, FileName(m.Group, m.Index))
 	tmp := path + tmpSuffix
@@ -85,7 +93,7 @@ func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o Wri
 	return info, nil
 }
 
-// newHeader returns the header of a new snapshot.
+// newHeader returns the header for a new snapshot.
 func newHeader(m Meta, o *WriteOptions) header {
 	h := header{Meta: m, version: formatVersion, stateBytes: uint32(min(len(m.State), MaxStateBytes+1))}
 	if o.Now != nil {
@@ -94,8 +102,8 @@ func newHeader(m Meta, o *WriteOptions) header {
 	return h
 }
 
-// discard removes a temporary file because of err, and returns err. This also frees its space, which helps
-// if err was a full disk.
+// discard removes a temporary file and returns err, joined with any error from the removal. Freeing
+// the space helps if err was caused by a full disk.
 func discard(fs vfs.FS, tmp string, err error) error {
 	if rerr := fs.Remove(tmp); rerr != nil && !errors.Is(rerr, os.ErrNotExist) {
 		return errors.Join(err, rerr)
@@ -103,8 +111,8 @@ func discard(fs vfs.FS, tmp string, err error) error {
 	return err
 }
 
-// writeFile writes the whole file under its temporary name and syncs it, also in between after every
-// syncEvery bytes. If syncEvery is 0, it never syncs.
+// writeFile writes a complete snapshot to the path tmp. It syncs the file after every syncEvery
+// bytes and at the end. If syncEvery is 0, it never syncs.
 func writeFile(
 	ctx context.Context,
 	fs vfs.FS,
@@ -125,18 +133,19 @@ func writeFile(
 	return info, cmp.Or(err, f.Close())
 }
 
-// output is a file that is being written.
+// output is the destination of a snapshot that is being written.
 type output interface {
 	io.Writer
 	Sync() error
 }
 
-// unsynced is an output without a disk.
+// unsynced adapts a plain io.Writer to output by making Sync a no-op.
 type unsynced struct{ io.Writer }
 
 func (unsynced) Sync() error { return nil }
 
-// Encode writes the bytes that Write would store. m has no State. The result has no Path.
+// Encode writes to out the same bytes that Write would store in a file. m.State is expected to be
+// empty, and Path is not set in the result.
 func Encode(ctx context.Context, out io.Writer, m Meta, img Source) (Info, error) {
 	var o WriteOptions
 	return encode(ctx, unsynced{out}, newHeader(m, &o), img, &o, 0)
@@ -168,7 +177,8 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 	return info, nil
 }
 
-// addAll writes all entries of the view.
+// addAll writes all the entries from src. It throttles itself with the duty cycle, unless the old
+// values that the view retains make it more important to finish quickly.
 func (w *fileWriter) addAll(img Source) error {
 	scratch := make([]store.Entry, nextEntries)
 	view, isView := img.(cancellable)
@@ -197,8 +207,8 @@ func (w *fileWriter) addAll(img Source) error {
 		}
 		for i := range batch {
 			e := &batch[i]
-			// Strictly before: the entry is then expired whether or not the exact millisecond counts as
-			// expired.
+			// The comparison is strict, so an omitted entry has expired regardless of whether the
+			// exact millisecond counts as expired.
 			if e.ExpireAt != 0 && e.ExpireAt < w.h.Timestamp && !w.h.KeepExpired {
 				if e.Part != store.NextPart {
 					w.foot.expired++

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// fileWriter converts entries to a file: header, blocks, footer. It neither names nor publishes the file.
+// fileWriter encodes entries in the snapshot format, as a header, blocks and a footer. Naming and
+// publishing the file is left to the caller.
 type fileWriter struct {
 	ctx    context.Context
 	f      output
@@ -25,17 +26,19 @@ type fileWriter struct {
 	maxKind uint8 // see Info.MaxKind
 	payload int64 // see Info.Payload
 
-	// raw and packed start with space for a block header, so that a block needs one write and no copy.
+	// raw and packed hold the current block before and after compression. Both begin with space for
+	// the block header, so that a block can be written in a single call without copying.
 	raw    []byte
 	packed []byte
-	starts uint32 // entries and parts of entries that begin in raw
+	starts uint32 // number of entries and collection parts that begin in raw
 
-	// A body that compression does not shrink is stored uncompressed. Because each attempt costs time, the
-	// following bodies are then stored without an attempt, and their number grows with each failure: skip
-	// counts down to the next attempt, backoff is its next start value.
+	// A block that does not compress well is stored uncompressed. Since each attempt costs time,
+	// the writer then skips compression for the next few blocks, and for more of them after each
+	// consecutive failure. skip is the number of blocks left to skip, and backoff is the value that
+	// skip was last set to.
 	skip, backoff int
 
-	syncEvery int64 // bytes; 0: never
+	syncEvery int64 // in bytes; 0 means never sync
 	unsynced  int64
 }
 
@@ -50,7 +53,7 @@ func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syn
 	return w, w.write(front)
 }
 
-// addState writes the group's state, before the first entry.
+// addState writes the group's state. It must be called before the first entry is added.
 func (w *fileWriter) addState(state []byte) error {
 	for piece := range slices.Chunk(state, blockTargetBytes) {
 		if err := w.ctx.Err(); err != nil {
@@ -91,7 +94,8 @@ func (w *fileWriter) add(e *store.Entry) error {
 	return nil
 }
 
-// addLarge divides an entry into pieces. Its prefix is already in raw.
+// addLarge writes an entry that is larger than a block as a series of pieces. The entry's prefix
+// must already be in raw.
 func (w *fileWriter) addLarge(e *store.Entry) error {
 	kind := uint8(kindFirst)
 	for _, part := range [2][]byte{e.Key, e.Value} {
@@ -112,7 +116,7 @@ func (w *fileWriter) addLarge(e *store.Entry) error {
 	return w.flush(kind)
 }
 
-// flush writes the content of raw as one block.
+// flush writes the contents of raw as one block of the given kind.
 func (w *fileWriter) flush(kind uint8) error {
 	n := len(w.raw) - blockHeaderBytes
 	if n == 0 {
@@ -133,8 +137,8 @@ func (w *fileWriter) flush(kind uint8) error {
 	return w.write(out)
 }
 
-// pack compresses body and leaves space for a block header before it. It returns nil if compression saves
-// less than an eighth.
+// pack compresses body and returns the result, preceded by space for a block header. It returns nil
+// if compression is being skipped or would save less than an eighth.
 func (w *fileWriter) pack(body []byte) []byte {
 	if w.skip > 0 {
 		w.skip--
@@ -154,8 +158,8 @@ func (w *fileWriter) pack(body []byte) []byte {
 	return dst[:blockHeaderBytes+len(packed)]
 }
 
-// write appends b to the file within the rate limit. It syncs the data in steps, so that the last sync, and
-// the log's own syncs meanwhile, stay short.
+// write appends b to the file, subject to the rate limit. It syncs periodically, so that neither
+// the final sync nor the log's concurrent syncs have much data to flush.
 func (w *fileWriter) write(b []byte) error {
 	pacer := w.pacer
 	if w.memory.ViewLevel() >= footprint.Short {
@@ -176,7 +180,7 @@ func (w *fileWriter) write(b []byte) error {
 	return nil
 }
 
-// finish writes the remaining entries and the footer. It syncs the file unless syncEvery is 0.
+// finish writes the remaining entries and the footer, and then syncs the file unless syncEvery is 0.
 func (w *fileWriter) finish() error {
 	if err := w.flush(kindEntries); err != nil {
 		return err
@@ -184,7 +188,7 @@ func (w *fileWriter) finish() error {
 	w.foot.chain = w.sums.chain
 	w.foot.fileBytes += footerBytes
 	b := w.foot.encode()
-	w.foot.fileBytes -= footerBytes // write has counted it already
+	w.foot.fileBytes -= footerBytes // write adds the footer's size again
 	if err := w.write(b); err != nil || w.syncEvery == 0 {
 		return err
 	}

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestViews_OfLargeHashesAreReadWhileWritersRun overwrites the fields of two hashes in order, again and again,
-// and takes views meanwhile. Each view must be a consistent snapshot. Memory comes from the Go heap, so
-// that the race detector sees it.
+// This test repeatedly overwrites the fields of two large hashes in order, while other goroutines
+// read views taken along the way. Each view must be a consistent snapshot. The table allocates from
+// the Go heap so that the race detector can monitor its memory.
 func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	smallNodes(t)
 	leafMost = 256
@@ -34,6 +34,7 @@ func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	mustCheck(t, tab)
 }
 
+// turnWriter writes hash fields whose values record the pass (turn) in which they were written.
 type turnWriter struct {
 	table *Table
 	c     Collection
@@ -50,7 +51,8 @@ func (w *turnWriter) set(key string, field int, turn uint64) {
 	w.c.Close(Meta{Version: turn})
 }
 
-// checkTurns checks that the fields up to last have the value of turn, and the others that of the turn before.
+// checkTurns loads a view into a new table. It checks that the fields up to and including last were
+// written in the given turn, and the remaining fields in the previous turn.
 func checkTurns(t *testing.T, img *TableView, fields, last int, turn uint64) {
 	defer img.Close()
 	into := New(Options{source: heapSource{}})
@@ -86,7 +88,8 @@ func checkTurns(t *testing.T, img *TableView, fields, last int, turn uint64) {
 	}
 }
 
-// TestCopies_InOtherTablesChangeIndependently changes a sorted set while goroutines change copies of it.
+// This test modifies a sorted set while other goroutines modify copies of it in other tables. The
+// copies share nodes with the original, but must not see its changes.
 func TestCopies_InOtherTablesChangeIndependently(t *testing.T) {
 	smallNodes(t)
 	tab := New(Options{source: heapSource{}})

@@ -2,31 +2,39 @@ package store
 
 import "iter"
 
-// Blob gives access to parts of a string or a Bloom filter. Its bytes are those of a block, or of an
-// overlay. The time of each method depends only on the length of the part. A Blob is valid as long as
-// Entry.Value would be. The zero value is empty.
+// Blob provides random access to the bytes of a string or a Bloom filter. The bytes are stored
+// either directly in a block or in an overlay, which is a copy-on-write copy of another block (see
+// overlay.go). The cost of each method depends only on the length of the range that it accesses,
+// not on the size of the blob.
+//
+// A Blob is valid for as long as Entry.Value would be. The zero value is an empty blob.
 type Blob struct {
 	bytes   []byte
-	overlay *overlay // replaces bytes; may be nil
-	// sharers have the block as their original, and must get the old bytes before Write changes them.
+	overlay *overlay // if not nil, used instead of bytes
+	// sharers lists the overlays that are based on this block. Write must preserve the old bytes in
+	// each of them before it modifies the block.
 	sharers []*overlay
 }
 
-// Blob returns the value of an entry whose kind is a blob, for reading. Each call decompresses a compressed
-// value, so use Bytes if the length is enough.
+// Blob returns read access to the value of an entry, which must be of a blob kind. A compressed
+// value is decompressed on every call, so use Bytes if only the length is needed.
 func (e *Entry) Blob() Blob { return Blob{bytes: e.plain(), overlay: e.overlay} }
 
-// Long reports whether the value is a blob that Pin, PutShared and Undo share instead of copying it.
+// Long reports whether the value is a blob that is large enough for Pin, PutShared and Undo to
+// share it instead of copying it.
 func (e *Entry) Long() bool { return len(e.Value) > longBlob }
 
-// Overlaid reports whether the entry is a copy of a Long value, from Pin or PutShared.
+// Overlaid reports whether the entry's value is stored in an overlay, which is the case for a copy
+// of a Long value made by Pin or PutShared.
 func (e *Entry) Overlaid() bool { return e.overlay != nil }
 
-// Load makes Value valid. An entry lacks it in two cases:
+// Load makes e.Value valid and reports whether it succeeded. It is required in two cases:
 //
-//   - The value is compressed. Load decompresses it, and the result is valid as long as the entry.
-//   - The entry is from Pin or PutShared, and the value is Long. Load may copy the value, so prefer Blob. It returns
-//     false if the memory was refused. No stripe may be locked, except those of the copy.
+//   - The value is compressed. Load decompresses it, and the result is valid for as long as the
+//     entry is.
+//   - The value is Long and the entry comes from Pin or PutShared. Load may have to copy the value,
+//     so prefer Blob. It returns false if the memory for the copy is not available. The caller must
+//     not hold any stripe locks other than those of the table that contains the copy.
 func (e *Entry) Load() bool { return (e.overlay == nil && e.coder == nil) || e.load() }
 
 func (e *Entry) load() bool {
@@ -40,7 +48,7 @@ func (e *Entry) load() bool {
 	return e.Value != nil
 }
 
-// Len returns the length in bytes.
+// Len returns the length of the blob in bytes.
 func (b Blob) Len() int {
 	if b.overlay != nil {
 		return b.overlay.length
@@ -48,8 +56,9 @@ func (b Blob) Len() int {
 	return len(b.bytes)
 }
 
-// Read returns the bytes from the place from up to, but without, to. The caller must not change them, and
-// they may or may not show later writes. Read returns nil if the memory for more than 32 KiB was refused.
+// Read returns the bytes in the range [from, to). The caller must not modify them, and later writes
+// may or may not be visible in them. Read returns nil if it needs more than 32 KiB of memory and
+// that memory is not available.
 func (b Blob) Read(from, to int) []byte {
 	if b.overlay != nil {
 		return b.overlay.read(from, to)
@@ -57,7 +66,7 @@ func (b Blob) Read(from, to int) []byte {
 	return b.bytes[from:to]
 }
 
-// Byte returns the byte at a place. Behind the end, all bytes are 0.
+// Byte returns the byte at offset at, or 0 if the offset is past the end.
 func (b Blob) Byte(at int) byte {
 	if at >= b.Len() {
 		return 0
@@ -65,8 +74,9 @@ func (b Blob) Byte(at int) byte {
 	return b.Read(at, at+1)[0]
 }
 
-// Parts is Read without a copy: it returns the bytes in parts, each with its place. A part is valid only during
-// its iteration of the loop. The body must be short and must not use the blob, because writers may wait.
+// Parts is like Read, but avoids copying by iterating over the range in parts, each with its
+// offset. A part is valid only during its own iteration. Writers may be blocked while the loop body
+// runs, so the body must be short and must not use the blob.
 func (b Blob) Parts(from, to int) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		if b.overlay != nil {
@@ -77,7 +87,8 @@ func (b Blob) Parts(from, to int) iter.Seq2[int, []byte] {
 	}
 }
 
-// Write overwrites bytes of a Blob that Stripe.Edit has returned. They must lie within its length.
+// Write overwrites the bytes at offset at with part. The Blob must have been returned by
+// Stripe.Edit, and the range must be within its length.
 func (b Blob) Write(at int, part []byte) {
 	if b.overlay != nil {
 		b.overlay.write(at, part)
@@ -89,8 +100,9 @@ func (b Blob) Write(at int, part []byte) {
 	copy(b.bytes[at:], part)
 }
 
-// SetBits is Write for the bits of a mask in one byte. The compiler inlines it, so the cache misses of
-// several calls overlap.
+// SetBits sets the bits in mask in the byte at offset at. It has the same requirements as Write.
+// SetBits is small enough to be inlined, which allows the cache misses of consecutive calls to
+// overlap.
 func (b *Blob) SetBits(at int, mask byte) {
 	if b.overlay == nil && b.sharers == nil {
 		b.bytes[at] |= mask

@@ -4,47 +4,56 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
-// Within makes m a part of the budget of the process, and returns m. Call it before m has tables.
+// This file connects Memory to the process-wide memory budget (footprint.Budget). When the budget
+// is tight, Memory can lower the data limit, and it tells the readers of views to hurry, spill to
+// disk or give up.
+
+// Within attaches m to the process's memory budget and returns m. It must be called before any
+// table uses m.
 func (m *Memory) Within(budget *footprint.Budget) *Memory {
 	m.budget = budget
 	m.SetLimit(m.setting.Load())
 	return m
 }
 
-// Budget returns the argument of Within, or nil.
+// Budget returns the budget that was passed to Within, or nil if there is none.
 func (m *Memory) Budget() *footprint.Budget { return m.budget }
 
-// HighestLimit returns the limit while the budget is not short.
+// HighestLimit returns the data limit that applies when the budget is not short of memory.
 func (m *Memory) HighestLimit() int64 { return m.budget.CapDataLimit(m.setting.Load()) }
 
-// LimitedByBudget reports whether the budget, rather than the argument of SetLimit, decides the limit.
+// LimitedByBudget reports whether the current limit is imposed by the budget rather than by
+// SetLimit.
 func (m *Memory) LimitedByBudget() bool { return m.Limit() != m.setting.Load() }
 
-// affordableLimit returns the size of the data at which the budget would have a little room.
+// affordableLimit returns the data size at which the budget would have a small amount of memory to
+// spare.
 //
-// Views count as if they were closed, because evicting keys would only move them into the views. Whatever else
-// takes the memory, the data may keep footprint.Budget.MinData.
+// It treats open views as if they were closed, because evicting keys would only move them into the
+// views. The result is never below footprint.Budget.MinData, no matter what else is using memory.
 func (m *Memory) affordableLimit() int64 {
 	affordable := max(m.Used(), m.Data()) + m.budget.Room() - m.budget.Headroom()/8
 	return min(max(affordable, m.budget.MinData()), m.HighestLimit())
 }
 
-// LowerLimit sets the limit to what the budget can afford. It is the last resort, after compaction and waiting.
+// LowerLimit reduces the data limit to the size that the budget can afford. It is a last resort,
+// for when compaction and waiting have not freed enough memory.
 func (m *Memory) LowerLimit() {
 	m.limiting.Lock()
 	defer m.limiting.Unlock()
 	m.limit.Store(m.affordableLimit())
 }
 
-// RestoreLimit undoes LowerLimit as far as the budget can afford.
+// RestoreLimit raises the limit again after LowerLimit, as far as the budget allows.
 func (m *Memory) RestoreLimit() {
 	m.limiting.Lock()
 	defer m.limiting.Unlock()
 	m.limit.Store(max(m.Limit(), m.affordableLimit()))
 }
 
-// ViewLevel returns the level of the budget if views and deleted values take a good part of it. Otherwise it returns
-// Ample, because finishing or closing a view would not help.
+// ViewLevel returns the memory pressure that the readers of views should react to. If views and
+// deleted values account for a significant part of the budget, this is the budget's level.
+// Otherwise it is Ample, because finishing or closing a view would not help.
 func (m *Memory) ViewLevel() footprint.Level {
 	if m == nil || max(m.Used()-m.Data(), m.saved.Load()) < m.budget.Headroom()/8 {
 		return footprint.Ample
@@ -55,37 +64,41 @@ func (m *Memory) ViewLevel() footprint.Level {
 	return m.budget.Level()
 }
 
-// CancelsViews reports whether views have exhausted the budget, and their readers are about to close them. Until then,
-// even deletions should wait: they would copy more nodes of large collections, and free nothing.
+// CancelsViews reports whether views have exhausted the budget, so that their readers are about to
+// close them. Until they do, even deletions should wait, because a deletion would copy more nodes
+// of large collections without freeing anything.
 func (m *Memory) CancelsViews() bool {
 	return m.cancellableViews.Load() > 0 && m.ViewLevel() == footprint.Exhausted
 }
 
-// addSaved records a change of the views' queues.
+// addSaved records a change of n bytes in the size of the entries that are queued for views.
 func (m *Memory) addSaved(n int64) {
 	m.add(n)
 	m.addResident(n)
 	m.saved.Add(n)
 }
 
-// viewsShouldSpill reports whether the views' queues have grown as far as the budget allows. It becomes true before
-// viewsLag, so writes wait only for views that cannot spill.
+// viewsShouldSpill reports whether the entries queued for views have reached the size that the
+// budget allows. It becomes true before viewsLag does, so writes have to wait only for views that
+// cannot spill to disk.
 func (m *Memory) viewsShouldSpill() bool {
 	headroom := m.budget.Headroom()
 	return m.budget.Room() < headroom && m.saved.Load() > headroom/10
 }
 
-// viewsLag reports whether writes should wait for the readers of views before the budget is short. A write saves
-// a whole range of entries, so the writes in flight can need many times their size.
+// viewsLag reports whether writes should wait for the readers of views to catch up, even though the
+// budget is not short yet. The early warning is needed because each write saves an entire bucket
+// range for the views, so in-flight writes can use many times their own size.
 func (m *Memory) viewsLag() bool {
 	saved := m.saved.Load()
 	return saved > 0 && saved > m.budget.Headroom()/4 && m.budget.Room() < m.budget.Headroom()/2
 }
 
-// free returns the resident bytes of the tables that are not in use.
+// free returns the amount of table memory that is resident but unused.
 func (m *Memory) free() int64 { return m.Resident() - (m.Used() - m.IndexBytes()) }
 
-// wastesBudget reports whether the budget needs the memory that has become free since the last compaction.
+// wastesBudget reports whether the budget is tight, and enough memory has been freed since the last
+// compaction to make another one worthwhile.
 func (m *Memory) wastesBudget() bool {
 	level := m.budget.Level()
 	if level == footprint.Ample {

@@ -2,7 +2,8 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/invariants"
 
-// checkSpan verifies a span's invariants. Only for builds with assertions, and for tests.
+// checkSpan verifies a span's invariants. It is used only in tests and in builds with assertions
+// enabled.
 func (h *heap) checkSpan(r spanRef) {
 	s := h.span(r)
 	shape := &spanShapes[s.class]
@@ -14,7 +15,7 @@ func (h *heap) checkSpan(r spanRef) {
 		uint32(r), n, s.fresh, s.live)
 }
 
-// isFree reports whether a block of a span is free.
+// isFree reports whether the block with the given index in span r is free.
 func (h *heap) isFree(r spanRef, block uint32) bool {
 	var marks [maxBlocks / 64]uint64
 	h.freeBlocks(r, &marks)

@@ -8,16 +8,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// Checksum returns a 64-bit hash of the data in a view. next is TableView.Next, or a filter in
-// front of it. Checksum holds no lock while it hashes. It calls pause between small steps, and stops
-// at the first error.
+// Checksum returns a 64-bit hash of the data in a view, which replicas compare to detect
+// divergence. It is designed to detect accidental differences, not tampering. Any change to the
+// result requires a new cluster version.
 //
-// The hash covers each key with its database, kind, version, expiry and value. It leaves out the
-// keys and hash fields that have expired at the log time now. It does not depend on the order of
-// the keys, or on whether a collection is packed or a tree, because it is the sum of one term for
-// each key and element. It detects accidents, not forgery.
+// next is TableView.Next, or a filter that wraps it. Checksum does not hold any locks while it
+// hashes. It calls pause between small units of work, and stops if pause returns an error.
 //
-// Replicas compare the results, so a change of this function needs a new cluster version.
+// The hash covers each key along with its database, kind, version, expiry time and value. It
+// excludes keys and hash fields that have expired as of now, which is a log time. The result is a
+// sum with one term per key and per element, so it does not depend on the order of the keys or on
+// whether a collection is packed or stored as a tree.
 func Checksum(next func([]Entry) []Entry, now int64, pause func() error) (uint64, error) {
 	c := checksum{now: now, pause: pause}
 	for batch := next(nil); len(batch) > 0; batch = next(batch) {
@@ -33,11 +34,12 @@ func Checksum(next func([]Entry) []Entry, now int64, pause func() error) (uint64
 	return c.sum, nil
 }
 
+// checksum holds the running state of one call to Checksum.
 type checksum struct {
 	now   int64
 	pause func() error
 	sum   uint64
-	seed  uint64 // ties the next element to its key and, where order matters, to its position
+	seed  uint64 // ties the next element to its key, and to its position if order matters
 }
 
 func (c *checksum) expired(at int64) bool { return at != 0 && at <= c.now }
@@ -78,19 +80,22 @@ func (c *checksum) addKey(e *Entry) {
 	le.PutUint64(header[1:], e.Version)
 	le.PutUint64(header[9:], uint64(e.ExpireAt))
 	c.seed = xxh3.HashSeed(e.Key, xxh3.Hash(header[:]))
-	if e.Kind != KindHash { // a hash whose fields have all expired counts as absent
+	if e.Kind != KindHash { // a hash with only expired fields must count as absent
 		c.sum += c.seed
 	}
 }
 
-// addElement adds an element in its stored form, which is the same in packed values and trees.
+// addElement adds one element to the sum. It hashes the element's encoding, which is the same in
+// packed values and in trees.
 func (c *checksum) addElement(kind uint8, element []byte) {
 	if kind == KindHash && c.expired(expiryOf(element)) {
 		return
 	}
 	term := xxh3.HashSeed(element, c.seed)
 	c.sum += term
-	if kind != KindHash && kind != KindSet { // only these two have an order that depends on the form
+	// Chain the terms to capture the order of the elements, except for hashes and sets, whose order
+	// differs between the packed and tree forms.
+	if kind != KindHash && kind != KindSet {
 		c.seed = term
 	}
 }

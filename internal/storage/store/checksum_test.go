@@ -13,21 +13,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// checksumTime is the log time of these tests. Live keys and fields expire after it.
+// checksumTime is the log time used in these tests. Keys and fields with a later expiry time are
+// live.
 const checksumTime = 1000
 
-// logicalKey is a key as clients see it.
+// logicalKey describes a key as clients see it, independent of how it is stored.
 type logicalKey struct {
 	db       int
 	name     string
 	meta     Meta
-	elements []logicalElement // a blob has one, with only a value
+	elements []logicalElement // for a blob, a single element with only a value
 }
 
 type logicalElement struct {
 	key, value string
-	expireAt   int64 // of a hash's field
-	side       bool  // it belongs to a stream's groups
+	expireAt   int64 // expiry time of a hash field
+	side       bool  // whether it belongs to a stream's Side
 }
 
 func drawKey(t *rapid.T, name string, kind uint8) logicalKey {
@@ -35,7 +36,7 @@ func drawKey(t *rapid.T, name string, kind uint8) logicalKey {
 	k := logicalKey{db: rapid.IntRange(0, 3).Draw(t, "db"), name: name}
 	k.meta = Meta{Kind: kind, Version: rapid.Uint64Range(2, 99).Draw(t, "version"), ExpireAt: expiry.Draw(t, "expiry")}
 	count := rapid.SampledFrom([]int{2, 3, 50, 200}).Draw(t, "elements")
-	padding := rapid.SampledFrom([]int{0, 0, 700}).Draw(t, "padding") // 200 × 700 bytes are several parts
+	padding := rapid.SampledFrom([]int{0, 0, 700}).Draw(t, "padding") // 200 × 700 bytes span several parts
 	if IsBlob(kind) {
 		k.elements = []logicalElement{{value: string(bytes.Repeat([]byte("x"), count*padding))}}
 		return k
@@ -51,7 +52,7 @@ func drawKey(t *rapid.T, name string, kind uint8) logicalKey {
 	return k
 }
 
-// drawKeys returns keys of all kinds.
+// drawKeys returns one random key of each kind.
 func drawKeys(t *rapid.T) (keys []logicalKey) {
 	for kind := range uint8(Kinds) {
 		keys = append(keys, drawKey(t, fmt.Sprint("key-", kind), kind))
@@ -59,8 +60,9 @@ func drawKeys(t *rapid.T) (keys []logicalKey) {
 	return keys
 }
 
-// put stores a key. With a detour, it adds the elements in reverse order, and first grows the
-// collection into a tree.
+// put stores k in the table. If detour is true, it reaches the same contents by a different route:
+// it forces the collection into tree form with a temporary element and adds the elements in reverse
+// order.
 func (k logicalKey) put(table *Table, detour bool) {
 	key := database.AppendKey(nil, k.db, []byte(k.name))
 	h := table.Hash(key)
@@ -120,7 +122,7 @@ func tableWith(keys []logicalKey) *Table {
 	return table
 }
 
-// checksumOf closes the table.
+// checksumOf returns the table's checksum and closes the table.
 func checksumOf(table *Table) uint64 {
 	defer table.Close()
 	view := table.NewView()
@@ -129,13 +131,16 @@ func checksumOf(table *Table) uint64 {
 	return sum
 }
 
+// The checksum must depend only on the data that clients can see. This test builds the same data
+// with different stripes, swapped databases, a different write order and additional expired keys
+// and fields, and then also loads it from a view.
 func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		keys := drawKeys(t)
 		want := checksumOf(tableWith(keys))
 
 		other := New(Options{Stripes: 1 << rapid.IntRange(0, 4).Draw(t, "stripe bits")})
-		other.SwapLocked(0, 2, 1) // no other goroutine uses the table
+		other.SwapLocked(0, 2, 1) // safe because no other goroutine uses the table
 		for _, k := range rapid.Permutation(keys).Draw(t, "order") {
 			if k.meta.Kind == KindHash {
 				k.elements = append(slices.Clip(k.elements), logicalElement{key: "expired", expireAt: checksumTime})
@@ -148,7 +153,8 @@ func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
 		onlyExpiredFields := []logicalElement{{key: "field", expireAt: 1}}
 		logicalKey{name: "empty", meta: Meta{Kind: KindHash}, elements: onlyExpiredFields}.put(other, false)
 
-		loaded := New(Options{Memory: memoryWith(rapid.Bool().Draw(t, "compression"))}) // as from a snapshot
+		// Load the view into a new table, as if from a snapshot.
+		loaded := New(Options{Memory: memoryWith(rapid.Bool().Draw(t, "compression"))})
 		view := other.NewView()
 		for batch := view.Next(nil); len(batch) > 0; batch = view.Next(batch) {
 			if err := loaded.LoadAll(batch); err != nil {
@@ -168,7 +174,8 @@ func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
 func TestChecksum_IsEqualForAPackedValueAndATree(t *testing.T) {
 	for _, kind := range []uint8{KindHash, KindSet, KindSorted, KindList, KindStream, KindDocument} {
 		k := logicalKey{name: "key", meta: Meta{Kind: kind}}
-		for i := range 50 { // few enough to stay packed, and too many to be packed again
+		// Fifty elements fit in a packed value, but are too many for a tree to be converted back.
+		for i := range 50 {
 			k.elements = append(k.elements, logicalElement{key: fmt.Sprint("\x00", i), value: fmt.Sprint(i)})
 		}
 		var sums []uint64
@@ -244,7 +251,8 @@ func TestChecksum_ChangesWhenTwoKeysExchangeTheirValues(t *testing.T) {
 	}
 }
 
-// Builds of one cluster version compare their results.
+// Nodes running different builds of the same cluster version compare their checksums, so the
+// algorithm must not change within a version.
 func TestChecksum_IsPartOfTheClusterVersion(t *testing.T) {
 	var keys []logicalKey
 	for kind := range uint8(Kinds) {
@@ -269,7 +277,7 @@ func TestChecksum_PausesWithinLargeValuesAndHoldsNoLock(t *testing.T) {
 		pauses := 0
 		got, err := Checksum(view.Next, checksumTime, func() error {
 			pauses++
-			table.LockAll() // this would hang if Checksum held a stripe
+			table.LockAll() // would deadlock if Checksum held a stripe lock
 			table.UnlockAll()
 			logicalKey{name: "large", elements: []logicalElement{{value: "overwritten"}}}.put(table, false)
 			return nil
@@ -290,7 +298,8 @@ func TestChecksum_PausesWithinLargeValuesAndHoldsNoLock(t *testing.T) {
 	}
 }
 
-// A hash gives up at NearPressure, so that no write waits for its view.
+// A checksum computation is abandoned when NearPressure returns true. That must happen before its
+// view grows large enough to block writes.
 func TestNearPressure_ComesBeforeAViewMakesWritesWait(t *testing.T) {
 	const limit = 32 << 20
 	mem := NewMemory(limit)

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// benchCollection is a collection of a million elements whose operations are measured with Open and Close, as a command does
-// them.
+// benchCollection is a collection for benchmarks. Every operation on it is wrapped in Open and
+// Close, as it would be in a command.
 type benchCollection struct {
 	table *Table
 	s     *Stripe
@@ -38,7 +38,8 @@ func (b *benchCollection) do(fn func(c *Collection)) {
 	b.s.Unlock()
 }
 
-// name returns the key of element i: 16 bytes for hashes and sets, 20 for sorted sets.
+// name returns the key of element i, which is 20 bytes long in a sorted set and 16 bytes long
+// otherwise.
 func (b *benchCollection) name(i int) []byte {
 	binary.BigEndian.PutUint64(b.key[:], uint64(i)*0x9e3779b97f4a7c15)
 	binary.BigEndian.PutUint64(b.key[8:], uint64(i))
@@ -48,7 +49,7 @@ func (b *benchCollection) name(i int) []byte {
 	return b.key[:16]
 }
 
-// put adds or changes element i.
+// put adds or updates element i.
 func (b *benchCollection) put(i, round int) {
 	b.do(func(c *Collection) {
 		switch b.kind {
@@ -112,11 +113,12 @@ func BenchmarkCollection(b *testing.B) {
 	}
 }
 
-// BenchmarkSorted measures sorted sets whose members are laid out in different ways.
+// BenchmarkSorted measures sorted set operations for each way of storing members: packed, in both
+// trees, and with stubs.
 func BenchmarkSorted(b *testing.B) {
 	for _, shape := range []struct {
 		name                          string
-		members, prefix, bytes, score int // score is the number of different scores
+		members, prefix, bytes, score int // score is the number of distinct scores
 	}{
 		{"packed", 100, 0, 10, 1 << 30},
 		{"short", 100_000, 0, 20, 1 << 30},

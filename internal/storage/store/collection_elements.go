@@ -6,26 +6,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
 )
 
-// Reading and changing the elements of a Collection, in both of its forms.
+// This file contains the Collection methods that read and modify elements. Each method handles both
+// forms of a collection: packed values and trees.
 
-// splice replaces elements of a packed value.
+// splice replaces the elements in the range [from, to) of a packed value with e.
 func (c *Collection) splice(from, to int, e ...[]byte) {
 	c.changes++
 	c.setPacked(c.packed.splice(c.scratch(), from, to, e...))
 }
 
-// scratch returns the scratch buffer that c.packed does not use, for the next packed value.
+// scratch returns an empty buffer in which to build the next packed value. It is the scratch buffer
+// that c.packed is not using.
 func (c *Collection) scratch() []byte { return c.scratchBuffers[c.scratchIndex][:0] }
 
-// setPacked replaces the packed value by one that was written to the result of scratch.
+// setPacked makes v the current packed value. v must have been built in the buffer returned by
+// scratch.
 func (c *Collection) setPacked(v packed) {
 	c.packed = v
 	c.scratchBuffers[c.scratchIndex] = v
 	c.scratchIndex ^= 1
 }
 
-// overwritePacked is splice for one element that keeps its length, so that all starts stay. It
-// returns false if the length changes.
+// overwritePacked is a fast path for splice that replaces element i with one of the same length,
+// which leaves all offsets unchanged. It does nothing and returns false if the lengths differ.
 func (c *Collection) overwritePacked(i int, e []byte) bool {
 	from := c.packed.start(i)
 	if c.packed.start(i+1)-from != len(e) {
@@ -37,10 +40,12 @@ func (c *Collection) overwritePacked(i int, e []byte) bool {
 	return true
 }
 
-// copyPacked makes the packed value a copy in one of the scratch buffers.
+// copyPacked copies the packed value into a scratch buffer, so that it no longer points into the
+// entry.
 func (c *Collection) copyPacked() { c.setPacked(append(c.scratch(), c.packed...)) }
 
-// total returns the number of elements, for a stream including those of its Side.
+// total returns the number of stored elements. For a stream, this includes the elements of its
+// Side.
 func (c *Collection) total() int {
 	if c.large {
 		return int(c.main.count)
@@ -57,13 +62,14 @@ func (c *Collection) Len() int {
 	return to - from
 }
 
-// write writes an element to c.elem. It copies key and value, which may be views into the
-// collection. order is the score of a member, or when a field expires.
+// encodeElement encodes an element into c.elem and returns it. It copies key and value, so they may
+// point into the collection. order is the encoded score for a sorted set member, or the expiry time
+// for a hash field.
 func (c *Collection) write(key, value []byte, order uint64) []byte {
-	const longestHead = expiringHead + 5 // an expiry, and the length of the key
+	const longestHead = expiringHead + 5 // an expiry time plus the key length
 	b := c.elem[:0]
 	if size := longestHead + len(key) + len(value); size > max(cap(b), keptBuffer) {
-		b = buffers.Get(size) // trimBuffers returns it
+		b = buffers.Get(size) // released by trimBuffers
 	}
 	switch c.kind {
 	case KindSet:
@@ -82,7 +88,7 @@ func (c *Collection) write(key, value []byte, order uint64) []byte {
 	return b
 }
 
-// read converts an element of the collection.
+// decodeElement decodes a stored element of a collection of the given kind.
 func read(kind uint8, e []byte) (r Element) {
 	switch kind {
 	case KindSet:
@@ -102,7 +108,8 @@ func read(kind uint8, e []byte) (r Element) {
 	return r
 }
 
-// Get finds an element by its key. The Key of the result may be the argument itself. It is not for lists.
+// Get returns the element with the given key. The Key field of the result may alias the argument.
+// Get must not be used on lists.
 func (c *Collection) Get(key []byte) (e Element, ok bool) {
 	o, key := c.resolve(key)
 	switch {
@@ -126,21 +133,22 @@ func (c *Collection) Get(key []byte) (e Element, ok bool) {
 	return read(o.kind, o.plain(o.main.elem(&o.p))), true
 }
 
-// SetReader looks up many members in a set that does not change meanwhile. It remembers the last leaf.
-// All large sets have the same order, so the next member of another set is usually in that leaf too.
+// SetReader speeds up repeated lookups in a set, which must not be modified while the reader is in
+// use. It caches the last leaf that it visited. All large sets use the same order, so when the
+// lookups come from iterating over another set, the next member is usually in the same leaf.
 type SetReader struct {
 	*Collection
 	last path
 }
 
-// Has reports whether the set has a member.
+// Has reports whether the set contains member.
 func (s *SetReader) Has(member []byte) bool {
 	if !s.large {
 		_, found := s.findPacked(member)
 		return found
 	}
 	x := target{elementHash(member), member}
-	if x.key <= s.last.lo || x.key >= s.last.hi { // a hash at a boundary can be in either leaf
+	if x.key <= s.last.lo || x.key >= s.last.hi { // a hash on the boundary may be in either leaf
 		s.main.descend(&x, &s.last)
 	}
 	return s.main.findInLeaf(&x, &s.last, false)
@@ -154,14 +162,16 @@ func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 	return c.packed.find(c.main.order, key)
 }
 
-// Set adds an element to a hash, set (value is nil), stream or document, or replaces its value. A
-// set that has the member does not change.
+// Set adds an element to a hash, set, stream or document, or replaces the value of an existing
+// element. It reports whether the element is new. For a set, value must be nil, and adding an
+// existing member does not count as a modification.
 func (c *Collection) Set(key, value []byte) (created bool) {
 	o, key := c.resolve(key)
 	return o.add(key, o.write(key, value, 0))
 }
 
-// add adds an element with a key, or replaces the one that has it.
+// add inserts the encoded element e, or replaces the element that has the same key. It converts a
+// packed value to a tree if e does not fit.
 func (c *Collection) add(key, e []byte) (created bool) {
 	if !c.large {
 		i, ok := c.findPacked(key)
@@ -200,7 +210,8 @@ func (c *Collection) add(key, e []byte) (created bool) {
 	return !ok
 }
 
-// Delete removes an element by its key. It is not for lists.
+// Delete removes the element with the given key and reports whether it existed. Delete must not be
+// used on lists.
 func (c *Collection) Delete(key []byte) bool {
 	o, key := c.resolve(key)
 	switch {
@@ -226,7 +237,7 @@ func (c *Collection) Delete(key []byte) bool {
 	return true
 }
 
-// Insert inserts an element into a list, before the one at place i.
+// Insert inserts value into a list, before the element at index i.
 func (c *Collection) Insert(i int, value []byte) {
 	e := c.write(nil, value, 0)
 	if !c.large {
@@ -241,7 +252,7 @@ func (c *Collection) Insert(i int, value []byte) {
 	c.main.insert(&c.p, c.stored(e), 0)
 }
 
-// Replace replaces the element of a list at place i.
+// Replace replaces the list element at index i.
 func (c *Collection) Replace(i int, value []byte) {
 	e := c.write(nil, value, 0)
 	if !c.large {
@@ -260,8 +271,8 @@ func (c *Collection) Replace(i int, value []byte) {
 	c.main.replace(&c.p, c.stored(e), 0)
 }
 
-// Cut removes the elements at the places from … to-1. In a large list or stream, it reads one cache
-// line for each leaf of them, or for each element if some are compressed.
+// Cut removes the elements in the index range [from, to). In a large list or stream, it reads only
+// one cache line per affected leaf, or one per element if any elements are compressed.
 func (c *Collection) Cut(from, to int) {
 	first, _ := c.places()
 	c = c.owner()
@@ -282,13 +293,14 @@ func (c *Collection) Cut(from, to int) {
 		c.cutMembers(from, to)
 	}
 	if w := &c.walk; w.valid && w.changes == c.changes-1 && w.at == from && c.main.cutLeaf(&w.p, from, to) {
-		return // a pop has just read this element
+		return // fast path for a pop, which has just read this element
 	}
 	c.main.cut(from, to)
 }
 
-// BelowKey returns how many elements have a key below this one, or an equal one too. It is for
-// streams and documents, and for sorted sets in which all scores are equal.
+// BelowKey returns the number of elements whose keys are less than key, or less than or equal to it
+// if orEqual is true. It applies to streams, to documents, and to sorted sets in which all scores
+// are equal.
 func (c *Collection) BelowKey(key []byte, orEqual bool) int {
 	o, key := c.resolve(key)
 	from, to := c.places()
@@ -306,7 +318,7 @@ func (c *Collection) BelowKey(key []byte, orEqual bool) int {
 	return i - from
 }
 
-// below returns the number of elements before the target, and whether the target exists.
+// below returns the number of elements that sort before x, and reports whether x itself is present.
 func (c *Collection) below(x target) (i int, found bool) {
 	if !c.large {
 		return c.packed.place(c.main.order, &x)

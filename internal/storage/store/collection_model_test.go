@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// smallNodes makes trees deep with few elements.
+// smallNodes lowers the node size limits for the duration of a test, so that a few elements produce
+// deep trees.
 func smallNodes(t testing.TB) {
 	a := leafMost
 	b := innerMost
@@ -22,8 +23,9 @@ func smallNodes(t testing.TB) {
 	packedMost = 100
 }
 
-// TestCollections_BehaveLikeSlices does random operations on collections of all kinds, and the same on slices. Meanwhile it
-// takes views, loads them into other tables and compares them, deletes and clears.
+// TestCollections_BehaveLikeSlices applies random operations to collections of each kind and to a
+// slice-based model, and compares the results. It interleaves them with deletions, copies,
+// compaction, clearing the table, and views that are loaded into other tables and compared as well.
 func TestCollections_BehaveLikeSlices(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](8, 60) {
@@ -35,6 +37,7 @@ func TestCollections_BehaveLikeSlices(t *testing.T) {
 	}
 }
 
+// collectionModel holds a table under test together with its expected contents.
 type collectionModel struct {
 	*testing.T
 	rng      *rand.Rand
@@ -43,7 +46,7 @@ type collectionModel struct {
 	want     map[string]*plain
 	views    []runningView
 	c        Collection
-	span     int // of different keys of elements
+	span     int // number of distinct element keys
 	deleting bool
 	op       uint64
 }
@@ -51,7 +54,7 @@ type collectionModel struct {
 type runningView struct {
 	img  *TableView
 	want map[string]*plain
-	into *Table // what the view has returned
+	into *Table // receives the entries read from the view
 }
 
 var modelNames = []string{"h0", "h1", "s0", "z0", "z1", "l0", "l1", "x0"}
@@ -72,7 +75,9 @@ func (m *collectionModel) step() {
 	if m.rng.IntN(500) == 0 {
 		m.deleting = !m.deleting
 	}
-	if m.rng.IntN(1000) == 0 { // sorted sets then meet a limit with which they were not written
+	// Toggle the packed limit, so that sorted sets are used with a limit other than the one they
+	// were written with.
+	if m.rng.IntN(1000) == 0 {
 		m.c.PackLargerSortedSets = !m.c.PackLargerSortedSets
 	}
 	m.change(modelNames[m.rng.IntN(len(modelNames))])
@@ -106,7 +111,8 @@ func (m *collectionModel) step() {
 	}
 }
 
-// copy copies a collection to the other key of its kind, within the table or by way of another one.
+// copy copies a collection to the other key of the same kind, either directly or through a second
+// table.
 func (m *collectionModel) copy() {
 	from := []string{"h0", "z0", "l0"}[m.rng.IntN(3)]
 	to := from[:1] + "1"
@@ -129,14 +135,14 @@ func (m *collectionModel) copy() {
 		defer other.Close()
 		put(other, "x", &e)
 		h := other.Hash([]byte("x"))
-		if m.rng.IntN(2) == 0 { // a change of the copy
+		if m.rng.IntN(2) == 0 { // modify the copy
 			p = p.clone()
 			m.c.Open(other.Stripe(h), h, []byte("x"), p.kind, true)
 			m.changeOnce(&m.c, p)
 			m.c.Close(Meta{})
 		}
 		if !other.Stripe(h).Find(h, []byte("x"), &e) {
-			return // its last element is gone
+			return // the last element was deleted
 		}
 		defer func() { m.want[from] = p }()
 	}
@@ -175,7 +181,7 @@ func (m *collectionModel) value() []byte {
 	return bytes.Repeat([]byte{byte('a' + m.rng.IntN(26))}, n)
 }
 
-// change makes one or a few changes to a collection.
+// change applies one to three random changes to a collection.
 func (m *collectionModel) change(name string) {
 	p := m.want[name]
 	if p == nil {
@@ -189,7 +195,7 @@ func (m *collectionModel) change(name string) {
 		if m.c.Len() != len(p.elements) {
 			m.Fatalf("%s has %d elements, want %d", name, m.c.Len(), len(p.elements))
 		}
-		if m.rng.IntN(300) == 0 { // as when a command deletes the key in the end
+		if m.rng.IntN(300) == 0 { // simulate a command that ends by deleting the key
 			m.c.Detach()
 			s.Delete(h, []byte(name))
 			if got := all(&m.c); !equalElements(sorted(p.kind, got), sorted(p.kind, p.elements)) {
@@ -253,7 +259,8 @@ func (m *collectionModel) changeKeyed(c *Collection, p *plain, del bool) {
 	}
 }
 
-// expireFields sets or removes the expiry of a field, or removes expired fields.
+// expireFields sets or clears a field's expiry time, checks the number of expired fields, and
+// occasionally removes them.
 func (m *collectionModel) expireFields(c *Collection, p *plain, key []byte) {
 	at := int64(m.rng.IntN(100))
 	i, ok := p.find(key)
@@ -304,7 +311,8 @@ func (m *collectionModel) changeList(c *Collection, p *plain, del bool) {
 	}
 }
 
-// readView reads a part of a running view, and compares the whole view at its end.
+// readView reads the next few entries from an open view. At the end of the view, it compares the
+// loaded table with the model. Occasionally it closes the view early instead.
 func (m *collectionModel) readView(n int) {
 	r := &m.views[n]
 	got := r.img.Next(nil)
@@ -324,7 +332,8 @@ func (m *collectionModel) readView(n int) {
 	m.views = slices.Delete(m.views, n, n+1)
 }
 
-// compare compares all that can be read.
+// compare checks the table's invariants, and compares the results of all read methods with the
+// model.
 func (m *collectionModel) compare(t *Table, want map[string]*plain) {
 	m.Helper()
 	if err := t.check(); err != nil {
@@ -402,7 +411,7 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 	}
 }
 
-// end deletes everything and checks that all memory is free.
+// end deletes all keys and checks that no memory has leaked.
 func (m *collectionModel) end() {
 	m.compare(m.table, m.want)
 	for _, r := range m.views {

@@ -8,16 +8,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 )
 
-// compaction is the position of one pass over a table. A pass moves entries and nodes out of sparse spans, and
-// returns free pages to the system. It works in short steps, and several passes may run at the same time:
-// Sweep always runs a slow one, CompactStep runs one when it is worthwhile, and Compact runs one on demand.
+// compaction tracks the progress of one compaction pass over a table. A pass moves entries and
+// nodes out of sparse spans and returns free pages to the operating system.
+//
+// A pass proceeds in short steps, and several passes may be in progress at once. Sweep continuously
+// runs a slow pass, CompactStep runs one when enough memory can be reclaimed, and Compact runs one
+// on demand.
 type compaction struct {
 	phase compactionPhase
-	cell  uint64 // the next segment to merge, or the next large collection
-	place int    // in the first tree of that collection, and then in the second
-	chunk uint32 // in the current heap
+	cell  uint64 // cell of the next segment to merge or large collection to move
+	place int    // position in that collection's first tree, then in its second
+	chunk uint32 // next chunk in the current heap
 }
 
+// compactionPhase identifies a phase of a compaction pass. The phases run in the order in which
+// they are declared.
 type compactionPhase int
 
 const (
@@ -29,13 +34,14 @@ const (
 	compactionPhases
 )
 
-// Limits of one step, which holds a lock.
+// These constants limit the work done in one step, because each step holds a lock.
 const (
-	mergeLooks = 64  // segments
-	moveMost   = 256 // entries
+	mergeLooks = 64  // segments examined
+	moveMost   = 256 // entries moved
 )
 
-// step does the next part of the pass. At the end it returns false, and c is at the start again.
+// step performs the next unit of work and reports whether more remains. When the pass is complete,
+// c is reset and can be used for a new pass.
 func (c *compaction) step(t *Table) (more bool) {
 	switch c.phase {
 	case mergeSegments:
@@ -54,7 +60,8 @@ func (c *compaction) step(t *Table) (more bool) {
 	return c.phase != mergeSegments
 }
 
-// inStripe locks the current stripe and calls fn, which advances c.cell towards the end of that stripe.
+// inStripe locks the stripe that contains c.cell and calls fn, which advances c.cell toward end,
+// the end of that stripe. It reports whether any cells remain in the table.
 func (c *compaction) inStripe(t *Table, fn func(s *Stripe, end uint64)) (more bool) {
 	s := t.Stripe(c.cell << hashRest)
 	s.Lock()
@@ -64,7 +71,8 @@ func (c *compaction) inStripe(t *Table, fn func(s *Stripe, end uint64)) (more bo
 	return c.cell < cells
 }
 
-// mergeSegments merges the segments that deletions could not merge, because a view was open.
+// mergeSegments merges underfull segments that could not be merged when their entries were deleted,
+// because a view was open at the time.
 func (c *compaction) mergeSegments(s *Stripe, end uint64) {
 	if !s.shard.shrunk || len(s.views) > 0 {
 		c.cell = end
@@ -76,7 +84,8 @@ func (c *compaction) mergeSegments(s *Stripe, end uint64) {
 	}
 }
 
-// moveEntries empties sparse spans of the stripe's next chunk, and then returns its free pages to the system.
+// moveEntries empties the sparse spans in the stripe's next chunk, and then returns the chunk's
+// free pages to the operating system.
 func (c *compaction) moveEntries(s *Stripe, end uint64) {
 	d := s.shard
 	if !c.seekChunk(&d.heap) {
@@ -91,7 +100,8 @@ func (c *compaction) moveEntries(s *Stripe, end uint64) {
 	c.chunk++
 }
 
-// seekChunk advances to a chunk that is divided into pages. It returns false at the end of the heap.
+// seekChunk advances c.chunk to the next chunk that is divided into pages. It returns false if it
+// reaches the end of the heap.
 func (c *compaction) seekChunk(h *heap) bool {
 	for ; int(c.chunk) < len(h.chunks); c.chunk++ {
 		if h.chunks[c.chunk].meta != nil {
@@ -101,8 +111,8 @@ func (c *compaction) seekChunk(h *heap) bool {
 	return false
 }
 
-// Compact frees all garbage and runs a whole pass of compaction, however little there is to gain. It holds each lock
-// only briefly.
+// Compact frees all garbage and runs a complete compaction pass, even if there is little to gain.
+// It holds each lock only briefly.
 func (t *Table) Compact() {
 	t.FreeGarbage()
 	var pass compaction
@@ -110,8 +120,8 @@ func (t *Table) Compact() {
 	}
 }
 
-// FreeGarbage frees all flushed entries and deleted trees, and unmaps all memory that Clear has left. Sweep does that
-// in steps.
+// FreeGarbage frees all flushed entries and deleted trees, and unmaps all memory left behind by
+// Clear. Sweep does the same work incrementally.
 func (t *Table) FreeGarbage() {
 	for more := true; more; {
 		t.sweepMu.Lock()
@@ -120,7 +130,8 @@ func (t *Table) FreeGarbage() {
 	}
 }
 
-// freeSomeGarbage is one step of FreeGarbage. It reports whether there may be more. The caller holds sweepMu.
+// freeSomeGarbage performs one step of FreeGarbage and reports whether more garbage may remain.
+// t.sweepMu must be held.
 func (t *Table) freeSomeGarbage() bool {
 	moreFlushed := t.purgeSome()
 	moreRetired := t.emptyRetired()
@@ -128,17 +139,17 @@ func (t *Table) freeSomeGarbage() bool {
 	left := sweepNodes
 	t.useNodes(func(h *nodeHeap) {
 		for ; left > 0 && h.sweep(sweepSlice); left -= sweepSlice {
-			scheduler.Yield() // to requests that wait for this processor
+			scheduler.Yield() // let waiting requests use this processor
 		}
 	})
 	return moreFlushed || moreRetired || moreMapped || left <= 0
 }
 
-// fragmented reports whether enough is free within spans to move blocks.
+// fragmented reports whether the spans contain enough free space to make moving blocks worthwhile.
 func (h *heap) fragmented() bool { return h.spanned-h.filled > h.spanned/debtShare }
 
-// evacuateChunk empties sparse spans of a chunk. It moves about budget entries at most and returns their
-// number.
+// evacuateChunk empties the sparse spans in chunk c and returns the number of entries moved. It
+// stops at the first span boundary after it has moved budget entries.
 func (s *shard) evacuateChunk(c uint32, budget int) (moved int) {
 	m := s.chunks[c].meta
 	for i := range m.spans {
@@ -152,16 +163,16 @@ func (s *shard) evacuateChunk(c uint32, budget int) (moved int) {
 	return moved
 }
 
-// sparse reports whether a span is at most 7/8 full and the other spans of its class
-// have room for its entries.
+// sparse reports whether a span is at most 7/8 full, and the other spans in its class have enough
+// free blocks for its entries.
 func (h *heap) sparse(p *span) bool {
 	blocks := int(spanShapes[p.class].blocks)
 	live := int(p.live)
 	return live*8 <= blocks*7 && int(h.free[p.class])-(blocks-live) >= live
 }
 
-// evacuate moves the entries of a span to other spans of the class and returns its pages to the chunk. The
-// content of an entry does not change, so views are not affected.
+// evacuate moves all entries in a span to other spans of the same class, and returns the span's
+// pages to the chunk. The contents of the entries do not change, so views are not affected.
 func (s *shard) evacuate(r spanRef) (moved int) {
 	p := s.span(r)
 	shape := &spanShapes[p.class]
@@ -183,7 +194,8 @@ func (s *shard) evacuate(r spanRef) (moved int) {
 	return moved
 }
 
-// move copies an entry to another block of its class and points its slot there.
+// move copies an entry to a new block in the same class and updates the bucket slot that refers to
+// it.
 func (s *shard) move(ref uint32, class uint8) {
 	to := s.allocSmall(class)
 	from := s.block(ref)
@@ -192,7 +204,8 @@ func (s *shard) move(ref uint32, class uint8) {
 	*s.slotOf(ref) = to
 }
 
-// slotOf finds the slot that holds a ref.
+// slotOf returns the bucket slot that contains ref. It searches the entry's own bucket, the next
+// bucket and the stash.
 func (s *shard) slotOf(ref uint32) *uint32 {
 	cell := cellOf(s.hashOf(ref))
 	g, at, _ := s.segmentAt(cell)

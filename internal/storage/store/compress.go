@@ -8,30 +8,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/compression"
 )
 
-// Compressing makes the tables of m compress their values, and returns m. A nil codec leaves compression off. Call it
-// before m has tables.
+// Compressing enables value compression with the given codec for all tables that use m, and returns
+// m. A nil codec leaves compression disabled. Compressing must be called before any table uses m.
 func (m *Memory) Compressing(codec *compression.Codec) *Memory {
 	m.codec = codec
 	m.heapCoder = coder{mem: m}
 	return m
 }
 
-// Compresses reports whether the tables of m compress their values.
+// Compresses reports whether the tables that use m compress their values.
 func (m *Memory) Compresses() bool { return m.codec != nil }
 
-// Decompressions returns how many values and elements have been decompressed.
+// Decompressions returns the total number of values and elements that have been decompressed.
 func (m *Memory) Decompressions() int64 { return m.decompressions.Load() }
 
-// coder compresses and decompresses values with the codec of a Memory, and provides the buffers for the results.
+// coder compresses and decompresses values with a Memory's codec, and manages the buffers for the
+// results.
 //
-// Each stripe and each TableView has a pooled coder. Its first results come from an arena, and are valid until
-// release. Further results come from the Go heap, where they last only as long as the caller refers to them. So a
-// walk through a collection of any size holds one arena and one element.
+// Each stripe and each TableView has a pooled coder, which allocates results from an arena. Those
+// results are valid until release is called. Once the arena is full, the coder falls back to the Go
+// heap, where a result lives only as long as the caller refers to it. Iterating over a collection
+// of any size therefore retains at most one arena and one element.
 type coder struct {
 	mem    *Memory
-	pooled bool // if false, the coder uses only the Go heap, and is safe for concurrent use
+	pooled bool // if false, the coder uses only the Go heap and is safe for concurrent use
 	arena  *[arenaBytes]byte
-	used   int // bytes of arena
+	used   int // bytes allocated from arena
 }
 
 const arenaBytes = 64 << 10
@@ -40,7 +42,7 @@ var arenas = sync.Pool{New: func() any { return new([arenaBytes]byte) }}
 
 func (c *coder) fits(n int) bool { return c.pooled && c.used+n <= arenaBytes }
 
-// allocate returns n bytes that are valid until release.
+// allocate returns an n-byte buffer that is valid until release is called.
 func (c *coder) allocate(n int) []byte {
 	if !c.fits(n) {
 		return make([]byte, n)
@@ -60,7 +62,8 @@ func (c *coder) release() {
 	}
 }
 
-// compress returns head and mark, followed by the compressed value. The result is valid only until the next use of c.
+// compress returns the concatenation of head, mark and the compressed value. The result is valid
+// only until the next use of c.
 func (c *coder) compress(head []byte, mark string, value []byte) []byte {
 	at := len(head) + len(mark)
 	encode := func(buffer []byte) []byte {
@@ -78,7 +81,7 @@ func (c *coder) compress(head []byte, mark string, value []byte) []byte {
 	return bytes.Clone(encode(buffer))
 }
 
-// decompress returns head, followed by the plain value.
+// decompress returns head followed by the decompressed value.
 func (c *coder) decompress(head, compressed []byte) []byte {
 	c.mem.decompressions.Add(1)
 	result := c.allocate(len(head) + compression.DecodedLen(compressed))
@@ -86,12 +89,14 @@ func (c *coder) decompress(head, compressed []byte) []byte {
 	return result
 }
 
-// storedForm returns a string or a packed collection as its block stores it, and sets m.compressed accordingly.
+// storedForm returns the bytes to store in a block for a string or a packed collection. It
+// compresses the value if that saves enough space, in which case it also sets m.compressed.
 func (s *Stripe) storedForm(value []byte, m *Meta) []byte {
 	if m.verbatim || !compression.Eligible(len(value)) {
 		return value
 	}
-	// Nearly every write to a Bloom filter or a HyperLogLog is an edit in place.
+	// Do not compress Bloom filters or HyperLogLogs, because nearly every write edits them in
+	// place.
 	if m.Kind == KindBloom || bytes.HasPrefix(value, []byte("HYLL")) {
 		return value
 	}
@@ -105,7 +110,8 @@ func (s *Stripe) storedForm(value []byte, m *Meta) []byte {
 
 func (b block) compressed() bool { return b.u8(0)&flagValue == flagCompressed }
 
-// saved returns the number of bytes by which compression has shortened the value, including its trees.
+// saved returns the number of bytes that compression saves for the block's value, including any
+// trees.
 func (b block) saved() int64 {
 	if b.compressed() {
 		value := b.value()
@@ -114,15 +120,17 @@ func (b block) saved() int64 {
 	return b.roots().saved
 }
 
-// countSaved adds the savings of a block to its tally (sign 1), or subtracts them (sign -1).
+// countSaved adds a block's compression savings to its tally if sign is 1, or subtracts them if
+// sign is -1.
 func (s *shard) countSaved(b block, sign int64) {
 	if s.mem.codec != nil {
 		s.tallyOf(b.key()).saved += sign * b.saved()
 	}
 }
 
-// stored returns the value as its block stores it. Value of a compressed entry has the length 0, so that a caller
-// who omits Load cannot pass compressed bytes on.
+// stored returns the value exactly as it is stored in its block. In a compressed entry, Value
+// points at the compressed bytes but has length 0, so that a caller who forgets to call Load cannot
+// mistake them for the real value.
 func (e *Entry) stored() []byte {
 	if e.coder != nil {
 		return e.Value[:e.compressedLen]
@@ -130,7 +138,7 @@ func (e *Entry) stored() []byte {
 	return e.Value
 }
 
-// plain returns Value, or the result of decompressing it.
+// plain returns the uncompressed value, decompressing it if necessary.
 func (e *Entry) plain() []byte {
 	if e.coder != nil {
 		return e.coder.decompress(nil, e.stored())
@@ -138,11 +146,13 @@ func (e *Entry) plain() []byte {
 	return e.Value
 }
 
-// compressedMark precedes a compressed value in an element of a tree. A plain value that happens to begin with the
-// mark is compressed whatever its size, so the two cannot be confused. The mark never occurs in UTF-8.
+// compressedMark is the prefix that identifies a compressed value in a tree element. To avoid
+// ambiguity, a value that happens to begin with the mark is always compressed, regardless of its
+// size. The mark never occurs in valid UTF-8.
 const compressedMark = "\xf7\xc1"
 
-// cutValue divides an element into the part that the tree compares, and the value, which may be compressed.
+// cutValue splits an element into its head, which the tree uses for ordering, and its value, which
+// may be compressed.
 func (c *Collection) cutValue(e []byte) (head, value []byte) {
 	switch c.kind {
 	case KindList:
@@ -153,8 +163,8 @@ func (c *Collection) cutValue(e []byte) (head, value []byte) {
 	return e[:len(e)-len(value)], value
 }
 
-// compresses reports whether the trees may have compressed elements. That depends on their node heap rather than on
-// the table, because a copy in another table shares the nodes.
+// compresses reports whether the trees may contain compressed elements. This depends on the node
+// heap rather than on the table, because a copy in another table shares the original's nodes.
 func (c *Collection) compresses() bool { return c.main.nodes.mem.codec != nil }
 
 func (c *Collection) coder() *coder {
@@ -165,7 +175,9 @@ func (c *Collection) coder() *coder {
 	return &mem.heapCoder
 }
 
-// stored returns the form in which the main tree stores an element. The caller must add the result to the tree.
+// stored returns an element in the form in which the main tree stores it, with its value compressed
+// if worthwhile. It counts the savings immediately, so the caller must insert the result into the
+// tree.
 func (c *Collection) stored(e []byte) []byte {
 	if !c.compresses() {
 		return e
@@ -183,7 +195,8 @@ func (c *Collection) stored(e []byte) []byte {
 	return stored
 }
 
-// plain reverses stored for an element of the main tree.
+// plain is the inverse of stored. It returns an element of the main tree with its value
+// decompressed.
 func (c *Collection) plain(e []byte) []byte {
 	if c.compresses() {
 		return c.decompress(e)
@@ -207,18 +220,20 @@ func (c *Collection) decompress(e []byte) []byte {
 	return plain
 }
 
-// DecompressOnce makes c remember the elements that it decompresses, until it changes or is discarded. It is for a
-// caller that keeps references to elements, and may read the same element any number of times.
+// DecompressOnce makes c cache the elements that it decompresses, until it is modified or
+// discarded. It is intended for callers that retain references to elements and may read the same
+// element many times.
 func (c *Collection) DecompressOnce() {
 	if c.saved != 0 && c.decompressed == nil {
 		c.decompressed = map[*byte][]byte{}
 	}
 }
 
-// ForgetDecompressed ends DecompressOnce. The elements remain valid, but only the caller keeps them in memory.
+// ForgetDecompressed discards the cache that DecompressOnce enabled. Elements that were already
+// returned remain valid for as long as the caller refers to them.
 func (c *Collection) ForgetDecompressed() { c.decompressed = nil }
 
-// savedBy returns the number of bytes by which compression has shortened an element of the main tree.
+// savedBy returns the number of bytes that compression saves for an element of the main tree.
 func (c *Collection) savedBy(e []byte) int {
 	if !c.compresses() {
 		return 0
@@ -230,7 +245,8 @@ func (c *Collection) savedBy(e []byte) int {
 	return 0
 }
 
-// uncount subtracts the savings of the element at c.p, which is about to be removed or replaced.
+// uncount subtracts the compression savings of the element at c.p, which is about to be removed or
+// replaced.
 func (c *Collection) uncount() {
 	if c.compresses() {
 		c.saved -= int64(c.savedBy(c.main.elem(&c.p)))

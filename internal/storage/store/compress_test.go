@@ -20,7 +20,7 @@ func onAndOff(t *testing.T, test func(*testing.T, *Memory)) {
 	t.Run("compressed", func(t *testing.T) { test(t, memoryWith(true)) })
 }
 
-// measureSaved is block.saved, computed by decompressing the value.
+// measureSaved independently computes the result of block.saved by decompressing the value.
 func (s *shard) measureSaved(b block) (saved int64) {
 	var e Entry
 	s.entry(b, &e)
@@ -35,6 +35,9 @@ func (s *shard) measureSaved(b block) (saved int64) {
 	return saved
 }
 
+// Appending to a compressed string decompresses it once rather than on every append. The memory
+// used by such strings must stay bounded, and Sweep must compress them again, even after their
+// database has been swapped.
 func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 	const keys, length = 200, 40 << 10
 	table := New(Options{Memory: memoryWith(true), Stripes: 1})

@@ -1,33 +1,38 @@
 package store
 
-// A table's compaction debt is the free memory that it holds, less the part that the last pass of compaction was
-// unable to return: the last span of each class, for example. So a table that does not change has no debt.
+// These constants determine when CompactStep starts a compaction pass.
+//
+// A table's compaction debt is the free memory that it holds, minus the amount that the previous
+// pass was unable to release, such as the free space in the last span of each class. By this
+// definition, a table that is not being modified has no debt.
 const (
 	debtShare = 16 // a pass starts when the debt exceeds 1/16 of the bytes in use
-	// A growing table is likely to use its free memory again, so it may keep more.
+	// growingDebtShare replaces debtShare while the table is growing. A growing table is likely to
+	// reuse its free memory, so it may accumulate more debt.
 	growingDebtShare = 4
-	minDebt          = 256 << 10 // bytes
+	minDebt          = 256 << 10 // in bytes
 )
 
-// freeBytes is memory that is not in use, but may be resident.
+// freeBytes is an amount of memory that is unused but may still be resident.
 type freeBytes struct {
 	inSpans int64
-	inPages int64 // outside spans
+	inPages int64 // free pages outside any span
 }
 
 func (f freeBytes) total() int64 { return f.inSpans + f.inPages }
 
-// debt decides when CompactStep runs a pass.
+// debt holds the state that CompactStep uses to decide when to run a pass.
 type debt struct {
 	running bool
 	pass    compaction
-	goal    int64     // the value of Table.trimmed if the pass returns all that was free at its start
-	stuck   freeBytes // what the last pass has left
-	used    int64     // bytes, at the last call of due
+	goal    int64     // what Table.trimmed would reach if the pass released all free memory
+	stuck   freeBytes // free memory that the last pass could not release
+	used    int64     // bytes in use at the last call to due
 }
 
-// CompactStep does about a millisecond of work at most, if the table has garbage or enough compaction debt. It reports
-// whether there is more to do. The caller sets the pace; without debt, a call only adds up the stripes' counters.
+// CompactStep performs up to about a millisecond of work if the table has garbage or enough
+// compaction debt, and reports whether more work remains. The caller controls how often it runs.
+// When there is no debt, a call only sums the stripes' counters.
 func (t *Table) CompactStep() (more bool) {
 	t.sweepMu.Lock()
 	defer t.sweepMu.Unlock()
@@ -43,7 +48,8 @@ func (t *Table) CompactStep() (more bool) {
 	}
 	d.running = d.pass.step(t)
 	if !d.running {
-		// What is free now is not all stuck: keys may have been deleted during the pass.
+		// Count as stuck only the memory that the pass failed to release. More may be free now,
+		// because keys may have been deleted during the pass.
 		missed := max(d.goal-t.trimmed.Load(), 0)
 		_, free := t.occupancy()
 		d.stuck = freeBytes{min(missed, free.inSpans), min(missed, free.inPages)}
@@ -51,7 +57,7 @@ func (t *Table) CompactStep() (more bool) {
 	return d.running
 }
 
-// due reports whether a pass is worthwhile.
+// due reports whether the debt is large enough to justify a pass.
 func (d *debt) due(used int64, free freeBytes) bool {
 	allowed := used / debtShare
 	if used > d.used {
@@ -63,7 +69,7 @@ func (d *debt) due(used int64, free freeBytes) bool {
 	return free.total()-d.stuck.total() > max(allowed, minDebt)
 }
 
-// occupancy adds up the table's heaps.
+// occupancy returns the used and free memory, summed over all of the table's heaps.
 func (t *Table) occupancy() (used int64, free freeBytes) {
 	add := func(h *heap) {
 		unfilled := h.spanned - h.filled
@@ -73,7 +79,9 @@ func (t *Table) occupancy() (used int64, free freeBytes) {
 	}
 	t.eachShard(func(d *shard) {
 		add(&d.heap)
-		// The owners of other node heaps cannot move this table's trees. Most stripes use the same heaps.
+		// Include the trees that must move out of other tables' node heaps, because only this table
+		// can move them. Most stripes use the same far heaps, so divide to avoid counting them
+		// repeatedly.
 		free.inSpans += d.leavingFarBytes() / int64(len(t.stripes))
 	})
 	t.useNodes(func(h *nodeHeap) {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// payDebt compacts as a few rounds of the sweeper would. Then the tables must be at rest.
+// payDebt runs CompactStep to completion a few times, as the sweeper would. It fails the test if
+// there is still work to do after that.
 func payDebt(t *testing.T, tables ...*Table) {
 	t.Helper()
 	const rounds = 4
@@ -22,10 +23,11 @@ func payDebt(t *testing.T, tables ...*Table) {
 
 const debtKeys = 3000
 
-// fillWithKind stores debtKeys values of 1.3 kB. Collections of this size have trees.
+// fillWithKind stores debtKeys values of 1.3 kB each, which is large enough for collections to be
+// stored as trees.
 func fillWithKind(table *Table, kind uint8) {
 	value := pattern(1300)
-	value[0] = 0 // as in the keys of a document
+	value[0] = 0 // document keys must start with 0 or 1
 	for i := range debtKeys {
 		withKey(table, fmt.Sprint(i), func(s *Stripe, h uint64, key []byte) {
 			if IsBlob(kind) {
@@ -51,10 +53,11 @@ func deleteFourFifths(table *Table) {
 func checksumOfTable(table *Table) uint64 {
 	view := table.NewView()
 	defer view.Close()
-	sum, _ := Checksum(view.Next, 0, func() error { return nil }) // only the pause can fail
+	sum, _ := Checksum(view.Next, 0, func() error { return nil }) // only the pause function can fail
 	return sum
 }
 
+// wantCompact checks that the table's resident memory is not much larger than the memory in use.
 func wantCompact(t *testing.T, table *Table) {
 	t.Helper()
 	mustCheck(t, table)
@@ -94,6 +97,8 @@ func TestCompactStep_ReturnsWhatWasDeletedDuringAPass(t *testing.T) {
 	wantCompact(t, table)
 }
 
+// After a partition split, the child's trees remain in the parent's node heap. Compacting both
+// tables must reclaim the space that deletions in the child free up there.
 func TestCompactStep_MovesTreesThatASplitHasLeftInTheParent(t *testing.T) {
 	parent, _ := newTable(t, Options{})
 	child, _ := newTable(t, Options{})

@@ -2,8 +2,8 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/database"
 
-// Definitions returns the value of an entry that has the definitions of a database's search indexes. It returns nil
-// for any other entry. The result is a view.
+// Definitions returns the entry's value if this is the hidden entry that stores a database's search
+// index definitions, and nil otherwise. The result is valid only as long as the entry.
 func (e *Entry) Definitions() []byte {
 	if e.Kind != KindString || !database.IsIndexKey(e.Key) {
 		return nil
@@ -15,8 +15,8 @@ func (e *Entry) Definitions() []byte {
 	return nil
 }
 
-// WithDefinitions returns the databases whose definitions are in the table. Each of them has one entry more
-// than its clients see.
+// WithDefinitions returns the databases whose search index definitions are stored in this table.
+// Each of those databases has one more entry than its clients can see.
 func (t *Table) WithDefinitions() (databases []int) {
 	var e Entry
 	for db := range database.Count {

@@ -1,7 +1,8 @@
 package store
 
-// DetachedValue is a large collection on its way into a table. It has no key, and does not change when its
-// original does. Example:
+// DetachedValue holds a large collection that is about to be inserted into a table. It has no key,
+// and it is not affected by later changes to the collection that it was copied from. A typical
+// sequence is:
 //
 //	v := store.DetachValue(&e)             // e's stripe is locked
 //	t.Offer(7, v)
@@ -9,21 +10,22 @@ package store
 //	t.Withdraw(7)
 //	v.Close()
 //
-// The time of these steps does not depend on the number of elements.
+// None of these steps takes time proportional to the number of elements.
 type DetachedValue struct {
-	table *Table // its only entry has the empty key
+	table *Table // has a single entry, with an empty key
 }
 
 func newDetachedValue() *DetachedValue { return &DetachedValue{New(Options{Stripes: 1})} }
 
-// DetachValue returns the value of an entry that Find has returned.
+// DetachValue returns a detached copy of the value of e, which must have been returned by Find.
 func DetachValue(e *Entry) *DetachedValue {
 	v := newDetachedValue()
 	v.table.Stripe(0).PutCopy(v.table.Hash(nil), nil, e, Meta{})
 	return v
 }
 
-// NewDetachedValue returns a value that Load fills. Its memory counts for t.
+// NewDetachedValue returns an empty value to be filled by Load. Its nodes are allocated from t's
+// node heap and charged to t.
 func (t *Table) NewDetachedValue() *DetachedValue {
 	v := newDetachedValue()
 	t.stripes[0].Lock()
@@ -33,8 +35,10 @@ func (t *Table) NewDetachedValue() *DetachedValue {
 	return v
 }
 
-// DetachValueFor is DetachValue for a large collection that t will keep. If the nodes do not count for t's
-// Memory, as those that a script has made, it copies all elements. No stripe of t may be locked.
+// DetachValueFor is like DetachValue, but for a large collection that will be stored in t. If the
+// collection's nodes are not charged to t's Memory, as is the case for nodes created by a script,
+// it copies all the elements instead of sharing the nodes. The caller must not hold any of t's
+// stripe locks.
 func (t *Table) DetachValueFor(e *Entry) *DetachedValue {
 	if e.nodes.mem == t.mem {
 		return DetachValue(e)
@@ -44,35 +48,36 @@ func (t *Table) DetachValueFor(e *Entry) *DetachedValue {
 	for f.add(e); len(f.waiting) > 0; {
 		part := f.read()
 		if err := v.Load(&part); err != nil {
-			panic(err) // this package has written it
+			panic(err) // this package encoded the part, so it must be valid
 		}
 	}
 	return v
 }
 
-// Load adds a part that the TableView of a DetachedValue has returned.
+// Load adds one part of a collection, as returned by the TableView of another DetachedValue.
 func (v *DetachedValue) Load(e *Entry) error {
 	return v.table.Load(&Entry{Value: e.Value, Kind: e.Kind, Part: e.Part})
 }
 
-// NewView returns a view with the value as its only entry.
+// NewView returns a view that contains the value as its only entry.
 func (v *DetachedValue) NewView() *TableView { return v.table.NewView() }
 
-// entry fills e with the value, and reports whether there is one.
+// entry stores the value in e and reports whether there is one.
 func (v *DetachedValue) entry(e *Entry) bool {
 	s, h := v.table.LockKey(nil)
 	defer s.Unlock()
 	return s.Find(h, nil, e)
 }
 
-// MaxBytes returns an upper bound of the value's size in a file: its size in memory without compression.
+// MaxBytes returns an upper bound on the value's size in a file, which is its uncompressed size in
+// memory.
 func (v *DetachedValue) MaxBytes() int64 {
 	var e Entry
 	v.entry(&e)
 	return e.Bytes()
 }
 
-// Close gives up the value. Call it once.
+// Close releases the value. It must be called exactly once.
 func (v *DetachedValue) Close() {
 	v.table.Close()
 	if nodes := v.table.loadNodes; nodes != nil {
@@ -80,14 +85,15 @@ func (v *DetachedValue) Close() {
 	}
 }
 
-// Offer lets PutOffered find a value by a number, until Withdraw.
+// Offer registers v under the given number, so that PutOffered can find it until Withdraw is
+// called.
 func (t *Table) Offer(number uint64, v *DetachedValue) { t.offered.Store(number, v) }
 
-// Withdraw ends an Offer.
+// Withdraw removes the value that Offer registered under the given number.
 func (t *Table) Withdraw(number uint64) { t.offered.Delete(number) }
 
-// PutOffered sets key to the value that the table was offered with this number. It returns false if
-// there is none of the kind in m.
+// PutOffered sets key to the value that was offered to the table under the given number. It returns
+// false if there is no such value, or if its kind differs from m.Kind.
 func (s *Stripe) PutOffered(h uint64, key []byte, number uint64, m Meta) bool {
 	var e Entry
 	if v, ok := s.table.offered.Load(number); !ok || !v.(*DetachedValue).entry(&e) || e.Kind != m.Kind {
@@ -97,11 +103,11 @@ func (s *Stripe) PutOffered(h uint64, key []byte, number uint64, m Meta) bool {
 	return true
 }
 
-// Large reports whether the value is a collection with trees.
+// Large reports whether the value is a large collection, meaning one that is stored in trees.
 func (e *Entry) Large() bool { return e.nodes != nil }
 
-// Shares reports whether one large collection is an unchanged copy of the other. Both entries must
-// still be valid.
+// Shares reports whether e and other are large collections with the same tree roots, which means
+// that one is an unmodified copy of the other. Both entries must still be valid.
 func (e *Entry) Shares(other *Entry) bool {
 	if e.nodes == nil || e.nodes != other.nodes {
 		return false
@@ -111,7 +117,8 @@ func (e *Entry) Shares(other *Entry) bool {
 	return a.main == b.main && a.members == b.members
 }
 
-// ElementBytes returns the average size of the elements of a large collection, and the size of any other value.
+// ElementBytes returns the average element size of a large collection. For any other value, it
+// returns the size of the whole value.
 func (e *Entry) ElementBytes() int64 {
 	if !e.Large() {
 		return e.Bytes()
@@ -121,7 +128,8 @@ func (e *Entry) ElementBytes() int64 {
 	return e.Bytes() / int64(max(c.total(), 1))
 }
 
-// Exceeds reports whether the value is a large collection with more than so many elements or bytes.
+// Exceeds reports whether the value is a large collection with more than the given number of
+// elements or bytes.
 func (e *Entry) Exceeds(elements, bytes int) bool {
 	if !e.Large() {
 		return false
@@ -137,7 +145,7 @@ func (e *Entry) Exceeds(elements, bytes int) bool {
 	return bytes < 0
 }
 
-// AppendValue is Entry.AppendValue for the value.
+// AppendValue appends the encoded value to dst, in the same format as Entry.AppendValue.
 func (v *DetachedValue) AppendValue(dst []byte) []byte {
 	var e Entry
 	v.entry(&e)

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// A table keeps a copy and its view although both tables are cleared, and in the end all memory is free.
+// Table b holds a copy of a collection whose nodes belong to table a. The copy must survive
+// clearing a, a view of it must survive clearing b, and all memory must be freed in the end.
 func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	mem := NewMemory(0)
 	a := New(Options{Memory: mem})

@@ -2,31 +2,34 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/compression"
 
-// editedStrings tracks the strings of a shard that are plain only because Append, WriteAt or Edit has changed them.
+// editedStrings tracks the strings in a shard that are uncompressed only because Append, WriteAt or
+// Edit has modified them.
 //
-// Compressing a string after each edit would make SETBIT hundreds of times slower. Leaving it plain forever would
-// make a table's size depend on its history, so that replicas disagree. So a string stays plain while it is being
-// edited, and is compressed again when the edits pause or when other edited strings need its place.
+// Recompressing a string after every edit would make SETBIT hundreds of times slower. Leaving it
+// uncompressed forever would make a table's size depend on its history, so replicas would disagree
+// about it. As a compromise, a string stays uncompressed while it is being edited. It is
+// recompressed when the edits stop, or when the space is needed for other edited strings.
 type editedStrings struct {
-	queue []string // the keys as the shard stores them, in the order in which they are examined
+	queue []string // stored keys, in the order in which they will be examined
 	state map[string]*editedString
 	bytes int // the sum of editedString.bytes
 }
 
 type editedString struct {
-	bytes  int  // of the key, the value and this record
-	recent bool // the string has been edited since it was last examined
+	bytes  int  // size of the key, the value and this record
+	recent bool // edited since it was last examined
 }
 
 const (
-	editedOverhead = 64 // bytes
-	// The edited strings may take 1/editedShare of a shard's data, or minEditedBytes if that is more.
+	editedOverhead = 64 // approximate bytes of bookkeeping per string
+	// Edited strings may use up to 1/editedShare of a shard's data size, or minEditedBytes if that
+	// is larger.
 	editedShare    = 64
 	minEditedBytes = compression.MaxValueBytes
 )
 
-// noteEdit records that the string at a stored key is edited, and has this length afterwards. It may compress other
-// strings.
+// noteEdit records that the string at the given stored key is being edited and will have the given
+// length. It may compress other strings to stay within the size limit.
 func (s *Stripe) noteEdit(key []byte, length int) {
 	edited := &s.shard.edited
 	state := edited.state[string(key)]
@@ -48,8 +51,9 @@ func (s *Stripe) noteEdit(key []byte, length int) {
 	*state = editedString{bytes: size, recent: true}
 }
 
-// compressOldestEdited removes the first key from the queue, and compresses its value if it is still a plain string.
-// That is not a write: the content stays the same, so views and trackers need not know.
+// compressOldestEdited removes the first key from the queue, and compresses its value if it is
+// still an uncompressed string. This does not count as a write. The contents do not change, so
+// views and trackers are not notified.
 func (s *Stripe) compressOldestEdited() {
 	d := s.shard
 	name := d.edited.queue[0]
@@ -69,8 +73,8 @@ func (s *Stripe) compressOldestEdited() {
 	}
 }
 
-// compressEdited compresses the strings that have not been edited since its previous call. It holds a lock for one
-// string at a time.
+// compressEdited compresses the strings that have not been edited since the previous call. It
+// releases the stripe lock after each string.
 func (t *Table) compressEdited() {
 	for i := range t.stripes {
 		s := &t.stripes[i]

@@ -8,8 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// AppendTo appends all elements to dst, in the form that Load reads: their number, then their
-// parts, each with its length. For a hash, the fields that expire follow, with their times.
+// AppendTo appends an encoding of the collection to dst, in the format that Load reads.
+//
+// The encoding starts with the number of elements. Each element follows as its score, key and
+// value, omitting those that its kind does not have. Keys and values are prefixed with their
+// lengths. A stream is followed by the encoding of its Side, and a hash is followed by the name and
+// expiry time of each field that expires.
 func (c *Collection) AppendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(c.Len()))
 	for _, e := range c.From(0) {
@@ -36,8 +40,8 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// AppendValue appends the value of an entry that Find has returned, in the form that
-// Collection.Load reads. A blob is appended as it is.
+// AppendValue appends the value of an entry returned by Find to dst. A collection is encoded in the
+// format that Collection.Load reads, and a blob is appended unchanged.
 func (e *Entry) AppendValue(dst []byte) []byte {
 	if IsBlob(e.Kind) {
 		e.Load()
@@ -54,8 +58,8 @@ func appendPart(dst, b []byte) []byte {
 
 var errCollection = errors.New("store: the encoding of a collection is damaged")
 
-// Load replaces all elements by those that AppendTo has encoded. After an error, the collection has
-// some of them.
+// Load replaces the collection's elements with those in b, which must have been encoded by
+// AppendTo. If Load returns an error, the collection may contain some of the new elements.
 func (c *Collection) Load(b []byte) error {
 	if c.large {
 		c.take()
@@ -81,7 +85,8 @@ func (c *Collection) Load(b []byte) error {
 	return nil
 }
 
-// load adds the elements of one encoded list, until d fails.
+// load decodes an element count and that many elements from d, and adds them to the collection. It
+// stops early if d fails.
 func (c *Collection) load(d *varint.Reader) {
 	for range d.Number() {
 		var e Element
@@ -97,7 +102,7 @@ func (c *Collection) load(d *varint.Reader) {
 		switch {
 		case d.Failed:
 			return
-		case c.kind == KindStream: // Set knows whether c is the stream or its Side
+		case c.kind == KindStream: // Set handles both a stream and its Side
 			c.Set(e.Key, e.Value)
 		default:
 			c.Add(e)

@@ -1,37 +1,43 @@
 package store
 
-// Each entry has the generation of its last use, in the 5 upper bits of its kind. All tables of a
-// Memory share the number of the current generation. It advances when an eighth of all entries has
-// it, or when new data has filled an eighth of the limit, which a few large values can do. So an entry's age, the number of generations since its last use, is comparable between tables,
-// and does not depend on how fast time passes. Decision 0047 has the alternatives.
+// To support approximate LRU eviction, each entry records the generation in which it was last used,
+// in the upper 5 bits of its kind byte. An entry's age is the number of generations since then.
 //
-// The numbers wrap around after 32 generations. So each new generation visits an eighth of the
-// entries, and sets back the ages above MaxAge.
+// All tables that use the same Memory share the current generation number. It advances when an
+// eighth of all entries belong to the current generation, or when new data has filled an eighth of
+// the memory limit, which may take only a few large values. Ages are therefore comparable across
+// tables and independent of wall clock time. Decision 0047 discusses the alternatives.
+//
+// Generation numbers wrap around after 32. To keep old entries from appearing young again, each new
+// generation visits an eighth of the entries and clamps their ages to MaxAge.
 const (
 	generationShift = 3
 	kindMask        = 1<<generationShift - 1
 	generationMask  = 1<<(8-generationShift) - 1
 	agingSteps      = 8
 
-	// MaxAge is the largest Candidate.Age.
+	// MaxAge is the maximum value of Candidate.Age.
 	MaxAge = generationMask - agingSteps
 )
 
-// CountUses says whether the tables record when their entries are used, by reads and by writes. It
-// costs one write to memory for each entry and generation. A new entry begins with newAge, from 0 to
-// MaxAge: with more than 0, an entry that is used a second time outlives newer ones that are not.
+// CountUses enables or disables recording when entries are used, by both reads and writes.
+// Recording costs one memory write per entry per generation.
+//
+// New entries start with the age newAge, which must be between 0 and MaxAge. If it is greater than
+// 0, an entry that is used a second time outlives newer entries that have been used only once.
 func (m *Memory) CountUses(on bool, newAge int) {
 	m.newAge.Store(uint32(newAge))
 	if !m.counting.Swap(on) && on {
-		m.uses.Store(0) // the entries so far are older than the next ones
+		m.uses.Store(0) // start a new generation, so that existing entries count as older
 		m.wake()
 	}
 }
 
-// CountsUses reports whether a read of an entry makes its eviction less likely.
+// CountsUses reports whether uses are being recorded, so that reading an entry makes it less likely
+// to be evicted.
 func (m *Memory) CountsUses() bool { return m.counting.Load() }
 
-// newGeneration returns the generation for a new entry.
+// newGeneration returns the generation to assign to a new entry.
 func (s *shard) newGeneration() uint8 {
 	if s.mem.counting.Load() {
 		s.countUses(1)
@@ -39,7 +45,7 @@ func (s *shard) newGeneration() uint8 {
 	return uint8(s.mem.generation.Load()-s.mem.newAge.Load()) & generationMask
 }
 
-// use records a use of an entry.
+// use records a use of an entry by moving it into the current generation.
 func (s *shard) use(b block) {
 	now := uint8(s.mem.generation.Load()) & generationMask
 	if b.generation() != now {
@@ -48,14 +54,16 @@ func (s *shard) use(b block) {
 	}
 }
 
-// forgetUse records that an entry is deleted. Short-lived keys then do not make the others old.
+// forgetUse removes a deleted entry from the current generation's count, so that short-lived keys
+// do not age the other entries.
 func (s *shard) forgetUse(b block) {
 	if s.mem.counting.Load() && b.age(s.mem.generation.Load()) == 0 {
 		s.countUses(-1)
 	}
 }
 
-// countUses adds entries to the current generation.
+// countUses adds n entries to the current generation's count. Each shard accumulates the changes
+// locally and reports them to Memory in batches.
 func (s *shard) countUses(n int64) {
 	s.uses += n
 	if lot := s.mem.useLot.Load(); s.uses <= lot && s.uses >= -lot {
@@ -75,11 +83,12 @@ func (b block) setGeneration(g uint8) {
 
 func (b block) age(now uint32) int { return int((uint8(now) - b.generation()) & generationMask) }
 
-// GenerationLate reports whether a writer should call NextGeneration. A small cache can be replaced
-// within milliseconds, while the goroutine that calls Maintain waits for a processor. All its entries
-// would then have the same age.
+// GenerationLate reports whether a writer should call NextGeneration itself rather than wait for
+// Maintain. The contents of a small cache can be replaced within milliseconds, while the goroutine
+// that calls Maintain is still waiting to be scheduled. All of the cache's entries would then have
+// the same age.
 func (m *Memory) GenerationLate() bool {
-	const small = 16 << 10 // entries: NextGeneration takes less than a millisecond
+	const small = 16 << 10 // entries; NextGeneration takes less than 1 ms at this size
 	if !m.counting.Load() {
 		return false
 	}
@@ -91,21 +100,23 @@ func (m *Memory) GenerationLate() bool {
 	return size <= small && (turnedOver || m.uses.Load() < -size/2)
 }
 
-// CountEvicted records that eviction has made room for so many bytes of new data.
+// CountEvicted records that eviction has freed the given number of bytes for new data.
 func (m *Memory) CountEvicted(bytes int64) { m.baseline.Add(-bytes) }
 
-// turnedOver reports whether new data has filled an eighth of the limit in the current generation. Only
-// growth and eviction count, so that short-lived values do not make the other entries old.
+// turnedOver reports whether new data has filled an eighth of the limit during the current
+// generation. Only net growth and evicted bytes are counted, so that short-lived values do not age
+// the other entries.
 func (m *Memory) turnedOver() bool {
 	limit := m.limit.Load()
 	data := m.data.Load()
-	if baseline := m.baseline.Load(); data < baseline { // after deletions
+	if baseline := m.baseline.Load(); data < baseline { // data was deleted
 		m.baseline.CompareAndSwap(baseline, data)
 	}
 	return limit > 0 && data-m.baseline.Load() >= limit/8
 }
 
-// NextGeneration begins a generation if the current one is full. It needs all tables, and locks their stripes.
+// NextGeneration starts a new generation if the current one is full. The caller must pass all the
+// tables that use m. NextGeneration locks their stripes.
 func (m *Memory) NextGeneration(tables []*Table) {
 	m.aging.Lock()
 	defer m.aging.Unlock()
@@ -138,10 +149,11 @@ func (m *Memory) NextGeneration(tables []*Table) {
 	}
 }
 
-// cells is the size of a table's hash space.
+// cells is the number of cells in a table's hash space.
 const cells = 1 << cellBits
 
-// eachSegment calls fn for the segments that have one of the cells from … to-1, each under its lock.
+// eachSegment calls fn for each segment that overlaps the cells [from, to). It holds the segment's
+// stripe lock during the call.
 func (t *Table) eachSegment(from, to uint64, fn func(d *shard, g segment, at segmentPosition)) {
 	for cell := from; cell < to; {
 		s := t.Stripe(cell << hashRest)
@@ -155,28 +167,32 @@ func (t *Table) eachSegment(from, to uint64, fn func(d *shard, g segment, at seg
 	}
 }
 
-// Candidate is an entry that could be evicted.
+// Candidate describes an entry that could be evicted.
 type Candidate struct {
-	Key      []byte // a view into the table
+	Key      []byte // points into the table
 	Version  uint64
-	ExpireAt int64 // unix ms; 0: never
+	ExpireAt int64 // in Unix milliseconds; 0 means never
 	Age      int   // generations since the last use, at most MaxAge; see Memory.CountUses
-	Bytes    int64 // by which Memory.Data falls when the entry is deleted
+	Bytes    int64 // the decrease in Memory.Data if the entry is deleted
 }
 
-// Window is a part of the hash space. It has about the same share of the entries of each table, so the
-// same Window of all tables is a fair sample of a node's keys. The zero value is empty.
+// Window is a range of the hash space. A window contains roughly the same fraction of every table's
+// entries, so sampling the same window in all tables yields a fair sample of the node's keys. The
+// zero value is an empty window.
 type Window struct{ from, to uint64 }
 
-// Next returns the window after w that has this share of the entries, from 0 to 1.
+// Next returns the window that follows w and contains the given share of the entries, which is
+// between 0 and 1.
 func (w Window) Next(share float64) Window {
 	from := w.to % cells
 	return Window{from, from + max(uint64(min(share, 1)*cells), 1)}
 }
 
-// Sample calls fn for the entries in a window; with expiring, only for those that have an expiry. That
-// is no use of the entries. fn runs under a stripe's lock: it must not call the table, and c is valid
-// until it returns.
+// Sample calls fn for each entry in the window w. If expiring is true, it skips entries that have
+// no expiry time. Sampling does not count as a use of the entries.
+//
+// fn is called with a stripe lock held, so it must not call the table's methods. Its argument is
+// valid only until it returns.
 func (t *Table) Sample(w Window, expiring bool, fn func(c *Candidate)) {
 	t.sample(w.from, min(w.to, cells), expiring, fn)
 	if w.to > cells {
@@ -191,7 +207,8 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 		if expiring && g.header().expiring == 0 {
 			return
 		}
-		// A range belongs to the window that has its last cell. The stash goes with the last range.
+		// A bucket range belongs to the window that contains its last cell. The stash is sampled
+		// together with the segment's last range.
 		first := rangeOf(max(from, at.start), at.shift, d.ranges)
 		end := d.ranges + d.stash
 		if to < at.end() {
@@ -205,7 +222,7 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 			}
 			d.entry(b, &e)
 			d.layout.show(&e)
-			if e.Definitions() != nil { // never evicted
+			if e.Definitions() != nil { // search index definitions are never evicted
 				return true
 			}
 			c = Candidate{e.Key, e.Version, e.ExpireAt, min(b.age(now), MaxAge), d.sizeOf(ref) + b.roots().bytes}

@@ -14,13 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// trace is a sequence of reads of a cache. A key that is absent is then written.
+// trace generates the keys that are read from a simulated cache. A key is written after each miss.
 type trace struct {
 	name string
 	next func() uint64
 }
 
-// traces are typical: few popular keys; the same with scans of keys that are read once; and keys that are popular for a time only.
+// traces returns three typical workloads: a few popular keys, the same mixed with a scan of keys
+// that are read only once, and keys that are popular for a limited time.
 func traces() []trace {
 	r := rand.New(rand.NewPCG(1, 2))
 	zipf := rand.NewZipf(r, 1.1, 10, 1<<20)
@@ -42,9 +43,10 @@ func traces() []trace {
 	}
 }
 
-const cached = 15_000 // entries
+const cached = 15_000 // cache capacity in entries
 
-// hitRatio reads through a table that keeps the given number of entries.
+// hitRatio simulates a cache on a table that is limited to most entries, and returns the hit ratio
+// over the second half of the reads.
 func hitRatio(next func() uint64, most uint64, reads int) float64 {
 	mem := NewMemory(0)
 	mem.CountUses(true, 0)
@@ -87,7 +89,7 @@ func maintain(t *Table) {
 	}
 }
 
-// evictOldest deletes the oldest eighth of a window, and returns the number of entries.
+// evictOldest deletes the oldest eighth of the entries in a window and returns how many it deleted.
 func evictOldest(t *Table, w Window) uint64 {
 	var all []Candidate
 	t.Sample(w, false, func(c *Candidate) {
@@ -110,7 +112,7 @@ func withKey(t *Table, key string, fn func(s *Stripe, h uint64, key []byte)) {
 	fn(s, h, []byte(key))
 }
 
-// lruRatio is the hit ratio of an exact LRU list.
+// lruRatio is like hitRatio for an exact LRU cache.
 func lruRatio(next func() uint64, most, reads int) float64 {
 	order := list.New()
 	places := map[uint64]*list.Element{}
@@ -132,7 +134,7 @@ func lruRatio(next func() uint64, most, reads int) float64 {
 	return float64(hits) / float64(reads/2)
 }
 
-// Eviction keeps the keys in use, nearly as well as an exact LRU list or better.
+// Eviction by sampled age must achieve a hit ratio that is at most slightly lower than exact LRU.
 func TestEviction_KeepsTheKeysInUse(t *testing.T) {
 	t.Parallel()
 	reads := suite.Size(100_000, 300_000)
@@ -155,7 +157,7 @@ func TestSample_ConsecutiveWindowsHaveEachEntryOnce(t *testing.T) {
 		withKey(tab, strconv.Itoa(i), func(s *Stripe, h uint64, key []byte) { s.Put(h, key, nil, Meta{}) })
 	}
 	seen := map[string]int{}
-	w := Window{}.Next(0.3) // so that a window wraps around
+	w := Window{}.Next(0.3) // offset the windows so that one wraps around
 	for range 1024 {
 		w = w.Next(1.0 / 1024)
 		tab.Sample(w, false, func(c *Candidate) { seen[string(c.Key)]++ })
@@ -167,6 +169,8 @@ func TestSample_ConsecutiveWindowsHaveEachEntryOnce(t *testing.T) {
 	}
 }
 
+// Generation numbers wrap around, but an unused entry must never appear to get younger. Its age
+// must rise to MaxAge and stay there.
 func TestAge_NeverFallsWithoutAUse(t *testing.T) {
 	mem := NewMemory(0)
 	mem.CountUses(true, 0)
@@ -194,9 +198,10 @@ func TestAge_NeverFallsWithoutAUse(t *testing.T) {
 	}
 }
 
-// Otherwise, keys that are read all the time would share a generation with values that are never read.
+// A few large values must be able to end a generation. Otherwise, frequently read keys would be in
+// the same generation as values that are never read.
 func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T) {
-	const limit, page = 8 << 20, 300 << 10 // so four pages are more than an eighth, and two are less
+	const limit, page = 8 << 20, 300 << 10 // four pages exceed an eighth of the limit, but two do not
 	mem := NewMemory(limit)
 	mem.CountUses(true, 0)
 	table := New(Options{Memory: mem})

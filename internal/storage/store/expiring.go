@@ -2,19 +2,20 @@ package store
 
 import "encoding/binary"
 
-// Fields of a hash can expire. Such an element begins with 254 and the time, so the others cost nothing:
+// Individual hash fields can expire. The element for such a field is prefixed with the marker byte
+// 254 and its expiry time, so fields that do not expire have no overhead:
 //
 //	254 │ expires at u64, unix ms │ field length, field, value
 //
-// A large hash with such fields has a second tree in which they are ordered by time: members, with
-// elements like those of a sorted set. Expired fields stay until RemoveExpired; the caller must
-// treat them as absent.
+// In a large hash, the expiring fields are also indexed by time in the second tree,
+// Collection.members, whose elements have the same format as a sorted set's. Expired fields remain
+// in the hash until RemoveExpired is called, and until then the caller must treat them as absent.
 const (
 	expiring     = 254
-	expiringHead = 9 // bytes
+	expiringHead = 9 // size of the marker and the time, in bytes
 )
 
-// expiryOf returns when an element of a hash expires; 0: never.
+// expiryOf returns the expiry time of an encoded hash element, or 0 if it does not expire.
 func expiryOf(e []byte) int64 {
 	if e[0] != expiring {
 		return 0
@@ -22,8 +23,9 @@ func expiryOf(e []byte) int64 {
 	return int64(le.Uint64(e[1:]))
 }
 
-// SetExpiry sets when a field of a hash expires, in unix ms; 0: never. It returns false if the
-// field is absent. Set removes the expiry.
+// SetExpiry sets the expiry time of a hash field, in Unix milliseconds. Zero means that the field
+// never expires. SetExpiry returns false if the field does not exist. A later call to Set clears
+// the expiry time.
 func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	e, ok := c.Get(field)
 	if ok && e.ExpireAt != at {
@@ -33,18 +35,20 @@ func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	return ok
 }
 
-// mayExpire is a quick look whether a collection can have fields that expire. c.stripe is nil in a
-// view of an entry.
+// mayExpire is a cheap check that reports whether the collection could contain expiring fields. A
+// collection opened with View has no stripe to consult, so any such hash might.
 func (c *Collection) mayExpire() bool {
 	return c.kind == KindHash && (c.stripe == nil || c.stripe.table.fields.used.Load())
 }
 
-// HasExpiringFields reports whether an entry of t is a hash with a field that has an expiry time.
+// HasExpiringFields reports whether e, an entry in t, is a hash in which at least one field has an
+// expiry time.
 func (t *Table) HasExpiringFields(e *Entry) bool {
 	return t.fields.used.Load() && e.firstFieldExpiry() != 0
 }
 
-// Expired returns how many fields of a hash have expired. Other elements do not expire.
+// Expired returns the number of hash fields that have expired as of now. It returns 0 for other
+// kinds of collections.
 func (c *Collection) Expired(now int64) (n int) {
 	if !c.mayExpire() {
 		return 0
@@ -64,8 +68,9 @@ func (c *Collection) Expired(now int64) (n int) {
 	return n
 }
 
-// RemoveExpired removes up to most fields of a hash that have expired. It returns false if there are more.
-// It calls removing with each field, which is valid only during that call.
+// RemoveExpired removes the hash fields that have expired as of now, and reports whether it removed
+// all of them. It removes at most limit fields from a large hash. It calls removing with the name
+// of each field, which is valid only during that call.
 func (c *Collection) RemoveExpired(now int64, most int, removing func(field []byte)) (all bool) {
 	if !c.mayExpire() {
 		return true
@@ -94,7 +99,7 @@ func (c *Collection) RemoveExpired(now int64, most int, removing func(field []by
 	return true
 }
 
-// addTime adds an element of main to the fields that expire.
+// addTime adds e, an element of the main tree, to the tree of expiring fields.
 func (c *Collection) addTime(e []byte) {
 	c.noteFieldExpiry(expiryOf(e))
 	x := target{uint64(expiryOf(e)), byField.keyOf(e)}
@@ -103,7 +108,8 @@ func (c *Collection) addTime(e []byte) {
 	c.members.insert(&c.q, c.member, 0)
 }
 
-// removeTime removes a field from those that expire. Its time is 0 if it is not among them.
+// removeTime removes a field with the expiry time at from the tree of expiring fields. It does
+// nothing if at is 0.
 func (c *Collection) removeTime(field []byte, at int64) {
 	if at != 0 {
 		c.members.find(&target{uint64(at), field}, &c.q, false)
@@ -111,7 +117,8 @@ func (c *Collection) removeTime(field []byte, at int64) {
 	}
 }
 
-// addToIndex adds an element, which is new in main, to the second tree if it is a field that expires.
+// addToIndex is called after e has been inserted into the main tree. If e is an expiring hash
+// field, it adds e to the tree of expiring fields.
 func (c *Collection) addToIndex(e []byte) {
 	if c.kind == KindHash && e[0] == expiring {
 		c.addTime(e)

@@ -8,14 +8,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// fieldScan finds hashes with expired fields. Each segment and each shard has a time before which none of its fields
-// expires (fieldsDue), so the search skips most of the table. Writes lower these times, and the search raises them.
+// fieldScan holds the state of a table's background scan for hashes with expired fields.
+//
+// Each segment and each shard stores a time, fieldsDue, before which none of its fields expire.
+// This lets the scan skip most of the table. Writes move these times earlier, and the scan moves
+// them later when it recomputes them.
 type fieldScan struct {
-	used   atomic.Bool // a field that expires has been in the table
-	cursor uint64      // the next cell; guarded by Table.sweepMu
+	used   atomic.Bool // the table has contained an expiring field at some point
+	cursor uint64      // the next cell to scan; guarded by Table.sweepMu
 }
 
-// markFieldsExpire records that the table has a field with an expiry time.
+// markFieldsExpire records that the table contains a field with an expiry time.
 func (t *Table) markFieldsExpire() {
 	if !t.fields.used.Load() {
 		t.mem.fieldsExpire.Store(true)
@@ -23,7 +26,7 @@ func (t *Table) markFieldsExpire() {
 	}
 }
 
-// earlier returns the earlier of two expiry times, of which 0 means never.
+// earlier returns the earlier of two expiry times, treating 0 as never.
 func earlier(a, b int64) int64 {
 	if a == 0 || (b != 0 && b < a) {
 		return b
@@ -33,10 +36,15 @@ func earlier(a, b int64) int64 {
 
 func isDue(at, now int64) bool { return at != 0 && at <= now }
 
-// ExpiredFields looks at about budget entries and segments, and calls found for each hash with n fields that have
-// expired at time now. found must not use the table. The next call continues; wrapped reports that the search has
-// reached the end of the table. Expired fields stay until a command removes them, because all replicas must do that in
-// the same order with other writes. Until then, each search finds them again.
+// ExpiredFields scans part of the table for hashes with fields that have expired as of now. For
+// each such hash, it calls found with the key and the number of expired fields. found must not
+// access the table.
+//
+// Each call examines roughly budget entries and segments, and the next call resumes where it
+// stopped. The result reports whether the scan reached the end of the table.
+//
+// ExpiredFields does not remove the fields, because all replicas must remove them at the same point
+// in the sequence of writes. Every scan reports them again until a command removes them.
 func (t *Table) ExpiredFields(now int64, budget int, found func(key []byte, n int)) (wrapped bool) {
 	s := &t.fields
 	if !s.used.Load() {
@@ -52,14 +60,14 @@ func (t *Table) ExpiredFields(now int64, budget int, found func(key []byte, n in
 	return s.cursor == 0
 }
 
-// fieldSearch has the arguments of ExpiredFields.
+// fieldSearch holds the arguments of one call to ExpiredFields.
 type fieldSearch struct {
 	now    int64
 	budget int
 	found  func(key []byte, n int)
 }
 
-// inStripe searches a stripe from a cell on, and returns the cell at which to continue.
+// inStripe scans a stripe starting at cell, and returns the cell at which to continue.
 func (f *fieldSearch) inStripe(s *Stripe, cell uint64) (next uint64) {
 	s.Lock()
 	defer s.Unlock()
@@ -70,7 +78,7 @@ func (f *fieldSearch) inStripe(s *Stripe, cell uint64) (next uint64) {
 			d.mem.NoteExpiry(d.fieldsDue)
 			return end
 		}
-		d.fieldsDue = 0 // it is computed again from the segments
+		d.fieldsDue = 0 // recomputed from the segments below
 	}
 	for ; cell < end && f.budget > 0; f.budget-- {
 		g, at, ok := d.segmentAt(cell)
@@ -89,7 +97,8 @@ func (f *fieldSearch) inStripe(s *Stripe, cell uint64) (next uint64) {
 	return cell
 }
 
-// inSegment reports the segment's hashes with expired fields, and returns the earliest expiry of all fields.
+// inSegment calls f.found for each hash in the segment that has expired fields. It returns the
+// earliest expiry time of any field in the segment.
 func (f *fieldSearch) inSegment(d *shard, g segment, logTime int64) (earliest int64) {
 	var e Entry
 	var c Collection
@@ -113,13 +122,14 @@ func (f *fieldSearch) inSegment(d *shard, g segment, logTime int64) (earliest in
 	return earliest
 }
 
-// firstFieldExpiry returns when the first field of a hash expires. It is 0 if none does, and for other kinds.
+// firstFieldExpiry returns the earliest expiry time of any field in a hash. It returns 0 if no
+// field expires or the entry is not a hash.
 func (e *Entry) firstFieldExpiry() (at int64) {
 	if e.Kind != KindHash {
 		return 0
 	}
 	if e.coder != nil && !e.coder.mem.fieldsExpire.Load() {
-		return 0 // without decompressing the hash
+		return 0 // no field expires anywhere, so skip decompression
 	}
 	if !e.Large() {
 		fields := packed(e.plain())
@@ -138,7 +148,8 @@ func (e *Entry) firstFieldExpiry() (at int64) {
 	return int64(binary.BigEndian.Uint64(byTime.elem(&first)))
 }
 
-// noteFieldExpiry must be called after a hash was stored with a new field that expires at a time; 0: never.
+// noteFieldExpiry must be called after storing a hash with a new field that expires at the given
+// time. It updates fieldsDue for the hash's segment and shard, and does nothing if at is 0.
 func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
 	if at == 0 {
 		return
@@ -152,7 +163,8 @@ func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
 	s.table.markFieldsExpire()
 }
 
-// noteFieldExpiry must be called when a field gets an expiry. Close passes the time on to the stripe.
+// noteFieldExpiry must be called when a field is given an expiry time. Close reports the earliest
+// such time to the stripe.
 func (c *Collection) noteFieldExpiry(at int64) {
 	if at != 0 {
 		c.fieldsDue = earlier(c.fieldsDue, at)

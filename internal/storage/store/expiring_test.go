@@ -12,7 +12,7 @@ func TestFieldExpiry_IsEncoded(t *testing.T) {
 	s := table.Stripe(h)
 	s.Lock()
 	defer s.Unlock()
-	for _, fields := range []int{1, 10, 1000} { // packed and in trees
+	for _, fields := range []int{1, 10, 1000} { // covers both packed and tree form
 		var a, b Collection
 		a.Open(s, h, []byte("k"), KindHash, false)
 		for i := range fields {
@@ -61,6 +61,9 @@ func BenchmarkRemoveExpired(b *testing.B) {
 	c.Close(Meta{})
 }
 
+// ExpiredFields must find two hashes among many unrelated keys. The number of calls that it needs
+// shows whether it skips the segments without expired fields, including after they have been split
+// or merged.
 func TestExpiredFields_SkipsOtherKeysAcrossSplitsAndMerges(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	table.LockAll()
@@ -88,7 +91,7 @@ func TestExpiredFields_SkipsOtherKeysAcrossSplitsAndMerges(t *testing.T) {
 		put(table, fmt.Sprint(i), nil, Meta{})
 	}
 	search(99, 0, 1)
-	search(100, 2, table.Stats().Segments+1) // both halves of a split segment have inherited its time
+	search(100, 2, table.Stats().Segments+1) // both halves of a split segment inherit its fieldsDue
 	search(100, 2, 3)
 	for i := range others {
 		del(table, fmt.Sprint(i))

@@ -1,16 +1,17 @@
 package store
 
-// A table can have large collections whose nodes lie in the node heaps of other tables. So a copy
-// of an entry of another table takes the same short time, however large it is. Both tables can
-// change their collection: each copies the nodes that it changes, as beside a view.
+// A table can hold large collections whose nodes are allocated in another table's node heap, which
+// we call a far heap. This makes copying an entry between tables a constant-time operation,
+// regardless of its size. Either table can then modify its collection: a writer copies the shared
+// nodes that it changes, just as it does while a view is open.
 
-// farHeap is a node heap of another table.
+// farHeap is a shard's reference to another table's node heap.
 type farHeap struct {
 	nodes *nodeHeap
-	uses  int // entries with nodes there, also those that views have saved
+	uses  int // uses counts the entries with nodes in this heap, including entries that were saved for views.
 }
 
-// nodesOf returns the node heap of a collection.
+// nodesOf returns the node heap that contains the collection with roots r.
 func (s *shard) nodesOf(r *roots) *nodeHeap {
 	if r.far == 0 {
 		return s.nodes
@@ -18,7 +19,9 @@ func (s *shard) nodesOf(r *roots) *nodeHeap {
 	return s.far[r.far-1].nodes
 }
 
-// useFar adds an entry with nodes in a heap. It returns the value of roots.far for it.
+// useFar registers an entry whose nodes are in the given heap, and returns the value to store in
+// the entry's roots.far: zero for the shard's own node heap, and otherwise an index into s.far plus
+// one.
 func (s *shard) useFar(nodes *nodeHeap) uint16 {
 	if nodes == s.nodes {
 		return 0
@@ -41,7 +44,8 @@ func (s *shard) useFar(nodes *nodeHeap) uint16 {
 	return uint16(free + 1)
 }
 
-// leaveFar removes an entry with nodes in another heap.
+// releaseFar undoes useFar for one entry. It releases the far heap once no entry in the shard uses
+// it.
 func (s *shard) leaveFar(far uint16) {
 	if far == 0 {
 		return
@@ -54,11 +58,12 @@ func (s *shard) leaveFar(far uint16) {
 	}
 }
 
-// retired is a shard without users, whose trees lie in node heaps that stay. Sweep gives up these
-// trees one by one, so that Clear need not.
+// retired is a shard that is no longer in use, but whose trees are in node heaps that outlive it.
+// Those trees cannot be freed by unmapping the heap, so Sweep drops them one at a time. Deferring
+// this work keeps Clear fast.
 type retired struct {
 	*shard
-	cell uint64 // the trees before it are given up
+	cell uint64 // the trees before this cell have been dropped
 }
 
 func (t *Table) retire(r retired) {
@@ -73,7 +78,8 @@ func (t *Table) nextRetired() retired {
 	return pop(&t.retired)
 }
 
-// emptyRetired gives up some trees of retired shards. It reports whether there may be more.
+// emptyRetired drops a bounded number of trees from retired shards. It reports whether more work
+// may remain.
 func (t *Table) emptyRetired() bool {
 	for budget := sweepNodes; budget > 0; {
 		r := t.nextRetired()
@@ -90,7 +96,8 @@ func (t *Table) emptyRetired() bool {
 	return true
 }
 
-// empty looks at about budget segments and entries, and reports whether no tree is left.
+// empty drops the trees in the next part of the shard, visiting about *budget segments and entries
+// and deducting them from the budget. It reports whether all trees have been dropped.
 func (r *retired) empty(budget *int) (done bool) {
 	_, end := r.stripeRange(0)
 	for ; r.cell < end && *budget > 0; *budget-- {

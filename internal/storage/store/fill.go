@@ -5,9 +5,11 @@ import (
 	"slices"
 )
 
-// Fill stores n elements in an empty collection that is not a stream (see FillStream). The result
-// is that of Set, SetScore or Insert for one after the other, but Fill takes less time. at returns
-// element i; its slices must not be views into the collection.
+// Fill bulk-loads n elements into an empty collection. It is equivalent to calling Set, SetScore or
+// Insert for each element in turn, but faster. For a stream, use FillStream instead.
+//
+// The function at returns element i. The slices in that element must not alias the collection's
+// memory.
 func (c *Collection) Fill(n int, at func(i int) Element) {
 	if n == 0 {
 		return
@@ -24,13 +26,14 @@ func (c *Collection) Fill(n int, at func(i int) Element) {
 	if filled {
 		return
 	}
-	// The fast paths cannot handle duplicate keys, or sort a packed value. They have changed nothing.
+	// The fast paths give up, leaving the collection unchanged, if there are duplicate keys or if a
+	// packed value would have to be sorted. Fall back to adding the elements one by one.
 	for i := range n {
 		c.Add(at(i))
 	}
 }
 
-// encode returns the stored form of an element, which is valid until the next call.
+// encode returns the stored encoding of an element. The result is valid until the next call.
 func (c *Collection) encode(e Element) []byte {
 	if c.kind == KindSorted {
 		return c.write(e.Key, nil, scoreBits(e.Score))
@@ -53,14 +56,15 @@ func (c *Collection) Add(e Element) {
 	}
 }
 
-// fillPacked is Fill for a packed value. fits reports whether the elements are few and small enough for one.
-// Even then, filled is false if they cannot be stored in the given order.
+// fillPacked tries to store the elements as a packed value. fits reports whether their number and
+// total size are within the limits of a packed value, and filled reports whether they were stored.
+// Elements that fit are not stored if they cannot be packed in the given order (see canPackAsIs).
 func (c *Collection) fillPacked(n int, at func(i int) Element) (fits, filled bool) {
 	if n > packedCount {
 		return false, false
 	}
-	// Encode all elements first, because their total size decides the width of the packed value's offsets.
-	// Element i is data[starts[i]:starts[i+1]].
+	// Encode all elements first, because their total size determines the width of the packed
+	// value's offsets. Element i is data[starts[i]:starts[i+1]].
 	var starts [packedCount + 1]int
 	spare := &c.scratchBuffers[c.scratchIndex^1]
 	data := (*spare)[:0]
@@ -85,10 +89,12 @@ func (c *Collection) fillPacked(n int, at func(i int) Element) (fits, filled boo
 	return true, true
 }
 
-// canPackAsIs reports whether the encoded elements of fillPacked have distinct keys, and are sorted if their
-// kind requires that.
+// canPackAsIs reports whether the elements that fillPacked has encoded have distinct keys and, if
+// the collection's kind requires it, are already sorted.
 func (c *Collection) canPackAsIs(data []byte, starts []int) bool {
-	if c.kind == KindList || c.kind == KindStream { // a list has no keys, and FillStream has sorted a stream
+	// List elements have no keys, and FillStream has already sorted and deduplicated the elements
+	// of a stream.
+	if c.kind == KindList || c.kind == KindStream {
 		return true
 	}
 	order := c.main.order
@@ -104,12 +110,12 @@ func (c *Collection) canPackAsIs(data []byte, starts []int) bool {
 				}
 			}
 		}
-		if order.hashed() { // packed hashes and sets keep the order of insertion
+		if order.hashed() { // packed hashes and sets are in insertion order
 			continue
 		}
 		sortKey := key
 		if c.kind == KindSorted {
-			sortKey = element // the score, then the member
+			sortKey = element // the score followed by the member
 		}
 		if i > 0 && bytes.Compare(previous, sortKey) >= 0 {
 			return false
@@ -119,7 +125,8 @@ func (c *Collection) canPackAsIs(data []byte, starts []int) bool {
 	return true
 }
 
-// keyFilter finds most keys that were not added before (a Bloom filter with one hash).
+// keyFilter is a small Bloom filter with a single hash function. It lets canPackAsIs skip the
+// search for a duplicate for most keys.
 type keyFilter [16]uint64
 
 // add adds a key and reports whether it may have been added before.
@@ -132,11 +139,13 @@ func (f *keyFilter) add(key []byte) (maybeSeen bool) {
 	return maybeSeen
 }
 
-// fillTrees is Fill for trees. It adds the elements in the order of the trees, which is faster and
-// leaves full nodes. It returns false, and changes nothing, if two elements have the same key.
+// fillTrees stores the elements in tree form. It sorts them into tree order first, so that the
+// trees can be built bottom-up, which is faster than inserting and produces full nodes. If two
+// elements have the same key, it returns false and leaves the collection unchanged.
 func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 	mainOrder, distinct := sortElements(c.main.order, n, at)
-	var memberOrder []placed // only a sorted set has its members in a second tree
+	// Only a sorted set indexes its members in a second tree.
+	var memberOrder []placed
 	if c.kind == KindSorted && distinct {
 		memberOrder, distinct = sortElements(byName, n, at)
 	}
@@ -166,7 +175,8 @@ func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 		c.addLongMembers()
 	}
 
-	if c.kind == KindHash { // its second tree has the fields that expire
+	// The second tree of a hash indexes the fields that have an expiry time.
+	if c.kind == KindHash {
 		for i := range n {
 			if field := at(i); field.ExpireAt != 0 {
 				c.addTime(c.encode(field))
@@ -176,16 +186,17 @@ func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 	return true
 }
 
-// StreamElements are the elements of a new stream, for FillStream.
+// StreamElements accumulates the elements of a new stream, to be passed to FillStream.
 type StreamElements struct {
 	bytes []byte // keys and values
 	list  []streamElement
 }
 
-// streamElement has the offsets of an element in StreamElements.bytes.
+// streamElement holds the offsets of one element in StreamElements.bytes.
 type streamElement struct{ key, value, end int }
 
-// Add adds an entry of the stream, or an element of its Side. It copies the key and the value.
+// Add adds a stream entry or, if side is true, an element of the stream's Side. It copies the key
+// and the value.
 func (l *StreamElements) Add(side bool, key, value []byte) {
 	e := streamElement{key: len(l.bytes)}
 	first := byte(streamKey)
@@ -199,7 +210,7 @@ func (l *StreamElements) Add(side bool, key, value []byte) {
 	l.list = append(l.list, e)
 }
 
-// Reset removes all elements. It keeps a little memory for others.
+// Reset removes all elements. Small buffers are retained for reuse.
 func (l *StreamElements) Reset() {
 	const keep = 64 << 10
 	if cap(l.bytes) > keep || cap(l.list) > keep/64 {
@@ -209,15 +220,15 @@ func (l *StreamElements) Reset() {
 	l.list = l.list[:0]
 }
 
-// FillStream stores all elements in an empty stream. The result is that of Set for one after the
-// other, but FillStream takes less time.
+// FillStream bulk-loads the elements of l into an empty stream. It is equivalent to calling Set for
+// each element in turn, but faster.
 func (c *Collection) FillStream(l *StreamElements) {
 	keyOf := func(e streamElement) []byte { return l.bytes[e.key:e.value] }
 	compare := func(a, b streamElement) int { return bytes.Compare(keyOf(a), keyOf(b)) }
 	if !slices.IsSortedFunc(l.list, compare) {
 		slices.SortStableFunc(l.list, compare)
 	}
-	// Remove duplicates in place. Of the elements with equal keys, the one that was added last stays.
+	// Remove duplicates in place. When several elements have the same key, the one added last wins.
 	n := 0
 	for i, e := range l.list {
 		if i+1 == len(l.list) || compare(e, l.list[i+1]) != 0 {

@@ -7,19 +7,21 @@ import (
 	"slices"
 )
 
-// placed is the index of an element for Fill, with the number by which an order sorts it: see order.targetOf.
+// sortItem represents one of the elements that Fill is sorting. It pairs the element's index with
+// its sort number (see order.targetOf).
 type placed struct {
 	key uint64
 	i   int
 }
 
-// sortElements sorts n elements by an order, and reports whether no two are equal in it.
+// sortElements sorts n elements into order o. If two of them are equal in that order, it returns
+// nil and false.
 func sortElements(o order, n int, at func(i int) Element) (places []placed, distinct bool) {
 	places = make([]placed, n)
 	for i := range places {
 		places[i].i = i
 	}
-	if o == byPlace { // a list keeps the given order
+	if o == byPlace { // lists are not reordered
 		return places, true
 	}
 	for i := range places {
@@ -41,9 +43,9 @@ func sortElements(o order, n int, at func(i int) Element) (places []placed, dist
 	return places, true
 }
 
-// sortPlaces returns the places in the order of compare, which must order them by key first. It is
-// a bucket sort: hashes are spread evenly, so most buckets have at most one place, and few
-// comparisons are left.
+// bucketSort returns the items sorted by compare, which must use sortItem.key as its primary
+// criterion. The keys are usually hashes and therefore uniformly distributed, so most buckets
+// receive at most one item and few comparisons are needed.
 func sortPlaces(places []placed, compare func(a, b placed) int) []placed {
 	if slices.IsSortedFunc(places, compare) {
 		return places
@@ -56,7 +58,7 @@ func sortPlaces(places []placed, compare func(a, b placed) int) []placed {
 	}
 	const mostBucketBits = 20
 	shift := max(bits.Len64(most-least)-min(bits.Len(uint(len(places))), mostBucketBits), 0)
-	next := make([]int, (most-least)>>shift+2) // for each bucket, the index of its next place
+	next := make([]int, (most-least)>>shift+2) // output index of each bucket's next item
 	for _, p := range places {
 		next[(p.key-least)>>shift+1]++
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// For random elements, including duplicate and unsorted ones, Fill must produce the same contents
+// and the same form as calling Add for each element.
 func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](600, 3000) {

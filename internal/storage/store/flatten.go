@@ -7,33 +7,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// Parts of a value. A TableView returns a large collection as several entries: first a FirstPart, then
-// as many NextParts as it needs. All have the same key and metadata, and come directly one after
-// the other.
+// Values of Entry.Part. A TableView returns a large collection in pieces, as one FirstPart entry
+// followed immediately by zero or more NextPart entries. All of them have the same key and
+// metadata.
 const (
-	Whole     = iota // the entry has its whole value
-	FirstPart        // the value begins here; there may be more parts
-	NextPart         // the value continues the one of the entry before
+	Whole     = iota // the entry contains the entire value
+	FirstPart        // the value begins here, and more parts may follow
+	NextPart         // the entry continues the previous entry's value
 )
 
-// partBytes is the length at which a part ends. Only a single element can make a part much longer.
+// partBytes is the target size of a part. A part ends with the element that reaches this size, so
+// it is much longer only if that element is very large.
 const partBytes = 64 << 10
 
-// flattener converts the large collections of a view to parts. A part contains elements in order,
-// each with its length before it.
+// flattener serializes the large collections of a view into parts. A part is a sequence of
+// length-prefixed elements in collection order.
 type flattener struct {
-	waiting []Entry // with the roots as values
+	waiting []Entry // queued entries, whose values are encoded roots
 	walk    walk
-	c       Collection // the first one that waits
-	next    int        // its next element
+	c       Collection // the collection in waiting[0]
+	next    int        // index of the next element of c
 	part    []byte
 }
 
-// add keeps an entry with a large collection for later. Its views must stay valid until it is flattened.
+// add queues an entry that holds a large collection. The entry's slices must remain valid until its
+// last part has been read.
 func (f *flattener) add(e *Entry) { f.waiting = append(f.waiting, *e) }
 
-// read returns the next part, which is valid until the next call. The nodes do not change, because
-// the view has a reference to the roots. So it needs no lock.
+// read returns the next part, which is valid until the next call. No lock is needed, because the
+// view holds a reference to the collection's roots, which prevents the nodes from being modified.
 func (f *flattener) read() Entry {
 	e := f.waiting[0]
 	e.Part = NextPart
@@ -57,8 +59,9 @@ func (f *flattener) read() Entry {
 
 var errPart = errors.New("store: a part of a large collection is damaged")
 
-// appendPart appends the elements of a part to the trees. It leaves no free space in the leaves, because the
-// original may have none either, for example after Fill.
+// appendPart appends the elements in a part to the collection's trees. It does not reserve spare
+// capacity in the leaves, because the original collection may have had none (after Fill, for
+// example) and the loaded copy should not be larger.
 func (c *Collection) appendPart(b []byte) error {
 	c.members.tight = true
 	defer c.main.trimLastLeaf(&c.p)
@@ -91,13 +94,13 @@ func (c *Collection) appendPart(b []byte) error {
 	return nil
 }
 
-// Elements are the elements of a collection that is not in a table, in order. The second value reports whether the
-// element belongs to the Side of a stream. An element is valid until the next one. The sequence can be iterated
-// several times.
+// Elements is an iterator over the elements of a collection that is not stored in a table, in
+// collection order. The second value reports whether the element belongs to a stream's Side. Each
+// element is valid only until the next one is yielded. The sequence can be iterated more than once.
 type Elements = iter.Seq2[Element, bool]
 
-// EachInPart passes the elements in one or more concatenated parts to yield, as Elements does. more is false if yield
-// has returned false, or if the parts are corrupt.
+// EachInPart calls yield for each element in one or more concatenated parts, following the
+// conventions of Elements. more is false if yield returned false or the parts are corrupt.
 func EachInPart(kind uint8, parts []byte, yield func(e Element, side bool) bool) (more bool, err error) {
 	for d := (varint.Reader{Unread: parts}); len(d.Unread) > 0; {
 		e := d.Bytes()
@@ -112,7 +115,7 @@ func EachInPart(kind uint8, parts []byte, yield func(e Element, side bool) bool)
 	return true, nil
 }
 
-// validElement reports whether e can be an element.
+// validElement reports whether e is a well-formed element for a collection of the given kind.
 func validElement(kind uint8, e []byte) bool {
 	switch kind {
 	case KindSet, KindList:
@@ -130,8 +133,8 @@ func validElement(kind uint8, e []byte) bool {
 	return false
 }
 
-// keyLength returns the length of the key that appendKey has written at the start of e, or -1 if e does not
-// start with a whole key.
+// keyLength returns the length of the key that appendKey encoded at the start of e, or -1 if e does
+// not start with a complete key.
 func keyLength(e []byte) int {
 	if len(e) == 0 || e[0] == expiring {
 		return -1
@@ -149,7 +152,7 @@ func keyLength(e []byte) int {
 	return int(length)
 }
 
-// valid reports whether v can be the packed value of a collection.
+// valid reports whether v is a well-formed packed value for a collection of the given kind.
 func (v packed) valid(kind uint8) bool {
 	if len(v) == 0 {
 		return kind == KindStream

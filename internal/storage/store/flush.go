@@ -1,23 +1,29 @@
 package store
 
-// The keys of all databases share the segments of a table, so finding those of one database takes a walk through
-// the whole table. A flush therefore only makes them invisible, and they are purged later, one segment at a time:
+// This file implements flushing a single database (FLUSHDB).
 //
-//   - Each shard numbers its flushes, and remembers the latest number for each prefix.
-//   - Each segment remembers the shard's number at the time when it was last purged.
-//   - An entry is flushed if the number of its prefix is higher than the number of its segment.
+// All databases share a table's segments, and their keys differ only by a prefix. Finding the keys
+// of one database would therefore require a walk over the whole table. Instead, a flush merely
+// hides the keys, and they are purged later, one segment at a time:
 //
-// For example, FLUSHDB 3 is flush 8. A segment with the number 7 hides all its keys of database 3. Before such a
-// segment receives a new key of database 3, it is purged and gets the number 8. So entries need no mark of their own,
-// and a segment holds at most one generation of a database's keys, however often the database is flushed.
+//   - Each shard numbers its flushes and records the number of the latest flush of each prefix.
+//   - Each segment records what the shard's flush number was when the segment was last purged.
+//   - An entry counts as flushed if its prefix's number is higher than its segment's number.
 //
-// The numbers are never stored or replicated. See docs/decisions/0156.
+// For example, suppose that FLUSHDB 3 is flush number 8. A segment whose number is 7 then hides all
+// of its keys in database 3. Before a new key in database 3 is inserted into that segment, the
+// segment is purged and its number is set to 8. As a result, entries do not have to be marked
+// individually, and a segment holds at most one generation of a database's keys no matter how often
+// the database is flushed.
+//
+// Flush numbers are never persisted or replicated. See docs/decisions/0156.
 
-// flushNumbers has the number of the latest flush of each prefix. It is immutable, so that views can keep it.
-// nil means that the shard has no flushed entries.
+// flushNumbers holds the number of the latest flush of each prefix. It is immutable, so a view can
+// safely retain it. A nil pointer means that the shard has no flushed entries.
 type flushNumbers [prefixes]uint64
 
-// in returns the prefixes whose entries in a segment are flushed, as bits of segmentHeader.databases.
+// in returns the set of prefixes whose entries in segment g are flushed, as a bitmask in the format
+// of segmentHeader.databases.
 func (n *flushNumbers) in(g segment) (flushed uint32) {
 	if n == nil {
 		return 0
@@ -31,7 +37,8 @@ func (n *flushNumbers) in(g segment) (flushed uint32) {
 	return flushed & header.databases
 }
 
-// hides reports whether an entry with this key would be flushed if it were in the segment.
+// hides reports whether an entry with the given key would count as flushed if it were stored in
+// segment g.
 func (n *flushNumbers) hides(g segment, key []byte) bool {
 	if n == nil {
 		return false
@@ -40,10 +47,11 @@ func (n *flushNumbers) hides(g segment, key []byte) bool {
 	return n[prefix] > g.header().purgedAt
 }
 
-// ClearDatabaseLocked removes the entries of one database, in a time that does not depend on the number of entries
-// in any database. Memory.Data falls immediately, and Sweep frees the memory later. Running views keep their view.
+// ClearDatabaseLocked removes all entries in one database. Its running time does not depend on the
+// number of entries in any database. Memory.Data drops immediately, although the memory is only
+// freed later, by Sweep. Views that are already open still see the entries.
 //
-// The caller holds the locks of all stripes.
+// The caller must hold the locks of all stripes.
 func (t *Table) ClearDatabaseLocked(db int) {
 	total := 0
 	own := 0
@@ -65,7 +73,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 	}
 }
 
-// flush makes the entries of a database invisible.
+// flush hides the shard's entries in database db and subtracts them from the counters.
 func (s *shard) flush(db int) {
 	prefix := s.layout.liesAt(db)
 	own := &s.tallies[prefix]
@@ -101,14 +109,15 @@ func (s *shard) setFlushes(next *flushNumbers) {
 func (s *Stripe) purge(g segment, at segmentPosition) {
 	d := s.shard
 	if flushed := d.flushes.in(g); flushed != 0 {
-		// A view that began after the flush does not need these entries. Saving their ranges anyway would copy
-		// most keys of the other databases into its queue.
+		// Save ranges only if some view began before the flush. Later views cannot see these
+		// entries, and saving their ranges anyway would copy most keys of the other databases into
+		// the view's queue.
 		save := false
 		for _, v := range s.views {
 			save = save || flushed&^v.flushes.in(g) != 0
 		}
 		undo := d.undo
-		d.undo = nil // a rollback must not bring their trees back
+		d.undo = nil // a rollback must not restore flushed trees
 		was := d.flushed.bytes
 		d.eachFound(g, at, func(ref uint32) bool { return d.databaseIn(g, ref)&flushed != 0 }, func(f *found) {
 			if save {
@@ -116,7 +125,7 @@ func (s *Stripe) purge(g segment, at segmentPosition) {
 			}
 			d.delete(f, &d.flushed)
 		})
-		d.bookData(was - d.flushed.bytes) // flush has subtracted these bytes already
+		d.bookData(was - d.flushed.bytes) // flush has already subtracted these bytes
 		d.undo = undo
 		g.header().databases &^= flushed
 	}
@@ -126,8 +135,9 @@ func (s *Stripe) purge(g segment, at segmentPosition) {
 	}
 }
 
-// purgeForInsert purges the segment of a new key if it would hide that key. It also purges a segment that is about
-// to split, so that flushed entries do not make the table grow.
+// purgeForInsert purges the segment into which a key is about to be inserted if the segment would
+// otherwise hide the new key. It also purges a segment that is about to split, so that flushed
+// entries do not cause the table to grow.
 func (s *Stripe) purgeForInsert(h uint64, key []byte) {
 	d := s.shard
 	if g, at, ok := d.segmentAt(cellOf(h)); ok && (d.flushes.hides(g, key) || d.due(g, at)) {
@@ -135,8 +145,8 @@ func (s *Stripe) purgeForInsert(h uint64, key []byte) {
 	}
 }
 
-// purgeSome looks at about as many segments and entries as take a millisecond, and holds a lock for one segment
-// at a time. It reports whether there may be more flushed entries. The caller holds sweepMu.
+// purgeSome purges flushed entries for about a millisecond, holding a stripe lock for only one
+// segment at a time. It reports whether flushed entries may remain. The caller must hold sweepMu.
 func (t *Table) purgeSome() (more bool) {
 	const budget = 4096
 	cell := &t.sweep.purgeCell
@@ -160,7 +170,8 @@ func (t *Table) purgeSome() (more bool) {
 	return false
 }
 
-// purgeAt purges the segment of a cell, and advances the cell past it. It returns the cost in entries.
+// purgeAt purges the segment that contains *cell and advances *cell to the end of that segment. It
+// returns the amount of work done, measured in entries.
 func (s *Stripe) purgeAt(cell *uint64) (cost int) {
 	d := s.shard
 	g, at, ok := d.segmentAt(*cell)
@@ -176,11 +187,13 @@ func (s *Stripe) purgeAt(cell *uint64) (cost int) {
 	return cost
 }
 
-// TakeFlushedBytes returns by how many bytes flushes have lowered Data since the last call.
+// TakeFlushedBytes returns the number of bytes by which flushes have reduced Data since the
+// previous call.
 func (m *Memory) TakeFlushedBytes() int64 { return m.flushedBytes.Swap(0) }
 
-// AwaitsPurge reports whether the tables have flushed entries that are not freed yet. If so, it makes Maintain free
-// them without pauses, because the caller is about to wait for their memory.
+// AwaitsPurge reports whether any table contains flushed entries that have not been freed yet. If
+// so, it also asks Maintain to free them at full speed, because the caller is about to wait for
+// that memory.
 func (m *Memory) AwaitsPurge() bool {
 	if m.flushedShards.Load() == 0 {
 		return false

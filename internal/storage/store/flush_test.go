@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// fillDatabase writes n keys with the numbers from first on.
+// fillDatabase writes n keys to database db, numbered consecutively starting at first.
 func fillDatabase(table *Table, db, first, n int) {
 	for i := range n {
 		put(table, string(database.AppendKey(nil, db, counterKey(first+i))), pattern(100), Meta{})
@@ -31,7 +31,7 @@ func TestClearDatabase_LowersDataImmediatelyAndFreesMemoryLater(t *testing.T) {
 		t.Errorf("the flush changed %+v to %+v, want the same bytes in use, but less data and no list", before, got)
 	}
 
-	// A view that begins now must not receive copies of the other keys because of the purge.
+	// The purge must not copy the surviving keys into a view that was opened after the flush.
 	view := table.NewView()
 	defer view.Close()
 	if !mem.AwaitsPurge() {
@@ -75,7 +75,7 @@ func TestUndo_DoesNotRestoreThePurgedValueOfAKey(t *testing.T) {
 }
 
 func TestClearDatabase_KeysStayFlushedWhenTheirSegmentSplits(t *testing.T) {
-	table, _ := newTable(t, Options{shape: tiny()}) // these segments split without a purge
+	table, _ := newTable(t, Options{shape: tiny()}) // tiny segments split without being purged first
 	fillDatabase(table, 0, 0, 100)
 	fillDatabase(table, 1, 0, 100)
 	flushDatabase(table, 0)

@@ -11,18 +11,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// dataset describes the content of a table.
+// dataset describes the contents of a table to be generated.
 type dataset struct {
 	kind           uint8
 	keys, elements int  // elements per key
-	bytes          int  // per element
-	varied         bool // sizes range from 1/2 to 3/2 of bytes
-	bulk           bool // collections are created by Fill, which leaves no free space in their nodes
-	expiring       bool // the fields of hashes expire
-	tied           bool // the members of sorted sets have the same score, and differ only at their end
+	bytes          int  // size of each element
+	varied         bool // element sizes vary from 0.5 to 1.5 times bytes
+	bulk           bool // use Fill, which produces nodes without spare capacity
+	expiring       bool // hash fields have expiry times
+	tied           bool // sorted set members have equal scores and differ only in their last bytes
 }
 
-// randomDataset returns a dataset of about totalBytes. All sizes have a log-uniform distribution.
+// randomDataset returns a dataset of about totalBytes. Element sizes and counts are drawn from a
+// log-uniform distribution.
 func randomDataset(rng *rand.Rand, kind uint8, totalBytes int) dataset {
 	between := func(low, high int) int {
 		return int(float64(low) * math.Pow(float64(high)/float64(low), rng.Float64()))
@@ -63,7 +64,7 @@ func (d dataset) element(i int) Element {
 	return e
 }
 
-// each opens every collection of the dataset.
+// each opens every collection in the dataset and calls fn with it.
 func (d dataset) each(table *Table, fn func(c *Collection)) {
 	c := Collection{PackLargerSortedSets: true}
 	for i := range d.keys {
@@ -86,18 +87,20 @@ func (d dataset) fill(table *Table) {
 	case d.bulk && d.kind != KindStream:
 		d.each(table, func(c *Collection) { c.Fill(d.elements, d.element) })
 	default:
-		for i := range d.elements { // the collections grow side by side, so they share their spans
+		for i := range d.elements { // grow the collections together so that they share spans
 			d.each(table, func(c *Collection) { c.Add(d.element(i)) })
 		}
 	}
 }
 
-// seededHash returns a random hash function that depends only on rng.
+// seededHash returns a hash function whose seed is drawn from rng, which makes it reproducible.
 func seededHash(rng *rand.Rand) func([]byte) uint64 {
 	seed := rng.Uint64()
 	return func(key []byte) uint64 { return fold(elementHash(key)^seed, 0x9e3779b97f4a7c15) }
 }
 
+// This test loads random datasets from a view into a table with a different hash seed, and checks
+// that the copy needs at most 2% more memory than the original.
 func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	var datasets []dataset
@@ -106,7 +109,8 @@ func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
 			datasets = append(datasets, randomDataset(rng, kind, 256<<10))
 		}
 	}
-	for keys := 500; keys < suite.Size(20_000, 600_000); keys += keys / 16 { // all phases of a directory's growth
+	// Increase the key count in small steps to cover every phase of directory growth.
+	for keys := 500; keys < suite.Size(20_000, 600_000); keys += keys / 16 {
 		datasets = append(datasets, dataset{keys: keys, bytes: 4})
 	}
 	for _, d := range datasets {
@@ -121,7 +125,7 @@ func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
 		}
 		view.Close()
 		mustCheck(t, loaded)
-		// Each table has its own hash seed, so it may need one more segment.
+		// The tables have different hash seeds, so the loaded one may need an extra segment.
 		if was, now := original.Stats().Data, loaded.Stats().Data; now > was+max(was/50, pageSize) {
 			t.Errorf("%+v: the loaded table has %d bytes, %.3f times the original", d, now, float64(now)/float64(was))
 		}
@@ -130,10 +134,12 @@ func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
 	}
 }
 
-// compactionSlack is the most by which compaction may raise resident memory: the page in which it merges two
-// segments, in each of 4 stripes.
+// compactionSlack is the maximum amount by which compaction may increase resident memory. Each of
+// the 4 stripes needs one scratch page to merge segments.
 const compactionSlack = 4 * pageSize
 
+// This test interleaves random deletions, views and compaction steps, and checks after every step
+// that compaction has not increased resident memory by more than compactionSlack.
 func TestCompaction_HardlyRaisesResidentMemory(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	for round := range suite.Size(28, 700) {
@@ -142,9 +148,9 @@ func TestCompaction_HardlyRaisesResidentMemory(t *testing.T) {
 		table := New(Options{Memory: memory, Hash: seededHash(rng)})
 		d.fill(table)
 
-		// Two passes run at the same time, as those of Sweep and CompactStep do.
+		// Interleave two passes, just as Sweep and CompactStep each run their own.
 		var passes [2]compaction
-		var raised int64 // above the lowest level since the last change of the data
+		var raised int64 // increase over the minimum since the data last changed
 		step := func() (more bool) {
 			before := memory.Resident()
 			more = passes[rng.IntN(len(passes))].step(table)
@@ -156,7 +162,7 @@ func TestCompaction_HardlyRaisesResidentMemory(t *testing.T) {
 		}
 		var views []*TableView
 		for range 6 {
-			if rng.IntN(2) == 0 { // shared nodes cannot move, and segments are merged later
+			if rng.IntN(2) == 0 { // an open view prevents moving nodes and merging segments
 				views = append(views, table.NewView())
 			}
 			d.deleteSome(table, rng)
@@ -182,7 +188,7 @@ func TestCompaction_HardlyRaisesResidentMemory(t *testing.T) {
 	}
 }
 
-// deleteSome deletes a random share of the keys, or of the elements of each key.
+// deleteSome deletes a random fraction of either the keys or the elements of each key.
 func (d dataset) deleteSome(table *Table, rng *rand.Rand) {
 	share := rng.Float64()
 	if d.elements > 1 && rng.IntN(2) == 0 {

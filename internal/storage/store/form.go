@@ -1,18 +1,19 @@
 package store
 
-// roots is the value of an entry whose collection has trees:
+// roots is the decoded value of an entry that holds a large collection. It locates the collection's
+// trees in a node heap. The encoding is as follows, with optional fields in brackets:
 //
-//	bytes u64 │ root u32 │ elements u32 │ [root of members u32] │ [saved i64] │ [number of another heap u16]
+//	bytes u64 │ main root u32 │ count u32 │ [members root u32] │ [saved i64] │ [far heap number u16]
 type roots struct {
-	bytes                int64 // of the nodes of both trees
-	saved                int64 // the bytes by which compression has shortened the elements
+	bytes                int64 // total size of the nodes in both trees
+	saved                int64 // bytes saved by compressing the elements
 	main, count, members uint32
 	far                  uint16 // see farHeap
 }
 
 const (
 	rootsSize = 30
-	rootsAt   = 8 // after bytes
+	rootsAt   = 8 // offset of the main root
 	savedAt   = 20
 )
 
@@ -49,7 +50,8 @@ func (r *roots) append(dst []byte, kind uint8) []byte {
 	return dst
 }
 
-// treeBytes returns the size of the trees of a value that is about to be stored.
+// treeBytes returns the size of the trees that belong to a value about to be stored, or zero if the
+// value is not a large collection.
 func treeBytes(value []byte, m *Meta) int64 {
 	if !m.tree {
 		return 0
@@ -57,7 +59,7 @@ func treeBytes(value []byte, m *Meta) int64 {
 	return readRoots(value).bytes
 }
 
-// each calls fn for the roots.
+// each calls fn with the root of each non-empty tree.
 func (r *roots) each(fn func(ref uint32)) {
 	if r.main != 0 {
 		fn(r.main)
@@ -67,13 +69,19 @@ func (r *roots) each(fn func(ref uint32)) {
 	}
 }
 
-// A collection changes its form only by the number and size of its elements and by packedLimit, because
-// the order of hashes, sets and scans depends on the form, and must be the same on all replicas. It becomes a
-// tree when it has no room in a packed value, and a packed value in Close when it has become small enough.
+// A collection is stored in one of two forms: as a packed value or as trees. It is converted to
+// trees when it outgrows a packed value, and Close converts it back once it has become small
+// enough.
+//
+// The form may depend only on the number and size of the elements and on packedLimit. This is
+// because the form determines the order in which hashes, sets and scans return elements, and that
+// order must be the same on all replicas.
 
-const packCount = 32 // most elements of trees that become a packed value; it may then be half of packedLimit long
+// packCount is the maximum number of elements in a large collection that is converted back to a
+// packed value. The packed value must also fit in half of packedLimit.
+const packCount = 32
 
-// grow makes trees of a packed value.
+// grow converts the collection from a packed value to trees.
 func (c *Collection) grow() {
 	c.large = true
 	c.owns = true
@@ -83,7 +91,7 @@ func (c *Collection) grow() {
 	c.packed = nil
 }
 
-// insertNew inserts an element, which is new, into the trees.
+// insertNew inserts an element that is not yet in the collection into the trees.
 func (c *Collection) insertNew(e []byte) {
 	switch o := c.main.order; o {
 	case byPlace:
@@ -99,7 +107,7 @@ func (c *Collection) insertNew(e []byte) {
 	}
 }
 
-// pack makes a packed value of trees if they are small enough.
+// pack converts the collection from trees to a packed value if it is small enough.
 func (c *Collection) pack() {
 	n := int(c.main.count)
 	if n > packCount {
@@ -126,7 +134,7 @@ func (c *Collection) pack() {
 	c.setPacked(to.v)
 }
 
-// drop removes all elements from trees that c owns.
+// drop releases the trees, which c must own, and leaves the collection empty.
 func (c *Collection) drop() {
 	r := c.roots()
 	c.main.log.dropRoots(c.main.nodes, &r)

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestCollection_ReplicasHaveTheSameOrder does the same changes in two tables. One of them has views, which
-// make its nodes different, and is reloaded from a view several times. Form and order must stay the same.
+// TestCollection_ReplicasHaveTheSameOrder applies the same changes to two tables. The second table
+// has open views and is periodically reloaded from one, so its nodes are laid out differently. Each
+// collection must nevertheless have the same form and element order in both tables.
 func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](5, 20) {
@@ -65,7 +66,8 @@ func openLocked(t *Table, name string, fn func(c *Collection)) {
 	c.Close(Meta{Version: 1})
 }
 
-// changeSome makes n changes that depend on seed. deletes of 10 are deletions.
+// changeSome applies n pseudo-random changes, determined by seed, to a collection. On average,
+// deletes out of every 10 changes are deletions.
 func changeSome(t *Table, name string, seed uint64, n, deletes int) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	openLocked(t, name, func(c *Collection) {
@@ -100,8 +102,9 @@ func sameOrder(t *testing.T, a, b *Table, name string) {
 	})
 }
 
-// TestCollection_ScanReturnsEveryRemainingElement scans collections while elements come and go, so that they also
-// change their form.
+// TestCollection_ScanReturnsEveryRemainingElement scans collections while elements are added and
+// removed, which can also change their form. An element that exists throughout the scan must be
+// returned exactly once.
 func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 	smallNodes(t)
 	for _, name := range []string{"h0", "s0", "z0"} {
@@ -133,7 +136,7 @@ func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 					break
 				}
 				changeSome(tab, name, seed+cursor, 50, 5)
-				if seed%2 == 0 && len(seen) > 90 { // becomes a packed value
+				if seed%2 == 0 && len(seen) > 90 { // shrink the collection to a packed value
 					openLocked(tab, name, func(c *Collection) {
 						for i := range 95 {
 							c.Delete(fmt.Appendf(nil, "stays%d", i))

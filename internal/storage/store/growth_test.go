@@ -5,7 +5,9 @@ import (
 	"testing"
 )
 
-// A request waits for all splits of the requests before it, so their number in a row of inserts decides the latency of a growing node.
+// A request has to wait for any segment splits caused by the requests ahead of it. The latency of a
+// growing node therefore depends on the largest number of splits within a window of consecutive
+// inserts.
 func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 	const keys, window = 400_000, 4000
 	table := New(Options{})
@@ -32,7 +34,7 @@ func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 		}
 	}
 	t.Logf("at most %d splits in %d inserts, %d entries per segment at the end", most, window, keys/segments())
-	if most > 45 { // about 30; 60 if segments split only when they are full
+	if most > 45 { // typically about 30, or 60 if segments split only when full
 		t.Errorf("%d splits in %d inserts: they come in waves", most, window)
 	}
 }

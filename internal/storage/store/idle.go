@@ -2,37 +2,47 @@ package store
 
 import "time"
 
-// AccessTime is a reading of the clock by which keys become idle. Each entry has that of its last access. The clock
-// is a counter in Memory, because asking the system would slow down every read. It starts at 0 in each process, and
-// is never stored or replicated. It wraps around after 13 years, which can only shorten an idle time.
+// AccessTime is a coarse timestamp used to compute how long a key has been idle. Each entry stores
+// the time at which it was last accessed.
+//
+// The clock is a counter in Memory, because reading the system clock would slow down every read. It
+// starts at 0 in each process and is never persisted or replicated. It wraps around after 13 years,
+// which can only make an idle time appear shorter.
 type AccessTime uint32
 
 const (
 	accessedBytes = 4
 	accessTick    = 100 * time.Millisecond
-	// maxAccessStep limits the ticks of one AdvanceAccessTime. If that call is a minute late, the keys that were read
-	// meanwhile have an old time, and must not become a minute older. The clock loses that minute instead.
+	// maxAccessStep is the maximum number of ticks by which one call to AdvanceAccessTime moves the
+	// clock. If a call is delayed by a minute, keys that were read during the delay carry a stale
+	// timestamp, and catching up would make them look idle for a minute. The clock skips the lost
+	// time instead.
 	maxAccessStep = 4
 )
 
-// AccessTime returns the current time.
+// AccessTime returns the current value of the access clock.
 func (m *Memory) AccessTime() AccessTime { return AccessTime(m.accessTime.Load()) }
 
-// AdvanceAccessTime follows a monotonic clock. One goroutine must call it several times a second.
+// AdvanceAccessTime advances the access clock to follow the monotonic clock elapsed. It must be
+// called several times per second, from a single goroutine.
 func (m *Memory) AdvanceAccessTime(elapsed func() time.Duration) {
 	if ticks := elapsed()/accessTick - m.advancedAt/accessTick; ticks > 0 {
 		m.accessTime.Add(uint32(min(ticks, maxAccessStep)))
-		m.advancedAt = elapsed() // read again, because the goroutine may have been paused before the Add
+		// Read the clock again, because the goroutine may have been descheduled before the Add.
+		m.advancedAt = elapsed()
 	}
 }
 
-// Since returns a lower bound for the time since AccessTime has returned t.
+// Since returns a lower bound on the time that has elapsed since AccessTime returned t.
 func (m *Memory) Since(t AccessTime) time.Duration {
-	const uncertainty = maxAccessStep + 1 // the first step after t, and the rounding to ticks
+	// The first step after t may cover time from before t, and rounding to ticks adds up to one
+	// more.
+	const uncertainty = maxAccessStep + 1
 	return max(time.Duration(m.AccessTime()-t)-uncertainty, 0) * accessTick
 }
 
-// IdleTime returns a lower bound for the time since a key was written, or touched by Access. It is 0 for an absent key.
+// IdleTime returns a lower bound on the time since the key was last written, or touched by Access.
+// It returns 0 if the key does not exist.
 func (s *Stripe) IdleTime(h uint64, key []byte) time.Duration {
 	b := s.shard.blockOf(h, key)
 	if b.p == nil {
@@ -45,7 +55,8 @@ func (b block) accessedAt() int { return int(headerLens[b.u8(0)&127]) - accessed
 
 func (b block) accessed() AccessTime { return AccessTime(b.u32(b.accessedAt())) }
 
-// setAccessed writes only a new time, so that the readers of a hot key can share its cache line.
+// setAccessed updates the entry's access time. It skips the store if the time is unchanged, so that
+// readers of a hot key do not keep invalidating each other's copy of the cache line.
 func (b block) setAccessed(now AccessTime) {
 	if field := b.bytes(b.accessedAt(), accessedBytes); le.Uint32(field) != uint32(now) {
 		le.PutUint32(field, uint32(now))

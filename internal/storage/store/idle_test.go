@@ -11,6 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This test pauses the goroutine that advances the clock at random points, including while the
+// clock wraps around. Since must never report more time than has really elapsed.
 func TestAccessTime_NeverOverstatesWhateverPausesItsGoroutine(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := NewMemory(0)
@@ -37,6 +39,8 @@ func TestAccessTime_NeverOverstatesWhateverPausesItsGoroutine(t *testing.T) {
 	})
 }
 
+// Idle keys must keep their idle time while the keys around them are accessed and deleted, and
+// while the table grows and is compacted.
 func TestIdleTime_SurvivesGrowthAndCompactionBesideBusyKeys(t *testing.T) {
 	const keys, idleEvery = 20_000, 100
 	table := New(Options{})

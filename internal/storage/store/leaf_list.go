@@ -1,21 +1,22 @@
 package store
 
-// The leaf of a list is never searched, so the leaf needs no starts. The tag of an element is its
-// length, and its offset is the sum of the tags before it. A long element has the tag longElement,
-// and begins with its length:
+// A list leaf is never searched, so it saves space by omitting the starts. Instead, each element's
+// tag is its length, and its offset is the sum of the preceding tags. An element that is too long
+// for a one-byte length has the tag longElement and is prefixed with its length:
 //
 //	elements  "ab", 300 bytes, "c"
 //	tags      2 │ 255 │ 1
 //	data      ab │ 300 u16, the 300 bytes │ c
 //
-// The last element ends where the data ends. So the length of an element above 64 KiB, which is
-// alone in its leaf, is never read.
+// The last element always extends to the end of the data, so its length prefix is never read. This
+// is how an element longer than 64 KiB, which is always alone in its leaf, gets by with a 16-bit
+// prefix.
 const (
 	longElement = 255
-	longHead    = 2 // bytes
+	longHead    = 2 // size of the length prefix, in bytes
 )
 
-// sizeOf returns the bytes that an element takes in the data of a leaf.
+// sizeOf returns the number of bytes that e occupies in a leaf's element data.
 func (o order) sizeOf(e []byte) int {
 	if o == byPlace && len(e) >= longElement {
 		return longHead + len(e)
@@ -23,7 +24,8 @@ func (o order) sizeOf(e []byte) int {
 	return len(e)
 }
 
-// appendListElement appends an element to the data of a leaf, and returns its tag.
+// appendListElement appends e to the element data of a list leaf. It returns the extended data and
+// the element's tag.
 func appendListElement(data, e []byte) (longer []byte, tag uint8) {
 	if len(e) >= longElement {
 		data = le.AppendUint16(data, uint16(len(e)))
@@ -31,7 +33,8 @@ func appendListElement(data, e []byte) (longer []byte, tag uint8) {
 	return append(data, e...), uint8(min(len(e), longElement))
 }
 
-// listElem returns a view of element i, whose offset is start, and the offset of the next element.
+// listElem returns element i, which begins at offset start, and the offset of the next element. The
+// element aliases the leaf.
 func (n node) listElem(i, start int) (e []byte, next int) {
 	data := n.at(byPlace.dataAt(n.len()), n.used())
 	switch tag := n.at(leafHead+i, 1)[0]; {
@@ -47,7 +50,8 @@ func (n node) listElem(i, start int) (e []byte, next int) {
 }
 
 // listStart returns the offset of element i, or the end of the data if i is the number of elements.
-// It adds up the lengths from the nearer end, unless a long element is among them.
+// It sums the tags from the nearer end of the leaf. If they include a long element, it walks the
+// elements from the beginning instead.
 func (n node) listStart(i int) (start int) {
 	tags := n.at(leafHead, n.len())
 	if i <= len(tags)/2 {
@@ -63,10 +67,11 @@ func (n node) listStart(i int) (start int) {
 	return start
 }
 
-// sumLengths adds up tags of one leaf, eight at a time. ok is false if an element is long.
+// sumLengths returns the sum of some of a leaf's tags, processing eight at a time. ok is false if
+// any of them is longElement.
 func sumLengths(tags []byte) (sum int, ok bool) {
 	const even = 0x00ff_00ff_00ff_00ff
-	var sums, long uint64 // sums has four sums of 16 bits
+	var sums, long uint64 // sums holds four 16-bit partial sums
 	for ; len(tags) >= 8; tags = tags[8:] {
 		w := load8(tags)
 		sums += w&even + w>>8&even

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// The model test has leaves that are too small for a long element beside others.
+// This test mixes short and long elements in full-size list leaves. The model test does not cover
+// that case, because its leaves are too small to hold a long element together with others.
 func TestList_ShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	x := newBenchCollection(KindList)

@@ -7,23 +7,24 @@ import (
 	"slices"
 )
 
-// Load stores an entry that a TableView has returned, of this or another table. The parts of a large
-// collection must come in their order. It returns an error if the value cannot be what a TableView has
-// returned.
+// Load stores an entry that was returned by a TableView of this or another table. The parts of a
+// large collection must be loaded in order. Load returns an error if the value is malformed.
 func (t *Table) Load(e *Entry) error {
 	s, h := t.LockKey(e.Key)
 	defer s.Unlock()
 	return s.Load(h, e)
 }
 
-// LoadAtOnce is the number of entries with which LoadAll is fastest.
+// LoadBatchSize is the number of entries per call at which LoadAll is fastest.
 const LoadAtOnce = 2048
 
-// LoadAll is Load for several entries. After an error, any of them may be stored.
+// LoadAll is like Load for several entries. If it returns an error, any subset of them may have
+// been stored.
 //
-// It stores all entries of one stripe, and then those of the next one. Several goroutines may fill one table.
-// If each of them went from stripe to stripe with every entry, the locks and counters of the stripes would move
-// between the processors' caches all the time, and two goroutines would be no faster than one.
+// LoadAll groups the entries by stripe and stores one group at a time, so that it scales when
+// several goroutines load the same table. If each goroutine switched stripes for every entry, the
+// stripes' locks and counters would constantly bounce between CPU caches, and two goroutines would
+// be no faster than one.
 func (t *Table) LoadAll(entries []Entry) error {
 	var lists stripeLists
 	for some := range slices.Chunk(entries, LoadAtOnce) {
@@ -40,7 +41,8 @@ func (t *Table) LoadAll(entries []Entry) error {
 	return nil
 }
 
-// stripeLists links the entries of each stripe, in their order. The links are places in a slice of entries.
+// stripeLists groups a slice of entries into one linked list per stripe, preserving their order.
+// The links are indexes into that slice.
 type stripeLists struct {
 	first  [64]int16 // by stripe
 	next   [LoadAtOnce]int16
@@ -49,7 +51,7 @@ type stripeLists struct {
 
 const endOfList = -1
 
-// fill makes the lists, and returns the mask of the stripes that have one.
+// fill builds the lists for entries and returns a mask of the stripes whose lists are not empty.
 func (l *stripeLists) fill(t *Table, entries []Entry) (mask uint64) {
 	for i := range l.first {
 		l.first[i] = endOfList
@@ -64,7 +66,8 @@ func (l *stripeLists) fill(t *Table, entries []Entry) (mask uint64) {
 	return mask
 }
 
-// lockAny locks one stripe of a mask, and returns its index. It prefers a free one.
+// lockAny locks one of the stripes in mask and returns its index. It prefers a stripe that can be
+// locked without waiting.
 func (t *Table) lockAny(mask uint64) int {
 	for rest := mask; rest != 0; rest &= rest - 1 {
 		if i := bits.TrailingZeros64(rest); t.stripes[i].TryLock() {
@@ -76,7 +79,8 @@ func (t *Table) lockAny(mask uint64) int {
 	return i
 }
 
-// loadList stores the entries of the list that begins at first. It prefetches the buckets of later entries.
+// loadList stores the entries in the list that begins at first, prefetching the buckets of upcoming
+// entries as it goes.
 func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 	ahead := first
 	for i, fetched := first, 0; i != endOfList; i = l.next[i] {
@@ -92,7 +96,8 @@ func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
 	return nil
 }
 
-// Load is Table.Load for a key with the hash h.
+// Load is like Table.Load for a caller that has locked the stripe. h is the hash of the entry's
+// key.
 func (s *Stripe) Load(h uint64, e *Entry) error {
 	s.shard.loading = true
 	defer func() { s.shard.loading = false }()

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzLoad loads values and parts that no program has written. They are refused, or the collection can be used.
+// FuzzLoad loads arbitrary bytes as values and parts. Each input must either be rejected or result
+// in a usable collection.
 func FuzzLoad(f *testing.F) {
 	tab := New(Options{})
 	for _, name := range modelNames {
@@ -22,7 +23,8 @@ func FuzzLoad(f *testing.F) {
 		openLocked(tab, name, func(c *Collection) { f.Add(c.kind, uint8(9), c.AppendTo(nil)) })
 	}
 	tab.Close()
-	for _, member := range [][]byte{[]byte("short"), bytes.Repeat([]byte("long"), 20)} { // each is there twice
+	// Add seeds that contain a duplicate member.
+	for _, member := range [][]byte{[]byte("short"), bytes.Repeat([]byte("long"), 20)} {
 		element := func(score byte) []byte { return append([]byte{7: score}, member...) }
 		f.Add(uint8(KindSorted), uint8(FirstPart), appendPart(appendPart(nil, element(1)), element(2)))
 		f.Add(uint8(KindSorted), uint8(Whole), []byte(packed(nil).splice(nil, 0, 0, element(2), element(1))))
@@ -60,7 +62,7 @@ func FuzzLoad(f *testing.F) {
 
 func useCollection(t *testing.T, c *Collection) {
 	if c.kind == KindSorted {
-		c.SetScore(make([]byte, packedMost), 0) // the set now has trees
+		c.SetScore(make([]byte, packedMost), 0) // forces the set into tree form
 		checkMembers(t, c)
 	}
 	for _, e := range all(c) {

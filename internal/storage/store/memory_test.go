@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// putList stores a list of elements of 1000 bytes.
+// putList stores a list with the given number of 1000-byte elements.
 func putList(t *Table, name string, elements int) {
 	withKey(t, name, func(s *Stripe, h uint64, key []byte) {
 		var c Collection
@@ -21,6 +21,8 @@ func deleteKey(t *Table, name string) {
 	withKey(t, name, func(s *Stripe, h uint64, key []byte) { s.Delete(h, key) })
 }
 
+// Data must count shared nodes once per key, and must exclude values that are retained only for a
+// view.
 func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	mem := NewMemory(0)
 	tab := New(Options{Memory: mem, Stripes: 1})
@@ -71,8 +73,8 @@ func TestUnderPressure_WhileViewsOrDeletedTreesTakeTooMuch(t *testing.T) {
 	}
 }
 
-// Each round leaves a tenth of its values behind, scattered over spans of a size class that no later
-// value has.
+// Each round leaves a tenth of its values behind, scattered across spans of a size class that later
+// rounds do not use. Without compaction, those spans could never be reused.
 func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
 	const limit = 16 << 20
 	mem := NewMemory(limit)

@@ -2,40 +2,46 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/database"
 
-// Mirror copies some keys of a table to another one, while the first table is written.
+// Mirror copies selected keys from one table to another while the source table continues to be
+// written. It is used to split a partition.
 //
-// It scans the table once. Meanwhile a Tracker notes the keys that change, and the mirror copies
-// them again. So Complete only has to copy the keys that have changed last:
+// The mirror scans the source once. During and after the scan, a Tracker records the keys that
+// change, and the mirror copies them again. By the time Complete is called, only the most recently
+// changed keys are left to copy:
 //
 //	m := from.Mirror(to, wanted)
 //	for m.Scan() { … }                      // between writes
 //	for m.Pending() > 0 { m.CopyChanged() } // between writes, as often as needed
-//	m.Complete()                            // to has the wanted entries of from, with their versions
+//	m.Complete()                            // to now holds the wanted entries, with their versions
 //
-// A large collection is not copied: both tables share its nodes (far.go). The copies count in
-// Memory.Used, but in Memory.Data only after Complete. Clear and SwapLocked break the mirror.
+// Large collections are not copied. Instead, the two tables share their nodes (see far.go). The
+// copies count toward Memory.Used immediately, but toward Memory.Data only after Complete. Calling
+// Clear or SwapLocked on the source breaks the mirror.
 //
-// One goroutine at a time uses a Mirror, and no write to the table may be in progress during a call.
-// Reads, views and Sweep may run at any time. A call locks a stripe of to while it holds one of from.
+// A Mirror is not safe for concurrent use, and its methods must not run concurrently with writes to
+// the source table. Reads, views and Sweep may run at any time. The methods lock a destination
+// stripe while holding a source stripe.
 type Mirror struct {
 	from, to *Table
-	tracker  *Tracker // has the keys to copy again
+	tracker  *Tracker // records the keys that must be copied again
 
-	cursor     uint64 // of the scan
-	nextStripe int    // the stripe with which CopyChanged goes on
+	cursor     uint64 // scan position
+	nextStripe int    // where CopyChanged resumes
 }
 
 const (
-	// A call of Scan or CopyChanged ends after this much work, or after one larger value.
+	// Scan and CopyChanged return after copying about this many entries or bytes. A single larger
+	// value can exceed the byte limit.
 	mirrorEntries = 256
 	mirrorBytes   = 256 << 10
-	// mirrorAtOnce is the size up to which Scan copies a value itself. It cannot stop between the
-	// entries of a range, so it leaves larger values to CopyChanged.
+	// mirrorScanBytes is the size of the largest value that Scan copies itself. Scan cannot stop in
+	// the middle of a bucket range, so it defers larger values to CopyChanged.
 	mirrorAtOnce = 16 << 10
 )
 
-// Mirror begins to copy the keys for which wanted returns true. to is empty, and nothing else may write
-// to it. A table has at most one mirror. End it with Complete or Abort.
+// Mirror starts copying the keys for which wanted returns true into the table to, which must be
+// empty and must have no other writers. A table can have at most one mirror at a time. The caller
+// must finish the mirror with Complete or Abort.
 func (t *Table) Mirror(to *Table, wanted func(key []byte) bool) *Mirror {
 	to.eachShard((*shard).clearData)
 	tracker := t.Track(TrackOptions{Database: database.All, Prefixes: []string{""}, Wanted: wanted})
@@ -54,13 +60,14 @@ func (t *Table) eachShard(fn func(*shard)) {
 // Broken reports whether the mirror can no longer be completed.
 func (m *Mirror) Broken() bool { return m.tracker.Broken() }
 
-// Pending returns the number of keys that CopyChanged has to copy.
+// Pending returns the number of keys that are waiting to be copied by CopyChanged.
 func (m *Mirror) Pending() int { return m.tracker.Pending() }
 
 // Scanned reports whether Scan has visited the whole table.
 func (m *Mirror) Scanned() bool { return m.cursor >= cells }
 
-// Scan copies the next entries, also expired ones. It returns false at the end of the table.
+// Scan copies the next few entries, including expired ones. It returns false once it has reached
+// the end of the table.
 func (m *Mirror) Scan() (more bool) {
 	var e Entry
 	all := Filter{Database: database.All}
@@ -84,8 +91,8 @@ func (m *Mirror) Scan() (more bool) {
 	return !m.Scanned()
 }
 
-// CopyChanged copies some of the keys that have changed, and returns their number. That is at least 1,
-// unless none is pending.
+// CopyChanged copies some of the changed keys and returns how many it copied. The result is zero
+// only if no keys were pending.
 func (m *Mirror) CopyChanged() (keys int) {
 	bytes := 0
 	for looked := 0; looked < len(m.from.stripes) && m.Pending() > 0; looked++ {
@@ -110,7 +117,8 @@ func (m *Mirror) CopyChanged() (keys int) {
 	return keys
 }
 
-// copyKey gives a key the state that it has in a locked shard, and returns the bytes copied.
+// copyKey copies the current state of a key, which may have been deleted, from the source shard d
+// to the destination. It returns the number of bytes copied. The shard's stripe must be locked.
 func (m *Mirror) copyKey(d *shard, key []byte) (bytes int) {
 	var e Entry
 	if !d.peek(m.from.Hash(key), key, &e) {
@@ -120,7 +128,8 @@ func (m *Mirror) copyKey(d *shard, key []byte) (bytes int) {
 	return m.put(key, &e)
 }
 
-// put stores an entry in the other table, or deletes the key if e is nil. It returns the bytes copied.
+// put stores an entry in the destination table, or deletes the key there if e is nil. It returns
+// the number of bytes copied.
 func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
 	s, h := m.to.LockKey(key)
 	defer s.Unlock()
@@ -132,8 +141,9 @@ func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
 	return len(key) + len(e.stored())
 }
 
-// Complete copies the pending keys and ends the mirror, which is Scanned and not Broken. It calls
-// counting with the bytes by which Memory.Data is about to grow: see Memory.Discount.
+// Complete copies the pending keys and finishes the mirror. The scan must have finished, and the
+// mirror must not be broken. Just before the destination is added to Memory.Data, Complete calls
+// counting with its size in bytes (see Memory.Discount).
 func (m *Mirror) Complete(counting func(bytes int64)) {
 	m.tracker.Stop()
 	for m.CopyChanged() > 0 {
@@ -145,7 +155,7 @@ func (m *Mirror) Complete(counting func(bytes int64)) {
 	})
 }
 
-// Abort ends the mirror, and empties the other table.
+// Abort cancels the mirror and clears the destination table.
 func (m *Mirror) Abort() {
 	m.tracker.Stop()
 	m.to.Clear()

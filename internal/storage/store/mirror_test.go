@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// mirrored describes every entry of a table that has an even last byte.
+// mirrored returns a description of each entry in t that is selected by evenKey, indexed by key.
 func mirrored(t *Table) map[string]string {
 	all := map[string]string{}
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
@@ -28,7 +28,8 @@ func mirrored(t *Table) map[string]string {
 
 func evenKey(key []byte) bool { return key[len(key)-1]%2 == 0 }
 
-// changeAtRandom makes one write of any kind, as the entry with an index would.
+// changeAtRandom applies one random write, using index as its version as if it came from that log
+// entry.
 func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 	key := fmt.Appendf(nil, "string %d", rng.IntN(1500))
 	m := Meta{Version: index}
@@ -50,7 +51,7 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 		s.SetMeta(h, key, m)
 	case 3, 4, 5, 6:
 		s.Put(h, key, fmt.Append(nil, index), m)
-	default: // the first hashes stay packed, and are changed in place
+	default: // the lower-numbered hashes stay packed and are modified in place
 		var c Collection
 		c.Open(s, h, key, KindHash, true)
 		c.Set(fmt.Append(nil, rng.IntN(1<<(2*(key[5]-'0')))), fmt.Appendf(nil, "%020d", index))
@@ -58,6 +59,8 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 	}
 }
 
+// This test mirrors half of the keys while the source is written and swept. After Complete, the
+// destination must equal those keys, and must not be affected by later changes to the source.
 func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 	for seed := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -74,7 +77,7 @@ func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 			from.Sweep(int64(index), 500)
 		}
 		change(4000)
-		for range seed { // the keys are stored under other names than they have
+		for range seed { // swap databases so that stored keys differ from the caller's keys
 			from.LockAll()
 			from.SwapLocked(0, 1, index)
 			from.UnlockAll()
@@ -96,7 +99,7 @@ func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 		if grown := mem.Data() - before; counted != to.Stats().Data || grown < counted/2 {
 			t.Errorf("Data has grown by %d bytes, %d were announced", grown, counted)
 		}
-		change(1000) // the tables share the nodes of large hashes
+		change(1000) // must not affect the nodes that the tables share
 		from.Clear()
 		if got := mirrored(to); !maps.Equal(got, want) || len(got) == 0 {
 			t.Errorf("seed %d: the %d copies differ from the %d entries", seed, len(got), len(want))

@@ -11,13 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// modelEntry is what the model knows about a key.
+// modelEntry is the expected value and metadata of a key.
 type modelEntry struct {
 	value string
 	Meta
 }
 
-// tableModel drives a table and a plain map with the same operations.
+// tableModel applies the same operations to a table and to a plain map, and compares the results.
 type tableModel struct {
 	t     *Table
 	mem   *Memory
@@ -25,19 +25,20 @@ type tableModel struct {
 	views []*viewModel
 	scan  *scanModel
 	clock int64
-	time  int64  // the log time that the table was given
-	swap  uint64 // version of the last swap: later ones are higher
+	time  int64  // the log time last passed to SetTime
+	swap  uint64 // version of the last swap, which is the minimum for later writes
 }
 
 func (m *tableModel) absent(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
 
-// viewModel is a view with the entries that it must return.
+// viewModel is an open view, together with the entries that it has yet to return.
 type viewModel struct {
 	img  *TableView
 	want map[string]modelEntry
 }
 
-// scanModel is a scan in progress: keys that were there all the time must have been seen at its end.
+// scanModel is a scan in progress. By the time it finishes, it must have seen every key that
+// existed throughout.
 type scanModel struct {
 	cursor uint64
 	stayed map[string]bool
@@ -194,7 +195,8 @@ func (m *tableModel) clearDatabase(t *rapid.T) {
 	}
 }
 
-// purge frees the flushed entries of a few segments, so that other actions meet half-purged tables.
+// purge frees the flushed entries in a few segments, so that other actions run against partially
+// purged tables.
 func (m *tableModel) purge(t *rapid.T) {
 	cell := rapid.Uint64Range(0, cells-1).Draw(t, "cell")
 	for range rapid.IntRange(1, 4).Draw(t, "segments") {
@@ -206,7 +208,7 @@ func (m *tableModel) purge(t *rapid.T) {
 	}
 }
 
-// sample checks that eviction is offered exactly the keys of the model.
+// sample checks that Sample offers exactly the model's keys as eviction candidates.
 func (m *tableModel) sample(t *rapid.T) {
 	seen := 0
 	m.t.Sample(Window{}.Next(1), false, func(c *Candidate) {
@@ -220,12 +222,12 @@ func (m *tableModel) sample(t *rapid.T) {
 	}
 }
 
-// swap exchanges two databases. The versions of their entries rise.
+// swapDatabases exchanges two databases, which raises the versions of their entries.
 func (m *tableModel) swapDatabases(t *rapid.T) {
 	a := rapid.IntRange(0, 3).Draw(t, "a")
 	b := rapid.IntRange(0, 3).Draw(t, "b")
 	if m.scan != nil || a == b {
-		return // a scan finds the entries of the other database
+		return // a swap would make a running scan see the other database's entries
 	}
 	m.swap = m.version(t)
 	m.t.LockAll()
@@ -242,7 +244,7 @@ func (m *tableModel) swapDatabases(t *rapid.T) {
 	m.want = swapped
 }
 
-// stepBack sets the log's time back: keys that have expired must not come back.
+// stepBack moves log time backward. Keys that had already expired must not reappear.
 func (m *tableModel) stepBack(t *rapid.T) {
 	back := int64(rapid.IntRange(1, 30).Draw(t, "back"))
 	for key, e := range m.want {
@@ -338,7 +340,7 @@ func (m *tableModel) viewNext(t *rapid.T) {
 		buf = i.img.Next(buf)
 		for k := range buf {
 			m.same(t, &buf[k], i.want)
-			delete(i.want, string(buf[k].Key)) // a second time is a failure
+			delete(i.want, string(buf[k].Key)) // so that returning the key again fails
 		}
 		if len(buf) == 0 {
 			if len(i.want) != 0 {
@@ -396,6 +398,9 @@ func (m *tableModel) checkAll(t *rapid.T) {
 	}
 }
 
+// This property test runs random sequences of writes, flushes, swaps, sweeps, scans and views
+// against tables of various shapes. After every action, it checks the table's invariants and
+// compares its contents with a map.
 func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		o := Options{

@@ -2,7 +2,8 @@ package store
 
 import "unsafe"
 
-// node is a block of a tree:
+// node is a pointer to a B+tree node in a node heap. Leaves and inner nodes have the following
+// layouts (leaf.go explains tags and starts):
 //
 //	leaf   refs u32 | len u16 | class u8 | level u8 = 0 | used u32 | [tags u8 × len] | [starts u16 × len] | padding | elements
 //	inner  refs u32 | len u16 | class u8 | level u8 ≥ 1 | (key u64 | child u32 | count u32) × len
@@ -10,7 +11,7 @@ type node struct{ p unsafe.Pointer }
 
 const (
 	leafHead  = 12
-	leafLeast = 24 // so that 8 tags can be read in one step
+	leafLeast = 24 // large enough for an 8-byte load of tags
 	innerHead = 8
 	childSize = 16
 )
@@ -24,14 +25,15 @@ func (n node) setLevel(l int)           { *(*uint8)(n.ptr(7)) = uint8(l) }
 func (n node) ptr(i int) unsafe.Pointer { return unsafe.Add(n.p, i) }
 func (n node) at(i, l int) []byte       { return unsafe.Slice((*byte)(n.ptr(i)), l) }
 
-// init makes an empty leaf, or an inner node when its level is set.
+// init initializes n as an empty leaf with one reference. Setting a nonzero level afterward turns
+// it into an inner node.
 func (n node) init(class uint8) {
 	*n.refs() = 1
 	*(*uint32)(n.ptr(4)) = uint32(class) << 16
 	n.setUsed(0)
 }
 
-// poison overwrites a node that is freed, to find views that are used for too long.
+// poison overwrites a node that is being freed, to expose use-after-free bugs.
 func (n node) poison() {
 	if size := n.blockBytes(); size > 0 {
 		for i := innerHead; i < size; i++ {
@@ -40,8 +42,8 @@ func (n node) poison() {
 	}
 }
 
-// blockBytes returns the size of the block. It is 0 for a block with a mapping of its own, which is never
-// changed in place.
+// blockBytes returns the size of the node's block. It returns 0 for a block in a dedicated mapping,
+// which is never modified in place.
 func (n node) blockBytes() int {
 	if c := n.class(); c != classBig {
 		return int(classSize(c))
@@ -49,25 +51,25 @@ func (n node) blockBytes() int {
 	return 0
 }
 
-// child is what an inner node contains about a node below it.
+// child is an inner node's record of one of its children.
 type child struct {
-	key   uint64 // see tree
+	key   uint64 // separator key; see tree
 	ref   uint32
-	count uint32 // elements below
+	count uint32 // number of elements in the subtree
 }
 
 func innerSize(children int) int { return innerHead + childSize*children }
 
-// capacity returns how many children an inner node has room for.
+// capacity returns the number of children that fit in an inner node's block.
 func (n node) capacity() int { return (n.blockBytes() - innerHead) / childSize }
 
 func (n node) children() *[1 << 12]child { return (*[1 << 12]child)(n.ptr(innerHead)) }
 func (n node) child(i int) uint32        { return n.children()[i].ref }
 
-// take copies m children of o, from place j on, to place i. o may be n.
+// copyChildren copies m children, starting at index j in o, to index i in n. o may be n itself.
 func (n node) take(i int, o node, j, m int) { copy(n.children()[i:i+m], o.children()[j:j+m]) }
 
-// total returns the number of elements in a leaf or below an inner node.
+// total returns the number of elements in the subtree rooted at n.
 func (n node) total() int {
 	l := n.len()
 	if n.level() == 0 {
@@ -76,9 +78,9 @@ func (n node) total() int {
 	return sumOf(n.children()[:l])
 }
 
-// childAt returns the child of an inner node with the element at a place, or the last child if the
-// place is total, and the number of elements before the child. total is the number of elements
-// below the node. It begins at the nearer end.
+// childAt returns the index of the child that contains the element at index place, and the number
+// of elements that precede that child. total is the number of elements in n's subtree. If place
+// equals total, childAt returns the last child. It scans from the nearer end of the node.
 func (n node) childAt(place, total int) (i, before int) {
 	kids := n.children()
 	if place < total/2 {
@@ -95,7 +97,8 @@ func (n node) childAt(place, total int) (i, before int) {
 	return i, before
 }
 
-// sumOf adds up counts, four at a time: this takes most of the time of a rank.
+// sumOf returns the sum of the children's counts. The loop is unrolled because it dominates the
+// cost of computing a rank.
 func sumOf(c []child) int {
 	var a, b uint64
 	for len(c) >= 4 {

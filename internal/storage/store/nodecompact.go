@@ -5,22 +5,28 @@ import (
 	"slices"
 )
 
-// Leaves have many size classes, and views leave copies behind. So deletions make spans of the
-// node heap sparse. A node does not know its parent, so it cannot be moved alone as entries are.
-// Instead, compaction marks sparse spans as leaving, so that the allocator avoids them. Then it walks
-// all trees, and moves the nodes that lie in such spans.
+// This file implements compaction of the node heap.
 //
-// The nodes of a span can belong to any trees, so a leaving span may not be empty before the end of
-// the walk. If the moved nodes went into new spans, the heap could almost double in the meantime. So
-// when the other spans of a class are full, the allocator takes a leaving span back instead of
-// creating one. Counting free blocks while marking would not be enough, because writers can fill
-// them, or free their spans, before the walk gets there.
+// Spans in the node heap become sparse after deletions, because leaves come in many size classes
+// and views cause nodes to be copied. Unlike an entry, a node cannot be moved in isolation, because
+// it has no pointer to its parent. Compaction therefore works in two phases. It first marks sparse
+// spans as leaving, which makes the allocator avoid them. It then walks all trees and moves every
+// node that it finds in a leaving span.
+//
+// The nodes in a span can belong to any tree, so a leaving span may not become empty until the end
+// of the walk. If the moved nodes went into new spans, the heap could nearly double in the
+// meantime. To prevent this, when all other spans of a class are full, the allocator puts a leaving
+// span back into service instead of creating a new span. Counting free blocks during the marking
+// phase would not be enough, because writers can fill those blocks, or free their spans, before the
+// walk needs them.
 
 // leaving is the value of span.refs in a span of small blocks that compaction is emptying.
 const leaving = 1 << 31
 
-// visitNodeChunk returns the free pages of the next chunk to the system, and marks its sparse spans in that phase.
-// Writers of all collections wait meanwhile, so it handles only one chunk. It returns false at the end of the heap.
+// visitNodeChunk returns the next chunk's free pages to the operating system. In the markNodeSpans
+// phase, it also marks the chunk's sparse spans as leaving. It handles only one chunk per call,
+// because the node heap's lock blocks the writers of all large collections. It returns false at the
+// end of the heap.
 func (c *compaction) visitNodeChunk(h *nodeHeap) (more bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -35,14 +41,15 @@ func (c *compaction) visitNodeChunk(h *nodeHeap) (more bool) {
 	return true
 }
 
-// leavingBytes returns a lower bound of the size of the spans that are left.
+// leavingBytes returns a lower bound on the total size of the leaving spans.
 func (h *nodeHeap) leavingBytes() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return int64(h.leaves) * minSpanPages * pageSize
 }
 
-// leavingFarBytes is leavingBytes for the node heaps of other tables in which the shard has trees.
+// leavingFarBytes returns the sum of leavingBytes over the other tables' node heaps in which the
+// shard has trees.
 func (s *shard) leavingFarBytes() (bytes int64) {
 	for _, far := range s.far {
 		if far.nodes != nil {
@@ -52,7 +59,7 @@ func (s *shard) leavingFarBytes() (bytes int64) {
 	return bytes
 }
 
-// leaveSparse marks the sparse spans of a chunk.
+// markSparse marks the sparse spans in chunk c as leaving.
 func (h *heap) leaveSparse(c uint32) {
 	m := h.chunks[c].meta
 	for i := range m.spans {
@@ -68,7 +75,7 @@ func (h *heap) leaveSparse(c uint32) {
 	}
 }
 
-// cancelLeaving makes the free blocks of a leaving span available again.
+// cancelLeaving unmarks a leaving span, which makes its free blocks available for allocation again.
 func (h *heap) cancelLeaving(r spanRef) {
 	p := h.span(r)
 	h.unlink(p)
@@ -78,7 +85,7 @@ func (h *heap) cancelLeaving(r spanRef) {
 	h.leaves--
 }
 
-// isLeaving reports whether a node should be moved.
+// isLeaving reports whether a node is in a leaving span and should therefore be moved.
 func (h *nodeHeap) isLeaving(ref uint32) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -89,12 +96,14 @@ func (h *nodeHeap) isLeaving(ref uint32) bool {
 	return s.refs == leaving
 }
 
-// movesPerLock is the number of leaves that are moved while a stripe is locked: takes about 50 µs.
+// movesPerLock is the maximum number of leaves to move while holding a stripe lock. Moving that
+// many takes about 50 µs.
 const movesPerLock = 64
 
-// evacuate moves nodes out of spans that are left: the nodes above the element at a place, and the
-// leaves from there on that have the same parent. It returns the place to continue from, or the
-// number of elements at the end. Nodes with several references stay.
+// evacuate moves some of the tree's nodes out of leaving spans. It considers the inner nodes on the
+// path to the element at index place, the leaf containing that element, and the leaf's following
+// siblings. Shared nodes are not moved. It returns the index at which to resume, or the number of
+// elements if the tree is finished.
 func (t *tree) evacuate(place int) (next int) {
 	var p path
 	t.seek(place, &p)
@@ -124,7 +133,8 @@ func (t *tree) evacuate(place int) (next int) {
 	return next
 }
 
-// moveLeaf moves a leaf if it should and can be moved, and returns where it is then.
+// moveLeaf moves a leaf if it is in a leaving span and is not shared. It returns the leaf's current
+// ref.
 func (t *tree) moveLeaf(ref uint32) uint32 {
 	if !t.nodes.isLeaving(ref) || t.nodes.shared(ref) {
 		return ref
@@ -132,7 +142,8 @@ func (t *tree) moveLeaf(ref uint32) uint32 {
 	return t.move(ref)
 }
 
-// move copies a node with one reference to another block of its class and frees it.
+// move copies an unshared node to another block of the same class, frees the old block and returns
+// the new ref.
 func (t *tree) move(ref uint32) uint32 {
 	old := t.nodes.node(ref)
 	to, n := t.nodes.newNode(old.blockBytes())
@@ -143,7 +154,8 @@ func (t *tree) move(ref uint32) uint32 {
 	return to
 }
 
-// moveTrees moves nodes out of spans that are left, in the next segment that has large collections.
+// moveTrees advances to the next segment that contains large collections and moves their nodes out
+// of leaving spans.
 func (c *compaction) moveTrees(s *Stripe, end uint64) {
 	d := s.shard
 	if d.nodes.leavingBytes()+d.leavingFarBytes() == 0 {
@@ -159,9 +171,10 @@ func (c *compaction) moveTrees(s *Stripe, end uint64) {
 	}
 }
 
-// moveTreesOf works on the large collections of a segment: on many small ones, or on a part of a big one.
+// moveTreesOf does one bounded step of work on the large collections in a segment. A step covers
+// either many smaller collections or part of a very large one.
 func (c *compaction) moveTreesOf(d *shard, g segment, end uint64) {
-	budget := int64(256 << 10) // bytes of trees
+	budget := int64(256 << 10) // bytes of tree nodes
 	for _, entry := range d.treesOf(g) {
 		if entry.cell < c.cell {
 			continue
@@ -179,7 +192,8 @@ func (c *compaction) moveTreesOf(d *shard, g segment, end uint64) {
 	c.advance(end)
 }
 
-// advance moves to the start of the collection in a cell, unless c is in that collection already.
+// advance moves the pass to the start of the collection in the given cell. If the pass is already
+// in that cell, it keeps its position within the collection.
 func (c *compaction) advance(cell uint64) {
 	if cell != c.cell {
 		c.cell = cell
@@ -187,13 +201,13 @@ func (c *compaction) advance(cell uint64) {
 	}
 }
 
-// treeEntry is an entry with a large collection.
+// treeEntry identifies an entry that holds a large collection.
 type treeEntry struct {
 	cell uint64
 	ref  uint32
 }
 
-// treesOf returns the large collections of a segment, in the order of their cells.
+// treesOf returns the large collections in a segment, sorted by cell.
 func (s *shard) treesOf(g segment) (trees []treeEntry) {
 	s.eachRef(g, func(ref uint32) bool {
 		if s.block(ref).u8(0)&flagTree != 0 {
@@ -205,8 +219,12 @@ func (s *shard) treesOf(g segment) (trees []treeEntry) {
 	return trees
 }
 
-// moveNodes moves some nodes of an entry's trees. It returns false at their end. The form and the
-// version of the collection stay as they are, so replicas need not do the same.
+// moveNodes moves some nodes of an entry's trees, starting at *place and advancing it. *place
+// counts through the main tree and then through the second tree. It returns false when both are
+// finished.
+//
+// Moving nodes changes neither the form nor the version of the collection, so each replica can
+// compact independently.
 func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 	b := s.block(ref)
 	v := b.value()

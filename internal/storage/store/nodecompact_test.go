@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestSparseNodes_AreGivenBack deletes most elements of large collections in random order. Sweep must give nearly all
-// memory back, while the elements stay.
+// This test deletes 90% of the elements of large collections in a scattered pattern. Sweep must
+// then release nearly all of the freed memory without losing any of the remaining elements.
 func TestSparseNodes_AreGivenBack(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
@@ -41,7 +41,7 @@ func TestSparseNodes_AreGivenBack(t *testing.T) {
 	}
 	mustCheck(t, tab)
 	left := tab.Stats()
-	const lastSpans = 512 << 10 // one of each class is partly empty
+	const lastSpans = 512 << 10 // allows for one partly empty span per class
 	if left.Held > left.Bytes+left.Bytes/8+lastSpans {
 		t.Errorf("%d of %d KiB held, %d in use", left.Held>>10, full.Held>>10, left.Bytes>>10)
 	}

@@ -9,26 +9,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// nodeHeap holds the nodes of a table's large collections. All stripes share it, so that a
-// collection can move to a key of another stripe by its root alone. Its lock is innermost and
-// guards only the allocator.
+// nodeHeap allocates the tree nodes of a table's large collections. All stripes share one nodeHeap,
+// so a collection can be moved to a key in another stripe just by copying its roots.
 //
-// A node is guarded by the lock of the stripe whose key leads to it. A node with several references
-// never changes, so readers that hold one need no lock.
+// The heap's mutex protects only the allocator and is last in the lock order. The contents of a
+// node are guarded by the stripe lock of the key that refers to it. A node with more than one
+// reference is immutable, so a reader that holds its own reference does not need a lock.
 type nodeHeap struct {
-	table *Table                     // whose Sweep frees the heap when it has no users
-	bases *[maxChunks]unsafe.Pointer // addresses of the chunks; a reader got its ref after the address was written
+	table *Table // its Sweep unmaps the heap after the last user is gone
+	// bases holds the address of each chunk. It can be read without a lock, because a chunk's
+	// address is written before any ref into the chunk is handed out.
+	bases *[maxChunks]unsafe.Pointer
 
-	// users: shards, also of other tables, and collections that are read without a lock
+	// holds counts the heap's users, which are the shards of this and other tables, and collections
+	// that are being read without a lock.
 	holds atomic.Int32
 
-	lent atomic.Int32 // the users that belong to other tables
+	lent atomic.Int32 // number of users that belong to other tables
 
 	mu         sync.Mutex
-	heap                // guarded by mu, like all below
-	bytes      int64    // in use
-	unreported int64    // part of bytes that is not yet added to mem
-	dead       []uint32 // inner nodes without references; their children are still counted
+	heap                // guarded by mu, as are the fields below
+	bytes      int64    // bytes in use
+	unreported int64    // portion of bytes not yet reported to mem
+	dead       []uint32 // unreferenced inner nodes that still hold references to their children
 }
 
 func newNodeHeap(t *Table, src source) *nodeHeap {
@@ -45,14 +48,15 @@ func (h *nodeHeap) node(ref uint32) node {
 	return node{unsafe.Add(h.bases[c], offset)}
 }
 
-// nodeClassOf is classOf for a node, whose block has whole units.
+// nodeClassOf returns the size class for a node, after rounding its size up to a whole number of
+// allocation units.
 func nodeClassOf(size int) uint8 {
 	const unit = 1 << nodeUnitShift
 	return classOf(uint64(size+unit-1) &^ (unit - 1))
 }
 
-// newNode returns a block of at least size bytes for a node. Its reference count is 1, its level
-// and length are 0.
+// newNode allocates a node of at least size bytes. The node has a reference count of 1, and its
+// level and length are 0.
 func (h *nodeHeap) newNode(size int) (uint32, node) {
 	class := nodeClassOf(size)
 	h.mu.Lock()
@@ -97,12 +101,14 @@ func (h *nodeHeap) book(n int64) {
 // retain adds a reference to a node.
 func (h *nodeHeap) retain(ref uint32) { atomic.AddUint32(h.node(ref).refs(), 1) }
 
-// shared reports whether a node has several references. If it has one, and so have all nodes above
-// it, then this stays so while the stripe is locked: only a goroutine that reaches the node can add a
-// reference.
+// shared reports whether a node has more than one reference.
+//
+// If neither the node nor any of its ancestors is shared, that remains true for as long as the
+// stripe is locked, because only a goroutine that can reach the node can add a reference to it.
 func (h *nodeHeap) shared(ref uint32) bool { return atomic.LoadUint32(h.node(ref).refs()) > 1 }
 
-// drop removes a reference to a node. A leaf without references is freed immediately, an inner node by sweep.
+// drop removes a reference to a node. If it was the last reference, a leaf is freed immediately,
+// and an inner node is queued for sweep.
 func (h *nodeHeap) drop(ref uint32) {
 	n := h.node(ref)
 	left := atomic.AddUint32(n.refs(), ^uint32(0))
@@ -121,7 +127,8 @@ func (h *nodeHeap) drop(ref uint32) {
 	h.mu.Unlock()
 }
 
-// sweep frees about budget nodes that have no references. It reports whether there may be more.
+// sweep frees queued inner nodes and drops their references to about budget children. It reports
+// whether more nodes may be queued.
 func (h *nodeHeap) sweep(budget int) bool {
 	for budget > 0 {
 		h.mu.Lock()
@@ -140,7 +147,7 @@ func (h *nodeHeap) sweep(budget int) bool {
 	return true
 }
 
-// occupancy returns the percentage of the heap's addresses that are in use.
+// occupancy returns the percentage of the heap's address space that is in use.
 func (h *nodeHeap) occupancy() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -156,7 +163,8 @@ func (h *nodeHeap) addStats(r *Stats) {
 	r.Mapped += h.mapped
 }
 
-// leave removes one user of the heap.
+// removeUser removes one user of the heap. After the last one, it closes the heap and queues its
+// memory to be unmapped.
 func (h *nodeHeap) leave() {
 	if h.holds.Add(-1) == 0 {
 		h.table.queueForUnmap(h.close())
@@ -164,7 +172,7 @@ func (h *nodeHeap) leave() {
 	}
 }
 
-// lend adds a user that belongs to another table, until takeBack.
+// lend adds a user that belongs to another table. That user must call endLoan when it is done.
 func (h *nodeHeap) lend() {
 	h.holds.Add(1)
 	h.lent.Add(1)
@@ -175,7 +183,8 @@ func (h *nodeHeap) takeBack() {
 	h.leave()
 }
 
-// close releases the heap's memory, which is no longer used. It returns the chunks, for unmapQueued to unmap.
+// close removes a heap that is no longer in use from the memory accounting. It returns the
+// underlying heap, whose chunks unmapQueued must still unmap.
 func (h *nodeHeap) close() *heap {
 	h.mem.add(h.unreported - h.bytes)
 	h.bytes = 0

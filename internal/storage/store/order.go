@@ -7,25 +7,30 @@ import (
 	"math/bits"
 )
 
-// order says what the elements of a tree or packed value are, and how a tree sorts them. All
-// replicas must have the same order, so it is part of the format of data on disk and of the log.
+// order identifies the format of the elements in a tree or packed value, and how a tree sorts them.
+// Each order maps an element to a 64-bit sort number (see numberOf) and breaks ties by comparing
+// keys bytewise. Lists are the exception: their elements stay where they were inserted.
+//
+// All replicas must order elements identically, so the orders are part of the on-disk and log
+// formats.
 type order uint8
 
 const (
-	byField  order = iota // hash: field and value, by the field's hash
-	byName                // second tree of a sorted set: member and score, or a stub; by the member's hash
-	byMember              // set: member, by its hash
-	byScore               // sorted set: score as 8 sortable bytes, member; by these bytes
-	byPlace               // list: element
-	byKey                 // stream, document: key and value, by the key's bytes
+	byField  order = iota // hash: field and value, sorted by the field's hash
+	byName                // sorted set's second tree: member and score, or a stub, sorted by member hash
+	byMember              // set: member, sorted by its hash
+	byScore               // sorted set: 8-byte sortable score and member, sorted bytewise
+	byPlace               // list: value, in list order
+	byKey                 // stream or document: key and value, sorted bytewise by key
 )
 
-// hashed reports whether the order is that of hashes, which are spread evenly. Equal hashes are in
-// the order of their bytes.
+// hashed reports whether the order sorts by hash, in which case the sort numbers are uniformly
+// distributed. Elements with equal hashes are sorted bytewise.
 func (o order) hashed() bool { return o <= byMember }
 
-// An element with a key and a value begins with the key's length: one byte, or 255 and four bytes.
-// See also expiring.
+// An element that has a key and a value begins with the length of the key, encoded either as one
+// byte or as the byte 255 followed by a uint32. The first byte can also be the marker expiring,
+// which introduces an expiry time.
 
 func appendKey(dst, key []byte) []byte {
 	if len(key) < expiring {
@@ -36,7 +41,7 @@ func appendKey(dst, key []byte) []byte {
 	return append(dst, key...)
 }
 
-// cutKey divides an element into key and value.
+// cutKey splits an element into its key and value.
 func cutKey(e []byte) (key, value []byte) {
 	if e[0] == expiring {
 		e = e[expiringHead:]
@@ -50,7 +55,7 @@ func cutKey(e []byte) (key, value []byte) {
 	return e[at : at+l : at+l], e[at+l:]
 }
 
-// keyOf returns the part of an element by which it is found.
+// keyOf returns the part of an element that is used to look it up.
 func (o order) keyOf(e []byte) []byte {
 	switch o {
 	case byField, byName, byKey:
@@ -62,14 +67,15 @@ func (o order) keyOf(e []byte) []byte {
 	return e
 }
 
-// target is what a search looks for: a number that decides nearly always, and the bytes that decide
-// between equal numbers. Inner nodes contain only the numbers.
+// target is the subject of a search. key is the sort number, which nearly always decides a
+// comparison, and rest holds the bytes that break ties. Inner nodes store only sort numbers.
 type target struct {
 	key  uint64
 	rest []byte
 }
 
-// targetOf returns the target of an element with a key, and for byScore with the score's sortable bits.
+// targetOf returns the target for the element with the given key. score is used only by byScore,
+// and must be a result of scoreBits.
 func (o order) targetOf(key []byte, score uint64) target {
 	switch o {
 	case byField, byName, byMember:
@@ -80,7 +86,7 @@ func (o order) targetOf(key []byte, score uint64) target {
 	return target{streamNumber(key), key}
 }
 
-// numberOf returns the number of an element's target.
+// numberOf returns the sort number of an element.
 func (o order) numberOf(e []byte) uint64 {
 	switch o {
 	case byScore:
@@ -97,10 +103,12 @@ func (o order) numberOf(e []byte) uint64 {
 	return elementHash(o.keyOf(e))
 }
 
-// streamNumber maps the keys of a stream (see stream.go) or a document to numbers of the same order.
+// streamNumber maps the key of a stream element (see stream.go) or document record to a sort
+// number, preserving order.
 func streamNumber(key []byte) uint64 { return uint64(key[0])<<63 | firstEight(key[1:])>>1 }
 
-// firstEight returns the first eight bytes as a big-endian number. Missing bytes count as zeros.
+// firstEight returns the first eight bytes of b as a big-endian number, padding b with zeros if it
+// is shorter.
 func firstEight(b []byte) (n uint64) {
 	if len(b) >= 8 {
 		return binary.BigEndian.Uint64(b)
@@ -111,7 +119,7 @@ func firstEight(b []byte) (n uint64) {
 	return n << (8 * (8 - len(b)))
 }
 
-// compare returns -1 if an element comes before the target, 0 if it is the target, and 1 if it comes after.
+// compare returns -1, 0 or 1 depending on whether e sorts before, equal to or after the target.
 func (o order) compare(e []byte, t *target) int {
 	switch n := o.numberOf(e); {
 	case n < t.key:
@@ -122,7 +130,8 @@ func (o order) compare(e []byte, t *target) int {
 	return bytes.Compare(o.keyOf(e), t.rest)
 }
 
-// scoreBits maps a score to a number of the same order. -0 becomes 0. The score must not be NaN.
+// scoreBits maps a score to an unsigned integer, preserving order. It treats -0 as 0. The score
+// must not be NaN.
 func scoreBits(f float64) uint64 {
 	b := math.Float64bits(f + 0)
 	if b>>63 != 0 {
@@ -138,11 +147,12 @@ func scoreOf(b uint64) float64 {
 	return math.Float64frombits(^b)
 }
 
-// elementHash orders the elements of hashes and sets. Replicas must always agree on the order, so
-// it has no seed and must never change: see TestElementHash_IsPartOfTheFormat. It need not resist
-// attackers, because many elements with the same hash cost little: they are in the order of their bytes.
+// elementHash is the hash function that orders the elements of hashes and sets. Replicas must
+// always agree on that order, so the function is unseeded and must never change (see
+// TestElementHash_IsPartOfTheFormat). It does not have to resist collision attacks, because
+// elements with equal hashes are sorted bytewise and remain cheap to search.
 //
-// It multiplies 16 bytes at a time and folds the 128 bits of the product, as wyhash does.
+// Like wyhash, it consumes 16 bytes per multiplication and folds the 128-bit product into 64 bits.
 func elementHash(b []byte) uint64 {
 	const k0, k1, k2 = 0x9e3779b97f4a7c15, 0xd6e8feb86659fd93, 0xa0761d6478bd642f
 	n := len(b)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestElementHash_IsPartOfTheFormat: the order of hashes and sets depends on this function, on all replicas and in all
-// versions. If it fails, fix the function, not the test.
+// elementHash determines the order of hashes and sets, which must be the same on all replicas and
+// in all versions. If this test fails, fix the function rather than the test.
 func TestElementHash_IsPartOfTheFormat(t *testing.T) {
 	for in, want := range map[string]uint64{
 		"":                               0x3bb07a841863dbc2,

@@ -5,45 +5,55 @@ import (
 	"sync"
 )
 
-// An overlay is a copy-on-write copy of a long blob: it takes the same short time for 40 KiB and for
-// 500 MiB. It reads the block of the original, except for the pages of which it has its own copy:
+// An overlay is a copy-on-write copy of a long blob. Creating one takes constant time, whether the
+// blob is 40 KiB or 500 MiB. Reads go to the original's block, except for the pages that the
+// overlay has copied:
 //
-//	original   │ a │ B │ c │ d │        a writer has changed b to B, in place
-//	pages      │   │ b │   │ D │ E │    the overlay's owner has changed d to D, and has added E
+//	original   │ a │ B │ c │ d │        a writer changed b to B in place
+//	pages      │   │ b │   │ D │ E │    the overlay's owner changed d to D and appended E
 //	overlay    │ a │ b │ c │ D │ E │
 //
-// A page is copied before either side first changes it. If the original is deleted, replaced or moved,
-// its block stays until the overlay is closed. So the overlay always shows the moment of its creation,
-// and its own writes. It serves the copies of scripts (PutShared), long reads (Pin) and the Undo log.
+// A page is copied into the overlay before either side first modifies it. If the original is
+// deleted, replaced or moved, its block is retained until the overlay is closed. The overlay
+// therefore always shows the blob as it was when the overlay was created, plus the owner's own
+// writes.
+//
+// Overlays are used for the values that scripts copy (PutShared), for long reads (Pin) and by the
+// Undo log.
 type overlay struct {
 	original []byte
-	// The block of the original. stripe is nil if its lock is held for the whole life of the overlay.
+	// These fields locate the original's block. stripe is nil if the stripe stays locked for the
+	// overlay's entire lifetime.
 	stripe *Stripe
 	shard  *shard
 	ref    uint32
 
-	// Only the goroutine of the owner uses these.
+	// These fields are used only by the owner's goroutine.
 	length int
 	admit  func(bytes int) bool // see Options.Admit; may be nil
 
-	counters []*Memory // of the pages
+	counters []*Memory // charged for the copied pages
 
-	// mu is taken after the original's stripe. A reader holds it while it reads the original.
+	// mu is acquired after the original's stripe lock. A reader must also hold it while reading the
+	// original.
 	mu    sync.Mutex
-	pages map[int]*[PageBytes]byte // by number; guarded by mu
+	pages map[int]*[PageBytes]byte // by page number; guarded by mu
 }
 
 const (
-	// longBlob is the length above which a blob is shared instead of copied. Its block can be pinned.
+	// longBlob is the length above which a blob is shared instead of copied. Blocks of this size
+	// can be pinned.
 	longBlob = maxSpan
-	// PageBytes is the unit in which an overlay copies. It is small, because BF.ADD changes a bit in each of many pages.
+	// PageBytes is the granularity at which an overlay copies a blob. It is small because a single
+	// BF.ADD changes one bit in each of many pages.
 	PageBytes = 256
-	// pageMemory is the memory of a page, with its place in the map.
+	// pageMemory is the memory used by one page, including its map entry.
 	pageMemory = PageBytes + 32
 )
 
-// newOverlay returns an overlay of a Long entry of s, which is locked. Its pages count for the table of s,
-// and for the counters. If s is nil, the entry cannot change before the overlay is closed.
+// newOverlay returns an overlay of e, which must be a Long entry in the locked stripe s. Copied
+// pages are charged to the Memory of s's table and to each of counters. s may be nil if the entry
+// cannot change before the overlay is closed.
 func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) *overlay {
 	o := &overlay{original: e.Value, length: len(e.Value), admit: admit, counters: counters}
 	if s == nil {
@@ -64,8 +74,8 @@ func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) 
 	return o
 }
 
-// stopSharing makes writers leave the block of the original as it is: they move to a copy of the whole
-// block, as beside a view. The stripe is locked.
+// stopSharing stops writers from modifying the original's block in place. The next writer copies
+// the whole block instead, as it would if a view were reading it. The stripe must be locked.
 func (o *overlay) stopSharing() {
 	sharers := o.shard.sharers
 	sharers[o.ref] = slices.DeleteFunc(sharers[o.ref], func(other *overlay) bool { return other == o })
@@ -74,8 +84,10 @@ func (o *overlay) stopSharing() {
 	}
 }
 
-// limitSharing is called before a writer changes so many bytes of a block. Each sharer would copy them. If
-// that needs more memory than one copy of the whole blob, all stop sharing, and the writer makes that copy.
+// limitSharing must be called before a writer modifies the given number of bytes in a block. Every
+// overlay that shares the block would have to copy those bytes. If the overlays would then use more
+// memory in total than one copy of the whole blob, they all stop sharing, which forces the writer
+// to make that copy instead.
 func (s *shard) limitSharing(ref uint32, changes int) {
 	copied := 0
 	for _, o := range s.sharers[ref] {
@@ -89,7 +101,8 @@ func (s *shard) limitSharing(ref uint32, changes int) {
 	}
 }
 
-// close ends the overlay. The original's stripe is not locked, unless newOverlay has got none.
+// close releases the overlay. The caller must not hold the original's stripe lock, unless the
+// overlay was created with a nil stripe.
 func (o *overlay) close() {
 	if s := o.stripe; s != nil {
 		s.Lock()
@@ -99,7 +112,8 @@ func (o *overlay) close() {
 	}
 }
 
-// release is close for a caller that holds the stripe's lock. The pages stay readable.
+// release is like close for a caller that holds the stripe lock. The copied pages remain readable
+// afterward.
 func (o *overlay) release() {
 	o.stopSharing()
 	o.count(-len(o.pages))
@@ -113,7 +127,8 @@ func (o *overlay) count(pages int) {
 	}
 }
 
-// page returns the overlay's own copy of a page. The caller holds mu.
+// page returns the overlay's private copy of a page, creating it if necessary. The caller must hold
+// mu.
 func (o *overlay) page(number int) *[PageBytes]byte {
 	page := o.pages[number]
 	if page != nil {
@@ -129,7 +144,8 @@ func (o *overlay) page(number int) *[PageBytes]byte {
 	return page
 }
 
-// keep is called before a writer changes these bytes of the original.
+// preserve copies the pages that cover the byte range [from, to) of the original. A writer calls it
+// before modifying that range.
 func (o *overlay) keep(from, to int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -148,7 +164,8 @@ func (o *overlay) write(at int, part []byte) {
 	}
 }
 
-// partAt returns the bytes from a place on, as far as they lie together. The caller holds mu.
+// partAt returns the contiguous piece of the blob that starts at offset at. The caller must hold
+// mu.
 func (o *overlay) partAt(at int) []byte {
 	rest := PageBytes - at%PageBytes
 	switch page := o.pages[at/PageBytes]; {
@@ -157,7 +174,7 @@ func (o *overlay) partAt(at int) []byte {
 	case at >= len(o.original):
 		return make([]byte, rest)
 	case len(o.pages) == 0:
-		rest = longBlob // so that a writer does not wait long
+		rest = longBlob // limits how long a writer can be blocked
 	}
 	return o.original[at:min(at+rest, len(o.original))]
 }
@@ -187,13 +204,14 @@ func (o *overlay) read(from, to int) []byte {
 	return bytes
 }
 
-// freezeOriginal reports whether the original equals the overlay. If so, it will never change. So a
-// reader of all bytes needs no copy, and the value is copied only if a writer really comes.
+// freezeOriginal reports whether the original still equals the overlay, and if so, ensures that the
+// original never changes. A reader that needs the entire value can then use the original directly,
+// and the value is copied only if a write actually occurs.
 func (o *overlay) freezeOriginal() bool {
 	if o.stripe == nil {
 		return false
 	}
-	o.stripe.Lock() // no writer is in keep
+	o.stripe.Lock() // excludes writers that call preserve
 	defer o.stripe.Unlock()
 	equal := len(o.pages) == 0 && o.length == len(o.original)
 	if equal {
@@ -202,12 +220,13 @@ func (o *overlay) freezeOriginal() bool {
 	return equal
 }
 
-// PutShared copies an entry of another table into t, in a short time for a value of any size: the copy
-// shares the nodes of a large collection, and is an overlay of a Long blob. from is the entry's stripe,
-// which is locked. It is nil if it stays locked until t is closed.
+// PutShared copies an entry from another table into t in a time that does not depend on the size of
+// the value. The copy of a large collection shares the original's nodes, and the copy of a Long
+// blob is an overlay. from is the entry's stripe, which must be locked. It may be nil if that
+// stripe stays locked until t is closed.
 //
-// t lacks the key. It belongs to one goroutine, and has no TableView, Tracker or Undo. While that goroutine
-// uses t, it must not hold the lock of from.
+// The key must not exist in t. The table t must be used by a single goroutine and must not have a
+// TableView, Tracker or Undo. That goroutine must not hold the lock of from during later uses of t.
 func (t *Table) PutShared(from *Stripe, e *Entry, m Meta) {
 	s, h := t.LockKey(e.Key)
 	defer s.Unlock()

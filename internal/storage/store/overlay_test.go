@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// valueOf reads a blob in each of the possible ways.
+// valueOf reads a whole blob, choosing at random among Load, Parts and Read.
 func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 	b := e.Blob()
 	switch middle := rng.IntN(b.Len() + 1); rng.IntN(8) {
@@ -26,7 +26,8 @@ func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 	}
 }
 
-// The model of each shared copy is a full copy in a separate table, which gets the same changes.
+// This test applies the same random changes to an overlay and to a full copy in a separate table,
+// while also modifying the original. The overlay and the full copy must always be equal.
 func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) { onAndOff(t, compareOverlays) }
 
 func compareOverlays(t *testing.T, mem *Memory) {
@@ -84,6 +85,8 @@ func compareOverlays(t *testing.T, mem *Memory) {
 	}
 }
 
+// A pinned blob must not show concurrent writes, even though those writes modify the original in
+// place instead of moving it.
 func TestOverlay_ShowsOneMomentWhileTheOriginalIsWrittenInPlace(t *testing.T) {
 	const length = 1 << 20
 	table := New(Options{Stripes: 1, source: heapSource{}})
@@ -138,6 +141,8 @@ func TestOverlay_NeedsPermissionToCopyALongPart(t *testing.T) {
 	})
 }
 
+// When many readers have pinned a blob, a writer must eventually copy the blob once instead of
+// copying every modified page for each reader (see limitSharing).
 func TestOverlay_ManyReadersNeedAboutOneCopyOfWhatAWriterChanges(t *testing.T) {
 	const length = 1 << 20
 	for _, partBytes := range []int{1, length / 4} {

@@ -2,16 +2,18 @@ package store
 
 import "bytes"
 
-// Pinned is an entry that stays as it is, and can be read without a lock, until Release. It shares the
-// trees of a large collection with the table, and is an overlay of a Long blob: a writer copies the parts
-// that it changes. So pinning takes a short time for a value of any size.
+// Pinned is an immutable copy of an entry that can be read without a lock until Release is called.
+//
+// Pinning is cheap for a value of any size. A pinned large collection shares its trees with the
+// table, and a pinned Long blob is an overlay. In both cases, writers copy only the parts that they
+// change.
 type Pinned struct {
 	Entry
-	// Copied is the number of bytes that are on the Go heap.
+	// Copied is the number of bytes that were copied to the Go heap.
 	Copied int
 }
 
-// Pin pins an entry of the stripe. admit is as in Options.
+// Pin pins an entry that was found in this stripe. admit has the same meaning as Options.Admit.
 func (s *Stripe) Pin(e *Entry, admit func(bytes int) bool) *Pinned {
 	if !e.Long() {
 		return PinCollection(e)
@@ -22,7 +24,8 @@ func (s *Stripe) Pin(e *Entry, admit func(bytes int) bool) *Pinned {
 	return p
 }
 
-// PinCollection is Stripe.Pin for a caller that does not know the stripe. It would copy a blob.
+// PinCollection is like Stripe.Pin but does not require the entry's stripe. It is intended for
+// collections, and would copy a blob in full.
 func PinCollection(e *Entry) *Pinned {
 	p := &Pinned{Entry: *e, Copied: len(e.Key) + len(e.stored())}
 	p.Key = bytes.Clone(e.Key)
@@ -38,7 +41,8 @@ func PinCollection(e *Entry) *Pinned {
 	return p
 }
 
-// Release must be called once. No stripe may be locked.
+// Release unpins the entry. It must be called exactly once, and the caller must not hold any stripe
+// lock.
 func (p *Pinned) Release() {
 	if p.Large() {
 		r := readRoots(p.Value)

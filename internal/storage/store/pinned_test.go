@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// A pinned value must survive a write, Clear and Close. It must be copied only if it is short, and
+// Release must free its memory.
 func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 	key := []byte("k")
 	for _, size := range []int{10, longBlob, longBlob + 1, 1 << 20} {

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// plain is a collection as a slice: the model with which Collection is compared. Hashes and sets are in the order in
-// which their elements were added.
+// plain is a simple slice-based model of a collection, against which Collection is tested. It keeps
+// hashes and sets in insertion order.
 type plain struct {
 	kind     uint8
 	elements []Element
-	side     *plain // of a stream
+	side     *plain // only for streams
 }
 
 func newPlain(kind uint8) *plain {
@@ -85,7 +85,8 @@ func (p *plain) below(fn func(e Element) bool) (n int) {
 	return n
 }
 
-// sorted returns the elements in an order that does not depend on history.
+// sorted returns the elements in a canonical order, which is independent of insertion order for
+// hashes and sets.
 func sorted(kind uint8, elements []Element) []Element {
 	if kind == KindHash || kind == KindSet {
 		elements = slices.SortedFunc(slices.Values(elements), func(a, b Element) int { return bytes.Compare(a.Key, b.Key) })
@@ -99,7 +100,7 @@ func equalElements(a, b []Element) bool {
 	})
 }
 
-// all returns copies of the elements of a collection.
+// all returns copies of all elements in a collection.
 func all(c *Collection) (list []Element) {
 	for _, e := range c.From(0) {
 		list = append(list, Element{Key: bytes.Clone(e.Key), Value: bytes.Clone(e.Value), Score: e.Score, ExpireAt: e.ExpireAt})

@@ -2,20 +2,23 @@ package store
 
 import "math"
 
-// A read that has found a key absent on another replica asks the leader whether the key has existed since
-// then. A key that was written and removed again leaves no entry. So each stripe remembers the highest
-// version that it has removed.
+// When a read on another replica finds that a key is absent, it asks the leader whether the key has
+// existed at any point since. The entries alone cannot answer that question, because the key may
+// have been written and then removed again. Each stripe therefore tracks the highest version among
+// the entries that it has removed.
 
-// removedUnknown is shard.removed after a change of all keys: a flush, a swap, or a loaded snapshot.
+// removedUnknown is the value of shard.removed after an operation that changes keys wholesale, such
+// as a flush, a swap or loading a snapshot.
 const removedUnknown = math.MaxUint64
 
-// HighestRemoved returns a version that no removed entry of the stripe has exceeded. If known is false,
-// call Table.BoundRemovals first.
+// HighestRemoved returns an upper bound on the versions of all entries that have been removed from
+// the stripe. If known is false, the caller must call Table.BoundRemovals to establish a bound.
 func (s *Stripe) HighestRemoved() (version uint64, known bool) {
 	return s.shard.removed, s.shard.removed != removedUnknown
 }
 
-// BoundRemovals makes HighestRemoved known. index is that of the last entry that was applied to the table.
+// BoundRemovals sets the bound that HighestRemoved returns for every stripe that does not have one.
+// index must be the index of the last log entry that was applied to the table.
 func (t *Table) BoundRemovals(index uint64) {
 	t.LockAll()
 	defer t.UnlockAll()

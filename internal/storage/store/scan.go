@@ -6,15 +6,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// Scan visits entries in the order of their hash, starting at cursor (0: the beginning). It returns the
-// cursor for the next call, or 0 at the end. A cursor is below 2^48 and contains the whole state of the
-// scan: it stays valid forever, across splits and merges. A key that exists from the first call to the
-// last is visited exactly once. A key that is created or deleted meanwhile is visited at most once for each
-// time it exists.
+// Scan calls fn for entries in hash order, starting at cursor. A cursor of 0 starts a new scan.
+// Scan returns the cursor for the next call, or 0 when the scan is complete. Like Find, it skips
+// entries that have expired according to log time.
 //
-// A call visits about n entries. It ends earlier after about MaxScannedKeyBytes of keys, or a bounded number
-// of empty ranges. fn runs under the stripe's lock: it must not call the table, and e is valid until fn
-// returns. Scan skips entries that have expired by the log's time, as Find does.
+// A cursor is less than 2^48 and captures the entire state of the scan, so it remains valid
+// indefinitely, even across segment splits and merges. A key that exists from the first call to the
+// last is visited exactly once. A key that is created or deleted during the scan is visited at most
+// once for each period in which it exists.
+//
+// Each call visits about n entries. It returns early after about MaxScannedKeyBytes of keys, or
+// after a bounded number of empty bucket ranges.
+//
+// fn runs with the stripe locked, so it must not call the table's methods. e is valid only until fn
+// returns.
 func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	return t.ScanOnly(&Filter{Database: database.All}, cursor, n, fn)
 }
@@ -22,36 +27,41 @@ func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 // Filter restricts a scan to one database.
 type Filter struct {
 	Database int // or database.All
-	// Skipped grows by the work that was spent on other databases and on flushed keys: 1 for each of their
-	// entries and ranges, and for each segment or stripe that is not read. Callers limit their work with it.
+	// Skipped accumulates the work spent on other databases and on flushed keys, so that callers
+	// can bound their total work. It increases by 1 for each such entry or bucket range, and for
+	// each segment or stripe that is skipped entirely.
 	Skipped int
-	// Precise asks a caller that rounds cursors with ScanToMultiple to use its smallest unit. A scan that
-	// copies values sets it, because a few more entries could make a page too large.
+	// Precise asks a caller that rounds cursors with ScanToMultiple to use its smallest unit. Scans
+	// that copy values set it, because even a few extra entries could make a page of results too
+	// large.
 	Precise bool
 }
 
-// MaxSkipped is about how much Filter.Skipped grows in one call of ScanOnly, at most.
+// MaxSkipped is the approximate limit on how much Filter.Skipped increases during one call to
+// ScanOnly.
 const MaxSkipped = 8192
 
-// MaxScannedKeyBytes is the total length of keys at which one call of Scan or ScanOnly ends. Callers
-// copy and compare the keys, so a number of entries alone does not limit their work.
+// MaxScannedKeyBytes is the total key length after which a call to Scan or ScanOnly returns.
+// Callers copy and compare the keys, so limiting the number of entries alone would not bound their
+// work.
 const MaxScannedKeyBytes = 256 << 10
 
-// scanBudget is the work that one call of a scan may still do.
+// scanBudget is the amount of work that remains for one call of a scan.
 type scanBudget struct {
 	entries, ranges, keyBytes int
 }
 
 func (b *scanBudget) spent() bool { return b.entries <= 0 || b.ranges <= 0 || b.keyBytes <= 0 }
 
-// ScanOnly is Scan for the entries that pass a filter. Other entries do not count towards n, and
-// segments without an entry of the database are not read.
+// ScanOnly is like Scan but visits only the entries that pass the filter. Other entries do not
+// count toward n, and segments that contain no entries from the selected database are skipped.
 func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	cursor %= cells
 	n = max(n, 1)
 	left := scanBudget{entries: n, ranges: 4*n + 64, keyBytes: MaxScannedKeyBytes}
 	live := t.unexpired(fn)
-	var e Entry // once per call: fn makes it escape
+	// Declare e outside the loop, because passing it to fn makes it escape to the heap.
+	var e Entry
 	for most := f.Skipped + MaxSkipped; !left.spent() && f.Skipped < most; {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
@@ -64,8 +74,9 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 	return cursor
 }
 
-// ScanToMultiple continues a scan up to the next multiple of unit, which is a power of two. So a
-// caller can leave out the last bits of a cursor, and no entry is visited twice. The cursor 0 stays.
+// ScanToMultiple continues a scan until the cursor is a multiple of unit, which must be a power of
+// two. This allows a caller to omit the low bits of the cursor without visiting any entry twice. A
+// cursor of 0 is returned unchanged.
 func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)) (next uint64) {
 	until := (cursor + unit - 1) &^ (unit - 1)
 	live := t.unexpired(fn)
@@ -80,7 +91,8 @@ func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)
 	return until % cells
 }
 
-// unexpired returns a function that calls fn for the entries that have not expired by the log's time.
+// unexpired wraps fn so that it is called only for entries that have not expired according to log
+// time.
 func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 	now := t.time.Load()
 	return func(e *Entry) {
@@ -90,12 +102,13 @@ func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 	}
 }
 
-// scanSegment continues the scan in one segment until the segment ends or the budget is spent. It
-// visits no entry from the cell until on.
+// scanSegment scans the segment that contains cell, starting at that cell, and returns the cell at
+// which to resume. It stops at the end of the segment, when the budget is exhausted, or just before
+// the cell until.
 func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *Entry, fn func(e *Entry)) uint64 {
 	// Skip the whole stripe, or the segment, if it has no entry that passes the filter.
 	filtered := f.Database != database.All
-	wanted := ^uint32(0) // bits as in segmentHeader.databases
+	wanted := ^uint32(0) // same format as segmentHeader.databases
 	if filtered {
 		wanted = 1 << s.layout.liesAt(f.Database)
 		if s.countOf(f.Database).Entries == 0 {
@@ -116,11 +129,13 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 	}
 
 	hasUnwanted := g.header().databases&^wanted != 0
-	// A database with a few keys comes in one page, as in Redis: the ranges of a segment that fits into
-	// the page are free. The work stays bounded, because each such segment has entries, which count.
+	// As in Redis, a database with only a few keys should be returned in a single page. To achieve
+	// this, ranges are not charged to the budget if the whole segment fits in the page. The work is
+	// still bounded, because every such segment contains entries, and those are charged.
 	fitsInPage := filtered && int(g.header().count) <= left.entries
 	var refs [maxRangeEntries]uint32
-	// rangeStart divides, which takes longer than reading an empty range. So it is called only at the limits.
+	// rangeStart performs a division, which is slower than reading an empty range, so the loop
+	// calls it only at the boundaries of the scan.
 	first := rangeOf(cell, at.shift, s.ranges)
 	endsEarly := until < at.end()
 	for rangeIndex := first; rangeIndex < s.ranges; rangeIndex++ {
@@ -136,12 +151,12 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 			left.ranges--
 		}
 
-		// The cursor points into the middle of a range if segments were merged since the last call. The
-		// first entries of this range were then visited already.
+		// If segments were merged since the previous call, the cursor may point into the middle of
+		// a range. The entries before the cursor have already been visited and must be skipped.
 		cutAtStart := rangeIndex == first && at.rangeStart(rangeIndex, s.ranges) < cell
 		cutAtEnd := endsEarly && at.rangeStart(rangeIndex+1, s.ranges) > until
 		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {
-			if cutAtStart || cutAtEnd { // otherwise the key need not be hashed
+			if cutAtStart || cutAtEnd { // hash the key only when necessary
 				if own := cellOf(s.hashOf(ref)); own < cell || own >= until {
 					continue
 				}

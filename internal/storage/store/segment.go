@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
-// newSegment makes an empty segment that is in no directory entry yet.
+// newSegment allocates an empty segment without adding it to the directory.
 func (s *shard) newSegment() segment {
 	ref, p := s.newPage()
 	g := segment{p}
@@ -24,7 +24,7 @@ func (s *shard) freeSegment(g segment) {
 	s.book(-pageSize)
 }
 
-// enter writes a segment into all its directory entries.
+// install points all directory entries that cover position at to segment g.
 func (s *shard) enter(g segment, at segmentPosition) {
 	depth := at.shift - s.bits
 	first := s.index(at.start)
@@ -34,7 +34,9 @@ func (s *shard) enter(g segment, at segmentPosition) {
 	s.atDepth[depth]++
 }
 
-// insert adds an entry whose key does not exist yet. database is the result of databaseBit.
+// insert adds an entry whose key is not yet in the shard, splitting its segment if necessary.
+// database is the result of databaseBit for the key, and newest is the number of the stripe's
+// newest view.
 func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, newest uint32) {
 	for {
 		g, at, ok := s.segmentAt(cellOf(h))
@@ -51,17 +53,19 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 	}
 }
 
-// due reports whether a segment should split although it may still have room.
+// shouldSplit reports whether a segment should be split even though it may still have free slots.
 //
-// Hashes are even, so all segments of a node fill up at the same time. If each split only when
-// full, their splits would come in a wave whenever the number of keys has doubled, and requests
-// would queue up behind them. So each segment has its own limit, which follows from its place:
-// for example 530 entries for one, and 700 for another.
+// Hashes are uniformly distributed, so all segments on a node fill up at about the same time. If
+// segments split only when full, the splits would come in a burst each time the number of keys
+// doubles, and requests would queue up behind them. To spread the splits out, each segment derives
+// its own threshold from its position, for example 530 entries for one segment and 700 for another.
 //
-// A loaded table has another hash seed than the original, so by chance more of its segments could
-// exceed their limits. Slightly higher limits keep it from becoming larger than the original.
+// The thresholds are slightly higher during Load. A loaded table has a different hash seed from the
+// original, so more of its segments could exceed their thresholds by chance, which would make it
+// larger than the original.
 func (s *shard) due(g segment, at segmentPosition) bool {
-	const goldenRatio = 0x9E3779B97F4A7C15 // Fibonacci hashing (Knuth, TAOCP 6.4) spreads the places evenly
+	// Fibonacci hashing (Knuth, TAOCP 6.4) spreads the thresholds evenly.
+	const goldenRatio = 0x9E3779B97F4A7C15
 	number := at.start >> (cellBits - at.shift)
 	share := number * goldenRatio >> 48
 	limit := s.early + int(share*uint64(s.early/3)>>16)
@@ -71,8 +75,9 @@ func (s *shard) due(g segment, at segmentPosition) bool {
 	return s.early > 0 && int(g.header().count) >= limit
 }
 
-// placeEntry finds a slot for an entry: in the bucket of its range, in the next bucket, or in the stash. It
-// returns false if the segment is full.
+// placeEntry stores ref in a free slot. It tries the bucket of the entry's own range, then the next
+// bucket, and finally the stash. It returns false if no slot is available, which means that the
+// segment is full.
 func (s *shard) placeEntry(g segment, at segmentPosition, h uint64, ref uint32, expireAt int64) bool {
 	rangeIndex := rangeOf(cellOf(h), at.shift, s.ranges)
 	b := g.bucket(rangeIndex)
@@ -111,7 +116,7 @@ func (s *shard) placeInOverflow(g segment, rangeIndex int, tag uint8, ref uint32
 	return false
 }
 
-// remove empties the slot of an entry.
+// remove clears an entry's slot and updates the segment's counters.
 func (s *shard) remove(f *found, expireAt int64) {
 	f.g.bucket(f.bucket).set(f.slot, 0, 0)
 	if f.bucket != f.rangeIndex {
@@ -147,12 +152,13 @@ func (g *segmentHeader) expire(from, to int64) {
 	}
 }
 
-// eachRef calls fn for the entries of a segment. It stops and returns false if fn returns false.
+// eachRef calls fn for each entry in a segment. If fn returns false, eachRef stops and returns
+// false.
 func (s *shard) eachRef(g segment, fn func(ref uint32) bool) bool {
 	return s.eachInBuckets(g, 0, s.ranges+s.stash, fn)
 }
 
-// eachInBuckets is eachRef for the buckets from … to-1.
+// eachInBuckets is like eachRef but visits only the buckets in the range [from, to).
 func (s *shard) eachInBuckets(g segment, from, to int, fn func(ref uint32) bool) bool {
 	for i := from; i < to; i++ {
 		s.fetch(g, i+fetchAhead)
@@ -165,7 +171,7 @@ func (s *shard) eachInBuckets(g segment, from, to int, fn func(ref uint32) bool)
 	return true
 }
 
-// fetch loads the entries of a bucket into the processor's cache.
+// fetch prefetches the entries in a bucket into the CPU cache.
 func (s *shard) fetch(g segment, bucket int) {
 	if bucket < s.ranges+s.stash {
 		for _, ref := range g.bucket(bucket).refs {
@@ -176,25 +182,27 @@ func (s *shard) fetch(g segment, bucket int) {
 	}
 }
 
-// fetchAhead is how many buckets in advance their entries are loaded into the cache.
+// fetchAhead is the prefetch distance, in buckets, for loops over a segment's entries.
 const fetchAhead = 2
 
-// split replaces a segment by two halves. It saves nothing for views: each range of a half lies within one
-// range of the whole, and inherits its view number.
+// split replaces a segment with two halves. It does not have to save any entries for views, because
+// each range of a half falls within one range of the original segment and inherits that range's
+// view number.
 func (s *shard) split(g segment, at segmentPosition) {
 	s.atDepth[at.shift-s.bits]--
 	s.rebuildHalves(&whole{g, at}, at)
 	s.freeSegment(g)
 }
 
-// whole is a segment that is being split, with its place.
+// splitSource is a segment that is being split, together with its position.
 type whole struct {
 	g  segment
 	at segmentPosition
 }
 
-// rebuild makes the segment for one part of a segment that is being split. If all entries crowd into a few
-// ranges, the part can also be too full; then it is split in turn.
+// rebuild creates the segment at position at and fills it with the matching entries from the
+// segment being split. If those entries are concentrated in a few ranges, they may not fit, in
+// which case rebuild splits the new segment recursively.
 func (s *shard) rebuild(old *whole, at segmentPosition) {
 	if at.shift > maxShift {
 		panic(fmt.Sprintf("store: more than %d keys share %d bits of their hash", bucketSlots, at.shift))
@@ -233,7 +241,7 @@ func (s *shard) rebuildHalves(old *whole, at segmentPosition) {
 // maxShift ensures that a segment always has far more cells than ranges.
 const maxShift = cellBits - 8
 
-// double makes the directory twice as long.
+// double doubles the size of the directory.
 func (s *shard) double() {
 	dir := make([]uintptr, 2*len(s.dir))
 	for i, d := range s.dir {
@@ -249,8 +257,9 @@ func (s *shard) bookDir(entries int) {
 	s.book(int64(entries) * int64(unsafe.Sizeof(uintptr(0))))
 }
 
-// merge joins an almost empty segment with its other half, and repeats this while possible. It must not be
-// called while views read the shard: two ranges with different view numbers would become one.
+// merge joins the segment that contains cell with its sibling if the segment is nearly empty, and
+// repeats this for as long as possible. It must not be called while views are reading the shard,
+// because it could combine two ranges that have different view numbers.
 func (s *shard) merge(cell uint64) {
 	for {
 		g, at, ok := s.segmentAt(cell)
@@ -258,7 +267,7 @@ func (s *shard) merge(cell uint64) {
 			return
 		}
 		up := segmentPosition{at.start &^ (1 << (cellBits - at.shift)), at.shift - 1}
-		start := up.start // start of the other half
+		start := up.start // first cell of the sibling
 		if start == at.start {
 			start += 1 << (cellBits - at.shift)
 		}
@@ -272,8 +281,9 @@ func (s *shard) merge(cell uint64) {
 	}
 }
 
-// join makes one segment of two halves. The second half may be missing. It returns false if the entries do not fit,
-// or if some of them may be flushed: the new segment would make those visible again.
+// join combines two sibling segments into one. other may be the zero segment. It returns false if
+// the entries do not fit, or if some of them may be flushed, because the new segment would make
+// those visible again.
 func (s *shard) join(g, other segment, up segmentPosition) bool {
 	if s.flushes.in(g) != 0 || (other.p != nil && s.flushes.in(other) != 0) {
 		return false
@@ -289,8 +299,9 @@ func (s *shard) join(g, other segment, up segmentPosition) bool {
 	}
 	depth := up.shift + 1 - s.bits
 	joined.header().fieldsDue = g.header().fieldsDue
-	// The result moves into the page of g, so that every join can reuse one scratch page. Otherwise a series
-	// of joins could touch a new page each, long before the old pages are returned to the system.
+	// Copy the result into g's page, so that every join can reuse the same scratch page. Otherwise
+	// each join in a series could touch a new page, long before the old pages are returned to the
+	// operating system.
 	ref := g.header().ref
 	*(*[pageSize]byte)(g.p) = *(*[pageSize]byte)(joined.p)
 	g.header().ref = ref
@@ -308,7 +319,8 @@ func (s *shard) join(g, other segment, up segmentPosition) bool {
 	return true
 }
 
-// halve makes the directory half as long. The caller has checked that no segment needs the last bit.
+// halve halves the size of the directory. The caller must have checked that no segment has the
+// directory's full depth.
 func (s *shard) halve() {
 	dir := make([]uintptr, len(s.dir)/2)
 	for i := range dir {

@@ -7,76 +7,87 @@ import (
 	"unsafe"
 )
 
-// shard is the content of one stripe: a directory, its segments, and the heap that holds segments and
-// entries. Clear gives the stripe a new shard; the old shard lives as long as views read it. Guarded by
-// the stripe's lock.
+// shard holds the contents of one stripe: a directory, the segments that it points to, and the heap
+// from which segments and entries are allocated. It is separate from Stripe so that Clear can
+// install a new shard while open views continue to read the old one. All fields are guarded by the
+// stripe lock.
 //
-// Invariants: the directory has 2^depth entries. A segment of depth d fills 2^(depth-d) of them, adjacent
-// and aligned. An entry of 0 means that no key was ever stored there.
+// The directory has 2^depth entries. A segment of depth d occupies 2^(depth-d) of them, which are
+// adjacent and aligned. A zero entry means that no key has ever been stored in that part of the
+// hash space.
 type shard struct {
-	// read by every lookup
-	dir   []uintptr // address of a segment | its depth: the address is a multiple of pageSize
+	// The first fields are read by every lookup.
+	dir   []uintptr // page-aligned segment address, with the segment's depth in the low bits
 	depth uint
-	bits  uint // upper bits of the hash that choose the stripe
+	bits  uint // number of upper hash bits that select the stripe
 	shape
 	seed       maphash.Seed
 	hash       func(key []byte) uint64 // see Options.Hash
-	layout     *layout                 // after SWAPDB; nil: keys lie under their own names
-	translated []byte                  // see own
+	layout     *layout                 // nil unless SWAPDB has been used
+	translated []byte                  // buffer for storedKey
 	flushes    *flushNumbers           // nil unless there are flushed entries; see flush.go
 	heap
-	nodes *nodeHeap // of large collections; the stripes of a table share it
-	far   []farHeap // of other tables
-	// coder is that of the stripe. A table without compression borrows one when PutCopy gives it a compressed value.
+	nodes *nodeHeap // for large collections; shared by the table's stripes
+	far   []farHeap // other tables' node heaps; see far.go
+	// coder is normally the stripe's coder. A table without compression borrows another coder when
+	// PutCopy stores a compressed value in it.
 	coder *coder
 
 	removed uint64 // see Stripe.HighestRemoved
-	undo    *Undo  // records changes of trees; nil: none
+	undo    *Undo  // records changes to trees; may be nil
 
-	sharers  map[uint32][]*overlay // by ref: the overlays whose original is a block of this shard
-	overlays map[string]*overlay   // by key: the values of PutShared. Their blocks have empty values
+	sharers  map[uint32][]*overlay // by ref: the overlays that share a block in this shard
+	overlays map[string]*overlay   // by key: blobs added by PutShared, whose blocks hold no value
 
-	nodesStay bool // Clear has replaced the shard, but not the node heap
+	nodesStay bool // Clear replaced this shard but kept its node heap
 	loading   bool // Stripe.Load is running
 
-	atDepth    [cellBits + 1]uint32 // segments by depth
-	count      int                  // entries; like expiring and kinds, it includes flushed ones
-	expiring   int
-	fieldsDue  int64             // the earliest segmentHeader.fieldsDue, except while ExpiredFields is in this shard
-	kinds      [kindMask + 1]int // entries by kind
-	bytes      int64             // in use
-	unreported int64             // part of bytes that is not yet added to mem
-	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only views keep.
+	atDepth [cellBits + 1]uint32 // number of segments at each depth
+	// count is the number of entries. Like expiring and kinds, it includes flushed entries.
+	count    int
+	expiring int
+	// fieldsDue is the earliest segmentHeader.fieldsDue, except while ExpiredFields is scanning
+	// this shard.
+	fieldsDue  int64
+	kinds      [kindMask + 1]int // number of entries of each kind
+	bytes      int64             // bytes in use
+	unreported int64             // portion of bytes not yet reported to mem
+	// The shard contributes bytes + extra to Memory.Data. extra adds the size of the trees and
+	// subtracts the blocks that are retained only for views.
 	extra           int64
 	unreportedExtra int64
-	cleared         bool   // the shard is no data: it was replaced, or a Mirror fills it
-	uses            int64  // not yet added to mem; see countUses
-	holds           int    // number of users: the stripe, and each view that reads the shard
-	shrunk          bool   // entries were deleted: segments may be worth merging
-	moves           uint32 // changes when entries may have moved, while the stripe is locked; see Collection.touch
-	found           block  // of the last collection that Find has returned; see Collection.inPlace
+	cleared         bool   // excluded from Memory.Data because it was replaced or a Mirror is filling it
+	uses            int64  // not yet reported to mem; see countUses
+	holds           int    // reference count: the stripe plus each view that reads the shard
+	shrunk          bool   // entries were deleted, so segments may be worth merging
+	moves           uint32 // incremented under the lock when entries may have moved; see Collection.touch
+	found           block  // block of the collection last returned by Find; see Collection.inPlace
 
 	edited editedStrings
 
 	tallies   [prefixes]tally
-	flushed   tally  // the entries that wait to be purged. Memory.Data does not include them
-	lastFlush uint64 // the number of the latest flush
+	flushed   tally  // entries waiting to be purged, which Memory.Data excludes
+	lastFlush uint64 // number of the latest flush
 }
 
-// shape is the size of segments. It is fixed in production, and tiny in tests that need many splits.
+// shape holds the dimensions of a segment. Production code always uses fullShape, while tests use
+// tiny segments to force many splits.
 type shape struct {
 	ranges int
 	stash  int
-	walk   int // ranges that a view walks under one lock
-	early  int // a segment splits with between this many entries and a third more, see due; 0: only when it is full
+	walk   int // ranges that a view visits per lock acquisition
+	// early is the lowest split threshold, in entries. Each segment's threshold is up to a third
+	// higher (see shouldSplit). Zero means that segments split only when full.
+	early int
 }
 
-// fullShape returns the shape that fills a page: 1 header + 59 + 4 lines.
+// fullShape returns the shape that exactly fills a page, with one cache line for the header, 59 for
+// bucket ranges and 4 for the stash.
 func fullShape() shape { return shape{ranges: 59, stash: 4, walk: 256, early: 530} }
 
 func (p shape) slots() int { return (p.ranges + p.stash) * bucketSlots }
 
-// next returns the bucket that takes the overflow of a range's own bucket.
+// next returns the bucket into which the given range overflows when its own bucket is full.
 func (p shape) next(rangeIndex int) int {
 	rangeIndex++
 	if rangeIndex < p.ranges {
@@ -85,7 +96,7 @@ func (p shape) next(rangeIndex int) int {
 	return 0
 }
 
-// book records that n more bytes are in use.
+// book records that n more bytes are in use. n may be negative.
 func (s *shard) book(n int64) {
 	s.bytes += n
 	s.unreported += n
@@ -96,7 +107,8 @@ func (s *shard) book(n int64) {
 	}
 }
 
-// bookData records a change of Memory.Data without an allocation in this shard.
+// bookData records a change in Memory.Data that does not correspond to an allocation in this
+// shard's heap.
 func (s *shard) bookData(n int64) {
 	s.extra += n
 	s.unreportedExtra += n
@@ -112,10 +124,10 @@ func (s *shard) addData(n int64) {
 	}
 }
 
-// data returns the shard's part of Memory.Data.
+// data returns the shard's contribution to Memory.Data.
 func (s *shard) data() int64 { return s.bytes + s.extra }
 
-// clearData removes the whole shard from Memory.Data.
+// clearData excludes the entire shard from Memory.Data.
 func (s *shard) clearData() {
 	s.addData(s.unreported - s.bytes + s.unreportedExtra - s.extra)
 	s.cleared = true
@@ -127,13 +139,13 @@ func (s *shard) countData() {
 	s.addData(s.bytes - s.unreported + s.extra - s.unreportedExtra)
 }
 
-// index returns the directory entry of a cell.
+// index returns the index of the directory entry for a cell.
 func (s *shard) index(cell uint64) uint64 {
 	return cell << (hashRest + s.bits) >> (64 - s.depth)
 }
 
-// segmentAt returns the segment of a cell and its place. If there is no segment, ok is false and the place
-// is that of the directory entry.
+// segmentAt returns the segment that contains a cell, along with its position. If there is no such
+// segment, ok is false and at describes the cells covered by the empty directory entry.
 func (s *shard) segmentAt(cell uint64) (g segment, at segmentPosition, ok bool) {
 	d := s.dir[s.index(cell)]
 	depth := s.depth
@@ -145,14 +157,16 @@ func (s *shard) segmentAt(cell uint64) (g segment, at segmentPosition, ok bool) 
 	return segmentOf(d), at, d != 0
 }
 
-// segmentOf converts a directory entry to a pointer. The memory does not belong to the garbage collector,
-// or (heapSource) the chunk table keeps it alive.
+// segmentOf converts a directory entry to a segment pointer. Storing the address as an integer is
+// safe because the memory is either outside the Go heap or, with heapSource, kept alive by the
+// chunk table.
 func segmentOf(d uintptr) segment {
 	d &^= pageSize - 1
 	return segment{*(*unsafe.Pointer)(unsafe.Pointer(&d))}
 }
 
-// found is the position of an entry.
+// found is the result of a lookup. It identifies the segment, bucket and slot that refer to an
+// entry.
 type found struct {
 	g          segment
 	at         segmentPosition
@@ -162,15 +176,17 @@ type found struct {
 	ref        uint32
 }
 
-// find looks up a key. If the key is absent or flushed but has a segment, g, at.shift and range are set. touch sets
-// at.start.
+// find looks up a key. Even if the key is absent or flushed, it sets f.g, f.at.shift and
+// f.rangeIndex, provided that the key's segment exists. It never sets f.at.start, which touch
+// computes when needed.
 func (s *shard) find(h uint64, key []byte) (f found, ok bool) {
 	ok = s.locate(h, key, &f)
 	return f, ok
 }
 
-// locate is find for the paths of all commands. It fills f, which is zero: a copy of a struct whose fields
-// were just written stalls the processor.
+// locate is the variant of find that is used on the hot path of every command. It fills in f, which
+// must be zero, instead of returning a struct, because copying a struct whose fields were just
+// written stalls the CPU.
 func (s *shard) locate(h uint64, key []byte, f *found) bool {
 	h, key = s.own(h, key)
 	d := s.dir[h<<s.bits>>(64-s.depth)]
@@ -190,7 +206,8 @@ func (s *shard) locate(h uint64, key []byte, f *found) bool {
 	return s.flushes == nil || !s.flushes.hides(f.g, key)
 }
 
-// findInOverflow searches outside the range's own bucket.
+// findInOverflow searches the next bucket and the stash, which hold the entries that did not fit in
+// their range's own bucket.
 func (s *shard) findInOverflow(own *bucket, tag uint8, key []byte, f *found) bool {
 	if own.inNext() > 0 {
 		f.bucket = s.next(f.rangeIndex)
@@ -235,7 +252,8 @@ func (s *shard) isKey(ref uint32, key []byte) bool {
 	return ref != 0 && bytes.Equal(s.block(ref).key(), key)
 }
 
-// blockOf returns the block of a key. Its address is nil if the key is absent.
+// blockOf returns the block that holds a key's entry. The block's pointer is nil if the key does
+// not exist.
 func (s *shard) blockOf(h uint64, key []byte) (b block) {
 	if f, ok := s.find(h, key); ok {
 		b = s.block(f.ref)
@@ -243,8 +261,8 @@ func (s *shard) blockOf(h uint64, key []byte) (b block) {
 	return b
 }
 
-// peek fills e with the entry of a key as it is stored, even if it has expired. Unlike Stripe.Find, it does not
-// count as a use.
+// peek fills e with a key's entry as stored, even if it has expired. Unlike Stripe.Find, it does
+// not count as a use for eviction.
 func (s *shard) peek(h uint64, key []byte, e *Entry) (found bool) {
 	b := s.blockOf(h, key)
 	if b.p != nil {
@@ -264,13 +282,13 @@ func (s *shard) version(ref uint32) uint64 {
 	return h.Version
 }
 
-// hashOf returns the hash of the entry in a block.
+// hashOf computes the hash of an entry's key.
 func (s *shard) hashOf(ref uint32) uint64 {
 	return hashKey(s.seed, s.hash, s.block(ref).key())
 }
 
-// refsOfRange collects the entries of one range from wherever they are in the segment. dst has room for the
-// maximum.
+// refsOfRange stores in dst the refs of all entries in one bucket range, including those that
+// overflowed into the next bucket or the stash. It returns the number of refs.
 func (s *shard) refsOfRange(g segment, at segmentPosition, rangeIndex int, dst *[maxRangeEntries]uint32) (n int) {
 	b := g.bucket(rangeIndex)
 	prev := rangeIndex - 1
@@ -290,7 +308,7 @@ func (s *shard) refsOfRange(g segment, at segmentPosition, rangeIndex int, dst *
 	return n
 }
 
-// eachFound calls remove with the position of each entry of a segment for which match returns true.
+// eachFound calls remove with the position of each entry in a segment for which match returns true.
 func (s *shard) eachFound(g segment, at segmentPosition, match func(ref uint32) bool, remove func(f *found)) {
 	f := found{g: g, at: at}
 	for f.bucket = range s.ranges + s.stash {
@@ -304,9 +322,12 @@ func (s *shard) eachFound(g segment, at segmentPosition, match func(ref uint32) 
 	}
 }
 
-// maxRangeEntries is the maximum number of entries of a range: its bucket, plus two counters of 4 bits.
+// maxRangeEntries is the maximum number of entries in a bucket range. A range can fill its own
+// bucket, and two 4-bit counters limit its overflow into the next bucket and the stash.
 const maxRangeEntries = bucketSlots + 15 + 15
 
+// collectBucket stores the refs in b in dst, starting at index n, and returns the new length. If
+// check is true, it hashes each key and skips the entries that belong to other ranges.
 func (s *shard) collectBucket(
 	b *bucket, at segmentPosition, rangeIndex int, check bool, dst *[maxRangeEntries]uint32, n int,
 ) int {

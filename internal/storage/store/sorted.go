@@ -2,11 +2,16 @@ package store
 
 import "bytes"
 
-// A large sorted set has two trees: main has its elements by score, members has the scores by
-// member. A score in members lacks the zero bytes at its end, which are most of an integer's. That
-// tree is only in memory, so it is no part of a format. For a long member, it has only a stub: see stub.go.
+// A large sorted set consists of two trees. The main tree holds the elements in score order, and
+// the members tree maps each member to its score. In the methods below, c.p is a path into main and
+// c.q is a path into members.
+//
+// The members tree stores scores without their trailing zero bytes, which saves most of the 8 bytes
+// for an integer score. For a long member, it stores only a stub (see stub.go). The tree exists
+// only in memory and is not part of any persistent format.
 
-// SetScore adds a member to a sorted set, or changes its score. score must be a number.
+// SetScore adds a member to a sorted set or updates its score, and reports whether the member is
+// new. score must not be NaN.
 func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 	bits := scoreBits(score)
 	e := c.write(member, nil, bits)
@@ -32,7 +37,7 @@ func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 	return c.moveMember(e)
 }
 
-// moveMember puts an element in its place in both trees.
+// moveMember inserts e into both trees, replacing the member's previous element if it has one.
 func (c *Collection) moveMember(e []byte) (created bool) {
 	x := target{byScore.numberOf(e), e[8:]}
 	if isLong(x.rest) {
@@ -52,7 +57,7 @@ func (c *Collection) moveMember(e []byte) (created bool) {
 		c.members.replace(&c.q, c.memberOf(e), uint8(member.key))
 	} else {
 		c.take()
-		c.main.descend(&x, &c.p) // its leaf arrives in the cache while the other tree changes
+		c.main.descend(&x, &c.p) // prefetches the leaf while members is updated
 		c.members.insert(&c.q, c.memberOf(e), uint8(member.key))
 	}
 	c.main.findInLeaf(&x, &c.p, true)
@@ -60,7 +65,7 @@ func (c *Collection) moveMember(e []byte) (created bool) {
 	return !ok
 }
 
-// moveLongMember is moveMember for a long member. x is the target of the element in main.
+// moveLongMember implements moveMember for a long member. x is the element's target in main.
 func (c *Collection) moveLongMember(x *target, e []byte) (created bool) {
 	old, ok := c.scoreOf(x.rest)
 	if ok && old == x.key {
@@ -76,8 +81,8 @@ func (c *Collection) moveLongMember(x *target, e []byte) (created bool) {
 	return !ok
 }
 
-// insertScored inserts an element into main at c.p. If the locator of the next member would then
-// lead to the new element, insertScored extends that locator.
+// insertScored inserts an element into main at c.p. If the next member's locator would then lead to
+// the new element instead, insertScored first extends that locator (see stub.go).
 func (c *Collection) insertScored(e []byte) {
 	next := c.main.beside(&c.p, 0)
 	if next != nil && isLong(next[8:]) {
@@ -91,8 +96,8 @@ func (c *Collection) insertScored(e []byte) {
 	c.main.insert(&c.p, e, 0)
 }
 
-// addMember adds the member of an element to members, which must not contain it yet. previous is
-// the element before it in main, or nil.
+// addMember adds e's member to the members tree, which must not contain it yet. previous is the
+// element that precedes e in main, or nil.
 func (c *Collection) addMember(previous, e []byte) {
 	x := byName.targetOf(e[8:], 0)
 	if isLong(x.rest) && c.addStub(x.key, previous, e) {
@@ -102,8 +107,8 @@ func (c *Collection) addMember(previous, e []byte) {
 	c.members.insert(&c.q, c.memberOf(e), uint8(x.key))
 }
 
-// loadMember is addMember for an element that comes from outside. It returns false if the set
-// already contains the member. It may change c.p.
+// loadMember is like addMember for an element from an external source, which may be a duplicate. It
+// returns false if the set already contains the member. It may modify c.p.
 func (c *Collection) loadMember(previous, e []byte) bool {
 	if isLong(e[8:]) {
 		_, exists := c.scoreOf(e[8:])
@@ -120,20 +125,23 @@ func (c *Collection) loadMember(previous, e []byte) bool {
 	return true
 }
 
-// memberOf writes the element of members for an element of main to c.member.
+// memberOf converts an element of main to the corresponding element of members. The result is
+// stored in c.member.
 func (c *Collection) memberOf(e []byte) []byte {
 	c.member = append(appendKey(c.member[:0], e[8:]), bytes.TrimRight(e[:8], "\x00")...)
 	return c.member
 }
 
-// cutMember divides an element of members that is not keyless into the member and its score, as sortable bits.
+// cutMember splits an element of members into the member and its score, encoded as by scoreBits.
+// The element must not be keyless.
 func cutMember(e []byte) (member []byte, bits uint64) {
 	member, score := cutKey(e)
 	return member, firstEight(score)
 }
 
-// findMember makes c.q lead to a member in members, or else to the stub with the member's hash.
-// If the set does not contain the member, that stub may belong to another one.
+// findMember positions c.q at a member in the members tree or, failing that, at the stub with the
+// member's hash. Finding a stub does not prove that the set contains the member, because the stub
+// may belong to another member with the same hash.
 func (c *Collection) findMember(member []byte) (found bool) {
 	x := byName.targetOf(member, 0)
 	if c.members.find(&x, &c.q, false) {
@@ -142,8 +150,8 @@ func (c *Collection) findMember(member []byte) (found bool) {
 	return isLong(member) && c.members.find(&target{key: x.key}, &c.q, false) && isStub(c.members.elem(&c.q))
 }
 
-// scoreOf returns the score of a member as sortable bits. c.q then leads to the member or to its stub.
-// For a stub, c.p also leads to the member in main.
+// scoreOf returns a member's score, encoded as by scoreBits. On success, c.q points to the member
+// or its stub. In the case of a stub, c.p also points to the member in main.
 func (c *Collection) scoreOf(member []byte) (bits uint64, ok bool) {
 	if !c.findMember(member) {
 		return 0, false
@@ -157,7 +165,8 @@ func (c *Collection) scoreOf(member []byte) (bits uint64, ok bool) {
 	return bits, c.main.find(&target{bits, member}, &c.p, false)
 }
 
-// placeFound makes c.p lead to the member that scoreOf has just found, unless it already does.
+// placeFound positions c.p at the member that scoreOf has just found, unless scoreOf already did
+// so.
 func (c *Collection) placeFound(score uint64, member []byte) {
 	if !isLong(member) || !isStub(c.members.elem(&c.q)) {
 		c.main.find(&target{score, member}, &c.p, false)
@@ -189,7 +198,8 @@ func (c *Collection) removeMember() {
 	}
 }
 
-// cutMembers removes the members at the places from … to-1 of main from members.
+// cutMembers removes from the members tree the members whose ranks in main are in the range [from,
+// to).
 func (c *Collection) cutMembers(from, to int) {
 	if from == 0 && to == int(c.main.count) {
 		c.members.dropSubtree(c.members.root)
@@ -204,10 +214,11 @@ func (c *Collection) cutMembers(from, to int) {
 	}
 }
 
-// membersByHash is ByHash for a large sorted set.
+// membersByHash implements ByHash for a large sorted set.
 func (c *Collection) membersByHash(from uint64, yield func(uint64, Element) bool) {
-	// A stub is the first of the elements with its hash, but members with equal hashes must be returned
-	// in the order of their bytes. So the member of a stub waits until the next element is known.
+	// Members with equal hashes must be returned in bytewise order, but a stub always sorts first
+	// among the elements with its hash. A stub's member is therefore held back in waiting until we
+	// reach an element that sorts after it.
 	var waiting Element
 	var waitingHash uint64
 	var locator []byte
@@ -238,7 +249,7 @@ func (c *Collection) membersByHash(from uint64, yield func(uint64, Element) bool
 	}
 }
 
-// Rank returns the place of a member in a sorted set.
+// Rank returns the index of a member in a sorted set.
 func (c *Collection) Rank(member []byte) (i int, ok bool) {
 	if !c.large {
 		return c.packed.find(byScore, member)
@@ -251,7 +262,8 @@ func (c *Collection) Rank(member []byte) (i int, ok bool) {
 	return c.main.place(&c.p), true
 }
 
-// BelowScore returns how many members of a sorted set have a score below this one, or an equal one too.
+// BelowScore returns the number of members in a sorted set whose score is less than score. If
+// orEqual is true, it also counts the members with exactly that score.
 func (c *Collection) BelowScore(score float64, orEqual bool) int {
 	x := target{key: scoreBits(score)}
 	if orEqual {

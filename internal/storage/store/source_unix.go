@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapSource takes anonymous private mappings from the kernel. Pages take no memory until they are written,
-// and the garbage collector neither scans nor counts them.
+// mapSource allocates anonymous private mappings from the kernel. Their pages use no physical
+// memory until they are written, and the garbage collector neither scans nor counts them.
 type mapSource struct{}
 
 func defaultSource() source { return mapSource{} }
@@ -25,8 +25,9 @@ func (mapSource) alloc(n uintptr) unsafe.Pointer {
 	return p
 }
 
-// free unmaps memory. The kernel can refuse this when it would split a memory area and the process already
-// has too many areas. Then the pages are returned, and only addresses are lost.
+// free unmaps memory. Unmapping can fail if it would split a memory area and the process is already
+// at the kernel's limit on the number of areas. In that case free discards the pages instead, so
+// that only address space is leaked.
 func (s mapSource) free(p unsafe.Pointer, n uintptr) {
 	if err := unix.MunmapPtr(p, n); err != nil {
 		s.discard(p, n)

@@ -4,26 +4,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// span is a run of pages. It is divided into blocks of one class, or is one block of a class ≥ firstRun.
+// span describes a run of pages in a heap. If its class is below firstRun, the run is divided into
+// equally sized blocks of that class. Otherwise the whole run is a single block.
 //
-// Invariants (class < firstRun): blocks ≥ fresh were never allocated; the free list has exactly fresh -
-// live blocks, all below fresh; the span is on its class's partial or leaving list exactly when live <
-// the shape's blocks.
+// A span of small blocks maintains these invariants:
+//
+//   - Blocks with an index of fresh or higher have never been allocated.
+//   - The free list contains exactly fresh - live blocks, all with an index below fresh.
+//   - The span is on its class's partial or leaving list if and only if it has an unused block.
 type span struct {
 	class uint8
-	pages uint8  // 0: no span starts here
+	pages uint8  // 0 if no span starts here
 	live  uint16 // blocks in use
 	fresh uint16
-	free  uint16 // first block of the free list, plus 1; each free block holds the number of the next
+	free  uint16 // index of the first free block plus 1; each free block links to the next
 
-	// class ≥ firstRun: number of readers, the table and each view that reads the block; others: 0 or leaving
+	// For a single large block, refs counts the references from the table and from views. For a
+	// span of small blocks, it is either 0 or leaving.
 	refs uint32
 
 	next spanRef
 	prev spanRef
 }
 
-// spanRef is chunk<<8 | first page; 0 is none.
+// spanRef identifies a span as chunk<<8 | firstPage. Zero means no span.
 type spanRef uint32
 
 // startOf returns the ref of a span's first block.
@@ -33,11 +37,11 @@ func (h *heap) span(r spanRef) *span {
 	return &h.chunks[r>>8].meta.spans[uint8(r)/4]
 }
 
-// spanAt returns the ref of spans[i] in chunk c. A span has at least 4 pages and starts in group i of 4 pages, so it
-// covers the last page of that group.
+// spanAt returns the spanRef for spans[i] in chunk c. That span starts somewhere in the i'th group
+// of 4 pages and is at least 4 pages long, so it always owns the last page of the group.
 func (m *chunkMeta) spanAt(c uint32, i int) spanRef { return spanRef(c<<8 | uint32(m.owner[i*4+3])) }
 
-// spanOf finds the span that a block within a chunk belongs to.
+// spanOf returns the span that contains a block. The block must not have a dedicated mapping.
 func (h *heap) spanOf(ref uint32) (spanRef, *span) {
 	c := h.chunkOf(ref)
 	m := h.chunks[c].meta
@@ -45,8 +49,8 @@ func (h *heap) spanOf(ref uint32) (spanRef, *span) {
 	return spanRef(c<<8 | uint32(first)), &m.spans[first/4]
 }
 
-// alloc returns a block of the class and the number of bytes by which use has grown. size is used only for
-// classBig.
+// alloc allocates a block of the given class. It returns the block's ref and the number of
+// additional bytes in use. size is needed only for classBig.
 func (h *heap) alloc(class uint8, size uint64) (ref uint32, grown int64) {
 	switch {
 	case class < firstRun:
@@ -64,8 +68,8 @@ func (h *heap) alloc(class uint8, size uint64) (ref uint32, grown int64) {
 
 func pageRound(n uint64) uint64 { return (n + pageSize - 1) &^ (pageSize - 1) }
 
-// allocBig makes a mapping with room for capacity bytes. Only size bytes count as used: pages that were
-// never written take no memory.
+// allocBig allocates a block in a dedicated mapping of capacity bytes. Only size bytes count as
+// used, because pages that have never been written use no memory.
 func (h *heap) allocBig(size, capacity uint64) (ref uint32, grown int64) {
 	n := uintptr(pageRound(capacity))
 	used := uintptr(pageRound(size))
@@ -102,12 +106,12 @@ func (h *heap) allocSmall(class uint8) uint32 {
 	return h.refOf(r, shape, block)
 }
 
-// refOf returns the ref of a block of the span r.
+// refOf returns the ref of the block with the given index in span r.
 func (h *heap) refOf(r spanRef, shape *spanShape, block uint32) uint32 {
 	return h.startOf(r) + block*(shape.size>>h.unitShift)
 }
 
-// freeLink returns the place in a free block that continues the free list: see span.free.
+// freeLink returns a pointer to the free-list link stored in a free block (see span.free).
 func (h *heap) freeLink(ref uint32) *uint16 { return (*uint16)(h.addr(ref)) }
 
 func (h *heap) newSpan(class uint8) spanRef {
@@ -133,8 +137,8 @@ func (h *heap) sizeOf(ref uint32) int64 {
 	return int64(classSize(s.class))
 }
 
-// release frees a block. It returns the number of bytes by which use has shrunk: 0 while a view still
-// reads the block.
+// release drops a reference to a block and frees the block if that was the last one. It returns the
+// number of bytes freed, which is 0 if the block is still pinned, for example by a view.
 func (h *heap) release(ref uint32) int64 {
 	c := &h.chunks[h.chunkOf(ref)]
 	if c.meta == nil {
@@ -194,7 +198,8 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	return int64(shape.size)
 }
 
-// dropSpan returns the pages of a span to its chunk. The span has no block in use and is on no list.
+// dropSpan returns a span's pages to its chunk. The span must have no blocks in use and must not be
+// on any list.
 func (h *heap) dropSpan(r spanRef, s *span) {
 	n := int(s.pages)
 	*s = span{}
@@ -202,14 +207,16 @@ func (h *heap) dropSpan(r spanRef, s *span) {
 	h.freeRun(uint32(r>>8), int(uint8(r)), n)
 }
 
-// pin keeps a block of a class ≥ firstRun until release is called once more. See fits for its changes.
+// pin adds a reference to a block whose class is firstRun or higher, so that the block stays
+// allocated until a matching call to release. shard.fits decides whether a pinned block may be
+// modified.
 func (h *heap) pin(ref uint32) { *h.readersOf(ref)++ }
 
-// pins returns the number of views and overlays that read a block of a class ≥ firstRun. The table has
-// the block, too.
+// pins returns the number of views and overlays that have pinned a block whose class is firstRun or
+// higher. The table must still hold its own reference to the block, which is not included.
 func (h *heap) pins(ref uint32) int { return int(*h.readersOf(ref)) - 1 }
 
-// readersOf returns the reference count of a block that has its own run or mapping.
+// readersOf returns a pointer to the reference count of a block that has its own run or mapping.
 func (h *heap) readersOf(ref uint32) *uint32 {
 	if c := &h.chunks[h.chunkOf(ref)]; c.meta == nil {
 		return &c.refs
@@ -218,7 +225,7 @@ func (h *heap) readersOf(ref uint32) *uint32 {
 	return &s.refs
 }
 
-// listOf returns the head of the list for a span with a free block.
+// listOf returns a pointer to the head of the list on which s belongs while it has a free block.
 func (h *heap) listOf(s *span) *spanRef {
 	if s.refs == leaving {
 		return &h.leaving[s.class]
@@ -249,7 +256,8 @@ func (h *heap) unlink(s *span) {
 	s.next = 0
 }
 
-// freeBlocks marks the blocks of a span that are on its free list.
+// freeBlocks sets a bit in marks for each block on a span's free list, and returns the number of
+// those blocks.
 func (h *heap) freeBlocks(r spanRef, marks *[maxBlocks / 64]uint64) (n int) {
 	s := h.span(r)
 	shape := &spanShapes[s.class]
@@ -264,5 +272,6 @@ func (h *heap) freeBlocks(r spanRef, marks *[maxBlocks / 64]uint64) (n int) {
 	return n
 }
 
-// maxBlocks is the maximum number of blocks in a span: 16 KiB in blocks of 4 bytes.
+// maxBlocks is the maximum number of blocks in a span, reached when 16 KiB is divided into 4-byte
+// blocks.
 const maxBlocks = 4 * pageSize / fineStep

@@ -2,30 +2,36 @@ package store
 
 import "unsafe"
 
-// A write saves a whole range of entries for a view: 1,000 deletions of 4 kB values can save 50 MB in a few
-// milliseconds. Deletions and committed entries never wait for memory, so no reader can keep up with that. When the
-// budget has no room, the writers therefore move the view's full buffers to a file.
+// While a view is open, a write first saves a whole bucket range of entries for it, so 1,000
+// deletions of 4 kB values can queue 50 MB within a few milliseconds. No reader can keep up with
+// that, and backpressure does not help, because deletions and committed log entries never wait for
+// memory. When the memory budget runs low, writers therefore spill the view's full buffers to a
+// file.
 
-// Spill stores the buffers of a view outside memory. Its methods are safe for concurrent use.
+// A Spill stores a view's buffers outside of memory. Its methods must be safe for concurrent use.
 type Spill interface {
-	// Put stores a copy of buf, and returns its position. A stripe is locked, so Put must not block for long.
+	// Put stores a copy of buf and returns its position. It is called with a stripe locked, so it
+	// must not block for long.
 	Put(buf []byte) (at int64, err error)
-	// Get fills buf with exactly the bytes that Put has stored, or fails.
+	// Get fills buf with exactly the bytes that Put stored at the given position, or returns an
+	// error.
 	Get(buf []byte, at int64) error
 	Close()
 }
 
-// SpillTo lets the view use s when memory is short, and close it at the end. A failure of Get cancels the view, so the
-// reader must call Cancelled after each call of Next.
+// SpillTo allows the view to spill to s when memory is low. The view closes s when it is closed
+// itself. If s.Get fails, the view is canceled, so the reader must check Cancelled after every call
+// to Next.
 func (i *TableView) SpillTo(s Spill) { i.spill.Store(&s) }
 
-// Spills reports whether the view has used its Spill. The reader should then hurry, which saves disk space.
+// Spills reports whether the view has written to its Spill. If it has, the reader should speed up
+// to limit the use of disk space.
 func (i *TableView) Spills() bool { return i.spills.Load() }
 
 func (b saved) bytes() []byte { return unsafe.Slice((*byte)(b.p), b.len) }
 
-// spillLast moves the last buffer of the queue out of memory, if that is necessary and possible. Its memory becomes
-// the spare buffer. The stripe is locked.
+// spillLast writes the last buffer in the queue to the view's Spill, if there is one and memory is
+// low. The buffer's memory is reused as the spare buffer. The stripe must be locked.
 func (v *stripeView) spillLast() {
 	spill := v.view.spill.Load()
 	if spill == nil || len(v.queue) == 0 || !v.shard.mem.viewsShouldSpill() {
@@ -34,7 +40,7 @@ func (v *stripeView) spillLast() {
 	b := &v.queue[len(v.queue)-1]
 	at, err := (*spill).Put(b.bytes())
 	if err != nil {
-		return // writes will wait for the reader, or cancel the view
+		return // writes will wait for the reader or cancel the view
 	}
 	v.view.spills.Store(true)
 	v.free(v.spare)
@@ -43,8 +49,9 @@ func (v *stripeView) spillLast() {
 	b.spilledAt = at
 }
 
-// load returns a buffer of the queue in memory. If the disk fails, it cancels the view and returns an empty buffer. The
-// large values that the lost entries refer to then stay allocated until the table is cleared.
+// load returns a queued buffer, first reading it back into memory if it was spilled. If the read
+// fails, load cancels the view and returns an empty buffer. Any large values that the lost entries
+// refer to then remain allocated until the table is cleared.
 func (v *stripeView) load(b saved) saved {
 	if b.p != nil {
 		return b

@@ -1,20 +1,21 @@
 package store
 
-// A stream and its Side are one collection. In the key of an element, the first byte says to which
-// of them it belongs, so all elements of the Side come after those of the stream.
+// A stream and its metadata (see Side) are stored in a single collection. The first byte of each
+// element's key identifies which of the two it belongs to, so all Side elements sort after the
+// stream's entries.
 const (
 	streamKey = 0
 	sideKey   = 1
 )
 
-// streamPart is the part of a Collection that only streams use.
+// streamPart holds the fields of a Collection that are used only by streams.
 type streamPart struct {
-	side  *Collection // of a stream
-	of    *Collection // of a Side: its stream
-	first byte        // first byte of keys
-	name  []byte      // the key that is being looked up
-	ids   int         // elements of the stream itself, as of idsAt
-	idsAt int         // changes at which ids was computed; -1: never
+	side  *Collection // for a stream, its Side
+	of    *Collection // for a Side, its stream
+	first byte        // key prefix: streamKey or sideKey
+	name  []byte      // buffer for the prefixed key being looked up
+	ids   int         // cached number of stream entries, excluding the Side
+	idsAt int         // value of changes when ids was computed, or -1
 }
 
 func (c *Collection) openStream() {
@@ -26,9 +27,9 @@ func (c *Collection) openStream() {
 	}
 }
 
-// Side returns a second ordered map that a stream has: its own numbers, groups, consumers and
-// pending entries. It is stored with the stream. It has the methods Get, Set, Delete, Cut,
-// BelowKey, At, From, Back and Len.
+// Side returns a second ordered map that is stored with a stream and holds its counters, consumer
+// groups, consumers and pending entries. It returns nil if c is not a stream. The result supports
+// the methods Get, Set, Delete, Cut, BelowKey, At, From, Back and Len.
 func (c *Collection) Side() *Collection {
 	if c.kind != KindStream {
 		return nil
@@ -36,7 +37,8 @@ func (c *Collection) Side() *Collection {
 	return c.side
 }
 
-// owner returns the collection that has the elements.
+// owner returns the collection that stores c's elements. That is the stream if c is a Side, and c
+// itself otherwise.
 func (c *Collection) owner() *Collection {
 	if c.of != nil {
 		return c.of
@@ -44,7 +46,7 @@ func (c *Collection) owner() *Collection {
 	return c
 }
 
-// resolve returns the collection that has the elements, and the key by which it has them.
+// resolve returns the collection that stores c's elements, and the form of key that is used there.
 func (c *Collection) resolve(key []byte) (*Collection, []byte) {
 	if c.kind != KindStream {
 		return c, key
@@ -53,7 +55,7 @@ func (c *Collection) resolve(key []byte) (*Collection, []byte) {
 	return c.owner(), c.name
 }
 
-// places returns the places from … to-1 at which the owner has the elements.
+// places returns the index range [from, to) that c's elements occupy in its owner.
 func (c *Collection) places() (from, to int) {
 	if c.kind != KindStream {
 		return 0, c.total()

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The newest entry of a stream lies between the other entries and the Side. New entries must still fill the leaves.
+// New stream entries are inserted in the middle of the tree, between the older entries and the
+// Side. They must still produce full leaves, as appends at the end of a tree do.
 func TestStream_EntriesOfAStreamFillTheirLeaves(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
@@ -23,7 +24,7 @@ func TestStream_EntriesOfAStreamFillTheirLeaves(t *testing.T) {
 		s.Unlock()
 	}
 	each := float64(table.Stats().Bytes) / entries
-	if most := 1.1 * (valueLen + 1 + 17 + 2); each > most { // with the key, its length and the start
+	if most := 1.1 * (valueLen + 1 + 17 + 2); each > most { // value, key length, key and start offset
 		t.Errorf("%.1f bytes for each entry, want at most %.1f", each, most)
 	}
 }

@@ -5,38 +5,43 @@ import (
 	"encoding/binary"
 )
 
-// A long member of a sorted set, such as a scheduled job, is stored only in main. In its place,
-// members contains a stub with the member's hash and score.
+// A stub represents a long member in the members tree of a large sorted set (see sorted.go). To
+// save memory, a long member, such as a scheduled job, is stored only in the main tree, and its
+// stub holds the member's hash and score.
 //
-// A lookup finds the stub by the hash, and then confirms that main has the member with that score.
-// So no result depends on hashes being unique.
+// A lookup finds the stub by hash and then confirms that main contains the member with that score.
+// Correctness therefore never depends on hashes being unique.
 //
-// A scan goes in the other direction, from a stub to its member. The score is not enough for that,
-// because many members can share it. So a stub also has a locator: a prefix of the member that is long
-// enough to sort after the previous element of main. One search for the score and the locator leads to
-// the member. For example, the locator of "job:1234:…" after "job:1199:…" must begin with "job:12". It is
-// empty if the previous element has another score. An insertion may have to extend the locator of the next
-// member (see insertScored). A removal leaves all locators valid.
+// A scan has to go in the other direction, from a stub to its member. The score is not enough for
+// that, because many members can share it, so a stub also holds a locator. This is a prefix of the
+// member that is long enough to sort after the preceding element in main, so that one search for
+// the score and the locator finds the member. For example, if "job:1234:…" follows "job:1199:…",
+// its locator must begin with "job:12". The locator is empty if the preceding element has a
+// different score. An insertion may have to extend the next member's locator (see insertScored),
+// whereas a removal never invalidates a locator.
 //
-// If members have a long common prefix, their locators would be almost as long as they are. So the
-// stub of such a member keeps only the end of its locator. The rest is a shared prefix, which is another
-// element of members, and counts the stubs that refer to it.
+// If members have a long common prefix, their locators would be almost as long as the members
+// themselves. In that case, the stub stores only the end of the locator. The beginning is stored
+// once, as a reference-counted shared prefix, which is a separate element in members. The three
+// layouts are:
 //
-//	stub           keyless │ hash of the member u64    │ 0 │ wholeLocator │ score 8 │ locator
-//	stub           keyless │ hash of the member u64    │ 0 │ splitLocator │ score 8 │ number of the prefix u64 │ end
-//	shared prefix  keyless │ number of the prefix u64  │ 0 │ sharedPrefix │ references u32 │ prefix
+//	stub           keyless │ member hash u64   │ 0 │ wholeLocator │ score 8 │ locator
+//	stub           keyless │ member hash u64   │ 0 │ splitLocator │ score 8 │ prefix number u64 │ locator end
+//	shared prefix  keyless │ prefix number u64 │ 0 │ sharedPrefix │ references u32 │ prefix
 //
-// These elements have an empty key, so members can hold only one of them for each number. If a number
-// is taken, the member gets no stub and is stored in both trees, like a short member. So chosen hash
-// collisions cost memory, but no time.
+// All of these elements have an empty key, so members can hold only one of them per sort number
+// (the hash or prefix number). If a number is already taken, the member is stored in both trees
+// like a short member, without a stub. Deliberate hash collisions can therefore increase memory use
+// but cannot slow down operations.
 type stub []byte
 
 // LongMemberBytes is the length above which a member of a large sorted set is stored only once.
 const LongMemberBytes = 64
 
 const (
-	// keyless begins an element of members that contains its number instead of a key. cutKey skips
-	// the number as it skips the expiry of a field.
+	// keyless marks an element of members that stores its sort number instead of a key. It has the
+	// same value as expiring, so that cutKey skips the number in the same way as a field's expiry
+	// time.
 	keyless = expiring
 
 	roleAt      = expiringHead + 1 // after the empty key
@@ -53,11 +58,12 @@ const (
 )
 
 const (
-	// locatorStep is the multiple to which the lengths of locators are rounded up. Locators then rarely
-	// need to be extended, and neighbors share the same prefix.
+	// locatorStep is the granularity to which locator lengths are rounded up. Rounding means that
+	// locators rarely need to be extended, and that neighboring members can share a prefix.
 	locatorStep = 8
-	// locatorEnd is the part of a split locator that stays in the stub. It includes at least 8 bytes that the
-	// previous member has too, so that the prefix is common to many members instead of only those two.
+	// locatorEnd is the number of bytes of a split locator that are stored in the stub. They
+	// include at least 8 bytes in common with the preceding member, so that the shared prefix is
+	// likely to suit many members rather than just those two.
 	locatorEnd = 2 * locatorStep
 	// longestWholeLocator is the length above which a locator is split.
 	longestWholeLocator = 32
@@ -68,7 +74,7 @@ func isLong(member []byte) bool { return len(member) > LongMemberBytes }
 // isStub reports whether an element of members is a stub.
 func isStub(e []byte) bool { return e[0] == keyless && e[roleAt] != sharedPrefix }
 
-// score returns the member's score as sortable bits.
+// score returns the member's score, encoded as by scoreBits.
 func (s stub) score() uint64 { return binary.BigEndian.Uint64(s[keylessHead:]) }
 
 // prefixNumberOf returns the number of the shared prefix to which an element of members refers, if any.
@@ -79,10 +85,11 @@ func prefixNumberOf(e []byte) (number uint64, ok bool) {
 	return load8(e[stubHead:]), true
 }
 
-// locatorLength returns the length of the locator that an element of main needs after previous, which
-// may be nil. Because of rounding, the result can exceed the length of the member.
+// locatorLength returns the length of the locator that the element e of main needs in order to sort
+// after previous, which may be nil. Because of rounding, the result can exceed the length of the
+// member.
 func locatorLength(previous, e []byte) int {
-	// The first step compares the scores.
+	// The first iteration compares the scores.
 	for n := 0; ; n += locatorStep {
 		end := n + locatorStep
 		if end > min(len(previous), len(e)) || load8(previous[n:]) != load8(e[n:]) {
@@ -91,8 +98,8 @@ func locatorLength(previous, e []byte) int {
 	}
 }
 
-// addStub adds the stub for an element of main, whose member has this hash. It returns false, and
-// changes nothing, if a number that it needs is taken.
+// addStub adds a stub for the element e of main, whose member has the given hash. If a sort number
+// that it needs is already taken, it returns false and changes nothing.
 func (c *Collection) addStub(hash uint64, previous, e []byte) bool {
 	length := locatorLength(previous, e)
 	locator := e[8:min(8+length, len(e))]
@@ -102,7 +109,8 @@ func (c *Collection) addStub(hash uint64, previous, e []byte) bool {
 		role = splitLocator
 		prefix := locator[:length-locatorEnd]
 		locator = locator[len(prefix):]
-		number = ^elementHash(prefix) // differs from the hash, because the prefix may also be a member
+		// Invert the hash to avoid a collision when the prefix is itself a member.
+		number = ^elementHash(prefix)
 		if !c.retainPrefix(number, prefix) {
 			return false
 		}
@@ -122,7 +130,8 @@ func (c *Collection) addStub(hash uint64, previous, e []byte) bool {
 	return true
 }
 
-// addLongMembers adds all long members of main to members, and leaves no free space in its leaves.
+// addLongMembers adds all long members in main to the members tree, without reserving spare
+// capacity in its leaves.
 func (c *Collection) addLongMembers() {
 	c.members.tight = true
 	var w walk
@@ -136,19 +145,20 @@ func (c *Collection) addLongMembers() {
 	}
 }
 
-// beginKeyless writes the head of a keyless element to the buffer of c.member.
+// beginKeyless encodes the header of a keyless element, reusing the buffer c.member.
 func (c *Collection) beginKeyless(number uint64, role uint8) []byte {
 	return append(le.AppendUint64(append(c.member[:0], keyless), number), 0, role)
 }
 
-// findFreeNumber reports whether a keyless element may use a number. If so, c.q leads to its place.
-// The hash of the empty member is reserved, because that member has an empty key too.
+// findFreeNumber reports whether a sort number is available for a keyless element, and if so,
+// positions c.q at the insertion point. The hash of the empty member is never available, because
+// that member also has an empty key.
 func (c *Collection) findFreeNumber(number uint64) bool {
 	return !c.members.find(&target{key: number}, &c.q, true) && number != elementHash(nil)
 }
 
-// retainPrefix adds a reference to a shared prefix, and creates it if necessary. It returns false if
-// another element has its number.
+// retainPrefix adds a reference to a shared prefix, creating the prefix if necessary. It returns
+// false if the prefix's number is taken by a different element.
 func (c *Collection) retainPrefix(number uint64, prefix []byte) bool {
 	if c.findFreeNumber(number) {
 		c.member = append(le.AppendUint32(c.beginKeyless(number, sharedPrefix), 1), prefix...)
@@ -165,7 +175,8 @@ func (c *Collection) retainPrefix(number uint64, prefix []byte) bool {
 	return true
 }
 
-// releasePrefix removes a reference to a shared prefix, and removes the prefix with its last reference.
+// releasePrefix drops a reference to a shared prefix, and removes the prefix if that was the last
+// reference.
 func (c *Collection) releasePrefix(number uint64) {
 	c.members.find(&target{key: number}, &c.q, false)
 	if c.addReferences(-1) == 0 {
@@ -182,7 +193,7 @@ func (c *Collection) addReferences(delta int) uint32 {
 	return count
 }
 
-// appendLocator appends the whole locator of a stub to dst.
+// appendLocator appends a stub's complete locator, including any shared prefix, to dst.
 func (c *Collection) appendLocator(dst []byte, s stub) []byte {
 	end := s[stubHead:]
 	if number, ok := prefixNumberOf(s); ok {
@@ -193,7 +204,7 @@ func (c *Collection) appendLocator(dst []byte, s stub) []byte {
 	return append(dst, end...)
 }
 
-// locate returns the element to which a stub's score and locator lead.
+// locate returns the element of main that is identified by a stub's score and locator.
 func (c *Collection) locate(score uint64, locator []byte) Element {
 	c.main.find(&target{score, locator}, &c.p, true)
 	c.main.stepToNextLeaf(&c.p)

@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// colliding returns a text of 32 bytes after which elementHash has forgotten id. Texts that continue
-// it with the same bytes, at least one, have the same hash.
+// colliding returns a 32-byte prefix that resets elementHash to a state that does not depend on id.
+// Appending the same non-empty suffix to any two such prefixes produces a hash collision.
 func colliding(id int) string {
 	return fmt.Sprintf("%024d", id) + string(le.AppendUint64(nil, 0xd6e8feb86659fd93))
 }
 
-// testMember returns member i of a sequence that has every case of stub.go.
+// testMember returns the i'th member of a sequence that exercises every case in stub.go.
 func testMember(i int) []byte {
 	id := i / 10
 	long := strings.Repeat("p", 70)
@@ -24,23 +24,24 @@ func testMember(i int) []byte {
 		fmt.Sprint(id, long),
 		fmt.Sprint(long, id),
 		fmt.Sprint(long, id%3, long, id),
-		fmt.Sprint(long[:id%60], id),          // short, but between long members
-		strings.Repeat("p", id%300),           // the empty member, and members that are prefixes of others
-		fmt.Sprint(long[:60], id, long),       // its locator is almost a short member
-		colliding(id) + long,                  // equal hashes
-		colliding(id) + "s",                   // equal hashes of short members
-		fmt.Sprint(colliding(id%3), long, id), // equal numbers of shared prefixes
+		fmt.Sprint(long[:id%60], id),          // short, but sorted among long members
+		strings.Repeat("p", id%300),           // the empty member, and prefixes of other members
+		fmt.Sprint(long[:60], id, long),       // locator is nearly as long as a short member
+		colliding(id) + long,                  // long members with equal hashes
+		colliding(id) + "s",                   // short members with equal hashes
+		fmt.Sprint(colliding(id%3), long, id), // shared prefixes with equal numbers
 	}[i%10])
 }
 
-// checkMembers verifies that the second tree of a large sorted set agrees with the first one.
+// checkMembers verifies that the members tree of a large sorted set is consistent with its main
+// tree.
 func checkMembers(t testing.TB, c *Collection) {
 	t.Helper()
 	members := c.members
 	members.count = uint32(members.nodes.node(members.root).total())
 	checkTree(t, &members)
 
-	uncounted := map[uint64]int{} // for each shared prefix, its stubs minus its reference count
+	uncounted := map[uint64]int{} // by shared prefix: number of stubs minus the reference count
 	var p path
 	for members.seek(0, &p); members.stepToNextLeaf(&p); p.pos++ {
 		e := members.elem(&p)
@@ -78,7 +79,8 @@ func checkMembers(t testing.TB, c *Collection) {
 	}
 }
 
-// FuzzSortedSet compares a sorted set with a slice. Each pair of bytes is a member and an operation.
+// FuzzSortedSet compares a sorted set with a slice-based model. Each pair of input bytes selects a
+// member and an operation.
 func FuzzSortedSet(f *testing.F) {
 	smallNodes(f)
 	for _, stride := range []int{1, 7, 10, 13} {
@@ -159,7 +161,8 @@ func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
 		if _, ok := c.Get([]byte(colliding(3) + long)); ok {
 			t.Error("Get found an absent member by the stub of another one")
 		}
-		// The empty member has the same key in the second tree as a stub.
+		// The empty member has the same key in the members tree as a stub, so its hash must stay
+		// reserved.
 		c.Delete(nil)
 		if c.addStub(elementHash(nil), nil, c.write([]byte(a), nil, 0)) || c.retainPrefix(elementHash(nil), nil) {
 			t.Error("a keyless element got the hash of the empty member")
@@ -168,7 +171,7 @@ func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
 }
 
 func TestSortedSet_StaysPackedUpToItsLimit(t *testing.T) {
-	for larger, want := range map[bool]int{false: 20, true: 81} { // each member takes 50 bytes
+	for larger, want := range map[bool]int{false: 20, true: 81} { // each member uses 50 bytes
 		table := New(Options{Stripes: 1})
 		openLocked(table, "z", func(c *Collection) {
 			c.PackLargerSortedSets = larger

@@ -10,55 +10,68 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Tracker notes which keys of a table change, so that something derived from the table, such as a Mirror or a
-// search index, can follow it. Every write, expiry and eviction passes a tracker before it changes a key.
+// A Tracker records which keys in a table change, so that a structure derived from the table, such
+// as a Mirror or a search index, can be kept up to date. Every write, expiry and eviction notifies
+// the trackers before it changes a key.
+//
+// The owner periodically takes a cut, which collects the changed keys and can also fix the point in
+// time as of which Read returns their values:
 //
 //	tracker := table.Track(options)
 //	…                              // scan the table once
-//	keys := Cut(true, tracker)     // the keys that have changed since Track, or since the previous cut
-//	pinned := tracker.Read(key)    // the value at the cut, whatever has been written since
-//	if tracker.Broken() { … }      // discard the results, call Stop, and start again
+//	keys := Cut(true, tracker)     // the keys changed since Track or the previous cut
+//	pinned := tracker.Read(key)    // the value as of the cut, regardless of later writes
+//	if tracker.Broken() { … }      // discard the results, call Stop and start over
 //
-// A writer never waits for the owner of a tracker. If the owner falls too far behind, the tracker breaks.
+// Writers never wait for the tracker's owner. If the owner falls too far behind, the tracker breaks
+// instead.
 //
-// Cut and Stop must not run at the same time as each other or as Read. Everything else is safe for concurrent use.
+// Cut and Stop must not run concurrently with each other or with Read. All other methods are safe
+// for concurrent use.
 type Tracker struct {
 	TrackOptions
 	table *Table
 
-	// changed has the noted keys of each stripe, and is guarded by that stripe. While pins is set, each key maps
-	// to the collection that it had at the cut, or to nil if it had none.
+	// changed holds one map of changed keys per stripe, guarded by that stripe's lock. If pins is
+	// set, each key maps to its collection as of the last cut, or to nil if it did not hold one.
 	changed []map[string]*Pinned
-	pins    bool // written while all stripes are locked
+	pins    bool // written only while all stripes are locked
 
-	pending atomic.Int64 // the number of noted keys
-	bytes   atomic.Int64 // their memory, including pinned values
+	pending atomic.Int64 // number of keys in changed
+	bytes   atomic.Int64 // memory used by changed, including pinned values
 	broken  atomic.Bool
 }
 
-// TrackOptions select the keys of a Tracker. Prefixes and Kind rule out most keys cheaply, and Wanted decides.
+// TrackOptions selects the keys that a Tracker follows. Prefixes and Kind cheaply rule out most
+// keys, and Wanted makes the final decision.
 type TrackOptions struct {
-	// Database has all wanted keys, or is database.All. A flush or swap of other databases does not concern them.
+	// Database is the database that contains the wanted keys, or database.All. Flushing or swapping
+	// other databases does not break the tracker.
 	Database int
-	// Prefixes are those of the wanted keys. The empty prefix matches every key.
+	// Prefixes lists the prefixes of the wanted keys. The empty prefix matches every key.
 	Prefixes []string
-	// Kind is the kind that a key must have before or after the write. The zero value, KindString, selects all
-	// kinds: only collections can be read at a cut.
+	// Kind is the kind that a key must have either before or after the write. The zero value,
+	// KindString, selects all kinds. It is free for this purpose because only collections can be
+	// read as of a cut.
 	Kind uint8
 	// Wanted is called before each write to a key that may match, with the key's stripe locked. It must not block.
 	Wanted func(key []byte) bool
-	// MaxBytes is the memory for noted keys and pinned values above which the tracker breaks; 0: no limit.
+	// MaxBytes limits the memory used for changed keys and pinned values. The tracker breaks if it
+	// exceeds the limit. Zero means no limit.
 	MaxBytes int64
-	// Wake receives a signal, without blocking, when the tracker notes a key or breaks. It may be nil.
+	// Wake, if not nil, is signaled with a non-blocking send when the tracker records a key or
+	// breaks.
 	Wake chan<- struct{}
-	// OnSplit gets the argument of Table.AnnounceSplit, with all stripes locked. It may be nil.
+	// OnSplit, if not nil, is called by Table.AnnounceSplit with all stripes locked.
 	OnSplit func(child int)
 }
 
-// notedKeyBytes is the approximate size of an entry in Tracker.changed, without the bytes of its key.
+// notedKeyBytes is the approximate size of a map entry in Tracker.changed, excluding the bytes of
+// the key.
 const notedKeyBytes = 48
 
-// Track starts to note the changes of some keys. The caller must call Stop.
+// Track starts recording changes to the keys selected by o. The caller must call Stop on the
+// result.
 func (t *Table) Track(o TrackOptions) *Tracker {
 	k := &Tracker{TrackOptions: o, table: t, changed: make([]map[string]*Pinned, len(t.stripes))}
 	t.LockAll()
@@ -68,8 +81,8 @@ func (t *Table) Track(o TrackOptions) *Tracker {
 	return k
 }
 
-// AnnounceSplit tells the trackers that some keys have moved to the table of a new partition, which has not been
-// written since.
+// AnnounceSplit notifies the trackers that some keys have moved to the table of the new partition
+// child. That table must not have been written since the split.
 func (t *Table) AnnounceSplit(child int) {
 	t.LockAll()
 	defer t.UnlockAll()
@@ -80,7 +93,8 @@ func (t *Table) AnnounceSplit(child int) {
 	}
 }
 
-// Sibling starts a second tracker of the same keys, which notifies nobody. The caller must stop it.
+// Sibling starts a second tracker with the same options, except that it uses the given Wanted
+// function and has no Wake or OnSplit. The caller must stop it.
 func (k *Tracker) Sibling(wanted func(key []byte) bool) *Tracker {
 	options := k.TrackOptions
 	options.Wanted = wanted
@@ -89,15 +103,15 @@ func (k *Tracker) Sibling(wanted func(key []byte) bool) *Tracker {
 	return k.table.Track(options)
 }
 
-// Fork returns a Sibling that keeps showing the last cut, even after k is cut again. That cut must pin.
-// Fork counts as a Read of k.
+// Fork returns a Sibling that continues to show k's most recent cut even after k is cut again. That
+// cut must have been taken with pin set. Fork has the same concurrency restrictions as k.Read.
 func (k *Tracker) Fork(wanted func(key []byte) bool) *Tracker {
 	fork := k.Sibling(wanted)
 	Cut(true, fork)
 	for i := range k.changed {
 		stripe := &k.table.stripes[i]
 		stripe.Lock()
-		tooNew := fork.changed[i] // k has these keys too
+		tooNew := fork.changed[i] // k has recorded these keys as well
 		fork.changed[i] = maps.Clone(k.changed[i])
 		for key, old := range k.changed[i] {
 			fork.pending.Add(1)
@@ -130,14 +144,16 @@ func (k *Tracker) Stop() {
 
 func (k *Tracker) is(other *Tracker) bool { return k == other }
 
-// Broken reports whether the tracker has missed a change. That happens after Stop, above MaxBytes, and when its
-// database is flushed, swapped or replaced by a snapshot. A tracker never recovers.
+// Broken reports whether the tracker may have missed a change. A tracker breaks when it is stopped,
+// when it exceeds MaxBytes, and when its database is flushed, swapped or replaced by a snapshot. A
+// broken tracker never recovers.
 func (k *Tracker) Broken() bool { return k.broken.Load() }
 
-// Pending returns the number of keys that have been noted since the last cut.
+// Pending returns the number of keys that have changed since the last cut.
 func (k *Tracker) Pending() int { return int(k.pending.Load()) }
 
-// Noted returns the keys that have been noted since the last cut. It counts as a Read.
+// Noted returns the keys that have changed since the last cut. It has the same concurrency
+// restrictions as Read.
 func (k *Tracker) Noted() (keys []string) {
 	for i := range k.changed {
 		stripe := &k.table.stripes[i]
@@ -148,14 +164,15 @@ func (k *Tracker) Noted() (keys []string) {
 	return keys
 }
 
-// Bytes returns the memory that counts against MaxBytes.
+// Bytes returns the amount of memory that counts against MaxBytes.
 func (k *Tracker) Bytes() int64 { return k.bytes.Load() }
 
-// Cut returns the noted keys of some trackers, and forgets them. If pin is set, Read shows the tables as they are
-// now until the next cut: the first write to a key pins its old value.
+// Cut returns the keys that the trackers have recorded since the previous cut, and resets the
+// trackers. If pin is true, Read shows the tables as of this moment until the next cut, because the
+// first write to each key pins its old value.
 //
-// The cut is one moment for all trackers, because it locks their tables together, in the given order. The time for
-// which it holds them does not depend on the number of keys.
+// The cut is atomic across all trackers, because Cut locks all of their tables together, in the
+// order given. The time for which it holds the locks does not depend on the number of keys.
 func Cut(pin bool, trackers ...*Tracker) (keys []string) {
 	var taken []map[string]*Pinned
 	for _, k := range trackers {
@@ -186,9 +203,10 @@ func releaseAll(changed map[string]*Pinned) {
 	}
 }
 
-// Read returns the collection that a wanted key had at the last cut, or its current one if that cut does not pin.
-// It returns nil unless the value has the tracker's Kind. Read also returns an expired entry, and does not count as
-// a use for eviction. The caller must release the result.
+// Read returns the collection that a wanted key held at the last cut, or its current collection if
+// that cut did not pin. It returns nil if the value is not of the tracker's Kind. Read returns
+// expired entries too, and does not count as a use for eviction. The caller must release the
+// result.
 func (k *Tracker) Read(key []byte) *Pinned {
 	s, h := k.table.LockKey(key)
 	defer s.Unlock()
@@ -201,7 +219,8 @@ func (k *Tracker) Read(key []byte) *Pinned {
 	return k.pin(s.shard, s.shard.blockOf(h, key))
 }
 
-// pin pins the entry in a block, if there is one of the tracker's kind.
+// pin pins the entry in block b. It returns nil if there is no entry or the entry is not of the
+// tracker's kind.
 func (k *Tracker) pin(d *shard, b block) *Pinned {
 	if !b.hasKind(k.Kind) {
 		return nil
@@ -212,11 +231,11 @@ func (k *Tracker) pin(d *shard, b block) *Pinned {
 	return PinCollection(&e)
 }
 
-// hasKind reports whether there is a block, and its entry has a kind.
+// hasKind reports whether b is a non-nil block whose entry has the given kind.
 func (b block) hasKind(kind uint8) bool { return b.p != nil && b.kind() == kind }
 
-// note is the hook that runs before a key changes, if the table has trackers. old is the key's block, or zero if
-// the key is absent. kind is that of the new value.
+// note notifies the matching trackers that a key is about to change. old is the key's current
+// block, or zero if the key does not exist, and kind is the kind of the new value.
 func (s *Stripe) note(h uint64, key []byte, old block, kind uint8) {
 	for node, depth := s.trackers, 0; node != nil; depth++ {
 		for _, k := range node.trackers {
@@ -258,8 +277,9 @@ func (k *Tracker) note(h uint64, key []byte, old block) {
 	timeutil.Signal(k.Wake)
 }
 
-// noteReset is called before all keys of some databases change; database.All stands for all of them. All stripes
-// are locked.
+// noteReset breaks the trackers that are affected by a change to all keys in the given databases.
+// database.All stands for every database. It must be called before the change, with all stripes
+// locked.
 func (t *Table) noteReset(databases ...int) {
 	t.resets++
 	for _, k := range t.trackers {
@@ -270,20 +290,21 @@ func (t *Table) noteReset(databases ...int) {
 	}
 }
 
-// Resets counts the flushes and swaps of databases, which change keys without Observer.KeyChanged. The caller has
-// locked a stripe.
+// Resets returns the number of database flushes and swaps so far. These operations change keys
+// without calling Observer.KeyChanged. The caller must hold a stripe lock.
 func (t *Table) Resets() uint64 { return t.resets }
 
-// prefixNode is a node in the trie of all trackers' prefixes. With it, a write that concerns no tracker usually
-// costs a look at one or two bytes, however many trackers there are.
+// prefixNode is a node in the trie of all trackers' prefixes. Thanks to the trie, a write that
+// matches no tracker usually examines only one or two bytes of the key, no matter how many trackers
+// there are.
 type prefixNode struct {
-	trackers []*Tracker // those with a prefix that ends here
-	labels   []byte     // of the children
+	trackers []*Tracker // trackers with a prefix that ends at this node
+	labels   []byte     // labels[i] is the byte that leads to children[i]
 	children []*prefixNode
 }
 
-// maxTrieNodes limits the nodes for one tracker, and so the time for which Track and Stop hold up writers. Longer
-// prefixes are cut, and TrackOptions.Wanted checks the rest.
+// maxTrieNodes limits the number of trie nodes per tracker, which bounds how long Track and Stop
+// block writers. Longer prefixes are truncated, leaving TrackOptions.Wanted to check the rest.
 const maxTrieNodes = 128
 
 func (n *prefixNode) child(label byte) *prefixNode {
@@ -324,7 +345,8 @@ func (n *prefixNode) remove(prefix string, k *Tracker) {
 	}
 }
 
-// updateTrie adds or removes the prefixes of a tracker, after Table.trackers has changed. All stripes are locked.
+// updateTrie adds or removes a tracker's prefixes after Table.trackers has changed. All stripes
+// must be locked.
 func (t *Table) updateTrie(k *Tracker, update func(*prefixNode, string, *Tracker)) {
 	root := cmp.Or(t.stripes[0].trackers, new(prefixNode))
 	for _, prefix := range k.Prefixes {

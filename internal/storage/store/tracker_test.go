@@ -12,8 +12,9 @@ import (
 
 func wantAll([]byte) bool { return true }
 
-// TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut follows the random history of the collections' model with
-// a map that learns only of the keys that cuts return. Some changes are made under an undo log.
+// This test runs the random collection model while maintaining a second map that is updated only
+// for the keys that Cut returns. Read must agree with that map, even after further writes if the
+// cut pins. Some of the writes are rolled back with an Undo.
 func TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut(t *testing.T) {
 	smallNodes(t)
 	options := TrackOptions{Prefixes: []string{"h", "h1", "z"}, Kind: KindHash, Wanted: wantAll}
@@ -43,7 +44,7 @@ func TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut(t *testing.T) {
 				}
 			}
 			switch {
-			case tracker.Broken(): // by Clear
+			case tracker.Broken(): // the model called Clear
 				tracker.Stop()
 				tracker = m.table.Track(options)
 				clear(followed)
@@ -56,11 +57,11 @@ func TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut(t *testing.T) {
 			}
 		}
 		tracker.Stop()
-		m.end() // finds pins that were not released
+		m.end() // detects pins that were not released
 	}
 }
 
-// changeAndUndo changes, replaces or deletes a collection, and undoes the change.
+// changeAndUndo modifies, replaces or deletes a collection, and then rolls the change back.
 func (m *collectionModel) changeAndUndo(u *Undo, name string) {
 	exists := m.want[name] != nil
 	p := newPlain(kindOfName(name))
@@ -159,7 +160,8 @@ func (n *prefixNode) size() int {
 	return size
 }
 
-// Track and Stop lock the whole table, so their work must not depend on other trackers, or on long prefixes.
+// Track and Stop lock the whole table, so the amount of work that they do must not depend on other
+// trackers or on the length of the prefixes.
 func TestTracker_ChangesOnlyAFewNodesOfTheTrie(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
@@ -228,7 +230,8 @@ func TestTracker_BreaksWhenItMissesChanges(t *testing.T) {
 	}
 }
 
-// BenchmarkPut_BesideTrackers measures the cost of trackers for a write that matches none of them.
+// BenchmarkPut_BesideTrackers measures the overhead that trackers add to a write that matches none
+// of them.
 func BenchmarkPut_BesideTrackers(b *testing.B) {
 	for _, trackers := range []int{0, 20} {
 		b.Run(fmt.Sprint(trackers), func(b *testing.B) {

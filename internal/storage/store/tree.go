@@ -6,34 +6,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
-// tree is a counted B+tree: inner nodes contain the number of elements below each child, so
-// elements can be found by their place, too. A node with several references (a view, a copy, a
-// long read) is copied before it changes.
+// tree is a counted B+tree that stores the elements of a large collection. Inner nodes record the
+// number of elements below each child, so an element can be found by index as well as by key.
+//
+// Nodes are reference counted and copy-on-write. A node that is shared with a view, a copy of the
+// collection or a long read is copied before it is modified.
 //
 // Invariants:
 //
-//  1. For a child i ≥ 1 of an inner node, no element below it has a number (order.numberOf) smaller
-//     than key[i], and no element before it a larger one. key[0] means nothing.
-//  2. Counts are exact. All leaves are at level 0. No node is empty.
-//  3. A leaf is at most leafMost long, unless it has a single element.
-//  4. A node may be changed only if it has one reference, and so have all nodes above it (see own).
+//  1. For each child i ≥ 1 of an inner node, key[i] is a separator: all elements in the child's
+//     subtree have a sort number (see order.numberOf) of at least key[i], and all earlier elements
+//     have a sort number of at most key[i]. key[0] is not meaningful.
+//  2. Counts are exact, all leaves are at level 0, and no node is empty.
+//  3. A leaf is no larger than maxLeafSize unless it contains only one element.
+//  4. A node may be modified only if it and all of its ancestors have a single reference (see own).
 type tree struct {
 	nodes *nodeHeap
-	log   *nodeLog // of an Undo; nil: none
+	log   *nodeLog // records changes for an Undo; may be nil
 	order order
-	tight bool   // leaves get no free space to grow into
-	root  uint32 // 0: the tree is empty
+	tight bool   // allocate leaves without spare capacity
+	root  uint32 // 0 if the tree is empty
 	count uint32
-	bytes int64 // of its nodes; see tree_bytes.go
+	bytes int64 // total size of the nodes; see tree_bytes.go
 }
 
-// The sizes of nodes. They are variables so that tests can have deep trees with few elements.
+// Node size limits. They are variables so that tests can build deep trees from few elements.
 var (
-	leafMost  = 2048 // bytes of a leaf with several elements
-	innerMost = 256  // children of an inner node
+	leafMost  = 2048 // bytes in a leaf with more than one element
+	innerMost = 256  // children per inner node
 )
 
-// grownLeafSize returns the size of a new block for a leaf that needs size bytes and will probably grow.
+// grownLeafSize returns the size to allocate for a leaf that needs size bytes now and is likely to
+// grow.
 func (t *tree) grownLeafSize(size int) int {
 	if t.tight {
 		return size
@@ -41,19 +45,21 @@ func (t *tree) grownLeafSize(size int) int {
 	return min(size+size/16, max(leafMost, size))
 }
 
-// path leads from the root to an element, or to the place where one belongs.
+// path records the route from the root to an element, or to the position where an element would be
+// inserted.
 type path struct {
 	inner  [maxDepth]step // inner[0] is the root, unless the root is a leaf
 	depth  int            // number of inner nodes
 	leaf   uint32
 	pos    int
-	lo, hi uint64 // the numbers for which the leaf is
+	lo, hi uint64 // the interval of sort numbers that the leaf covers
 }
 
-// maxDepth is more than a tree can have: its height grows only when a root with innerMost children splits.
+// maxDepth exceeds the height of any tree, since a tree grows taller only when a root with
+// maxChildren children splits.
 const maxDepth = 10
 
-// step is an inner node and the child that a path takes.
+// step is an inner node on a path, together with the index of the child that the path follows.
 type step struct {
 	ref uint32
 	i   int32
@@ -64,14 +70,14 @@ func (p *path) add(ref uint32, i int) {
 	p.depth++
 }
 
-// find searches for the target and reports whether it exists. p then leads to it. If place is true,
-// p leads otherwise to the place where it belongs.
+// find searches for the target and reports whether it exists. If it does, p points to it. If it
+// does not and place is true, p points to the position where it would be inserted.
 func (t *tree) find(x *target, p *path, place bool) bool {
 	t.descend(x, p)
 	return t.findInLeaf(x, p, place)
 }
 
-// descend makes p lead to the leaf for the target, and begins to load the leaf into the cache.
+// descend sets p to the leaf that covers the target, and starts prefetching that leaf.
 func (t *tree) descend(x *target, p *path) {
 	p.depth = 0
 	p.leaf = t.root
@@ -82,7 +88,9 @@ func (t *tree) descend(x *target, p *path) {
 	p.lo = 0
 	p.hi = ^uint64(0)
 	n := t.nodes.node(p.leaf)
-	for range n.level() { // without a look at the leaf, which is not in the cache yet
+	// Count the levels instead of inspecting each node, to avoid touching the leaf before it has
+	// been prefetched.
+	for range n.level() {
 		i := t.childFor(n, x, p)
 		l := n.len()
 		if i > 0 {
@@ -102,10 +110,12 @@ func (t *tree) descend(x *target, p *path) {
 	}
 }
 
-// firstLines is how many cache lines of a leaf without tags are loaded before its size is known.
+// firstLines is the number of cache lines to prefetch from a leaf without tags before its size is
+// known.
 const firstLines = 16
 
-// findInLeaf is the rest of find after descend.
+// findInLeaf completes a search that was started by descend. Its arguments and result are the same
+// as for find.
 func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
 	if t.root == 0 {
 		return false
@@ -127,7 +137,7 @@ func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
 	return false
 }
 
-// childFor returns the child of an inner node below which the target belongs.
+// childFor returns the index of the child of n whose subtree covers the target.
 func (t *tree) childFor(n node, x *target, p *path) (i int) {
 	kids := n.children()
 	l := n.len()
@@ -142,7 +152,8 @@ func (t *tree) childFor(n node, x *target, p *path) (i int) {
 	return i
 }
 
-// childNear is lastUpTo for an inner node whose keys are spread evenly from lo to hi.
+// childNear is like lastUpTo for an inner node whose keys are uniformly distributed between lo and
+// hi. It starts from an interpolated guess.
 func (n node) childNear(key, lo, hi uint64) int {
 	kids := n.children()
 	l := n.len()
@@ -156,10 +167,11 @@ func (n node) childNear(key, lo, hi uint64) int {
 	return i
 }
 
-// lastUpTo returns the last child whose key is at most key, or 0.
+// lastUpTo returns the index of the last of the l children whose key is at most key, or 0 if there
+// is none.
 func lastUpTo(kids *[1 << 12]child, l int, key uint64) int {
 	lo, hi := 1, l
-	if l > 2 && kids[l-2].key <= key { // streams grow at their end
+	if l > 2 && kids[l-2].key <= key { // fast path for appending to a stream
 		lo = l - 1
 	} else if l > 32 {
 		lo, hi = narrow(kids, l, key)
@@ -175,8 +187,9 @@ func lastUpTo(kids *[1 << 12]child, l int, key uint64) int {
 	return lo - 1
 }
 
-// narrow compares about 16 keys that it loads into the cache at the same time, and returns the part
-// between two of them.
+// narrow reduces the range for the binary search in lastUpTo. It samples about 16 evenly spaced
+// keys, prefetching them together so that their cache misses overlap, and returns the interval
+// between the two samples that surround key.
 func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
 	width := (l + 15) / 16
 	for i := width; i < l; i += width {
@@ -191,16 +204,17 @@ func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
 	return lo, hi
 }
 
-// childAmongEquals chooses among children whose key equals the target's number, by their first
-// elements. i is the last of these children. Even if many keys are chosen to be equal, a search
-// stays short.
+// childAmongEquals breaks the tie when one or more separator keys equal the target's sort number,
+// by comparing the target with the first element of each such child. i is the last of those
+// children. It uses binary search, so lookups stay fast even if an attacker chooses many keys with
+// the same sort number.
 func (t *tree) childAmongEquals(n node, i int, x *target) int {
 	kids := n.children()
 	lo, hi := i, i+1
 	for lo > 1 && kids[lo-1].key == x.key {
 		lo--
 	}
-	for lo < hi { // the first child that begins after the target
+	for lo < hi { // find the first child that starts after the target
 		mid := int(uint(lo+hi) >> 1)
 		if t.order.compare(t.first(n.child(mid)), x) <= 0 {
 			lo = mid + 1
@@ -211,7 +225,7 @@ func (t *tree) childAmongEquals(n node, i int, x *target) int {
 	return lo - 1
 }
 
-// first returns the first element in or below a node.
+// first returns the first element in the subtree rooted at ref.
 func (t *tree) first(ref uint32) []byte {
 	n := t.nodes.node(ref)
 	for n.level() > 0 {
@@ -220,7 +234,8 @@ func (t *tree) first(ref uint32) []byte {
 	return n.elem(t.order, 0)
 }
 
-// seek makes p lead to the element at a place, or behind the last one if there is none.
+// seek points p at the element with index place, or just past the last element if place is out of
+// range.
 func (t *tree) seek(place int, p *path) {
 	p.depth = 0
 	p.leaf = t.root
@@ -242,7 +257,7 @@ func (t *tree) seek(place int, p *path) {
 	p.pos = place
 }
 
-// place returns the number of elements before p.
+// place returns the number of elements that precede p.
 func (t *tree) place(p *path) int {
 	r := p.pos
 	total := int(t.count)
@@ -259,10 +274,11 @@ func (t *tree) place(p *path) int {
 	return r
 }
 
-// elem returns the element at p, which must not be behind the last one of its leaf.
+// elem returns the element at p, which must not point past the end of its leaf.
 func (t *tree) elem(p *path) []byte { return t.nodes.node(p.leaf).elem(t.order, p.pos) }
 
-// beside returns the element at an offset from p, which may be in another leaf, or nil if there is none.
+// neighbor returns the element that is offset positions away from p, or nil if there is none. The
+// element may be in another leaf.
 func (t *tree) beside(p *path, offset int) []byte {
 	if t.root == 0 {
 		return nil
@@ -280,8 +296,9 @@ func (t *tree) beside(p *path, offset int) []byte {
 	return t.elem(&other)
 }
 
-// stepToNextLeaf moves a path that is behind the last element of a leaf to the next leaf. It returns false
-// at the end of the tree.
+// stepToNextLeaf moves p to the start of the next leaf if p points past the end of its current
+// leaf. It reports whether p points to an element afterward, which is false only at the end of the
+// tree.
 func (t *tree) stepToNextLeaf(p *path) bool {
 	if p.leaf == 0 {
 		return false

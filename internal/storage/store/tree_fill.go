@@ -1,17 +1,18 @@
 package store
 
-// filler makes a tree of elements that come in order. Its nodes are full, and each element is copied only once.
+// filler builds a tree bottom-up from elements that are supplied in order. It produces full nodes
+// and copies each element into a node only once.
 type filler struct {
 	*tree
-	row []child // the nodes of the level that is being made
-	// The elements for the next leaf, and what a leaf has about them.
+	row []child // the nodes of the level under construction
+	// The contents of the leaf under construction.
 	data   []byte
 	starts []int
 	tags   []uint8
-	key    uint64 // number of the first one
+	key    uint64 // sort number of the leaf's first element
 }
 
-// add adds the next element, which has this number.
+// add appends the next element, which has the given sort number.
 func (f *filler) add(e []byte, number uint64) {
 	if l := len(f.starts); l > 0 && f.order.leafSize(l+1, len(f.data)+f.order.sizeOf(e)) > leafMost {
 		f.endLeaf()
@@ -47,7 +48,8 @@ func (f *filler) endLeaf() {
 	f.tags = f.tags[:0]
 }
 
-// end completes the tree, which was empty before the first element.
+// end writes the last leaf and builds the inner nodes. The tree must have been empty before the
+// first call to add.
 func (f *filler) end() {
 	if len(f.starts) > 0 {
 		f.endLeaf()
@@ -55,7 +57,9 @@ func (f *filler) end() {
 	for level := 1; len(f.row) > 1; level++ {
 		kids := f.row
 		parents := (len(kids) + innerMost - 1) / innerMost
-		f.row = f.row[:0] // a parent takes the place of a child that has one
+		// Reuse the slice. Each parent overwrites a child that has already been copied into a
+		// parent.
+		f.row = f.row[:0]
 		for i := range parents {
 			some := kids[i*len(kids)/parents : (i+1)*len(kids)/parents]
 			ref, _ := f.newInner(some, len(some)+1, level)

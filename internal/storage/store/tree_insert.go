@@ -2,8 +2,7 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/prefetch"
 
-// own copies those nodes of a path that have other references, from the root down. Then the path's
-// nodes may be changed.
+// own makes all nodes on a path safe to modify, by copying the shared ones from the root down.
 func (t *tree) own(p *path) {
 	for d := range p.depth {
 		if s := &p.inner[d]; !t.log.mayChange(t.nodes, s.ref) {
@@ -19,12 +18,12 @@ func (t *tree) own(p *path) {
 	}
 }
 
-// copyInner returns a copy of an inner node, in exchange for one reference to the node.
+// copyInner returns a copy of an inner node and drops the tree's reference to the original.
 func (t *tree) copyInner(ref uint32) uint32 {
 	old := t.nodes.node(ref)
 	l := old.len()
 	to, n := t.newInner(old.children()[:l], l, old.level())
-	for i := range l { // so that the cache misses overlap
+	for i := range l { // overlap the cache misses
 		prefetch.Line(t.nodes.node(n.child(i)).p)
 	}
 	for i := range l {
@@ -34,9 +33,11 @@ func (t *tree) copyInner(ref uint32) uint32 {
 	return to
 }
 
-// newInner returns an inner node that has kids, and room for capacity children. It first frees dead nodes with twice
-// as many children: writers can make those much faster than Sweep frees them, for example if each write meets a long
-// read.
+// newInner allocates an inner node that contains kids and can hold capacity children.
+//
+// It first sweeps dead nodes with about twice that many children. Without this, writers could
+// produce dead nodes much faster than Sweep frees them, for example if every write coincides with a
+// long read.
 func (t *tree) newInner(kids []child, capacity, level int) (uint32, node) {
 	t.nodes.sweep(2 * capacity)
 	ref, n := t.newNode(innerSize(capacity))
@@ -45,14 +46,15 @@ func (t *tree) newInner(kids []child, capacity, level int) (uint32, node) {
 	return ref, n
 }
 
-// copyLeaf returns a new leaf of this size in bytes, with the elements of old.
+// copyLeaf allocates a leaf of size bytes and copies the elements of old into it.
 func (t *tree) copyLeaf(old node, size int) (uint32, node) {
 	ref, n := t.newNode(size)
 	old.copyTo(n, t.order, 0, old.len())
 	return ref, n
 }
 
-// point replaces the path's node at a depth by another one. The caller has freed the old node.
+// repoint replaces the node at the given depth of a path with ref, updating both the path and the
+// node's parent. The caller is responsible for freeing the old node.
 func (t *tree) point(p *path, depth int, ref uint32) {
 	if depth == p.depth {
 		p.leaf = ref
@@ -67,7 +69,7 @@ func (t *tree) point(p *path, depth int, ref uint32) {
 	t.nodes.node(s.ref).children()[s.i].ref = ref
 }
 
-// add changes the counts along a path.
+// add adds by to the element counts along a path.
 func (t *tree) add(p *path, by int) {
 	for _, s := range p.inner[:p.depth] {
 		t.nodes.node(s.ref).children()[s.i].count += uint32(by)
@@ -75,8 +77,8 @@ func (t *tree) add(p *path, by int) {
 	t.count += uint32(by)
 }
 
-// insert inserts an element at p, which is not valid afterwards. tag is the low byte of the
-// element's number. The element must not be a view into the tree.
+// insert inserts an element at p, and invalidates p. tag is the low byte of the element's sort
+// number. The element must not alias the tree's memory.
 func (t *tree) insert(p *path, e []byte, tag uint8) {
 	if t.root == 0 {
 		ref, n := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
@@ -95,10 +97,12 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 		n.insertInto(n, t.order, p.pos, e, tag)
 	default:
 		capacity := t.grownLeafSize(size)
-		if t.order == byPlace { // elements come mostly at the ends: the leaf will be filled
+		// Lists mostly grow at their ends, so this leaf is likely to fill up.
+		if t.order == byPlace {
 			capacity = min(2*size, leafMost)
 		}
-		if p.depth > 1 && !t.order.hashed() && t.atEdge(p) { // little waste in a tree of this size
+		// In a tree this large, allocating a full-size leaf at the edge wastes relatively little.
+		if p.depth > 1 && !t.order.hashed() && t.atEdge(p) {
 			capacity = leafMost
 		}
 		ref, to := t.newNode(capacity)
@@ -108,14 +112,15 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	}
 }
 
-// split inserts an element into a leaf that has no room for it. The leaf becomes two, or three if
-// the element is large and needs a leaf for itself.
+// split inserts an element into a leaf that is too full to hold it. The leaf is split in two, or in
+// three if the new element needs a leaf of its own in the middle.
 func (t *tree) split(p *path, e []byte, tag uint8) {
 	n := t.nodes.node(p.leaf)
 	l := n.len()
-	// elements that come in order leave full leaves behind
+	// Give the element its own leaf if it is large, or if elements are arriving in order. In the
+	// latter case, this leaves the old leaf full instead of half empty.
 	alone := len(e) > leafMost/2-leafLeast || l == 1 || t.inOrder(p, e)
-	// old elements in the leaf of the new one
+	// The old elements in the range [from, to) end up in the same leaf as the new element.
 	from := p.pos
 	to := p.pos
 	if !alone {
@@ -143,8 +148,9 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	t.spread(p, p.depth, parts)
 }
 
-// newLeaf returns a leaf with the elements from … to-1 of n and room for more elements of together
-// moreBytes. If it will grow, it has some room to spare.
+// newLeaf returns a new leaf that contains the elements of n in the range [from, to), and has
+// capacity for more additional elements totaling moreBytes. If grows is true, it reserves some
+// spare capacity beyond that.
 func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32 {
 	a, b := n.bounds(t.order, from, to)
 	size := t.order.leafSize(to-from+more, b-a+moreBytes)
@@ -156,8 +162,9 @@ func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32
 	return ref
 }
 
-// middle divides the elements of n, and a new one of size bytes at pos, into two parts that are
-// about equally long. It returns the number of elements in the first part.
+// middle chooses a split point that divides the elements of n, plus a new element of size bytes at
+// index pos, into two parts of about equal size. It returns the number of elements in the first
+// part.
 func (t *tree) middle(n node, pos, size int) int {
 	per := t.order.perElement()
 	l := n.len()
@@ -166,7 +173,7 @@ func (t *tree) middle(n node, pos, size int) int {
 	for i := range l {
 		next := size + per
 		if i != pos {
-			old := i // the element's place without the new one
+			old := i // index before the insertion
 			if i > pos {
 				old--
 			}
@@ -181,9 +188,10 @@ func (t *tree) middle(n node, pos, size int) int {
 	return l
 }
 
-// inOrder reports whether more elements will probably come directly after a new one at p, or
-// directly before it. In a stream, the newest entry is not at the edge of the tree, because the
-// elements of the Side follow.
+// inOrder reports whether inserting e at p looks like part of a sequential run, so that more
+// elements are likely to be inserted right next to it. That is normally the case at either edge of
+// the tree. Streams need a different test, because their newest entry is followed by the elements
+// of the Side.
 func (t *tree) inOrder(p *path, e []byte) bool {
 	if t.order != byKey {
 		return t.atEdge(p)
@@ -192,7 +200,7 @@ func (t *tree) inOrder(p *path, e []byte) bool {
 	return p.pos == n.len() || t.order.keyOf(e)[0] != t.order.keyOf(n.elem(t.order, p.pos))[0]
 }
 
-// atEdge reports whether a path leads before the first element of the tree or behind the last one.
+// atEdge reports whether p points to the very beginning or the very end of the tree.
 func (t *tree) atEdge(p *path) bool {
 	first := p.pos == 0
 	last := p.pos == t.nodes.node(p.leaf).len()
@@ -203,8 +211,9 @@ func (t *tree) atEdge(p *path) bool {
 	return first || last
 }
 
-// spread puts one or more nodes in the place of the path's node at a depth, which has been freed.
-// The nodes above have one reference. The path is not valid afterwards.
+// spread replaces the node at the given depth of a path with one or more nodes, splitting the
+// parent if necessary. The old node must already have been freed, and its ancestors must not be
+// shared. spread invalidates the path.
 func (t *tree) spread(p *path, depth int, parts []uint32) {
 	if depth == 0 {
 		t.setRoot(parts)
@@ -228,7 +237,8 @@ func (t *tree) spread(p *path, depth int, parts []uint32) {
 	}
 }
 
-// setRoot makes one node the root, or several nodes the children of a new root.
+// setRoot makes parts[0] the root if it is the only part. Otherwise it creates a new root with the
+// parts as its children.
 func (t *tree) setRoot(parts []uint32) {
 	if len(parts) == 1 {
 		t.root = parts[0]
@@ -242,7 +252,8 @@ func (t *tree) setRoot(parts []uint32) {
 	t.root = ref
 }
 
-// widen makes room for more children in the path's inner node at a depth.
+// widen ensures that the inner node at the given depth of a path has capacity for more additional
+// children, reallocating it if necessary. It returns the node.
 func (t *tree) widen(p *path, depth, more int) node {
 	ref := p.inner[depth].ref
 	n := t.nodes.node(ref)
@@ -256,7 +267,7 @@ func (t *tree) widen(p *path, depth, more int) node {
 	return o
 }
 
-// splitInner divides the path's inner node at a depth into two.
+// splitInner splits the inner node at the given depth of a path in half.
 func (t *tree) splitInner(p *path, depth int) {
 	ref := p.inner[depth].ref
 	n := t.nodes.node(ref)
@@ -269,7 +280,8 @@ func (t *tree) splitInner(p *path, depth int) {
 	t.spread(p, depth, parts[:])
 }
 
-// firstNumber returns the key for a new node: the number of its first element, or the first of its own keys.
+// firstNumber returns the separator key for a newly created node. That is the sort number of a
+// leaf's first element, or the first key of an inner node.
 func (t *tree) firstNumber(ref uint32) uint64 {
 	n := t.nodes.node(ref)
 	if n.level() > 0 {
@@ -278,7 +290,8 @@ func (t *tree) firstNumber(ref uint32) uint64 {
 	return t.order.numberOf(n.elem(t.order, 0))
 }
 
-// replace replaces the element at p by one with the same place in the order. p is not valid afterwards.
+// replace replaces the element at p with e, which must sort into the same position. It invalidates
+// p.
 func (t *tree) replace(p *path, e []byte, tag uint8) {
 	t.own(p)
 	n := t.nodes.node(p.leaf)

@@ -7,21 +7,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
-// PrefetchAtOnce is the greatest number of elements for PrefetchElements.
+// PrefetchBatch is the maximum number of elements that one call to PrefetchElements handles.
 const PrefetchAtOnce = 16
 
-// prefetchFrom is the number of elements from which on a tree is probably not in the processor's cache.
+// prefetchFrom is the minimum number of elements for which prefetching is worthwhile. Smaller trees
+// are probably in the CPU cache already.
 const prefetchFrom = 32 << 10
 
-// descent is one of several searches that go down a tree together.
+// descent is the state of one of several searches that descend a tree in lockstep.
 type descent struct {
 	at           node
 	hash, lo, hi uint64 // see path
 }
 
-// PrefetchElements loads the memory that searches for these fields or members in the collection at
-// key will read. A single search waits for memory on each level of the tree; here, the waits of all
-// overlap. It takes the lock itself and changes nothing.
+// PrefetchElements prefetches the memory needed to look up the given fields or members in the
+// collection at key. A single lookup incurs a cache miss at every level of the tree. Descending for
+// all elements together lets those misses overlap.
+//
+// PrefetchElements locks the stripe itself and does not modify the table.
 func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 	s := t.Stripe(h)
 	s.Lock()
@@ -38,8 +41,8 @@ func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 	s.shard.nodesOf(&r).prefetchElements(r, orders[kind], elements, 1)
 }
 
-// Prefetch is PrefetchElements for the arguments of one command. It looks at every step-th
-// argument, and at PrefetchAtOnce of them at most.
+// Prefetch is like PrefetchElements for the arguments of a command. It treats every step'th
+// argument as an element, up to a maximum of PrefetchBatch elements.
 func (c *Collection) Prefetch(args [][]byte, step int) {
 	if c.large && len(args) > 2*step {
 		c.main.nodes.prefetchElements(c.roots(), c.main.order, args, step)
@@ -73,8 +76,8 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 	}
 }
 
-// inLeaf loads the element. If the leaf does not have it, inLeaf loads the neighbours with which an
-// insertion compares it.
+// inLeaf prefetches the element within its leaf. If the leaf does not contain it, inLeaf prefetches
+// the neighbors that an insertion would compare it with.
 func (d *descent) inLeaf(o order) {
 	n := d.at
 	lines := 2
@@ -86,7 +89,7 @@ func (d *descent) inLeaf(o order) {
 	prefetch.Lines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), lines)
 }
 
-// down goes to the child that probably has the element.
+// down moves to the child that probably contains the element, and prefetches that child.
 func (d *descent) down(nodes *nodeHeap) {
 	kids := d.at.children()
 	i := d.at.childNear(d.hash, d.lo, d.hi)
@@ -98,7 +101,7 @@ func (d *descent) down(nodes *nodeHeap) {
 	}
 	lines := 1
 	if d.at.level() == 1 {
-		lines = 4 // tags and starts
+		lines = 4 // covers the leaf's tags and starts
 	}
 	d.at = nodes.node(kids[i].ref)
 	prefetch.Lines(d.at.p, lines)

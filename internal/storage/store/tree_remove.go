@@ -1,6 +1,6 @@
 package store
 
-// remove removes the element at p, which is not valid afterwards.
+// remove removes the element at p, and invalidates p.
 func (t *tree) remove(p *path) {
 	t.own(p)
 	t.add(p, -1)
@@ -14,8 +14,8 @@ func (t *tree) remove(p *path) {
 	t.fit(p)
 }
 
-// fit makes the path's leaf smaller if it has much free room: it joins the leaf with a neighbour,
-// or moves it to a smaller block. The nodes of the path have one reference.
+// fit shrinks the path's leaf if it has a lot of unused capacity, either by merging it with a
+// sibling or by moving it to a smaller block. The nodes on the path must not be shared.
 func (t *tree) fit(p *path) {
 	n := t.nodes.node(p.leaf)
 	size := n.size(t.order)
@@ -28,14 +28,15 @@ func (t *tree) fit(p *path) {
 	t.resizeLeaf(p, t.grownLeafSize(size))
 }
 
-// resizeLeaf moves the path's leaf, which the tree owns, to a block of this size in bytes.
+// resizeLeaf moves the path's leaf, which must not be shared, to a block of size bytes.
 func (t *tree) resizeLeaf(p *path, size int) {
 	ref, _ := t.copyLeaf(t.nodes.node(p.leaf), size)
 	t.free(p.leaf)
 	t.point(p, p.depth, ref)
 }
 
-// trimLastLeaf removes the free space that appends have left in the last leaf. p is scratch space.
+// trimLastLeaf releases the spare capacity that appends have reserved in the last leaf. p is used
+// as scratch space.
 func (t *tree) trimLastLeaf(p *path) {
 	if t.count == 0 {
 		return
@@ -48,15 +49,15 @@ func (t *tree) trimLastLeaf(p *path) {
 	}
 }
 
-// merge joins the path's leaf with a neighbour that has the same parent. It returns false if they
-// do not fit in three quarters of a leaf.
+// merge merges the path's leaf with an adjacent sibling. It returns false if there is no sibling
+// for which the result would fit in three quarters of maxLeafSize.
 func (t *tree) merge(p *path) bool {
 	if p.depth == 0 {
 		return false
 	}
 	s := &p.inner[p.depth-1]
 	parent := t.nodes.node(s.ref)
-	for _, i := range [2]int{int(s.i) - 1, int(s.i)} { // the left one of the two
+	for _, i := range [2]int{int(s.i) - 1, int(s.i)} { // i is the left leaf of the pair
 		if i < 0 || i+1 >= parent.len() {
 			continue
 		}
@@ -76,7 +77,8 @@ func (t *tree) merge(p *path) bool {
 	return false
 }
 
-// replaceTwo puts one node in the place of two, the children i and i+1 of the path's inner node above a depth.
+// replaceTwo replaces two adjacent nodes at the given depth with the node ref. They are children i
+// and i+1 of the path's node one level up.
 func (t *tree) replaceTwo(p *path, depth, i int, ref uint32) {
 	s := &p.inner[depth-1]
 	kids := t.nodes.node(s.ref).children()
@@ -86,7 +88,8 @@ func (t *tree) replaceTwo(p *path, depth, i int, ref uint32) {
 	t.removeChild(p, depth)
 }
 
-// removeChild removes the path's node at a depth, which has been freed, from its parent.
+// removeChild removes the node at the given depth of a path from its parent. The node must already
+// have been freed.
 func (t *tree) removeChild(p *path, depth int) {
 	if depth == 0 {
 		t.root = 0
@@ -109,7 +112,8 @@ func (t *tree) removeChild(p *path, depth int) {
 	}
 }
 
-// mergeInner joins the path's inner node at a depth with a neighbour, if they fit in three quarters of a node.
+// mergeInner merges the inner node at the given depth of a path with an adjacent sibling, if the
+// result has at most three quarters of maxChildren.
 func (t *tree) mergeInner(p *path, depth int) {
 	s := p.inner[depth-1]
 	parent := t.nodes.node(s.ref)
@@ -127,7 +131,7 @@ func (t *tree) mergeInner(p *path, depth int) {
 		}
 		ref, o := t.newInner(a.children()[:l], l+m+1, a.level())
 		o.take(l, b, 0, m)
-		o.children()[l].key = parent.children()[i+1].key // the first key of b means nothing
+		o.children()[l].key = parent.children()[i+1].key // b's first key is not meaningful
 		o.setLen(l + m)
 		t.leave(left)
 		t.leave(right)
@@ -136,7 +140,9 @@ func (t *tree) mergeInner(p *path, depth int) {
 	}
 }
 
-// leave removes a reference to an inner node after another node has taken over its children.
+// dropInner drops the tree's reference to an inner node whose children have been adopted by another
+// node. If the old node is shared, it keeps its references to the children, so new ones are added
+// for the adopter.
 func (t *tree) leave(ref uint32) {
 	if !t.nodes.shared(ref) {
 		t.free(ref)
@@ -149,7 +155,7 @@ func (t *tree) leave(ref uint32) {
 	t.drop(ref)
 }
 
-// shorten removes roots with one child.
+// shorten reduces the height of the tree for as long as the root has only one child.
 func (t *tree) shorten() {
 	for t.root != 0 {
 		n := t.nodes.node(t.root)
@@ -162,8 +168,8 @@ func (t *tree) shorten() {
 	}
 }
 
-// cut removes the elements at the places from … to-1. It gives up whole subtrees, and only reads the size of
-// their nodes.
+// cut removes the elements in the index range [from, to). Subtrees that fall entirely within the
+// range are dropped as a whole, and their nodes are visited only to read their sizes.
 func (t *tree) cut(from, to int) {
 	var p path
 	t.seek(from, &p)
@@ -173,7 +179,7 @@ func (t *tree) cut(from, to int) {
 	t.root = t.prune(t.root, from, to)
 	t.count -= uint32(to - from)
 	t.shorten()
-	for _, place := range [2]int{from, from - 1} { // on both sides of the gap
+	for _, place := range [2]int{from, from - 1} { // shrink the leaves on both sides of the gap
 		if place >= 0 && place < int(t.count) {
 			t.seek(place, &p)
 			t.own(&p)
@@ -182,7 +188,9 @@ func (t *tree) cut(from, to int) {
 	}
 }
 
-// cutLeaf does the work of cut if a leaf has all these elements, and others. p leads to the first one.
+// cutLeaf is the fast path of cut for a range that lies within one leaf and does not cover all of
+// it. p must point to the first element in the range. cutLeaf returns false if the fast path does
+// not apply.
 func (t *tree) cutLeaf(p *path, from, to int) bool {
 	n := t.nodes.node(p.leaf)
 	if end := p.pos + to - from; end > n.len() || to-from == n.len() {
@@ -192,13 +200,15 @@ func (t *tree) cutLeaf(p *path, from, to int) bool {
 	t.add(p, from-to)
 	t.nodes.node(p.leaf).remove(t.order, p.pos, p.pos+to-from)
 	if atEnd := from == 0 || from == int(t.count); !atEnd || p.depth == 0 {
-		// the leaf at the end of a queue is soon empty
+		// Leaves at either end of the tree are exempt, because in a queue they will soon be empty
+		// anyway.
 		t.fit(p)
 	}
 	return true
 }
 
-// prune removes elements in or below a node, and returns the node that is left, or 0.
+// prune removes the elements in the range [from, to) from the subtree rooted at ref. It returns the
+// new root of the subtree, or 0 if no elements remain.
 func (t *tree) prune(ref uint32, from, to int) uint32 {
 	n := t.nodes.node(ref)
 	if from == 0 && to == n.total() {

@@ -23,14 +23,16 @@ func checkTree(t testing.TB, tr *tree) {
 type treeChecker struct {
 	testing.TB
 	*tree
-	last []byte // the element before
+	last []byte // the previously visited element
 }
 
-// node checks a node whose elements must have numbers from least on, and returns their count.
+// node checks the subtree rooted at ref, whose sort numbers must not be below least, and returns
+// the number of elements in it.
 func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 	w.Helper()
 	n := w.nodes.node(ref)
-	if refs := atomic.LoadUint32(n.refs()); refs == 0 || n.len() == 0 { // copies in other tables count it, too
+	// The load is atomic because copies in other tables may update the count concurrently.
+	if refs := atomic.LoadUint32(n.refs()); refs == 0 || n.len() == 0 {
 		w.Fatalf("node %#x has %d references and %d elements or children", ref, refs, n.len())
 	}
 	if n.level() == 0 {

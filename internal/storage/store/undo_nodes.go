@@ -1,18 +1,20 @@
 package store
 
-// The part of an Undo for the nodes of trees. It is a physical log: a node is copied into the log
-// before it first changes, and no node is freed before Keep.
+// This file implements the part of Undo that covers tree nodes. It is a physical log: the bytes of
+// a node are copied into the log before the node is first modified, and no node is freed until
+// Keep.
 //
-// A reference to the old roots would be simpler, as for a view. But then each write copies the inner
-// nodes of its path, and changes the reference counts of all their children twice. That took 40 % of a
-// script with one ZINCRBY.
+// It would be simpler to hold a reference to the old roots, as a view does. However, each write
+// would then have to copy the inner nodes on its path and update the reference counts of all their
+// children twice. That accounted for 40% of the running time of a script with a single ZINCRBY.
 
-// nodeLog has the methods of nodeHeap that change nodes or their references. If it is nil, they only
-// call the heap.
+// nodeLog wraps the nodeHeap methods that modify nodes or their reference counts, and records the
+// changes so that they can be rolled back. The methods of a nil nodeLog simply call the heap.
 type nodeLog struct {
 	records []nodeRecord
 	bytes   []byte
-	// known has the nodes that are new or saved, once there are more than fewNodes records.
+	// known is the set of nodes that were created or saved. It is built only once there are more
+	// than fewNodes records. Until then, a linear search is used.
 	known map[nodeName]bool
 }
 
@@ -24,31 +26,33 @@ type nodeName struct {
 type nodeRecord struct {
 	nodeName
 	kind     nodeChange
-	from, to int // in bytes, for nodeSaved
+	from, to int // for nodeSaved, the range in nodeLog.bytes
 }
 
 type nodeChange uint8
 
 const (
 	nodeSaved    nodeChange = iota // Restore copies the old bytes back
-	nodeCreated                    // Restore frees it
+	nodeCreated                    // Restore frees the node
 	nodeRetained                   // Restore drops the reference
 	nodeDropped                    // Keep drops the reference
-	nodeFreed                      // Keep frees it
+	nodeFreed                      // Keep frees the node
 )
 
 const (
 	fewNodes = 32
-	// Nodes are copied in the table instead of the log if they are larger than maxSavedNode, or if the
-	// log has maxSavedBytes. So their memory counts for the limit.
+	// If a node is larger than maxSavedNode, or the log has grown past maxSavedBytes, the node is
+	// copied within the table instead of into the log, so that the copy counts toward the memory
+	// limit.
 	maxSavedNode  = 8 << 10
 	maxSavedBytes = 256 << 10
-	// refsBytes is the start of a node that is not saved: the number of its references.
+	// refsBytes is the size of the reference count at the start of a node, which is not saved.
 	refsBytes = 4
 )
 
-// mayChange reports whether a node can be changed in place, which it prepares. Otherwise the caller
-// must copy the node. All nodes above it may change.
+// mayChange reports whether a node can be modified in place, and if so, saves it in the log first.
+// If it returns false, the caller must copy the node. All of the node's ancestors must already be
+// modifiable.
 func (l *nodeLog) mayChange(nodes *nodeHeap, ref uint32) bool {
 	return !nodes.shared(ref) && (l == nil || l.save(nodeName{nodes, ref}))
 }
@@ -68,7 +72,8 @@ func (l *nodeLog) save(name nodeName) bool {
 	return true
 }
 
-// knows reports whether a node is new or saved. Until Keep no node is freed, so a name is never reused.
+// contains reports whether a node was created or saved in this log. No node is freed until Keep, so
+// a nodeName is never reused for a different node.
 func (l *nodeLog) knows(name nodeName) bool {
 	if l.known != nil {
 		return l.known[name]
@@ -98,7 +103,7 @@ func (l *nodeLog) add(r nodeRecord) {
 	}
 }
 
-// note records a change of a node. It returns false if there is no log.
+// note records a change to a node. It returns false if l is nil.
 func (l *nodeLog) note(nodes *nodeHeap, ref uint32, kind nodeChange) bool {
 	if l != nil {
 		l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: kind})
@@ -129,7 +134,7 @@ func (l *nodeLog) free(nodes *nodeHeap, ref uint32) {
 	}
 }
 
-// retainRoots adds a reference to the trees of a collection, and dropRoots removes one.
+// retainRoots adds a reference to each of a collection's trees. dropRoots removes those references.
 func (l *nodeLog) retainRoots(nodes *nodeHeap, r *roots) {
 	r.each(func(ref uint32) { l.retain(nodes, ref) })
 }
@@ -138,7 +143,7 @@ func (l *nodeLog) dropRoots(nodes *nodeHeap, r *roots) {
 	r.each(func(ref uint32) { l.drop(nodes, ref) })
 }
 
-// keep makes the changes final, and empties the log.
+// keep commits the changes by performing the deferred drops and frees, and empties the log.
 func (l *nodeLog) keep() {
 	for i := range l.records {
 		switch r := &l.records[i]; r.kind {
@@ -151,7 +156,7 @@ func (l *nodeLog) keep() {
 	l.reset()
 }
 
-// restore takes the changes back, and empties the log.
+// restore rolls back the changes and empties the log.
 func (l *nodeLog) restore() {
 	for i := len(l.records) - 1; i >= 0; i-- {
 		switch r := &l.records[i]; r.kind {

@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestUndo_RestoresCollections interrupts the random history of the model with changes that are kept or
-// undone, while views run. In the end no node and no byte may be left.
+// TestUndo_RestoresCollections interleaves the random collection model, including its open views,
+// with changes that are made under an Undo and then either kept or rolled back. At the end, no
+// nodes or memory may have leaked.
 func TestUndo_RestoresCollections(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](4, 30) {
@@ -60,7 +61,8 @@ func TestUndo_RestoresCollections(t *testing.T) {
 	}
 }
 
-// copyWithinStripe copies a collection to the same name in another database, and changes the copy.
+// copyWithinStripe copies a collection to the same key in another database, which is in the same
+// stripe, and modifies the copy.
 func (m *collectionModel) copyWithinStripe(u *Undo, s *Stripe, h uint64, name string) {
 	var e Entry
 	if !s.Find(h, []byte(name), &e) {
@@ -75,7 +77,7 @@ func (m *collectionModel) copyWithinStripe(u *Undo, s *Stripe, h uint64, name st
 	m.c.Close(Meta{})
 }
 
-// blobState is all that Find shows of a string.
+// blobState is the state of a string as observed through Find.
 type blobState struct {
 	found    bool
 	value    string

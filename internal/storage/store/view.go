@@ -10,59 +10,62 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// TableView is a point-in-time view of a table, read while the table is written. It belongs to one goroutine.
+// TableView is an iterator over a point-in-time view of a table. It can be read while the table
+// continues to be written, but must be used by only one goroutine.
 //
-// It is copy-on-write by bucket range. The iterator walks the ranges of each stripe in order. A writer that is about
-// to change a range checks whether a running view still needs it. If so, the writer first copies the
-// entries of the range to that view's queue, and stores the number of the newest view in the range. The
-// iterator skips ranges that are marked in this way. Each range, as it was at the start, thus reaches Next
-// exactly once: from the queue or from the walk.
+// A view is copy-on-write at the granularity of a bucket range. The reader walks the ranges of each
+// stripe in order. Before a writer modifies a range, it checks whether any open view still needs
+// the old contents. If so, it copies the range's entries to that view's queue and marks the range
+// with the number of the newest view. The walk skips ranges that are marked with its own number or
+// a higher one. As a result, Next returns each range exactly once and in its original state, either
+// from the queue or from the walk.
 //
-// Large blocks are not copied but pinned. A writer that changes a pinned block moves the entry to another
-// block. Of a large collection, the view gets a reference to the root; writers then copy the nodes that they
-// change.
+// Large values are not copied. A large block is pinned instead, which forces a writer to move the
+// entry to a new block. For a large collection, the view takes a reference to the roots, which
+// forces writers to copy the nodes that they modify.
 //
-// A view keeps in memory only the entries that writers have changed and Next has not yet returned: Next
-// empties the queues before it continues the walk.
+// Next drains the queues before it continues the walk, so a view holds on to only those entries
+// that writers have saved and Next has not yet returned.
 type TableView struct {
 	table  *Table
 	len    int
 	views  []stripeView
-	queued atomic.Uint64 // stripes whose view has entries in its queue
+	queued atomic.Uint64 // mask of the stripes with a non-empty queue
 
 	cancellable, cancelled atomic.Bool           // see AllowCancel
 	spill                  atomic.Pointer[Spill] // see SpillTo
 	spills                 atomic.Bool
 
-	at     int // stripe that the walk has reached
+	at     int // index of the stripe being walked
 	from   *stripeView
-	ready  []saved // taken from from's queue, not yet returned by Next
-	handed saved   // buffer that Next returned last
+	ready  []saved // buffers taken from the queue of from, not yet returned by Next
+	handed saved   // the buffer that Next returned most recently
 	given  int
 	large  flattener
-	coder  coder // for the entries of handed
+	coder  coder // decompresses the entries in handed
 }
 
-// stripeView is the part of a view that belongs to one stripe. Guarded by the stripe's lock, except for fields
-// that never change.
+// stripeView is the state of a view for one stripe. Its mutable fields are guarded by the stripe
+// lock.
 type stripeView struct {
 	view    *TableView
 	stripe  *Stripe
 	shard   *shard
 	bit     uint64
-	number  uint32        // number of this view among those of the stripe
-	layout  *layout       // of the view's moment
-	flushes *flushNumbers // of the view's moment
-	pos     uint64        // first cell that the walk has not visited
+	number  uint32        // increases with each view of the stripe
+	layout  *layout       // as of the start of the view
+	flushes *flushNumbers // as of the start of the view
+	pos     uint64        // first cell that the walk has not yet visited
 	end     uint64
 	queue   []saved
 	spare   saved
 }
 
-// saved is a buffer of entries outside the Go heap. Each entry is a length followed by the start of a
-// block, or 0 and a ref for a pinned block.
+// saved is a buffer of entries, allocated outside the Go heap. Each entry consists of a length, a
+// ref and a copy of that many bytes from the start of the entry's block. A length of 0 means that
+// the block was pinned instead of copied.
 type saved struct {
-	p         unsafe.Pointer // nil: the entries are in the Spill
+	p         unsafe.Pointer // nil if the entries were moved to the Spill
 	size      int
 	len       int
 	spilledAt int64
@@ -70,12 +73,12 @@ type saved struct {
 
 const (
 	savedSize  = 64 << 10
-	walkBytes  = 16 << 10 // a walk holds the lock for about this many bytes at most, or for shape.walk ranges
-	savedFixed = 8        // length or 0, ref
+	walkBytes  = 16 << 10 // the walk unlocks after about this many bytes, or after shape.walk ranges
+	savedFixed = 8        // size of an entry's length and ref
 )
 
-// NewView begins a view. It locks all stripes for an instant. The caller makes sure that no write is half
-// applied at that time.
+// NewView opens a view of the table's current contents. It briefly locks all stripes. The caller
+// must ensure that no write is partially applied at that moment, and must close the view when done.
 func (t *Table) NewView() *TableView {
 	t.viewMu.Lock()
 	defer t.viewMu.Unlock()
@@ -108,22 +111,26 @@ func (t *Table) NewView() *TableView {
 	return i
 }
 
-// Len returns the number of entries in the view. Next returns exactly as many, where the parts of a large
-// collection count as one.
+// Len returns the number of entries in the view. Next returns exactly that many in total, counting
+// all parts of a large collection as one entry.
 func (i *TableView) Len() int { return i.len }
 
-// AllowCancel lets writers stop saving entries for the view when the budget is exhausted. A reader that waits for
-// its disk could not close the view in time. The reader must then call Cancelled after each call of Next.
+// AllowCancel permits writers to cancel the view, and stop saving entries for it, when the memory
+// budget is exhausted. This is needed because a reader that is blocked on disk I/O may be unable to
+// close the view in time. After calling AllowCancel, the reader must check Cancelled after every
+// call to Next.
 func (i *TableView) AllowCancel() {
 	if i.views != nil && !i.cancellable.Swap(true) {
 		i.table.mem.cancellableViews.Add(1)
 	}
 }
 
-// Cancelled reports whether the view has lost entries. It is useless then, and must be closed.
+// Cancelled reports whether the view has lost entries. A canceled view is incomplete and must be
+// closed.
 func (i *TableView) Cancelled() bool { return i.cancelled.Load() }
 
-// staysComplete reports whether a writer must save entries for the view. Otherwise the view is cancelled.
+// staysComplete reports whether writers must still save entries for the view. It first cancels the
+// view if that is allowed and the memory budget is exhausted.
 func (i *TableView) staysComplete() bool {
 	if i.cancellable.Load() && i.table.mem.ViewLevel() == footprint.Exhausted {
 		i.cancelled.Store(true)
@@ -131,8 +138,9 @@ func (i *TableView) staysComplete() bool {
 	return !i.Cancelled()
 }
 
-// Next appends more entries to dst[:0]. An empty result means the end of the view. The entries are valid
-// until the next call of Next or Close. A large collection comes in several parts (Entry.Part).
+// Next appends the next few entries to dst[:0] and returns the result, which is empty at the end of
+// the view. The entries are valid until the next call to Next or Close. A large collection is
+// returned in parts (see Entry.Part).
 func (i *TableView) Next(dst []Entry) []Entry {
 	dst = dst[:0]
 	for len(dst) == 0 {
@@ -158,7 +166,8 @@ func (i *TableView) Next(dst []Entry) []Entry {
 	return dst
 }
 
-// Close ends the view and frees its memory. It may be called at any time, and more than once.
+// Close closes the view and frees its memory. It may be called before the end of the view, and more
+// than once.
 func (i *TableView) Close() {
 	if i.views == nil {
 		return
@@ -206,7 +215,8 @@ func (v *stripeView) release() {
 	v.view.table.drop(v.shard)
 }
 
-// freeLastBuffer frees the buffer that Next returned last.
+// freeLastBuffer releases the buffer that Next returned most recently, keeping it as the spare if
+// possible.
 func (i *TableView) freeLastBuffer() {
 	b := i.handed
 	if b.p == nil {
@@ -226,8 +236,8 @@ func (i *TableView) freeLastBuffer() {
 	v.free(b)
 }
 
-// fetch fills ready: from the queues if writers have put entries there, otherwise by continuing the walk.
-// It returns false at the end of the view.
+// fetch refills ready. It prefers buffers that writers have queued, and otherwise continues the
+// walk. It returns false at the end of the view.
 func (i *TableView) fetch() bool {
 	for len(i.ready) == 0 {
 		n := i.at
@@ -255,7 +265,8 @@ func (i *TableView) fetch() bool {
 	return true
 }
 
-// walk puts the next ranges into the view's own queue.
+// walk copies the next few ranges into the view's queue, skipping any that a writer has already
+// saved. The stripe must be locked.
 func (v *stripeView) walk() {
 	d := v.shard
 	for ranges, bytesLeft := d.walk, walkBytes; v.pos < v.end && ranges > 0 && bytesLeft > 0; ranges-- {
@@ -276,7 +287,7 @@ func (v *stripeView) walk() {
 	}
 }
 
-// save copies a range that is about to change to all views that need it.
+// save copies a range that is about to be modified to the queue of every view that still needs it.
 func (s *Stripe) save(g segment, at segmentPosition, rangeIndex int) {
 	b := g.bucket(rangeIndex)
 	if b.savedForView() >= s.newest {
@@ -311,7 +322,9 @@ func (v *stripeView) put(ref uint32) int {
 		nodes := v.shard.nodesOf(&r)
 		r.each(nodes.retain)
 		v.shard.useFar(nodes)
-	} else if h.blockClass() >= firstRun && !h.compressed { // the size of a buffer bounds its decompressed values
+	} else if h.blockClass() >= firstRun && !h.compressed {
+		// Compressed values are always copied, so that the size of a buffer bounds how much is
+		// decompressed at a time.
 		v.shard.pin(ref)
 		n = 0
 	}
@@ -322,7 +335,8 @@ func (v *stripeView) put(ref uint32) int {
 	return len(w)
 }
 
-// extend returns n more bytes of the queue.
+// extend reserves n bytes at the end of the queue, starting a new buffer if necessary, and returns
+// them.
 func (v *stripeView) extend(n int) []byte {
 	last := len(v.queue) - 1
 	if last < 0 || v.queue[last].size-v.queue[last].len < n {
@@ -360,7 +374,8 @@ func (v *stripeView) free(b saved) {
 	}
 }
 
-// decode appends the entries of a buffer to dst, or to large.
+// decode appends the entries in a buffer to dst, except for large collections, which it adds to
+// large.
 func (v *stripeView) decode(b saved, dst []Entry, large *flattener) []Entry {
 	for ref, at := b.next(0); at > 0; ref, at = b.next(at) {
 		dst = append(dst, Entry{})
@@ -379,8 +394,8 @@ func (v *stripeView) decode(b saved, dst []Entry, large *flattener) []Entry {
 	return dst
 }
 
-// decodeCopy fills e from the copy of a block. It needs the lock only to find the node heap of a
-// large collection.
+// decodeCopy fills e from a copied block. It locks the stripe only for a large collection, in order
+// to look up the node heap.
 func (v *stripeView) decodeCopy(b block, e *Entry) {
 	if b.u8(0)&flagTree != 0 {
 		v.stripe.Lock()
@@ -395,8 +410,8 @@ func (v *stripeView) decodeCopy(b block, e *Entry) {
 	}
 }
 
-// decodePinned fills e from a pinned block. It needs the lock only for the chunk table: the block itself
-// does not change.
+// decodePinned fills e from a pinned block. The block itself is immutable, so the lock is needed
+// only to read the chunk table.
 func (v *stripeView) decodePinned(ref uint32, e *Entry) {
 	v.stripe.Lock()
 	v.shard.entry(v.shard.block(ref), e)
@@ -404,10 +419,11 @@ func (v *stripeView) decodePinned(ref uint32, e *Entry) {
 	v.layout.show(e)
 }
 
-// savedRef is the fixed part of an entry in a buffer.
+// savedRef is the fixed-size header of an entry in a buffer.
 type savedRef struct{ n, ref uint32 }
 
-// next reads the entry at an offset and returns the offset after it, or 0 at the end.
+// next returns the header of the entry at offset at, and the offset just past that entry. At the
+// end of the buffer, the returned offset is 0.
 func (b saved) next(at int) (savedRef, int) {
 	if at == b.len {
 		return savedRef{}, 0
@@ -417,7 +433,7 @@ func (b saved) next(at int) (savedRef, int) {
 	return r, at + savedFixed + int(r.n)
 }
 
-// unpin releases the pinned blocks and the trees of a buffer. The stripe is locked.
+// unpin releases the pinned blocks and trees that a buffer refers to. The stripe must be locked.
 func (v *stripeView) unpin(b saved) {
 	if b.p == nil {
 		return
@@ -433,8 +449,8 @@ func (v *stripeView) unpin(b saved) {
 	}
 }
 
-// detach removes the view from the stripe, so that writers save no more entries for it. The stripe is
-// locked.
+// detach removes the view from its stripe, so that writers stop saving entries for it. The stripe
+// must be locked.
 func (v *stripeView) detach() {
 	s := v.stripe
 	s.views = slices.DeleteFunc(s.views, func(other *stripeView) bool { return other == v })
@@ -444,8 +460,9 @@ func (v *stripeView) detach() {
 	}
 }
 
-// renumber restarts the numbers of views when 24 bits are used up. Running views become 1, 2, …, and a
-// range that was saved for the first k of them becomes k. All stripes are locked.
+// renumber restarts view numbering when the 24-bit numbers are exhausted. The open views are
+// renumbered 1, 2 and so on, and a range that has been saved for the first k of them is marked with
+// k. All stripes must be locked.
 func (t *Table) renumber() {
 	t.lastView = 0
 	for n := range t.stripes {
@@ -472,7 +489,7 @@ func (t *Table) renumber() {
 	}
 }
 
-// stripeRange returns the cells of stripe n.
+// stripeRange returns the range of cells [from, end) that belong to stripe n.
 func (s *shard) stripeRange(n int) (from, end uint64) {
 	unit := uint64(1) << (cellBits - s.bits)
 	return uint64(n) * unit, uint64(n+1) * unit

@@ -2,19 +2,20 @@ package store
 
 import "iter"
 
-// walk is a place in a collection from which its neighbours are reached quickly.
+// walk is a cursor into a large collection. It caches the path to the most recently accessed
+// element, so that nearby elements can be reached without descending the tree again.
 type walk struct {
 	p       path
 	at      int
-	next    int // list: the offset of the next element in the leaf
-	changes int // of the collection; p is valid if they are the same
+	next    int // lists only: offset of the next element in the leaf
+	changes int // p is valid only while this equals Collection.changes
 	valid   bool
 }
 
-// raw returns the plain element at a place.
+// raw returns the encoded element at index place, decompressing it if necessary.
 func (c *Collection) raw(place int, w *walk) []byte { return c.walkTo(place, w, true) }
 
-// storedAt returns the element at a place without decompressing it.
+// storedAt is like raw but does not decompress the element.
 func (c *Collection) storedAt(place int, w *walk) []byte { return c.walkTo(place, w, false) }
 
 func (c *Collection) walkTo(place int, w *walk, decompress bool) (e []byte) {
@@ -43,7 +44,8 @@ func (c *Collection) walkTo(place int, w *walk, decompress bool) (e []byte) {
 	return e
 }
 
-// listElem returns the element of a list at w.p. If it follows the one before, its offset is known.
+// listElem returns the list element at w.p. If follows is true, the element directly follows the
+// one returned last, so its offset does not have to be recomputed.
 func (w *walk) listElem(leaf node, follows bool) (e []byte) {
 	if !follows {
 		w.next = leaf.listStart(w.p.pos)
@@ -52,19 +54,19 @@ func (w *walk) listElem(leaf node, follows bool) (e []byte) {
 	return e
 }
 
-// At returns the element at place i, from 0. Lists begin with their head, sorted sets with the
-// lowest score (equal scores in the order of the members' bytes), and streams with the lowest ID.
-// Hashes and sets have a fixed order.
+// At returns the element at zero-based index i. Lists are indexed from the head, streams from the
+// lowest ID, and sorted sets from the lowest score, with ties broken bytewise by member. Hashes and
+// sets have an arbitrary but deterministic order.
 func (c *Collection) At(i int) Element {
 	o := c.owner()
 	from, _ := c.places()
 	return read(o.kind, o.raw(from+i, &o.walk))
 }
 
-// From returns the elements from place i on, with their places.
+// From returns an iterator over indexes and elements, going forward from index i.
 func (c *Collection) From(i int) iter.Seq2[int, Element] { return c.each(i, 1) }
 
-// Back returns the elements from place i down to the first, with their places.
+// Back returns an iterator over indexes and elements, going backward from index i.
 func (c *Collection) Back(i int) iter.Seq2[int, Element] { return c.each(i, -1) }
 
 func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
@@ -72,7 +74,7 @@ func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
 		var w walk
 		o := c.owner()
 		for ; ; i += step {
-			from, to := c.places() // they may change in yield
+			from, to := c.places() // yield may have changed the bounds
 			if i < 0 || from+i >= to || !yield(i, read(o.kind, o.raw(from+i, &w))) {
 				return
 			}
@@ -80,10 +82,12 @@ func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
 	}
 }
 
-// ByHash returns the elements of a hash, set or sorted set whose hashes are at least from, each with its
-// position. A later call continues at a position, however the collection has changed meanwhile. Positions
-// never decrease. A small collection is not ordered by hash, so all of its elements have the position from.
-// The loop must not change the collection.
+// ByHash returns an iterator over the elements of a hash, set or sorted set whose hashes are at
+// least from. It yields each element with a position, which can be passed to a later call to resume
+// the iteration no matter how the collection has changed in between. Positions never decrease. A
+// packed collection is not ordered by hash, so all of its elements are reported at position from.
+//
+// The collection must not be modified during the iteration.
 func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
 	return func(yield func(uint64, Element) bool) {
 		if !c.large {

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater: the process that made the segment ended before it had synced the
-// directory, the next one finds the segment and appends to it, and then the power is cut.
+// The first Open creates a segment but fails before it has synced the directory. The second Open
+// finds the segment and appends to it. The record must then survive a power failure, which requires
+// the second Open to sync the directory.
 func TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
 	for seed := range int64(20) {
 		mem := vfs.NewMem()

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestBegin_BegunLogTakesRecordsOfAnySize: its first segment is too small for most.
+// Begin creates a first segment that is too small for most records. The log must accept them anyway
+// by adding larger segments.
 func TestBegin_BegunLogTakesRecordsOfAnySize(t *testing.T) {
 	fs := vfs.NewMem()
 	if err := vfs.MkdirAllSync(fs, "log"); err != nil {

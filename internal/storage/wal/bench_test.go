@@ -24,7 +24,7 @@ func openBench(b *testing.B, o Options) *Log {
 	return l
 }
 
-// mustAppend appends, waiting for the disk where the log says that it is behind.
+// mustAppend appends recs. If the log is busy, it waits for a sync and retries.
 func mustAppend(tb testing.TB, l *Log, recs ...*Record) uint64 {
 	tb.Helper()
 	for {
@@ -41,7 +41,7 @@ func mustAppend(tb testing.TB, l *Log, recs ...*Record) uint64 {
 	}
 }
 
-// BenchmarkAppend is the cost to the appender: the records are written by another goroutine.
+// BenchmarkAppend measures the cost of Append alone, excluding the time to write the records.
 func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{100, 1000, 10000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -64,7 +64,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkFlush is a pipeline of 16 appends and the write that precedes their replies.
+// BenchmarkFlush measures a pipeline of 16 appends and the write that precedes their replies.
 func BenchmarkFlush(b *testing.B) {
 	l := openBench(b, Options{Policy: Never})
 	r := Record{Group: 1, Type: 1, Term: 1, Payload: make([]byte, 100)}
@@ -82,7 +82,8 @@ func BenchmarkFlush(b *testing.B) {
 	}
 }
 
-// BenchmarkAlways is callers in lockstep: each waits until its record is durable before it appends the next.
+// BenchmarkAlways measures group commit with callers in lockstep. Each caller waits until its
+// record is durable before appending the next.
 func BenchmarkAlways(b *testing.B) {
 	for _, callers := range []int{1, 10, 50, 200} {
 		b.Run(fmt.Sprint(callers), func(b *testing.B) {
@@ -128,7 +129,7 @@ func BenchmarkAlways(b *testing.B) {
 	}
 }
 
-// BenchmarkReplay is recovery of a log of 256 MiB.
+// BenchmarkReplay measures recovery of a 256 MiB log.
 func BenchmarkReplay(b *testing.B) {
 	const total = 256 << 20
 	o := Options{FS: vfs.OS(), Dir: b.TempDir(), Policy: Never}

@@ -14,23 +14,24 @@ import (
 // Report is the result of checking a log directory.
 type Report struct {
 	Segments int
-	Bytes    int64 // of all segments
+	Bytes    int64 // total size of all segments
 	Batches  uint64
 	Records  uint64
-	// TornBytes is the number of bytes after the last complete batch. They were never acknowledged as
-	// durable: a crash in the middle of a write leaves them. Open cuts them.
+	// TornBytes is the number of bytes after the last complete batch. They are left by a crash
+	// during a write and were never acknowledged as durable, so Open discards them.
 	TornBytes int64
-	// UnsyncedBatches is the number of complete batches among those bytes. A power cut under policy
-	// everysec or never may leave them behind a gap.
+	// UnsyncedBatches is the number of complete batches within the torn bytes. Under policy
+	// EverySec or Never, a power failure can lose one batch but preserve later ones.
 	UnsyncedBatches int
-	// Damage is nil if the log is intact.
+	// Corruption describes where the log is corrupt. It is nil if the log is intact.
 	Damage *CorruptError
-	// Actions lists the steps that Repair has taken or, in a dry run, would take.
+	// Actions lists the steps that Repair took or, in a dry run, would take.
 	Actions []string
 }
 
-// Check reads the log in dir and changes nothing. Damage is part of the report. The error is for a log that
-// could not be read at all, for example because its format version is unknown.
+// Check verifies the log in dir without modifying it. Corruption is described in the report rather
+// than returned as an error. Check returns an error only if the log cannot be read at all, for
+// example because its format version is unknown.
 func Check(fs vfs.FS, dir string) (Report, error) {
 	rep, err := Repair(fs, dir, true)
 	rep.Actions = nil
@@ -48,10 +49,10 @@ func (w *walk) report() Report {
 	return rep
 }
 
-// Repair cuts a damaged log at the damage, so that it opens again. It never deletes the part that it cuts,
-// but moves it to files whose names end in ".cut". That part may contain acknowledged writes: the node has
-// lost them unless an operator recovers them from these files. A dry run changes nothing. An intact log is
-// left alone.
+// Repair shortens a corrupt log to the part before the corruption, so that it can be opened again.
+// It never deletes the rest, but moves it to files whose names end in ".cut". Those files may
+// contain acknowledged writes, which are lost to the node unless an operator recovers them. Repair
+// does not modify an intact log, and does not modify anything if dryRun is set.
 func Repair(fs vfs.FS, dir string, dryRun bool) (Report, error) {
 	w, err := walkLog(fs, dir, nil, func(Record) error { return nil })
 	if err != nil {
@@ -67,14 +68,16 @@ func Repair(fs vfs.FS, dir string, dryRun bool) (Report, error) {
 	return r.rep, nil
 }
 
+// A repair holds the state of one call to Repair.
 type repair struct {
 	*walk
 	dryRun bool
 	rep    Report
 }
 
-// run moves whole segments aside, from the newest back, then the damaged end of the last remaining segment.
-// A crash in between leaves a log that is damaged at the same place and can be repaired again.
+// run moves the segments after the corruption aside, newest first, and then the corrupt end of the
+// last remaining segment. Because of this order, a crash partway through leaves a log that is still
+// corrupt at the same place and can be repaired again.
 func (r *repair) run() error {
 	for _, base := range slices.Backward(r.unread) {
 		if err := r.setAside(filepath.Join(r.dir, base)); err != nil {
@@ -96,7 +99,7 @@ func (r *repair) run() error {
 	return r.cutEnd(last)
 }
 
-// asideName returns an unused name for a part that is moved aside.
+// asideName returns an unused file name for data that is being moved out of the log.
 func (r *repair) asideName(name string) (string, error) {
 	for i := 0; ; i++ {
 		aside := name + cutSuffix
@@ -113,7 +116,7 @@ func (r *repair) asideName(name string) (string, error) {
 	}
 }
 
-// setAside renames a segment out of the log.
+// setAside renames a segment so that it is no longer part of the log.
 func (r *repair) setAside(name string) error {
 	aside, err := r.asideName(name)
 	if err != nil {
@@ -155,7 +158,8 @@ func (r *repair) cutEnd(s *found) error {
 	return zeroRest(r.fs, s)
 }
 
-// zeroRest durably overwrites the bytes after the last usable batch of a segment with zeros.
+// zeroRemainder overwrites the bytes after a segment's last usable batch with zeros and syncs the
+// file.
 func zeroRest(fs vfs.FS, s *found) error {
 	if s.rest.dirtyFrom == s.rest.dirtyTo {
 		return nil
@@ -188,8 +192,8 @@ func copyRange(fs vfs.FS, from, to string, start, end int64) error {
 	return dst.Sync()
 }
 
-// Exists reports whether dir contains a segment of a log, in whatever state. After the first Open there is
-// always a segment.
+// Exists reports whether dir contains a log segment, valid or not. A log that has been opened at
+// least once always contains a segment.
 func Exists(fs vfs.FS, dir string) (bool, error) {
 	names, err := fs.List(dir)
 	if err != nil && !isNotExist(err) {
@@ -201,8 +205,9 @@ func Exists(fs vfs.FS, dir string) (bool, error) {
 	}), nil
 }
 
-// Begin creates an empty log in dir, which must contain none. It is for a repair that leaves nothing of a
-// log. The first segment has the minimum size; Open adds segments of the configured size.
+// Begin creates an empty log in dir, which must not already contain a log. It is used when a repair
+// has moved every segment aside. The first segment has the minimum size, and Open later adds
+// segments of the configured size.
 func Begin(fs vfs.FS, dir string, now time.Time) error {
 	there, err := Exists(fs, dir)
 	if err == nil && there {

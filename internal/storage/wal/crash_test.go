@@ -11,21 +11,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// model is what a log promises, kept beside it: the calls of Append in order, and how far they are durable.
+// A model records the Append calls made on a log, in order, so that the test can work out what must
+// survive a crash.
 type model struct {
-	mu            sync.Mutex // held around Append, so that a crash never falls between it and its entry here
+	mu            sync.Mutex // held across Append, so that a crash never sees an unrecorded call
 	calls         []call
-	base          int // calls made before the log was opened last
+	base          int // number of calls made before the most recent Open
 	lowWatermarks map[uint32]uint64
 }
 
+// A call holds the records of one Append call.
 type call struct{ recs []Record }
 
-// promise is what must be found after a crash at some moment.
+// A promise describes what the log must contain if it crashes at a particular moment.
 type promise struct {
-	durable       int               // calls that must be there
-	calls         []call            // calls that may be there, in order
-	lowWatermarks map[uint32]uint64 // what truncation may have taken
+	durable       int               // number of calls that must survive
+	calls         []call            // all calls that may survive, in order
+	lowWatermarks map[uint32]uint64 // indexes up to which truncation may remove records
 }
 
 func (m *model) promise(durablePos uint64) promise {
@@ -38,9 +40,11 @@ func (m *model) promise(durablePos uint64) promise {
 	return p
 }
 
-// check compares what a crashed log replays with the promise. It returns how many calls are there.
+// check compares the records replayed after a crash with the promise. It returns the number of
+// calls up to and including the last one replayed.
 func (p promise) check(got []Record) (int, error) {
-	// The replay is a run of whole calls: find where it begins, then compare one by one.
+	// The replayed records must be a contiguous run of whole calls. Find the first call, then
+	// compare record by record.
 	first := 0
 	for first < len(p.calls) && (len(got) == 0 || !sameRecord(p.calls[first].recs[0], got[0])) {
 		first++
@@ -71,7 +75,7 @@ func (p promise) check(got []Record) (int, error) {
 	return last, nil
 }
 
-// needed tells whether any of the calls holds a record that no snapshot covers.
+// needed reports whether p.calls[from:to] contains a record that no snapshot covers.
 func (p promise) needed(from, to int) bool {
 	for _, c := range p.calls[from:to] {
 		for _, r := range c.recs {
@@ -83,7 +87,8 @@ func (p promise) needed(from, to int) bool {
 	return false
 }
 
-// crashRun is one random workload on a disk that is cloned, as after a power cut, at every boundary.
+// A crashRun runs one random workload. Before every operation that modifies the disk, it clones the
+// disk as a power failure would leave it and verifies the clone.
 type crashRun struct {
 	t      *testing.T
 	policy SyncPolicy
@@ -93,14 +98,16 @@ type crashRun struct {
 	log    *Log
 	next   map[uint32]uint64
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	crash  *rand.Rand
-	live   bool // clones are taken
+	live   bool // whether crashes are being simulated
 	clones int
-	during func() uint64 // durable position of the log in use
+	during func() uint64 // returns the durable position of the current log
 }
 
-// boundary is the disk's hook: before each change, the disk as a power cut would leave it must keep the promise.
+// boundary is called before each disk operation. If the operation modifies the disk, boundary
+// simulates a power failure and checks that the log keeps its promise. It tries one clone that
+// loses all unsynced data and one that loses a random part.
 func (r *crashRun) boundary(op vfs.Op) error {
 	if !op.Kind.Changes() {
 		return nil
@@ -110,7 +117,8 @@ func (r *crashRun) boundary(op vfs.Op) error {
 	if !r.live {
 		return nil
 	}
-	// First what is durable, then the clone: it may hold more, never less.
+	// Read the durable position before cloning, so that the clone can only contain more than was
+	// promised, never less.
 	durable := r.during()
 	strict := r.disk.CrashClone(nil)
 	loose := r.disk.CrashClone(r.crash)
@@ -120,7 +128,8 @@ func (r *crashRun) boundary(op vfs.Op) error {
 	return nil
 }
 
-// verify opens a crashed disk, goes on with it, and opens it once more.
+// verify recovers the log on a crashed disk and checks it against p. It then appends a record,
+// crashes again, and checks the second recovery too.
 func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 	r.clones++
 	fail := func(err error) { r.t.Errorf("crash before %v of %s at %d: %v", op.Kind, op.Name, op.Off, err) }
@@ -135,7 +144,7 @@ func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 	if err != nil {
 		fail(err)
 	}
-	// What a restart has shown must stay, even if the next crash comes immediately.
+	// Records that recovery has replayed must survive even if another crash follows immediately.
 	p = promise{durable: last, calls: p.calls[:last:last], lowWatermarks: p.lowWatermarks}
 	extra := rec(77, 1, 100)
 	if _, err := l.Append(extra); err == nil {
@@ -165,14 +174,15 @@ func (r *crashRun) open() {
 	o := small(vfs.Inject(r.disk, r.boundary), r.policy)
 	o.OnFatal = func(err error) { r.t.Errorf("fatal: %v", err) }
 	o.OnDurable = func(pos uint64) {
-		// Fault 14: what is reported is on the disk already.
+		// Everything that is reported as durable must already be on disk.
 		p := r.model.promise(pos)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.verify(r.disk.CrashClone(nil), p, vfs.Op{Name: "OnDurable"})
 	}
 	var got []Record
-	// Crashes during recovery count too: what was durable before the close still is.
+	// Simulate crashes during recovery too. Everything appended before the log was closed must
+	// survive them.
 	r.mu.Lock()
 	r.during = func() uint64 { return 0 }
 	r.model.base = len(r.model.calls)
@@ -191,7 +201,8 @@ func (r *crashRun) open() {
 	r.log = l
 }
 
-// append appends a few records, or a single one that no segment of the usual size has space for.
+// append appends a few small records or, if large is set, a single record that may exceed the
+// normal segment size.
 func (r *crashRun) append(large bool) uint64 {
 	count := 1 + r.rng.Intn(3)
 	size := 1200
@@ -249,7 +260,8 @@ func (r *crashRun) step(pos uint64) uint64 {
 	return pos
 }
 
-// snapshot raises low watermarks over what is durable, as a published snapshot does, and truncates.
+// snapshot simulates publishing snapshots. It syncs the log, raises the low watermarks of randomly
+// chosen groups, and truncates.
 func (r *crashRun) snapshot() {
 	mustSync(r.t, r.log)
 	r.model.mu.Lock()
@@ -265,7 +277,9 @@ func (r *crashRun) snapshot() {
 	}
 }
 
-// Faults 1, 2, 3, 12 and 14: a power cut at every write, sync and rename boundary of random workloads.
+// This test simulates a power failure before every write, sync and rename of a random workload.
+// Recovery must always yield a run of whole Append calls that includes every durable record not
+// covered by a snapshot.
 func TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
 	seeds := suite.Size(1, 4)
 	steps := 80

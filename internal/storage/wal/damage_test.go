@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// openDamaged opens a log that may be damaged, and closes it if it opens.
+// tryOpen opens a log that may be corrupt and returns the replayed records. If Open succeeds, it
+// closes the log again.
 func openDamaged(tb testing.TB, fs vfs.FS) (got []Record, err error) {
 	tb.Helper()
 	l, err := Open(small(fs, Always), func(r Record) error { got = append(got, copyOf(r)); return nil })
@@ -20,7 +21,8 @@ func openDamaged(tb testing.TB, fs vfs.FS) (got []Record, err error) {
 	return got, err
 }
 
-// Fault 4: the last record torn at every byte.
+// The last batch is torn at each possible byte, with either zeros or garbage in place of the
+// missing part. Recovery must discard that batch and keep all earlier ones.
 func TestDamage_TornLastBatchIsCutAtEveryByte(t *testing.T) {
 	batches := simpleBatches(5, 60)
 	m := builtLog(t, batches)
@@ -37,7 +39,7 @@ func TestDamage_TornLastBatchIsCutAtEveryByte(t *testing.T) {
 				garbage.Read(tail)
 				tail[0] = ^whole[cut]
 			} else if strings.Trim(string(whole[cut:]), "\x00") == "" {
-				continue // what is torn off was zeros anyway
+				continue // the missing part was all zeros anyway
 			}
 			patch(t, c, last.file, last.start+int64(cut), tail)
 			got, err := openDamaged(t, c)
@@ -45,7 +47,8 @@ func TestDamage_TornLastBatchIsCutAtEveryByte(t *testing.T) {
 				t.Fatalf("torn at byte %d (garbage: %v): %v", cut, filled, err)
 			}
 			wantRecords(t, got, want)
-			// The log goes on where it was cut, and what was cut does not come back.
+			// New records must follow the last intact batch, and the discarded batch must not
+			// reappear.
 			l, _ := mustOpen(t, small(c, Always))
 			r := rec(9, 1, 20)
 			mustAppend(t, l, r)
@@ -59,14 +62,15 @@ func TestDamage_TornLastBatchIsCutAtEveryByte(t *testing.T) {
 	}
 }
 
-// Fault 5: a flipped bit with valid batches after it.
+// A single flipped bit in the header, or in a batch that is followed by valid batches, must make
+// Open fail with the location of the corruption and leave the log unchanged.
 func TestDamage_FlippedBitMidLogIsRefusedAndNamedAtEveryPosition(t *testing.T) {
 	m := builtLog(t, simpleBatches(7, 20))
 	all := extents(t, m)
 	before := tree(t, m)
 	positions := map[int64]extent{}
 	for off := int64(0); off < headerBytes; off++ {
-		if off < 64 || off%16 == 0 || off >= headerOffChecksum { // the rest is reserved, and all alike
+		if off < 64 || off%16 == 0 || off >= headerOffChecksum { // only sample the header's unused bytes
 			positions[off] = extent{file: all[0].file, start: 0}
 		}
 	}
@@ -118,7 +122,7 @@ func TestDamage_AcrossSegmentsIsNamedWhereItIs(t *testing.T) {
 func TestDamage_ToTheLastBatchAfterARestartIsRefused(t *testing.T) {
 	m := builtLog(t, simpleBatches(3, 60))
 	all := extents(t, m)
-	l, _ := mustOpen(t, small(m, Always)) // from here on, what it has replayed is known to be durable
+	l, _ := mustOpen(t, small(m, Always)) // writes a sync mark that confirms the last batch
 	c := m.CrashClone(nil)
 	mustClose(t, l)
 	patch(t, c, all[2].file, all[2].start+40, []byte("damage"))
@@ -140,7 +144,9 @@ func TestDamage_ToTheLastBatchAfterACleanCloseIsRefused(t *testing.T) {
 	}
 }
 
-// Fault 10: a block written twice or in the wrong place.
+// This test simulates misdirected writes by copying one disk block over another. Open must report
+// corruption unless the overwritten block is part of the last batch, where it looks like a torn
+// write.
 func TestDamage_MisplacedBlockIsNoticed(t *testing.T) {
 	const block = 512
 	batches := simpleBatches(60, 900)
@@ -167,7 +173,7 @@ func TestDamage_MisplacedBlockIsNoticed(t *testing.T) {
 			t.Fatalf("block %d of %s in the place of block %d of %s went unnoticed", fromOff, from, toOff, to)
 		}
 		if err == nil {
-			wantRecords(t, got, want[:len(got)]) // only the unfinished end may be missing
+			wantRecords(t, got, want[:len(got)]) // only the end of the log may be missing
 		} else if !errors.Is(err, ErrCorrupt) {
 			t.Fatal(err)
 		}
@@ -219,7 +225,8 @@ func TestDamage_OldestSegmentWithoutItsFirstBatchIsRefused(t *testing.T) {
 		if e.file == segmentName(testDir, 1) {
 			continue
 		}
-		// As after a truncation; then the oldest segment loses all it held, and so do those after it.
+		// Erase every batch outside the first segment. That segment is removed below, as if by
+		// truncation.
 		patch(t, m, e.file, e.start, make([]byte, e.end-e.start))
 	}
 	if err := m.Remove(segmentName(testDir, 1)); err != nil {
@@ -270,7 +277,9 @@ func TestDamage_UnfinishedFilesAreRemovedAndForeignOnesLeftAlone(t *testing.T) {
 	}
 }
 
-// Repair must make every damaged log open again, with everything before the damage, and delete nothing.
+// After Repair, a corrupt log must open again and replay everything before the corruption. The rest
+// must be moved aside rather than deleted, and a dry run must list the same actions without
+// performing them.
 func TestRepair_CutsAtTheDamageAndSetsTheRestAside(t *testing.T) {
 	batches := simpleBatches(60, 900)
 	m := builtLog(t, batches)
@@ -279,16 +288,16 @@ func TestRepair_CutsAtTheDamageAndSetsTheRestAside(t *testing.T) {
 	for i := range 40 {
 		c := m.CrashClone(nil)
 		n := rng.Intn(len(all) - 1)
-		wantFirst := n // batches that stay
+		wantFirst := n // number of batches that should survive
 		switch e := all[n]; i % 4 {
 		default:
 			patch(t, c, e.file, e.start+rng.Int63n(20), []byte{0xFF, 0xFE, 0xFD})
-		case 1: // a damaged header takes its segment with it
+		case 1: // a corrupt header invalidates the whole segment
 			patch(t, c, e.file, 100, []byte{1})
 			for wantFirst > 0 && all[wantFirst-1].file == e.file {
 				wantFirst--
 			}
-		case 2: // a missing segment takes those after it
+		case 2: // a missing segment invalidates all later ones
 			if e.file == all[len(all)-1].file || e.file == all[0].file {
 				continue
 			}
@@ -338,7 +347,7 @@ func TestCheck_FindsNoDamageInAnIntactLogAndRepairLeavesItAlone(t *testing.T) {
 	}
 }
 
-// A repair interrupted anywhere leaves a log that a second repair finishes.
+// If a crash interrupts Repair at any point, a second Repair must be able to finish the job.
 func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 	batches := simpleBatches(60, 900)
 	m := builtLog(t, batches)

@@ -11,12 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// reportedOnceFS is a disk on which writing back to a segment has failed, in the way of Linux: every descriptor
-// that was open at that moment is told so by one Sync, and by one only.
+// reportedOnceFS simulates how Linux reports a failed write-back: each descriptor that was open at
+// the time returns the error from exactly one Sync.
 type reportedOnceFS struct {
 	vfs.FS
 	mu     sync.Mutex
-	failed map[*reportedOnceFile]bool // open; the value says whether it has yet to be told. Guarded by mu
+	failed map[*reportedOnceFile]bool // whether each file has an unreported error; guarded by mu
 }
 
 type reportedOnceFile struct {
@@ -36,7 +36,7 @@ func (f *reportedOnceFS) OpenReadWrite(name string) (vfs.File, error) {
 	return file, nil
 }
 
-// fail makes every descriptor report an error once.
+// fail makes the next Sync on every open descriptor return an error.
 func (f *reportedOnceFS) fail() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -56,18 +56,20 @@ func (f *reportedOnceFile) Sync() error {
 	return f.File.Sync()
 }
 
-// Fault 7: another sync of the log's files must not consume the error that the writer needs to see.
+// The goroutine that writes zeros also syncs the segment. Its sync must not consume a write-back
+// error that the writer needs to see.
 func TestDescriptors_OnlyTheWriterReceivesTheErrorOfAFailedWrite(t *testing.T) {
 	disk := &reportedOnceFS{FS: vfs.NewMem(), failed: map[*reportedOnceFile]bool{}}
 	o := small(disk, Always)
-	o.SegmentBytes = 1 << 20 // space for zeros ahead
+	o.SegmentBytes = 1 << 20 // large enough for zeroing ahead
 	fatal := make(chan error, 1)
 	o.OnFatal = func(err error) { fatal <- err }
 	var zeros sync.WaitGroup
 	armed := atomic.Bool{}
 	zeros.Add(1)
 	o.FS = vfs.Inject(disk, func(op vfs.Op) error {
-		// The preparer's write of zeros is where the failure happens, and its sync comes first.
+		// Inject the failure while zeros are being written, so that the prepare goroutine is the
+		// first to sync afterward.
 		if armed.Load() && op.Kind == vfs.OpWrite && op.Off >= zeroChunkBytes && armed.CompareAndSwap(true, false) {
 			disk.fail()
 			zeros.Done()

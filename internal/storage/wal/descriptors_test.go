@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Too many open files say nothing about the disk. The log goes on in the space it has, refuses what finds none, and
-// accepts writes again when files can be opened.
+// Running out of file descriptors does not mean that the disk has failed. The log must keep using
+// the space it has, reject appends once that is full, and accept them again when files can be
+// opened.
 func TestDescriptors_TooManyOpenFilesNeverEndTheLog(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
@@ -31,7 +32,8 @@ func TestDescriptors_TooManyOpenFilesNeverEndTheLog(t *testing.T) {
 			defer mustClose(t, l)
 			short.Store(true)
 			index := uint64(0)
-			// fill appends until an append ends as wanted. ErrBusy only means that the next segment is not ready yet.
+			// fill appends records until Append returns want. It retries after ErrBusy, which only
+			// means that the next segment is not ready yet.
 			fill := func(want error) {
 				for ; ; index++ {
 					switch _, err := l.Append(rec(1, index+1, 1000)); {

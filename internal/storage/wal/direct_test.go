@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// cacheCountingFS counts the writes to segments, by whether they bypass the page cache.
+// cacheCountingFS counts cached and direct writes to segments separately.
 type cacheCountingFS struct {
 	vfs.FS
 	cached, direct atomic.Int64
@@ -37,11 +37,13 @@ func (f *cacheCountingFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
-// With the other policies, a reply waits for the write but must not wait for the disk.
+// The other policies must use the page cache, because a reply waits for the write but must not wait
+// for the disk.
 func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 	for _, policy := range []SyncPolicy{Always, EverySec, Never} {
 		fs := &cacheCountingFS{FS: vfs.NewMem()}
-		for start := range uint64(2) { // a new log, and one that was recovered; both need several segments
+		// Fill several segments, first in a new log and then in a recovered one.
+		for start := range uint64(2) {
 			l, _ := mustOpen(t, small(fs, policy))
 			for i := range uint64(50) {
 				retry(t, func() error { _, err := l.Append(rec(1, 50*start+i+1, 1000)); return err })
@@ -55,7 +57,8 @@ func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 	}
 }
 
-// An event loop syncs by itself only while SyncTime is short. On a disk without a write cache, all the time is in the direct write.
+// An event loop calls SyncHere only while SyncTime is short. On a disk without a write cache, all
+// the time is spent in the direct write rather than in fsync, so SyncTime must include the write.
 func TestDirectIO_TimeOfASyncIncludesItsWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow = 5 * time.Millisecond
@@ -66,7 +69,7 @@ func TestDirectIO_TimeOfASyncIncludesItsWrite(t *testing.T) {
 			return nil
 		})
 		l, _ := mustOpen(t, small(fs, Always))
-		time.Sleep(time.Second) // until the zeros are written
+		time.Sleep(time.Second) // wait for zeroing to finish
 		retry(t, func() error { _, err := l.Append(rec(1, 1, 10)); return err })
 		mustSync(t, l)
 		if took := l.SyncTime(); took != slow {

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Fault 7: fsync returns EIO once.
+// A single EIO from fsync must stop the log permanently.
 func TestDisk_FailedFsyncIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) { failOnce(t, p, vfs.OpSync) })
@@ -27,8 +27,8 @@ func TestDisk_FailedWriteIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
 	}
 }
 
-// failOnce lets one operation on the log's data fail, and every later one succeed: a log that tries again would
-// believe that all is well.
+// failOnce makes one segment operation of the given kind fail, and checks that the log stops. Later
+// operations would succeed, so a log that retried would wrongly conclude that its data was safe.
 func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	var armed, hit atomic.Bool
 	var after atomic.Int32
@@ -45,7 +45,7 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	var fatal []error
 	var acknowledged atomic.Bool
 	o := small(fs, p)
-	o.SegmentBytes = 1 << 20 // no preparation while the test runs
+	o.SegmentBytes = 1 << 20 // large enough that the test never needs a second segment
 	failed := make(chan struct{})
 	o.OnFatal = func(err error) { fatal = append(fatal, err); close(failed) }
 	o.OnDurable = func(uint64) { acknowledged.Store(armed.Load()) }
@@ -84,7 +84,7 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	}
 }
 
-// quiet waits until the preparer has nothing to do.
+// waitIdle waits until the prepare goroutine has no work left.
 func quiet(l *Log) {
 	for {
 		l.mu.Lock()
@@ -99,7 +99,8 @@ func quiet(l *Log) {
 	}
 }
 
-// Fault 8: no space.
+// On a full disk, Append must return ErrNoSpace without losing any record that it has accepted.
+// Once space is available, the log must resume automatically.
 func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
@@ -119,7 +120,7 @@ func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *
 					t.Fatal(err)
 				}
 			}
-			mustSync(t, l) // what was admitted has its space
+			mustSync(t, l) // all accepted records must fit
 			if s := l.Stats(); !s.NoSpace || s.RefusedNoSpace == 0 || l.durable.Load() != l.AppendedPos() {
 				t.Errorf("stats on a full disk: %+v", s)
 			}
@@ -174,13 +175,13 @@ func TestDisk_TruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
 	mustClose(t, l)
 }
 
-// A node on a full disk must start, so that it can be read from and repaired.
+// A node must be able to start on a full disk, so that its data can be read and the problem fixed.
 func TestDisk_LogOnAFullDiskOpens(t *testing.T) {
 	m := vfs.NewMem()
 	o := small(m, Always)
 	l, _ := mustOpen(t, o)
 	want := []Record{}
-	for i := range 13 { // the segment is nearly full
+	for i := range 13 { // nearly fill the segment
 		r := rec(1, uint64(i+1), 800)
 		mustAppend(t, l, r)
 		want = append(want, *r)
@@ -227,7 +228,8 @@ func TestDisk_WithoutAllocationZerosReserveTheSpace(t *testing.T) {
 	mustClose(t, l)
 }
 
-// Fault 9: the disk stalls.
+// While an fsync hangs under policy EverySec, nothing may be reported as durable, and appends must
+// be rejected once stallLimit has passed. This bounds how many writes a power failure can lose.
 func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
@@ -247,7 +249,7 @@ func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *test
 			t.Fatalf("append while the sync is only a little late: %v", err)
 		}
 		if err := l.Flush(later); err != nil {
-			t.Fatal(err) // writing goes on while the sync hangs
+			t.Fatal(err) // writes must still succeed while the sync hangs
 		}
 		<-time.After(10 * time.Second)
 		if _, err := l.Append(rec(1, 3, 10)); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), "fsync") {
@@ -293,8 +295,8 @@ func TestDisk_BackgroundSyncDoesNotHoldUpAppendsOrFlushes(t *testing.T) {
 	mustClose(t, l)
 }
 
-// A process that is killed leaves what only the operating system holds. Once a restart has shown it, a power cut
-// must not take it back.
+// A killed process can leave records that exist only in the page cache. Once a restart has replayed
+// them, they must survive a power failure.
 func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 	m := vfs.NewMem()
 	var stalling atomic.Bool
@@ -306,7 +308,7 @@ func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 		}
 		return nil
 	}), Never))
-	stalling.Store(true) // full segments are not synced either
+	stalling.Store(true) // block syncs of full segments too
 	var want []Record
 	for i := range 40 {
 		r := rec(1, uint64(i+1), 700)
@@ -320,7 +322,8 @@ func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 	if extents(t, m)[39].file == segmentName(testDir, 1) {
 		t.Fatal("no segment is full")
 	}
-	// No goroutine of the first log may touch the directory during the restart. Its syncs fail.
+	// Stop the first log's goroutines, so that they cannot touch the directory during the restart.
+	// Their blocked syncs fail.
 	killed.o.OnFatal = func(error) {}
 	killed.fail(errors.New("killed"))
 	close(release)
@@ -335,15 +338,16 @@ func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 	mustClose(t, l)
 }
 
-// closeWithoutWriting ends the goroutines of a log whose process is imagined dead.
+// closeWithoutWriting stops the log's goroutines without writing anything, as if the process had
+// been killed.
 func (l *Log) closeWithoutWriting() {
 	l.o.OnFatal = func(error) {}
 	l.fail(errors.New("killed"))
 	l.done.Wait()
 }
 
-// Batches after a gap that a power cut has left were never promised. They must not come back when the gap is filled
-// by something of the same size.
+// A power failure can lose one batch and preserve later, unacknowledged ones. After recovery has
+// discarded those batches, they must not reappear, even if new batches fill the gap exactly.
 func TestDisk_WhatWasCutDoesNotComeBackLater(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Never))
@@ -353,15 +357,15 @@ func TestDisk_WhatWasCutDoesNotComeBackLater(t *testing.T) {
 		}
 	}
 	all := extents(t, m)
-	patch(t, m, all[1].file, all[1].start, make([]byte, all[1].end-all[1].start)) // this write never got there
+	patch(t, m, all[1].file, all[1].start, make([]byte, all[1].end-all[1].start)) // simulate a lost write
 	l.closeWithoutWriting()
 
 	rep, err := Check(m, testDir)
 	if err != nil || rep.Damage != nil || rep.UnsyncedBatches != 2 {
 		t.Fatalf("Check() = %+v, %v, want no damage and 2 unsynced batches", rep, err)
 	}
-	// The new batch ends where the old fourth one begins, and has the number before it: a mark of batch 2 is
-	// written when the log opens, then comes batch 3.
+	// Open writes a sync mark as batch 2, so the new record goes into batch 3. Size the record so
+	// that batch 3 ends exactly where the old batch 4 began.
 	r := rec(5, 2, int(all[3].start-all[1].start-2*commitBytes-recordHeaderBytes))
 	l, got := mustOpen(t, small(m, Never))
 	wantRecords(t, got, []Record{*rec(1, 1, 100)})

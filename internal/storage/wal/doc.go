@@ -1,38 +1,54 @@
-// Package wal is the write-ahead log of one node: an append-only log in files. The replicas of all
-// partitions share it, so one fsync can make writes of many partitions durable (group commit).
+// Package wal implements a node's write-ahead log, an append-only sequence of records stored in
+// files. All partition replicas on the node share one log, so a single fsync can make writes to
+// many partitions durable (group commit).
 //
-// # Use
+// The package uses the following terms:
+//   - A group is one of the streams of records that share the log, typically a partition's Raft
+//     group. Each record carries its group, term and index.
+//   - A position is the sequence number that [Log.Append] returns. Positions start at 1 each time
+//     the log is opened.
+//   - A batch is a run of records that is written and checksummed as a unit.
+//   - A segment is one log file. Space is allocated and reclaimed in whole segments.
+//   - A group's low watermark is the index up to which a snapshot covers the group's records.
 //
-//	l, err := wal.Open(options, func(r wal.Record) error { ... })   // recovery: every record, in order
-//	pos, err := l.Append(&record, ...)                              // into the queue; never waits for the disk
-//	l.Kick()                                                        // policy always: the batch may go
-//	l.Flush(pos)                                                    // the others: write(2) before the reply
-//	... OnDurable(pos) ...                                          // policy always: now reply
-//	l.SyncHere()                                                    // instead of Kick: sync in this goroutine
-//	l.SetLowWatermark(group, index); l.Truncate()                          // after a snapshot has been published
-//	l.TruncateBefore(pos)                                           // the same, keeping what was appended after pos
-//	at, ok := l.Locate(group, index); l.Scan(at, visit)             // read records back, for a replica that lags
-//	l.Retain(at, maxBytes)                                          // keep them although snapshots cover them
-//	l.Close()                                                       // everything appended is durable
+// # Usage
+//
+//	l, err := wal.Open(options, replay) // recover: replay receives every record, in order
+//	pos, err := l.Append(&record)       // enqueue a record without waiting for the disk
+//
+//	l.Kick()     // policy Always: start writing, and reply when OnDurable reports pos
+//	l.SyncHere() // policy Always: like Kick, but write and sync in this goroutine
+//	l.Flush(pos) // other policies: call write(2) before replying
+//
+//	l.SetLowWatermark(group, index) // after a snapshot has been published
+//	l.Truncate()                    // remove the segments that snapshots cover
+//	l.TruncateBefore(pos)           // like Truncate, but keep records appended after pos
+//
+//	at, ok := l.Locate(group, index) // find a record for a lagging replica
+//	l.Scan(at, visit)                // read the log from there
+//	l.Retain(at, maxBytes)           // protect those records from truncation
+//
+//	l.Close() // make all appended records durable
 //
 // # Invariants
 //
-//   - A position is reported durable only after an fsync that covers it has returned. Positions are
-//     reported in ascending order.
-//   - The records of one Append are atomic: after a crash the log has all of them or none.
-//   - Replay returns a prefix of the appended records (without the records that truncation removed). The
-//     prefix contains every record that was durable.
-//   - The disk blocks for an append are allocated before the append is accepted. On a full disk an append
-//     can therefore be refused, but an accepted append cannot fail.
-//   - After a failed write or fsync the log writes, syncs and acknowledges nothing more.
-//   - All replayed records are durable before Open returns.
-//   - Records that recovery has cut are never replayed later.
+//   - A position is reported as durable only after an fsync that covers it has returned. Positions
+//     are reported in ascending order.
+//   - The records of one Append call are atomic: after a crash, the log contains all of them or
+//     none.
+//   - Replay yields a prefix of the appended records, minus the records removed by truncation. The
+//     prefix includes every record that was durable.
+//   - Disk blocks are allocated before an append is accepted. A full disk can therefore cause an
+//     append to be rejected, but cannot make an accepted append fail.
+//   - After a write or an fsync fails, the log never writes, syncs or acknowledges anything again.
+//   - All replayed records are durable by the time Open returns.
+//   - Records that recovery has discarded are never replayed by a later recovery.
 //
-// # Layout
+// # File format
 //
-// The log is a sequence of files, NNNNNNNNNNNNNNNN.wal, numbered from 1 without gaps. Integers are
-// little-endian. A file is one header, then batches, then unused bytes (zeros, unless a write was cut
-// short):
+// Segment files are named NNNNNNNNNNNNNNNN.wal and are numbered consecutively from 1. All integers
+// are little-endian. A segment consists of a header, a series of batches, and unused space, which
+// is all zeros unless a write was interrupted:
 //
 //	| header, 4096 bytes | batch | batch | ... | unused |
 //
@@ -45,80 +61,89 @@
 //	        40  zeros
 //	      4092  u32 CRC-32C of bytes 0 to 4092
 //
-// Magic, version, size and place of the checksum stay the same in every format version, so that a program
-// can distinguish an unknown version from damage. The header is never rewritten, and shares no disk sector
-// with batches.
+// The magic string, the version field, the header size and the location of the checksum are the
+// same in every format version, so that a reader can tell an unknown version from corruption. The
+// header is never rewritten and does not share a disk sector with any batch.
 //
-// Segment files may differ in size. A record that does not fit into the prepared segments gets a
-// larger one after them; each of the segments that it skips holds one empty batch.
+// Segments may differ in size. If a record is too large for the segments that have been prepared,
+// the log adds a larger segment after them and writes one empty batch to each segment that it
+// skips.
 //
-// A batch is a sequence of records (possibly empty), closed by a commit record:
+// A batch consists of zero or more records followed by a commit record:
 //
-//	record   0  u32 length of the payload
+//	record   0  u32 payload length
 //	         4  u32 group
-//	         8  u8  type, not 0
+//	         8  u8  type, never 0
 //	         9  u56 term
 //	        16  u64 index
-//	        24  payload, then zeros up to a multiple of 8
+//	        24  payload, padded with zeros to a multiple of 8
 //
-//	commit   0  u32 marker 0xC0441770, above any length
-//	         4  u32 bytes of records that it closes
-//	         8  u64 number of the batch: one more than the batch before, across segments
+//	commit   0  u32 marker 0xC0441770, greater than any payload length
+//	         4  u32 total size of the batch's records
+//	         8  u64 batch number, consecutive across segments
 //	        16  u64 number of the newest batch known to be durable when this one was written
 //	        24  u32 CRC-32C of bytes 0 to 24 of this commit record
 //	        28  u32 CRC-32C of the records and of bytes 0 to 28 of this commit record
 //
-// Both checksums of a batch start from a value that depends on the salt, the segment number and the offset
-// of their first byte. A block that was written at another offset, in another file, or in a previous file
-// of the same name therefore fails its checksum.
+// Both checksums are seeded with the salt, the segment number and the offset of the first byte they
+// cover. A block that was meant for another offset, another file, or an earlier file with the same
+// name therefore fails verification.
 //
-// # How the end is found
+// # Finding the end of the log
 //
-// Recovery reads batches, file after file, as long as their checksums are correct and their numbers are
-// consecutive. Let E be the first batch number that it cannot read. Recovery then searches the bytes after
-// this place for valid commit records, at every multiple of 8. (The first checksum makes it cheap to reject
-// a candidate.) There are two cases:
+// A crash can leave a torn (partially written) batch at the end of the log. Recovery must discard a
+// torn batch, but must not mistake a corrupt, acknowledged batch for one. It reads batches, segment
+// by segment, as long as their checksums match and their numbers are consecutive. Let E be the
+// number of the first batch that it cannot read. Recovery then searches the remaining bytes for
+// valid commit records, at every offset that is a multiple of 8. (The first checksum makes false
+// candidates cheap to reject.) There are two possible outcomes:
 //
-//   - One of these commit records confirms that batch E or a later batch was durable. Then batch E was durable
-//     and is damaged: Open returns [ErrCorrupt] with file and offset, and changes nothing.
-//   - No commit record confirms it. Then batch E was never acknowledged as durable, and the log is cut before
-//     it: later files are removed from the newest back, and the rest of the last file is overwritten with
-//     zeros. All of this happens before the first append.
+//   - Some commit record confirms that batch E or a later batch was durable. In that case batch E
+//     has been corrupted since it was synced. Open returns [ErrCorrupt] with the file and offset,
+//     and leaves the log unchanged.
+//   - No commit record confirms this. In that case batch E was never acknowledged as durable, and
+//     the log ends just before it. Before accepting any appends, Open removes later segments that
+//     contain data, newest first, and overwrites the remainder of the last segment with zeros.
 //
-// This works under every policy because each commit record contains the number of the newest durable batch.
-// With always, each batch confirms that the previous batch is durable, so damage to any batch except the
-// last can be distinguished from an unfinished write. With everysec and never, a power cut may keep a later
-// write and lose an earlier one. That is not damage, because no commit record had confirmed the earlier
-// write. Opening and closing a log both append an empty batch, called a mark, which confirms everything
-// before it.
+// This works under every sync policy because each commit record stores the number of the newest
+// durable batch. Under [Always], each batch confirms the previous one, so corruption of any batch
+// but the last can be told from a torn write. Under [EverySec] and [Never], a power failure may
+// preserve a later write and lose an earlier one. That does not count as corruption, because no
+// commit record had confirmed the earlier write. To protect the last batch as well, Open and Close
+// both append a sync mark: an empty batch whose only purpose is to confirm everything before it.
 //
-// An invalid header, or a missing file between two others, is always damage. The reason: a file gets its
-// name only after its header and size are durable, and files are created and removed one at a time, in
-// order.
+// An invalid header or a gap in the segment numbers always indicates corruption. A crash cannot
+// cause either, because a segment is renamed into place only after its header and size are durable,
+// and segments are created and removed one at a time, in order.
 //
 // # Full disks
 //
-// The blocks of a segment are allocated before the segment is used, so an accepted append always has space.
-// On a full disk, [Log.Append] leaves the last part of that space to [Log.AppendReserved]. The log also
-// leaves Options.SpareBytes of the disk free for other files, such as snapshots. [Log.FreeBytes] returns the
-// remaining space. Before it gives up, it asks Options.FreeDiskSpace for space.
+// A segment's blocks are allocated before the segment is used, so there is always space for an
+// accepted append. When the disk is full, [Log.Append] leaves the last part of the allocated space
+// for [Log.AppendReserved], and [Log.FreeBytes] reports how much remains. The log also keeps
+// Options.SpareBytes of the disk free for other files, such as snapshots. Before it gives up on
+// creating a segment, it calls Options.FreeDiskSpace to reclaim space.
 //
 // # Assumptions about the disk
 //
-//  1. After fsync has returned without error, the data stays until overwritten.
-//  2. A sector of 512 bytes changes only while it is written. It may decay, but then reading it fails or
-//     its checksum is wrong. (A batch shares its first and last sector with its neighbours. When a write to a
-//     sector is interrupted, each byte has its old or its new value; the neighbours' bytes are the same in
-//     both.) The disk gets whole blocks of 4 KiB: from the page cache, or under policy Always by direct I/O.
-//  3. A rename is atomic; a directory's entries are durable after its fsync.
-//  4. Overwriting allocated blocks needs no space. Copy-on-write file systems break this assumption. There
-//     a write may fail on a full disk. The process then ends, and no acknowledged write is lost.
+//   - Once fsync has returned successfully, the data persists until it is overwritten.
+//   - A 512-byte sector changes only while it is being written. It may decay, but then either the
+//     read fails or the checksum does not match. A batch shares its first and last sectors with its
+//     neighbors. This is safe because an interrupted write leaves each byte with either its old or
+//     its new value, and for the neighbors' bytes the two are equal. Writes reach the disk in whole
+//     4 KiB blocks, from the page cache or, under policy Always, through direct I/O.
+//   - Renames are atomic, and a directory's entries are durable once the directory has been synced.
+//   - Overwriting allocated blocks does not require additional space. Copy-on-write file systems
+//     violate this assumption, so a write to them may fail when the disk is full. The process then
+//     exits, and no acknowledged write is lost.
 //
-// Decay of the very last batch before a crash looks like an unfinished write, so that batch is cut.
+// If the very last batch written before a crash decays, it is indistinguishable from a torn write
+// and is discarded.
 //
-// # Left out
+// # Non-goals
 //
-// No compression (the payloads are small, and the snapshots compress), no index on disk (Open builds a sparse
-// index in memory), no archive of removed segments, no lock on the directory (the node locks its data
-// directory as a whole).
+// The log does not compress records, because payloads are small and snapshots are compressed. It
+// does not store an index on disk; Open builds a sparse index in memory. It does not archive
+// removed segments. Nor does it lock its directory, because the node locks the entire data
+// directory.
 package wal

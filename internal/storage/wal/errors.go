@@ -7,33 +7,36 @@ import (
 )
 
 var (
-	// ErrBusy is backpressure: nothing was appended, and the caller may retry after a short time. The error
-	// is a [BusyError], which names the cause.
+	// ErrBusy signals backpressure. Nothing was appended, and the caller may retry shortly. The
+	// returned error is a [BusyError] that describes the cause.
 	ErrBusy = errors.New("the write has to wait; try again in a moment")
-	// ErrNoSpace means that the disk has no space for another segment. Nothing was appended. The log keeps
-	// trying to prepare a segment, and accepts appends again when there is space.
+	// ErrNoSpace means that there is not enough disk space for another segment. Nothing was
+	// appended. The log keeps trying to create the segment and accepts appends again once it
+	// succeeds.
 	ErrNoSpace = errors.New("no space left for the log: free disk space or let a snapshot truncate it")
 	// ErrTooLarge means that a record, or the records of one Append together, exceed the log's limits.
 	ErrTooLarge = errors.New("record too large for the log")
 	// ErrClosed means that the log has been closed.
 	ErrClosed = errors.New("log is closed")
-	// ErrCorrupt means that durable data is damaged. The error is a [*CorruptError].
+	// ErrCorrupt means that data which was once durable is corrupt. Open returns it as a
+	// [*CorruptError].
 	ErrCorrupt = errors.New("log is corrupt")
-	// ErrVersion means that a segment has a format that this version of the program does not know.
+	// ErrVersion means that a segment uses a format version that this binary does not support.
 	ErrVersion = errors.New("unknown log format version")
 )
 
-// BusyError is the cause of an [ErrBusy], which it matches. Clients get this text, so it names the limit and
-// what to do. Returning a constant does not allocate.
+// A BusyError explains why the log is busy, and matches [ErrBusy]. Its text is sent to clients, so
+// it names the limit that was reached and suggests a remedy. It is a string type so that returning
+// a constant does not allocate.
 type BusyError string
 
 func (e BusyError) Error() string { return string(e) }
 func (e BusyError) Unwrap() error { return ErrBusy }
 
-// CorruptError contains the position of the damage. It matches [ErrCorrupt].
+// A CorruptError describes where and how the log is corrupt. It matches [ErrCorrupt].
 type CorruptError struct {
 	File   string // path of the segment
-	Offset int64  // first byte that cannot be trusted: the start of the damaged batch
+	Offset int64  // start of the corrupt batch; no later byte can be trusted
 	Reason string
 }
 
@@ -43,7 +46,7 @@ func (e *CorruptError) Error() string {
 		e.File, e.Offset, e.Reason)
 }
 
-// Is makes errors.Is(err, ErrCorrupt) hold.
+// Is reports whether target is [ErrCorrupt].
 func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
 func isNotExist(err error) bool { return errors.Is(err, os.ErrNotExist) }

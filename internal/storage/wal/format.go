@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// The layout is drawn in doc.go.
+// Sizes and field offsets of the file format, which is described in doc.go.
 const (
 	formatVersion = 1
 
@@ -23,8 +23,10 @@ const (
 	recordHeaderBytes = 24
 	recordAlign       = 8
 
-	commitBytes      = 32
-	commitMarker     = 0xC0441770 // above FormatRecordBytes: no record begins with it
+	commitBytes = 32
+	// The marker exceeds FormatRecordBytes, so it cannot be mistaken for the length field of a
+	// record.
+	commitMarker     = 0xC0441770
 	commitOffBytes   = 4
 	commitOffSeq     = 8
 	commitOffSynced  = 16
@@ -35,12 +37,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var le = binary.LittleEndian
 
-// recordSize returns the number of bytes that a record with this payload length takes in a segment.
+// recordSize returns the encoded size of a record with the given payload length, including its
+// header and padding.
 func recordSize(payload int) int64 {
 	return recordHeaderBytes + alignUp(int64(payload), recordAlign)
 }
 
-// appendRecord adds a record in its disk form.
+// appendRecord appends the encoding of r to dst.
 func appendRecord(dst []byte, r *Record) []byte {
 	dst = le.AppendUint32(dst, uint32(len(r.Payload)))
 	dst = le.AppendUint32(dst, r.Group)
@@ -53,7 +56,8 @@ func appendRecord(dst []byte, r *Record) []byte {
 	return dst
 }
 
-// decodeRecord reads the record at the start of b, which the caller has verified. The payload is a view into b.
+// decodeRecord decodes the record at the start of b and returns it with its encoded size. The
+// caller must already have verified the batch's checksum. The payload aliases b.
 func decodeRecord(b []byte) (r Record, size int64) {
 	n := int(le.Uint32(b))
 	kind := le.Uint64(b[8:])
@@ -67,12 +71,12 @@ func decodeRecord(b []byte) (r Record, size int64) {
 	return r, recordSize(n)
 }
 
-// identity makes the checksums of a segment unique. The same bytes fail their checksum at another offset,
-// in another segment, or in a previous file of the same name.
+// An identity ties checksums to one particular segment file. The same bytes fail verification at
+// another offset, in another segment, or in an earlier file with the same name.
 type identity struct {
 	number uint64
 	salt   uint64
-	base   uint32 // checksum of number and salt: the start value of every checksum in the segment
+	base   uint32 // checksum of number and salt, from which seed derives its values
 }
 
 func newIdentity(number, salt uint64) identity {
@@ -82,18 +86,20 @@ func newIdentity(number, salt uint64) identity {
 	return identity{number: number, salt: salt, base: crc32.Checksum(b[:], castagnoli)}
 }
 
-// seed returns the start value for the checksum of bytes that begin at off. For given bytes a CRC is a
-// bijection of its start value, so no two offsets of a segment share a checksum.
+// seed returns the initial CRC value for bytes that begin at offset off. For fixed input, a CRC is
+// a bijection of its initial value, so the same bytes never have the same checksum at two offsets
+// of a segment.
 func (id identity) seed(off int64) uint32 { return id.base ^ uint32(off/recordAlign) }
 
 // commit is a decoded commit record.
 type commit struct {
-	bytes  uint32 // length of the records that it closes
-	seq    uint64 // number of the batch, one more than the one before it
+	bytes  uint32 // total size of the batch's records
+	seq    uint64 // batch number; batches are numbered consecutively
 	synced uint64 // number of the newest batch known to be durable when this one was written
 }
 
-// appendCommit closes a batch that begins at off and contains the given records.
+// appendCommit appends the commit record to batch, which holds encoded records and will be written
+// at offset off.
 func appendCommit(batch []byte, id identity, off int64, seq, synced uint64) []byte {
 	n := len(batch)
 	batch = le.AppendUint32(batch, commitMarker)
@@ -104,8 +110,8 @@ func appendCommit(batch []byte, id identity, off int64, seq, synced uint64) []by
 	return le.AppendUint32(batch, crc32.Update(id.seed(off), castagnoli, batch))
 }
 
-// decodeCommit reads a commit record at off. It verifies only the record itself; verifyBatch verifies the
-// batch.
+// decodeCommit decodes b as the commit record at offset off and reports whether it is valid. It
+// verifies only the commit record itself; use verifyBatch to verify the records before it.
 func decodeCommit(b []byte, id identity, off int64) (commit, bool) {
 	if len(b) < commitBytes || le.Uint32(b) != commitMarker {
 		return commit{}, false
@@ -121,10 +127,11 @@ func decodeCommit(b []byte, id identity, off int64) (commit, bool) {
 	return c, c.seq > 0 && c.synced < c.seq
 }
 
-// verifyBatch verifies a batch that begins at off, including its commit record.
+// verifyBatch reports whether the checksum of b matches. b is a whole batch, including its commit
+// record, that was read from offset off.
 func verifyBatch(b []byte, id identity, off int64) bool {
 	if mutant.On(mutant.NoChecksum) {
-		return true // bug: the commit record alone is taken as proof
+		return true // injected bug: trust the commit record without checking the records
 	}
 	end := len(b) - 4
 	return le.Uint32(b[end:]) == crc32.Update(id.seed(off), castagnoli, b[:end])
@@ -133,7 +140,7 @@ func verifyBatch(b []byte, id identity, off int64) bool {
 // header is the decoded first block of a segment.
 type header struct {
 	identity
-	created int64 // unix ms
+	created int64 // Unix time in milliseconds
 }
 
 func (h header) encode() []byte {
@@ -147,7 +154,8 @@ func (h header) encode() []byte {
 	return b
 }
 
-// decodeHeader reads the first block of a segment file. number is the segment number from the file name.
+// decodeHeader decodes and validates the first block of a segment file. number is the segment
+// number in the file's name, which the header must match.
 func decodeHeader(b []byte, file string, number uint64) (header, error) {
 	bad := func(reason string) (header, error) {
 		return header{}, &CorruptError{File: file, Reason: reason}

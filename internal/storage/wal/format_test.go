@@ -42,8 +42,8 @@ func TestFormat_RecordsReadBackAsWritten(t *testing.T) {
 	})
 }
 
-// What verifies at one place must verify nowhere else: not at another offset, not in another segment, not in
-// an earlier life of the file.
+// A batch must fail verification at another offset, in another segment, and in an earlier file with
+// the same name but a different salt.
 func TestFormat_BatchVerifiesInItsOwnPlaceOnly(t *testing.T) {
 	id := newIdentity(3, 0xABCDEF)
 	const off = headerBytes + 64
@@ -91,7 +91,7 @@ func TestFormat_HeadersReadBackAsWritten(t *testing.T) {
 	}
 }
 
-// TestFormat_LayoutStaysTheSame fails when the bytes on disk change: that needs a new format version.
+// This test pins the on-disk encoding. Any change that breaks it requires a new format version.
 func TestFormat_LayoutStaysTheSame(t *testing.T) {
 	id := newIdentity(1, 2)
 	b := appendCommit(appendRecord(nil, &Record{Group: 3, Type: 4, Term: 5, Index: 6, Payload: []byte("abc")}), id, headerBytes, 7, 6)
@@ -101,8 +101,8 @@ func TestFormat_LayoutStaysTheSame(t *testing.T) {
 		6, 0, 0, 0, 0, 0, 0, 0, // index
 		'a', 'b', 'c', 0, 0, 0, 0, 0, // payload, padded
 		0x70, 0x17, 0x44, 0xC0, 32, 0, 0, 0, // marker, bytes
-		7, 0, 0, 0, 0, 0, 0, 0, // batch
-		6, 0, 0, 0, 0, 0, 0, 0, // durable batch
+		7, 0, 0, 0, 0, 0, 0, 0, // batch number
+		6, 0, 0, 0, 0, 0, 0, 0, // newest durable batch
 	}
 	if !bytes.Equal(b[:len(want)], want) || len(b) != len(want)+8 {
 		t.Fatalf("the layout has changed:\n%x\nwant\n%x", b[:len(want)], want)

@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// FuzzSegment gives recovery a segment of arbitrary bytes behind a sound header. It must end with records or a
-// clear error, never with a panic, and must not allocate by what damaged lengths claim. With seal, the bytes
-// are closed with a commit record that verifies, so that what lies behind the checksum is reached too.
+// FuzzSegment runs recovery on a segment with a valid header and an arbitrary body. Recovery must
+// not panic, and corrupt length fields must not cause large allocations. If seal is set, the body
+// ends with a valid commit record, so that the fuzzer also reaches the code that runs after
+// checksum verification.
 func FuzzSegment(f *testing.F) {
 	m := builtLog(f, simpleBatches(6, 60))
 	for _, e := range extents(f, m) {
@@ -60,7 +61,7 @@ func FuzzSegment(f *testing.F) {
 	})
 }
 
-// FuzzHeader gives recovery a file of arbitrary bytes.
+// FuzzHeader checks that decodeHeader fails only with ErrCorrupt or ErrVersion on arbitrary input.
 func FuzzHeader(f *testing.F) {
 	f.Add(header{identity: newIdentity(1, 2)}.encode())
 	f.Add([]byte(headerMagic))

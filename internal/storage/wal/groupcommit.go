@@ -2,40 +2,47 @@ package wal
 
 import "time"
 
-// groupCommit decides how long the writer of policy Always waits for more appends before it syncs (group
-// commit).
+// groupCommit decides how long the writer waits for more appends before it syncs under policy
+// Always. In the comments below, a round is one write and the sync that follows it.
 //
-// The problem: callers that wait for each reply before they send the next request return within
-// microseconds of a sync, but not at the same instant. If the writer synced as soon as the first caller is
-// back, all the others would wait for the next sync. That makes two syncs per round instead of one, and the
-// small sync costs as much as the large one. So the writer waits for a moment. It stops waiting as soon as
-// one of these holds:
+// Clients that wait for each reply before sending their next request come back within microseconds
+// of a sync, but not all at the same instant. If the writer synced as soon as the first client came
+// back, all the others would have to wait for a second sync, and the nearly empty first sync would
+// take as long as a full one. The writer therefore waits briefly, until one of the following is
+// true:
 //
-//   - Half as many appends have arrived as a recent round had. The other half arrives while the disk
-//     works, and forms the next round: disk and processors are busy at the same time.
+//   - The number of pending appends has reached half the number seen in a recent round. The other
+//     half arrives during the sync and forms the next round, which keeps the disk and the CPUs busy
+//     at the same time.
 //   - No append has arrived for groupCommitQuiet.
-//   - The wait has lasted as long as a sync takes. So in the worst case a round takes twice as long.
+//   - The wait has lasted as long as a typical sync, or groupCommitLimit if that is shorter.
+//     Waiting thus at most doubles the duration of a round.
 //
-// Example: with 100 callers in lockstep, the writer syncs when about 50 appends have arrived. A single
-// caller never waits: the writer expects only one append.
+// For example, with 100 clients in lockstep, the writer syncs once about 50 appends have arrived. A
+// single client never waits, because the writer expects only one append.
 type groupCommit struct {
-	expected int           // appends of a round, including those that arrived during its sync: a peak that decays
-	sync     time.Duration // moving average of the time a sync takes
+	// expected is a decaying maximum of the number of appends per round, including appends that
+	// arrived during the sync.
+	expected int
+	sync     time.Duration // moving average of the sync duration
 }
 
 const (
-	groupCommitQuiet = 50 * time.Microsecond // a caller in lockstep returns within this time of the previous caller
+	// groupCommitQuiet is the longest expected gap between appends from clients that run in
+	// lockstep.
+	groupCommitQuiet = 50 * time.Microsecond
 	groupCommitLimit = 500 * time.Microsecond
-	// groupCommitYields ends the wait whatever the clock shows: under a simulated clock no time passes here.
+	// groupCommitYields limits how often the writer yields while it waits. The time limits alone
+	// are not enough, because a simulated clock does not advance during the wait.
 	groupCommitYields = 5000
-	groupCommitDecay  = 8 // each round, expected decays by this part of the excess
+	groupCommitDecay  = 8 // each round, expected drops by 1/8 of its excess
 
-	pausePart    = 8 // see pause
+	pausePart    = 8 // a pause lasts 1/8 of a sync; see pause
 	longestPause = 15 * time.Millisecond
 )
 
-// synced records the result of a round: how many appends it released, how many arrived meanwhile, and how
-// long the sync took.
+// synced updates the estimates after a round. released is the number of appends that the sync made
+// durable, arrived is the number that came in while it ran, and took is its duration.
 func (g *groupCommit) synced(released, arrived int, took time.Duration) {
 	if now := released + arrived; now >= g.expected {
 		g.expected = now
@@ -48,18 +55,23 @@ func (g *groupCommit) synced(released, arrived int, took time.Duration) {
 	g.sync += (took - g.sync) / 8
 }
 
-// more reports whether to continue waiting. Its arguments are the number of appends that have arrived, and
-// the time since the first and the last of them.
+// shouldWait reports whether the writer should keep waiting. pending is the number of appends that
+// are not yet durable, sinceFirst is the time since the wait began, and sinceLast is the time since
+// the latest append.
 func (g *groupCommit) more(pending int, sinceFirst, sinceLast time.Duration) bool {
 	return pending*2 < g.expected &&
 		sinceLast < groupCommitQuiet &&
 		sinceFirst < min(g.sync, groupCommitLimit)
 }
 
-// pause returns how long a replicated log waits before it syncs a slow disk; 0: see more. The callers
-// that a sync has released are back only after a millisecond or two, and the number of appends says
-// little, because each can have many writes. If the callers just miss the next sync, each of their writes
-// takes two syncs. The pause costs a part of one. A single caller never waits.
+// pause returns how long a replicated log should sleep before it syncs a slow disk. If the result
+// is zero, shouldWait applies instead.
+//
+// The rules of shouldWait do not suit this case. The clients released by a sync take a millisecond
+// or two to come back, and the number of appends is a poor measure of load because one append can
+// carry many writes. If the clients just miss the next sync, each of their writes has to wait for
+// two syncs, whereas the pause costs only a fraction of one. With a single client there is no
+// pause.
 func (g *groupCommit) pause() time.Duration {
 	if g.sync < slowSync || g.expected < 2 {
 		return 0
@@ -67,5 +79,5 @@ func (g *groupCommit) pause() time.Duration {
 	return min(g.sync/pausePart, longestPause)
 }
 
-// slowSync is the time of a sync from which on a disk counts as slow.
+// slowSync is the sync duration at or above which a disk is considered slow.
 const slowSync = 5 * time.Millisecond

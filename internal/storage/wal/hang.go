@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// BlockedFor returns how long the running write or fsync has taken so far; 0: there is none. With the policy
-// Never, an fsync counts only if appends wait for the next segment. It does not wait for the disk.
+// BlockedFor returns how long the write or fsync in progress has been running, or zero if there is
+// none. Under policy Never, an fsync is counted only while appends are waiting for a new segment.
+// BlockedFor itself never waits for the disk.
 func (l *Log) BlockedFor() time.Duration {
 	l.mu.Lock()
 	needsSegment := l.wantBytes > 0
@@ -17,10 +18,11 @@ func (l *Log) BlockedFor() time.Duration {
 	return max(l.writeWatch.elapsed(), l.syncWatch.elapsed())
 }
 
-// stopwatch measures an operation that is in progress. It is safe for concurrent use.
+// A stopwatch measures the duration of an operation that is still in progress. It is safe for
+// concurrent use.
 type stopwatch struct {
 	mu      sync.Mutex
-	started time.Time // guarded by mu; zero: stopped
+	started time.Time // guarded by mu; zero while stopped
 }
 
 func (s *stopwatch) start() { s.set(time.Now()) }

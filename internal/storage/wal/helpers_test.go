@@ -15,12 +15,12 @@ import (
 
 const testDir = "/data/wal"
 
-// small are options with which a few records fill a segment.
+// small returns options under which a few records fill a segment.
 func small(fs vfs.FS, policy SyncPolicy) Options {
 	return Options{FS: fs, Dir: testDir, Policy: policy, SegmentBytes: 16 << 10, MaxRecordBytes: 2 << 10}
 }
 
-// rec makes a record whose payload can be told from its group and index.
+// rec returns a record whose payload is derived from its group and index.
 func rec(group uint32, index uint64, size int) *Record {
 	return &Record{Group: group, Type: 1 + uint8(index%3), Term: 1 + index/10, Index: index, Payload: payload(group, index, size)}
 }
@@ -33,7 +33,7 @@ func payload(group uint32, index uint64, size int) []byte {
 	return b
 }
 
-// copyOf keeps a record beyond the call that showed it.
+// copyOf returns a deep copy of r that stays valid after the replay or scan callback returns.
 func copyOf(r Record) Record {
 	r.Payload = bytes.Clone(r.Payload)
 	return r
@@ -43,7 +43,7 @@ func sameRecord(a, b Record) bool {
 	return a.Group == b.Group && a.Type == b.Type && a.Term == b.Term && a.Index == b.Index && bytes.Equal(a.Payload, b.Payload)
 }
 
-// mustOpen opens a log and returns what it replayed.
+// mustOpen opens a log and returns it with the replayed records.
 func mustOpen(tb testing.TB, o Options) (*Log, []Record) {
 	tb.Helper()
 	if o.OnFatal == nil {
@@ -71,7 +71,7 @@ func mustClose(tb testing.TB, l *Log) {
 	}
 }
 
-// wantRecords compares what was replayed with what was appended.
+// wantRecords fails the test unless got and want contain the same records.
 func wantRecords(tb testing.TB, got, want []Record) {
 	tb.Helper()
 	if len(got) != len(want) {
@@ -85,7 +85,8 @@ func wantRecords(tb testing.TB, got, want []Record) {
 	}
 }
 
-// retry repeats what the log may refuse for the moment.
+// retry calls do until it succeeds. It retries after ErrBusy and ErrNoSpace for up to a minute, and
+// fails the test on any other error.
 func retry(tb testing.TB, do func() error) {
 	tb.Helper()
 	deadline := time.Now().Add(time.Minute)
@@ -101,7 +102,7 @@ func retry(tb testing.TB, do func() error) {
 	}
 }
 
-// extent is where a batch lies.
+// An extent describes the location and contents of a batch on disk.
 type extent struct {
 	file       string
 	start, end int64
@@ -145,8 +146,8 @@ func extents(tb testing.TB, fs vfs.FS) []extent {
 	return out
 }
 
-// builtLog returns a log of the given batches as a power cut leaves it: nothing in it says that the last
-// batch is durable.
+// builtLog writes the given batches to a new log and returns the disk as a power failure would
+// leave it. The log has no final sync mark, so nothing confirms that its last batch is durable.
 func builtLog(tb testing.TB, batches [][]*Record) *vfs.Mem {
 	tb.Helper()
 	m := vfs.NewMem()
@@ -159,7 +160,7 @@ func builtLog(tb testing.TB, batches [][]*Record) *vfs.Mem {
 	return m.CrashClone(nil)
 }
 
-// simpleBatches are n batches of one or two records, different in size.
+// simpleBatches returns n batches, each with one or two records of varying size.
 func simpleBatches(n, size int) [][]*Record {
 	var out [][]*Record
 	for i := range n {
@@ -183,7 +184,7 @@ func flat(batches [][]*Record) []Record {
 	return out
 }
 
-// patch changes bytes of a file in place and returns what was there.
+// patch overwrites part of a file and returns the previous bytes.
 func patch(tb testing.TB, fs vfs.FS, name string, off int64, b []byte) []byte {
 	tb.Helper()
 	f, err := fs.OpenReadWrite(name)
@@ -215,7 +216,8 @@ func contents(tb testing.TB, fs vfs.FS, name string) []byte {
 	return b
 }
 
-// tree returns everything below the log's directory, for comparison.
+// tree returns the names and contents of all files in the log directory as a string, so that tests
+// can detect changes.
 func tree(tb testing.TB, fs vfs.FS) string {
 	tb.Helper()
 	names, err := fs.List(testDir)

@@ -11,83 +11,87 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Log is an open log. All methods are safe for concurrent use.
+// A Log is an open write-ahead log. All of its methods are safe for concurrent use.
 //
-// Goroutines: run writes (policy Always), syncs log data and reports durability. SyncHere does the
-// same in the caller's goroutine; syncMu keeps the two apart. prepare allocates segments in
-// advance. Open starts run and prepare, and Close waits for both.
+// Open starts two goroutines, and Close waits for both. The run goroutine syncs the log and reports
+// durability, and under policy Always it also does the writing. SyncHere does the same work in the
+// caller's goroutine, and syncMu ensures that only one of them does so at a time. The prepare
+// goroutine allocates segments before they are needed.
 //
-// Locks, in the order in which they are taken: truncateMu, syncMu, writeMu, mu or indexMu (never both).
+// The lock order is truncateMu, syncMu, writeMu, and then either mu or indexMu. The last two are
+// never held together.
 type Log struct {
 	o Options
 
-	mu sync.Mutex // short: never held during I/O
+	mu sync.Mutex // held only briefly, and never during I/O
 
-	// The queue. Guarded by mu.
+	// The queue of records waiting to be written, and its statistics. Guarded by mu.
 	pos         uint64   // position of the last Append
-	open        *batch   // being filled; nil if none
-	ready       []*batch // closed, not yet taken by a writer, oldest first
-	free        []*batch // for reuse
-	queued      int64    // bytes of records appended, not yet written
+	open        *batch   // the batch being filled, or nil
+	ready       []*batch // sealed batches waiting for a writer, oldest first
+	free        []*batch // written batches kept for reuse
+	queued      int64    // bytes of records appended but not yet written
 	busy        uint64
 	refused     uint64
 	records     uint64
 	recordBytes uint64
 
-	// The segments, oldest first: full ones, the tail, prepared ones. Guarded by mu.
+	// The segments, oldest first: the full segments, then the tail (the segment being appended to),
+	// then the segments prepared in advance. Guarded by mu.
 	segments []*segment
-	tailAt   int    // index of the segment that the next record goes to, if it fits
-	tailEnd  int64  // offset of that record: everything before it is appended, with space for the commit record
-	retained uint64 // number of the oldest segment that Retain protects; zero means none
+	tailAt   int    // index of the tail in segments
+	tailEnd  int64  // bytes of the tail in use, including the open batch's commit record
+	retained uint64 // number of the oldest segment that Retain protects, or zero
 
-	// What is known to be on disk. Guarded by mu.
+	// The progress of writing and syncing. Guarded by mu.
 	writtenSeq uint64     // newest batch passed to the operating system
 	syncedSeq  uint64     // newest batch known to be durable
-	marked     bool       // the newest batch written is a mark
+	marked     bool       // whether the newest written batch is a sync mark
 	sinceOpen  int64      // bytes written since Open
 	batchBytes int64      // moving average of the size of written batches
-	dirty      []*segment // written since their last sync, oldest first
-	waiters    []waiter   // for positions to become durable
-	wantSync   bool       // a caller waits for a sync
+	dirty      []*segment // segments written since their last sync, oldest first
+	waiters    []waiter   // callbacks registered by NotifyDurable
+	wantSync   bool       // whether a caller is waiting for a sync
 
-	// Preparation; see prepare.go. Guarded by mu.
-	wantBytes   int64      // size of the segment that a refused append needs; 0: none was refused for lack of space
-	wantMore    bool       // Prepare needs another segment, however many there are
-	noSpace     bool       // the last attempt to prepare a needed segment failed because the disk is full
-	diskIsTight bool       // the disk has no space for segments beyond the needed ones
-	zeroing     zeroRange  // being overwritten with zeros right now
-	zeroed      *sync.Cond // signalled when zeroing ends; uses mu
+	// The state of segment preparation; see prepare.go. Guarded by mu.
+	wantBytes   int64      // segment size that a rejected append needs, or zero
+	wantMore    bool       // a caller needs another segment, however many are prepared
+	noSpace     bool       // the last attempt to add a required segment found the disk full
+	diskIsTight bool       // there is no disk space for segments that are not required yet
+	zeroing     zeroRange  // the range currently being overwritten with zeros
+	zeroed      *sync.Cond // signaled when zeroing finishes; uses mu
 
-	// Shutdown. Guarded by mu.
+	// The conditions under which appends are rejected. Guarded by mu.
 	closing bool
 	failure error
-	stalled bool // policy EverySec: the sync in progress takes too long
-	// syncNumber changes at the start and at the end of each guarded sync.
+	stalled bool // under EverySec, whether the current sync has exceeded stallLimit
+	// syncNumber is incremented at the start and the end of each sync that guardStall monitors, so
+	// that a timer that fires late can tell that its sync has finished.
 	syncNumber uint64
 
-	syncMu  sync.Mutex // held while the log is written and synced, and durability is reported
-	writeMu sync.Mutex // held while batches are taken and written; keeps them in order
-	batches []*batch   // guarded by writeMu: those being written
+	syncMu  sync.Mutex // held while writing, syncing and reporting durability
+	writeMu sync.Mutex // held while dequeuing and writing batches, to keep them in order
+	batches []*batch   // batches being written; guarded by writeMu
 
-	truncateMu    sync.Mutex // one truncation at a time
+	truncateMu    sync.Mutex // serializes truncations
 	indexMu       sync.Mutex // guards lowWatermarks and every segment's indexes
 	lowWatermarks groupIndexes
 
 	appended    atomic.Uint64 // mirrors pos
 	written     atomic.Uint64 // everything up to this position has been passed to the operating system
 	durable     atomic.Uint64 // everything up to this position is durable
-	took        atomic.Int64  // see SyncTime; in ns, changed only with syncMu held
+	took        atomic.Int64  // see SyncTime; in nanoseconds, updated with syncMu held
 	writeWatch  stopwatch     // runs while a batch is written
 	syncWatch   stopwatch     // runs during an fsync
 	count       counters
 	groupCommit groupCommit // guarded by syncMu
-	zeros       []byte      // used by prepare only
-	syncing     []*segment  // guarded by syncMu: those being synced
+	zeros       []byte      // buffer of zeros, used only by the prepare goroutine
+	syncing     []*segment  // segments being synced; guarded by syncMu
 
-	wake        chan struct{} // to run; capacity 1
-	prepareWake chan struct{} // to prepare; capacity 1
+	wake        chan struct{} // wakes the run goroutine; capacity 1
+	prepareWake chan struct{} // wakes the prepare goroutine; capacity 1
 	failed      chan struct{} // closed when failure is set
-	stop        chan struct{} // closed when run has written everything at the end
+	stop        chan struct{} // closed when the run goroutine exits
 	done        sync.WaitGroup
 }
 
@@ -98,19 +102,21 @@ type waiter struct {
 }
 
 const (
-	// syncInterval is the time between two syncs of policy EverySec.
+	// syncInterval is the interval between syncs under policy EverySec.
 	syncInterval = time.Second
-	// stallLimit is how long a sync may take under EverySec before appends are refused.
+	// stallLimit is how long a sync may take under EverySec before appends are rejected.
 	stallLimit = 2 * time.Second
 )
 
-// Open recovers the log in o.Dir, or creates it if there is none. It calls replay with each record of each
-// complete batch, in the order of appending. The payload is valid only during the call. Open then makes the
-// replayed records durable and returns a log that is ready for appends.
+// Open recovers the log in o.Dir, or creates a new log if none exists. It calls replay for each
+// record of each complete batch, in the order in which the records were appended. A record's
+// payload is valid only during that call. Open then makes the replayed records durable and returns
+// a log that is ready for appends.
 //
-// An incomplete end is cut. If durable data is damaged, the error matches [ErrCorrupt]; if the format
-// belongs to another program version, it matches [ErrVersion]. The log is then unchanged, but replay has
-// already received the records before the damage.
+// A torn write at the end of the log is discarded. If durable data is corrupt, Open returns an
+// error that matches [ErrCorrupt], and if the format version is unsupported, an error that matches
+// [ErrVersion]. In both cases the log is left unchanged, but replay has already been called for the
+// preceding records.
 func Open(o Options, replay func(Record) error) (*Log, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -135,8 +141,8 @@ func Open(o Options, replay func(Record) error) (*Log, error) {
 	return l, nil
 }
 
-// Kick tells the writer of policy Always to write the appended records. It is cheap and never waits. Under
-// the other policies it does nothing.
+// Kick wakes the writer so that it writes and syncs the appended records. It is cheap and never
+// blocks. It has an effect only under policy Always.
 func (l *Log) Kick() {
 	if l.o.Policy == Always {
 		l.wakeRun()
@@ -156,12 +162,13 @@ func (l *Log) WrittenPos() uint64 { return l.written.Load() }
 // DurablePos returns the position up to which everything is durable.
 func (l *Log) DurablePos() uint64 { return l.durable.Load() }
 
-// SyncTime returns a moving average of the time that a sync takes.
+// SyncTime returns a moving average of the sync duration.
 func (l *Log) SyncTime() time.Duration { return time.Duration(l.took.Load()) }
 
-// NotifyDurable calls fn when everything up to pos is durable. If this is already so, it calls fn immediately
-// in the caller's goroutine. Otherwise it makes the next sync happen sooner, and the goroutine that calls
-// OnDurable calls fn after OnDurable. After a failure fn is never called.
+// NotifyDurable arranges for fn to be called once everything up to pos is durable. If pos is
+// already durable, fn is called immediately in the caller's goroutine. Otherwise NotifyDurable
+// requests an early sync, and fn is called after OnDurable, by the same goroutine. If the log fails
+// first, fn is never called.
 func (l *Log) NotifyDurable(pos uint64, fn func()) {
 	l.mu.Lock()
 	if l.durable.Load() >= pos {
@@ -170,16 +177,18 @@ func (l *Log) NotifyDurable(pos uint64, fn func()) {
 		return
 	}
 	l.waiters = append(l.waiters, waiter{pos, fn})
-	l.wantSync = l.o.Policy != Always // which syncs after each wake-up, and may first wait for more appends
+	// Policy Always syncs after every wake-up anyway, and setting wantSync would make it skip the
+	// wait for group commit.
+	l.wantSync = l.o.Policy != Always
 	l.mu.Unlock()
 	l.wakeRun()
 }
 
-// Sync makes everything appended so far durable. If the context ends first, the records may still become
-// durable.
+// Sync waits until everything appended so far is durable. If ctx is done first, Sync returns its
+// error, but the records may still become durable.
 func (l *Log) Sync(ctx context.Context) error { return l.awaitDurable(ctx, l.appended.Load()) }
 
-// awaitDurable waits until pos is durable, the log has failed, or ctx has ended.
+// awaitDurable waits until pos is durable, the log fails, or ctx is done.
 func (l *Log) awaitDurable(ctx context.Context, pos uint64) error {
 	reached := make(chan struct{})
 	l.NotifyDurable(pos, func() { close(reached) })
@@ -199,7 +208,8 @@ func (l *Log) failureOf() error {
 	return l.failure
 }
 
-// fail stops the log for good. Later calls return the first failure.
+// fail stops the log permanently and reports err to OnFatal. Only the first failure is recorded,
+// and later operations on the log return it.
 func (l *Log) fail(err error) {
 	l.mu.Lock()
 	first := l.failure == nil
@@ -214,8 +224,8 @@ func (l *Log) fail(err error) {
 	}
 }
 
-// Close writes and syncs everything appended, whatever the policy, and closes the files. Appends are
-// refused as soon as Close is called.
+// Close writes and syncs all appended records, regardless of the policy, and closes the files.
+// Appends are rejected as soon as Close is called.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	first := !l.closing
@@ -241,7 +251,7 @@ func (l *Log) closeFiles() {
 	}
 }
 
-// Stats returns the log's figures.
+// Stats returns the log's current statistics.
 func (l *Log) Stats() stats.Log {
 	s := stats.Log{
 		Commits:           l.count.batches.Load(),

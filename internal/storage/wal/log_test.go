@@ -32,7 +32,7 @@ func TestLog_EverythingAppendedIsReplayedInOrderAfterClose(t *testing.T) {
 					want = append(want, *r)
 				}
 				mustClose(t, l)
-				m = m.CrashClone(nil) // closed is durable, whatever the policy
+				m = m.CrashClone(nil) // Close must have synced everything, under any policy
 			}
 			l, got := mustOpen(t, small(m, p))
 			wantRecords(t, got, want)
@@ -121,7 +121,7 @@ func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 				if i%10 != 9 {
 					continue
 				}
-				for range 3 { // several flush at the same time
+				for range 3 { // flush concurrently
 					wg.Add(1)
 					go func() {
 						defer wg.Done()
@@ -131,7 +131,8 @@ func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 					}()
 				}
 				wg.Wait()
-				// The process ends here, the operating system does not: Mem's live contents.
+				// Read the file system's live contents, which is what a process crash would leave
+				// behind.
 				w, err := walkLog(m, testDir, nil, func(Record) error { return nil })
 				if err != nil {
 					t.Fatalf("walkLog() failed: %v", err)
@@ -257,7 +258,8 @@ func TestAppend_RefusesWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-// A record that another node has admitted is taken whatever the options here say, and replayed whatever they say by then.
+// A record that another node has already accepted must be appended and replayed regardless of this
+// node's size limits.
 func TestAppend_RecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 	for _, p := range policies {
 		o := small(vfs.NewMem(), p)
@@ -277,14 +279,15 @@ func TestAppend_RecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 	}
 }
 
-// A caller of AppendReserved, which runs many groups, does not wait for the disk immediately.
+// AppendReserved may exceed the queue limit by extraRecords records, so that a caller that runs
+// many Raft groups does not immediately have to wait for the disk.
 func TestAppend_FullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	o := small(vfs.NewMem(), Always)
 	o.QueueBytes = 4 << 10
 	o.SegmentBytes = 64 << 10
 	l, _ := mustOpen(t, o)
 	defer mustClose(t, l)
-	l.writeMu.Lock() // nothing is written meanwhile
+	l.writeMu.Lock() // keep the queue from being written
 	defer l.writeMu.Unlock()
 	index := uint64(0)
 	fill := func(add func(...*Record) (uint64, error)) int64 {
@@ -353,7 +356,7 @@ func TestAppend_AllocatesNothing(t *testing.T) {
 					}
 				}
 			}
-			for range 5 { // the buffers find their size
+			for range 5 { // let the buffers grow to their final size
 				round()
 				mustSync(t, l)
 			}

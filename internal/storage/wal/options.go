@@ -9,17 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// SyncPolicy decides when appended records are made durable without an explicit Sync.
+// A SyncPolicy determines when appended records are made durable without an explicit call to Sync.
 type SyncPolicy uint8
 
 const (
 	// Always syncs as soon as the writer is free. A write is acknowledged only when it is durable.
 	Always SyncPolicy = iota
-	// EverySec syncs once a second. While a sync takes longer than [stallLimit], Append returns [ErrBusy].
-	// This limits how many seconds of writes a power cut can lose.
+	// EverySec syncs once per second. If a sync takes longer than [stallLimit], Append returns
+	// [ErrBusy] until it completes. This bounds how many seconds of writes can be lost in a power
+	// failure.
 	EverySec
-	// Never leaves syncing to the operating system. The log itself syncs only full segments, and everything
-	// at Close.
+	// Never leaves syncing to the operating system. The log syncs a segment only when the segment
+	// is full or the log is closed.
 	Never
 )
 
@@ -35,11 +36,11 @@ func (p SyncPolicy) String() string {
 	return fmt.Sprintf("SyncPolicy(%d)", uint8(p))
 }
 
-// Record is one entry of one group's log.
+// A Record is one entry in a group's log.
 type Record struct {
 	Group   uint32
 	Type    uint8  // chosen by the caller; 0 is invalid
-	Term    uint64 // below 1<<56
+	Term    uint64 // must be less than 1<<56
 	Index   uint64
 	Payload []byte
 }
@@ -48,52 +49,59 @@ type Record struct {
 type Options struct {
 	FS  vfs.FS
 	Dir string
-	// SegmentBytes is the size of a new segment file. Default 64 MiB; at least two records of
-	// maximum size. A record that needs more gets a larger file. On a small disk, files are smaller.
+	// SegmentBytes is the size of a new segment file. The default is 64 MiB, and the value is
+	// raised if necessary to hold two records of the maximum size. A record that does not fit is
+	// given a larger segment. On a disk with little free space, smaller segments are used.
 	SegmentBytes int64
-	// MaxRecordBytes is the largest payload that [Log.Append] accepts. Default 16 MiB, at most
-	// [FormatRecordBytes].
+	// MaxRecordBytes is the largest payload that [Log.Append] accepts. It must not exceed
+	// [FormatRecordBytes]. The default is 16 MiB.
 	MaxRecordBytes int64
-	// QueueBytes limits the records that are appended but not yet passed to the operating system. Default
-	// 64 MiB; at least one record of maximum size.
+	// QueueBytes limits the total size of the records that have been appended but not yet passed to
+	// the operating system. The default is 64 MiB, and the value is raised if necessary to hold one
+	// record of the maximum size.
 	QueueBytes int64
-	// ReserveBytes is the space that only [Log.AppendReserved] may use when the disk is full. At most a
-	// quarter of a segment. Default 0.
+	// ReserveBytes is the amount of space that only [Log.AppendReserved] may use when the disk is
+	// full. It is capped at a quarter of a segment. The default is zero.
 	ReserveBytes int64
-	// SpareBytes returns how many bytes of the disk must stay free after a segment has been created. This
-	// space is for snapshots, without which the log could never be truncated. appended is the size of all
-	// records since Open. OnNoSpace is called when there is no space for another segment. A goroutine of the
-	// log calls both, possibly before Open has returned; they must not wait for the log. May be nil.
+	// SpareBytes, if non-nil, returns how many bytes must remain free on the disk after a segment
+	// is created. This space is kept for snapshots, without which the log could never be truncated.
+	// appended is the total size of the records appended since Open.
+	//
+	// OnNoSpace, if non-nil, is called when there is no space for another segment. Both functions
+	// are called from one of the log's goroutines, possibly before Open returns, and must not wait
+	// for the log.
 	SpareBytes func(appended int64) int64
 	OnNoSpace  func()
-	// ReserveMemory is called before Open allocates a buffer for a large batch of records. If it returns an
-	// error, Open fails. May be nil.
+	// ReserveMemory, if non-nil, is called before Open allocates a buffer for a large batch of
+	// records. If it returns an error, Open fails.
 	ReserveMemory func(bytes int64) error
-	// FreeDiskSpace is called when a new segment needs so many more free bytes. It may delete files of
-	// less importance before it returns. It runs like OnNoSpace. May be nil.
+	// FreeDiskSpace, if non-nil, is called when the disk is short of space for a new segment, with
+	// the number of additional bytes needed. It may delete less important files before it returns.
+	// The same restrictions apply as for OnNoSpace.
 	FreeDiskSpace func(bytes int64)
 	Policy        SyncPolicy
-	// Replicated is set if the node runs Raft groups. With a slow disk, policy Always then waits
-	// longer for more appends. May be nil.
+	// Replicated indicates that the node runs Raft groups. If the disk is slow, policy Always then
+	// waits longer for more appends before each sync.
 	Replicated bool
-	// OnDurable is called after everything up to pos has become durable. The positions ascend, and there is
-	// one call at a time, from the log's goroutine or from SyncHere. The next sync waits for OnDurable to
-	// return, so it must not wait for the log. May be nil.
+	// OnDurable, if non-nil, is called after everything up to pos has become durable. Calls are
+	// made one at a time with ascending positions, from the log's goroutine or from SyncHere. The
+	// next sync does not start until OnDurable returns, so OnDurable must not wait for the log.
 	OnDurable func(pos uint64)
-	// OnFatal is called once when a write or an fsync has failed. The content of the disk is then unknown,
-	// so the process must end. The log acknowledges nothing more. May be nil.
+	// OnFatal, if non-nil, is called once if a write or an fsync fails. The contents of the disk
+	// are then unknown, so the process must exit. The log does not acknowledge any further records.
 	OnFatal func(error)
-	// Clock returns the creation time of segments. Default time.Now.
+	// Clock supplies the creation time recorded in each segment. The default is time.Now.
 	Clock func() time.Time
-	// Logger receives rare events, such as a cut after a crash or a full disk. Default: discarded.
+	// Logger receives rare events, such as a full disk or a torn write found during recovery. If it
+	// is nil, they are discarded.
 	Logger *slog.Logger
 
-	appendBytes int64 // limits the records of one Append, with the segment that they need
-	aheadBytes  int64 // limits the segments that are prepared as a precaution
+	appendBytes int64 // maximum segment size that a multi-record Append may require
+	aheadBytes  int64 // maximum space to prepare ahead of the tail
 }
 
-// FormatRecordBytes is the largest payload that the log format allows. [Log.AppendReserved] and
-// [Open] accept records up to this size whatever the options are, because a leader with other
+// FormatRecordBytes is the largest payload that the file format allows. [Log.AppendReserved] and
+// [Open] accept records up to this size regardless of the options, because a leader with different
 // settings may have proposed them.
 const FormatRecordBytes = 1 << 30 // keeps every length far below the commit marker
 
@@ -101,9 +109,13 @@ const (
 	defaultSegmentBytes   = 64 << 20
 	defaultMaxRecordBytes = 16 << 20
 	defaultQueueBytes     = 64 << 20
-	segmentsPerDisk       = 32       // a segment has at most this part of the free space at the start,
-	smallSegmentBytes     = 16 << 20 // or this size
-	maxBatchBytes         = 1 << 20  // a batch is closed when it is larger; a single larger Append is its own batch
+	// A segment may occupy at most 1/segmentsPerDisk of the space that is free at startup, or
+	// smallSegmentBytes if that is more.
+	segmentsPerDisk   = 32
+	smallSegmentBytes = 16 << 20
+	// maxBatchBytes is the size at which a batch is sealed. A single Append that exceeds it forms a
+	// batch of its own.
+	maxBatchBytes = 1 << 20
 )
 
 // withDefaults fills in the defaults and rejects invalid options.
@@ -126,7 +138,8 @@ func (o Options) withDefaults() (Options, error) {
 	o.QueueBytes = max(o.QueueBytes, frame)
 	o.appendBytes = o.SegmentBytes
 	o.aheadBytes = 2 * max(o.QueueBytes, o.SegmentBytes)
-	// The log is freed and allocated in whole segments, so a few of them must not fill the disk.
+	// Space is allocated and freed in whole segments, so use smaller segments if a few of them
+	// would fill the disk.
 	free, err := o.FS.Free(o.Dir)
 	if small := max(free/segmentsPerDisk, smallSegmentBytes); err == nil && small < uint64(o.SegmentBytes) {
 		o.SegmentBytes = alignUp(int64(small), headerBytes)

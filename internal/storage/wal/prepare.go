@@ -10,23 +10,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// One goroutine prepares segments in two steps:
+// This file implements the goroutine that prepares segments ahead of the tail. Preparation has two
+// steps.
 //
-//  1. All blocks of a segment are allocated before the segment is used. An append is accepted only if there
-//     is allocated space. So a full disk can prevent a new segment, but an accepted append cannot fail.
-//  2. Under policy Always, blocks some way ahead of the tail are overwritten with zeros. This makes fsync
-//     about twice as fast (docs/decisions/0002): the first write to a reserved block must be recorded in the
-//     file system's journal, and an overwrite need not. It affects only the speed: the tail may overtake the
-//     zeros.
+// First, all of a segment's blocks are allocated before the segment is used, and an append is
+// accepted only if it fits into allocated space. A full disk can thus prevent the creation of a
+// segment, but cannot make an accepted append fail.
+//
+// Second, under policy Always, the blocks just ahead of the tail are overwritten with zeros. This
+// makes fsync about twice as fast (see docs/decisions/0002), because the file system has to journal
+// the first write to an allocated block, but not an overwrite. Zeroing is only an optimization, and
+// the tail is free to overtake it.
 
 const (
 	zeroChunkBytes = 256 << 10
-	zeroAheadMin   = 1 << 20  // of zeros kept ahead of the tail; grows with what has been written since Open
-	zeroBatchMax   = 64 << 10 // average size of batches above which no zeros are written
+	zeroAheadMin   = 1 << 20  // minimum to keep zeroed ahead of the tail; see zeroTarget
+	zeroBatchMax   = 64 << 10 // zeroing stops when the average batch is larger than this
 	spaceRetry     = 250 * time.Millisecond
 )
 
-// zeroRange is a part of a segment that is being overwritten with zeros. seg is nil if there is none.
+// A zeroRange is a part of a segment that is being overwritten with zeros. A nil seg means that no
+// zeroing is in progress.
 type zeroRange struct {
 	seg      *segment
 	from, to int64
@@ -40,7 +44,8 @@ func (l *Log) wakePreparer() {
 	timeutil.Signal(l.prepareWake)
 }
 
-// prepare is the goroutine that keeps segments ready.
+// prepare is the main loop of the goroutine that prepares segments. While the disk is full, it
+// retries at intervals of spaceRetry.
 func (l *Log) prepare() {
 	for {
 		worked, err := l.prepareStep()
@@ -82,7 +87,8 @@ func (l *Log) lacksSpace() bool {
 	return l.noSpace
 }
 
-// prepareStep takes the most urgent preparation step and reports whether there may be more to do.
+// prepareStep adds a segment if one is needed, and otherwise writes zeros. It reports whether there
+// may be more work to do.
 func (l *Log) prepareStep() (worked bool, err error) {
 	l.mu.Lock()
 	need := l.needsSegment()
@@ -95,9 +101,10 @@ func (l *Log) prepareStep() (worked bool, err error) {
 	return l.zeroAhead()
 }
 
-// needsSegment reports whether another segment should be prepared. This is so when an append found no space,
-// or when the remaining space is less than half a segment (on a busy node: less than the bytes written since
-// Open). Requires mu.
+// needsSegment reports whether another segment should be prepared. That is the case when an append
+// has run out of space, or when the unused space has dropped below a target. The target starts at
+// half a segment and grows with the number of bytes written since Open, so that a busy node
+// prepares further ahead. l.mu must be held.
 func (l *Log) needsSegment() bool {
 	if l.closing {
 		return false
@@ -115,17 +122,19 @@ func (l *Log) needsSegment() bool {
 	return l.ahead() < want
 }
 
-// ahead returns the number of prepared bytes that are still unused. Requires mu.
+// ahead returns the number of prepared bytes that are still unused. l.mu must be held.
 func (l *Log) ahead() int64 {
 	spares := int64(len(l.segments) - 1 - l.tailAt)
 	return l.tail().capacity - l.tailEnd + spares*l.o.SegmentBytes
 }
 
-// mustHaveSegment reports whether another segment is needed now, not only as a precaution. Requires mu.
+// mustHaveSegment reports whether another segment is required now, rather than merely as a
+// precaution. l.mu must be held.
 func (l *Log) mustHaveSegment() bool { return l.wantBytes > 0 || l.ahead() < l.o.SegmentBytes/2 }
 
-// addSegment prepares a segment of size bytes. A full disk is not an error: addSegment records it, and a later
-// call tries again.
+// addSegment creates a segment of the given size and adds it to the log. Running out of disk space
+// or file descriptors is not an error: addSegment records the condition, and a later call tries
+// again.
 func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	var s *segment
 	if err = l.spare(size); err == nil {
@@ -167,16 +176,17 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	return !full, nil
 }
 
-// bypassCache chooses direct I/O for a segment's file under policy Always (docs/decisions/0043).
-// Each write is synced immediately then, so the page cache would only cost CPU time and memory. Under
-// the other policies, a write must not wait for the disk.
+// bypassCache enables direct I/O for a segment file under policy Always (see docs/decisions/0043).
+// That policy syncs every write immediately, so the page cache would only waste CPU time and
+// memory. The other policies use the cache because their writes must not wait for the disk.
 func (l *Log) bypassCache(f vfs.File) {
 	if l.o.Policy == Always {
 		f.BypassCache()
 	}
 }
 
-// spare returns an error if a new segment of size bytes would not leave enough of the disk free.
+// checkSpare returns an error if creating a segment of the given size would leave less than
+// Options.SpareBytes free on the disk.
 func (l *Log) spare(size int64) error {
 	if l.o.SpareBytes == nil {
 		return nil
@@ -191,7 +201,8 @@ func (l *Log) spare(size int64) error {
 		free, err = l.o.FS.Free(l.o.Dir)
 	}
 	if err != nil || free >= uint64(size+spare) {
-		// if the free space is unknown, creating the segment will show whether there is enough
+		// If the free space is unknown, go ahead. Creating the segment will fail if it does not
+		// fit.
 		return nil
 	}
 	return fmt.Errorf("%d bytes are free, %d of which are kept for snapshots: %w", free, spare, syscall.ENOSPC)
@@ -201,12 +212,13 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// zerosHelp reports whether zeros make the log faster. They save one commit of the file system's
-// journal for each sync, and cost a second write of each byte. For large batches that is a loss.
-// Requires mu.
+// zerosHelp reports whether zeroing ahead makes the log faster. Zeroing saves one file system
+// journal commit per sync, but causes every byte to be written twice, which is a net loss for large
+// batches. l.mu must be held.
 func (l *Log) zerosHelp() bool { return l.o.Policy == Always && l.batchBytes <= zeroBatchMax }
 
-// wantsZeros reports whether there are too few zeros ahead of the tail. Requires mu.
+// wantsZeros reports whether the zeroed space ahead of the tail has dropped below half of its
+// target. l.mu must be held.
 func (l *Log) wantsZeros() bool {
 	if !l.zerosHelp() {
 		return false
@@ -215,14 +227,15 @@ func (l *Log) wantsZeros() bool {
 	return next.seg != nil && ahead*2 < l.zeroTarget()
 }
 
-// zeroTarget returns how many zeros to keep ahead of the tail: as many bytes as have been written since
-// Open, so that a node with few writes prepares little. Requires mu.
+// zeroTarget returns how many bytes to keep zeroed ahead of the tail. The target grows with the
+// number of bytes written since Open, so that a mostly idle node does little extra writing. l.mu
+// must be held.
 func (l *Log) zeroTarget() int64 {
 	return max(zeroAheadMin, min(l.sinceOpen, l.o.SegmentBytes))
 }
 
-// nextZeros returns the range to overwrite with zeros next, if any, and how many zeros there are ahead of
-// the tail. Requires mu.
+// nextZeros returns the next range to overwrite with zeros, if any, and the number of bytes already
+// zeroed ahead of the tail. l.mu must be held.
 func (l *Log) nextZeros() (next zeroRange, ahead int64) {
 	from := l.tailEnd
 	for _, s := range l.segments[l.tailAt:] {
@@ -236,7 +249,8 @@ func (l *Log) nextZeros() (next zeroRange, ahead int64) {
 	return zeroRange{}, ahead
 }
 
-// zeroAhead overwrites the next range with zeros if there are too few ahead of the tail.
+// zeroAhead overwrites the next range with zeros, unless enough space ahead of the tail is already
+// zeroed.
 func (l *Log) zeroAhead() (worked bool, err error) {
 	l.mu.Lock()
 	next, ahead := l.nextZeros()
@@ -245,19 +259,22 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	if !wanted {
 		return false, nil
 	}
-	// This uses its own file descriptor. The operating system reports a failed write-back once per
-	// descriptor. With a shared descriptor, this sync could receive the report that the writer needs to
-	// see, and the writer would acknowledge lost data.
+	// Open a separate file descriptor. The operating system reports a failed write-back only once
+	// per descriptor. If the descriptor were shared, the sync below could consume an error that the
+	// writer needs to see, and the writer would then acknowledge lost data.
 	f, err := l.o.FS.OpenReadWrite(next.seg.name)
 	if vfs.OutOfDescriptors(err) {
-		return false, nil // the log works without zeros, and the next append asks for them again
+		// Zeroing is optional, and the next write wakes this goroutine to try again.
+		return false, nil
 	}
 	if err != nil {
 		return false, fmt.Errorf("write zeros ahead in the log: %w", err)
 	}
 	l.bypassCache(f)
 	l.mu.Lock()
-	now, _ := l.nextZeros() // the tail may have moved: zeros must not overwrite records
+	// Recompute the range, because the tail may have moved while mu was released and zeros must
+	// never overwrite records.
+	now, _ := l.nextZeros()
 	if now.seg != next.seg {
 		l.mu.Unlock()
 		return true, f.Close()
@@ -268,7 +285,8 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	err = writeZeros(f, next.from, next.to, l.zeros)
 	l.mu.Lock()
 	next.seg.zeroed = next.to
-	// The zeros are written: no writer needs to wait, but the sync is still to come.
+	// The zeros are written, so let writers proceed. Keep seg set until the sync has finished,
+	// which prevents the segment from being truncated.
 	l.zeroing = zeroRange{seg: next.seg}
 	l.zeroed.Broadcast()
 	l.mu.Unlock()

@@ -8,14 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// reader reads a segment from front to back through a window. The window is as large as the largest batch,
-// and no larger than the file: a damaged length field cannot cause a larger allocation.
+// A reader reads a segment sequentially through a sliding window. The window grows to fit the batch
+// being read, but never beyond the size of the file, so a corrupt length field cannot cause a huge
+// allocation.
 type reader struct {
 	f    vfs.File
-	size int64  // of the file
-	buf  []byte // window; kept across segments
-	base int64  // offset of buf[0]
-	n    int    // bytes in the window
+	size int64  // file size
+	buf  []byte // the window, reused across segments
+	base int64  // file offset of buf[0]
+	n    int    // number of valid bytes in buf
 
 	reserve func(bytes int64) error // see Options.ReserveMemory
 }
@@ -33,8 +34,9 @@ func (r *reader) reset(f vfs.File, size int64) {
 	}
 }
 
-// view returns the bytes from off to off+n, or fewer at the end of the file. Bytes from keep on stay in the
-// window, so the next view may overlap this one. keep is at most off, and never decreases.
+// view returns n bytes starting at offset off, or fewer at the end of the file. Bytes at or after
+// offset keep stay in the window, so that a later view can include them. keep must not exceed off,
+// and must not decrease from one call to the next.
 func (r *reader) view(keep, off, n int64) ([]byte, error) {
 	end := min(off+n, r.size)
 	if end <= off {
@@ -48,14 +50,15 @@ func (r *reader) view(keep, off, n int64) ([]byte, error) {
 	return r.buf[off-r.base : end-r.base], nil
 }
 
-// fill moves the window so that it begins at keep and reaches at least to end.
+// fill moves the window so that it starts at offset keep and extends at least to end.
 func (r *reader) fill(keep, end int64) error {
 	held := 0
 	if keep >= r.base && keep < r.base+int64(r.n) {
 		held = copy(r.buf, r.buf[keep-r.base:r.n])
 	}
 	need := end - keep
-	oversized := len(r.buf) > 4*readerWindow && need <= readerWindow // the data may need that memory later
+	// Shrink the window after a huge batch, because the recovered data may need that memory.
+	oversized := len(r.buf) > 4*readerWindow && need <= readerWindow
 	if need > int64(len(r.buf)) || oversized {
 		size := max(need, min(need+need/4, r.size-keep), readerWindow)
 		if r.reserve != nil {
@@ -77,8 +80,8 @@ func (r *reader) fill(keep, end int64) error {
 	return nil
 }
 
-// batchAt reads the batch that begins at off. If there is no valid batch, b is nil. The result is valid
-// until the next call.
+// batchAt reads and verifies the batch that begins at offset off. It returns a nil b if there is no
+// valid batch there. b is valid only until the next call.
 func (r *reader) batchAt(id identity, off int64) (b []byte, c commit, err error) {
 	at := off
 	for {
@@ -100,23 +103,22 @@ func (r *reader) batchAt(id identity, off int64) (b []byte, c commit, err error)
 			return b, c, nil
 		}
 		n := le.Uint32(h)
-		if n > FormatRecordBytes || h[8] == 0 { // neither a record nor a commit record; mostly zeros
+		if n > FormatRecordBytes || h[8] == 0 { // not a record header; usually the zeros after the last batch
 			return nil, commit{}, nil
 		}
 		at += recordSize(int(n))
 	}
 }
 
-// rest describes the bytes after the last usable batch.
+// A remainder summarizes the bytes that follow a segment's last usable batch.
 type rest struct {
-	dirtyFrom, dirtyTo int64  // range that contains all non-zero bytes; equal if there are none
+	dirtyFrom, dirtyTo int64  // range of the non-zero bytes; empty if there are none
 	batches            int    // number of valid batches
 	synced             uint64 // newest batch that any of these batches confirms as durable
 	highest            uint64 // number of the newest valid batch
 }
 
-// restFrom searches everything from off to the end of the file for non-zero bytes and for valid commit
-// records. Commit records lie at multiples of recordAlign.
+// remainderFrom searches the file from offset off to its end for non-zero bytes and valid batches.
 func (r *reader) restFrom(id identity, off int64) (rest, error) {
 	out := rest{dirtyFrom: off, dirtyTo: off}
 	zeros := make([]byte, headerBytes)
@@ -139,7 +141,9 @@ func (r *reader) restFrom(id identity, off int64) (rest, error) {
 	return out, nil
 }
 
-// commitsIn verifies everything that looks like a commit record within the block at off.
+// commitsIn looks for commit records at each multiple of recordAlign in the block at offset off,
+// and adds the batches that pass verification to out. It ignores batches that would begin before
+// offset watermark.
 func (r *reader) commitsIn(id identity, watermark, off int64, out *rest) error {
 	for at := off; at < min(off+headerBytes, r.size); at += recordAlign {
 		h, err := r.view(at, at, commitBytes)

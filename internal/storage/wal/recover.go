@@ -9,9 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// load reads the log, cuts its incomplete end, and makes the records that it read durable. The last step is
-// needed because a killed process leaves data that only the operating system's cache holds, and clients may
-// see this data from now on.
+// load replays the log, discards any torn write at its end, and makes the replayed records durable.
+// The last step is necessary because a killed process can leave records that exist only in the page
+// cache, and clients may observe those records as soon as they have been replayed.
 func (l *Log) load(replay func(Record) error) error {
 	o := &l.o
 	if err := vfs.MkdirAllSync(o.FS, o.Dir); err != nil {
@@ -33,16 +33,16 @@ func (l *Log) load(replay func(Record) error) error {
 	if err := l.adopt(w); err != nil {
 		return err
 	}
-	// A process that ended between these two steps may have created a segment without syncing the
-	// directory. Without this sync, the next power cut could remove the segment, with everything appended
-	// to it from now on.
+	// The previous process may have exited after creating a segment but before syncing the
+	// directory. Without this sync, a power failure could remove that segment along with everything
+	// that is appended to it from now on.
 	if err := o.FS.SyncDir(o.Dir); err != nil {
 		return fmt.Errorf("fsync log directory: %w", err)
 	}
 	return l.mark()
 }
 
-// begin makes the first segment.
+// begin creates the first segment of a new log.
 func (l *Log) begin() error {
 	s, err := createSegment(l.o.FS, l.o.Dir, 1, l.o.SegmentBytes, l.o.Clock())
 	if isNoSpace(err) {
@@ -57,8 +57,9 @@ func (l *Log) begin() error {
 	return nil
 }
 
-// cut removes everything after the end of the log, from the newest segment back, so that old bytes can
-// never be mistaken for new records. Each step is durable before the next.
+// discardTorn erases everything after the end of the log, so that stale bytes can never be mistaken
+// for new records. It starts with the newest segment and makes each step durable before taking the
+// next.
 func (l *Log) cut(w *walk) error {
 	fs := l.o.FS
 	dir := l.o.Dir
@@ -71,7 +72,8 @@ func (l *Log) cut(w *walk) error {
 			return err
 		}
 	}
-	// A prepared segment is used as it is if nothing was written to it and it is large enough.
+	// A prepared segment can be reused if it is still empty and large enough. Segment numbers must
+	// not have gaps, so remove segments from the end until only reusable ones are left.
 	unusable := func(s *found) bool { return s.rest.dirtyFrom < s.rest.dirtyTo || s.size < l.o.SegmentBytes }
 	for slices.ContainsFunc(w.later, unusable) {
 		newest := len(w.later) - 1
@@ -89,7 +91,8 @@ func (l *Log) cut(w *walk) error {
 	return zeroRest(fs, w.last())
 }
 
-// adopt takes over the segments that the walk has found.
+// adopt initializes the log from the segments that the walk found. It syncs the segments that are
+// not known to be durable, and keeps open the ones that will be written to.
 func (l *Log) adopt(w *walk) error {
 	for i, found := range slices.Concat(w.kept, w.later) {
 		s := &segment{
@@ -126,8 +129,9 @@ func (l *Log) adopt(w *walk) error {
 	return nil
 }
 
-// reserve allocates the blocks of a segment that will be written to, because a copied file may have holes.
-// If the disk is full, the segment counts as full, and the log waits for space from the start.
+// reserve allocates the blocks of a segment that will be written to, because a file that was copied
+// may be sparse. If the disk is full, the segment is treated as ending at offset end, and the log
+// starts out waiting for space.
 func (l *Log) reserve(s *segment, end int64) error {
 	err := s.f.Allocate(0, s.capacity)
 	switch {

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn fills a log on a full disk: what may be refused is
-// refused while the reserve is left, what must go on goes on to the very end, and space that returns ends both.
+// This test fills a log on a full disk. Append must be rejected once only the reserve is left,
+// AppendReserved must be able to use all of the reserve, and Append must succeed again when space
+// becomes available.
 func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserve = 2000
@@ -30,7 +31,7 @@ func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 		for err == nil {
 			_, err = l.Append(rec(1, 1, 100))
 			l.Kick()
-			synctest.Wait() // the preparer has found out how the disk is
+			synctest.Wait() // let the prepare goroutine detect the full disk
 		}
 		free, left, limited := l.FreeBytes()
 		if !errors.Is(err, ErrNoSpace) || !limited || left != reserve || free > int64(size) {
@@ -49,14 +50,14 @@ func TestReserve_LastSpaceOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 			t.Errorf("the reserve took %d records, then %v, with %d bytes left", n, err, left)
 		}
 		disk.SetLimit(math.MaxInt64)
-		time.Sleep(2 * spaceRetry) // the bubble's clock
+		time.Sleep(2 * spaceRetry) // uses synctest's fake clock
 		mustAppend(t, l, rec(1, 2, 100))
 		mustClose(t, l)
 	})
 }
 
-// TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots lowers what is free below a segment and the spare bytes: none is
-// made; one is as soon as less is to be kept.
+// The disk is one byte short of the space needed for a new segment plus SpareBytes. The log must
+// not create the segment until SpareBytes is lowered by one.
 func TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -78,14 +79,14 @@ func TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
 			t.Fatalf("%v with %d bytes free, told %d times", err, free, told.Load())
 		}
 		spare.Add(-1)
-		time.Sleep(2 * spaceRetry) // the bubble's clock
+		time.Sleep(2 * spaceRetry) // uses synctest's fake clock
 		mustAppend(t, l, rec(1, 2, 100))
 		mustClose(t, l)
 	})
 }
 
-// TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted asks for more than there is: further segments are made as
-// long as the disk has space, one that is large enough among them, and then all the records find space.
+// Prepare is asked for more space than the log has. It must add segments, including one that fits
+// the largest record, so that AppendReserved succeeds even if the disk then fills up.
 func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()

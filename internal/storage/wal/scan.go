@@ -6,11 +6,12 @@ import (
 	"slices"
 )
 
-// Position is the location of a batch in the log: the segment number, followed by offsetBits bits of offset. A later
-// batch has a higher Position, and zero comes before all batches. It is unrelated to the results of Append.
+// A Position is the location of a batch in the log. The high bits hold the segment number and the
+// low offsetBits bits hold the offset. Later batches have higher Positions, and zero precedes all
+// batches. A Position is unrelated to the sequence numbers that Append returns.
 type Position uint64
 
-const offsetBits = 33 // a segment has at most 4 GiB
+const offsetBits = 33 // a segment is at most 4 GiB
 
 func positionOf(segment uint64, offset int64) Position {
 	return Position(segment<<offsetBits | uint64(offset))
@@ -25,14 +26,16 @@ func (l *Log) allSegments() []*segment {
 	return slices.Clone(l.segments)
 }
 
-// Locate returns a position from which Scan soon reaches the newest record of a group with this index. It returns
-// false if that record has been truncated. It does no I/O.
+// Locate returns a position at or shortly before the newest record with the given group and index,
+// for use with Scan. It returns false if that record has been truncated. Locate does not perform
+// I/O.
 func (l *Log) Locate(group uint32, index uint64) (Position, bool) {
 	segments := l.allSegments()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	// Any later record with the same or a lower index would replace the wanted one. So every seek point with such an
-	// index precedes it, and the last one is the closest.
+	// A later record with the same or a lower index would have replaced the wanted record. Every
+	// seek point with such an index therefore precedes the wanted record, and the last of them is
+	// the closest.
 	for _, s := range slices.Backward(segments) {
 		if lowest := s.indexes.lowest.get(group); lowest == 0 || lowest > index {
 			continue
@@ -46,12 +49,14 @@ func (l *Log) Locate(group uint32, index uint64) (Position, bool) {
 	return 0, false
 }
 
-// Scan reads the log from a result of Locate on, and calls visit with each record and the position of its batch. It
-// stops when visit returns false, or at the end of what has been written. Records that were replaced later are visited
-// too. visit may keep a payload of at least [OwnedBytes], and must copy a smaller one.
+// Scan reads the log starting at from, a position returned by Locate, and calls visit with each
+// record and the position of its batch. It stops when visit returns false or when it reaches the
+// end of the written data. Records that were later replaced are visited too. visit may retain a
+// payload of at least [OwnedBytes] bytes, but must copy smaller payloads.
 //
-// Scan verifies the checksum of each batch first. The error matches [ErrCorrupt] if that fails, and os.ErrNotExist if
-// the segment has been truncated in the meantime. Scan holds no lock while it reads, so it never delays an append.
+// Scan verifies each batch's checksum before visiting its records. The returned error matches
+// [ErrCorrupt] if verification fails, and os.ErrNotExist if the segment has been truncated in the
+// meantime. Scan does not hold a lock while it reads, so it never delays an append.
 func (l *Log) Scan(from Position, visit func(Position, Record) bool) error {
 	var r reader
 	offset := int64(from - positionOf(from.segment(), 0))
@@ -71,13 +76,17 @@ func (l *Log) Scan(from Position, visit func(Position, Record) bool) error {
 	}
 }
 
-// OwnedBytes is the payload size from which Scan gives up its buffer, so that a large record need not be copied.
+// OwnedBytes is the payload size at or above which Scan transfers ownership of its buffer to the
+// caller, so that large records need not be copied.
 const OwnedBytes = readerWindow
 
-// scanSegment is Scan within one segment. more is false if the scan must not continue with the next segment.
+// scanSegment scans a single segment, starting at offset. It reports whether the scan should
+// continue with the next segment.
 func (l *Log) scanSegment(r *reader, s *segment, offset int64, visit func(Position, Record) bool) (more bool, _ error) {
 	l.mu.Lock()
-	complete := s.lastSeq != 0 && s.lastSeq < l.writtenSeq // otherwise the scan could skip its next batches
+	// Continue with the next segment only if this one is complete. Otherwise the scan could skip
+	// batches that are written to this segment in the meantime.
+	complete := s.lastSeq != 0 && s.lastSeq < l.writtenSeq
 	l.mu.Unlock()
 	l.indexMu.Lock()
 	end := s.indexes.end

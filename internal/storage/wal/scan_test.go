@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// find returns the record of group 1 with an index, and how many records the scan has passed before it.
+// find returns the record of group 1 with the given index, and the number of records that the scan
+// visited before it.
 func find(l *Log, index uint64) (found Record, passed int, err error) {
 	at, ok := l.Locate(1, index)
 	if !ok {
@@ -24,6 +25,8 @@ func find(l *Log, index uint64) (found Record, passed int, err error) {
 	return found, passed, err
 }
 
+// Snapshots cover the whole log, so only Retain keeps records from being truncated. Every retained
+// record must be found after a short scan, even after a restart, and Scan must detect corruption.
 func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 	const count = 1000
 	m := vfs.NewMem()

@@ -16,23 +16,23 @@ import (
 const (
 	segmentSuffix = ".wal"
 	tmpSuffix     = ".tmp"
-	cutSuffix     = ".cut" // moved aside by a repair
+	cutSuffix     = ".cut" // marks data that Repair has moved aside
 )
 
-// segment is one file of the log. The comment of each field names the lock of Log that guards it.
+// A segment is one file of the log. The locks named in the field comments belong to Log.
 type segment struct {
 	identity             // immutable
 	name     string      // path; immutable
-	capacity int64       // bytes of the file, all of them allocated; immutable
-	f        vfs.File    // nil once the segment needs no more writing; guarded by mu
-	zeroed   int64       // from this offset on, the blocks are reserved but not yet written; guarded by mu
-	firstSeq uint64      // number of its first batch written, 0 if none; guarded by mu
-	lastSeq  uint64      // number of its newest batch written; guarded by mu
+	capacity int64       // file size, fully allocated; immutable
+	f        vfs.File    // nil once the segment is full and synced; guarded by mu
+	zeroed   int64       // start of the allocated but never written blocks; guarded by mu
+	firstSeq uint64      // number of the first written batch, or 0; guarded by mu
+	lastSeq  uint64      // number of the newest written batch; guarded by mu
 	lastPos  uint64      // position of the last Append in that batch; guarded by mu
 	indexes  indexRanges // guarded by indexMu
 }
 
-// close closes the segment's file, if it is open. Requires Log.mu.
+// close closes the segment's file, if it is open. Log.mu must be held.
 func (s *segment) close() {
 	if s.f != nil {
 		s.f.Close()
@@ -44,7 +44,8 @@ func segmentName(dir string, number uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%016d%s", number, segmentSuffix))
 }
 
-// segmentNumber reads the number from a file name. It returns false if this is not the name of a segment.
+// segmentNumber parses a segment's file name and returns its number. It returns false if base is
+// not a segment name.
 func segmentNumber(base string) (uint64, bool) {
 	digits, ok := strings.CutSuffix(base, segmentSuffix)
 	if !ok || len(digits) != 16 {
@@ -54,9 +55,9 @@ func segmentNumber(base string) (uint64, bool) {
 	return n, err == nil && n > 0
 }
 
-// createSegment creates an empty segment with all its blocks allocated. The file gets its name only after
-// its header and size are durable, and the name is durable on return. So a segment with an invalid header
-// is damaged; it cannot be the result of an interrupted creation.
+// createSegment creates an empty segment and allocates all of its blocks. The file is renamed into
+// place only after its header and size are durable, and the new name is durable when createSegment
+// returns. An invalid header therefore always indicates corruption, never an interrupted creation.
 func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Time) (*segment, error) {
 	var salt [8]byte
 	rand.Read(salt[:]) // never fails
@@ -93,14 +94,14 @@ func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Ti
 		s.f, err = fs.OpenReadWrite(s.name)
 	}
 	if err != nil {
-		_ = fs.Remove(tmp) // best effort: Open removes what is left
+		_ = fs.Remove(tmp) // best effort; Open removes leftover files
 		return nil, fmt.Errorf("prepare log segment %s: %w", s.name, err)
 	}
 	return s, nil
 }
 
-// writeZeros overwrites the range [from, to) with zeros. The argument zeros is a buffer of zeros of any
-// size.
+// writeZeros overwrites the range [from, to) of f with zeros. The zeros argument is a zero-filled
+// buffer of any size.
 func writeZeros(f vfs.File, from, to int64, zeros []byte) error {
 	for from < to {
 		n := min(to-from, int64(len(zeros)))
@@ -112,34 +113,40 @@ func writeZeros(f vfs.File, from, to int64, zeros []byte) error {
 	return nil
 }
 
-// indexRanges describes the records of each group in one segment. Records with index 0 do not count.
+// indexRanges summarizes which records of each group a segment contains. Locate uses it to find
+// records, and truncation uses it to decide whether the segment is still needed. Records with index
+// 0 are ignored.
 //
-// A group's index can go back: a new Raft leader replaces the entries that an earlier one could not commit.
-// A record replaces all earlier records of its group with the same or a higher index.
+// A group's index can move backward, because a new Raft leader overwrites entries that its
+// predecessor did not commit. A record replaces all earlier records of its group that have the same
+// or a higher index.
 type indexRanges struct {
-	last      groupIndexes // index of the group's last record
-	lowest    groupIndexes // lowest index of the group's records
-	lowestSeq uint64       // number of the last batch that has changed lowest
+	last      groupIndexes // index of each group's last record
+	lowest    groupIndexes // lowest index among each group's records
+	lowestSeq uint64       // number of the last batch that changed lowest
 	end       int64        // offset after the last batch
 
-	// seekPoints is a sparse index of the records, in log order. lastPoint has the offset of each group's last one.
+	// seekPoints is a sparse index of the records, in log order. lastPoint holds the offset of each
+	// group's most recent seek point.
 	seekPoints []seekPoint
 	lastPoint  groupIndexes
 	groups     int // number of groups with records
 }
 
-// seekPoint says that the batch at an offset contains a record of a group with this index.
+// A seekPoint gives the offset of the batch that contains the record with a particular group and
+// index.
 type seekPoint struct {
 	group  uint32
 	index  uint64
 	offset int64
 }
 
-// seekBytesPerGroup, times the number of groups, is the distance between two seek points of a group. So the seek points
-// take less than a thousandth of the log's size in memory, however many groups share it.
+// seekBytesPerGroup, multiplied by the number of groups, is the distance between consecutive seek
+// points of one group. Scaling the distance keeps the memory used by seek points below a thousandth
+// of the log's size, no matter how many groups share the log.
 const seekBytesPerGroup = 32 << 10
 
-// add notes a record of the batch that has the number seq and begins at r.end.
+// add indexes one record of batch seq, which must begin at offset r.end.
 func (r *indexRanges) add(group uint32, index, seq uint64) {
 	if index == 0 {
 		return
@@ -159,8 +166,8 @@ func (r *indexRanges) add(group uint32, index, seq uint64) {
 	r.lastPoint.set(group, uint64(r.end))
 }
 
-// groupIndexes holds an index for each group; 0 means none. Group numbers are usually small and dense, so they
-// index a slice; large numbers go to a map.
+// groupIndexes maps each group to an index, with 0 meaning none. Group numbers are usually small
+// and dense, so they are used as slice indexes, and only large numbers are stored in a map.
 type groupIndexes struct {
 	dense  []uint64
 	sparse map[uint32]uint64
@@ -192,7 +199,8 @@ func (g *groupIndexes) get(group uint32) uint64 {
 	return g.dense[group]
 }
 
-// above returns the groups, ascending, whose index here is higher than in watermark.
+// above returns, in ascending order, the groups whose index in g is higher than their index in
+// watermark.
 func (g *groupIndexes) above(watermark *groupIndexes) []uint32 {
 	var groups []uint32
 	for group, index := range g.dense {

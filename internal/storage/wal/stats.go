@@ -8,12 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// syncBuckets are the upper bounds, inclusive, of the buckets for the time of an fsync, in
-// microseconds. One more bucket counts everything slower.
+// syncBuckets holds the inclusive upper bounds, in microseconds, of the buckets of the fsync
+// latency histogram. An additional bucket counts all slower calls.
 var syncBuckets = [...]int64{50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 50_000, 100_000, 200_000, 500_000,
 	1_000_000, 2_000_000, 5_000_000, 10_000_000}
 
-// histogram is safe for concurrent use.
+// A histogram counts durations in the buckets defined by syncBuckets. It is safe for concurrent
+// use.
 type histogram struct {
 	counts [len(syncBuckets) + 1]atomic.Uint64
 	sum    atomic.Uint64
@@ -37,7 +38,7 @@ func (h *histogram) read() stats.Histogram {
 	return out
 }
 
-// counters are the parts of Stats that several goroutines update.
+// counters holds the statistics that are updated atomically, without holding Log.mu.
 type counters struct {
 	batches, writtenBytes, fsyncs, truncated atomic.Uint64
 	syncTime                                 histogram

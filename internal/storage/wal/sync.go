@@ -9,9 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// sync makes the written records durable and reports it. If everything is false, it skips the
-// newest segment. It requires syncMu, except in Open. started is when the round began to write:
-// with direct I/O, the write waits for the disk too, so it counts as part of the sync.
+// sync makes the written records durable and reports the new durable position. If everything is
+// false, the newest segment is left unsynced. l.syncMu must be held, except during Open.
+//
+// started is the time at which the preceding write began. With direct I/O the write also waits for
+// the disk, so its duration is counted as part of the sync.
 func (l *Log) sync(everything bool, started time.Time) error {
 	l.mu.Lock()
 	n := len(l.dirty)
@@ -52,8 +54,9 @@ func (l *Log) sync(everything bool, started time.Time) error {
 	return nil
 }
 
-// syncSegment makes one segment durable. An error is final. The operating system may have dropped the
-// pages, so the content of the disk is unknown, and a second fsync that succeeds would prove nothing.
+// syncSegment makes one segment durable. A failed fsync must not be retried. The operating system
+// may already have discarded the dirty pages, so a second fsync could succeed even though the data
+// never reached the disk.
 func (l *Log) syncSegment(s *segment) error {
 	l.syncWatch.start()
 	defer l.syncWatch.stop()
@@ -64,7 +67,7 @@ func (l *Log) syncSegment(s *segment) error {
 	f := s.f
 	l.mu.Unlock()
 	if mutant.On(mutant.SkippedFsync) {
-		return nil // bug: the data is not durable
+		return nil // injected bug: report success without syncing
 	}
 	if err := f.Sync(); err != nil {
 		return fmt.Errorf("fsync log: %w: the content of the disk is now unknown", err)
@@ -72,8 +75,8 @@ func (l *Log) syncSegment(s *segment) error {
 	return nil
 }
 
-// guardStall refuses appends when the sync that begins now takes longer than stallLimit. The caller calls
-// end when the sync is over.
+// guardStall starts a timer that causes appends to be rejected if the sync that is about to begin
+// takes longer than stallLimit. The caller must call end when the sync has finished.
 func (l *Log) guardStall() (end func()) {
 	l.mu.Lock()
 	l.syncNumber++
@@ -92,13 +95,15 @@ func (l *Log) guardStall() (end func()) {
 	return func() {
 		guard.Stop()
 		l.mu.Lock()
-		l.syncNumber++ // makes a guard that is already running do nothing
+		// If the timer has already fired, this turns its callback into a no-op.
+		l.syncNumber++
 		l.stalled = false
 		l.mu.Unlock()
 	}
 }
 
-// publish records that everything up to pos (batch seq) is durable, and notifies the waiters.
+// publish records that everything up to position pos and batch seq is durable, and then calls
+// OnDurable and the waiters.
 func (l *Log) publish(pos, seq uint64, took time.Duration) {
 	l.mu.Lock()
 	before := l.durable.Load()
@@ -114,7 +119,7 @@ func (l *Log) publish(pos, seq uint64, took time.Duration) {
 	l.notify(pos)
 }
 
-// notify calls the waiters whose position is durable.
+// notify removes and calls the waiters for all positions up to pos.
 func (l *Log) notify(pos uint64) {
 	l.mu.Lock()
 	var reached []waiter
@@ -130,8 +135,8 @@ func (l *Log) notify(pos uint64) {
 	}
 }
 
-// retire closes the files of segments that need no more writes or syncs: those before the segment of the
-// newest written batch.
+// retire closes the files of segments that will not be written or synced again, namely the synced
+// segments that precede the one containing the newest written batch.
 func (l *Log) retire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

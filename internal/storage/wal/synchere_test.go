@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// What SyncHere has made durable survives a power cut, and a failed sync ends the log.
+// Records synced by SyncHere must survive a power failure, and a failed sync must stop the log.
 func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
 	disk := vfs.NewMem()
 	var fails atomic.Bool
@@ -29,7 +29,8 @@ func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for l.DurablePos() < pos { // false: the log's own goroutine is at work, as it is now and then
+		// Retry, because SyncHere returns false whenever the log's own goroutine is syncing.
+		for l.DurablePos() < pos {
 			if l.SyncHere() && l.DurablePos() < pos {
 				t.Fatalf("position %d: durable up to %d after a sync", pos, l.DurablePos())
 			}
@@ -47,7 +48,7 @@ func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
 
 	fails.Store(true)
 	pos, err := l.Append(&Record{Group: 1, Type: 1, Index: 11})
-	if err != nil && !errors.Is(err, syscall.EIO) { // the log's own goroutine may have met the error first
+	if err != nil && !errors.Is(err, syscall.EIO) { // the log's goroutine may have hit the error first
 		t.Fatal(err)
 	}
 	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {

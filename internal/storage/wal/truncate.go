@@ -8,18 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// SetLowWatermark records that a published snapshot contains the records of a group up to index, so the log no
-// longer needs them. A low watermark never decreases. Example: after a snapshot of group 7 at index 1000, call
-// SetLowWatermark(7, 1000) and then Truncate.
+// SetLowWatermark records that a published snapshot covers a group's records up to index, so that
+// the log no longer needs them. A low watermark never decreases. For example, after taking a
+// snapshot of group 7 at index 1000, call SetLowWatermark(7, 1000) and then Truncate.
 func (l *Log) SetLowWatermark(group uint32, index uint64) {
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
 	l.lowWatermarks.set(group, max(l.lowWatermarks.get(group), index))
 }
 
-// Retain protects the log from a position on against truncation, whatever the low watermarks are. It protects only the
-// last maxBytes of the log, rounded up to whole segments. Each call replaces the previous one, so a call with zero
-// maxBytes ends the protection.
+// Retain protects the records at and after from against truncation, regardless of the low
+// watermarks. At most the last maxBytes of the log are protected, rounded up to whole segments.
+// Each call replaces the previous one, so passing zero for maxBytes removes the protection.
 func (l *Log) Retain(from Position, maxBytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,8 +35,9 @@ func (l *Log) Retain(from Position, maxBytes int64) {
 	}
 }
 
-// Forget removes the indexes and the low watermark of a group whose replica has been removed from this node, so
-// that its records no longer prevent truncation. Everything appended for the group must be durable.
+// Forget clears a group's indexes and low watermark, so that its records no longer block
+// truncation. It is called when the group's replica has been removed from this node. All of the
+// group's records must be durable.
 func (l *Log) Forget(group uint32) {
 	segments := l.allSegments()
 	l.indexMu.Lock()
@@ -48,11 +49,14 @@ func (l *Log) Forget(group uint32) {
 	l.lowWatermarks.set(group, 0)
 }
 
-// GroupsBlockingTruncation returns the groups, ascending, that prevent the removal of the oldest segment: their last
-// record in it is above their low watermark, and has not been replaced. It returns none if there is no full segment.
+// GroupsBlockingTruncation returns, in ascending order, the groups that prevent the oldest segment
+// from being removed. A group blocks removal if its last record in that segment is above its low
+// watermark and has not been replaced. The result is empty if there is no full segment.
 //
-// Example: the oldest segment ends with entry 273, and a new leader has replaced the entries from 220 on.
-// A low watermark of 220 then releases the segment. An idle group might never reach 273 again.
+// Replaced records need special treatment. Suppose that the oldest segment ends with entry 273, and
+// a new leader has replaced the entries from 220 onward. A low watermark of 220 is then enough to
+// release the segment. Waiting for 273 would not work, because an idle group might never reach that
+// index again.
 func (l *Log) GroupsBlockingTruncation() []uint32 {
 	s := l.oldest()
 	if s == nil {
@@ -65,8 +69,9 @@ func (l *Log) GroupsBlockingTruncation() []uint32 {
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
 	return slices.DeleteFunc(s.indexes.last.above(&l.lowWatermarks), func(group uint32) bool {
-		// Only a durable replacement counts. Other replaced records may stay in the next segment, and
-		// recovery must find the reason why they do not follow the snapshot.
+		// The replacement counts only once it is durable. Some of the replaced records may remain
+		// in the next segment, and recovery needs to see the replacement to explain why they do not
+		// follow on from the snapshot.
 		return slices.ContainsFunc(later, func(next *segment) bool {
 			lowest := next.indexes.lowest.get(group)
 			return lowest > 0 && lowest <= l.lowWatermarks.get(group) && next.indexes.lowestSeq <= synced
@@ -74,9 +79,10 @@ func (l *Log) GroupsBlockingTruncation() []uint32 {
 	})
 }
 
-// oldest returns the oldest segment if only its records could prevent its removal, that is, if the next
-// segment is durable. A log therefore always begins with a segment whose first batch was durable, so that
-// recovery can distinguish damage there from an unfinished write.
+// oldest returns the oldest segment if it is a candidate for removal, and nil otherwise. The
+// segment must not be retained or in the process of being zeroed, and the next segment must contain
+// a durable batch. The last condition guarantees that a truncated log starts with a batch that was
+// durable, so recovery can treat an invalid first batch as corruption rather than as a torn write.
 func (l *Log) oldest() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,9 +96,9 @@ func (l *Log) oldest() *segment {
 	return l.segments[0]
 }
 
-// Truncate removes the oldest segments as long as the low watermarks of their groups cover all their records. It
-// returns the number of removed segments. Each removal is durable before the next begins, so a crash leaves
-// no gap.
+// Truncate removes segments, oldest first, until it reaches one with records that the low
+// watermarks do not cover. It returns the number of segments removed. Each removal is made durable
+// before the next one starts, so a crash cannot leave a gap.
 func (l *Log) Truncate() (removed int, err error) { return l.TruncateBefore(math.MaxUint64) }
 
 // Truncatable reports whether Truncate would remove anything.
@@ -103,10 +109,13 @@ func (l *Log) pinned() bool {
 	return len(l.GroupsBlockingTruncation()) > 0
 }
 
-// TruncateBefore is Truncate, but keeps every segment that has a record appended after position pos. It
-// protects records of index 0, which no low watermark covers. Before a truncation their owner appends copies of the
-// records that it still needs, and passes the position before the copies. Without pos, a copy at the end of
-// an otherwise unneeded segment would be removed too.
+// TruncateBefore is like Truncate, but keeps every segment that contains a record appended after
+// position pos.
+//
+// It exists to protect records with index 0, to which low watermarks do not apply. Before
+// truncating, the owner of such records appends fresh copies of the ones it still needs, and passes
+// the position just before the copies. Without this limit, a copy that landed at the end of an
+// otherwise obsolete segment would be removed too.
 func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
 	l.truncateMu.Lock()
 	defer l.truncateMu.Unlock()
@@ -128,14 +137,14 @@ func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
 	}
 }
 
-// reaches reports whether a segment contains a record that was appended after pos.
+// hasRecordsAfter reports whether s contains a record that was appended after pos.
 func (l *Log) reaches(s *segment, pos uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return s.lastPos > pos
 }
 
-// forget removes the oldest segment from memory. Its file is already deleted.
+// forget removes s, the oldest segment, from the segment list after its file has been deleted.
 func (l *Log) forget(s *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,13 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// Three groups have records in the oldest segment. The segment must be kept until the low
+// watermarks of all three cover their records, and the remaining records must be replayed without
+// gaps.
 func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Always))
 	for i := range 60 {
 		mustAppend(t, l, rec(1, uint64(i+1), 1000))
 		if i == 0 {
-			mustAppend(t, l, rec(2, 1, 10), rec(1_000_000, 5, 10)) // groups that write little
+			mustAppend(t, l, rec(2, 1, 10), rec(1_000_000, 5, 10)) // two mostly idle groups
 		}
 		mustSync(t, l)
 	}
@@ -38,7 +41,7 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 		t.Fatalf("laggards %v, want the group that wrote little", got)
 	}
 	l.SetLowWatermark(1_000_000, 5)
-	l.SetLowWatermark(1, 40) // a low watermark never goes down
+	l.SetLowWatermark(1, 40) // ignored, because a low watermark never decreases
 	n, err := l.Truncate()
 	if n < 3 || err != nil {
 		t.Fatalf("truncated %d segments, %v, want all full ones", n, err)
@@ -62,13 +65,14 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 	mustClose(t, l)
 }
 
-// A snapshot may cover records that are not yet durable in the log. Their segment must stay until the log goes on
-// durably after it, or a power cut would leave a log without a beginning.
+// A snapshot may cover records that are not yet durable in the log. Their segment must be kept
+// until the next segment contains a durable batch. Otherwise a power failure could leave a log
+// without a valid first batch.
 func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Never))
 	index := uint64(0)
-	for l.Stats().LiveBytes <= 16<<10 { // into the second segment
+	for l.Stats().LiveBytes <= 16<<10 { // write until the second segment is in use
 		index++
 		if err := l.Flush(mustAppend(t, l, rec(1, index, 1000))); err != nil {
 			t.Fatal(err)
@@ -91,19 +95,20 @@ func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 	mustClose(t, l)
 }
 
-// A record of index 0 that ends a segment is kept with it, if what it says is needed.
+// Low watermarks do not protect records with index 0. TruncateBefore must keep the segment that
+// contains such a record if it was appended after the given position.
 func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Always))
 	index := uint64(0)
-	for l.Stats().LiveBytes <= 32<<10 { // into the third segment
+	for l.Stats().LiveBytes <= 32<<10 { // write until the third segment is in use
 		index++
 		mustAppend(t, l, rec(1, index, 1000))
 		mustSync(t, l)
 	}
 	pos := l.AppendedPos()
 	mustAppend(t, l, rec(1, 0, 10))
-	for l.Stats().LiveBytes <= 48<<10 { // and the fourth
+	for l.Stats().LiveBytes <= 48<<10 { // write until the fourth segment is in use
 		mustAppend(t, l, rec(2, 0, 1000))
 		mustSync(t, l)
 	}
@@ -116,7 +121,7 @@ func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 	if !slices.ContainsFunc(got, func(r Record) bool { return r.Group == 1 && r.Index == 0 }) {
 		t.Error("the record is gone")
 	}
-	// What was there at the start was appended before anything is now.
+	// Positions restart when the log is opened, so all replayed records count as preceding position 0.
 	l.SetLowWatermark(1, index)
 	if n, err := l.TruncateBefore(0); n != 1 || err != nil {
 		t.Errorf("after a start: truncated %d segments, %v, want the full one", n, err)
@@ -124,7 +129,9 @@ func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 	mustClose(t, l)
 }
 
-// A former leader has entries up to 60. The new leader replaces them from 20 on, and the group stays at 21.
+// A former leader wrote entries up to index 60. The new leader replaces them from index 20 onward,
+// and the group then stays idle at 21. Once the replacement is durable, truncation must not wait
+// for the low watermark to reach the old indexes.
 func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		m := vfs.NewMem()

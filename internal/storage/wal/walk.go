@@ -10,44 +10,46 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// walk is the result of reading a log on disk without changing it. Recovery, Check and Repair all begin
-// with it, so they agree on where a log ends.
+// A walk is the result of a read-only pass over a log on disk. Open, Check and Repair all start
+// with a walk, so they agree on where the log ends.
 //
-// Let E be the number of the batch that should follow the last readable batch. The walk searches everything
-// after that place for valid commit records. Each contains the number of the newest durable batch when it
-// was written. If any of these numbers is E or higher, batch E had been durable and is now damaged: the log
-// is corrupt. Otherwise batch E was never acknowledged as durable, and the log ends before it.
+// Let E be the number of the batch that should follow the last readable batch. The walk searches
+// all remaining bytes for valid commit records, each of which names the newest batch that was
+// durable when it was written. If any of them names E or a later batch, then batch E was once
+// durable and the log is corrupt. Otherwise batch E was never acknowledged as durable, and the log
+// ends just before it.
 type walk struct {
 	fs  vfs.FS
 	dir string
 	r   reader
 
-	kept     []*found      // segments with a valid header, up to the segment in which the log ends
-	later    []*found      // segments after that with a valid header
-	unread   []string      // base names of the first unreadable segment and all after it
-	leftover []string      // base names of unfinished files
-	next     uint64        // E: number of the next batch
-	marked   bool          // the last batch is a mark
-	synced   uint64        // newest batch that the readable batches confirm as durable
+	kept     []*found      // segments up to and including the one where the log ends
+	later    []*found      // subsequent segments that have a valid header
+	unread   []string      // base names of the first unreadable segment and its successors
+	leftover []string      // base names of leftover temporary files
+	next     uint64        // E, the number of the next batch
+	marked   bool          // whether the last batch is a sync mark
+	synced   uint64        // newest batch confirmed durable by a readable batch
 	damage   *CorruptError // nil if the log is intact
 }
 
-// found is a segment as found on disk.
+// A diskSegment describes a segment file as the walk found it.
 type found struct {
 	header
 	name     string // path
-	size     int64  // of the file
-	end      int64  // after its last usable batch
+	size     int64  // file size
+	end      int64  // offset just past the last usable batch
 	batches  uint64
 	records  uint64
-	firstSeq uint64 // 0 if it has no usable batch
+	firstSeq uint64 // 0 if there is no usable batch
 	lastSeq  uint64
 	indexes  indexRanges
-	rest     rest // bytes after end; known for the last kept segment and all later ones
+	rest     rest // bytes after end; set for the segments in afterEnd
 }
 
-// walkLog reads the log in dir and calls visit with each record in order. The error comes from visit, from
-// an unreadable disk, or from an unknown version. Damage is not an error here.
+// walkLog reads the log in dir and calls visit for each record, in order. It returns an error if
+// visit fails, the disk cannot be read, or the format version is unknown. Corruption is not
+// returned as an error, but recorded in the walk.
 func walkLog(fs vfs.FS, dir string, reserve func(bytes int64) error, visit func(Record) error) (*walk, error) {
 	w := &walk{fs: fs, dir: dir, next: 1, r: reader{reserve: reserve}}
 	numbers, err := w.list()
@@ -64,7 +66,7 @@ func walkLog(fs vfs.FS, dir string, reserve func(bytes int64) error, visit func(
 	return w, nil
 }
 
-// list returns the numbers of the segments, ascending.
+// list returns the segment numbers in ascending order, and records any leftover temporary files.
 func (w *walk) list() ([]uint64, error) {
 	names, err := w.fs.List(w.dir)
 	if err != nil {
@@ -82,7 +84,7 @@ func (w *walk) list() ([]uint64, error) {
 	return numbers, nil
 }
 
-// readAll reads the segments one after the other until the log ends.
+// readAll reads the segments in order and divides them into w.kept, w.later and w.unread.
 func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 	ended := false
 	for i, number := range numbers {
@@ -111,8 +113,9 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 	return nil
 }
 
-// missing records that a segment is absent although later segments exist. A crash cannot cause this:
-// segments are created and removed in order, and each step is durable before the next.
+// missing records as corruption that a segment is absent although later segments exist. A crash
+// cannot cause this, because segments are created and removed in order, and each step is made
+// durable before the next.
 func (w *walk) missing(number uint64, after []uint64) {
 	w.damage = &CorruptError{
 		File:   segmentName(w.dir, number),
@@ -160,7 +163,7 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 		if err != nil {
 			return fmt.Errorf("read log segment %s at offset %d: %w", s.name, s.end, err)
 		}
-		// The segments before the oldest segment were truncated, so its first batch may have any number.
+		// If earlier segments have been truncated, the log's first batch can have any number.
 		afterTruncation := len(w.kept) == 0 && s.batches == 0 && s.number > 1
 		if b == nil || (c.seq != w.next && !afterTruncation) {
 			return nil
@@ -181,7 +184,7 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 	}
 }
 
-// add calls visit with the records of a verified batch.
+// add calls visit for each record of a verified batch and adds the record to the segment's indexes.
 func (s *found) add(records []byte, seq uint64, visit func(Record) error) error {
 	s.indexes.end = s.end
 	for len(records) > 0 {
@@ -197,13 +200,13 @@ func (s *found) add(records []byte, seq uint64, visit func(Record) error) error 
 	return nil
 }
 
-// last returns the segment in which the log ends. There must be one.
+// last returns the segment in which the log ends. w.kept must not be empty.
 func (w *walk) last() *found { return w.kept[len(w.kept)-1] }
 
-// afterEnd returns the segments that have bytes after the end of the log.
+// afterEnd returns the segment in which the log ends, followed by all later segments.
 func (w *walk) afterEnd() []*found { return slices.Concat(w.kept[max(0, len(w.kept)-1):], w.later) }
 
-// lookThroughRest searches everything after the end of the log.
+// scanRemainders searches everything after the end of the log for non-zero bytes and valid batches.
 func (w *walk) lookThroughRest() error {
 	for _, s := range w.afterEnd() {
 		f, err := w.fs.Open(s.name)
@@ -220,8 +223,8 @@ func (w *walk) lookThroughRest() error {
 	return nil
 }
 
-// judge decides whether the bytes after the end of the log are damage or a write that was interrupted by a
-// crash.
+// classifyEnd decides whether the log ends because of corruption or because a crash interrupted a
+// write. In the first case, it sets w.corruption.
 func (w *walk) judge() {
 	if w.damage != nil || len(w.kept) == 0 {
 		return
@@ -233,7 +236,8 @@ func (w *walk) judge() {
 	}
 	at := &CorruptError{File: last.name, Offset: last.end}
 	if last.rest.dirtyFrom == last.rest.dirtyTo && len(w.later) > 0 {
-		// the log continued in the next segment
+		// The rest of this segment is empty, so the unreadable batch is at the start of the next
+		// one.
 		at.File = w.later[0].name
 		at.Offset = headerBytes
 	}
@@ -244,7 +248,8 @@ func (w *walk) judge() {
 			w.next, promised)
 		w.damage = at
 	case w.kept[0].batches == 0 && w.kept[0].number > 1:
-		// Truncation keeps a segment until the first batch of the next one is durable.
+		// Truncation removes a segment only after the first batch of the next one is durable, so
+		// this cannot be a torn write.
 		at.File = w.kept[0].name
 		at.Offset = headerBytes
 		at.Reason = "the first batch of the oldest segment does not verify, " +
@@ -253,8 +258,8 @@ func (w *walk) judge() {
 	}
 }
 
-// unsyncedBatches counts the complete batches after the end of the log. They were never acknowledged as
-// durable, and a batch before them is missing.
+// unsyncedBatches returns the number of complete batches after the end of the log. They follow a
+// missing batch and were never acknowledged as durable.
 func (w *walk) unsyncedBatches() (n int) {
 	for _, s := range w.afterEnd() {
 		n += s.rest.batches
@@ -262,7 +267,8 @@ func (w *walk) unsyncedBatches() (n int) {
 	return n
 }
 
-// tornBytes counts the non-zero bytes after the end of the log.
+// tornBytes returns the total size of the ranges after the end of the log that contain non-zero
+// bytes.
 func (w *walk) tornBytes() (n int64) {
 	for _, s := range w.afterEnd() {
 		n += s.rest.dirtyTo - s.rest.dirtyFrom

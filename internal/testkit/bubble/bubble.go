@@ -14,8 +14,8 @@ import (
 
 const (
 	machine = "127.0.0.1"
-	// latency is that of one direction. It limits how many requests a client in a loop makes in a
-	// simulated second, and so the processor time of a test.
+	// latency is the one-way network latency. It limits how many requests a looping client can send
+	// per simulated second, and therefore how much CPU time a test uses.
 	latency = time.Millisecond
 )
 
@@ -29,7 +29,9 @@ func Test(t *testing.T, test func(t *testing.T)) {
 		testnet.Assign(t, process)
 		t.Cleanup(func() {
 			process.Kill()
-			time.Sleep(time.Minute) // the clock stops with the test: let sleeping goroutines end
+			// The clock stops when the test returns, so give sleeping goroutines time to exit
+			// first.
+			time.Sleep(time.Minute)
 			simulated.Close()
 		})
 		test(t)
@@ -41,17 +43,19 @@ func Run(t *testing.T, name string, test func(t *testing.T)) {
 	t.Run(name, func(t *testing.T) { Test(t, test) })
 }
 
-// Step replaces t.Run inside a bubble, which allows no subtests. The test's log shows the name.
+// Step replaces t.Run inside a bubble, where subtests are not allowed. It logs the name and calls
+// step.
 func Step(t *testing.T, name string, step func(t *testing.T)) {
 	t.Helper()
 	t.Log("step:", name)
 	step(t)
 }
 
-// Network returns the network of the test's bubble, or else that of the operating system.
+// Network returns the simulated network if t is running in a bubble, and the operating system's
+// network otherwise.
 func Network(t testing.TB) network.Network { return testnet.Of(t) }
 
-// Dialer returns net.Dialer.DialContext for the test's network.
+// Dialer returns the equivalent of net.Dialer.DialContext for the test's network.
 func Dialer(t testing.TB) func(ctx context.Context, network, address string) (net.Conn, error) {
 	if simulated, ok := Network(t).(*simnet.Process); ok {
 		return simulated.DialContext
@@ -59,12 +63,12 @@ func Dialer(t testing.TB) func(ctx context.Context, network, address string) (ne
 	return new(net.Dialer).DialContext
 }
 
-// Dial connects to a TCP port of the test's network.
+// Dial connects to a TCP address on the test's network.
 func Dial(t testing.TB, address string) (net.Conn, error) {
 	return Dialer(t)(context.Background(), "tcp", address)
 }
 
-// Listen opens a TCP port on the test's network.
+// Listen listens on a TCP address on the test's network.
 func Listen(t testing.TB, address string) (net.Listener, error) {
 	return Network(t).Listen(address, net.KeepAliveConfig{})
 }

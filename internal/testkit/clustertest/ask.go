@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Ask sends one request to this node over a new connection and returns its reply. Unlike a client, it
-// follows no redirection and repeats nothing. An error means that there was no reply.
+// Ask sends one request to the node over a new connection and returns the reply. Unlike a client,
+// it does not follow redirects or retry. It returns an error only if no reply was received.
 func (n *Node) Ask(ctx context.Context, req wire.Request) (r wire.Response, err error) {
 	err = n.Flood(ctx, 1, func(int) wire.Request { return req }, func(_ int, reply wire.Response) { r = reply })
 	if err != nil {
@@ -21,7 +21,7 @@ func (n *Node) Ask(ctx context.Context, req wire.Request) (r wire.Response, err 
 	return r, nil
 }
 
-// Get reads a key from this node.
+// Get reads a key from the node at the given consistency level.
 func (n *Node) Get(ctx context.Context, key string, level wire.Consistency) (wire.Response, error) {
 	return n.Ask(ctx, wire.Request{Op: wire.OpGet, Flags: wire.FlagConsistency, Consistency: level, Body: []byte(key)})
 }
@@ -31,7 +31,8 @@ func (n *Node) Put(ctx context.Context, key, value string) (wire.Response, error
 	return n.Ask(ctx, wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, value, 0, 0)})
 }
 
-// Command sends an administrative request to this node and decodes the reply into reply, which may be nil.
+// Command sends an administrative request to the node and decodes the JSON response into reply,
+// unless reply is nil.
 func (n *Node) Command(ctx context.Context, req wire.AdminRequest, reply any) error {
 	r, err := n.Ask(ctx, wire.Request{Op: wire.OpAdmin, Body: req.Append(nil)})
 	if err != nil {
@@ -46,13 +47,14 @@ func (n *Node) Command(ctx context.Context, req wire.AdminRequest, reply any) er
 	return json.Unmarshal(r.Body, reply)
 }
 
-// Status returns the state of the cluster as known to this node.
+// Status returns the node's view of the cluster status.
 func (n *Node) Status(ctx context.Context) (s wire.ClusterStatus, err error) {
 	err = n.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
 	return s, err
 }
 
-// leads reports whether this node believes that it is the leader of a partition. An error counts as no.
+// leads reports whether the node considers itself the leader of a partition. It returns false if
+// the node cannot be queried.
 func (n *Node) leads(ctx context.Context, partition int) bool {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
@@ -66,5 +68,5 @@ func (n *Node) leads(ctx context.Context, partition int) bool {
 	return err == nil && leader != wire.NoLeader && t.Nodes[leader].ID == id
 }
 
-// errNoLeader means that no node believes to be the leader.
+// errNoLeader means that no node considers itself the leader.
 var errNoLeader = errors.New("no node says that it leads")

@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
-// The programs. Each is built when the first test needs it, and kept until Main returns.
+// These functions return the paths of the binaries under test and of their directory. Each binary
+// is built on first use and kept until Main returns.
 var (
 	builtServer = buildOnce("vega-server", "cmd/server")
 	builtFaulty = buildOnce("faultyserver", "internal/testkit/faultyserver")
@@ -24,7 +25,8 @@ var (
 	builtDir    = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "vegadb-clustertest-") })
 )
 
-// Main is for TestMain: it runs the tests and then removes the built programs.
+// Main runs the tests, removes the binaries that were built for them, and returns the exit code.
+// Call it from TestMain.
 func Main(m *testing.M) int {
 	defer func() {
 		if dir, err := builtDir(); err == nil {
@@ -37,8 +39,8 @@ func Main(m *testing.M) int {
 // Server builds vega-server and returns its path.
 func Server(t testing.TB) string { return program(t, builtServer) }
 
-// FaultyServer builds command faultyserver, a vega-server with package faultfs,
-// and returns its path.
+// FaultyServer builds faultyserver, a variant of vega-server that includes package faultfs, and
+// returns its path.
 func FaultyServer(t testing.TB) string { return program(t, builtFaulty) }
 
 // Client builds vega-client and returns its path.
@@ -56,9 +58,9 @@ func program(t testing.TB, built func() (string, error)) string {
 	return path
 }
 
-// build compiles a program from the current source tree.
+// build compiles the main package in the directory source and returns the path of the binary.
 func build(name, source string) (string, error) {
-	// The test may be in another module, such as bench.
+	// Look up the module root, because the test may belong to another module, such as bench.
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/prakashpandey/vegadb").Output()
 	if err != nil {
 		return "", fmt.Errorf("go list -m: %w", err)
@@ -72,8 +74,8 @@ func build(name, source string) (string, error) {
 		tags = "invariants"
 	}
 	path := filepath.Join(dir, name)
-	// The command of the README, with the tests' environment, so that their compiled packages serve.
-	// Without debug information (-w), the linker is faster.
+	// Use the build command from the README, but keep the tests' environment so that their cached
+	// packages are reused. Omitting debug information (-w) speeds up linking.
 	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", path, "-tags", tags, "./"+source+"/main.go")
 	cmd.Dir = strings.TrimSpace(string(root))
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -82,7 +84,8 @@ func build(name, source string) (string, error) {
 	return path, sources.TrackLike(cmd, "-tags", tags, "./"+source)
 }
 
-// buildOnce returns a function that builds a program at its first call.
+// buildOnce returns a function that builds a binary on its first call and returns the same result
+// thereafter.
 func buildOnce(name, source string) func() (string, error) {
 	return sync.OnceValues(func() (string, error) { return build(name, source) })
 }

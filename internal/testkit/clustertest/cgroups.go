@@ -11,17 +11,18 @@ import (
 	"regexp"
 )
 
-// Cgroups gives each process a new cgroup with a memory limit and without swap, as a container
-// does. It needs Linux and root.
+// Cgroups runs each process in a new cgroup with a memory limit and no swap, as a container runtime
+// would. It requires Linux and root.
 type Cgroups struct {
-	Prefix []string // for Options.Prefix
+	Prefix []string // the value to use for Options.Prefix
 
-	path   string // of each cgroup, without the process id
-	events string // the file that counts the kernel's kills
+	path   string // path prefix of the cgroups; the process ID is appended
+	events string // name of the file that counts OOM kills
 }
 
-// NewCgroups prepares cgroups below the directory parent, or below the cgroup of this process if
-// parent is empty. The caller closes them after their processes have ended.
+// NewCgroups prepares to create cgroups with a memory limit of the given number of bytes. They are
+// created under the directory parent, or under this process's cgroup if parent is empty. The caller
+// must call Close after the processes have exited.
 func NewCgroups(parent string, bytes int) (*Cgroups, error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -53,7 +54,8 @@ func NewCgroups(parent string, bytes int) (*Cgroups, error) {
 	return g, nil
 }
 
-// Close removes the cgroups. It returns an error if the kernel has killed a process in any of them.
+// Close removes the cgroups. It returns an error if the kernel's OOM killer has killed a process in
+// any of them.
 func (g *Cgroups) Close() error {
 	killed := regexp.MustCompile(`(?m)^oom_kill [1-9]`)
 	groups, err := filepath.Glob(g.path + "*")

@@ -20,39 +20,44 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
-// Options configure a cluster. The zero values have defaults.
+// Options configure a cluster. All fields are optional.
 type Options struct {
-	Nodes      int         // number at the start; default 1
-	Replicas   int         // replicas of each partition; default 3, or the number of nodes if it is smaller
+	Nodes      int         // initial number of nodes; default 1
+	Replicas   int         // replicas per partition; default min(3, Nodes)
 	Partitions int         // default 8
-	Fsync      string      // default always
+	Fsync      string      // fsync policy; default "always"
 	Network    NetworkKind // default Direct
-	DiskBytes  int64       // size of a separate disk for each node; default: no separate disk
-	Faulty     bool        // build the servers with package faultfs, to inject faults into disks and clocks
-	Sessions   bool        // clients repeat writes with sessions; default: a lost reply means an unknown outcome
-	// LossyClients is about how long the connections of a workload's clients live before they break;
-	// default: no limit.
+	DiskBytes  int64       // if positive, each node has its own disk of this size
+	Faulty     bool        // build the servers with package faultfs to inject disk and clock faults
+	// Sessions makes clients use sessions to retry writes safely. Without sessions, a write whose
+	// reply is lost has an unknown outcome.
+	Sessions bool
+	// LossyClients, if positive, makes each connection of a workload's clients break after roughly
+	// this duration.
 	LossyClients time.Duration
 
-	// path of the nodes' program, for example of an older release; default: built from the current sources
+	// Server is the path of the server binary, for example an older release. By default it is built
+	// from the current source tree.
 	Server string
 
-	Args   []string // additional flags for every node; the last of several equal flags counts
-	Prefix []string // a command that runs each server, such as strace with its flags
-	Dir    string   // where the cluster creates its directory; default: among the temporary files
-	// ServerDefaults leaves the sizes of files, and Replicas and Partitions unless they are set, to the servers.
+	Args   []string // extra flags for every node; if a flag is repeated, the last one wins
+	Prefix []string // wrapper command for each server, such as strace and its flags
+	Dir    string   // parent of the cluster's directory; default os.TempDir()
+	// ServerDefaults uses the server's own defaults, rather than the test defaults, for file sizes
+	// and for Replicas and Partitions if they are not set.
 	ServerDefaults bool
-	Standalone     bool // the only node has no peer port
-	Discovery      bool // the nodes have a sentinel-addr
+	Standalone     bool // run a single node without a peer port
+	Discovery      bool // give each node a sentinel-addr
 }
 
-// readyWithin limits the start of a cluster, stopWithin its end. The machine may be busy.
+// Timeouts for starting a cluster and for shutting down a node. They are generous because the
+// machine may be busy.
 const (
 	readyWithin = 60 * time.Second
 	stopWithin  = 30 * time.Second
 )
 
-// Cluster is a group of server processes.
+// A Cluster is a group of server processes and the network between them.
 type Cluster struct {
 	Network Network
 
@@ -65,10 +70,11 @@ type Cluster struct {
 	events []string // guarded by mu
 }
 
-// Start is Open for a test. The cluster ends with the test.
+// Start is like Open, but fails the test on error and closes the cluster when the test finishes. It
+// skips the test if the machine does not support the options.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
-	o.Standalone = o.Standalone || o.Nodes == 0 // as a server with default settings is
+	o.Standalone = o.Standalone || o.Nodes == 0 // a server with default settings is standalone
 	if o.Network == Namespaces {
 		need(t, "network namespaces", canUseNamespaces())
 	}
@@ -91,7 +97,7 @@ func Start(t testing.TB, o Options) *Cluster {
 	return c
 }
 
-// Open starts a cluster and waits until it has converged. The caller closes it.
+// Open starts a cluster and waits until it has converged. The caller must call Close.
 func Open(ctx context.Context, o Options) (*Cluster, error) {
 	c, err := newCluster(o)
 	if err != nil {
@@ -109,7 +115,7 @@ func newCluster(o Options) (c *Cluster, err error) {
 	if !o.ServerDefaults {
 		o.Replicas = cmp.Or(o.Replicas, min(3, o.Nodes), 1)
 		o.Partitions = cmp.Or(o.Partitions, 8)
-		// Small files, so that short tests include new segments and snapshots.
+		// Use small files, so that even short tests create new log segments and snapshots.
 		small := strings.Fields("--log-segment-bytes 4MiB --max-value-bytes 1MiB --snapshot-log-bytes 1MiB")
 		o.Args = append(small, o.Args...)
 	}
@@ -128,11 +134,11 @@ func newCluster(o Options) (c *Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.dir, err = os.MkdirTemp(o.Dir, "vegadb-") // a short name, because it contains sockets
+	c.dir, err = os.MkdirTemp(o.Dir, "vegadb-") // keep it short: Unix socket paths are limited
 	return c, err
 }
 
-// Grow adds nodes until the cluster has this many, and waits until the cluster has converged.
+// Grow adds nodes until the cluster has the given number, and then waits for it to converge.
 func (c *Cluster) Grow(ctx context.Context, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
@@ -147,7 +153,7 @@ func (c *Cluster) Grow(ctx context.Context, nodes int) error {
 	return c.WaitSettled(ctx)
 }
 
-// Add starts one more node, which joins the cluster, and waits until it is ready.
+// Add starts a new node that joins the cluster, and waits until the node is ready.
 func (c *Cluster) Add(ctx context.Context) (*Node, error) {
 	n, err := c.newNode()
 	if err != nil {
@@ -184,7 +190,7 @@ func (c *Cluster) newNode() (*Node, error) {
 	return n, nil
 }
 
-// address chooses the node's ports and flags.
+// configure reserves the node's ports and builds its command-line flags.
 func (c *Cluster) address(n *Node) error {
 	first, release, err := testports.Claim(5)
 	if err != nil {
@@ -195,7 +201,7 @@ func (c *Cluster) address(n *Node) error {
 	n.Addr = at(0)
 	n.Admin = at(1)
 	n.Peer = at(2)
-	n.RedisCluster = at(3) // the default
+	n.RedisCluster = at(3) // the server's default, so no flag is needed
 	n.args = []string{"--addr", n.Addr, "--admin-addr", n.Admin}
 	if c.options.Discovery {
 		n.Sentinel = at(4)
@@ -214,12 +220,14 @@ func (c *Cluster) address(n *Node) error {
 	return err
 }
 
-// join adds the flags with which the nodes find each other.
+// join adds the flags that let n connect to the other nodes.
 func (c *Cluster) join(n *Node) (err error) {
 	n.args = append(n.args, "--peer-addr", n.Peer, "--replicas", strconv.Itoa(cmp.Or(c.options.Replicas, 3)))
 	if c.options.Network == Direct {
 		n.args = append(n.args, "--cluster-secret-file", filepath.Join(c.dir, "cluster.secret"))
-	} else { // proxies read who calls; namespaces keep other processes out
+	} else {
+		// Run without the cluster secret. Proxies need to read the caller's ID from each
+		// connection, and namespaces already keep other processes out.
 		n.args = append(n.args, "--allow-no-auth")
 	}
 	n.reached, err = c.Network.advertise(n)
@@ -239,44 +247,46 @@ func (c *Cluster) join(n *Node) (err error) {
 	return nil
 }
 
-// Nodes returns the nodes, in order of their numbers.
+// Nodes returns all nodes, ordered by number.
 func (c *Cluster) Nodes() []*Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.nodes)
 }
 
-// Node returns the node with a number; numbers start at 1.
+// Node returns the node with the given number. Numbers start at 1.
 func (c *Cluster) Node(number int) *Node { return c.Nodes()[number-1] }
 
-// Event records an event, to help understand a failure.
+// Event adds an entry to the timeline that Report returns, to help diagnose failures.
 func (c *Cluster) Event(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.events = append(c.events, fmt.Sprintf("%9.3f s  %s", time.Since(c.began).Seconds(), fmt.Sprintf(format, args...)))
 }
 
-// Close kills all nodes and deletes their files. A node that has ended without a request is an error.
+// Close kills all nodes and deletes their files. It returns an error if any node had exited
+// unexpectedly.
 func (c *Cluster) Close() (err error) {
 	for _, n := range c.Nodes() {
 		err = errors.Join(err, n.unexpectedExit())
 		if n.disk != nil {
-			err = errors.Join(err, n.disk.thaw()) // a process on a frozen disk cannot be killed
+			err = errors.Join(err, n.disk.thaw()) // a process blocked on a frozen disk cannot be killed
 		}
 		n.Kill()
 		if n.commander != nil {
-			n.commander.Close() // an error would be about a socket that goes anyhow
+			n.commander.Close() // ignore errors; the socket is deleted below anyway
 		}
 		if n.disk != nil {
 			err = errors.Join(err, command("umount", n.disk.dir))
 		}
-		defer n.releasePorts() // only when no node calls them any more
+		defer n.releasePorts() // deferred until no node can still connect to these ports
 	}
 	c.Network.close()
 	return errors.Join(err, os.RemoveAll(c.dir))
 }
 
-// Report returns the events with their times, and the end of each server's log. Call it before Close.
+// Report returns the timeline of events and the last lines of each server's log. It must be called
+// before Close.
 func (c *Cluster) Report() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

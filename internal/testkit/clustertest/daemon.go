@@ -11,25 +11,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// Process is a Node or a Daemon.
+// A Process is a server that can be started and killed. Node and Daemon implement it.
 type Process interface {
 	Start(context.Context) error
 	Kill()
 	Pid() int
 }
 
-// Daemon is a server that is no node of VegaDB, such as a router, Redis or etcd. It is for one goroutine.
+// A Daemon is a server that is not a VegaDB node, such as a router, Redis or etcd. It is not safe
+// for concurrent use.
 type Daemon struct {
-	Dir     string   // for its files
-	Port    int      // it may also use the next port
-	Addr    string   // Port on loopback
-	Command []string // the caller sets it before the first start
+	Dir     string   // directory for the server's files
+	Port    int      // the server may use Port and Port+1
+	Addr    string   // loopback address with Port
+	Command []string // command line, which the caller must set before starting the server
 
 	process      *Program
 	releasePorts func()
 }
 
-// NewDaemon claims ports, and creates a directory below dir. The caller closes the daemon.
+// NewDaemon reserves ports for a daemon and creates its directory under dir. The caller must call
+// Close.
 func NewDaemon(dir string) (d *Daemon, err error) {
 	d = new(Daemon)
 	d.Dir, err = os.MkdirTemp(dir, "daemon-")
@@ -41,13 +43,14 @@ func NewDaemon(dir string) (d *Daemon, err error) {
 	return d, err
 }
 
-// Launch starts the server without waiting for it.
+// Launch starts the server without waiting for it to become ready.
 func (d *Daemon) Launch() (err error) {
 	d.process, err = startLogged(d.Command, nil, d.Dir)
 	return err
 }
 
-// Start starts a server of Redis's protocol, and waits until it has loaded its data.
+// Start starts a server that speaks the Redis protocol, and waits until it has loaded its data and
+// responds to PING.
 func (d *Daemon) Start(ctx context.Context) error {
 	if err := d.Launch(); err != nil {
 		return err
@@ -58,7 +61,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	})
 }
 
-// Await waits until ready returns nil. It gives up after a minute, or when the process ends.
+// Await polls ready until it returns nil. It gives up after a minute, or when the process exits.
 func (d *Daemon) Await(ctx context.Context, ready func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
@@ -70,10 +73,10 @@ func (d *Daemon) Await(ctx context.Context, ready func() error) error {
 	})
 }
 
-// Kill ends the process with SIGKILL and waits for its end.
+// Kill sends SIGKILL to the process and waits for it to exit.
 func (d *Daemon) Kill() { d.process.kill() }
 
-// Pid returns the process id of the current or last process.
+// Pid returns the ID of the current or most recent process.
 func (d *Daemon) Pid() int { return d.process.cmd.Process.Pid }
 
 // Close kills the server and deletes its files.

@@ -16,20 +16,21 @@ import (
 	"time"
 )
 
-// disk is a separate file system for one node: ext4 in a file.
+// A disk is a loop-mounted ext4 file system for a single node, which a test can fill or freeze.
 type disk struct {
 	dir     string // the mount point
-	ballast string // the file that fills it
+	ballast string // path of the file that fill creates
 
 	mu     sync.Mutex
-	thawer *exec.Cmd // the process that will thaw it, nil while it is not frozen; guarded by mu
-	melt   io.Closer // its input; guarded by mu
+	thawer *exec.Cmd // process that will unfreeze the disk, or nil if not frozen; guarded by mu
+	melt   io.Closer // the thawer's standard input; guarded by mu
 }
 
-// mountPrefix is the prefix of the mount points; the process id follows.
+// mountPrefix starts the name of every mount point. It is followed by the ID of the test process,
+// which sweepMounts uses to find abandoned mounts.
 const mountPrefix = "vegadb-disk-"
 
-// newDisk creates and mounts a file system of about this size.
+// newDisk creates a file system of roughly the given size and mounts it below the directory under.
 func newDisk(under string, size int64) (*disk, error) {
 	sweepMounts()
 	image := filepath.Join(under, "disk.img")
@@ -38,7 +39,7 @@ func newDisk(under string, size int64) (*disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Reserve no blocks for root, and leave no initialization for later.
+	// Do not reserve blocks for root, and initialize everything now rather than in the background.
 	err = command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
 	if err != nil {
 		return nil, err
@@ -66,7 +67,7 @@ func command(name string, args ...string) error {
 	return nil
 }
 
-// fill uses all free space.
+// fill uses up all free space by appending to the ballast file in ever smaller chunks.
 func (d *disk) fill() error {
 	f, err := os.OpenFile(d.ballast, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -87,21 +88,22 @@ func (d *disk) fill() error {
 	return nil
 }
 
-// free frees the space again.
+// free releases the space that fill has used.
 func (d *disk) free() error {
 	return os.RemoveAll(d.ballast)
 }
 
-// freeze makes every write and fsync wait until thaw, or until the time is over, even if this process dies.
-// A process that waits for a frozen disk cannot be killed.
+// freeze makes every write and fsync block until thaw is called, the limit expires, or this process
+// dies. The automatic thaw matters because a process that is blocked on a frozen disk cannot be
+// killed.
 func (d *disk) freeze(most time.Duration) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.thawer != nil {
 		return errors.New("the disk is frozen already")
 	}
-	// The command unfreezes the disk when its input ends, because this process closes it or dies, or when
-	// the time is over.
+	// The helper process unfreezes the disk when it times out or reaches the end of its input. The
+	// input ends when this process closes the pipe or dies.
 	thawer := exec.Command("sh", "-c", `timeout "$1" cat; fsfreeze --unfreeze "$2"`,
 		"thawer", fmt.Sprintf("%.3f", most.Seconds()), d.dir)
 	input, err := thawer.StdinPipe()
@@ -116,7 +118,7 @@ func (d *disk) freeze(most time.Duration) error {
 	return command("fsfreeze", "--freeze", d.dir)
 }
 
-// thaw ends a freeze.
+// thaw unfreezes the disk if it is frozen.
 func (d *disk) thaw() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -129,7 +131,7 @@ func (d *disk) thaw() error {
 	return err
 }
 
-// sweepMounts unmounts the disks of killed test processes.
+// sweepMounts unmounts disks left behind by test processes that were killed.
 func sweepMounts() {
 	mounts, err := os.ReadFile("/proc/mounts")
 	if err != nil {

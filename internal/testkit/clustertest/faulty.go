@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
-// command opens the socket through which a server of a cluster with Options.Faulty gets its orders.
+// listenForOrders opens the control socket through which n receives fault injection orders. It does
+// nothing unless Options.Faulty is set.
 func (c *Cluster) command(n *Node) error {
 	if !c.options.Faulty {
 		return nil
@@ -26,11 +27,11 @@ func (c *Cluster) command(n *Node) error {
 	return err
 }
 
-// errNotFaulty is the error of a node that was not built with package faultfs.
+// errNotFaulty is returned for a node that was built without package faultfs.
 var errNotFaulty = errors.New("its disk and its clock cannot fail: set Options.Faulty")
 
-// Order sets the faults of the node's disk and clock, and replaces all earlier orders. If no process runs,
-// they apply from the first moment of the next one.
+// Order sets the faults to inject into the node's disk and clock, replacing all earlier orders. If
+// the node is not running, the orders take effect as soon as its next process starts.
 func (n *Node) Order(o faultfs.Orders) error {
 	if n.commander == nil {
 		return fmt.Errorf("%s: %w", n, errNotFaulty)
@@ -39,7 +40,8 @@ func (n *Node) Order(o faultfs.Orders) error {
 	return nil
 }
 
-// DiskOps returns how many operations of the current process have changed the state after a power cut.
+// DiskOps returns the number of mutating disk operations that the current process has issued, that
+// is, operations that can affect what survives a power failure.
 func (n *Node) DiskOps() (int64, error) {
 	if n.commander == nil {
 		return 0, fmt.Errorf("%s: %w", n, errNotFaulty)
@@ -47,8 +49,8 @@ func (n *Node) DiskOps() (int64, error) {
 	return n.commander.Ops()
 }
 
-// CutPower kills the process and simulates a power cut in its data directory: synced data stays and, with
-// an rng, a random part of the unsynced data.
+// CutPower kills the process and simulates a power failure in its data directory. Synced data
+// always survives. If rng is non-nil, a random part of the unsynced data survives too.
 func (n *Node) CutPower(rng *rand.Rand) error {
 	if n.commander == nil {
 		return fmt.Errorf("%s: %w", n, errNotFaulty)
@@ -60,14 +62,14 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 	return faultfs.Cut(n.DataDir, oldrand.New(oldrand.NewSource(rng.Int64())))
 }
 
-// PowerCut simulates a power cut of a node.
+// PowerCut returns a fault that simulates a power failure on one node.
 func PowerCut(pick Pick, down time.Duration) Fault {
 	return picked("power cut", pick, down, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
 		return n.cluster.cutPower(rng, n)
 	})
 }
 
-// PowerCutOfAll simulates a power cut of all nodes at the same moment.
+// PowerCutOfAll returns a fault that simulates a simultaneous power failure on all nodes.
 func PowerCutOfAll(down time.Duration) Fault {
 	return Fault{
 		Name: "power cut of all",
@@ -78,7 +80,8 @@ func PowerCutOfAll(down time.Duration) Fault {
 	}
 }
 
-// cutPower simulates a power cut of several nodes at the same time. heal starts them again.
+// cutPower simulates a simultaneous power failure on the given nodes. The returned function
+// restarts them.
 func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error) {
 	c.Event("power cut: %v", nodes)
 	for _, n := range nodes {
@@ -88,7 +91,9 @@ func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error
 		err = errors.Join(err, n.CutPower(rng))
 	}
 	return func(ctx context.Context) (err error) {
-		for _, n := range nodes { // a node becomes ready only when a majority is running
+		// Launch all nodes before waiting, because none can become ready until a majority is
+		// running.
+		for _, n := range nodes {
 			err = errors.Join(err, n.Launch())
 		}
 		for _, n := range nodes {
@@ -98,7 +103,8 @@ func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error
 	}, err
 }
 
-// ClockOff changes the wall clock of a node by a given time, and later back.
+// ClockSkew returns a fault that shifts a node's wall clock by the given offset. Healing it
+// restores the clock.
 func ClockOff(pick Pick, during, by time.Duration) Fault {
 	return onNode(fmt.Sprintf("clock off by %v", by), pick, during, func(n *Node) (Heal, error) {
 		correct := func(context.Context) error { return n.Order(faultfs.Orders{}) }

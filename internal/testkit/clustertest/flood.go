@@ -13,9 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Flood sends requests to this node over one connection, without waiting for replies, and calls reply for
-// each reply. request returns the i-th request, with the ID i. If the node refuses the connection,
-// the refusal is the only reply.
+// Flood pipelines count requests to the node over one connection, and calls reply for each
+// response. The request function returns the i-th request, which is sent with ID i. If the node
+// rejects the handshake, reply is called only once, with the status of the rejection.
 func (n *Node) Flood(
 	ctx context.Context,
 	count int,
@@ -31,10 +31,11 @@ func (n *Node) Flood(
 	sent := make(chan error, 1)
 	go func() { sent <- send(conn, count, request) }()
 	err = receive(conn, count, reply)
-	conn.Close() // makes the sender stop
+	conn.Close() // unblock the sender
 	return cmp.Or(err, <-sent)
 }
 
+// send writes the client hello and count requests to conn.
 func send(conn net.Conn, count int, request func(i int) wire.Request) error {
 	hello := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: "clustertest"}
 	out := hello.Append(nil)
@@ -52,6 +53,7 @@ func send(conn net.Conn, count int, request func(i int) wire.Request) error {
 // maxReply is the maximum size of a reply, in bytes.
 const maxReply = 64 << 20
 
+// receive reads the server hello and count responses from conn, and passes each response to reply.
 func receive(conn net.Conn, count int, reply func(i int, r wire.Response)) error {
 	parse := wire.ParseHello
 	in := bufio.NewScanner(conn)

@@ -14,53 +14,56 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Link is one direction between two nodes of a Proxied network, with its faults. It is safe for concurrent use.
+// A Link represents the connections that one node opens to another on a Proxied network, and holds
+// the faults that apply to them. It is safe for concurrent use.
 type Link struct {
-	blocked atomic.Bool  // no bytes pass; they arrive when the block ends
+	blocked atomic.Bool  // whether data is held back until the link is unblocked
 	delay   atomic.Int64 // a time.Duration
-	rate    atomic.Int64 // bytes per second; 0: no limit
+	rate    atomic.Int64 // in bytes per second; zero means no limit
 
-	relays  sync.Map     // its keys are the *relay that use the link
-	largest atomic.Int64 // bytes that may pass in one read; 0: any number
+	relays  sync.Map     // set of the *relay values that use the link
+	largest atomic.Int64 // size limit set by StallAbove; zero means no limit
 
-	shuffling atomic.Bool  // frames are repeated and reordered
-	frames    atomic.Int64 // number of repeated or reordered frames
+	shuffling atomic.Bool  // whether frames are being duplicated and reordered
+	frames    atomic.Int64 // number of frames duplicated or reordered so far
 }
 
-// Slow delays the data, and limits it to a number of bytes per second. Zeros end that.
+// Slow delays the link's data and limits its bandwidth. A zero argument removes the corresponding
+// restriction.
 func (l *Link) Slow(delay time.Duration, bytesPerSecond int64) {
 	l.delay.Store(int64(delay))
 	l.rate.Store(bytesPerSecond)
 }
 
-// Swallow stops a connection when a single read has more than this many bytes, as when large packets are dropped.
-// The receiver gets no error. 0 ends that for new connections.
+// StallAbove makes a connection stall as soon as a single read exceeds the given number of bytes,
+// which simulates a network that drops large packets. The receiver does not see an error. Passing
+// zero removes the limit, but does not revive stalled connections.
 func (l *Link) Swallow(bytes int64) { l.largest.Store(bytes) }
 
-// Reset closes the connections. The node can open new ones.
+// Reset closes the link's current connections. The node is free to open new ones.
 func (l *Link) Reset() {
 	for r := range l.relays.Range {
 		r.(*relay).cut()
 	}
 }
 
-// relay forwards one connection over a link.
+// A relay forwards one connection over a link.
 type relay struct {
 	link   *Link
 	ends   [2]net.Conn
-	ctx    context.Context // ends when the connection is broken
+	ctx    context.Context // canceled when the connection is broken
 	cancel context.CancelFunc
 }
 
-// cut closes the connection.
+// cut closes both ends of the connection.
 func (r *relay) cut() {
 	r.cancel()
 	r.ends[0].Close()
 	r.ends[1].Close()
 }
 
-// run forwards data in both directions until both sides have ended, or one has failed. first are the bytes
-// already read from the caller.
+// run forwards data in both directions until both sides have finished or one has failed. first
+// holds the bytes that were already read from the caller.
 func (r *relay) run(first []byte) {
 	defer r.cut()
 	var wg sync.WaitGroup
@@ -69,19 +72,19 @@ func (r *relay) run(first []byte) {
 	wg.Wait()
 }
 
-// piece is a part of the data on a link.
+// A piece is a chunk of data in flight on a link.
 type piece struct {
 	bytes []byte
-	due   time.Time // earliest time of arrival
+	due   time.Time // earliest delivery time
 }
 
 const (
 	pieceBytes = 32 << 10
-	maxPieces  = 32 // maximum number on the link; then the sender has to wait
+	maxPieces  = 32 // pieces in flight before the sender blocks
 )
 
-// carry reads from one side and writes to the other, with the delays of the link. s may repeat and reorder
-// frames after first.
+// carry copies data in one direction, starting with first, and applies the link's faults. If s is
+// non-nil, it may duplicate and reorder the frames that follow first.
 func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 	way := make(chan piece, maxPieces)
 	var wg sync.WaitGroup
@@ -94,14 +97,16 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 		n, err := from.Read(buf)
 		buf = buf[:n]
 		if largest := r.link.largest.Load(); largest > 0 && int64(n) > largest {
-			<-r.ctx.Done() // TCP sends it again and again, and nothing behind it arrives
+			// TCP would retransmit the dropped packet forever, so no later data can arrive either.
+			<-r.ctx.Done()
 			break
 		}
 		if n > 0 && s != nil {
 			buf = s.pass(buf)
 		}
 		for part := range slices.Chunk(buf, pieceBytes) {
-			// a whole frame would let the receiver wait too long for its first byte
+			// Split large frames, because on a throttled link the receiver would otherwise wait too
+			// long for the first byte.
 			way <- piece{part, r.due()}
 		}
 		if err != nil {
@@ -117,11 +122,12 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 
 func (r *relay) due() time.Time { return time.Now().Add(time.Duration(r.link.delay.Load())) }
 
-// deliver writes the pieces that arrive, and then signals the end.
+// deliver writes each piece to the connection when it is due, and then closes the connection's
+// write side.
 func (r *relay) deliver(to net.Conn, way <-chan piece) {
 	for p := range way {
 		if !r.ripe(p) {
-			continue // the connection is broken: discard the rest
+			continue // the connection is broken, so just drain the channel
 		}
 		if _, err := to.Write(p.bytes); err != nil {
 			r.cut()
@@ -132,7 +138,8 @@ func (r *relay) deliver(to net.Conn, way <-chan piece) {
 	}
 }
 
-// ripe waits until a piece may arrive. It returns false if the connection breaks first.
+// awaitDue waits until the link's delay, bandwidth limit and blocking allow p to be delivered. It
+// returns false if the connection breaks first.
 func (r *relay) ripe(p piece) bool {
 	pause := time.Until(p.due)
 	if rate := r.link.rate.Load(); rate > 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Drain moves all replicas and leaderships away from a node, and waits until it is empty.
+// Drain moves all replicas and leaderships off a node, and waits until no replica is left on it.
 func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 	id, err := c.commandAbout(ctx, n, wire.AdminRequest{Op: wire.AdminDrain})
 	if err != nil {
@@ -29,13 +29,15 @@ func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 	})
 }
 
-// Remove removes a node from the cluster. force is for a node that still has replicas or is dead.
+// Remove removes a node from the cluster. force must be set if the node is dead or still has
+// replicas.
 func (c *Cluster) Remove(ctx context.Context, n *Node, force bool) error {
 	_, err := c.commandAbout(ctx, n, wire.AdminRequest{Op: wire.AdminRemove, Force: force})
 	return err
 }
 
-// commandAbout repeats a command about a node until the cluster accepts it, and returns the node's id.
+// commandAbout sends an administrative request concerning n, retrying until the cluster accepts it.
+// It returns the node's ID.
 func (c *Cluster) commandAbout(ctx context.Context, n *Node, req wire.AdminRequest) (id string, err error) {
 	c.Event("%s %s", req.Op, n)
 	req.Node, err = n.ID()
@@ -45,11 +47,11 @@ func (c *Cluster) commandAbout(ctx context.Context, n *Node, req wire.AdminReque
 	return req.Node, err
 }
 
-// Replacement starts a new node, drains and removes a node chosen by pick, and stops it. The fault ends when
-// the replacement is complete.
+// Replacement returns a fault that replaces the node chosen by pick. It starts a new node, and then
+// drains, removes and stops the old one. The fault lasts until the replacement is complete.
 func Replacement(pick Pick) Fault {
 	return picked("replace a node", pick, 0, func(_ context.Context, old *Node, _ *rand.Rand) (Heal, error) {
-		return old.replace, nil // as a Heal, it is not interrupted halfway
+		return old.replace, nil // do the work in Heal, which is not interrupted when the test ends
 	})
 }
 
@@ -67,7 +69,7 @@ func (n *Node) replace(ctx context.Context) error {
 	return nil
 }
 
-// Transfer makes a random replica of a random partition the leader.
+// Transfer returns a fault that transfers the leadership of a random partition to a random replica.
 func Transfer() Fault {
 	return Fault{
 		Name: "transfer of leadership",
@@ -81,14 +83,15 @@ func Transfer() Fault {
 			c.Event("transfer of partition %d from %s to %s", p.Number, p.Leader, to.Node)
 			err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminTransfer, Partition: &p.Number, Node: to.Node}, nil)
 			if err != nil {
-				c.Event("transfer: %v", err) // the cluster may have valid reasons
+				c.Event("transfer: %v", err) // the cluster may legitimately reject the request
 			}
 			return nil, nil
 		},
 	}
 }
 
-// PartitionSplit starts to split a random partition. The split may continue during the next faults.
+// PartitionSplit returns a fault that starts splitting a random partition. The split may still be
+// in progress during later faults.
 func PartitionSplit() Fault {
 	return Fault{
 		Name: "split of a partition",
@@ -99,31 +102,33 @@ func PartitionSplit() Fault {
 				err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminSplit, Partition: &number, Force: true}, nil)
 			}
 			if err != nil {
-				c.Event("split: %v", err) // the cluster may have valid reasons
+				c.Event("split: %v", err) // the cluster may legitimately reject the request
 			}
 			return nil, nil
 		},
 	}
 }
 
-// Snapshots makes a random node write snapshots, and so gives its history new bases.
+// Snapshots returns a fault that makes a random node write snapshots, which become new bases for
+// its history.
 func Snapshots() Fault {
 	return Fault{
 		Name: "snapshots",
 		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			if n, err := AnyNode(ctx, c, rng); err == nil {
 				_, err = n.Ask(ctx, wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait})
-				c.Event("snapshots of %s: %v", n, err) // another nemesis may kill the node
+				c.Event("snapshots of %s: %v", n, err) // another nemesis may have killed the node
 			}
 			return nil, nil
 		},
 	}
 }
 
-// RollingRestart restarts every node, one after the other; each waits until the previous one is ready.
+// RollingRestart returns a fault that restarts the running nodes one at a time, waiting for each to
+// become ready before restarting the next.
 func RollingRestart() Fault { return RollingUpgrade("") }
 
-// Upgrade stops the node if it is running, and starts it with another program.
+// Upgrade shuts the node down if it is running, and starts it again with the given server binary.
 func (n *Node) Upgrade(ctx context.Context, server string) error {
 	if n.Running() {
 		if err := n.Terminate(ctx); err != nil {
@@ -134,7 +139,8 @@ func (n *Node) Upgrade(ctx context.Context, server string) error {
 	return n.Start(ctx)
 }
 
-// RollingUpgrade is a RollingRestart that also replaces every node's program, unless server is empty.
+// RollingUpgrade is like RollingRestart, but also switches each node to the given server binary,
+// unless server is empty.
 func RollingUpgrade(server string) Fault {
 	return Fault{
 		Name: "rolling restart",

@@ -11,15 +11,16 @@ import (
 	"time"
 )
 
-// mesh is a network of proxies: one listener for each node, in front of its peer port.
+// mesh implements the Proxied network. It puts a proxy in front of each node's peer port, and
+// forwards every connection over the Link from the calling node to the destination.
 type mesh struct {
-	direct // the nodes are on loopback
+	direct // the nodes themselves listen on loopback
 
 	mu    sync.Mutex
 	nodes map[int]*Node    // guarded by mu
-	links map[[2]int]*Link // links by caller and destination; guarded by mu
+	links map[[2]int]*Link // keyed by caller and destination; guarded by mu
 
-	ctx     context.Context // its end closes all sockets
+	ctx     context.Context // canceling it closes all sockets
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
@@ -30,7 +31,7 @@ func newMesh() *mesh {
 	return m
 }
 
-// advertise opens the proxy of a node and returns its address.
+// advertise starts the proxy for a node and returns the proxy's address.
 func (m *mesh) advertise(n *Node) (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -48,24 +49,26 @@ func (m *mesh) accept(l net.Listener, to *Node) {
 	for {
 		conn, err := l.Accept()
 		if err != nil {
-			return // closed
+			return // the listener was closed
 		}
 		m.running.Go(func() { m.serve(conn, to) })
 	}
 }
 
-// A node's first message on a connection is "VNODE", three bytes, and the ids of the cluster, the caller
-// and the destination, 16 bytes each. See package transport.
+// The first message on a peer connection is the hello. It starts with "VNODE" and three more bytes,
+// followed by the IDs of the cluster, the caller and the destination, which are 16 bytes each. See
+// package transport.
 const (
 	helloMagic  = "VNODE"
-	helloCaller = 24 // offset of the caller's id
-	helloPeek   = 40 // end of the caller's id
+	helloCaller = 24 // offset of the caller's ID
+	helloPeek   = 40 // offset just past the caller's ID
 )
 
-// helloWithin is the time limit for this message.
+// helloTimeout limits how long the proxy waits for the hello.
 const helloWithin = 10 * time.Second
 
-// serve forwards one connection to a node, after it has identified the caller.
+// serve identifies the caller from its hello and then forwards the connection to the destination
+// node.
 func (m *mesh) serve(caller net.Conn, to *Node) {
 	defer caller.Close()
 	defer context.AfterFunc(m.ctx, func() { caller.Close() })()
@@ -88,7 +91,8 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 	r.run(hello) // closes both connections
 }
 
-// who returns the number of the node that sent the hello. It returns 0 if the node is unknown or uses TLS.
+// callerOf returns the number of the node that sent the hello, or 0 if the node is unknown or the
+// connection uses TLS.
 func (m *mesh) who(hello []byte) int {
 	if string(hello[:len(helloMagic)]) != helloMagic {
 		return 0

@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// peer starts a fake node: it has an id, and a port that echoes its input.
+// peer starts a fake node that has an ID and echoes everything sent to its peer port. It returns
+// the address of the node's proxy.
 func peer(t *testing.T, m *mesh, number int) (advertised string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -46,7 +47,8 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 
 func identity(number int) string { return strings.Repeat("0", 31) + string(rune('0'+number)) }
 
-// call connects like a node, and reads the echo of its hello.
+// call connects to the address to and sends a hello that identifies it as node from. The hello ends
+// in "the rest", which tests wait for in the echo.
 func call(t *testing.T, from int, to string) *net.TCPConn {
 	t.Helper()
 	conn, err := net.Dial("tcp", to)
@@ -55,7 +57,9 @@ func call(t *testing.T, from int, to string) *net.TCPConn {
 	}
 	t.Cleanup(func() { conn.Close() })
 	id, _ := hex.DecodeString(identity(from))
-	hello := append([]byte("VNODE\x01\x01\x03----the cluster-"), id...) // for a call, which is any bytes
+	// The hello's purpose field marks this connection as a call, so the proxy forwards its bytes
+	// without parsing frames.
+	hello := append([]byte("VNODE\x01\x01\x03----the cluster-"), id...)
 	say(t, conn, string(hello)+"----the called---and the rest")
 	return conn.(*net.TCPConn)
 }
@@ -67,7 +71,7 @@ func say(t *testing.T, conn net.Conn, text string) {
 	}
 }
 
-// hears reports whether want arrives within the given time.
+// receives reports whether want arrives on conn within the given time.
 func hears(conn net.Conn, want string, within time.Duration) bool {
 	conn.SetReadDeadline(time.Now().Add(within))
 	got := ""

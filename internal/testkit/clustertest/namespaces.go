@@ -13,22 +13,23 @@ import (
 	"sync/atomic"
 )
 
-// namespaces is a network in which each node has its own network namespace. A bridge in the test's
-// namespace connects them. The test has an address on the bridge and can reach every node.
+// namespaces implements the Namespaces network, in which each node has its own network namespace. A
+// bridge in the test's namespace connects the nodes. The test has an address on the bridge, so it
+// can reach every node.
 //
 //	bridge 198.18.S.1 ── node 1: eth0 198.18.S.11
 //	                  └─ node 2: eth0 198.18.S.12 …
 //
-// To block a direction, the sender gets a wrong hardware address for the receiver. Its packets are then
-// lost without an error.
+// To block a direction, the sender's neighbor table is given a wrong hardware address for the
+// receiver, so that its packets are silently lost.
 type namespaces struct {
-	direct // for advertise
+	direct // provides advertise
 	bridge string
-	subnet int          // S
-	nodes  atomic.Int64 // the highest number of a node
+	subnet int          // S in the diagram above
+	nodes  atomic.Int64 // highest node number so far
 }
 
-// nowhere is a hardware address that no interface has.
+// nowhere is a hardware address that does not belong to any interface.
 const nowhere = "02:00:00:00:ff:ff"
 
 func newNamespaces() (*namespaces, error) {
@@ -49,7 +50,7 @@ func newNamespaces() (*namespaces, error) {
 	)
 }
 
-// canUseNamespaces returns an error if the machine does not support them.
+// canUseNamespaces returns an error if this process cannot create network namespaces.
 func canUseNamespaces() error {
 	if os.Geteuid() != 0 {
 		return errors.New("not root")
@@ -58,7 +59,8 @@ func canUseNamespaces() error {
 	return err
 }
 
-// IP runs the command ip once for each argument.
+// IP runs ip(8) once for each of the space-separated argument lists in commands. It stops at the
+// first error.
 func IP(commands ...string) error {
 	for _, c := range commands {
 		if err := command("ip", strings.Fields(c)...); err != nil {
@@ -72,13 +74,13 @@ func (n *namespaces) address(last int) string  { return fmt.Sprintf("198.18.%d.%
 func (n *namespaces) host(node int) string     { return n.address(10 + node) }
 func (n *namespaces) hardware(node int) string { return fmt.Sprintf("02:00:00:00:00:%02x", node) }
 
-// enter returns the command prefix that runs another command in the node's namespace.
-// Unlike ip netns exec, nsenter leaves the cgroups in /sys visible.
+// enter returns the command prefix that runs a command in the node's namespace. It uses nsenter
+// because, unlike "ip netns exec", nsenter leaves the cgroups under /sys visible.
 func (n *namespaces) enter(node *Node) []string {
 	return []string{"nsenter", "--net=/var/run/netns/" + n.name(node.Number)}
 }
 
-// prepare creates a node's namespace.
+// prepare creates a node's namespace and connects it to the bridge.
 func (n *namespaces) prepare(node int) error {
 	name := n.name(node)
 	outside := fmt.Sprintf("%s%d", n.bridge, node)
@@ -97,7 +99,7 @@ func (n *namespaces) prepare(node int) error {
 func (n *namespaces) Block(from, to int) error   { return n.neighbour(from, to, nowhere) }
 func (n *namespaces) Unblock(from, to int) error { return n.neighbour(from, to, n.hardware(to)) }
 
-// neighbour sets the hardware address under which a node finds another.
+// neighbor sets the hardware address that node from uses to reach node to.
 func (n *namespaces) neighbour(from, to int, hardware string) error {
 	name := n.name(from)
 	return IP("-n " + name + " neighbour replace " + n.host(to) + " lladdr " + hardware + " dev eth0 nud permanent")
@@ -105,12 +107,12 @@ func (n *namespaces) neighbour(from, to int, hardware string) error {
 
 func (n *namespaces) close() {
 	for i := range int(n.nodes.Load()) {
-		IP("netns delete " + n.name(i+1)) // this also deletes its end of the interface pair
+		IP("netns delete " + n.name(i+1)) // also deletes its end of the veth pair
 	}
 	IP("link delete " + n.bridge)
 }
 
-// sweepNamespaces removes the namespaces of killed test processes.
+// sweepNamespaces removes namespaces left behind by test processes that were killed.
 func sweepNamespaces() {
 	list, err := exec.Command("ip", "netns", "list").Output()
 	if err != nil {
@@ -128,15 +130,15 @@ func sweepNamespaces() {
 			continue
 		}
 		IP("netns delete " + name)
-		IP("link delete " + bridge) // the last one succeeds
+		IP("link delete " + bridge) // may fail, since several namespaces share the bridge
 	}
 }
 
-// alive reports whether a process with this id exists.
+// alive reports whether a process with the given ID exists.
 func alive(pid int) bool {
 	_, err := os.Stat(fmt.Sprintf("/proc/%d", pid))
 	return err == nil
 }
 
-// name returns the name of the namespace of a node.
+// name returns the name of a node's namespace.
 func (n *namespaces) name(node int) string { return fmt.Sprintf("%s-%d", n.bridge, node) }

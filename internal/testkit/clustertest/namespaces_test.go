@@ -12,13 +12,15 @@ import (
 	"time"
 )
 
-// echoEnv makes the test binary a server that sends back what comes, or a client of one: an address to listen on, or
-// one to connect to and the time to wait for an answer.
+// These environment variables turn the test binary into a helper that can run inside a namespace.
+// With echoEnv, it runs an echo server on the given address. With sayEnv, it connects to the given
+// address and exits with status 0 if its message is echoed.
 const (
 	echoEnv = "VEGADB_TEST_ECHO"
 	sayEnv  = "VEGADB_TEST_SAY"
 )
 
+// echoIfAsked runs the helper selected by echoEnv or sayEnv, and returns only if neither is set.
 func echoIfAsked() {
 	if addr := os.Getenv(echoEnv); addr != "" {
 		l, err := net.Listen("tcp", addr)
@@ -88,7 +90,7 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 		t.Fatal(err)
 	}
 	reaches(1, 2, false)
-	reaches(2, 1, false) // its packets arrive, but the answers are dropped
+	reaches(2, 1, false) // node 2's packets arrive, but the replies are dropped
 	reaches(1, 3, true)
 	reaches(3, 2, true)
 	conn, err := net.DialTimeout("tcp", addr(1), time.Second)

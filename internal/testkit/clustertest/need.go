@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// requireEnv makes tests fail instead of being skipped.
+// requireEnv names the environment variable that makes tests fail instead of being skipped.
 const requireEnv = "VEGADB_TEST_REQUIRE"
 
-// need skips the test if the machine does not support it, or fails it if the caller has set requireEnv.
+// need skips the test if missing is non-nil, meaning that the machine does not provide the feature
+// described by what. If requireEnv is set, it fails the test instead.
 func need(t testing.TB, what string, missing error) {
 	t.Helper()
 	if missing == nil {

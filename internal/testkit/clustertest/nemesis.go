@@ -14,31 +14,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Fault is a fault of a cluster that lasts for a while.
+// A Fault is a temporary failure that a Nemesis can inject into a cluster.
 type Fault struct {
 	Name string
-	// For is its duration, with a random factor between 0.5 and 1.5.
+	// For is the average duration of the fault. Each injection scales it by a random factor between
+	// 0.5 and 1.5.
 	For time.Duration
-	// Inject starts the fault, and returns the function that ends it. It takes all random choices from rng.
+	// Inject starts the fault and returns the function that heals it, or nil if there is nothing to
+	// heal. It must use rng for all random choices.
 	Inject func(ctx context.Context, c *Cluster, rng *rand.Rand) (heal Heal, err error)
 }
 
-// Heal ends a fault.
+// A Heal undoes a fault.
 type Heal = func(context.Context) error
 
-// Nemesis injects faults, one after the other.
+// A Nemesis injects randomly chosen faults into a cluster, one at a time.
 type Nemesis struct {
 	Seed   uint64 // seed for all random choices; the test should print it
 	Faults []Fault
 	Pause  time.Duration // average time between two faults; default 500 ms
-	Count  int           // number of faults; default 0: until the time is over
+	Count  int           // number of faults to inject; zero means no limit
 }
 
-// healWithin is the time limit for ending a fault, for example for starting a node.
+// healTimeout limits how long healing a fault may take, for example restarting a node.
 const healWithin = 120 * time.Second
 
-// Run injects faults until ctx ends or Count is reached. It always ends the last fault. It returns the
-// number of faults.
+// Run injects faults until ctx is done or Count is reached, and returns the number of faults
+// injected. It always heals the last fault, even if ctx is done.
 func (n Nemesis) Run(ctx context.Context, c *Cluster) (struck int, err error) {
 	if len(n.Faults) == 0 {
 		return 0, nil
@@ -61,7 +63,7 @@ func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.
 	c.Event("%s", f.Name)
 	heal, err := f.Inject(ctx, c, rng)
 	if err != nil && ctx.Err() != nil {
-		err = nil // it was interrupted
+		err = nil // the injection was merely interrupted
 	}
 	if err == nil {
 		timeutil.Sleep(ctx, around(rng, f.For))
@@ -78,16 +80,16 @@ func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.
 	return nil
 }
 
-// around returns a random duration between half and one and a half times d.
+// around returns a random duration between 0.5*d and 1.5*d.
 func around(rng *rand.Rand, d time.Duration) time.Duration {
 	return d/2 + time.Duration(rng.Int64N(int64(d)+1))
 }
 
-// Pick chooses the node for a fault.
+// A Pick chooses the node that a fault affects.
 type Pick func(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error)
 
-// AnyNode chooses one of the running nodes. It does not choose a node that is starting for the first time,
-// because the test is waiting for that node.
+// AnyNode is a Pick that chooses a random running node. It skips nodes that have never been ready,
+// because the test is still waiting for them to start.
 func AnyNode(_ context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
 	running := slices.DeleteFunc(c.running(), func(n *Node) bool { return !n.served.Load() })
 	if len(running) == 0 {
@@ -100,7 +102,7 @@ func (c *Cluster) running() []*Node {
 	return slices.DeleteFunc(c.Nodes(), func(n *Node) bool { return !n.Running() })
 }
 
-// Kill kills a node and later starts it again.
+// Kill returns a fault that kills a node with SIGKILL and later restarts it.
 func Kill(pick Pick, down time.Duration) Fault {
 	return onNode("kill -9", pick, down, func(n *Node) (Heal, error) {
 		n.Kill()
@@ -108,42 +110,45 @@ func Kill(pick Pick, down time.Duration) Fault {
 	})
 }
 
-// Terminate stops a node cleanly and later starts it again.
+// Terminate returns a fault that shuts a node down gracefully and later restarts it.
 func Terminate(pick Pick, down time.Duration) Fault {
 	return onNode("stop", pick, down, func(n *Node) (Heal, error) {
-		// The end of the test must not interrupt it.
+		// Use a separate context, so that the end of the test does not interrupt the shutdown.
 		ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
 		defer cancel()
 		return n.Start, n.Terminate(ctx)
 	})
 }
 
-// Pause stops a process (SIGSTOP), to simulate a long pause of the runtime or a starved CPU.
+// Pause returns a fault that suspends a node with SIGSTOP, simulating a long runtime pause or CPU
+// starvation.
 func Pause(pick Pick, during time.Duration) Fault { return onNode("pause", pick, during, pause) }
 
-// Stutter pauses a process repeatedly for short times, to simulate a slow disk or a busy machine.
+// Stutter returns a fault that repeatedly suspends a node for short periods, simulating a slow disk
+// or a busy machine.
 func Stutter(pick Pick, during, each time.Duration) Fault {
 	return repeated("stutter", pick, during, each, pause)
 }
 
 func pause(n *Node) (Heal, error) { return healBy(n.Resume), n.Pause() }
 
-// FullDisk fills the disk of a node. It needs Options.DiskBytes.
+// FullDisk returns a fault that fills a node's disk. It requires Options.DiskBytes.
 func FullDisk(pick Pick, full time.Duration) Fault {
 	return onNode("full disk", pick, full, func(n *Node) (Heal, error) { return healBy(n.FreeDisk), n.FillDisk() })
 }
 
-// StalledDisk makes every write and fsync of a node wait. It needs Options.DiskBytes.
+// StalledDisk returns a fault that blocks all writes and fsyncs on a node. It requires
+// Options.DiskBytes.
 func StalledDisk(pick Pick, stalled time.Duration) Fault {
 	return onNode("stalled disk", pick, stalled, func(n *Node) (Heal, error) {
 		return healBy(n.ThawDisk), n.FreezeDisk(2*stalled + healWithin)
 	})
 }
 
-// healBy returns a Heal that needs no context.
+// healBy adapts a function that does not take a context to a Heal.
 func healBy(end func() error) Heal { return func(context.Context) error { return end() } }
 
-// picked returns a fault that hits the node chosen by pick.
+// picked returns a fault that applies inject to the node chosen by pick.
 func picked(
 	name string, pick Pick, during time.Duration, strike func(context.Context, *Node, *rand.Rand) (Heal, error),
 ) Fault {
@@ -161,7 +166,8 @@ func picked(
 	}
 }
 
-// repeated returns a fault that begins and ends again and again. Both phases take the time each.
+// repeated returns a fault that is injected and healed over and over. The faulty and healthy phases
+// both last for the duration each.
 func repeated(name string, pick Pick, during, each time.Duration, strike func(*Node) (Heal, error)) Fault {
 	return picked(name, pick, 0, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
 		ctx, cancel := context.WithTimeout(ctx, during)
@@ -178,7 +184,7 @@ func repeated(name string, pick Pick, during, each time.Duration, strike func(*N
 	})
 }
 
-// onNode is picked for a fault that needs neither a context nor random numbers.
+// onNode is like picked, for faults that need neither a context nor random numbers.
 func onNode(name string, pick Pick, during time.Duration, strike func(*Node) (Heal, error)) Fault {
 	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return strike(n) })
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 )
 
-// NetworkKind is the kind of connections between the nodes of a cluster.
+// A NetworkKind selects how the nodes of a cluster are connected.
 type NetworkKind int
 
 const (
@@ -15,25 +15,27 @@ const (
 	Namespaces                    // a network namespace for each node
 )
 
-// Network is the network between the nodes. from and to are node numbers. A fault lasts until it is ended
-// explicitly. The methods are safe for concurrent use. A Proxied network has more faults: see Cluster.Link.
+// A Network connects the nodes of a cluster and injects faults between them. The from and to
+// arguments are node numbers, and a fault lasts until it is explicitly undone. The methods are safe
+// for concurrent use. For the additional faults of a Proxied network, see Cluster.Link.
 type Network interface {
-	// Block stops all data from one node to another. The receiver gets no error: connections stay open.
+	// Block stops all traffic from one node to another. Connections stay open, and the receiver
+	// does not see an error.
 	Block(from, to int) error
-	// Unblock ends Block.
+	// Unblock undoes Block.
 	Unblock(from, to int) error
 
-	prepare(n int) error               // called before a node's first start
+	prepare(n int) error               // called before the node is first started
 	host(n int) string                 // IP address of the node
 	enter(n *Node) []string            // command prefix that runs a command in the node's network
 	advertise(n *Node) (string, error) // address at which the peers reach the node
 	close()
 }
 
-// errNoFaults means that the nodes connect directly, so that the network has no faults.
+// errNoFaults is returned for an attempt to inject a fault into a Direct network.
 var errNoFaults = errors.New("this kind of network has no such fault")
 
-// newNetwork creates the network. The cluster closes it.
+// newNetwork creates a network of the given kind. The cluster is responsible for closing it.
 func newNetwork(kind NetworkKind) (Network, error) {
 	switch kind {
 	case Proxied:

@@ -20,39 +20,40 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
-// Node is one server of a cluster: a directory, addresses and, while it runs, a process.
+// A Node is one server of a cluster. It keeps its directory and addresses across restarts of its
+// process.
 type Node struct {
-	Number int    // from 1
-	Addr   string // of the client port
-	Admin  string // of the admin port
-	Peer   string // of the peer port
+	Number int    // starts at 1
+	Addr   string // client address
+	Admin  string // admin address
+	Peer   string // peer address
 
-	RedisCluster string // of the Redis Cluster port
-	Sentinel     string // of the discovery port; "" without Options.Discovery
+	RedisCluster string // Redis Cluster address
+	Sentinel     string // discovery address; empty unless Options.Discovery is set
 	DataDir      string
 
 	cluster *Cluster
-	binary  string // path of its program; changes only while the node is stopped
-	reached string // peer address that other nodes get
-	dir     string // directory of its log file and its disk
-	disk    *disk  // nil: no separate disk
+	binary  string // path of the server binary; changes only while the node is stopped
+	reached string // peer address that is advertised to other nodes
+	dir     string // directory that holds the log file and the disk
+	disk    *disk  // nil unless Options.DiskBytes is set
 	args    []string
 
 	releasePorts func()
 
-	commander *faultfs.Commander // nil: built without package faultfs
-	socket    string             // the commander's
+	commander *faultfs.Commander // nil unless Options.Faulty is set
+	socket    string             // path of the commander's socket
 
 	mu      sync.Mutex
-	process *Program    // current or last process; nil: none so far. guarded by mu
-	asked   bool        // the process was asked to end. guarded by mu
-	served  atomic.Bool // it has been ready before
-	retired atomic.Bool // it was removed from the cluster and must not be started again
+	process *Program    // current or most recent process, or nil; guarded by mu
+	asked   bool        // whether the process is expected to exit; guarded by mu
+	served  atomic.Bool // whether the node has ever been ready
+	retired atomic.Bool // whether the node was removed and must not be restarted
 }
 
 func (n *Node) String() string { return fmt.Sprintf("node %d", n.Number) }
 
-// ID returns the node's id, 32 hexadecimal digits, from its data directory.
+// ID reads the node's ID, a string of 32 hexadecimal digits, from its data directory.
 func (n *Node) ID() (string, error) {
 	const manifest = "VEGA"
 	text, err := os.ReadFile(filepath.Join(n.DataDir, manifest))
@@ -67,7 +68,7 @@ func (n *Node) ID() (string, error) {
 	return "", fmt.Errorf("%s: no node id in %s", n, manifest)
 }
 
-// Launch starts the server without waiting for it.
+// Launch starts the server without waiting for it to become ready.
 func (n *Node) Launch() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -120,7 +121,8 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	return nil
 }
 
-// Fetch returns the page at an HTTP address such as "127.0.0.1:8343/metrics". A status other than 200 is an error.
+// Fetch sends an HTTP GET request to an address such as "127.0.0.1:8343/metrics" and returns the
+// body. It returns an error for any status other than 200.
 func Fetch(ctx context.Context, address string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address, nil)
 	if err != nil {
@@ -138,8 +140,8 @@ func Fetch(ctx context.Context, address string) ([]byte, error) {
 	return io.ReadAll(resp.Body)
 }
 
-// current returns the process, or nil before the first start. If end is true, it marks the end of the
-// process as expected.
+// current returns the node's most recent process, or nil if it has never been started. If end is
+// true, it also records that the process is expected to exit.
 func (n *Node) current(end bool) *Program {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -147,16 +149,17 @@ func (n *Node) current(end bool) *Program {
 	return n.process
 }
 
-// Running reports whether the process exists, paused or not.
+// Running reports whether the node's process is alive. A paused process counts as running.
 func (n *Node) Running() bool {
 	p := n.current(false)
 	return p != nil && !p.Ended()
 }
 
-// Kill ends the process with SIGKILL and waits for its end.
+// Kill sends SIGKILL to the process and waits for it to exit.
 func (n *Node) Kill() { n.current(true).kill() }
 
-// Retire kills the process of a node that was removed from the cluster.
+// Retire kills a node that has been removed from the cluster, and prevents Start from restarting
+// it.
 func (n *Node) Retire() {
 	n.retired.Store(true)
 	n.Kill()
@@ -165,8 +168,8 @@ func (n *Node) Retire() {
 // Wipe deletes the node's data directory. The node must not be running.
 func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.DataDir), faultfs.Forget(n.DataDir)) }
 
-// Terminate asks the server to stop (SIGTERM) and waits until it has stopped. An exit code other than 0 is
-// an error.
+// Terminate sends SIGTERM to request a graceful shutdown, and waits for the process to exit. It
+// returns an error if the exit code is not zero.
 func (n *Node) Terminate(ctx context.Context) error {
 	n.current(true)
 	if err := n.signal(syscall.SIGTERM); err != nil {
@@ -185,10 +188,10 @@ func (n *Node) Restart(ctx context.Context) error {
 	return n.Start(ctx)
 }
 
-// Pause stops the process (SIGSTOP). Resume continues it.
+// Pause suspends the process with SIGSTOP.
 func (n *Node) Pause() error { return n.signal(syscall.SIGSTOP) }
 
-// Resume ends a Pause.
+// Resume continues a process that was suspended by Pause.
 func (n *Node) Resume() error { return n.signal(syscall.SIGCONT) }
 
 func (n *Node) signal(s syscall.Signal) error {
@@ -202,7 +205,7 @@ func (n *Node) signal(s syscall.Signal) error {
 	return nil
 }
 
-// unexpectedExit returns an error if the process has ended without a request.
+// unexpectedExit returns an error if the process has exited although the test did not expect it to.
 func (n *Node) unexpectedExit() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -212,8 +215,8 @@ func (n *Node) unexpectedExit() error {
 	return fmt.Errorf("%s has ended by itself: %s\n%s", n, n.process.cmd.ProcessState, n.Log(logLines))
 }
 
-// ExpectExit waits until the process ends without a request, for example because its disk fails, and returns the exit
-// code. -1 means that the process was killed by a signal.
+// ExpectExit waits for the process to exit on its own, for example because its disk has failed, and
+// returns the exit code. The code is -1 if the process was killed by a signal.
 func (n *Node) ExpectExit(ctx context.Context) (code int, err error) {
 	p := n.current(true)
 	if p == nil {
@@ -227,25 +230,25 @@ func (n *Node) ExpectExit(ctx context.Context) (code int, err error) {
 	}
 }
 
-// Pid returns the process id of the current or last process.
+// Pid returns the ID of the current or most recent process.
 func (n *Node) Pid() int { return n.current(false).cmd.Process.Pid }
 
-// Log returns the last lines of the server's output, over all its runs.
+// Log returns the last lines of the server's output, which accumulates across restarts.
 func (n *Node) Log(lines int) string { return tailLog(n.dir, lines) }
 
-// FillDisk uses all free space on the node's separate disk.
+// FillDisk uses up all free space on the node's disk. It requires Options.DiskBytes.
 func (n *Node) FillDisk() error { return n.onDisk((*disk).fill) }
 
 // FreeDisk frees the space that FillDisk has used.
 func (n *Node) FreeDisk() error { return n.onDisk((*disk).free) }
 
-// FreezeDisk makes all writes of the node wait until ThawDisk, or until the time is over. Meanwhile a
-// process that waits for the disk cannot be killed.
+// FreezeDisk blocks all writes to the node's disk until ThawDisk is called or the limit expires. A
+// process that is blocked on the disk cannot be killed in the meantime.
 func (n *Node) FreezeDisk(most time.Duration) error {
 	return n.onDisk(func(d *disk) error { return d.freeze(most) })
 }
 
-// ThawDisk ends a FreezeDisk.
+// ThawDisk undoes FreezeDisk.
 func (n *Node) ThawDisk() error { return n.onDisk((*disk).thaw) }
 
 func (n *Node) onDisk(do func(*disk) error) error {

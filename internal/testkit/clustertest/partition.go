@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// cut blocks the data from each of the senders to each of the receivers and, if bothWays is true, back.
+// cut blocks traffic from each sender to each receiver, and also in the opposite direction if
+// bothWays is true. The returned function unblocks it.
 func (c *Cluster) cut(senders, receivers []*Node, bothWays bool) (Heal, error) {
 	each := func(change func(from, to int) error) (err error) {
 		for _, from := range senders {
@@ -33,29 +34,30 @@ func (c *Cluster) except(n *Node) []*Node {
 	return slices.DeleteFunc(c.Nodes(), func(other *Node) bool { return other == n })
 }
 
-// isolate cuts all connections between the node and the others.
+// isolate blocks all traffic between n and the other nodes.
 func (n *Node) isolate() (Heal, error) { return n.cluster.cut([]*Node{n}, n.cluster.except(n), true) }
 
-// Isolate cuts all connections between a node and the others.
+// Isolate returns a fault that blocks all traffic between a node and its peers.
 func Isolate(pick Pick, during time.Duration) Fault {
 	return onNode("isolate", pick, during, (*Node).isolate)
 }
 
-// Deafen blocks all data to a node, but not from it.
+// Deafen returns a fault that blocks traffic from a node's peers, while the node can still send.
 func Deafen(pick Pick, during time.Duration) Fault {
 	return onNode("deafen", pick, during, func(n *Node) (Heal, error) {
 		return n.cluster.cut(n.cluster.except(n), []*Node{n}, false)
 	})
 }
 
-// Mute blocks all data from a node, but not to it.
+// Mute returns a fault that blocks traffic to a node's peers, while the node can still receive.
 func Mute(pick Pick, during time.Duration) Fault {
 	return onNode("mute", pick, during, func(n *Node) (Heal, error) {
 		return n.cluster.cut([]*Node{n}, n.cluster.except(n), false)
 	})
 }
 
-// Triangle blocks the data between a node and one other. Both can still reach the rest.
+// Triangle returns a fault that blocks traffic between a node and one random peer. Both can still
+// reach all other nodes.
 func Triangle(pick Pick, during time.Duration) Fault {
 	return picked("partial triangle", pick, during, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
 		others := n.cluster.except(n)
@@ -63,7 +65,8 @@ func Triangle(pick Pick, during time.Duration) Fault {
 	})
 }
 
-// Split divides the nodes into two halves. With an odd number of nodes, one half has the majority.
+// Split returns a fault that partitions the network into two random halves. If the number of nodes
+// is odd, one half has a majority.
 func Split(during time.Duration) Fault {
 	return Fault{
 		Name: "split",
@@ -79,13 +82,13 @@ func Split(during time.Duration) Fault {
 	}
 }
 
-// Flap cuts and restores the connections of a node repeatedly.
+// Flap returns a fault that repeatedly isolates and reconnects a node.
 func Flap(pick Pick, during, each time.Duration) Fault {
 	return repeated("flap", pick, during, each, (*Node).isolate)
 }
 
-// Lossy repeatedly closes the connections between nodes, and delays their data by different times. It needs
-// proxies.
+// Lossy returns a fault that repeatedly resets connections between random nodes and delays their
+// traffic by random amounts. It requires a Proxied network.
 func Lossy(during, delay time.Duration) Fault {
 	return Fault{
 		Name: "lossy network",
@@ -108,7 +111,7 @@ func Lossy(during, delay time.Duration) Fault {
 	}
 }
 
-// links returns the links between any two nodes, in both directions.
+// links returns the links between all pairs of nodes, in both directions.
 func (c *Cluster) links() (all []*Link) {
 	for _, from := range c.Nodes() {
 		for _, to := range c.except(from) {

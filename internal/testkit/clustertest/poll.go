@@ -11,17 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// pollEvery is the pause between two attempts of Poll.
+// pollEvery is the interval between Poll's attempts.
 const pollEvery = 10 * time.Millisecond
 
-// stopError ends a Poll.
+// A stopError wraps an error that makes Poll give up.
 type stopError struct{ error }
 
-// Stop marks an error that waiting cannot solve.
+// Stop marks err as permanent, so that Poll returns it instead of retrying.
 func Stop(err error) error { return stopError{err} }
 
-// Poll calls try until it succeeds, returns an error from Stop, or ctx ends. Then it returns the last
-// error.
+// Poll calls try repeatedly until it returns nil, it returns an error created by Stop, or ctx is
+// done. In the last two cases, Poll returns the most recent error.
 func Poll(ctx context.Context, try func() error) error {
 	for {
 		err := try()

@@ -11,14 +11,15 @@ import (
 	"syscall"
 )
 
-// Program is one run of a command. On Linux it ends with this process at the latest.
+// A Program is a child process. On Linux, it is killed automatically when this process exits.
 type Program struct {
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended
-	err  error         // result; valid after done is closed
+	done chan struct{} // closed when the process has exited
+	err  error         // result of cmd.Wait; valid after done is closed
 }
 
-// StartProgram runs a command with additional environment variables, and writes its output to a file.
+// StartProgram starts a command with env added to the current environment, and redirects its
+// standard output and standard error to output.
 func StartProgram(command, env []string, output *os.File) (*Program, error) {
 	p := &Program{cmd: exec.Command(command[0], command[1:]...), done: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), env...)
@@ -27,8 +28,8 @@ func StartProgram(command, env []string, output *os.File) (*Program, error) {
 	p.cmd.SysProcAttr = dieWithParent()
 	started := make(chan error)
 	go func() {
-		// The kernel kills the child when the thread that created it ends, so this thread must live as long
-		// as the child.
+		// The kernel kills the child when the thread that created it exits, so pin this goroutine
+		// to its thread for as long as the child runs.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := p.cmd.Start()
@@ -44,10 +45,10 @@ func StartProgram(command, env []string, output *os.File) (*Program, error) {
 	return p, nil
 }
 
-// Signal sends a signal. It fails if the process has ended.
+// Signal sends a signal to the process. It returns an error if the process has exited.
 func (p *Program) Signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
 
-// Ended reports whether the process has ended.
+// Ended reports whether the process has exited.
 func (p *Program) Ended() bool {
 	select {
 	case <-p.done:
@@ -57,32 +58,32 @@ func (p *Program) Ended() bool {
 	}
 }
 
-// Wait waits until the process has ended, and returns its result as exec.Cmd.Wait does.
+// Wait waits for the process to exit and returns the result of exec.Cmd.Wait.
 func (p *Program) Wait() error {
 	<-p.done
 	return p.err
 }
 
-// kill ends the process with SIGKILL and waits for its end. p may be nil.
+// kill sends SIGKILL to the process and waits for it to exit. It does nothing if p is nil.
 func (p *Program) kill() {
 	if p != nil {
-		p.Signal(syscall.SIGKILL) // an error means that it has already ended
+		p.Signal(syscall.SIGKILL) // an error means that the process has already exited
 		<-p.done
 	}
 }
 
 const (
 	logFile  = "output.log"
-	logLines = 40 // of a log in a report
+	logLines = 40 // lines of each log to include in a report
 )
 
-// startLogged is StartProgram with the output appended to the log in dir.
+// startLogged is like StartProgram, but appends the output to the log file in dir.
 func startLogged(command, env []string, dir string) (*Program, error) {
 	output, err := os.OpenFile(filepath.Join(dir, logFile), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	defer output.Close() // the child has its own
+	defer output.Close() // the child has its own copy of the descriptor
 	return StartProgram(command, env, output)
 }
 

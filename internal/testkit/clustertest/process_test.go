@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// panicEnv makes TestHelper_Dies start a server and panic.
+// panicEnv names the environment variable that makes TestHelper_Dies start a server and then panic.
 const panicEnv = "VEGADB_TEST_PANIC"
 
 func TestHelper_Dies(t *testing.T) {

@@ -9,29 +9,30 @@ import (
 	"slices"
 )
 
-// A connection for frames begins with a hello. Then frames follow, with an 8-byte header that begins with
-// the length of the remaining frame. See package transport.
+// A peer connection that carries frames begins with a hello. Each frame that follows has an 8-byte
+// header, which starts with the length of the rest of the frame. See package transport.
 const (
-	helloPurpose = 7 // offset of the connection's purpose
+	helloPurpose = 7 // offset of the hello's purpose field
 	forFrames    = 1
 	helloBytes   = 68
 	frameHeader  = 8
 )
 
-// shuffler repeats frames of a stream, and swaps others with the next frame, while its link has shuffling
-// on.
+// A shuffler parses the byte stream of a peer connection into frames. While shuffling is enabled on
+// its link, it duplicates some frames and swaps others with their successors.
 type shuffler struct {
 	link   *Link
 	rng    *rand.Rand
 	buf    []byte
-	passed int    // bytes of the hello that have passed
-	kept   []byte // a frame that will be sent after the next one
-	// greeted is set when the first frame has passed. That frame completes the handshake, so it stays first.
+	passed int    // number of hello bytes forwarded so far
+	kept   []byte // a frame held back until after the next one
+	// greeted is set once the first frame has been forwarded. That frame completes the handshake,
+	// so it is never duplicated or reordered.
 	greeted bool
 }
 
-// newShuffler returns the shuffler for a stream that begins with these bytes of a hello, or nil if the
-// stream has no frames.
+// newShuffler returns a shuffler for the connection whose hello begins with the given bytes, or nil
+// if the connection does not carry frames.
 func newShuffler(l *Link, hello []byte) *shuffler {
 	if hello[helloPurpose] != forFrames {
 		return nil
@@ -43,7 +44,8 @@ func newShuffler(l *Link, hello []byte) *shuffler {
 	}
 }
 
-// pass takes received bytes and returns the bytes to send.
+// pass consumes received bytes and returns the bytes to forward. An incomplete frame is buffered
+// until the rest arrives.
 func (s *shuffler) pass(b []byte) (out []byte) {
 	if n := min(len(b), helloBytes-s.passed); n > 0 {
 		out = append(out, b[:n]...)
@@ -62,7 +64,8 @@ func (s *shuffler) pass(b []byte) (out []byte) {
 	return out
 }
 
-// frame appends the output for one frame.
+// frame duplicates, holds back or simply forwards one frame, and appends the resulting bytes to
+// out.
 func (s *shuffler) frame(out, frame []byte) []byte {
 	draw := 10
 	if s.greeted && s.link.shuffling.Load() {
@@ -84,8 +87,9 @@ func (s *shuffler) frame(out, frame []byte) []byte {
 	return out
 }
 
-// ShuffleFrames starts to repeat a tenth of the frames between nodes, and to swap another tenth with the
-// next frame. Call it with false to stop. It returns the number of such frames so far. It needs proxies.
+// ShuffleFrames turns frame shuffling on or off for all links. While it is on, about a tenth of the
+// frames between nodes are duplicated, and another tenth are swapped with the next frame.
+// ShuffleFrames returns the number of frames affected so far. It requires a Proxied network.
 func (c *Cluster) ShuffleFrames(on bool) (frames int64) {
 	for _, l := range c.links() {
 		l.shuffling.Store(on)
@@ -94,7 +98,8 @@ func (c *Cluster) ShuffleFrames(on bool) (frames int64) {
 	return frames
 }
 
-// Shuffled is ShuffleFrames as a fault that lasts for a whole Torment.
+// Shuffled returns a fault that turns on ShuffleFrames. The fault is never healed, so it lasts for
+// the rest of the Torment.
 func Shuffled() Fault {
 	return Fault{
 		Name: "shuffled frames",

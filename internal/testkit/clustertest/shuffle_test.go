@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+// This test feeds a stream of frames to a shuffler, 7 bytes at a time. Every frame must come out
+// intact at least once, and the link must count the frames that were duplicated or reordered.
 func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	hello := make([]byte, helloBytes)
 	copy(hello, helloMagic)

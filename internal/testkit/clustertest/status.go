@@ -15,15 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// askWithin is the time limit for one request to one node, because a paused node does not answer.
+// requestTimeout limits a single request to a node. It is needed because a paused node never
+// replies.
 const askWithin = time.Second
 
-// PartitionOf returns the partition of a key.
+// PartitionOf returns the partition that a key belongs to.
 func (c *Cluster) PartitionOf(key string) int {
 	return ring.Even(c.options.Partitions).Of([]byte(key))
 }
 
-// Leader waits until a node is the leader of a partition, and returns it.
+// Leader waits until some node reports being the leader of a partition, and returns that node.
 func (c *Cluster) Leader(ctx context.Context, partition int) (*Node, error) {
 	var leader *Node
 	err := Poll(ctx, func() error {
@@ -38,7 +39,7 @@ func (c *Cluster) Leader(ctx context.Context, partition int) (*Node, error) {
 	return leader, err
 }
 
-// LeaderOf is Leader for the partition of a key.
+// LeaderOf is like Leader, for the partition that key belongs to.
 func (c *Cluster) LeaderOf(ctx context.Context, key string) (*Node, error) {
 	return c.Leader(ctx, c.PartitionOf(key))
 }
@@ -48,12 +49,12 @@ func (c *Cluster) Others(n *Node) []*Node {
 	return slices.DeleteFunc(c.running(), func(other *Node) bool { return other == n })
 }
 
-// AnyLeader chooses the leader of a random partition.
+// AnyLeader is a Pick that chooses the leader of a random partition.
 func AnyLeader(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
 	return c.Leader(ctx, rng.IntN(c.options.Partitions))
 }
 
-// MetaLeader chooses the leader of the meta group.
+// MetaLeader is a Pick that chooses the leader of the meta group.
 func MetaLeader(ctx context.Context, c *Cluster, _ *rand.Rand) (leader *Node, err error) {
 	err = c.awaitStatus(ctx, func(s *wire.ClusterStatus) error {
 		for _, n := range c.Nodes() {
@@ -67,13 +68,13 @@ func MetaLeader(ctx context.Context, c *Cluster, _ *rand.Rand) (leader *Node, er
 	return leader, err
 }
 
-// Status returns the state of the cluster from the first running node that answers.
+// Status returns the cluster status as seen by the first running node that responds.
 func (c *Cluster) Status(ctx context.Context) (s wire.ClusterStatus, err error) {
 	err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
 	return s, err
 }
 
-// Command sends an administrative request to the running nodes, one after the other, until one has executed
+// Command sends an administrative request to each running node in turn until one of them executes
 // it.
 func (c *Cluster) Command(ctx context.Context, req wire.AdminRequest, reply any) error {
 	errs := errors.New("no node has carried it out")
@@ -89,11 +90,11 @@ func (c *Cluster) Command(ctx context.Context, req wire.AdminRequest, reply any)
 	return errs
 }
 
-// WaitSettled waits until every partition has its preferred leader and all its voters on active nodes, and
-// no replica is moving.
+// WaitSettled waits until the cluster has converged: every partition is led by its preferred
+// leader, all voters are on active nodes, and no replica is being moved.
 func (c *Cluster) WaitSettled(ctx context.Context) error { return c.awaitStatus(ctx, status.Converged) }
 
-// awaitStatus waits until check accepts the status of the cluster.
+// awaitStatus polls the cluster status until check returns nil for it.
 func (c *Cluster) awaitStatus(ctx context.Context, check func(*wire.ClusterStatus) error) error {
 	return Poll(ctx, func() error {
 		s, err := c.Status(ctx)

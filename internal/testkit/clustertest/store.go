@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Client returns a client of the cluster, which is closed at the end of the test.
+// Client returns a client for the cluster. It is closed when the test finishes.
 func (c *Cluster) Client(t testing.TB) *client.Client {
 	t.Helper()
 	return openClient(t, c.ClientOptions())
@@ -31,7 +31,7 @@ func openClient(t testing.TB, o client.Options) *client.Client {
 	return cl
 }
 
-// Addrs returns the addresses of the nodes' client ports.
+// Addrs returns the client addresses of all nodes.
 func (c *Cluster) Addrs() (addresses []string) {
 	for _, n := range c.Nodes() {
 		addresses = append(addresses, n.Addr)
@@ -41,11 +41,12 @@ func (c *Cluster) Addrs() (addresses []string) {
 
 // ClientOptions returns the options for a client of the cluster.
 func (c *Cluster) ClientOptions() client.Options {
-	// A short timeout, because tests often connect to dead nodes.
+	// Use a short dial timeout, because tests often try to connect to dead nodes.
 	return client.Options{Addresses: c.Addrs(), DialTimeout: 2 * time.Second, NoSessions: !c.options.Sessions}
 }
 
-// lossyDial opens connections that break after about this time, at any point, so that replies are lost.
+// lossyDial returns a dial function whose connections are closed after a random time that averages
+// life. A connection can break in the middle of a request, so replies get lost.
 func lossyDial(
 	rng *rand.Rand, life time.Duration,
 ) func(ctx context.Context, network, address string) (net.Conn, error) {

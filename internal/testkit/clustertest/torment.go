@@ -22,16 +22,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// artifactsEnv is the directory for illegal histories.
+// artifactsEnv names the environment variable that sets the directory for histories that fail the
+// check.
 const artifactsEnv = "VEGADB_TEST_ARTIFACTS"
 
-// enough is the minimum number of successful operations of a Torment: without load, it would prove nothing.
+// minSuccesses is the number of operations that must succeed during a Torment. With fewer, passing
+// the check would prove little.
 const enough = 100
 
-// Torment runs a workload and injects faults at the same time. Then it ends all faults, reads every key
-// once more, and fails the test if the history is not legal. It returns the result for further checks.
-// Several nemeses run in parallel. If all of them have a Count, the workload ends with them, or later if
-// fewer than enough operations have succeeded: the machine may be busy.
+// Torment runs a workload for the given duration while the nemeses inject faults in parallel. It
+// then heals all faults, reads every key once more, and fails the test unless the recorded history
+// is legal, that is, free of consistency violations. It returns the checker's report for further
+// inspection.
+//
+// If every nemesis has a Count, the workload stops early, once the nemeses have finished and
+// minSuccesses operations have succeeded. The second condition allows for a busy machine.
 func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration, nemeses ...Nemesis) history.Report {
 	t.Helper()
 	rec := history.NewRecorder(history.Monotonic())
@@ -66,7 +71,7 @@ func succeeded(rec *history.Recorder) (n int) {
 	return n
 }
 
-// runNemeses runs the nemeses and returns the number of faults.
+// runNemeses runs the nemeses concurrently and returns the total number of faults injected.
 func (c *Cluster) runNemeses(ctx context.Context, t testing.TB, nemeses []Nemesis) int {
 	var all sync.WaitGroup
 	var struck atomic.Int64
@@ -83,7 +88,8 @@ func (c *Cluster) runNemeses(ctx context.Context, t testing.TB, nemeses []Nemesi
 	return int(struck.Load())
 }
 
-// stores returns a store for each client of a workload, with separate connections.
+// stores returns one history.Store for each client of a workload. Each store has its own
+// connections.
 func (c *Cluster) stores(t testing.TB, clients int) []history.Store {
 	t.Helper()
 	var stores []history.Store
@@ -97,7 +103,7 @@ func (c *Cluster) stores(t testing.TB, clients int) []history.Store {
 	return stores
 }
 
-// ReadAll reads every key of the history once more, to record the final state.
+// ReadAll reads every key in the history once more, so that the history includes the final state.
 func (c *Cluster) ReadAll(t testing.TB, rec *history.Recorder) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), healWithin)
@@ -107,7 +113,8 @@ func (c *Cluster) ReadAll(t testing.TB, rec *history.Recorder) {
 	}
 }
 
-// Check checks a history and fails the test if it is not legal.
+// Check checks the recorded history for consistency violations, and fails the test unless the
+// verdict is history.Legal.
 func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
 	t.Helper()
 	h := rec.History()
@@ -119,7 +126,8 @@ func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
 	return r
 }
 
-// saveProblems writes the problems to the directory in artifactsEnv.
+// saveProblems writes the report as JSON, and each of its problems as HTML, to the directory set by
+// artifactsEnv.
 func saveProblems(t testing.TB, r history.Report) {
 	dir := os.Getenv(artifactsEnv)
 	if dir == "" {

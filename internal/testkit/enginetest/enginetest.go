@@ -1,5 +1,5 @@
-// Package enginetest tests the packages of the engine without a server. It opens a real node on a disk in memory,
-// and stands in for a connection:
+// Package enginetest helps test the engine's subpackages without a server. It opens a real node on
+// an in-memory disk, and provides a fake client connection:
 //
 //	data := enginetest.Standalone(t)
 //	enginetest.Write(t, data, "SET k v")
@@ -10,7 +10,7 @@
 //		out = client.Next()
 //	}
 //
-// Use it inside a bubble (package bubble).
+// Tests that use this package should run inside a bubble (see package bubble).
 package enginetest
 
 import (
@@ -37,10 +37,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Standalone returns the data of a single node with four partitions.
+// Standalone opens a standalone node with four partitions and returns its dataset.
 func Standalone(t testing.TB) *dataset.Dataset { return open(t, "") }
 
-// Replicated returns the data of a node that is the only voter of four Raft groups.
+// Replicated opens a single-node cluster and returns its dataset. The node is the only voter in the
+// Raft groups of its four partitions.
 func Replicated(t testing.TB) *dataset.Dataset { return open(t, "127.0.0.1:0") }
 
 func open(t testing.TB, peerAddr string) *dataset.Dataset {
@@ -70,7 +71,7 @@ func open(t testing.TB, peerAddr string) *dataset.Dataset {
 	return data
 }
 
-// host is a server without subscribers.
+// host is a stub request.Host for a server that has no subscribers.
 type host struct{ request.Host }
 
 func (host) AwaitMessages(_ uint64, done func(error)) { done(nil) }
@@ -82,7 +83,8 @@ func (host) TakeBuffers(account *budget.Account, n int) error {
 	return nil
 }
 
-// Write executes a write of one key, such as "RPUSH list a b", directly through the node.
+// Write executes a single-key write command, such as "RPUSH list a b", by submitting it directly to
+// the node.
 func Write(t testing.TB, data *dataset.Dataset, line string) {
 	args := bytes.Fields([]byte(line))
 	entry, err := data.Commands.Lookup(args[0]).Encode(command.Begin(nil), args, data.Node.Now())
@@ -94,7 +96,8 @@ func Write(t testing.TB, data *dataset.Dataset, line string) {
 	}
 }
 
-// Lookup returns the string at a key and its version, directly from the table. The version of an absent key is 0.
+// Lookup reads a key's string value and version directly from the table. The version is 0 if the
+// key does not exist.
 func Lookup(data *dataset.Dataset, key string) (value string, version uint64) {
 	var e store.Entry
 	at := data.Locate(data.Slots.Load(), []byte(key))
@@ -104,28 +107,30 @@ func Lookup(data *dataset.Dataset, key string) (value string, version uint64) {
 	return string(e.Value), version
 }
 
-// Client is a connection with all rights. It implements the methods of request.Client that the tests need.
+// Client is a fake connection with full permissions. It implements only the methods of
+// request.Client that the tests need.
 type Client struct {
 	request.Client
-	// Account has the memory that is charged to the client.
+	// Account tracks the memory charged to the client.
 	Account budget.Account
-	// Delivered has the deferred replies that wait for Next.
+	// Delivered holds the deferred replies that Next has not returned yet.
 	Delivered chan *request.Reply
-	// Finished counts the calls of Finish.
+	// Finished counts the calls to Finish.
 	Finished int
 
 	data  *dataset.Dataset
 	state request.ClientState
 }
 
-// NewClient returns a Client of a node.
+// NewClient returns a Client for the given dataset.
 func NewClient(data *dataset.Dataset) *Client {
 	c := &Client{data: data, Delivered: make(chan *request.Reply, 1024)}
 	c.Account.Open(data.Buffers)
 	return c
 }
 
-// Request returns a RESP command, or a transaction if there are several lines. Spaces separate the arguments.
+// Request builds a request from a command line whose arguments are separated by spaces. Several
+// lines form a transaction.
 func (c *Client) Request(lines ...string) *request.Request {
 	r := new(request.Request)
 	r.Now = c.data.Node.Now()
@@ -134,13 +139,13 @@ func (c *Client) Request(lines ...string) *request.Request {
 	}
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
-		spec, _ := c.data.Commands.Resolve(args) // a test with an unknown command panics
+		spec, _ := c.data.Commands.Resolve(args) // an unknown command makes the test panic later
 		r.Commands = append(r.Commands, request.Command{Spec: spec, Args: args})
 	}
 	return r
 }
 
-// Route returns the route of a request as the engine computes it.
+// Route computes the route for a request in the same way as the engine.
 func (c *Client) Route(r *request.Request) *dataset.Route {
 	at := &dataset.Route{Slots: c.data.Slots.Load(), Slot: request.NoSlot}
 	if c.data.Clustered && len(r.Commands) > 0 {
@@ -149,10 +154,11 @@ func (c *Client) Route(r *request.Request) *dataset.Route {
 	return at
 }
 
-// NewReply returns an empty reply in RESP2.
+// NewReply returns an empty RESP2 reply.
 func NewReply() *request.Reply { return &request.Reply{W: &resp.Writer{Proto: 2}} }
 
-// Next waits for the next deferred reply, and completes it as the goroutine of a connection does.
+// Next waits for the next deferred reply, runs any remaining steps as a connection's goroutine
+// would, and returns the completed reply.
 func (c *Client) Next() *request.Reply {
 	for {
 		select {
@@ -166,7 +172,7 @@ func (c *Client) Next() *request.Reply {
 	}
 }
 
-// Finish is a dataset.Finished.
+// Finish counts a completed reply. It can be used as a dataset.Finished callback.
 func (c *Client) Finish(*partition.Partition) { c.Finished++ }
 
 // Defer implements request.Client.
@@ -180,7 +186,7 @@ type deliverer func()
 
 func (deliver deliverer) Deliver() { deliver() }
 
-// The other methods of request.Client.
+// The remaining methods implement request.Client.
 
 func (c *Client) State() *request.ClientState                          { return &c.state }
 func (c *Client) Take(n int) bool                                      { return c.Account.Take(n) }

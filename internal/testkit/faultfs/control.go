@@ -14,21 +14,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Variable is the environment variable with the path of the test's socket.
+// Variable is the name of the environment variable that holds the path of the test's control
+// socket.
 const Variable = "VEGADB_FAULTFS"
 
-// askWithin is the time limit for one exchange of messages.
+// exchangeTimeout limits one request and its reply on the control socket.
 const askWithin = 20 * time.Second
 
-// World is the disk and the clock of a server.
+// World holds the fault-injecting file system and clocks that a server should use.
 type World struct {
 	FS      vfs.FS
 	Clock   func() time.Time
 	Elapsed func() time.Duration
 }
 
-// Connect gets the orders from the test that listens on socket, and returns the disk and clock for a server
-// with the data directory root. New orders take effect as long as the process lives.
+// Connect is called by the server. It fetches the initial orders from the test that is listening on
+// socket, and returns a World for the data directory root. A background goroutine applies later
+// orders for as long as the connection stays open.
 func Connect(socket, root string) (World, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -61,8 +63,8 @@ func Connect(socket, root string) (World, error) {
 	}, nil
 }
 
-// obey reads one message of the test, and answers with the number of operations. The message is new
-// orders, or null.
+// serveRequest handles one message from the test and replies with the current operation count. The
+// message contains new orders, or is null if the test only wants the count.
 func obey(in *json.Decoder, out *json.Encoder, r *rules) error {
 	var o *Orders
 	if err := in.Decode(&o); err != nil {
@@ -74,20 +76,21 @@ func obey(in *json.Decoder, out *json.Encoder, r *rules) error {
 	return out.Encode(r.count())
 }
 
-// Commander is the test's end of the socket. It gives orders to one server, and to each process that
-// replaces it.
+// Commander is the test's end of the control socket. It sends orders to a single server, and
+// resends them whenever that server restarts and reconnects.
 type Commander struct {
 	listener net.Listener
 	running  sync.WaitGroup
 
 	mu     sync.Mutex
 	orders Orders   // guarded by mu
-	conn   net.Conn // connection to the current process; nil: none; guarded by mu
+	conn   net.Conn // guarded by mu; nil if no process is connected
 	in     *json.Decoder
 	closed bool
 }
 
-// Listen opens a socket and waits for servers.
+// Listen creates the control socket at the given path and accepts server connections in the
+// background.
 func Listen(socket string) (*Commander, error) {
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -102,13 +105,13 @@ func (c *Commander) accept() {
 	for {
 		conn, err := c.listener.Accept()
 		if err != nil {
-			return // closed
+			return // the listener was closed
 		}
 		c.greet(conn)
 	}
 }
 
-// greet sends the orders to a new process.
+// greet makes conn the current connection and sends the current orders to the new process.
 func (c *Commander) greet(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,10 +122,10 @@ func (c *Commander) greet(conn net.Conn) {
 	c.drop()
 	c.conn = conn
 	c.in = json.NewDecoder(conn)
-	c.exchange(&c.orders) // an error means that it has already ended
+	c.exchange(&c.orders) // fails only if the process has already exited
 }
 
-// drop forgets the process. Requires mu.
+// disconnect closes the connection to the current process, if any. The caller must hold mu.
 func (c *Commander) drop() {
 	if c.conn != nil {
 		c.conn.Close()
@@ -130,10 +133,11 @@ func (c *Commander) drop() {
 	}
 }
 
-// errNoProcess is the error of Ops if no process is running.
+// errNoProcess is returned by Ops if no server process is connected.
 var errNoProcess = errors.New("faultfs: no process has asked for orders, or it has ended")
 
-// exchange sends new orders, or nil for none, and returns the answer. Requires mu.
+// exchange sends o to the current process and returns the operation count from its reply. If o is
+// nil, the process keeps its orders. The caller must hold mu.
 func (c *Commander) exchange(o *Orders) (ops int64, err error) {
 	if c.conn == nil {
 		return 0, errNoProcess
@@ -150,23 +154,24 @@ func (c *Commander) exchange(o *Orders) (ops int64, err error) {
 	return ops, nil
 }
 
-// Order replaces all earlier orders. The new ones are active when it returns. If no process is running,
-// they are active from the first moment of the next one.
+// Order replaces all previous orders with o. The new orders are in effect by the time Order
+// returns. If no process is running, they apply to the next process from the moment it starts.
 func (c *Commander) Order(o Orders) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.orders = o
-	c.exchange(&o) // after an error, the next process gets them
+	c.exchange(&o) // on failure, greet sends them to the next process
 }
 
-// Ops returns how many operations of the current process have changed the state after a power cut.
+// Ops returns the number of mutating operations that the current process has issued, that is,
+// operations that can affect what survives a power failure.
 func (c *Commander) Ops() (int64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.exchange(nil)
 }
 
-// Close closes the socket. Servers keep their last orders.
+// Close closes the control socket. A running server keeps following its most recent orders.
 func (c *Commander) Close() error {
 	c.mu.Lock()
 	c.closed = true

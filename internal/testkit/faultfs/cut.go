@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Cut changes a data directory to the state after a power cut: synced data stays and, with an rng, a random
-// part of the unsynced data. The process must have ended. The remaining data then counts as synced.
+// Cut simulates a power failure by rewriting the data directory root. Synced data always survives.
+// If rng is nil, all unsynced data is lost; otherwise a random subset of it survives. Whatever
+// remains is treated as synced from then on. The server process must have exited.
 func Cut(root string, rng *rand.Rand) error {
 	disk, _, err := replay(root)
 	if err == nil {
@@ -27,21 +28,25 @@ func Cut(root string, rng *rand.Rand) error {
 	return Forget(root)
 }
 
-// Forget deletes the journal of a data directory, so that its current content counts as synced. Call it after
-// changing the directory by hand. The process must have ended.
+// Forget deletes the journal of a data directory, so that the directory's current contents are
+// treated as synced. A test must call it after modifying the directory directly. The server process
+// must have exited.
 func Forget(root string) error { return os.RemoveAll(journalDir(root)) }
 
 func journalDir(root string) string { return root + ".journal" }
 
-// journalFile returns the file with the records of a process. The first process has the number 0.
+// journalFile returns the path of the file that holds one process's records. Processes are numbered
+// from 0.
 func journalFile(root string, process int) string { return fmt.Sprint(journalDir(root), "/", process) }
 
-// replay returns the model of a data directory after all journaled operations, and the number of processes
-// that have written the journal. If there is no journal, it starts one with a copy of the directory.
+// replay builds an in-memory model of the data directory by applying every journaled operation to
+// the base copy. It also returns the number of processes that have written to the journal. If no
+// journal exists yet, replay starts one by copying the directory.
 func replay(root string) (disk *vfs.Mem, processes int, err error) {
 	base := filepath.Join(journalDir(root), "base")
 	if _, err := os.Stat(base); err != nil {
-		partial := base + ".tmp" // the process may be killed during the copy
+		// Copy under a temporary name, because the process may be killed partway through.
+		partial := base + ".tmp"
 		err = errors.Join(os.RemoveAll(partial), os.MkdirAll(root, 0o700), os.CopyFS(partial, os.DirFS(root)))
 		if err == nil {
 			err = os.Rename(partial, base)
@@ -62,7 +67,7 @@ func replay(root string) (disk *vfs.Mem, processes int, err error) {
 	return disk, processes, err
 }
 
-// replayProcess executes the records of one process.
+// replayProcess applies the records written by one process to disk.
 func replayProcess(disk vfs.FS, in *gob.Decoder) error {
 	files := map[int64]vfs.File{}
 	for {
@@ -82,12 +87,13 @@ func replayProcess(disk vfs.FS, in *gob.Decoder) error {
 	}
 }
 
-// export replaces a data directory with the content of its model.
+// export replaces the real data directory with the contents of its in-memory model.
 func export(disk vfs.FS, root string) error {
 	return errors.Join(os.RemoveAll(root), copyTree(disk, root, vfs.OS(), root))
 }
 
-// copyTree copies a file, or a directory with everything in it. It syncs the copy.
+// copyTree recursively copies a file or directory from one file system to another, and syncs the
+// copy.
 func copyTree(from vfs.FS, source string, to vfs.FS, target string) error {
 	info, err := from.Stat(source)
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// disks executes each operation on a real directory with a journal, and on the model of package vfs.
+// disks applies every operation to both a journaled real directory and an in-memory vfs.Mem, so
+// that a test can compare the two.
 type disks struct {
 	t     *testing.T
 	root  string
@@ -32,7 +33,8 @@ func newDisks(t *testing.T) *disks {
 	d := &disks{t: t, root: filepath.Join(t.TempDir(), "data"), model: vfs.NewMem(), open: map[string][2]vfs.File{}}
 	d.restart()
 	d.both(func(fs vfs.FS) error { return fs.MkdirAll(filepath.Join(d.root, "sub")) })
-	// The name of the root counts as durable.
+	// The journal treats the root's own directory entry as durable, so make it durable in the model
+	// too.
 	for dir := d.root; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if err := d.model.SyncDir(filepath.Dir(dir)); err != nil {
 			t.Fatal(err)
@@ -42,7 +44,7 @@ func newDisks(t *testing.T) *disks {
 	return d
 }
 
-// restart simulates the start of a new process after a kill.
+// restart simulates killing the process and starting a new one.
 func (d *disks) restart() {
 	s, err := openJournal(d.root, func(vfs.Op) {})
 	if err != nil {
@@ -63,7 +65,7 @@ func (d *disks) both(do func(vfs.FS) error) {
 	}
 }
 
-// file returns a file on both disks, and opens it if needed.
+// file returns the handles for name on both disks, opening the file if necessary.
 func (d *disks) file(name string) (f [2]vfs.File, ok bool) {
 	if f, ok := d.open[name]; ok {
 		return f, true
@@ -79,7 +81,8 @@ func (d *disks) file(name string) (f [2]vfs.File, ok bool) {
 	return [2]vfs.File{a, b}, errA == nil
 }
 
-// forget closes the files of names that are about to change.
+// closeFiles closes any open handles for the given names, which are about to be replaced or
+// removed.
 func (d *disks) forget(names ...string) {
 	for _, name := range names {
 		if f, ok := d.open[name]; ok {
@@ -90,7 +93,7 @@ func (d *disks) forget(names ...string) {
 	}
 }
 
-// step executes a random operation, and returns its description.
+// step performs a random operation on both disks and returns a description of it.
 func (d *disks) step(rng *rand.Rand) string {
 	dir := []string{d.root, filepath.Join(d.root, "sub")}[rng.IntN(2)]
 	name := filepath.Join(dir, string(rune('a'+rng.IntN(4))))
@@ -150,7 +153,7 @@ func (d *disks) step(rng *rand.Rand) string {
 	}
 }
 
-// contents returns all files below root, by name.
+// contents adds every file under dir to all, keyed by path, and returns all.
 func contents(t *testing.T, fs vfs.FS, dir string, all map[string]string) map[string]string {
 	t.Helper()
 	names, err := fs.List(dir)
@@ -189,14 +192,15 @@ func show(all map[string]string) string {
 	return strings.Join(lines, "\n")
 }
 
-// After the strictest power cut, a real directory has the same content as the model.
+// The test runs random operations and then simulates a power failure that loses all unsynced data.
+// The real directory must end up with the same contents as the in-memory model.
 func TestCut_LeavesTheSameFilesAsTheModel(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range 12 {
 		d := newDisks(t)
 		var steps []string
-		for range 3 { // power cuts
+		for range 3 { // power failures
 			for range 1 + rng.IntN(60) {
 				steps = append(steps, d.step(rng))
 			}
@@ -215,7 +219,8 @@ func TestCut_LeavesTheSameFilesAsTheModel(t *testing.T) {
 	}
 }
 
-// A random cut keeps all synced data. Each other sector and name has either its old or its new state.
+// A randomized power failure preserves all synced data. Every unsynced sector and directory entry
+// ends up in either its old or its new state, so a write can be torn but a rename is atomic.
 func TestCut_TearsWritesButNotRenames(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range int64(60) {
@@ -282,7 +287,8 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 	}
 }
 
-// journaled returns a journal with one empty file whose name is durable.
+// journaled creates a journaled directory that contains one empty file, and syncs the file's
+// directory entry.
 func journaled(t *testing.T) (root string, f vfs.File) {
 	t.Helper()
 	root = filepath.Join(t.TempDir(), "data")
@@ -301,7 +307,7 @@ func journaled(t *testing.T) (root string, f vfs.File) {
 	return root, f
 }
 
-// wantFile checks the content of the file of journaled.
+// wantFile checks the contents of the file created by journaled.
 func wantFile(t *testing.T, root, want string) {
 	t.Helper()
 	if got, err := os.ReadFile(filepath.Join(root, "f")); err != nil || string(got) != want {
@@ -309,7 +315,7 @@ func wantFile(t *testing.T, root, want string) {
 	}
 }
 
-// slowSync calls a function during each sync.
+// slowSync is a file that calls a hook in the middle of every sync.
 type slowSync struct {
 	vfs.File
 	during func()
@@ -320,6 +326,8 @@ func (s *slowSync) Sync() error {
 	return s.File.Sync()
 }
 
+// A write that starts while a sync is in progress is not covered by that sync. It survives a power
+// failure only if the file is synced again.
 func TestCut_KeepsAWriteDuringASyncOnlyAfterTheNextSync(t *testing.T) {
 	for syncAgain, want := range map[bool]string{false: "", true: "late"} {
 		root, f := journaled(t)
@@ -374,5 +382,5 @@ func TestJournal_NextProcessUndoesAnOperationWithATornRecord(t *testing.T) {
 	if err := Cut(root, nil); err != nil {
 		t.Fatal(err)
 	}
-	wantFile(t, root, "") // the restart has not synced it
+	wantFile(t, root, "") // restarting did not sync the data
 }

@@ -1,43 +1,47 @@
-// Package faultfs injects faults into the disk and the clock of a built server. Tests with real processes
-// use it. Releases do not contain it.
+// Package faultfs injects disk and clock faults into a server that runs as a real process. It is
+// used only by tests and is not linked into release binaries.
 //
-// # How it gets into a server
+// # Controlling a server
 //
-// Command faultyserver, next to this package, runs the command of vega-server with this disk and clock.
-// It behaves like any other server unless the environment variable [Variable] contains
-// the path of a unix socket. A test listens on this socket ([Listen]). The server gets its [Orders] from
-// the test before it uses its data directory, and obeys new orders immediately. If the socket closes, the last
-// orders stay active.
+// The faultyserver command, next to this package, is vega-server built with this package's file
+// system and clock. It behaves like a normal server unless the environment variable named by
+// [Variable] contains the path of a Unix socket on which a test is listening (see [Listen]). In
+// that case the server fetches its [Orders], the faults to inject, before it touches its data
+// directory. The test can send new orders at any time, and they take effect immediately. If the
+// socket closes, the most recent orders remain in effect.
 //
 //	c, err := faultfs.Listen(socket)
 //	rule := faultfs.Rule{Kinds: []vfs.Kind{vfs.OpSync}, Action: faultfs.Fail, Errno: syscall.EIO}
 //	c.Order(faultfs.Orders{Rules: []faultfs.Rule{rule}})
 //
-// # What it can do
+// # Supported faults
 //
-//   - A [Rule] applies to the Nth operation of a kind, on files that match a pattern. The operation fails
-//     with an error of the operating system, is delayed, or ends the process like
-//     SIGKILL, before or after the operation.
-//   - [Orders] can change the wall clock. The monotonic clock does not change.
-//   - A power cut: after the process has ended, [Cut] removes unsynced data from the data directory.
+//   - A [Rule] selects the Nth operation of a given kind on files that match a pattern. It can fail
+//     the operation with an operating system error, delay it, or kill the process with SIGKILL just
+//     before or just after it.
+//   - [Orders] can shift the wall clock. The monotonic clock is not affected.
+//   - [Cut] simulates a power failure. The test calls it after the process has exited, and it
+//     discards unsynced data from the data directory.
 //
-// # What a power cut leaves
+// # Simulating a power failure
 //
-// The server works on real files, and also writes each change into a journal next to the data directory. Cut
-// replays the journal on a [vfs.Mem], cuts the power of that, and writes the result back. So real processes
-// and the simulator have the same model of a disk: see package vfs. The model works across processes: if a
-// killed process has not synced its data, a later power cut can lose it, unless the next process syncs it.
+// The server works on real files, but it also records every change in a journal next to the data
+// directory. Cut replays the journal on a [vfs.Mem], simulates a power failure on that in-memory
+// disk, and writes the surviving files back. Real processes therefore share the simulator's disk
+// model, which package vfs describes. The journal spans restarts: data that a killed process left
+// unsynced can still be lost in a later power failure, unless the next process syncs it first.
 //
-//	DIR.journal/base/  a copy of DIR from the start of the journal; it counts as synced
-//	DIR.journal/0      the operations of the first process, in the format of encoding/gob
-//	DIR.journal/1      those of the next process, and so on
+//	DIR.journal/base/  a copy of DIR taken when the journal was started; treated as synced
+//	DIR.journal/0      the operations of the first process, encoded with encoding/gob
+//	DIR.journal/1      the operations of the second process, and so on
 //
-// An operation is recorded after it has succeeded and before it returns. If the process is killed in between,
-// the operation counts as not done, and the next process undoes it. That also undoes changes that a test has
-// made by hand, unless the test calls [Forget].
+// An operation is recorded after it succeeds and before it returns. If the process is killed
+// between the operation and its record, the operation is treated as if it had never happened: the
+// next process rebuilds the directory from the journal, which rolls it back. Rebuilding also
+// discards any changes that a test made to the directory directly, unless the test calls [Forget].
 //
-// # Left out
+// # Limitations
 //
-// The name of the data directory itself, and everything outside of it, counts as durable. The journal grows
-// until the next Cut or Forget.
+// The directory entry of the data directory itself, and everything outside the data directory, is
+// treated as durable. The journal keeps growing until the next call to Cut or Forget.
 package faultfs

@@ -12,23 +12,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// record is an operation on a file system or on a file.
+// A record describes one file system or file operation in the journal.
 type record struct {
 	Kind      vfs.Kind
 	Name, To  string
-	File      int64 // numbers the files that the process has opened
+	File      int64 // identifies an open file within one process
 	Off, Size int64
 	Data      []byte
 }
 
-// These are the kinds of records that package vfs does not distinguish.
+// Additional record kinds, for operations that have no vfs.Kind of their own.
 const (
 	opOpenReadWrite vfs.Kind = 100 + iota
 	opBypassCache
 )
 
-// execute executes the operation: first on the real disk, and later on its model. file is the file that
-// the operation opens or uses.
+// execute performs the operation on disk. It runs once against the real file system, and again
+// against the in-memory model whenever the journal is replayed. An operation that opens a file
+// stores it in *file, and an operation on an open file reads it from there.
 func (r *record) execute(disk vfs.FS, file *vfs.File) (err error) {
 	switch f := *file; r.Kind {
 	case vfs.OpCreate:
@@ -59,14 +60,15 @@ func (r *record) execute(disk vfs.FS, file *vfs.File) (err error) {
 	return err
 }
 
-// journal is the file system of the operating system. It also records each change below one directory.
+// journal is a vfs.FS that wraps the operating system's file system and records every change made
+// under root.
 type journal struct {
 	vfs.FS
 	root  string
-	after func(vfs.Op) // called when an operation is in the journal
+	after func(vfs.Op) // called once an operation has been recorded
 	out   *gob.Encoder // safe for concurrent use
 
-	names  sync.Mutex // orders the operations on names
+	names  sync.Mutex // serializes directory operations
 	opened atomic.Int64
 }
 
@@ -74,19 +76,21 @@ type journal struct {
 func openJournal(root string, after func(vfs.Op)) (*journal, error) {
 	disk, processes, err := replay(root)
 	if err == nil && processes > 0 {
-		// The last process may have been killed between an operation and its record. That operation has not
-		// returned, so it may be undone. It must be, or else the journal would lack data that this process sees.
+		// The previous process may have been killed after performing an operation but before
+		// recording it. Rolling that operation back is safe because it never returned. It is also
+		// necessary, because otherwise this process would see data that is missing from the
+		// journal.
 		err = export(disk, root)
 	}
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.Create(journalFile(root, processes)) // open until the process ends
+	file, err := os.Create(journalFile(root, processes)) // stays open until the process exits
 	return &journal{FS: vfs.OS(), root: root, after: after, out: gob.NewEncoder(file)}, err
 }
 
-// do executes an operation, and records it if it succeeds. The lock keeps the records in the order of
-// the operations.
+// do performs an operation and records it if it succeeds. It holds the mutex order across both
+// steps, so that records appear in the order in which the operations ran.
 func (j *journal) do(order *sync.Mutex, r record, file *vfs.File) error {
 	order.Lock()
 	defer order.Unlock()
@@ -101,7 +105,7 @@ func (j *journal) do(order *sync.Mutex, r record, file *vfs.File) error {
 	return nil
 }
 
-// onName executes an operation that needs no open file.
+// onName performs an operation that refers to a path rather than to an open file.
 func (j *journal) onName(kind vfs.Kind, name, to string) error {
 	return j.do(&j.names, record{Kind: kind, Name: name, To: to}, new(vfs.File))
 }
@@ -114,7 +118,8 @@ func (j *journal) open(kind vfs.Kind, name string) (vfs.File, error) {
 	return f, nil
 }
 
-// The methods of vfs.FS that need a record. Open is among them, because a reader can sync a file.
+// The following vfs.FS methods must be journaled. Open is included because a file that was opened
+// for reading can still be synced.
 
 func (j *journal) Remove(name string) error     { return j.onName(vfs.OpRemove, name, "") }
 func (j *journal) Rename(from, to string) error { return j.onName(vfs.OpRename, from, to) }
@@ -125,7 +130,8 @@ func (j *journal) Create(name string) (vfs.File, error)        { return j.open(v
 func (j *journal) Open(name string) (vfs.File, error)          { return j.open(vfs.OpOpen, name) }
 func (j *journal) OpenReadWrite(name string) (vfs.File, error) { return j.open(opOpenReadWrite, name) }
 
-// CacheID changes with each new journal. The file itself is of no use, because each process exports it again.
+// CacheID returns an ID that changes whenever a new journal is started. It cannot be derived from
+// the named file, because every new process recreates that file from the journal.
 func (j *journal) CacheID(string) string {
 	return j.FS.CacheID(filepath.Join(journalDir(j.root), "base"))
 }
@@ -135,9 +141,10 @@ type journaledFile struct {
 	vfs.File
 	journal *journal
 	number  int64
-	// changing makes a write wait for a running sync, so that the sync does not count for it.
+	// changing serializes changes to the file. A write waits for a sync in progress, so the journal
+	// never shows the write as covered by that sync.
 	changing sync.Mutex
-	offset   int64 // of the next Read or Write
+	offset   int64 // position of the next Read or Write
 }
 
 func (f *journaledFile) do(r record) error {
@@ -183,5 +190,5 @@ func (f *journaledFile) Sync() error { return f.do(record{Kind: vfs.OpSync}) }
 
 // BypassCache implements [vfs.File].
 func (f *journaledFile) BypassCache() {
-	_ = f.do(record{Kind: opBypassCache}) // a broken journal also fails the next write
+	_ = f.do(record{Kind: opBypassCache}) // if this fails, so will the next write
 }

@@ -14,31 +14,35 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Action is the effect of a rule on an operation.
+// Action is the fault that a rule injects into a matching operation.
 type Action string
 
-// The actions.
+// The supported actions.
 const (
-	Fail  Action = "fail"  // the operation fails with Rule.Errno
-	Delay Action = "delay" // the operation waits for Rule.DelayMs, and is then executed
-	Kill  Action = "kill"  // the process ends as with SIGKILL
+	Fail  Action = "fail"  // return Rule.Errno
+	Delay Action = "delay" // sleep for Rule.DelayMs, then proceed
+	Kill  Action = "kill"  // kill the process with SIGKILL
 )
 
-// Rule selects operations and their fault. If several rules match, each counts the operation, and the first
-// active one applies.
+// A Rule selects file system operations and specifies the fault to inject into them. It is active
+// once it has matched Skip operations, and remains active for the next Count matches. If several
+// rules match an operation, they all count it, but only the first active rule is applied.
 type Rule struct {
-	Kinds []vfs.Kind // empty: all kinds that change the state after a power cut
+	// Kinds lists the kinds of operations to match. If it is empty, the rule matches every
+	// operation that can affect what survives a power failure.
+	Kinds []vfs.Kind
 
-	// pattern (path.Match) for the path within the data directory; for a rename, the new name; empty: any
+	// Path is a [path.Match] pattern for the file's path relative to the data directory. A rename
+	// is matched by its new name. An empty pattern matches every file.
 	Path string
 
-	Skip    int64         // number of matching operations before the first fault
-	Count   int64         // number of faults; 0: no limit
-	Action  Action        //
-	Errno   syscall.Errno // for Fail
-	DelayMs int64         // for Delay
-	// After applies the fault when the operation has been executed, but before it returns. It works with
-	// Kill, for operations that change the disk.
+	Skip    int64         // matches to let through before the first fault
+	Count   int64         // faults to inject; zero means no limit
+	Action  Action        // the fault to inject
+	Errno   syscall.Errno // used by Fail
+	DelayMs int64         // used by Delay
+	// After injects the fault after the operation has been performed but before it returns. It is
+	// meant for Kill, and works only for operations that modify the disk.
 	After bool
 }
 
@@ -48,26 +52,27 @@ func (r *Rule) matches(op vfs.Op, within string, after bool) bool {
 	return r.After == after && hasKind && (hasPath || r.Path == "")
 }
 
-// Orders are the faults of a server from now on.
+// Orders describes the faults that a server injects until it receives new orders.
 type Orders struct {
 	Rules   []Rule
-	ClockMs int64 // difference between the wall clock and the true time
+	ClockMs int64 // offset added to the wall clock
 }
 
-// rules are the active orders. Every operation of the file system calls the hooks.
+// rules holds a server's current orders and applies them. The file system calls its before and
+// after hooks around each operation.
 type rules struct {
 	root string
 	kill func()
 
 	mu     sync.Mutex
 	orders Orders  // guarded by mu
-	seen   []int64 // by rule; guarded by mu
+	seen   []int64 // matches per rule; guarded by mu
 	ops    int64   // guarded by mu
 }
 
 func newRules(root string) *rules { return &rules{root: root, kill: killSelf} }
 
-// killSelf ends the process immediately.
+// killSelf kills the current process and never returns.
 func killSelf() {
 	syscall.Kill(syscall.Getpid(), syscall.SIGKILL)
 	select {}
@@ -80,14 +85,14 @@ func (r *rules) set(o Orders) {
 	r.seen = make([]int64, len(o.Rules))
 }
 
-// count returns the number of operations so far that change the state after a power cut.
+// count returns the number of operations so far that can affect what survives a power failure.
 func (r *rules) count() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ops
 }
 
-// clockOff returns the difference between the wall clock and the true time.
+// clockOffset returns the offset to add to the real wall clock.
 func (r *rules) clockOff() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,6 +105,8 @@ func (r *rules) before(op vfs.Op) error { return r.strike(op, false) }
 // after is called after an operation.
 func (r *rules) after(op vfs.Op) { r.strike(op, true) }
 
+// inject applies the fault, if any, that the rules specify for op. Operations outside the data
+// directory are never affected.
 func (r *rules) strike(op vfs.Op, after bool) error {
 	within, ok := inside(r.root, op.Name)
 	if op.Kind == vfs.OpRename {
@@ -120,7 +127,8 @@ func (r *rules) strike(op vfs.Op, after bool) error {
 	return nil
 }
 
-// find counts an operation and returns the rule that applies to it, or a rule without an action.
+// find counts op against every matching rule and returns the first rule that is active. If there is
+// none, it returns the zero Rule.
 func (r *rules) find(op vfs.Op, within string, after bool) (found Rule) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -141,7 +149,7 @@ func (r *rules) find(op vfs.Op, within string, after bool) (found Rule) {
 	return found
 }
 
-// inside returns the path of name relative to root, if name is below root.
+// inside returns the path of name relative to root, and reports whether name is inside root.
 func inside(root, name string) (string, bool) {
 	within, err := filepath.Rel(root, name)
 	return within, err == nil && filepath.IsLocal(within)

@@ -13,10 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// connected returns a commander, and the disk and clock that it controls.
+// connected returns a Commander with the orders o, together with the World that it controls.
 func connected(t *testing.T, root string, o Orders) (*Commander, World) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "faultfs-") // the name of a socket must be short
+	dir, err := os.MkdirTemp("", "faultfs-") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,8 @@
 //go:build unix
 
-// Command faultyserver is vega-server with a disk and a clock that fail on the orders of a test: see
-// package faultfs. Package clustertest builds it. Keep no data with it.
+// Command faultyserver is a build of vega-server whose disk and clock fail when a test tells them
+// to. Package faultfs describes how it is controlled, and package clustertest builds it. Never use
+// it to store real data.
 package main
 
 import (
@@ -25,8 +26,9 @@ func launch(cfg vegadb.Config) (*vegadb.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	// With a disk in Machine.FS, the server would behave as in the simulator: it would not validate its
-	// settings, and would write no archive. Adjust replaces the disk below that decision.
+	// Setting Machine.FS would make the server behave as it does in the simulator, where it neither
+	// validates its settings nor writes an archive. Adjust runs after that choice has been made, so
+	// it replaces the disk without those side effects.
 	cfg.Machine = &node.Machine{Network: network.OS(), Adjust: func(o *node.Options) {
 		o.FS = faulty.FS
 		o.Clock = faulty.Clock

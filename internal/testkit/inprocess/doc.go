@@ -1,5 +1,6 @@
-// Package inprocess adds to package vegadbtest what only this module's tests need: routers, and
-// clients on the test's network (see package bubble). All of them stop when the test ends.
+// Package inprocess extends package vegadbtest with helpers that only this module's tests need. It
+// starts routers and opens clients on the test's network, which may be simulated (see package
+// bubble). Everything that it starts is stopped when the test ends.
 //
 //	cluster := vegadbtest.StartCluster(t, 3)
 //	router := inprocess.StartRouter(t, cluster.Addrs())

@@ -16,8 +16,9 @@ import (
 
 const partitions = 12
 
-// OneServer returns the address of what a client sees as one Redis server: a single node, or a node of
-// a cluster with 12 partitions. It is the last node's, which lacks some replicas if there are more than three.
+// OneServer starts a single node, or a cluster with 12 partitions, and returns an address that a
+// client can treat as one Redis server. For a cluster it returns the address of the last node,
+// which does not host a replica of every partition if there are more than three nodes.
 func OneServer(t testing.TB, nodes int, options ...func(*vegadb.Config)) (address string) {
 	t.Helper()
 	if nodes == 1 {
@@ -28,8 +29,9 @@ func OneServer(t testing.TB, nodes int, options ...func(*vegadb.Config)) (addres
 	return cluster.Nodes()[nodes-1].Addr()
 }
 
-// StandaloneIfAlone is an option of vegadbtest.StartCluster. It takes the peer address from the only node, so that a
-// test of one node and of three covers both modes.
+// StandaloneIfAlone returns an option for vegadbtest.StartCluster that disables the peer address if
+// nodes is 1. A test that runs with both one and three nodes then covers standalone mode as well as
+// cluster mode.
 func StandaloneIfAlone(nodes int) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
 		if nodes == 1 {
@@ -38,7 +40,8 @@ func StandaloneIfAlone(nodes int) func(*vegadb.Config) {
 	}
 }
 
-// StartRouter starts a router in front of the nodes at these addresses, and waits until it has reached them.
+// StartRouter starts a router in front of the nodes at the given addresses and waits until it is
+// ready.
 func StartRouter(t testing.TB, nodes []string, options ...func(*config.Router)) *app.Router {
 	t.Helper()
 	settings := config.DefaultRouter()
@@ -61,7 +64,7 @@ func StartRouter(t testing.TB, nodes []string, options ...func(*config.Router)) 
 	return r
 }
 
-// Open connects the Go client on the test's network.
+// Open opens a Go client on the test's network. The client is closed when the test ends.
 func Open(t testing.TB, o client.Options) *client.Client {
 	t.Helper()
 	o.Dial = bubble.Dialer(t)

@@ -1,5 +1,5 @@
-// Package markdown reads the code blocks of a documentation page, so that a test can run them.
+// Package markdown extracts the code blocks from a documentation page so that tests can run them.
 //
-// A block in the language "sh" is a script. In a "console" block, each line that starts with "$ " is a
-// command, and the lines below it are its output.
+// A block tagged "sh" is a single script. A block tagged "console" is a transcript: each line that
+// starts with "$ " is a command, and the lines that follow it are its expected output.
 package markdown

@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// Block is a piece of code in a page.
+// A Block is a fenced code block, along with the nearest heading above it.
 type Block struct {
 	Heading  string
-	Line     int // of its first line in the page
+	Line     int // line number of the first line of code
 	Language string
 	Lines    []string
 }
 
 var fence = regexp.MustCompile("^( *)```(\\w*)$")
 
-// Read returns the blocks of a Markdown file.
+// Read returns the code blocks in the Markdown file at path.
 func Read(t testing.TB, path string) []Block {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -49,14 +49,17 @@ func Read(t testing.TB, path string) []Block {
 	return blocks
 }
 
-// Command is a command with the output that the page shows.
+// A Command is a shell command together with the output that the page shows for it.
 type Command struct {
-	Text     string
-	Output   []string
-	Compared bool // the page shows what the command prints, even if that is nothing
+	Text   string
+	Output []string
+	// Compared reports whether the real output should be compared with Output, even if Output is
+	// empty.
+	Compared bool
 }
 
-// Commands returns the commands of a block: a console block has one after each "$ ", and an sh block is a script.
+// Commands returns the commands in b. A console block yields one command for each "$ " prompt,
+// while an sh block yields the whole script as a single command.
 func (b *Block) Commands() []Command {
 	if b.Language == "sh" {
 		return []Command{{Text: strings.Join(b.Lines, "\n")}}

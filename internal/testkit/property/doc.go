@@ -1,4 +1,5 @@
-// Package property runs property-based tests of package rapid with a fixed seed, so that a change
-// does not fail because of a rare, older bug. The variable RAPID_SEED or the flag -rapid.seed
-// selects other cases; `make check-all` draws a fresh seed.
+// Package property runs property-based tests with package rapid, using a fixed seed by default. The
+// fixed seed keeps an unrelated change from failing just because it happened to trigger a rare
+// existing bug. To try other cases, set the RAPID_SEED environment variable or the -rapid.seed
+// flag. `make check-all` picks a new seed for each run.
 package property

@@ -1,5 +1,5 @@
-// Package realredis starts a real redis-server for tests that compare VegaDB with it.
+// Package realredis starts a real redis-server for tests that compare VegaDB's behavior with Redis.
 //
-// The program is the one that REDIS_SERVER names, or redis-server in PATH.
-// `make test-redis` installs it and sets REDIS_SERVER.
+// It runs the binary named by the REDIS_SERVER environment variable, or else the redis-server found
+// in PATH. `make test-redis` installs Redis and sets REDIS_SERVER.
 package realredis

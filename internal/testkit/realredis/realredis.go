@@ -11,13 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Start starts a server without persistence for one test and returns the path of its Unix socket.
+// Start starts a Redis server with persistence disabled and returns the path of its Unix socket.
+// The server is killed when the test ends.
 func Start(t testing.TB) string {
 	t.Helper()
 	return StartProgram(t, cmp.Or(os.Getenv("REDIS_SERVER"), "redis-server"))
 }
 
-// StartProgram is Start for another program, such as a valkey-server. options are added to its command line.
+// StartProgram is like Start, but runs the given binary, such as valkey-server. The options are
+// appended to its command line.
 func StartProgram(t testing.TB, program string, options ...string) string {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "redis.sock")

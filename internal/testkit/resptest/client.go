@@ -12,22 +12,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// Client is one connection. Its methods Read and Write give access to the raw bytes. One goroutine may send
-// while another one receives.
+// A Client is a single connection to a server. Its Read and Write methods provide access to the raw
+// byte stream. One goroutine may send while another receives.
 type Client struct {
 	net.Conn
 	T testing.TB
-	// Timeout limits each write and each wait for a reply. It is a minute by default.
+	// Timeout limits each write and each wait for a reply. It defaults to one minute.
 	Timeout time.Duration
-	// Pushes has the [Words] of the messages that were set aside, and that the test has not taken yet.
+	// Pushes holds the [Words] of messages that have been received but not yet consumed by the
+	// test.
 	Pushes []string
 
 	in      *bufio.Reader
 	replies *resp.ReplyReader // shares the buffer of in
 }
 
-// Dial connects to a TCP address on the test's network, or to the path of a Unix socket. It executes the
-// commands of setup, which must succeed. The connection is closed when the test ends.
+// Dial connects to a TCP address on the test's network, or to a Unix socket if address starts with
+// a slash. It then runs the setup commands, which must succeed. The connection is closed when the
+// test ends.
 func Dial(t testing.TB, address string, setup ...string) *Client {
 	t.Helper()
 	network := "tcp"
@@ -46,13 +48,15 @@ func Dial(t testing.TB, address string, setup ...string) *Client {
 	return c
 }
 
-// New returns a client on an open connection, such as one with TLS. The caller closes it.
+// New returns a client that uses an existing connection, such as a TLS connection. The caller is
+// responsible for closing conn.
 func New(t testing.TB, conn net.Conn) *Client {
-	in := bufio.NewReaderSize(conn, 64<<10) // so large that ReplyReader adds no buffer of its own
+	// The buffer is large enough that ReplyReader uses it directly instead of adding its own.
+	in := bufio.NewReaderSize(conn, 64<<10)
 	return &Client{Conn: conn, T: t, Timeout: time.Minute, in: in, replies: resp.NewReplyReader(in)}
 }
 
-// Read returns the bytes that follow the last reply.
+// Read reads the raw bytes that follow the last reply received.
 func (c *Client) Read(p []byte) (int, error) {
 	c.SetReadDeadline(time.Now().Add(c.Timeout))
 	return c.in.Read(p)
@@ -64,13 +68,14 @@ func (c *Client) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// SendRaw sends encoded commands with one write. If the connection is broken, Receive reports that.
+// SendRaw sends already encoded commands in a single write. It ignores write errors, because the
+// next Receive reports a broken connection.
 func (c *Client) SendRaw(encoded string) { _, _ = io.WriteString(c, encoded) }
 
 // Send sends a command without waiting for its reply.
 func (c *Client) Send(command ...any) { c.SendRaw(encode(command)) }
 
-// SendAll sends inline commands with one write.
+// SendAll sends each line as an inline command, all in a single write.
 func (c *Client) SendAll(lines ...string) { c.SendRaw(Inline(lines...)) }
 
 // Receive returns the next reply or message.
@@ -82,14 +87,16 @@ func (c *Client) Receive() string {
 	return reply
 }
 
-// TryReceive is Receive for tests that examine the error.
+// TryReceive is like Receive, but returns a connection failure as an error that the test can
+// inspect.
 func (c *Client) TryReceive() (string, error) {
 	c.SetReadDeadline(time.Now().Add(c.Timeout))
 	reply, err := c.replies.ReadRaw()
 	return string(reply), err
 }
 
-// ReceiveN returns the next n replies. After a lost reply, it does not wait for the others.
+// ReceiveN returns the next n replies. Once a reply is [Lost], it stops reading and fills the
+// remaining elements with that reply.
 func (c *Client) ReceiveN(n int) []string {
 	replies := make([]string, n)
 	last := ""
@@ -108,14 +115,14 @@ func (c *Client) Do(command ...any) string {
 	return c.Receive()
 }
 
-// DoAll sends inline commands with one write, and returns all their replies in one string.
+// DoAll sends inline commands in a single write and returns their replies concatenated.
 func (c *Client) DoAll(lines ...string) string {
 	input := Inline(lines...)
 	c.SendRaw(input)
 	return strings.Join(c.ReceiveN(strings.Count(input, "\r\n")), "")
 }
 
-// Pipeline sends commands as arrays with one write, and returns one reply for each.
+// Pipeline sends the commands as arrays in a single write and returns one reply per command.
 func (c *Client) Pipeline(commands [][]string) []string {
 	var input strings.Builder
 	for _, words := range commands {

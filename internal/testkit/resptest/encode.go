@@ -48,14 +48,14 @@ func Bulk[T string | []byte](text T) string {
 	return string(w.Buf)
 }
 
-// Array encodes an array of elements that are encoded already.
+// Array encodes an array whose elements are already encoded.
 func Array(elements ...string) string {
 	var w resp.Writer
 	w.Array(len(elements))
 	return string(w.Buf) + strings.Join(elements, "")
 }
 
-// encode chooses between an inline command and an array.
+// encode encodes a lone string as an inline command, and anything else as an array.
 func encode(command []any) string {
 	if line, ok := command[0].(string); ok && len(command) == 1 {
 		return Inline(line)

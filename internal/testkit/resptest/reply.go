@@ -18,19 +18,21 @@ type (
 	wildcard string
 )
 
-// Wanted replies that have no Go value of their own.
+// Matchers for expected replies that cannot be written as an ordinary Go value.
 const (
 	Any      wildcard = "anything but an error"
 	AnyInt   wildcard = "an integer"
-	NilArray wildcard = "a null array" // of RESP2, as from an aborted EXEC
+	NilArray wildcard = "a null array" // RESP2 only, as from an aborted EXEC
 )
 
 const lostPrefix = "lost: "
 
-// Lost reports whether a reply stands for a broken connection or a timeout.
+// Lost reports whether reply describes a broken connection or a timeout rather than a reply from
+// the server.
 func Lost(reply string) bool { return strings.HasPrefix(reply, lostPrefix) }
 
-// Split returns each of several replies. Bytes at the end that are not a reply become the last element.
+// Split splits concatenated replies into individual ones. Trailing bytes that do not form a
+// complete reply are returned as the last element.
 func Split(replies string) (all []string) {
 	for rest := []byte(replies); len(rest) > 0; {
 		reply, after, ok := resp.CutValue(rest)
@@ -49,7 +51,8 @@ func Elements(reply string) []string {
 	return Split(string(elements))
 }
 
-// Match reports whether replies consists of exactly the wanted ones. The package comment lists their forms.
+// Match reports whether the concatenated replies match want exactly, in number and in order. The
+// package comment describes the values that want may contain.
 func Match(replies string, want ...any) bool {
 	return slices.EqualFunc(Split(replies), want, matchOne)
 }
@@ -101,7 +104,7 @@ func matchText(r resp.Reply, want string) bool {
 
 func isAggregate(r resp.Reply) bool { return !r.Null && strings.IndexByte("*~%>", r.Kind) >= 0 }
 
-// Format returns replies on one line, such as "OK [a 1 (nil)] -ERR syntax error".
+// Format renders replies on one line, as in "OK [a 1 (nil)] -ERR syntax error".
 func Format(replies string) string {
 	var parts []string
 	for _, reply := range Split(replies) {
@@ -122,7 +125,8 @@ func Format(replies string) string {
 	return strings.Join(parts, " ")
 }
 
-// Strings returns the texts and numbers in replies, without their types and structure. A null is "nil".
+// Strings flattens replies into a list of their strings and numbers, discarding types and nesting.
+// A null becomes "nil".
 func Strings(replies string) (all []string) {
 	for rest := []byte(replies); len(rest) > 0; {
 		r, after, ok := resp.CutReply(rest)
@@ -141,5 +145,5 @@ func Strings(replies string) (all []string) {
 	return all
 }
 
-// Words returns the [Strings] of replies with spaces between them.
+// Words returns the [Strings] of replies, joined by spaces.
 func Words(replies string) string { return strings.Join(Strings(replies), " ") }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 )
 
+// Each expected value must match its own reply and none of the other replies in the table.
 func TestMatch_TellsAllKindsOfRepliesApart(t *testing.T) {
 	cases := []struct {
 		reply string
@@ -45,7 +46,7 @@ func TestCommand_SplitsOnlyItsFirstArgument(t *testing.T) {
 	}
 }
 
-// failures counts the failed checks of a test.
+// failures is a testing.TB that counts calls to Fatalf instead of stopping the test.
 type failures struct {
 	testing.TB
 	count int

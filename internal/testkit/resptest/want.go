@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Check ends the test unless replies consists of exactly the wanted ones.
+// Check fails the test immediately unless the concatenated replies match want (see [Match]).
 func Check(t testing.TB, replies string, want ...any) {
 	t.Helper()
 	if !Match(replies, want...) {
@@ -32,7 +32,7 @@ func (c *Client) check(command []any, reply string, want any) {
 	}
 }
 
-// WantNext checks the next replies or messages.
+// WantNext reads one reply or message for each element of want and checks that it matches.
 func (c *Client) WantNext(want ...any) {
 	c.T.Helper()
 	for _, w := range want {
@@ -40,7 +40,8 @@ func (c *Client) WantNext(want ...any) {
 	}
 }
 
-// Next returns the [Format] of the next reply, which must not be lost.
+// Next reads the next reply and returns it as rendered by [Format]. It fails the test if the
+// connection breaks or times out.
 func (c *Client) Next() string {
 	c.T.Helper()
 	reply, err := c.TryReceive()
@@ -50,7 +51,8 @@ func (c *Client) Next() string {
 	return Format(reply)
 }
 
-// Int executes a command whose reply must be a number.
+// Int executes a command and returns its reply as an integer. It fails the test if the reply is not
+// a number.
 func (c *Client) Int(command ...any) int {
 	c.T.Helper()
 	reply := c.Do(command...)
@@ -61,7 +63,8 @@ func (c *Client) Int(command ...any) int {
 	return n
 }
 
-// WantClosed discards replies until the server closes the connection.
+// WantClosed discards replies until the server closes the connection. It fails the test if a read
+// times out first.
 func (c *Client) WantClosed() {
 	c.T.Helper()
 	if n, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
@@ -69,19 +72,20 @@ func (c *Client) WantClosed() {
 	}
 }
 
-// Pipeline collects the commands of [Client.Pipelined].
+// A Pipeline collects commands and their expected replies for [Client.Pipelined].
 type Pipeline struct {
 	commands [][]any
 	wants    []any
 }
 
-// Want adds a command and the reply that it must get.
+// Want adds a command and its expected reply to the pipeline.
 func (p *Pipeline) Want(want any, command ...any) {
 	p.commands = append(p.commands, command)
 	p.wants = append(p.wants, want)
 }
 
-// Pipelined sends the commands that add collects with one write, and then checks their replies.
+// Pipelined calls add to build a pipeline, sends its commands in a single write, and then checks
+// their replies.
 func (c *Client) Pipelined(add func(p *Pipeline)) {
 	c.T.Helper()
 	var p Pipeline
@@ -96,7 +100,8 @@ func (c *Client) Pipelined(add func(p *Pipeline)) {
 	}
 }
 
-// Words executes a command, and returns the [Words] of its reply. It sets push messages aside in Pushes.
+// Words executes a command and returns the [Words] of its reply. Push messages that arrive before
+// the reply are appended to Pushes.
 func (c *Client) Words(command ...any) string {
 	reply := c.Do(command...)
 	for reply[0] == '>' {
@@ -106,7 +111,8 @@ func (c *Client) Words(command ...any) string {
 	return Words(reply)
 }
 
-// WantWords checks the result of [Client.Words]. It suits connections that get push messages at any time.
+// WantWords checks the result of [Client.Words]. Use it on connections that may receive push
+// messages at any time.
 func (c *Client) WantWords(want string, command ...any) {
 	c.T.Helper()
 	if got := c.Words(command...); got != want {
@@ -114,8 +120,8 @@ func (c *Client) WantWords(want string, command ...any) {
 	}
 }
 
-// Until waits for a message or reply with these [Words], and returns the words of those before it. It
-// starts with Pushes.
+// Until waits for a message or reply whose [Words] equal want, and returns the words of the
+// messages that preceded it. It consumes Pushes before reading from the connection.
 func (c *Client) Until(want string) (before []string) {
 	c.T.Helper()
 	for !slices.Contains(c.Pushes, want) {
@@ -131,7 +137,8 @@ func (c *Client) Until(want string) (before []string) {
 	return before
 }
 
-// WantMessages checks the [Words] of the next messages or replies. It starts with Pushes.
+// WantMessages checks the [Words] of the next messages or replies. It consumes Pushes before
+// reading from the connection.
 func (c *Client) WantMessages(want ...string) {
 	c.T.Helper()
 	for _, message := range want {

@@ -11,28 +11,28 @@ import (
 	"time"
 )
 
-// conn is one end of a connection.
+// conn is one end of a simulated TCP connection. It implements net.Conn.
 type conn struct {
 	process       *Process
 	host          *host
 	local, remote netip.AddrPort
 	keepAlive     net.KeepAliveConfig
-	writing       sync.Mutex // held by Write, so that concurrent writes do not mix
+	writing       sync.Mutex // keeps concurrent writes from interleaving
 
-	// Guarded by Network.mu, like the fields below.
+	// The remaining fields are guarded by Network.mu.
 	readable, writable sync.Cond
 	readBy, writeBy    deadline
-	peer               *conn   // nil: no machine has answered yet
-	in, out            *stream // nil as long as peer is
+	peer               *conn   // nil until the remote machine responds
+	in, out            *stream // nil while peer is nil
 	established        bool
-	accepted           bool  // the process has it, so that it counts
-	closed             bool  // by the process
-	err                error // why the connection is broken
+	accepted           bool  // counts toward the process's socket limit
+	closed             bool  // closed by the process
+	err                error // non-nil if the connection is broken
 	heard              time.Duration
-	probes             int // without an answer
+	probes             int // unacknowledged keepalive probes
 }
 
-// newConn returns an end without a peer. mu is held.
+// newConn creates a connection endpoint that has no peer yet. The caller must hold Network.mu.
 func (p *Process) newConn(local, remote netip.AddrPort, keepAlive net.KeepAliveConfig) *conn {
 	c := &conn{process: p, host: p.host, local: local, remote: remote, keepAlive: keepAlive}
 	c.readable.L = &p.host.net.mu
@@ -41,7 +41,8 @@ func (p *Process) newConn(local, remote netip.AddrPort, keepAlive net.KeepAliveC
 	return c
 }
 
-// gone reports whether the kernel answers data for the connection with a reset. mu is held.
+// gone reports whether the connection is closed or broken, in which case the kernel responds to
+// incoming data with a reset. The caller must hold Network.mu.
 func (c *conn) gone() bool { return c.closed || c.err != nil }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -95,7 +96,9 @@ func (c *conn) Write(b []byte) (written int, err error) {
 	}
 }
 
-// await waits until cond is signalled or the deadline may have passed. mu is held.
+// await blocks until cond is signaled or the deadline d may have passed, so the caller must recheck
+// both. It schedules a wakeup for the deadline unless an earlier one is already pending. The caller
+// must hold Network.mu.
 func (c *conn) await(cond *sync.Cond, d *deadline) {
 	n := c.host.net
 	if moment := d.at.Sub(n.began); !d.at.IsZero() && (d.event == 0 || moment < d.event) {
@@ -110,11 +113,11 @@ func (c *conn) await(cond *sync.Cond, d *deadline) {
 	cond.Wait()
 }
 
-// deadline is the time until which reads or writes wait. Setting it creates no event: most
-// deadlines are moved before they pass.
+// deadline is a read or write deadline. Most deadlines are moved before they expire, so the wakeup
+// event is scheduled only when a goroutine actually blocks (see await).
 type deadline struct {
-	at    time.Time     // zero: none
-	event time.Duration // the next event that wakes the waiting goroutines; 0: none
+	at    time.Time     // zero if there is no deadline
+	event time.Duration // time of the pending wakeup, or zero
 }
 
 func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
@@ -148,7 +151,7 @@ func (c *conn) failure(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// Unacked returns how many written bytes the other machine has not received yet.
+// Unacked returns the number of bytes written that the peer has not yet acknowledged.
 func (c *conn) Unacked() int {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()

@@ -8,13 +8,13 @@ import (
 	"golang.org/x/net/nettest"
 )
 
-// Two machines of the tests.
+// The addresses of the two machines used in the tests.
 const (
 	one = "10.0.0.1"
 	two = "10.0.0.2"
 )
 
-// connect returns the two ends of a connection from machine two to machine one.
+// connect dials from machine two to machine one and returns both ends of the connection.
 func connect(t testing.TB, n *Network) (server, caller net.Conn) {
 	t.Helper()
 	l, err := n.Start(one).Listen(one+":0", net.KeepAliveConfig{})

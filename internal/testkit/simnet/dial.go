@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	connectPause = time.Second // before the second attempt to connect; doubled after each one
-	connectTries = 7           // about two minutes, as Linux
+	connectPause = time.Second // initial SYN timeout; doubles on each retry
+	connectTries = 7           // about two minutes in total, as on Linux
 )
 
-// DialContext is Dial with the signature of net.Dialer's method.
+// DialContext is like Dial, but has the signature of [net.Dialer.DialContext].
 func (p *Process) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
 	return p.Dial(ctx, address, net.KeepAliveConfig{})
 }
@@ -61,7 +61,8 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 	return nil, failure
 }
 
-// knock tries to connect, and tries again if there is no answer. mu is held.
+// sendSYN starts the three-way handshake and schedules a retry in case no response arrives. The
+// caller must hold Network.mu.
 func (c *conn) knock(to netip.AddrPort, try int) {
 	n := c.host.net
 	way := route{c.host.address, to.Addr()}
@@ -84,10 +85,13 @@ func (c *conn) knock(to netip.AddrPort, try int) {
 	})
 }
 
-// waits reports whether the connection has no answer yet. mu is held.
+// connecting reports whether the connection is still waiting for a response to its SYN. The caller
+// must hold Network.mu.
 func (c *conn) waits() bool { return !c.established && !c.gone() }
 
-// arrive answers a new connection on the machine that is called. mu is held.
+// receiveSYN handles the arrival of c's SYN at the destination machine, which either accepts or
+// refuses the connection. The SYN is dropped if the machine is off or the listener's backlog is
+// full. The caller must hold Network.mu.
 func (c *conn) arrive(way route, to netip.AddrPort) {
 	n := c.host.net
 	h := n.hosts[way.to]
@@ -110,8 +114,8 @@ func (c *conn) arrive(way route, to netip.AddrPort) {
 	})
 }
 
-// establish connects c with a new connection of the listener, which appears there as soon as the
-// confirmation arrives. mu is held.
+// establish creates the server end of the connection and links it to c. The listener can accept
+// that end once the final ACK of the handshake arrives. The caller must hold Network.mu.
 func (c *conn) establish(l *listener, to netip.AddrPort) {
 	other := l.process.newConn(to, c.local, l.keepAlive)
 	join(c, other)
@@ -123,6 +127,8 @@ func (c *conn) establish(l *listener, to netip.AddrPort) {
 	c.confirm(l, 0)
 }
 
+// confirm sends the final ACK of the handshake, retransmitting it if it is lost. On arrival, it
+// adds the server end to the listener's accept queue.
 func (c *conn) confirm(l *listener, try int) {
 	n := c.host.net
 	way := c.out.way

@@ -1,42 +1,46 @@
-// Package simnet simulates a network of machines in one process: TCP connections with latency,
-// bandwidth, buffers and faults. A process on a machine is a network.Network, so VegaDB's own node
-// runs on it.
+// Package simnet simulates a TCP network between several machines inside a single process,
+// including latency, bandwidth, socket buffers and faults. Each simulated [Process] implements
+// network.Network, so a real VegaDB node can run on it unmodified.
 //
-//	n := simnet.New(7)                                  // the seed
+//	n := simnet.New(7) // 7 is the random seed
 //	server, caller := n.Start("10.0.0.1"), n.Start("10.0.0.2")
 //	l, err := server.Listen("10.0.0.1:8342", net.KeepAliveConfig{})
 //	c, err := caller.Dial(ctx, "10.0.0.1:8342", net.KeepAliveConfig{})
 //	n.SetPath("10.0.0.2", "10.0.0.1", simnet.Path{Cut: true}) // one direction only
-//	server.Kill()                                       // the process ends, its kernel closes the sockets
-//	n.PowerOff("10.0.0.1")                              // the other machine is not notified
+//	server.Kill()          // the process dies, and its kernel closes the sockets
+//	n.PowerOff("10.0.0.1") // the other machine is not notified
 //
 // # Model
 //
-// A connection carries two streams of bytes, each in order. The simulation knows no packets, only
-// segments: the bytes of one write, at most 64 KiB.
+// A connection consists of two ordered byte streams, one in each direction. The unit of
+// transmission is not the packet but the segment, which holds up to 64 KiB from a single write.
 //
-//   - A segment leaves when the bandwidth allows, and arrives after the latency and a random part
-//     of the jitter.
-//   - A lost segment is sent again after 0.2 s, 0.4 s, and so on up to 120 s, as Linux does. Later
-//     segments wait for it. So after a cut, bytes arrive late and not at the moment of healing.
-//     After about 15 minutes the sender gets ETIMEDOUT.
-//   - Bytes stay in the sender's buffer until the receiver has acknowledged them. If only the way
-//     back is cut, the receiver has the data, but the sender's writes block.
-//   - A slow reader fills first its own buffer, then the sender's. Then writes block.
-//   - [Path.MTU]: a segment with a packet above that size never arrives, while smaller ones do,
-//     unless they wait behind it.
-//   - A closed connection answers data with a reset. So does a machine that was switched off and on
-//     again. A reset destroys data that has arrived but was not read (RFC 9293, 3.10.7.4).
-//   - Keepalive probes find vanished machines, with the settings of the connection.
+//   - A segment departs as soon as the bandwidth allows, and arrives after the latency plus a
+//     random amount of jitter.
+//   - A lost segment is retransmitted after 0.2 s, 0.4 s, and so on up to 120 s, as on Linux, and
+//     later segments queue behind it. When a cut path is restored, data therefore arrives with the
+//     next retransmission rather than immediately. After about 15 minutes the sender gives up with
+//     ETIMEDOUT.
+//   - Data stays in the send buffer until the receiver acknowledges it. If only the return path is
+//     cut, the receiver still receives the data, but the sender's writes eventually block.
+//   - A slow reader causes backpressure: the receive buffer fills, then the send buffer, and then
+//     writes block.
+//   - A segment that needs a packet larger than [Path.MTU] never arrives. Smaller segments still
+//     get through, unless they are queued behind it.
+//   - A closed connection responds to incoming data with a reset, as does a machine that has been
+//     rebooted. A reset discards data that has arrived but has not been read (RFC 9293, 3.10.7.4).
+//   - Keepalive probes, sent according to the connection's settings, detect machines that have
+//     disappeared.
 //
 // # Determinism
 //
-// With a deterministic scheduler and clock (package seeded), the same seed gives the same run. With
-// the ordinary ones, the package works too, in testing/synctest without waiting. Events happen in
-// the order of their time, and then of their creation. One goroutine per network executes them. No
-// lock is held while a goroutine waits.
+// Under a deterministic scheduler and clock (see package seeded), the same seed always produces the
+// same run. The package also works with the ordinary scheduler and clock, and inside
+// testing/synctest, where no real time passes. One goroutine per network runs all events, ordered
+// by time and then by order of creation. No lock is held while a goroutine waits.
 //
-// # Left out
+// # Limitations
 //
-// Congestion control, names (addresses are IP addresses), UDP, and TIME_WAIT.
+// The package does not simulate congestion control, name resolution (all addresses are IP
+// addresses), UDP or TIME_WAIT.
 package simnet

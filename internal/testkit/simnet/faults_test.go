@@ -13,14 +13,15 @@ import (
 	"time"
 )
 
-// world is a connection in a network with simulated time.
+// world is a test fixture that consists of a network running on simulated time and one established
+// connection.
 type world struct {
 	*testing.T
 	net            *Network
-	server, caller net.Conn // on the machines one and two
+	server, caller net.Conn // on machines one and two, respectively
 }
 
-// simulate runs f in the bubble of testing/synctest, with a latency of a millisecond.
+// simulate runs f inside a testing/synctest bubble, on a network with a latency of one millisecond.
 func simulate(t *testing.T, f func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, net: New(1)}
@@ -51,7 +52,7 @@ func (w *world) receive(c net.Conn, size int) time.Duration {
 	return time.Since(began)
 }
 
-// silent fails the test if data arrives within a given time.
+// wantSilence fails the test unless a read from c times out after the given duration.
 func (w *world) silent(c net.Conn, within time.Duration) {
 	w.Helper()
 	c.SetReadDeadline(time.Now().Add(within))
@@ -61,7 +62,7 @@ func (w *world) silent(c net.Conn, within time.Duration) {
 	c.SetReadDeadline(time.Time{})
 }
 
-// took fails the test unless a duration is as expected, or at most 1 % longer.
+// wantDuration fails the test unless got is equal to want or at most 1% longer.
 func (w *world) took(got, want time.Duration) {
 	w.Helper()
 	if got < want || got > want+want/100 {
@@ -69,7 +70,8 @@ func (w *world) took(got, want time.Duration) {
 	}
 }
 
-// ends fails the test unless a read returns an error after a given time.
+// wantEnd reads c to the end, and checks the resulting error and how long it took to appear. A nil
+// want stands for a clean EOF.
 func (w *world) ends(c net.Conn, want error, after time.Duration) {
 	w.Helper()
 	began := time.Now()
@@ -146,7 +148,7 @@ func TestFaults_LargePacketsVanishAndSmallOnesArrive(t *testing.T) {
 		w.send(w.caller, 1000)
 		w.receive(w.server, 1000)
 		w.send(w.caller, 2000)
-		w.send(w.caller, 1) // waits behind it
+		w.send(w.caller, 1) // queued behind the oversized segment
 		w.silent(w.server, time.Minute)
 		w.net.SetPath(two, one, Path{Latency: time.Millisecond, MTU: 1500})
 		w.receive(w.server, 2001)
@@ -169,7 +171,7 @@ func TestFaults_RestartedMachineResetsOldConnections(t *testing.T) {
 		w.send(w.caller, 1)
 		time.Sleep(time.Minute)
 		w.net.Start(one)
-		w.ends(w.caller, syscall.ECONNRESET, 42200*time.Millisecond) // with the ninth retransmission
+		w.ends(w.caller, syscall.ECONNRESET, 42200*time.Millisecond) // at the ninth retransmission
 	})
 }
 

@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// This file handles the ways in which a connection can end: a normal close, a reset, a machine
+// losing power, and a keepalive timeout. The unexported methods must be called with Network.mu
+// held.
+
 func (c *conn) Close() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
@@ -18,7 +22,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// CloseWrite ends the outgoing direction.
+// CloseWrite shuts down the sending side of the connection.
 func (c *conn) CloseWrite() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
@@ -29,8 +33,8 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
-// close ends the connection for the process. The kernel sends what was written. If there is unread
-// input, it sends a reset instead (RFC 2525, 2.17). mu is held, as in all functions below.
+// close closes the process's socket. The kernel still delivers any data that was already written,
+// unless there is unread input, in which case it sends a reset instead (RFC 2525, 2.17).
 func (c *conn) close() {
 	if c.closed {
 		return
@@ -50,7 +54,8 @@ func (c *conn) close() {
 	c.wakeAll()
 }
 
-// abort resets the connection.
+// abort breaks the connection and sends a reset to the peer. The reset is not retransmitted if it
+// is lost.
 func (c *conn) abort() {
 	n := c.host.net
 	c.fail(syscall.ECONNRESET)
@@ -59,7 +64,7 @@ func (c *conn) abort() {
 	}
 }
 
-// fail breaks the connection on this side. Neither unsent nor unread data survives.
+// fail marks this end of the connection as broken and discards all unsent and unread data.
 func (c *conn) fail(err error) {
 	if c.err != nil || c.host.off {
 		return
@@ -69,7 +74,8 @@ func (c *conn) fail(err error) {
 		c.out.queue = nil
 		c.in.unread = nil
 		c.in.size = 0
-		if c.in.full { // its sender gets a reset
+		// Resume the blocked sender, so that its next segment triggers a reset.
+		if c.in.full {
 			c.in.full = false
 			c.host.net.after(0, c.in.advance)
 		}
@@ -78,7 +84,8 @@ func (c *conn) fail(err error) {
 	c.wakeAll()
 }
 
-// vanish ends the connection on a machine that is switched off. What has left it still arrives.
+// vanish closes the connection silently because its machine has lost power. Segments that have
+// already left the machine still arrive.
 func (c *conn) vanish() {
 	if c.peer != nil {
 		now := c.host.net.now()
@@ -88,7 +95,8 @@ func (c *conn) vanish() {
 	c.wakeAll()
 }
 
-// forget removes the connection from the machine when the kernel has nothing more to do for it.
+// release removes the connection from its host once it is broken, or closed with all of its data
+// delivered.
 func (c *conn) forget() {
 	allSent := c.peer == nil || c.out.ended
 	if c.err != nil || (c.closed && allSent) {
@@ -96,13 +104,13 @@ func (c *conn) forget() {
 	}
 }
 
-// Go's keepalive settings if there are no others.
+// Go's default keepalive settings.
 const (
 	usualIdle   = 15 * time.Second
 	usualProbes = 9
 )
 
-// watch starts the keepalive probes.
+// startKeepAlive fills in the default keepalive settings and schedules the first probe.
 func (c *conn) watch() {
 	k := &c.keepAlive
 	if !k.Enable {
@@ -115,11 +123,12 @@ func (c *conn) watch() {
 	c.host.net.after(k.Idle, c.probe)
 }
 
-// hear records that data has arrived from the other side.
+// markActive records that something has arrived from the peer, which restarts the keepalive timer.
 func (c *conn) hear() { c.heard, c.probes = c.host.net.now(), 0 }
 
-// probe checks whether the other machine still knows the connection, after a time
-// without any data.
+// probe sends a keepalive probe if the connection has been idle for long enough, and schedules the
+// next check. It breaks the connection if the remote machine no longer recognizes it, or if too
+// many probes receive no response.
 func (c *conn) probe() {
 	n := c.host.net
 	k := &c.keepAlive
@@ -127,7 +136,8 @@ func (c *conn) probe() {
 		return
 	}
 	quiet := n.now() - c.heard
-	if (quiet < k.Idle && c.probes == 0) || c.unacked() > 0 { // retransmissions find out too
+	// While data is unacknowledged, retransmissions detect a dead peer, so no probe is needed.
+	if (quiet < k.Idle && c.probes == 0) || c.unacked() > 0 {
 		n.after(max(k.Idle-quiet, k.Interval), c.probe)
 		return
 	}

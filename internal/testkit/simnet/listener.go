@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// backlog is the maximum number of connections that wait for Accept. The kernel ignores further
-// ones, so the callers try again.
+// backlog is the maximum number of connections waiting for Accept. The kernel drops further
+// connection attempts, which makes the dialers retry.
 const backlog = 4096
 
 type listener struct {
@@ -18,7 +18,7 @@ type listener struct {
 	at        netip.AddrPort
 	keepAlive net.KeepAliveConfig
 
-	ready  sync.Cond // of Network.mu, which guards the fields below
+	ready  sync.Cond // uses Network.mu, which guards the fields below
 	queue  []*conn
 	closed bool
 }
@@ -49,7 +49,7 @@ func (p *Process) Listen(address string, keepAlive net.KeepAliveConfig) (net.Lis
 	return l, nil
 }
 
-// resolve reads an address. Without a host, it is every address of the machine.
+// resolve parses an IP address and port. An empty host stands for all of the machine's addresses.
 func (h *host) resolve(address string) (netip.AddrPort, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -69,7 +69,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for !l.closed {
-		if err := l.process.acquire(); err != nil { // Linux takes the descriptor before it looks for a connection
+		// Like Linux, allocate the file descriptor before checking for a pending connection.
+		if err := l.process.acquire(); err != nil {
 			return nil, l.failure(err)
 		}
 		if len(l.queue) > 0 {
@@ -99,7 +100,8 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// close resets the connections that were not accepted yet. mu is held.
+// close removes the listener and resets any connections that have not been accepted. The caller
+// must hold Network.mu.
 func (l *listener) close() {
 	l.closed = true
 	l.process.open--

@@ -14,25 +14,26 @@ import (
 // Network is a simulated network. Its methods are safe for concurrent use.
 type Network struct {
 	began time.Time
-	wake  chan struct{} // capacity 1: there is a new first event
+	wake  chan struct{} // capacity 1; signals a new earliest event
 	stop  chan struct{}
 	ended chan struct{}
 
-	// mu guards everything below, and the state of all machines, processes, listeners and connections.
+	// mu guards the fields below, as well as the state of every host, process, listener and
+	// connection.
 	mu     sync.Mutex
 	random *rand.Rand
-	hosts  map[netip.Addr]*host // machines that are on
+	hosts  map[netip.Addr]*host // machines that are powered on
 	paths  map[route]*path
-	usual  Path          // of the routes without a path of their own
-	tap    func(Segment) // nil: none
+	usual  Path          // default for routes without their own Path
+	tap    func(Segment) // nil if no tap is installed
 	events *btree.BTreeG[event]
-	number uint64 // of the last event
+	number uint64 // sequence number of the newest event
 }
 
-// usualLatency is the latency between machines if nothing else is set.
+// defaultLatency is the latency between machines until a test sets another.
 const usualLatency = 100 * time.Microsecond
 
-// New returns a network without machines. The seed decides about jitter and losses.
+// New returns a network with no machines. The seed determines jitter and segment loss.
 func New(seed uint64) *Network {
 	n := &Network{
 		began:  time.Now(),
@@ -49,29 +50,30 @@ func New(seed uint64) *Network {
 	return n
 }
 
-// Close stops the network: nothing arrives any more. Goroutines that wait for a connection keep
-// waiting, unless it is closed.
+// Close stops the network, after which nothing more is delivered. Goroutines that are blocked on a
+// connection stay blocked until that connection is closed.
 func (n *Network) Close() {
 	close(n.stop)
 	<-n.ended
 }
 
-// event is something that happens at a moment, in nanoseconds since the network began.
+// An event is a function that is scheduled to run at a given time, measured from the creation of
+// the network.
 type event struct {
 	at     time.Duration
-	number uint64 // events of the same moment happen in the order of their creation
+	number uint64 // breaks ties in order of creation
 	do     func() // called with mu held
 }
 
-// before orders events by their time, and then by their creation.
+// before orders events by time, and then by order of creation.
 func (e event) before(other event) bool {
 	return e.at < other.at || (e.at == other.at && e.number < other.number)
 }
 
-// now returns the time since the network began.
+// now returns the time elapsed since the network was created.
 func (n *Network) now() time.Duration { return time.Since(n.began) }
 
-// at calls do at a moment. mu is held, also while do runs.
+// at schedules do to run at the given moment. The caller must hold mu, and do runs with mu held.
 func (n *Network) at(moment time.Duration, do func()) {
 	n.number++
 	n.events.Set(event{moment, n.number, do})
@@ -80,11 +82,11 @@ func (n *Network) at(moment time.Duration, do func()) {
 	}
 }
 
-// after calls do after a time. mu is held, also while do runs.
+// after schedules do to run after the delay d. The caller must hold mu, and do runs with mu held.
 func (n *Network) after(d time.Duration, do func()) { n.at(n.now()+d, do) }
 
-// run executes the events. It does not use time.AfterFunc, whose goroutines would belong to the
-// machine that has called it.
+// run is the network's event loop. It avoids time.AfterFunc because, in the simulator, the
+// callback's goroutine would belong to whichever simulated machine had scheduled it.
 func (n *Network) run() {
 	defer close(n.ended)
 	timer := time.NewTimer(0)
@@ -92,7 +94,9 @@ func (n *Network) run() {
 	for {
 		timer.Stop()
 		if next, some := n.due(); some {
-			timer = time.NewTimer(next) // after Reset, the runtime would look through the timers of all machines
+			// Create a new timer, because Reset would make the runtime scan the timers of all
+			// simulated machines.
+			timer = time.NewTimer(next)
 		}
 		select {
 		case <-timer.C:
@@ -103,7 +107,8 @@ func (n *Network) run() {
 	}
 }
 
-// due executes the events whose time has come, and returns how long the next one is away.
+// runDue runs all events that are due. It returns the time until the next event, and reports
+// whether there is one.
 func (n *Network) due() (next time.Duration, some bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

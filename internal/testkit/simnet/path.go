@@ -5,37 +5,39 @@ import (
 	"time"
 )
 
-// Path is the state of the network in one direction, from one machine to another. The zero value is
-// a perfect network.
+// A Path describes the network conditions in one direction between two machines. The zero value is
+// a perfect network, with no delay and no loss.
 type Path struct {
-	Latency   time.Duration
-	Jitter    time.Duration // maximum of a random addition to the latency
-	Bandwidth int64         // bytes per second for all connections together; 0: no limit
-	Loss      float64       // part of the segments that are lost and sent again, 0 to 1
-	Cut       bool          // nothing arrives
-	NoDial    bool          // attempts to connect are dropped, as by a firewall
-	// MTU is the size in bytes above which packets vanish, without a message to the sender; 0: no
-	// limit. Ethernet's packets have up to 1500 bytes.
+	Latency time.Duration
+	Jitter  time.Duration // maximum random addition to Latency
+	// Bandwidth is in bytes per second and is shared by all connections. Zero means no limit.
+	Bandwidth int64
+	Loss      float64 // probability of losing a segment, from 0 to 1
+	Cut       bool    // drop all traffic
+	NoDial    bool    // drop new connections, as a firewall might
+	// MTU is the largest packet size, in bytes, that gets through. Larger packets are dropped
+	// without notifying the sender. Zero means no limit. A full Ethernet packet is 1500 bytes.
 	MTU int
 }
 
-// route is a direction between two machines.
+// A route identifies one direction between two machines.
 type route struct{ from, to netip.Addr }
 
-// path is the state of a route.
+// path holds the mutable state of a route.
 type path struct {
-	own  *Path         // nil: the usual one
-	free time.Duration // when the bandwidth lets the next segment leave
+	own  *Path         // nil to use the network's default
+	free time.Duration // when the link can send the next segment
 }
 
-// SetPath sets the state from one machine to another. It holds also for connections that exist.
+// SetPath sets the conditions for traffic from one machine to another. It also affects existing
+// connections.
 func (n *Network) SetPath(from, to string, p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.path(route{netip.MustParseAddr(from), netip.MustParseAddr(to)}).own = &p
 }
 
-// SetDefault sets the state of all directions for which SetPath was not called.
+// SetDefault sets the conditions for every route that has not been configured with SetPath.
 func (n *Network) SetDefault(p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -51,7 +53,7 @@ func (n *Network) path(r route) *path {
 	return p
 }
 
-// loopback is the state inside a machine.
+// loopback describes traffic that stays within one machine.
 var loopback = Path{Latency: 10 * time.Microsecond}
 
 func (n *Network) state(r route) Path {
@@ -64,7 +66,8 @@ func (n *Network) state(r route) Path {
 	return n.usual
 }
 
-// leave returns when size bytes have left the sender, if they are sent now.
+// leave reserves bandwidth for size bytes sent now, and returns the time at which they will have
+// left the sender.
 func (n *Network) leave(r route, size int) time.Duration {
 	p := n.path(r)
 	now := n.now()
@@ -75,7 +78,7 @@ func (n *Network) leave(r route, size int) time.Duration {
 	return now
 }
 
-// latency draws how long something takes from one machine to another.
+// latency returns the delay for one transmission along r, including random jitter.
 func (n *Network) latency(r route) time.Duration {
 	p := n.state(r)
 	if p.Jitter > 0 {
@@ -85,11 +88,11 @@ func (n *Network) latency(r route) time.Duration {
 }
 
 const (
-	packetHeader = 40   // bytes of the headers of IP and TCP
-	packetData   = 1460 // maximum number of bytes of data in a packet
+	packetHeader = 40   // size of the IP and TCP headers, in bytes
+	packetData   = 1460 // maximum packet payload, in bytes
 )
 
-// loses draws whether a segment of size bytes is lost on its way.
+// loses decides whether a segment of the given size is lost along r.
 func (n *Network) loses(r route, size int) bool {
 	p := n.state(r)
 	tooLarge := p.MTU > 0 && min(size, packetData)+packetHeader > p.MTU

@@ -9,27 +9,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/network"
 )
 
-// host is a machine from when it is switched on until it is switched off.
+// A host represents a machine from power-on to power-off. Rebooting a machine creates a new host.
 type host struct {
 	net       *Network
 	address   netip.Addr
 	off       bool
 	listeners []*listener
-	conns     []*conn // those that exist for the kernel: a closed one stays until the other side has its last bytes
-	lastPort  uint16  // of those that the machine chooses
+	// conns lists the connections known to the kernel. A closed connection remains until the peer
+	// has received all of its data.
+	conns    []*conn
+	lastPort uint16 // most recently assigned ephemeral port
 }
 
-// Process is a process on a machine, with its sockets. It implements network.Network.
+// A Process is a simulated process that owns sockets on one machine. It implements network.Network.
 type Process struct {
 	host  *host
 	ended bool // guarded by Network.mu, like the fields below
-	open  int  // sockets
-	limit int  // of open; 0: none
+	open  int  // number of open sockets
+	limit int  // maximum for open; zero means no limit
 }
 
 var _ network.Network = (*Process)(nil)
 
-// Start starts a process on the machine with an IP address. It switches the machine on if it is off.
+// Start starts a process on the machine with the given IP address, powering the machine on if
+// necessary.
 func (n *Network) Start(address string) *Process {
 	ip := netip.MustParseAddr(address)
 	n.mu.Lock()
@@ -42,8 +45,8 @@ func (n *Network) Start(address string) *Process {
 	return &Process{host: h}
 }
 
-// Kill ends the process. Its kernel closes the sockets: it sends what was written before, and
-// resets connections with unread input. Everything that the process tries afterwards fails.
+// Kill terminates the process. The kernel closes its sockets, which delivers data that was already
+// written and resets connections that have unread input. All later operations by the process fail.
 func (p *Process) Kill() {
 	n := p.host.net
 	n.mu.Lock()
@@ -61,15 +64,15 @@ func (p *Process) Kill() {
 	}
 }
 
-// SetDescriptors limits the number of sockets that the process may have open; 0: no limit. Above
-// the limit, it gets EMFILE.
+// SetDescriptors limits the number of sockets that the process may have open. Attempts to exceed
+// the limit fail with EMFILE. Zero means no limit.
 func (p *Process) SetDescriptors(limit int) {
 	p.host.net.mu.Lock()
 	defer p.host.net.mu.Unlock()
 	p.limit = limit
 }
 
-// acquire counts a new socket. mu is held.
+// acquire allocates a descriptor for a new socket. The caller must hold Network.mu.
 func (p *Process) acquire() error {
 	switch {
 	case p.ended:
@@ -81,8 +84,8 @@ func (p *Process) acquire() error {
 	return nil
 }
 
-// PowerOff switches a machine off. The other machines are not notified. They detect it by their own
-// timeouts, or by a reset if the machine is on again.
+// PowerOff powers a machine off without notifying its peers. They find out when their own timeouts
+// expire, or when they receive a reset after the machine is back on.
 func (n *Network) PowerOff(address string) {
 	ip := netip.MustParseAddr(address)
 	n.mu.Lock()
@@ -103,8 +106,8 @@ func (n *Network) PowerOff(address string) {
 	}
 }
 
-// Reset breaks all connections between two machines, and both sides notice immediately. Some firewalls
-// and load balancers do that.
+// Reset breaks all connections between two machines, as some firewalls and load balancers do. Both
+// sides notice immediately.
 func (n *Network) Reset(a, b string) {
 	from := netip.MustParseAddr(a)
 	to := netip.MustParseAddr(b)
@@ -122,10 +125,10 @@ func (n *Network) Reset(a, b string) {
 	}
 }
 
-// firstPort is the first port that machines choose for themselves.
+// firstPort is the start of the ephemeral port range.
 const firstPort = 32768
 
-// freePort chooses a port. mu is held.
+// freePort returns the next ephemeral port that has no listener. The caller must hold Network.mu.
 func (h *host) freePort() uint16 {
 	for {
 		h.lastPort++
@@ -138,7 +141,8 @@ func (h *host) freePort() uint16 {
 	}
 }
 
-// listener returns the listener for an address of the machine, or nil. mu is held.
+// listener returns the listener that serves the address at, or nil if there is none. The caller
+// must hold Network.mu.
 func (h *host) listener(at netip.AddrPort) *listener {
 	for _, l := range h.listeners {
 		anyAddress := l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified()

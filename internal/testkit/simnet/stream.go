@@ -7,42 +7,45 @@ import (
 
 const (
 	segmentBytes  = 64 << 10
-	sendBuffer    = 256 << 10 // maximum number of bytes that were written and not acknowledged
-	receiveBuffer = 256 << 10 // above it, the receiver takes no further segment
+	sendBuffer    = 256 << 10 // limit on unacknowledged bytes
+	receiveBuffer = 256 << 10 // delivery pauses at this many unread bytes
 
-	firstPause  = 200 * time.Millisecond // before the first retransmission; doubled after each one
+	firstPause  = 200 * time.Millisecond // initial retransmission timeout
 	longestWait = 120 * time.Second
-	mostTries   = 16 // about 15 minutes, as Linux
+	mostTries   = 16 // about 15 minutes in total, as on Linux
 )
 
-// pauseAfter returns the time before the next retransmission.
+// pauseAfter returns the delay before the next retransmission. The delay doubles with each try, up
+// to longestWait.
 func pauseAfter(try int) time.Duration { return min(firstPause<<min(try, 20), longestWait) }
 
-// stream is one direction of a connection.
+// A stream carries one direction of a connection. Segments wait in queue until they arrive, and
+// then in unread until the receiving process reads them. All methods must be called with Network.mu
+// held.
 type stream struct {
 	net      *Network
 	way      route
 	from, to *conn
 
-	queue []segment     // those that the receiver does not have, oldest first
-	last  time.Duration // arrival of the newest one
-	stuck bool          // the first one was lost: it will be sent again
-	full  bool          // the first one waits until the receiver has read something
-	tries int           // retransmissions of the first one
+	queue []segment     // segments in flight, oldest first
+	last  time.Duration // arrival time of the newest segment
+	stuck bool          // queue[0] was lost and awaits retransmission
+	full  bool          // queue[0] awaits space in the receive buffer
+	tries int           // number of retransmissions of queue[0]
 
-	sent, received, acked int64 // bytes
-	acking                bool  // an acknowledgement is on its way
+	sent, received, acked int64 // in bytes
+	acking                bool  // an acknowledgment is in flight
 	ackTries              int
-	closed                bool // the sender sends no more
-	ended                 bool // the receiver has everything
+	closed                bool // the sender has closed the stream
+	ended                 bool // the end of the stream has been delivered
 
-	unread [][]byte // received
+	unread [][]byte // data received but not yet read
 	size   int      // bytes in unread
 }
 
-// segment is some bytes on their way.
+// A segment is a chunk of data in flight.
 type segment struct {
-	data    []byte // nil: the end of the stream
+	data    []byte // nil marks the end of the stream
 	leaves  time.Duration
 	arrives time.Duration
 }
@@ -59,7 +62,8 @@ func join(a, b *conn) {
 
 func (s *stream) back() route { return route{s.way.to, s.way.from} }
 
-// send adds a segment. mu is held, as in all methods.
+// send queues a segment and schedules its arrival. Jitter never lets it overtake an earlier
+// segment.
 func (s *stream) send(data []byte) {
 	s.tap(data, false)
 	leaves := s.net.leave(s.way, len(data)+packetHeader)
@@ -69,7 +73,7 @@ func (s *stream) send(data []byte) {
 	s.net.at(s.last, s.advance)
 }
 
-// end closes the stream after the bytes that were sent.
+// end closes the stream. The receiver sees EOF after the data that has already been sent.
 func (s *stream) end() {
 	if !s.closed {
 		s.closed = true
@@ -77,12 +81,13 @@ func (s *stream) end() {
 	}
 }
 
-// advance passes segments that have arrived to the receiver.
+// advance delivers, in order, the queued segments whose arrival time has passed. It stops at a
+// segment that is lost, that does not fit in the receive buffer, or that triggers a reset.
 func (s *stream) advance() {
 	for len(s.queue) > 0 && !s.stuck && !s.full {
 		g := s.queue[0]
 		if g.arrives > s.net.now() {
-			return // its own event comes
+			return // its own event will deliver it
 		}
 		if s.size >= receiveBuffer && !s.to.gone() {
 			s.full = true
@@ -103,7 +108,8 @@ func (s *stream) advance() {
 	}
 }
 
-// retransmit sends the first segment again after a pause. A machine that is off does not.
+// retransmit schedules another attempt to deliver the first segment, or fails the connection after
+// maxTries attempts. A machine that is powered off does not retransmit.
 func (s *stream) retransmit() {
 	s.stuck = true
 	if s.from.host.off {
@@ -120,7 +126,8 @@ func (s *stream) retransmit() {
 	})
 }
 
-// refuse answers a segment with a reset, because the receiver does not know the connection.
+// sendReset responds to a segment with a reset, because the receiver no longer recognizes the
+// connection.
 func (s *stream) refuse() {
 	if s.net.loses(s.back(), 0) {
 		s.retransmit()
@@ -145,7 +152,8 @@ func (s *stream) deliver(g segment) {
 	s.to.readable.Broadcast()
 }
 
-// acknowledge frees the sender's buffer.
+// acknowledge sends an acknowledgment for the data received so far, which frees space in the send
+// buffer when it arrives. At most one acknowledgment is in flight at a time.
 func (s *stream) acknowledge() {
 	if s.acking || s.acked == s.received {
 		return
@@ -166,14 +174,16 @@ func (s *stream) acknowledge() {
 			s.acknowledge()
 		case s.ackTries == mostTries:
 			s.from.fail(syscall.ETIMEDOUT)
-		default: // the sender sends the segment again, and gets another acknowledgement
+		default:
+			// The acknowledgment was lost. The sender retransmits, which triggers another one.
 			s.net.after(pauseAfter(s.ackTries), func() { s.acking = false; s.acknowledge() })
 			s.ackTries++
 		}
 	})
 }
 
-// take moves received bytes to b. If the sender waits for room, it is woken.
+// take moves received bytes into b and returns their number. If delivery was paused by a full
+// receive buffer, it resumes once the buffer is less than half full.
 func (s *stream) take(b []byte) int {
 	total := 0
 	for total < len(b) && len(s.unread) > 0 {

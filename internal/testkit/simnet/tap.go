@@ -2,15 +2,16 @@ package simnet
 
 import "net/netip"
 
-// Segment is a part of a connection's stream, as a tap sees it: once when it is written, and again
-// if it arrives.
+// A Segment is a chunk of connection data reported to a tap. Each segment is reported once when it
+// is written, and again with Arrived set if it is delivered.
 type Segment struct {
 	From, To netip.AddrPort
-	Data     []byte // must not be changed
+	Data     []byte // must not be modified
 	Arrived  bool
 }
 
-// Tap calls f for all data on the network, like tcpdump. f must not wait or use the network.
+// Tap calls f for all data that crosses the network, much like tcpdump. The function must not block
+// or use the network.
 func (n *Network) Tap(f func(Segment)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

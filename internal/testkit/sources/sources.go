@@ -1,11 +1,11 @@
-// Package sources makes Go's test cache aware of the programs that a test builds.
+// Package sources tells Go's test cache about the source files of binaries that a test builds.
 //
-// The cache repeats a test if a file changes that the test's own process has opened. It does not see
-// the files that a child process reads, such as go build. Without this package, a test of a broken
-// server would therefore print "ok (cached)".
+// The go command reruns a cached test when a file that the test process opened has changed, but it
+// cannot see the files read by a child process such as go build. Without this package, a test that
+// builds the server would keep printing "ok (cached)" after the server had been broken.
 //
-// The cache ignores files outside the test's module. So run the tests of other modules, such as
-// bench, with -count=1.
+// The cache ignores files outside the test's own module, so tests in other modules, such as bench,
+// must be run with -count=1.
 package sources
 
 import (
@@ -16,23 +16,27 @@ import (
 	"strings"
 )
 
-// inputs is a template for go list. It prints the folder, the embedded files and the go.mod of each
-// package of the main module.
+// inputs is a go list template that prints the directory, go.mod file and embedded files of each
+// package in the main module.
 const inputs = `{{if and .Module .Module.Main}}{{println .Dir}}{{println .Module.GoMod}}` +
 	`{{range .EmbedFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`
 
-// Track makes the running test depend on the source of some packages and of all that they import.
-// args are build flags and packages for go list, which runs in dir. Call it from a test, not from
-// TestMain, whose files the cache does not record.
+// Track makes the running test's cached result depend on the source of the given packages and
+// everything they import. It runs go list in dir with args, which holds build flags and package
+// patterns. Call it from a test rather than from TestMain, because the cache does not record the
+// files opened there.
 func Track(dir string, args ...string) error {
 	goCommand := exec.Command("go")
 	goCommand.Dir = dir
 	return TrackLike(goCommand, args...)
 }
 
-// TrackLike is [Track] with the toolchain, folder and environment of another go command.
+// TrackLike is like [Track], but uses the toolchain, working directory and environment of
+// goCommand.
 func TrackLike(goCommand *exec.Cmd, args ...string) error {
-	os.Getenv("GOFLAGS") // the cache records variables too, and this one can replace files
+	// Reading GOFLAGS makes the cache track it, which matters because its flags can substitute
+	// source files.
+	os.Getenv("GOFLAGS")
 	list := exec.Command(goCommand.Path, "list", "-deps", "-race=false", "-buildvcs=false", "-f", inputs)
 	list.Args = append(list.Args, args...)
 	list.Dir = goCommand.Dir
@@ -50,7 +54,8 @@ func TrackLike(goCommand *exec.Cmd, args ...string) error {
 	return err
 }
 
-// recordUse opens a file or folder. For a folder, the cache records the size and time of each file in it.
+// recordUse opens and closes path so that the test cache records it as an input. For a directory,
+// the cache records the size and modification time of every file in it.
 func recordUse(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

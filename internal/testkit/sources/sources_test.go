@@ -23,12 +23,14 @@ func TestProgram_IsTracked(t *testing.T) {
 }
 `
 
+// The test creates a small module whose only test tracks a command. It then runs go test after each
+// change to the command's sources and checks whether the result came from the cache.
 func TestTrack_RepeatsATestWhenItsProgramChanges(t *testing.T) {
 	module := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()
 		path := filepath.Join(module, name)
-		old := time.Now().Add(-time.Hour) // the cache does not trust a file that was just written
+		old := time.Now().Add(-time.Hour) // the cache distrusts freshly written files
 		err := errors.Join(
 			os.MkdirAll(filepath.Dir(path), 0o700),
 			os.WriteFile(path, []byte(text), 0o600),

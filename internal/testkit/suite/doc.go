@@ -1,24 +1,26 @@
-// Package suite has what all tests share: a quick and a long form, a seed, and waiting for a condition.
+// Package suite provides helpers shared by all tests: choosing between quick and long runs, seeding
+// random choices, and waiting for a condition.
 //
-// The tests run in three forms, each of which includes the one before:
+// The tests are organized in three tiers, each of which includes the previous one:
 //
 //	go test ./...           no build tag   unit tests, the course, and a few smoke tests
-//	make test-integration   integration    also the tests of whole servers and built programs
-//	make check-all          long           more rounds, larger data, and the slowest tests
+//	make test-integration   integration    adds tests of whole servers and built binaries
+//	make check-all          long           adds more iterations, larger data, and the slowest tests
 //
-// So an integration test has the constraint `integration || long`. Put it only on test files, so that
-// the first two forms share all compiled packages.
+// An integration test therefore uses the build constraint `integration || long`. Put the constraint
+// only on test files, so that the first two tiers can share all compiled packages.
 //
-// A test that repeats something takes its count from [Size]:
+// A test that runs many iterations should choose their number with [Size]:
 //
 //	for seed := range suite.Size(5, 60) { … }
 //
-// A test that cannot be made quick is in a file with the build tag long. Its feature also needs a
-// quick test, at a lower level or with fewer nodes.
+// A test that cannot be made quick belongs in a file with the long build tag. The feature that it
+// covers still needs a quick test, at a lower level or with fewer nodes.
 //
-// A test that runs the simulator has the constraint `simulator || long`, because it first compiles
-// the standard library and the server once more. Continuous integration runs these tests, too.
+// A test that runs the simulator uses the constraint `simulator || long`, because it must first
+// recompile the standard library and the server. Continuous integration runs these tests too.
 //
-// A test that waits for an election or a timeout belongs on a simulated clock (package bubble). If it
-// needs real sockets or processes, it calls t.Parallel, and its package's TestMain calls [Overlap].
+// A test that waits for an election or a timeout should use a simulated clock (see package bubble).
+// If it needs real sockets or processes instead, it should call t.Parallel, and its package's
+// TestMain should call [Overlap].
 package suite

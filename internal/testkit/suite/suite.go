@@ -20,8 +20,8 @@ func Size[T any](quick, long T) T {
 	return quick
 }
 
-// Seed returns the seed of a test's random choices: 1, unless the variable RAPID_SEED has another
-// number. Package rapid reads the same variable.
+// Seed returns the seed for a test's random choices, and logs it. The seed is 1 unless the
+// RAPID_SEED environment variable, which package rapid also reads, specifies another.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("RAPID_SEED"), "1"), 10, 63)
@@ -32,7 +32,8 @@ func Seed(t testing.TB) uint64 {
 	return seed
 }
 
-// Eventually waits until a condition holds. After a minute, it fails the test with the description what.
+// Eventually polls holds until it returns true. After one minute it fails the test, using what to
+// describe the condition.
 func Eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	EventuallySucceeds(t, func() error {
@@ -43,7 +44,8 @@ func Eventually(t testing.TB, what string, holds func() bool) {
 	})
 }
 
-// EventuallySucceeds is [Eventually] for a condition that returns nil, or else what is missing.
+// EventuallySucceeds is like [Eventually], but polls check until it returns nil. On timeout, it
+// reports the last error.
 func EventuallySucceeds(t testing.TB, check func() error) {
 	t.Helper()
 	began := time.Now()
@@ -56,15 +58,16 @@ func EventuallySucceeds(t testing.TB, check func() error) {
 	}
 }
 
-// Overlap lets at least n parallel tests run at a time. The default of package testing is the
-// number of cores, which is too small for tests that mostly wait. Call Overlap in TestMain before
-// the flags are parsed, so that the flag -parallel overrides it.
+// Overlap allows at least n parallel tests to run concurrently. Package testing defaults to the
+// number of cores, which is too low for tests that spend most of their time waiting. Call Overlap
+// from TestMain before flags are parsed, so that an explicit -parallel flag takes precedence.
 func Overlap(n int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(n, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
 }
 
-// CollectLessOften lowers the rate of garbage collection. Tests that start nodes have a small heap and allocate
-// much, so the default rate would collect very often. Call it in TestMain.
+// CollectLessOften makes the garbage collector run less frequently. Tests that start nodes allocate
+// heavily but keep a small heap, so with the default setting they would collect very often. Call it
+// from TestMain.
 func CollectLessOften() { debug.SetGCPercent(400) }

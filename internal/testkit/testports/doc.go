@@ -1,8 +1,10 @@
-// Package testports gives tests loopback ports that stay theirs while a server is stopped and started again.
+// Package testports reserves loopback ports for a test, so that it can stop a server and restart it
+// on the same ports.
 //
 //	first := testports.Take(t, 30) // first … first+29
 //
-// Test processes run side by side, and a port that is free now may be the port of another test's stopped
-// node. So a test claims its ports in blocks: it holds a UDP socket with the first number of each block
-// until it ends. The system frees that socket also if the test is killed.
+// Checking that a port is free is not enough. Test processes run concurrently, and a free port may
+// belong to a node that another test has temporarily stopped. Ports are therefore claimed in
+// blocks: a test binds a UDP socket to the first port number of each block and holds it until the
+// test ends. The operating system releases the socket even if the test is killed.
 package testports

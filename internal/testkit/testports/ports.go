@@ -9,13 +9,14 @@ import (
 )
 
 const (
-	// The ports are below the range that systems use for outgoing connections, which claim nothing.
+	// The range is below the ephemeral ports that operating systems assign to outgoing connections,
+	// since those connections would ignore our claims.
 	lowest, end = 20_000, 32_000
 	blockSize   = 10
 )
 
-// Take returns the first of n consecutive TCP ports on loopback. They are free, and no other call returns
-// one of them before the test has ended.
+// Take reserves n consecutive free TCP ports on the loopback interface and returns the first one.
+// No other call returns any of these ports until the test ends.
 func Take(t testing.TB, n int) (first int) {
 	t.Helper()
 	first, release, err := Claim(n)
@@ -26,7 +27,7 @@ func Take(t testing.TB, n int) (first int) {
 	return first
 }
 
-// Claim is Take for a program that is no test. The ports are claimed until release is called.
+// Claim is like Take, but for use outside a test. The ports stay reserved until release is called.
 func Claim(n int) (first int, release func(), err error) {
 	blocks := (n + blockSize - 1) / blockSize
 	for range 1000 {
@@ -40,7 +41,8 @@ func Claim(n int) (first int, release func(), err error) {
 	return 0, nil, fmt.Errorf("found no %d free ports", n)
 }
 
-// claim claims blocks of ports. Call release also if ok is false.
+// claim tries to claim the given number of consecutive blocks, starting at port first. The caller
+// must call release even if ok is false.
 func claim(first, blocks int) (release func(), ok bool) {
 	var sockets []net.PacketConn
 	release = func() {

@@ -1,12 +1,14 @@
-// Package traffic runs the bank and list-append workloads of package checker in a test, and judges earlier
-// states of the cluster: restore points, and what a standby has shown. The servers may be built or in the process.
+// Package traffic runs the bank and list-append workloads of package checker in the background of a
+// test. The test can then check that an earlier state of the cluster, such as a restore point or a
+// state read from a standby, is consistent with the recorded history. The servers may run in the
+// test process or as separate binaries.
 //
 //	work := traffic.Start(t, db, traffic.Options{Seed: seed, RESP: addresses})
-//	… // faults
+//	… // inject faults
 //	work.Stop()
-//	work.CheckPoints(past, 100)            // random restore points
-//	err := work.CheckAt(state, target)     // a restore to a time
-//	err = work.Check(state, since, until) // any other state, such as that of a standby
+//	work.CheckPoints(past, 100)           // random restore points
+//	err := work.CheckAt(state, target)    // a point-in-time restore
+//	err = work.Check(state, since, until) // any other state, such as a standby's
 //
-// The servers must have the clock of the test's machine.
+// The checks compare timestamps, so the servers must share the test's system clock.
 package traffic

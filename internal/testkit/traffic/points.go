@@ -12,12 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// CheckUndo flushes the cluster, and checks the state before that flush. Then it calls CheckPoints.
+// CheckUndo flushes the cluster, restores the state just before the flush, and checks that state
+// against the history. It then calls CheckPoints.
 func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	t := w.t
 	ctx := w.t.Context()
 	t.Helper()
-	suite.EventuallySucceeds(t, func() error { return db.Flush(ctx) }) // there may be an election
+	suite.EventuallySucceeds(t, func() error { return db.Flush(ctx) }) // an election may be in progress
 	past, err := undo.Open(ctx, db)
 	if err != nil {
 		t.Fatal(err)
@@ -36,8 +37,9 @@ func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	w.CheckPoints(past, points)
 }
 
-// CheckPoints restores this many random moments of the workload, and checks each with CheckAt. It adds a quarter
-// as many at the times of bases, which are the hard cases.
+// CheckPoints restores the given number of random points in time during the workload and checks
+// each one with CheckAt. It then checks another points/4 within a millisecond of a base snapshot,
+// since those are the hardest to restore correctly.
 func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 	w.t.Helper()
 	rng := rand.New(rand.NewPCG(w.seed, uint64(points)))
@@ -47,7 +49,8 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 		at := w.Began.Add(time.Duration(rng.Int64N(int64(w.Ended.Sub(w.Began)))))
 		if i >= points && len(past.Bases) > 0 {
 			near := past.Bases[rng.IntN(len(past.Bases))].Time + rng.Int64N(3) - 1
-			at = time.UnixMilli(max(near, w.Began.UnixMilli())) // an archive may begin just before the workload
+			// The archive may have started just before the workload.
+			at = time.UnixMilli(max(near, w.Began.UnixMilli()))
 		}
 		state, err := checker.Restored(w.t.Context(), past, undo.At(at))
 		if err == nil {

@@ -16,25 +16,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Options configure a Traffic.
+// Options configures a Traffic.
 type Options struct {
 	Seed uint64
-	// RESP has the addresses at which half of the callers speak RESP. Without any, all use the Go client.
-	RESP  []string
-	Pause time.Duration // of a caller between two requests; 0: 5 ms
+	// RESP lists server addresses for the half of the callers that use the Redis protocol. If it is
+	// empty, all callers use the Go client.
+	RESP []string
+	// Pause is the delay between a caller's requests. It defaults to 5 ms.
+	Pause time.Duration
 }
 
 const (
 	callers     = 4
 	requestTime = 10 * time.Second
-	timeout     = 3 * time.Minute // the machine may be busy
-	// ClockError is how much a node's clock, which it corrects in steps, may differ from the system's.
+	timeout     = 3 * time.Minute // generous, since the machine may be busy
+	// ClockError is the maximum difference between the system clock and a node's clock, which the
+	// node corrects in steps.
 	ClockError = 25 * time.Millisecond
 )
 
-// Traffic is a running or stopped workload. Its methods are for the test's goroutine.
+// Traffic is a running or stopped workload. Its methods must be called from the test's goroutine.
 type Traffic struct {
-	Began, Ended time.Time // Halt sets Ended
+	Began, Ended time.Time // Ended is set by Halt
 
 	t         testing.TB
 	seed      uint64
@@ -46,7 +49,8 @@ type Traffic struct {
 	running   sync.WaitGroup
 }
 
-// Start starts the workload. It ends with the test at the latest. db needs an administrator.
+// Start starts the workload, which runs until it is stopped or the test ends. The client db must be
+// logged in as an administrator.
 func Start(t testing.TB, db *client.Client, o Options) *Traffic {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &Traffic{Began: time.Now(), t: t, seed: o.Seed, cancel: cancel}
@@ -82,13 +86,14 @@ func (w *Traffic) call(ctx context.Context, c *checker.Caller, pause time.Durati
 		if c.Step(request) == history.OK {
 			w.succeeded.Add(1)
 		} else {
-			timeutil.Sleep(ctx, 20*time.Millisecond) // a node that is down refuses a connection immediately
+			// Back off, because connecting to a node that is down fails immediately.
+			timeutil.Sleep(ctx, 20*time.Millisecond)
 		}
 		cancel()
 	}
 }
 
-// Await waits until this many more requests have succeeded.
+// Await waits until the given number of additional requests have succeeded.
 func (w *Traffic) Await(requests int) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
@@ -100,7 +105,8 @@ func (w *Traffic) Await(requests int) {
 	}
 }
 
-// Halt ends the workload, and waits for the requests in progress. Use it instead of Stop if the cluster is lost.
+// Halt stops the workload and waits for in-flight requests to finish. Use it instead of Stop if the
+// cluster is no longer available.
 func (w *Traffic) Halt() {
 	w.cancel()
 	w.running.Wait()
@@ -109,7 +115,8 @@ func (w *Traffic) Halt() {
 	}
 }
 
-// Stop calls Halt, and reads every key once more. The test fails unless the replies were strictly serializable.
+// Stop calls Halt and then reads every key one last time. It fails the test unless the recorded
+// history is strictly serializable.
 func (w *Traffic) Stop() {
 	w.t.Helper()
 	w.Halt()
@@ -125,19 +132,21 @@ func (w *Traffic) Stop() {
 	w.t.Logf("traffic: %+v", r.Total())
 }
 
-// Check returns an error unless a state has whole transactions, in a prefix of a serial order: all that were
-// acknowledged before since, and none that was sent after until. Call it after Stop or Halt.
+// Check verifies that s is the result of a prefix of some serial order of the transactions, with
+// none of them partially applied. The prefix must include every transaction acknowledged before
+// since, and must exclude every transaction sent after until. Call Check after Stop or Halt.
 func (w *Traffic) Check(s checker.State, since, until time.Time) error {
 	return w.txns.CheckPrefix(s, since.Sub(w.Began), until.Sub(w.Began))
 }
 
-// CheckAt is Check for a restore to a time.
+// CheckAt is like Check, for a state that was restored to the time target.
 func (w *Traffic) CheckAt(s checker.State, target time.Time) error {
 	return w.Check(s, w.AppliedBy(target), target.Add(ClockError))
 }
 
-// AppliedBy returns a time: a restore to target must have the writes that were acknowledged before it. Without
-// faults, it is about 100 ms before target.
+// AppliedBy returns the cutoff for a restore to target: the restored state must contain every write
+// acknowledged before the returned time. In the absence of faults, the cutoff is about 100 ms
+// before target.
 func (w *Traffic) AppliedBy(target time.Time) time.Time {
 	return w.Began.Add(w.applyLag.By(target.Sub(w.Began) - ClockError))
 }

@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Node is the node whose change log is uploaded. Package node describes the methods.
+// Node is the Archiver's view of the node whose change log it uploads. The methods are documented
+// in package node.
 type Node interface {
 	Now() int64
 	Ago(age time.Duration) int64
@@ -39,56 +40,64 @@ type Node interface {
 	DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error)
 }
 
-// Options configure an Archiver.
+// Options configures an Archiver.
 type Options struct {
 	Node Node
-	// Open returns the folder of a place. Its requests may end with ctx.
+	// Open opens the archive location place, which is a path or an s3:// URL. Canceling ctx may
+	// abort requests made through the returned folder.
 	Open   func(ctx context.Context, place string) (backup.Folder, error)
 	Logger *slog.Logger
 }
 
 const (
-	// uploadEvery is about the time whose writes are lost with all nodes.
+	// uploadEvery is the interval between uploads. It is roughly the window of writes that is lost
+	// if all nodes fail at the same time.
 	uploadEvery = time.Second
-	// maxBackoff is the longest pause after failures.
+	// maxBackoff is the longest delay between retries of a failing job.
 	maxBackoff = 5 * time.Second
-	// lastRoundTime limits the uploads of a node that stops.
+	// finalUploadTimeout limits the time spent on uploads during shutdown.
 	lastRoundTime = 2 * time.Second
 	warnEvery     = time.Minute
-	// The archive counts as unusable if uploads have failed for failureGrace, or if it lacks the writes of maxLag
-	// for any reason. An election takes less than either.
+	// The archive is reported as unusable once uploads have been failing for failureGrace, or once
+	// it has fallen behind by maxLag for any reason. Both are longer than a leader election.
 	failureGrace = 5 * time.Second
 	maxLag       = 15 * time.Second
 )
 
-// claimTime is less than a client waits for its request, so that it learns the reason.
+// claimTimeout limits Claim for object storage. It is shorter than a client's request timeout, so
+// that the client sees why the request failed.
 const claimTime = 4 * time.Second
 
 var errSlowStore = errors.New("the store has not answered in time: " +
 	"check the server's AWS_ENDPOINT_URL, credentials and network, and try again")
 
-// notBegun is the problem of a place from a change of the setting until the node's first uploads.
+// notBegun is the problem reported between a change of the archive setting and the node's first
+// uploads to the new location.
 const notBegun = "the place is new, and the first uploads are not complete"
 
-// Archiver uploads the change log of the partitions that a node leads. Its methods are safe for concurrent use.
+// An Archiver uploads the change logs of the partitions that its node leads. The work is divided
+// into jobs, each with its own goroutine: one per partition, plus a few node-wide jobs. Its methods
+// are safe for concurrent use.
 type Archiver struct {
 	o        Options
-	started  int64           // unix ms; set by Start
-	ctx      context.Context // ends when Stop has waited for long enough
+	started  int64           // in Unix ms; set by Start
+	ctx      context.Context // canceled by Stop to abort slow uploads
 	cancel   context.CancelFunc
 	stopping chan struct{}
 	running  sync.WaitGroup
 
 	uploaded, failures, gaps atomic.Uint64 // see Counts
 
-	mu       sync.Mutex
-	place    string       // guarded by mu; of the jobs
-	jobs     map[int]job  // guarded by mu; by partition, or one of the following numbers; nil before Start
-	heads    map[int]head // guarded by mu; for the next report
-	warnedAt int64        // guarded by mu; unix ms
+	mu    sync.Mutex
+	place string // guarded by mu; where the jobs upload to
+	// jobs is keyed by partition number or by one of the job IDs below. It is nil until Start, and
+	// is guarded by mu.
+	jobs     map[int]job
+	heads    map[int]head // guarded by mu; sent in the next report
+	warnedAt int64        // guarded by mu; in Unix ms
 }
 
-// The jobs that belong to no partition.
+// IDs of the node-wide jobs. They are negative so that they cannot collide with partition numbers.
 const (
 	jobOpen = -1 - iota
 	jobNode
@@ -96,41 +105,46 @@ const (
 	jobTrim
 )
 
-// job is the state of a goroutine.
+// job holds the status of one background goroutine.
 type job struct {
-	since int64 // it has uploaded all that is older, unix ms; 0: it does not count for the lag
-	whole bool  // see wire.ArchiveStatus
-	err   error // of its last round
-	// problem says why the archive cannot be used, however small the lag is.
+	// since is the time, in Unix milliseconds, before which the job has uploaded everything. It is
+	// zero if the job does not contribute to the archive's lag.
+	since int64
+	whole bool  // see wire.ArchiveStatus.Complete
+	err   error // result of the most recent pass
+	// problem, if not empty, explains why the archive is unusable regardless of its lag.
 	problem string
 
-	// Readers rely on the reports, so the progress of a partition counts only when a report has it.
-	pending  int64 // the value of since after the next report; 0: none
-	reported bool  // since is from a report
+	// Readers rely on the reports, so a partition's progress counts only after it has been
+	// published in a report.
+	pending  int64 // becomes since after the next report, if nonzero
+	reported bool  // since has been published in a report
 }
 
-// Counts are totals since the node's start.
+// Counts holds cumulative counters since the node started.
 type Counts struct {
-	Bytes    uint64 // of uploaded records and snapshots
+	Bytes    uint64 // size of uploaded records and snapshots
 	Failures uint64
 	Gaps     uint64
 }
 
-// New returns an Archiver that does nothing yet.
+// New returns an Archiver that is idle until Start is called.
 func New(o Options) *Archiver {
 	a := &Archiver{o: o, stopping: make(chan struct{}), heads: map[int]head{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	return a
 }
 
-// Claim makes a place the archive of the node's cluster. It must be empty, or that archive already.
+// Claim marks the location place as the archive of this node's cluster. The location must be empty
+// or already belong to the cluster.
 func (a *Archiver) Claim(ctx context.Context, place string) error {
 	m, err := a.newMarker()
 	if err != nil {
 		return err
 	}
 	result := make(chan error, 1)
-	go func() { // it ends soon after ctx
+	// The goroutine may outlive a timeout, but exits soon after ctx is canceled.
+	go func() {
 		dir, err := a.o.Open(ctx, place)
 		if err == nil {
 			err = claim(dir, m)
@@ -157,7 +171,8 @@ func (a *Archiver) newMarker() (marker, error) {
 	}, err
 }
 
-// Start starts the goroutines, which follow the cluster's settings. The node must be ready.
+// Start begins archiving in the background, and follows later changes to the cluster's archive
+// setting. The node must be ready.
 func (a *Archiver) Start() {
 	a.started = a.o.Node.Now()
 	a.running.Go(func() {
@@ -177,7 +192,8 @@ func (a *Archiver) Start() {
 	})
 }
 
-// Stop uploads the last records, and waits for the goroutines. Call it once, before the node closes.
+// Stop uploads any remaining records and waits for the background goroutines to exit. It must be
+// called exactly once, before the node closes.
 func (a *Archiver) Stop() {
 	close(a.stopping)
 	limit := time.AfterFunc(lastRoundTime, a.cancel)
@@ -186,7 +202,9 @@ func (a *Archiver) Stop() {
 	a.cancel()
 }
 
-// turnTo forgets the jobs of an earlier session. The lag stays if the place does.
+// resetJobs discards the job state of the previous session. If the location is unchanged, the
+// accumulated lag carries over, so that reopening a failing archive does not hide how far behind it
+// is.
 func (a *Archiver) turnTo(place string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -200,7 +218,8 @@ func (a *Archiver) turnTo(place string) {
 				open.since = min(open.since, p.since)
 			}
 		}
-	} else if a.jobs != nil { // the setting has changed, and this is not just a restart
+	} else if a.jobs != nil {
+		// The setting changed while the node was running, as opposed to being read at startup.
 		a.heads = map[int]head{}
 		node.problem = notBegun
 	}
@@ -208,7 +227,7 @@ func (a *Archiver) turnTo(place string) {
 	a.jobs = map[int]job{jobOpen: open, jobNode: node}
 }
 
-// update changes the state of a job. change runs with mu held.
+// update calls change, with mu held, to modify the state of a job.
 func (a *Archiver) update(id int, change func(*job)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -223,7 +242,7 @@ func (a *Archiver) forget(id int) {
 	delete(a.jobs, id)
 }
 
-// endRound stores the result of a job's round. It logs an error unless that was done recently.
+// recordResult stores the result of a job's latest pass. It logs errors at most once per warnEvery.
 func (a *Archiver) endRound(id int, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
@@ -246,7 +265,8 @@ func (a *Archiver) Counts() Counts {
 	return Counts{a.uploaded.Load(), a.failures.Load(), a.gaps.Load()}
 }
 
-// Status describes the uploads of this node; nil: the cluster has no archive.
+// Status reports the state of this node's uploads. It returns nil if the cluster has no archive
+// configured.
 func (a *Archiver) Status() *wire.ArchiveStatus {
 	place, _ := a.o.Node.ArchiveSettings()
 	if place == "" {

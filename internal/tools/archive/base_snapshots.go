@@ -8,26 +8,30 @@ import (
 )
 
 const (
-	// maxBaseAge is the age from which a partition with new records gets a base snapshot, so that old objects can go.
+	// maxBaseAge is the age at which a base snapshot is replaced if the partition has newer
+	// records. A fresh base snapshot allows old objects to be deleted.
 	maxBaseAge = 24 * time.Hour
-	// minBaseAge limits the base snapshots of a partition with many writes.
+	// minBaseAge keeps a write-heavy partition from uploading base snapshots too often.
 	minBaseAge = 5 * time.Minute
-	// The records after a base snapshot weigh their bytes, but each object at least minWeight, because each request has
-	// a price and a delay. Below minBaseWeight they are not worth a base snapshot.
+	// The weight of the records after a base snapshot estimates the cost of replaying them. It is
+	// their size in bytes, except that each object counts as at least minWeight, because every
+	// request adds a fee and latency. Records that weigh less than minBaseWeight in total do not
+	// justify a new base snapshot.
 	minWeight     = 64 << 10
 	minBaseWeight = 64 << 20
-	// basePause follows each attempt, because a node whose disk is full may get one gap after another.
+	// basePause is the minimum delay between base snapshot uploads. It is needed because a node
+	// with a full disk can produce one gap after another.
 	basePause = 3 * time.Second
 )
 
-// baseUploads is the state of a partition's base snapshots. A snapshot is uploaded by a separate goroutine, so that
-// the records do not wait for it.
+// baseUploads tracks a partition's base snapshots. Each snapshot is uploaded on its own goroutine
+// so that it does not hold up the records.
 type baseUploads struct {
 	newest  baseName
-	weight  int64           // of the records after it, at the last check
-	result  chan baseResult // nil: no upload runs
-	waiting *Base           // its snapshot is uploaded, but not all records before it are
-	err     error           // of the last upload
+	weight  int64           // weight of later records at the last check
+	result  chan baseResult // nil if no upload is running
+	waiting *Base           // uploaded, but waiting for earlier records
+	err     error           // result of the last upload
 	endedAt time.Time
 }
 
@@ -38,18 +42,21 @@ type baseResult struct {
 
 func (b *baseUploads) busy() bool { return b.result != nil || b.waiting != nil }
 
-// lacksBase reports whether the newest records reach back neither to the partition's beginning nor to a base snapshot.
+// needsBase reports whether the newest records cannot be restored, because their unbroken run
+// reaches back to neither a base snapshot nor the start of the partition.
 func (u *uploader) lacksBase() bool {
 	return !u.startsAtBeginning && (u.bases.newest.at == 0 || u.bases.newest.file.index < u.from)
 }
 
-// isChildWithoutBase reports whether the partition began with a split, and has no base snapshot yet. Until it
-// has one, its parent's base snapshots from after the split are useless, and the parent may have no others.
+// isChildWithoutBase reports whether the partition was created by a split and does not have a base
+// snapshot yet. Until it does, the base snapshots that its parent took after the split are
+// unusable, and they may be the only ones that the parent has.
 func (u *uploader) isChildWithoutBase() bool {
 	return u.bases.newest.at == 0 && u.partition >= u.marker.Partitions
 }
 
-// wantsBase returns the lowest index of a snapshot that is worth an upload; 0: none is.
+// wantsBase decides whether to upload a new base snapshot. It returns the lowest acceptable
+// snapshot index, or 0 if no snapshot is needed.
 func (u *uploader) wantsBase() (atLeast uint64) {
 	if u.lacksBase() || u.isChildWithoutBase() {
 		return u.from
@@ -60,8 +67,9 @@ func (u *uploader) wantsBase() (atLeast uint64) {
 	if u.cursor > base.file.index && age >= min(keep/2, maxBaseAge) {
 		return u.cursor
 	}
-	// A restore should not read more records than keys, and a check should need few listings. The node may have a
-	// snapshot from the second half of these records.
+	// Take a new base snapshot if a restore would have to read more records than snapshot data, or
+	// if the periodic check has too many chapters to list. Any snapshot from the second half of
+	// those records will do, and the node may already have one.
 	heavy := u.bases.weight >= max(base.bytes, minBaseWeight) && age >= minBaseAge
 	if heavy || len(u.chapters) >= maxChapters {
 		half := (u.cursor - max(base.file.index, u.from)) / 2
@@ -70,7 +78,9 @@ func (u *uploader) wantsBase() (atLeast uint64) {
 	return 0
 }
 
-// advanceBaseUpload takes the next step towards a new base snapshot. It does not wait for the upload of a snapshot.
+// advanceBaseUpload drives the upload of base snapshots without blocking on it. It collects the
+// result of a finished upload, writes the snapshot's descriptor once the records up to its index
+// are archived, and starts a new upload if one is needed.
 func (u *uploader) advanceBaseUpload(leads bool) error {
 	b := &u.bases
 	select {
@@ -135,7 +145,7 @@ func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
 	return base, err
 }
 
-// copyAll copies a file of this size, unless ctx ends.
+// copyAll copies size bytes from in to out, stopping early if ctx is canceled.
 func copyAll(ctx context.Context, out io.Writer, in io.ReaderAt, size int64) error {
 	const step = 1 << 20
 	for at := int64(0); at < size; at += step {

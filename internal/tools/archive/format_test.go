@@ -50,7 +50,8 @@ func FuzzUnseal_RefusesAnyChange(f *testing.F) {
 	})
 }
 
-// overtaken lets another cluster claim the folder just before its first upload.
+// racingFolder is a Folder that runs other just before each Put, so that another cluster can win
+// the race to claim it.
 type overtaken struct {
 	backup.Folder
 	other func()
@@ -103,6 +104,8 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 	}
 }
 
+// A partition has old base snapshots at indexes 5 and 9. The one at 5 must be kept until a restore
+// can start from the one at 9, which depends on the state of other partitions.
 func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
 	base := func(index uint64, children []int, needs ...changelog.Cursor) Base {
 		return Base{BaseSnapshot: changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: index}, Children: children}, Needs: needs}

@@ -10,8 +10,12 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// putLarge stores an object that ends with unread ops, in the format of store.put, and sets its size. The size is a
-// part of the name, so it compresses the content twice: a full node has no memory to keep it.
+// putLarge uploads an object whose last record is too large to hold in memory, and sets o.bytes.
+// The content is start followed by unread, stored in the same format as by store.put.
+//
+// The compressed size is part of the object's name, so it must be known before the upload begins. A
+// node at its memory limit cannot buffer the compressed data, so putLarge compresses the content
+// twice: once to measure it and once to upload it.
 func (u *uploader) putLarge(o *object, start []byte, unread *io.SectionReader) error {
 	if err := u.take(u.largeTurn); err != nil {
 		return err
@@ -29,7 +33,7 @@ func (u *uploader) putLarge(o *object, start []byte, unread *io.SectionReader) e
 	path := o.path(u.partition)
 	return u.write(path, func(out io.Writer) error {
 		sum := crc32.New(castagnoli)
-		_, _ = io.WriteString(sum, path) // a hash cannot fail
+		_, _ = io.WriteString(sum, path) // writing to a hash never fails
 		written, err := compressTo(io.MultiWriter(out, sum))
 		if err != nil {
 			return err
@@ -41,8 +45,9 @@ func (u *uploader) putLarge(o *object, start []byte, unread *io.SectionReader) e
 	})
 }
 
-// writeBlock compresses size bytes into one S2 block, a chunk at a time. As in s2.ConcatBlocks, the total length is
-// followed by the blocks of the chunks without their own lengths.
+// writeBlock compresses size bytes of content into a single S2 block, one chunk at a time. Like
+// s2.ConcatBlocks, it writes the total length followed by each chunk's block with its length prefix
+// removed.
 func writeBlock(out io.Writer, content io.Reader, size int64) (written int64, err error) {
 	const chunkBytes = 256 << 10
 	chunk := make([]byte, chunkBytes)

@@ -23,21 +23,22 @@ const (
 	clusterDigits              = 32
 )
 
-// ErrNoArchive means that a folder has no archive.
+// ErrNoArchive is returned for a folder that does not contain an archive.
 var ErrNoArchive = errors.New("has no archive")
 
-// marker makes a folder the archive of a cluster.
+// marker is the content of the object that identifies a folder as the archive of a particular
+// cluster.
 type marker struct {
 	Format     string    `json:"format"`
 	Version    int       `json:"version"`
 	ClusterID  string    `json:"cluster_id"`
-	Partitions int       `json:"partitions"` // with which the cluster began
+	Partitions int       `json:"partitions"` // the cluster's initial partition count
 	Begun      time.Time `json:"begun"`
 
-	bytes int64 // of the object; set by readMarker
+	bytes int64 // object size; set by readMarker
 }
 
-// owners returns the clusters with a marker among the names of a folder.
+// owners returns the IDs of the clusters whose markers appear in a folder listing.
 func owners(names []string) (clusters []string) {
 	for _, name := range names {
 		id := strings.TrimSuffix(strings.TrimPrefix(name, markerPrefix), markerSuffix)
@@ -50,7 +51,8 @@ func owners(names []string) (clusters []string) {
 
 func markerName(cluster string) string { return markerPrefix + cluster + markerSuffix }
 
-// readMarker returns the marker of a folder. The error matches ErrNoArchive if there is none.
+// readMarker reads and validates the marker in dir. If there is none, the error matches
+// ErrNoArchive.
 func readMarker(dir backup.Folder) (m marker, err error) {
 	names, err := dir.List()
 	clusters := owners(names)
@@ -90,8 +92,11 @@ func errForeign(dir backup.Folder, cluster string) error {
 	return fmt.Errorf("%s is the archive of another cluster (%.8s): choose an empty place", dir, cluster)
 }
 
-// claim makes an empty folder the archive of a cluster, unless it is that already. It does not rely on conditional
-// writes: of two clusters that claim a folder concurrently, at least one sees the marker of the other, and gives up.
+// claim makes an empty folder the archive of m's cluster. It does nothing if the folder already
+// belongs to that cluster.
+//
+// The protocol does not need conditional writes. Each cluster writes its marker and then lists the
+// folder, so if two clusters race, at least one of them sees the other's marker and backs out.
 func claim(dir backup.Folder, m marker) error {
 	names, err := dir.List()
 	if err != nil {
@@ -101,13 +106,15 @@ func claim(dir backup.Folder, m marker) error {
 	if err := checkOwners(dir, names, m.ClusterID); err != nil || slices.Contains(names, name) {
 		return err
 	}
-	if slices.ContainsFunc(names, func(other string) bool { return !strings.HasPrefix(other, name) }) { // a cut attempt
+	// The folder counts as empty if it holds only temporary files from an interrupted claim.
+	if slices.ContainsFunc(names, func(other string) bool { return !strings.HasPrefix(other, name) }) {
 		return fmt.Errorf("%s is not empty: choose an empty place", dir)
 	}
 	return putMarker(dir, m)
 }
 
-// putMarker stores a marker, and takes it back if the folder has another owner by then.
+// putMarker writes the marker, and removes it again if another cluster has claimed the folder in
+// the meantime.
 func putMarker(dir backup.Folder, m marker) error {
 	if _, err := dir.Make(); err != nil {
 		return err

@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
+// This file formats and parses object names, whose layout is shown in the package comment. The
+// names carry enough metadata that a listing alone shows which records and snapshots the archive
+// holds. A parser accepts a name only if formatting the result reproduces it exactly.
+
 const (
 	functionsDir = "functions"
 	requestsDir  = "requests"
@@ -16,14 +20,16 @@ const (
 func partitionDir(partition int) string { return fmt.Sprintf("p%05d", partition) }
 
 func parsePartitionDir(name string) (partition int, ok bool) {
-	_, _ = fmt.Sscanf(name, "p%d", &partition) // the next line checks the result
+	_, _ = fmt.Sscanf(name, "p%d", &partition) // validated by the round trip below
 	return partition, partition >= 0 && partition < changelog.MaxPartitions && partitionDir(partition) == name
 }
 
-// chapter is a folder of objects with records.
+// A chapter is a directory of record objects, kept small enough to be listed in one request.
 type chapter struct {
-	start             uint64 // its first object has the records after this index
-	startsAtBeginning bool   // it begins with its partition, so it needs no base
+	start uint64 // its records begin after this index
+	// startsAtBeginning is set if the chapter begins with the partition's first record, so that it
+	// needs no base snapshot.
+	startsAtBeginning bool
 }
 
 const beginningSuffix = "-born"
@@ -42,22 +48,23 @@ func parseChapter(name string) (c chapter, ok bool) {
 	return c, c.String() == name
 }
 
-// origin is a part of the name of each object with records or keys.
+// origin is the part of a record or snapshot object's name that identifies where the data came
+// from. It ensures that two processes never write the same object.
 type origin struct {
-	timeline changelog.Timeline // of the object's last index
-	process  changelog.Timeline // that has uploaded it: two processes never write the same object
+	timeline changelog.Timeline // timeline of the object's last index
+	process  changelog.Timeline // the process that uploaded the object
 }
 
 func (o origin) String() string { return fmt.Sprintf("%v-%v", o.timeline, o.process) }
 
-// object names the records with an index above after, up to last.
+// object is the parsed name of an object that holds the records with indexes in (after, last].
 type object struct {
 	chapter     chapter
 	after, last uint64
-	complete    int64 // as head.Complete; 0: not known
+	complete    int64 // see head.Complete; zero if unknown
 	bytes       int64
 	origin
-	events bool // it has a flush or a swap
+	events bool // contains a flush or a swap
 }
 
 func (o object) String() string {
@@ -72,7 +79,7 @@ func (o object) path(partition int) string {
 	return partitionDir(partition) + "/" + o.chapter.String() + "/" + o.String()
 }
 
-// beginsPartition reports whether the object has the first records of its partition.
+// beginsPartition reports whether the object contains the very first records of its partition.
 func (o object) beginsPartition() bool {
 	return o.chapter.startsAtBeginning && o.after == o.chapter.start
 }
@@ -83,7 +90,7 @@ func parseObject(in chapter, name string) (o object, ok bool) {
 	return o, o.String() == name && o.after <= o.last
 }
 
-// snapshotName names the file of a base snapshot.
+// snapshotName is the parsed name of a base snapshot's data file.
 type snapshotName struct {
 	index uint64
 	origin
@@ -100,11 +107,12 @@ func parseSnapshotName(name string) (s snapshotName, ok bool) {
 	return s, s.String() == name
 }
 
-// baseName names the description of a base snapshot. It is zero if there is none.
+// baseName is the parsed name of a base snapshot's descriptor. The zero value means that there is
+// no base snapshot.
 type baseName struct {
 	file  snapshotName
 	at    int64 // Base.At
-	bytes int64 // of the file
+	bytes int64 // size of the snapshot file
 }
 
 func (b baseName) String() string {
@@ -116,12 +124,12 @@ func parseBaseName(name string) (b baseName, ok bool) {
 	return b, b.String() == name
 }
 
-// Base describes a snapshot in the archive.
+// Base is the descriptor of a base snapshot in the archive.
 type Base changelog.ArchivedSnapshot
 
 func (b *Base) name() baseName { return baseName{snapshotOf(b.BaseSnapshot), b.At, b.Bytes} }
 
-// Reaches reports whether a cursor is at one of Base.Needs, or after it.
+// Reaches reports whether the cursor c is at or past need, which is an element of Base.Needs.
 func Reaches(c, need changelog.Cursor) bool {
 	return c.Index >= need.Index && c.Passed.Compare(need.Passed) >= 0
 }

@@ -11,21 +11,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// head records how far the archive has a partition.
+// A head records how much of one partition's log has been archived.
 type head struct {
 	Index   uint64
 	Lineage changelog.Lineage
-	// Complete is a time in unix ms: each write that was acknowledged before it has an index up to Index.
+	// Complete is a time in Unix milliseconds. Every write that was acknowledged before that time
+	// has an index of at most Index.
 	Complete int64
 	Single   bool // the node was not part of a cluster
 }
 
-// has reports whether the log of the head has an index on a timeline. A head without a lineage has every log.
+// has reports whether the given index belongs to the given timeline in h's log. A head without a
+// timeline history matches everything.
 func (h head) has(index uint64, timeline changelog.Timeline) bool {
 	return h.Lineage == nil || h.Lineage.At(index) == timeline
 }
 
-// forkFrom returns the last index that two heads have in common. forked is false if one continues the other.
+// forkFrom returns the last index that the two logs have in common, and reports whether they
+// diverge after it. They do not diverge if one log simply extends the other.
 func (h head) forkFrom(other head) (index uint64, forked bool) {
 	index = min(h.Index, other.Index)
 	for _, b := range slices.Concat(h.Lineage, other.Lineage) {
@@ -39,26 +42,30 @@ func (h head) forkFrom(other head) (index uint64, forked bool) {
 	return index, forked
 }
 
-// report is the progress of a process, which uploads it once a second.
+// A report describes the archiving progress of one server process, which uploads it once a second.
 type report struct {
 	changelog.Process
-	Started, Time int64        // unix ms
-	Heads         map[int]head // of the partitions that it leads, or has led
-	Functions     string       // the path of the libraries that it has uploaded last
+	Started, Time int64        // in Unix ms
+	Heads         map[int]head // for the partitions that it leads or has led
+	Functions     string       // path of the libraries that it last uploaded
 	VersionOffset wire.VersionOffset
-	// Rivals are the processes with writes that this one lacked while it was running. Without them, the writes of
-	// a copy would seem to continue the log of an idle original.
+	// Rivals lists the processes that archived writes unknown to this process while it was running.
+	// Without this list, the writes of a cloned cluster would look like a continuation of the
+	// original's log if the original is idle.
 	Rivals []changelog.Timeline
-	// Abandoned is set by Choose. A process that still runs takes that back with its next upload.
+	// Abandoned is set by Choose on the reports of rejected timelines. A process that is still
+	// running clears it with its next upload.
 	Abandoned bool
 }
 
 func (r *report) path() string { return progressDir + "/" + r.Timeline.String() }
 
-// reportAttempts allows for a process that replaces its report during the download.
+// reportAttempts is the number of times to try reading a report, since its process may replace it
+// in the middle of the download.
 const reportAttempts = 5
 
-// readReports returns the reports, and an error for each damaged one.
+// readReports downloads all reports. It returns the valid ones, plus one error for each report that
+// is corrupt.
 func (s store) readReports(ctx context.Context) (reports []*report, damaged []error, err error) {
 	names, err := s.folder(progressDir).List()
 	if err != nil {
@@ -79,7 +86,8 @@ func (s store) readReports(ctx context.Context) (reports []*report, damaged []er
 	for i := range all {
 		if errs[i] == nil {
 			reports = append(reports, &all[i])
-		} else if !errors.Is(errs[i], os.ErrNotExist) { // the cluster deletes outdated reports
+		} else if !errors.Is(errs[i], os.ErrNotExist) {
+			// A missing report is not an error, because the cluster deletes outdated reports.
 			damaged = append(damaged, errs[i])
 		}
 	}

@@ -14,46 +14,51 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// aheadBytes limits the stored bytes of a partition's objects that are downloaded before they are needed.
+// aheadBytes limits the read-ahead for each partition, in compressed bytes.
 const aheadBytes = 256 << 10
 
-// Reader reads an archive, as far as it went when it was opened. It is safe for concurrent use.
+// A Reader reads one timeline of an archive, as it was when the Reader was opened. It is safe for
+// concurrent use.
 type Reader struct {
 	changelog.Inventory
-	Ends changelog.Position // of all partitions; without Cursor.Passed
-	// LacksReports is set if no report names the timeline of some partition, so that all its objects count.
+	Ends changelog.Position // end of each partition; Cursor.Passed is not set
+	// MissingReports is set if some partition does not appear in any report. Its timeline is then
+	// unknown, so all of its objects are used.
 	LacksReports bool
 
 	store
 	timeline *timeline
 	tracks   []*track
-	problems []error // of the objects that Open could do without
+	problems []error // nonfatal problems found by Open
 }
 
-// track lists the archived objects of one partition.
+// A track indexes the archived objects of one partition.
 type track struct {
-	objects []object // in ascending order of both ends; none lies within another
-	bases   []Base   // in ascending order
+	objects []object // sorted by range; no range contains another
+	bases   []Base   // sorted by index
 	end     uint64
-	// complete is as head.Complete, for the records up to end.
+	// complete is the equivalent of head.Complete for the records up to end.
 	complete int64
-	// lost is set if the partition has existed for a while, and has neither records nor a base snapshot.
+	// lost is set if the partition should have been archived by now, but has neither records nor a
+	// base snapshot.
 	lost bool
 
 	mu    sync.Mutex
 	ahead map[object]changelog.Page // guarded by mu
-	after uint64                    // guarded by mu; of the previous Read
+	after uint64                    // guarded by mu; argument of the previous Read
 }
 
-// Open lists all objects of a timeline of an archive; "": of its only one. The error matches ErrNoArchive if
-// the folder has no archive, and ErrFork if a timeline must be named.
+// Open lists the objects that belong to the named timeline of the archive in dir. If timeline is
+// empty, the archive must have only one. The error matches ErrNoArchive if dir does not contain an
+// archive, and ErrFork if the archive has forked and the caller must name a timeline.
 func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, error) {
 	m, err := readMarker(dir)
 	if err != nil {
 		return nil, err
 	}
 	r := &Reader{Inventory: changelog.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
-	reports, damaged, err := r.readReports(ctx) // first, so that the listings have all that the reports name
+	// Read the reports first, so that the listings below include every object that they cover.
+	reports, damaged, err := r.readReports(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +89,8 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 		}
 		r.tracks = append(r.tracks, t)
 	}
-	for len(r.tracks) > r.Roots && r.lacks(len(r.tracks)-1) { // another timeline may have split it off
+	// Ignore trailing empty partitions, which may come from a split on another timeline.
+	for len(r.tracks) > r.Roots && r.lacks(len(r.tracks)-1) {
 		r.tracks = r.tracks[:len(r.tracks)-1]
 	}
 	r.findLost()
@@ -125,17 +131,21 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		}
 		return unlessDamaged(problems[i])
 	})
-	for i := range bases { // without one of them, an older base snapshot serves
+	// An unusable base snapshot is skipped, so that a restore falls back to an older one.
+	for i := range bases {
 		t.end = max(t.end, stored.bases[i].file.index)
 		switch {
 		case problems[i] != nil:
 			r.problems = append(r.problems, problems[i])
-		case bases[i].Raft && !h.Single && r.timeline.endsOnSingleNode(): // it may have a part of a lost transaction
+		case bases[i].Raft && !h.Single && r.timeline.endsOnSingleNode():
+			// This snapshot may contain part of a transaction whose other parts were lost.
 		default:
 			t.bases = append(t.bases, bases[i])
 		}
 	}
-	if h.Lineage == nil && partition < r.Roots { // a partition that was just split off has none yet
+	// A partition that was created by a recent split may not be in any report yet, but a root
+	// partition should be.
+	if h.Lineage == nil && partition < r.Roots {
 		r.LacksReports = true
 		r.problems = append(r.problems, fmt.Errorf("%s lacks partition %d", r.folder(progressDir), partition))
 	}
@@ -148,8 +158,9 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 	return t, err
 }
 
-// Complete returns a time in unix ms: the archive has each write to a partition that was acknowledged before it,
-// unless it has a gap. 0: no such time is known.
+// Complete returns a time, in Unix milliseconds, such that the archive contains every write to the
+// partition that was acknowledged before it, apart from any gaps. It returns 0 if no such time is
+// known.
 func (r *Reader) Complete(partition int) int64 {
 	if partition >= len(r.tracks) {
 		return 0
@@ -164,7 +175,8 @@ func unlessDamaged(err error) error {
 	return err
 }
 
-// withoutRepeats sorts objects, and removes each one whose records an earlier one has.
+// removeRedundant sorts objects by range and removes those whose records are all contained in an
+// earlier object.
 func withoutRepeats(objects []object) []object {
 	slices.SortFunc(objects, func(a, b object) int {
 		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(b.last, a.last))
@@ -178,7 +190,9 @@ func withoutRepeats(objects []object) []object {
 	return kept
 }
 
-// findLost marks the partitions without objects, except those that may just have been split off.
+// findLost marks as lost the partitions that must exist but have no objects. It considers only root
+// partitions and the children named by base snapshots, since any other partition may have been
+// created by a very recent split.
 func (r *Reader) findLost() {
 	mark := func(partition int) {
 		for partition >= len(r.tracks) && partition < changelog.MaxPartitions {
@@ -201,7 +215,7 @@ func (r *Reader) findLost() {
 	}
 }
 
-// lacks reports whether the archive has no object of a partition.
+// isMissing reports whether the archive has no objects for the partition.
 func (r *Reader) lacks(partition int) bool {
 	return partition >= len(r.tracks) || len(r.tracks[partition].objects)+len(r.tracks[partition].bases) == 0
 }
@@ -227,7 +241,9 @@ func (r *Reader) readRequests() error {
 	return nil
 }
 
-// find returns the objects from the one with the index after+1 on. It returns none at the end.
+// find returns the partition's objects, starting with the one that contains index after+1. It
+// returns an empty list at the end of the archive, and a *changelog.GapError if that index is
+// missing.
 func (r *Reader) find(partition int, after uint64) ([]object, error) {
 	if partition >= len(r.tracks) {
 		return nil, nil
@@ -241,7 +257,8 @@ func (r *Reader) find(partition int, after uint64) ([]object, error) {
 	return rest, nil
 }
 
-// Read implements changelog.Source. If an object is damaged or has gone, the error matches backup.ErrDamaged.
+// Read implements changelog.Source. If an object is corrupt or has been deleted, the error matches
+// backup.ErrCorrupt.
 func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changelog.Page, error) {
 	rest, err := r.find(partition, after)
 	if len(rest) == 0 {
@@ -253,7 +270,8 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 	backward := after < t.after
 	t.after = after
 	if _, ok := t.ahead[rest[0]]; !ok {
-		if backward { // undo also reads the records from the newest to the oldest
+		// Package undo also reads from newest to oldest, so prefetch in that direction.
+		if backward {
 			end := len(t.objects) - len(rest) + 1
 			rest = slices.Clone(t.objects[max(end-atOnce, 0):end])
 			slices.Reverse(rest)
@@ -268,7 +286,8 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 	return page, nil
 }
 
-// readAhead downloads the first object, and some after it at the same time. The track's lock is held.
+// readAhead downloads objects[0] and concurrently prefetches some of the objects that follow it.
+// The caller must hold the track's mutex.
 func (r *Reader) readAhead(ctx context.Context, partition int, objects []object) error {
 	count := 1
 	for bytes := int64(0); count < min(len(objects), atOnce) && bytes+objects[count].bytes <= aheadBytes; count++ {
@@ -283,14 +302,16 @@ func (r *Reader) readAhead(ctx context.Context, partition int, objects []object)
 	t := r.tracks[partition]
 	t.ahead = map[object]changelog.Page{}
 	for i := 0; i < count && err == nil; i++ {
-		if errs[i] == nil { // a damaged object matters only when it is needed
+		// A failed prefetch is ignored. The error resurfaces if the object is ever needed.
+		if errs[i] == nil {
 			t.ahead[objects[i]] = pages[i]
 		}
 	}
 	return cmp.Or(err, errs[0])
 }
 
-// ReadEvents is Read that leaves out all records but flushes and swaps. It downloads only the objects with these.
+// ReadEvents is like Read, but returns only flush and swap records. It downloads an object only if
+// its name shows that it contains such records.
 func (r *Reader) ReadEvents(partition int, after uint64) (changelog.Page, error) {
 	rest, err := r.find(partition, after)
 	if len(rest) == 0 {
@@ -305,7 +326,8 @@ func (r *Reader) ReadEvents(partition int, after uint64) (changelog.Page, error)
 	return page, err
 }
 
-// Base returns the whole description of one of Inventory.Bases. It is zero for any other base snapshot.
+// Base returns the full descriptor for an element of Inventory.Bases, or the zero Base if b is not
+// in the inventory.
 func (r *Reader) Base(b changelog.BaseSnapshot) Base {
 	if b.Partition < len(r.tracks) {
 		for _, whole := range r.tracks[b.Partition].bases {
@@ -317,15 +339,17 @@ func (r *Reader) Base(b changelog.BaseSnapshot) Base {
 	return Base{}
 }
 
-// OpenBase opens the snapshot of a base snapshot.
+// OpenBase opens the data file of a base snapshot.
 func (r *Reader) OpenBase(_ context.Context, b changelog.BaseSnapshot) (snapshot.File, error) {
 	return r.open(basePath(b.Partition, snapshotOf(b)))
 }
 
-// Functions returns the newest libraries as the payload of FUNCTION DUMP; nil: there are none.
+// Functions returns the newest function libraries as a FUNCTION DUMP payload, or nil if there are
+// none.
 func (r *Reader) Functions(context.Context) (payload []byte, err error) {
 	paths := r.timeline.functions()
-	if len(paths) == 0 { // the report of the leader of partition 0 is missing
+	// The report from the leader of partition 0 is missing, so fall back to a listing.
+	if len(paths) == 0 {
 		stored, err := r.revisions()
 		if err != nil {
 			return nil, err

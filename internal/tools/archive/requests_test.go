@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// idleNode leads one partition, whose log ends at an index.
+// idleNode is a fake Node that leads a single partition whose log has stopped growing at index end.
 type idleNode struct {
 	end   uint64
 	bases atomic.Int64
@@ -62,7 +62,7 @@ func (*idleNode) DumpFunctions(context.Context) (uint64, func() []byte, error) {
 	return 0, func() []byte { return nil }, nil
 }
 
-// metered counts the requests that S3 would get.
+// metered is a Folder that counts the requests that its operations would send to S3.
 type metered struct {
 	backup.Folder
 	requests *atomic.Int64
@@ -97,11 +97,14 @@ func (f meteredFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.File.ReadAt(p, offset)
 }
 
-// The archive has 1,000 chapters, as after ten days with a write each second, and a base snapshot for each.
+// The cost of the periodic check must not grow with the age of the archive. The test builds an
+// archive with 1,000 chapters, which corresponds to ten days at one write per second, and varies
+// the number of chapters after the newest base snapshot.
 func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 	const chapters = 1000
 	for _, c := range []struct{ afterBase, requests, newBases int64 }{
-		// The node needs five reports, its marker, the functions, and three requests for the survey.
+		// Each check interval has a fixed cost of ten requests: five for reports, one for the
+		// marker, one for the functions, and three for the survey.
 		{afterBase: 1, requests: 10 + 2 + 1},
 		{afterBase: maxChapters - 1, requests: 10 + 2 + maxChapters - 1},
 		{afterBase: maxChapters, requests: 10 + 2 + 1, newBases: 1},

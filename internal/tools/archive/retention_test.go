@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// clockedNode is an idleNode with a real clock, and a retention of an hour.
+// clockedNode is an idleNode that uses the real node clock and retains objects for one hour.
 type clockedNode struct {
 	*idleNode
 	clock *monoclock.Clock
@@ -39,7 +39,7 @@ func TestRetention_DeletesNothingBecauseOfAJumpOfTheClock(t *testing.T) {
 		if err := a.Claim(t.Context(), "/archive"); err != nil {
 			t.Fatal(err)
 		}
-		// The retention deletes the first base snapshot when the second one is an hour old.
+		// Create two base snapshots. The first should be deleted when the second is one hour old.
 		var paths []string
 		for index := range uint64(2) {
 			base := Base{At: node.Now()}
@@ -59,7 +59,7 @@ func TestRetention_DeletesNothingBecauseOfAJumpOfTheClock(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		ahead.Store(int64(2 * time.Hour))
-		time.Sleep(40 * time.Minute) // the retention runs every 15 minutes
+		time.Sleep(40 * time.Minute) // retention runs every 15 minutes
 		if _, err := s.get(paths[0]); err != nil {
 			t.Fatalf("after a jump of the clock, a base snapshot of 41 minutes ago is gone: %v", err)
 		}

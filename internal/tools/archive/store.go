@@ -23,15 +23,17 @@ import (
 
 const (
 	checksumBytes = 4
-	// maxObjectBytes is more than the largest record. It limits an object, and also its content.
+	// maxObjectBytes limits both the compressed and the uncompressed size of an object. It exceeds
+	// the size of the largest record.
 	maxObjectBytes = math.MaxInt32
-	// atOnce is the number of requests to the store that a node or a reader has in flight.
+	// maxConcurrency is the number of storage requests that a node or a reader keeps in flight.
 	atOnce = 16
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// store reads and writes the objects of an archive. Their paths have slashes.
+// store reads and writes the objects in an archive, addressing them by slash-separated paths
+// relative to root.
 type store struct{ root backup.Folder }
 
 func (s store) folder(path string) backup.Folder {
@@ -42,7 +44,7 @@ func (s store) folder(path string) backup.Folder {
 	return dir
 }
 
-// locate takes the path of an object.
+// locate splits an object's path into its folder and its name.
 func (s store) locate(path string) (dir backup.Folder, name string) {
 	slash := strings.LastIndexByte(path, '/')
 	if slash < 0 {
@@ -51,7 +53,7 @@ func (s store) locate(path string) (dir backup.Folder, name string) {
 	return s.folder(path[:slash]), path[slash+1:]
 }
 
-// url returns the name of an object for messages.
+// url returns the full path or URL of an object, for use in messages.
 func (s store) url(path string) string {
 	dir, name := s.locate(path)
 	return dir.Path(name)
@@ -61,7 +63,7 @@ func (s store) damaged(path string) error {
 	return fmt.Errorf("%s is %w", s.url(path), backup.ErrDamaged)
 }
 
-// write creates an object, and its folder if that is missing.
+// write creates an object, first creating its folder if necessary.
 func (s store) write(path string, write func(io.Writer) error) error {
 	dir, name := s.locate(path)
 	err := dir.Put(name, write)
@@ -82,7 +84,8 @@ func (s store) open(path string) (snapshot.File, error) {
 	return f, err
 }
 
-// has reports whether an object exists with at least so many bytes. It takes one request, and downloads nothing.
+// has reports whether an object exists and is at least the given size. It makes a single request
+// and does not download the content.
 func (s store) has(path string, bytes int64) (bool, error) {
 	f, err := s.open(path)
 	if err != nil {
@@ -101,7 +104,7 @@ func checksum(path string, block []byte) uint32 {
 	return crc32.Update(crc32.Checksum([]byte(path), castagnoli), castagnoli, block)
 }
 
-// put stores a result of s2.Encode.
+// put appends a checksum to block, which must be the output of s2.Encode, and stores it at path.
 func (s store) put(path string, block []byte) error {
 	sealed := binary.LittleEndian.AppendUint32(block, checksum(path, block))
 	return s.write(path, func(out io.Writer) error {
@@ -118,7 +121,8 @@ func (s store) putJSON(path string, value any) error {
 	return s.put(path, s2.Encode(nil, text))
 }
 
-// get returns the content of an object. If that is missing or damaged, the error matches backup.ErrDamaged.
+// get returns the decompressed content of an object. If the object is missing or corrupt, the error
+// matches backup.ErrCorrupt.
 func (s store) get(path string) ([]byte, error) {
 	f, err := s.open(path)
 	if err != nil {
@@ -147,7 +151,7 @@ func unseal(path string, sealed []byte) (content []byte, ok bool) {
 	return content, err == nil
 }
 
-// readAll reads a file of at most so many bytes, and closes it.
+// readAll reads all of f and closes it. It returns an error if f is larger than limit bytes.
 func readAll(f snapshot.File, most int64) ([]byte, error) {
 	defer f.Close()
 	size, err := f.Size()
@@ -193,14 +197,15 @@ func (s store) getBase(partition int, name baseName) (b Base, err error) {
 	return b, err
 }
 
-// contents are the names in the folder of a partition, in ascending order of indexes.
+// contents holds the parsed names in a partition's folder, each list sorted by index.
 type contents struct {
 	chapters  []chapter
 	bases     []baseName
 	snapshots []snapshotName
 }
 
-// list leaves out the base snapshots that are not in the log of a head.
+// list lists a partition's folder, omitting base snapshot descriptors that are not part of the log
+// described by the head in.
 func (s store) list(partition int, in head) (c contents, err error) {
 	names, err := s.folder(partitionDir(partition)).List()
 	for _, name := range names {
@@ -219,7 +224,8 @@ func (s store) chapter(partition int, c chapter) backup.Folder {
 	return s.folder(partitionDir(partition)).Sub(c.String())
 }
 
-// listChapters returns the objects that are in the log of a head, as withoutRepeats does.
+// listChapters returns the record objects in the given chapters that are part of the log described
+// by the head in. The result has been passed through removeRedundant.
 func (s store) listChapters(ctx context.Context, partition int, in head, chapters []chapter) ([]object, error) {
 	objects := make([][]object, len(chapters))
 	err := forEach(ctx, len(chapters), func(i int) (err error) {
@@ -239,7 +245,7 @@ func (s store) listChapter(partition int, in head, c chapter) (objects []object,
 	return objects, err
 }
 
-// partitions returns the number above the highest partition with a folder.
+// partitions returns one more than the highest partition number that has a folder.
 func (s store) partitions() (count int, err error) {
 	names, err := s.root.List()
 	for _, name := range names {
@@ -250,7 +256,7 @@ func (s store) partitions() (count int, err error) {
 	return count, err
 }
 
-// revisions returns the paths of the function libraries, oldest first.
+// revisions returns the paths of all stored revisions of the function libraries, oldest first.
 func (s store) revisions() (paths []string, err error) {
 	names, err := s.folder(functionsDir).List()
 	for _, name := range names {
@@ -261,7 +267,8 @@ func (s store) revisions() (paths []string, err error) {
 	return paths, err
 }
 
-// forEach calls do for the numbers below count, atOnce at a time. The first error ends it.
+// forEach calls do for each i in [0, count), running up to maxConcurrency calls at a time. It stops
+// at the first error.
 func forEach(ctx context.Context, count int, do func(i int) error) error {
 	return timeutil.Parallel(ctx, count, atOnce, func(_ context.Context, i int) error { return do(i) })
 }

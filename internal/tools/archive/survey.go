@@ -8,18 +8,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// The leader of partition 0 reads the reports of all nodes. Only these show a fork, or nodes that see different
-// folders under the same path.
+// The survey is a job in which the leader of partition 0 reads the reports of all nodes. It catches
+// two problems that no node can see from its own uploads: a fork, and nodes that see different
+// directories under the same path.
 
-// surveyor is the state of that job. One goroutine uses it.
+// surveyor holds the state of the survey job. It is used by a single goroutine.
 type surveyor struct {
 	*session
-	healthyAt time.Time                    // of the last survey that has found nothing wrong, or else of the first one
-	sums      map[int]int64                // of each partition's head.Complete in that survey; nil: there was none
-	times     map[changelog.Timeline]int64 // of its reports
+	// healthyAt is the time of the last survey that found no problem, or of the first survey if
+	// none has succeeded yet.
+	healthyAt time.Time
+	// sums holds, for each partition, the sum of head.Complete over all reports in that survey. It
+	// is nil until a survey succeeds.
+	sums  map[int]int64
+	times map[changelog.Timeline]int64 // report times seen in that survey
 }
 
-// ownTimeline returns the group of this process, and its timeline. Both are empty until its first report.
+// ownTimeline reads all reports. It returns the group that this process belongs to, and the full
+// timeline that ends with that group. Both are empty until the process has uploaded its first
+// report.
 func (s *session) ownTimeline() (own, all *timeline, reports []*report, err error) {
 	reports, _, err = s.readReports(s.ctx)
 	groups := currentGroups(reports)
@@ -30,6 +37,8 @@ func (s *session) ownTimeline() (own, all *timeline, reports []*report, err erro
 	return own, follow(own, groups), reports, err
 }
 
+// round runs one survey if one is due. It checks that the archive has not forked and that every
+// partition has made progress since the last successful survey.
 func (s *surveyor) round() (done bool, err error) {
 	if !s.leads(0) || s.stops() {
 		s.sums = nil
@@ -48,7 +57,8 @@ func (s *surveyor) round() (done bool, err error) {
 	if all.others != nil {
 		return false, s.reportFork(all)
 	}
-	// The clocks of the nodes may differ, so it only counts whether the times of a partition change.
+	// Node clocks may disagree, so do not compare the reported times with the local clock. Only
+	// check that each partition's times have changed.
 	sums := map[int]int64{}
 	silent := -1
 	for _, r := range own.reports {
@@ -77,9 +87,11 @@ func (s *surveyor) round() (done bool, err error) {
 	return false, s.removeOutdated(reports)
 }
 
-// reportFork names the processes of other timelines in the status, and in this node's next report.
+// reportFork publishes a fork in the archive status, and lists the other timelines as rivals in
+// this node's next report.
 func (s *surveyor) reportFork(own *timeline) error {
-	if _, confirmed, err := s.changeLogEnd(0); !confirmed { // a node that is cut off lacks the writes of its own cluster
+	// An isolated node is missing writes from its own cluster, which it could mistake for a fork.
+	if _, confirmed, err := s.changeLogEnd(0); !confirmed {
 		return err
 	}
 	var rivals []changelog.Timeline
@@ -95,8 +107,9 @@ func (s *surveyor) reportFork(own *timeline) error {
 	return errors.New(problem)
 }
 
-// removeOutdated deletes the reports that have not changed since the last survey. Their processes have ended, and
-// running ones have reported all partitions since.
+// removeOutdated deletes the reports that have not changed since the previous survey. Their
+// processes have exited, and the reports are no longer needed because running processes have since
+// reported on every partition.
 func (s *surveyor) removeOutdated(reports []*report) error {
 	before := s.times
 	s.times = map[changelog.Timeline]int64{}

@@ -13,24 +13,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Each partition has its own lineage, but a restore needs one timeline for the whole cluster. So the reports
-// are first grouped: a group has the processes between a start of all nodes and their next stop. A later group
-// continues an earlier one if its logs have all that the earlier one has archived. If no group continues all
-// others, the archive has a fork.
+// This file determines which history an archive describes, and detects forks.
+//
+// Each partition has its own timeline history, but a restore needs a single timeline for the whole
+// cluster. The reports are therefore first sorted into groups. A group consists of the processes
+// that ran together, from one full startup of the cluster until the next time that all nodes were
+// down. A later group continues an earlier one if its logs include everything that the earlier
+// group archived. If no group continues all of the others, the archive has a fork.
 
-// ErrFork means that an archive has several timelines, and that none was chosen.
+// ErrFork is returned if an archive contains several timelines and none has been chosen.
 var ErrFork = errors.New("has forked")
 
-// timeline is a group of processes, or such a group together with the groups that it continues.
+// A timeline is either a single group of processes, or a group together with all the earlier groups
+// that it continues.
 type timeline struct {
-	reports []*report // the first one is the newest
-	// named is the process that was started last. The timeline has its name, but those of the others find it, too.
+	reports []*report // newest report first
+	// named is the report of the most recently started process, which gives the timeline its name.
+	// The name of any other process in the group selects the same timeline.
 	named  *report
 	heads  map[int]head
-	others []*timeline // the groups that it does not continue
+	others []*timeline // groups that this timeline does not continue
 }
 
-// group divides reports into groups, newest first.
+// group partitions reports into groups, newest first. A report joins a group if it shares a boot
+// number with one of the members (see changelog.Process) and its logs do not diverge from the
+// group's.
 func group(reports []*report) (groups []*timeline) {
 	reports = slices.SortedFunc(slices.Values(reports), func(a, b *report) int { return cmp.Compare(b.Time, a.Time) })
 	for len(reports) > 0 {
@@ -52,7 +59,7 @@ func group(reports []*report) (groups []*timeline) {
 	return groups
 }
 
-// add adds a process to a group.
+// add adds a process's report to the group, keeping the most advanced head for each partition.
 func (t *timeline) add(r *report) {
 	t.reports = append(t.reports, r)
 	if t.named == nil || r.Started > t.named.Started {
@@ -66,7 +73,8 @@ func (t *timeline) add(r *report) {
 	}
 }
 
-// forkFrom returns the last common place in the first partition whose log differs from that of other heads.
+// forkFrom finds the first partition in which t's log diverges from heads, and returns the last
+// position that the two have in common.
 func (t *timeline) forkFrom(heads map[int]head) (last changelog.Cursor, forked bool) {
 	for _, partition := range slices.Sorted(maps.Keys(heads)) {
 		if index, forked := t.heads[partition].forkFrom(heads[partition]); forked {
@@ -93,13 +101,14 @@ func (t *timeline) continues(earlier *timeline) bool {
 	return !t.isRivalOf(earlier) && !earlier.isRivalOf(t)
 }
 
-// endsOnSingleNode reports whether the archive of some partition ends before the node got peers.
+// endsOnSingleNode reports whether the archive of any partition ends while the node was still
+// standalone, before it gained peers.
 func (t *timeline) endsOnSingleNode() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(t.heads)), func(h head) bool { return h.Single })
 }
 
-// functions returns the paths of the newest function libraries in ascending order. Each leader of partition 0 has
-// uploaded its own copy.
+// functions returns the sorted paths of the newest revision of the function libraries. There may be
+// several, because every leader of partition 0 uploads its own copy.
 func (t *timeline) functions() (paths []string) {
 	for _, r := range t.reports {
 		paths = append(paths, r.Functions)
@@ -107,7 +116,7 @@ func (t *timeline) functions() (paths []string) {
 	return newestRevision(paths)
 }
 
-// newestRevision returns those paths of function libraries that have the highest revision.
+// newestRevision filters paths down to the function libraries with the highest revision.
 func newestRevision(paths []string) []string {
 	slices.Sort(paths)
 	var revision string
@@ -117,7 +126,8 @@ func newestRevision(paths []string) []string {
 	return slices.DeleteFunc(paths, func(path string) bool { return path == "" || !strings.HasPrefix(path, revision) })
 }
 
-// follow returns the timeline that ends with one of the groups.
+// follow returns the timeline that ends with the group last, by merging in every group that it
+// continues.
 func follow(last *timeline, groups []*timeline) *timeline {
 	t := &timeline{reports: slices.Clone(last.reports), named: last.named, heads: maps.Clone(last.heads)}
 	for _, g := range groups {
@@ -125,7 +135,7 @@ func follow(last *timeline, groups []*timeline) *timeline {
 		case g == last:
 		case t.continues(g):
 			t.reports = append(t.reports, g.reports...)
-			heads := maps.Clone(g.heads) // for the partitions that no later process has reported
+			heads := maps.Clone(g.heads) // kept where no later process has reported
 			maps.Copy(heads, t.heads)
 			t.heads = heads
 		default:
@@ -135,7 +145,7 @@ func follow(last *timeline, groups []*timeline) *timeline {
 	return t
 }
 
-// groupOf returns the group of a process; nil: it has no report.
+// groupOf returns the group that contains the named process, or nil if the process has no report.
 func groupOf(process string, groups []*timeline) *timeline {
 	for _, g := range groups {
 		if slices.ContainsFunc(g.reports, func(r *report) bool { return r.Timeline.String() == process }) {
@@ -147,12 +157,13 @@ func groupOf(process string, groups []*timeline) *timeline {
 
 func isAbandoned(r *report) bool { return r.Abandoned }
 
-// currentGroups is group without the abandoned processes.
+// currentGroups is like group, but ignores abandoned processes.
 func currentGroups(reports []*report) []*timeline {
 	return group(slices.DeleteFunc(slices.Clone(reports), isAbandoned))
 }
 
-// choose returns the timeline with a name. Without a name, the archive must have only one.
+// choose returns the timeline with the given name. If name is empty, it returns the archive's only
+// timeline, or an ErrFork that lists the candidates.
 func (s store) choose(reports []*report, name string) (*timeline, error) {
 	if name != "" {
 		groups := group(reports)
@@ -187,8 +198,9 @@ func (s store) choose(reports []*report, name string) (*timeline, error) {
 	return nil, fmt.Errorf("%s %w: a copy of the data was started, or the data was set back%s", s.root, ErrFork, text)
 }
 
-// Choose ends a fork: readers and nodes take the timeline with this name from now on. The other timelines can still
-// be opened by their names, until the retention deletes them. The fork returns if one of them still runs.
+// Choose resolves a fork by marking every timeline except the named one as abandoned. From then on,
+// readers and nodes use the chosen timeline. An abandoned timeline can still be opened by name
+// until its objects expire. If one of its processes is still running, the fork reappears.
 func Choose(ctx context.Context, dir backup.Folder, name string) error {
 	if _, err := readMarker(dir); err != nil {
 		return err

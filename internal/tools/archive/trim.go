@@ -9,15 +9,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// aged lists the objects of a partition for the retention.
+// aged holds the objects of one partition while trim decides which of them have expired.
 type aged struct {
 	contents
-	old    []Base           // from before the horizon, oldest first
-	newest changelog.Cursor // of all bases
+	old    []Base           // bases from before the horizon, oldest first
+	newest changelog.Cursor // position of the newest base of any age
 }
 
-// trim deletes the objects that no state of a timeline from a time on needs. horizon is in unix ms. Several nodes
-// may run it concurrently, and it may end at any point.
+// trim deletes the objects that are not needed to restore timeline t to any time from horizon on.
+// The horizon is in Unix milliseconds. It is safe for several nodes to run trim concurrently, and
+// for trim to be interrupted at any point.
 func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon int64) error {
 	for _, r := range reports {
 		if r.Abandoned && r.Time < horizon {
@@ -47,14 +48,14 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 	if err != nil {
 		return err
 	}
-	const spare = 1 // a reader may still want the one before the newest
+	const spare = 1 // a reader may still need the previous revision
 	needed := t.functions()
 	oldest := slices.IndexFunc(revisions, func(path string) bool { return slices.Contains(needed, path) })
 	return forEach(ctx, oldest-spare, func(i int) error { return s.remove(revisions[i]) })
 }
 
 func (s store) readAged(partition int, own head, horizon int64, a *aged) (err error) {
-	a.contents, err = s.list(partition, head{}) // the objects of abandoned timelines go, too
+	a.contents, err = s.list(partition, head{}) // include objects from abandoned timelines
 	if err != nil {
 		return err
 	}
@@ -78,9 +79,11 @@ func (s store) readAged(partition int, own head, horizon int64, a *aged) (err er
 	return nil
 }
 
-// dropUnusable removes old base snapshots from the end of each list, until a restore can surely begin with the
-// last one. It cannot if a child has no base snapshot, or if the archive may lack the other parts of a
-// transaction.
+// dropUnusable shortens each partition's list of old base snapshots until the last one is certain
+// to be a valid starting point for a restore. A snapshot is not valid if one of its child
+// partitions has no old base snapshot, or if the archive might be missing the other parts of a
+// transaction that it includes. Removing one snapshot can invalidate its parent's, so the loop runs
+// until nothing changes.
 func dropUnusable(all []aged) {
 	lacksBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
 	unmet := func(need changelog.Cursor) bool {
@@ -99,8 +102,9 @@ func dropUnusable(all []aged) {
 	}
 }
 
-// trimBefore deletes the base snapshots and records of a partition before a base snapshot. The base snapshots go first,
-// so that none stays without its records.
+// trimBefore deletes the partition's base snapshots and records that precede keep. It deletes the
+// snapshots first, so that an interruption never leaves a snapshot without the records that follow
+// it.
 func (s store) trimBefore(ctx context.Context, keep *Base, stored contents) error {
 	partition := keep.Partition
 	var paths []string
@@ -133,7 +137,8 @@ func (s store) trimBefore(ctx context.Context, keep *Base, stored contents) erro
 			return err
 		}
 		if len(objects) == listed && i < len(stored.chapters)-1 {
-			_ = s.chapter(partition, c).Delete() // it may have the temporary file of a cut upload
+			// This may fail if an interrupted upload left a temporary file behind.
+			_ = s.chapter(partition, c).Delete()
 		}
 	}
 	return nil

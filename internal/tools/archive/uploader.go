@@ -14,40 +14,48 @@ import (
 )
 
 const (
-	objectBytes = 4 << 20 // of records, from which an object ends
-	// chapterObjects lets one listing have a whole chapter, also with uploads that overlap. S3 returns 1,000 names.
+	objectBytes = 4 << 20 // target size of a record object
+	// chapterObjects is the number of objects after which a new chapter is started. S3 lists 1,000
+	// names per request, so a whole chapter fits in one listing even if some uploads overlapped.
 	chapterObjects = 900
-	// maxChapters is the number of chapters after a base snapshot at which the partition gets the next base snapshot.
+	// maxChapters is the number of chapters since the last base snapshot that triggers a new base
+	// snapshot.
 	maxChapters = 8
-	// clockMargin allows for a split after the archive's beginning whose node has another time.
+	// clockMargin allows for clock skew when deciding whether a split happened after the archive
+	// was started.
 	clockMargin = time.Minute
 )
 
-// uploader archives one partition. One goroutine uses it.
+// An uploader archives the change log of one partition. It is used by a single goroutine.
 type uploader struct {
 	*session
 	partition int
 
-	end     head // of the node's log, at the beginning of the round
-	resumed bool // the following fields are set
-	// The archive has all records after from, up to cursor. startsAtBeginning is set if the partition begins at from.
+	end     head // end of the node's log when this pass began
+	resumed bool // the fields below have been initialized
+	// The archive contains every record in the range (from, cursor]. If startsAtBeginning is set,
+	// the partition has no records before that range.
 	from, cursor      uint64
 	startsAtBeginning bool
-	complete          int64     // as head.Complete, for cursor
-	chapters          []chapter // of the newest restore point; the last one gets the next object
-	objects           int       // in the last chapter
-	checkedAt         time.Time
-	bases             baseUploads
+	complete          int64 // the head.Complete value for cursor
+	// chapters lists the chapters of the newest restore point. New objects are added to the last
+	// one.
+	chapters  []chapter
+	objects   int // number of objects in the last chapter
+	checkedAt time.Time
+	bases     baseUploads
 }
 
-// round uploads all new records. It is done if the node no longer leads, and has uploaded what it has. The next
-// leader may lack these records, because it may have begun with a snapshot.
+// round makes one pass, in which it uploads all new records. It returns done only when the node is
+// no longer the leader and has uploaded everything in its log. A former leader finishes its uploads
+// because the new leader may have been initialized from a snapshot and may not have those records.
 func (u *uploader) round() (done bool, err error) {
 	began := u.node.Now()
 	leads := u.leads(u.partition)
 	single := !u.node.Clustered()
 	end, confirmed, err := u.changeLogEnd(u.partition)
-	mayUpload := u.resumed || (leads && confirmed) // only a confirmed leader can find the restore point
+	// Only a confirmed leader can determine where to resume.
+	mayUpload := u.resumed || (leads && confirmed)
 	if err != nil || !mayUpload {
 		return !leads, err
 	}
@@ -83,7 +91,8 @@ func (u *uploader) round() (done bool, err error) {
 	return !leads && !u.bases.busy(), cmp.Or(u.advance(), u.bases.err)
 }
 
-// advance notes that the archive has the records up to the end of this round, for the status and the next report.
+// advance records, for the status and the next report, that everything up to the end of this pass
+// has been archived.
 func (u *uploader) advance() error {
 	if u.cursor < u.end.Index {
 		return nil
@@ -93,7 +102,9 @@ func (u *uploader) advance() error {
 	}
 	u.complete = u.end.Complete
 	u.update(u.partition, func(j *job) {
-		if u.end.Index >= u.heads[u.partition].Index { // a replica that has moved away has no log
+		// Never move the head backward. A replica that has moved to another node no longer has a
+		// log here.
+		if u.end.Index >= u.heads[u.partition].Index {
 			u.heads[u.partition] = u.end
 		}
 		if !u.lacksBase() {
@@ -105,7 +116,8 @@ func (u *uploader) advance() error {
 	return nil
 }
 
-// resume finds the newest restore point of the node's timeline, and its end.
+// resume determines where to continue uploading, by finding the end of the newest restore point on
+// the node's timeline.
 func (u *uploader) resume() error {
 	stored, err := u.list(u.partition, u.end)
 	if err != nil {
@@ -122,7 +134,8 @@ func (u *uploader) resume() error {
 		if err != nil {
 			return err
 		}
-		if len(some) == 0 { // it may belong to another timeline
+		// The chapter may belong to another timeline.
+		if len(some) == 0 {
 			continue
 		}
 		if u.chapters == nil {
@@ -149,8 +162,9 @@ func (u *uploader) resume() error {
 	return err
 }
 
-// unbroken returns the lowest index after which objects have all records up to last. They are a result of
-// withoutRepeats. startsAtBeginning is true if the partition begins there.
+// unbroken returns the lowest index from such that objects cover every record in (from, last], and
+// reports whether that range starts at the beginning of the partition. The objects must have been
+// passed through removeRedundant.
 func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning bool) {
 	from = last
 	for _, o := range slices.Backward(objects) {
@@ -162,8 +176,8 @@ func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning boo
 	return from, startsAtBeginning
 }
 
-// check looks for each object of the newest restore point. If one is lost, it returns an error, and the next
-// round begins a new base snapshot.
+// check verifies that every object of the newest restore point still exists. If one is missing,
+// check returns an error and resets the uploader so that the next pass starts a new base snapshot.
 func (u *uploader) check() error {
 	if err := u.take(u.turns); err != nil {
 		return err
@@ -199,8 +213,8 @@ func (u *uploader) check() error {
 	return fmt.Errorf("partition %d has lost an object, and gets a new base snapshot", u.partition)
 }
 
-// checkBase reports whether both objects of a base snapshot exist. It deletes a description whose snapshot is lost
-// or truncated.
+// checkBase reports whether both the data file and the descriptor of a base snapshot exist. If the
+// data file is missing or truncated, it deletes the descriptor.
 func (u *uploader) checkBase(base baseName) (bool, error) {
 	described := basePath(u.partition, base)
 	stored, err := u.has(basePath(u.partition, base.file), base.bytes)
@@ -213,7 +227,8 @@ func (u *uploader) checkBase(base baseName) (bool, error) {
 	return u.has(described, checksumBytes)
 }
 
-// spans returns the node's change log of the partition, oldest first.
+// spans returns the contiguous ranges of the partition's change log that the node holds, oldest
+// first.
 func (u *uploader) spans() ([]changelog.Span, error) {
 	local, err := u.node.Inventory()
 	spans := slices.DeleteFunc(slices.Clone(local.Spans), func(s changelog.Span) bool { return s.Partition != u.partition })
@@ -221,8 +236,10 @@ func (u *uploader) spans() ([]changelog.Span, error) {
 	return spans, err
 }
 
-// beginArchive chooses the first index of a partition. Records from before the archive are left out. But those of
-// a later split are needed: they continue the records of the parent until the new partition has a base snapshot.
+// beginArchive chooses the index at which to start archiving a partition that has no objects yet.
+// Records that predate the archive are skipped. A partition that was split off later, however, must
+// be archived from its first record, because a restore rebuilds it from its parent's data and those
+// records until it has a base snapshot of its own.
 func (u *uploader) beginArchive() error {
 	spans, err := u.spans()
 	if err != nil {
@@ -241,7 +258,8 @@ func (u *uploader) beginArchive() error {
 		if err == nil && !old {
 			start.start = span.After
 		}
-		// A root partition starts at index 0, and any other one at the index of its split.
+		// A root partition starts at index 0, whereas a child starts at the index of the split that
+		// created it.
 		spanStartsPartition := span.Since == 0 && (span.After == 0) == root
 		start.startsAtBeginning = start.start == span.After && spanStartsPartition
 	}
@@ -249,7 +267,8 @@ func (u *uploader) beginArchive() error {
 	return nil
 }
 
-// skipGap continues with the next records that the node has.
+// skipGap moves the cursor past records that the node no longer holds, which leaves a gap in the
+// archive.
 func (u *uploader) skipGap() error {
 	next := u.end.Index
 	spans, err := u.spans()
@@ -269,7 +288,8 @@ func (u *uploader) skipGap() error {
 	return nil
 }
 
-// restart lets the next object begin a chapter that relies on no earlier records.
+// restart starts a new run of records with the chapter c, which does not depend on any earlier
+// records.
 func (u *uploader) restart(c chapter) {
 	c.startsAtBeginning = c.startsAtBeginning || c.start == 0
 	u.chapters = []chapter{c}
@@ -280,7 +300,8 @@ func (u *uploader) restart(c chapter) {
 	u.markIncomplete()
 }
 
-// markIncomplete shows in the status that the partition's latest state cannot be restored, until advance is called.
+// markIncomplete makes the status report that the partition's latest state cannot be restored. A
+// later call to advance clears that status.
 func (u *uploader) markIncomplete() {
 	u.update(u.partition, func(j *job) {
 		j.whole = false
@@ -292,10 +313,11 @@ func (u *uploader) markIncomplete() {
 	})
 }
 
-// buffers are the memory of one upload.
+// buffers holds the reusable memory for one upload: the encoded page and its compressed form.
 type buffers struct{ page, block []byte }
 
-// uploadNext uploads one object, if there is anything new. atEnd is true if the round can end.
+// uploadNext uploads the next object, if there are new records. It returns atEnd when the current
+// pass has nothing more to upload.
 func (u *uploader) uploadNext() (atEnd bool, err error) {
 	if err := u.take(u.turns); err != nil {
 		return false, err
@@ -314,7 +336,8 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	o := object{chapter: u.chapters[len(u.chapters)-1], after: u.cursor, last: u.cursor, complete: u.complete}
 	o.origin = origin{u.end.Lineage.At(o.last), u.process}
 	unread, atEnd, err := u.collect(&o, b)
-	// Even without records, an object must show that the archive has the beginning of the partition.
+	// Upload the partition's first object even if it has no records, because it proves that the
+	// archive starts at the beginning of the partition.
 	showsBeginning := u.objects == 0 && o.chapter.startsAtBeginning
 	if err != nil || (o.last == o.after && !showsBeginning) {
 		return atEnd, err
@@ -342,8 +365,9 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	return atEnd, nil
 }
 
-// collect extends an object by the next records, and encodes them in b.page. A large record ends the object.
-// Its ops are returned as unread, and belong after b.page.
+// collect reads the next records from the change log, encodes them into b.page, and extends o to
+// cover them. A large record always ends the object. Its ops are not loaded into memory but
+// returned as unread, and the caller must upload them after b.page.
 func (u *uploader) collect(o *object, b *buffers) (unread *io.SectionReader, atEnd bool, err error) {
 	start := changelog.Page{After: o.after}
 	b.page = b.page[:0]
@@ -353,14 +377,17 @@ func (u *uploader) collect(o *object, b *buffers) (unread *io.SectionReader, atE
 		if err != nil && o.last == o.after {
 			return nil, false, err
 		}
-		// The next object meets an error again. Page.Passed holds only before the first record.
+		// End the object early in two cases. After a read error, the next object will hit the same
+		// error and report it. And a page that sets Passed must start a new object, because Passed
+		// applies only before an object's first record.
 		passes := page.Passed != changelog.BatchID{}
 		if err != nil || (passes && len(b.page) > 0) {
 			atEnd = false
 			break
 		}
 		start.Passed = cmp.Or(page.Passed, start.Passed)
-		if len(page.Records) > 0 && u.complete == 0 { // the lag is known better now, after a failover
+		// After a failover, the oldest unarchived record gives a better estimate of the lag.
+		if len(page.Records) > 0 && u.complete == 0 {
 			u.update(u.partition, func(j *job) { j.since = min(j.since, page.Records[0].Time) })
 		}
 		for i := range page.Records {

@@ -14,13 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// span is a changelog.Span with the time of its end, unix ms.
+// span extends changelog.Span with its end time, in Unix milliseconds.
 type span struct {
 	changelog.Span
 	until int64
 }
 
-// spans returns the parts without a gap, oldest first.
+// spans merges the track's objects and base snapshots into contiguous ranges, oldest first.
 func (t *track) spans(partition int) (joined []span) {
 	var all []span
 	for _, o := range t.objects {
@@ -49,14 +49,15 @@ func (t *track) spans(partition int) (joined []span) {
 	return joined
 }
 
-// FormatTime formats unix ms as undo --to takes them.
+// FormatTime formats a time given in Unix milliseconds in the form that undo --to accepts.
 func FormatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// Gaps returns an error for each time after a partition's first base snapshot that cannot be restored.
+// Gaps returns one error for each period after a partition's first base snapshot that cannot be
+// restored.
 func (r *Reader) Gaps() (gaps []error) {
 	for partition, t := range r.tracks {
-		var before *span // the last one with a base
-		open := false    // a later one has none
+		var before *span // the last span that has a base snapshot
+		open := false    // the current span has no base snapshot
 		for _, s := range t.spans(partition) {
 			open = s.Since == changelog.NoBaseSnapshot
 			if open {
@@ -79,7 +80,7 @@ func (r *Reader) Gaps() (gaps []error) {
 	return gaps
 }
 
-// Size returns the number and the bytes of the objects with records or keys.
+// Size returns the number of record objects and base snapshots, and their total size in bytes.
 func (r *Reader) Size() (objects int, bytes int64) {
 	for _, t := range r.tracks {
 		objects += len(t.objects) + len(t.bases)
@@ -93,8 +94,9 @@ func (r *Reader) Size() (objects int, bytes int64) {
 	return objects, bytes
 }
 
-// Verify reads all objects. It returns one problem for each gap, and for each object that is damaged or missing.
-// Another failure ends it with an error. progress may be nil.
+// Verify reads every object in the timeline. It returns one problem for each gap and for each
+// corrupt or missing object. Any other failure aborts the verification and is returned as err. The
+// progress callback may be nil.
 func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (problems []error, err error) {
 	problems = slices.Concat(r.problems, r.Gaps())
 	done := backup.Progress{Of: len(r.tracks)}
@@ -129,7 +131,8 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 	return problems, err
 }
 
-// checkChildren returns an error if a page has the split of a partition that should have objects by a time.
+// checkChildren returns an error if page records a split whose child partition has no objects, even
+// though it should have been archived by the given time.
 func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
 	for _, record := range page.Records {
 		overdue := by-record.Time > failureGrace.Milliseconds()

@@ -25,18 +25,18 @@ import (
 const (
 	day        = 24 * time.Hour
 	caLifetime = 3650 * day
-	// Some systems refuse certificates of servers that are valid longer (Apple: 825 days for a CA
-	// of one's own).
+	// lifetime is the validity period of node and client certificates. Some systems reject server
+	// certificates that are valid for longer; Apple's limit for a private CA is 825 days.
 	lifetime = 825 * day
 )
 
-// The names of the CAs' files, without their suffix.
+// The base names of the two CAs' files.
 const (
 	clientsCA = "ca"
 	peersCA   = "peers-ca"
 )
 
-// local are the hosts by which a client on the node's own machine reaches it.
+// local lists the host names that a client on the node's own machine may use to reach it.
 var local = []string{"localhost", "127.0.0.1", "::1"}
 
 var (
@@ -45,21 +45,22 @@ var (
 	client = both[1:]
 )
 
-// Authority is the CA in a folder.
+// An Authority issues certificates from the CAs stored in a directory.
 type Authority struct {
 	dir string
 	now time.Time
 }
 
-// Certificate describes a certificate in the folder.
+// Certificate describes a certificate in the authority's directory.
 type Certificate struct {
-	File    string // relative to the folder
+	File    string // relative to the directory
 	Hosts   []string
 	Expires time.Time
 	New     bool // created or renewed by this Authority
 }
 
-// Open returns the authority in a folder. It creates the folder and the CAs if they do not exist.
+// Open returns the authority stored in dir, creating the directory and the CAs if they do not
+// exist.
 func Open(dir string, now time.Time) (*Authority, error) {
 	a := &Authority{dir: dir, now: now}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -82,11 +83,12 @@ func Open(dir string, now time.Time) (*Authority, error) {
 	return a, nil
 }
 
-// names are those that can be folders and files everywhere.
+// names matches the node and client names that are valid file names on every platform.
 var names = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// Node creates the files of a node: a certificate for clients, which connect to one of its hosts or
-// from its own machine, and one for peers. Files that exist are kept, if they are for the same hosts.
+// Node creates a node's files in a subdirectory with the given name. It issues a peer certificate,
+// and a server certificate that is valid for hosts and for localhost. Existing certificates are
+// kept if they are still valid for the same hosts.
 func (a *Authority) Node(name string, hosts []string) error {
 	if !names.MatchString(name) || name == "clients" {
 		return fmt.Errorf("%q cannot be the name of a node's folder: use letters, digits, dots and hyphens", name)
@@ -113,7 +115,8 @@ func (a *Authority) Node(name string, hosts []string) error {
 	return nil
 }
 
-// Client creates the certificate of a client, for servers that ask for one (tls-client-ca).
+// Client issues a client certificate, for use with servers that require one (see the tls-client-ca
+// setting).
 func (a *Authority) Client(name string) error {
 	if !names.MatchString(name) {
 		return fmt.Errorf("%q cannot be the name of a client's file: use letters, digits, dots and hyphens", name)
@@ -124,8 +127,9 @@ func (a *Authority) Client(name string) error {
 	return a.ensure(filepath.Join("clients", name), clientsCA, name, nil, client)
 }
 
-// Renew replaces the certificates that expire within a time, and returns all of them, CAs first.
-// CAs are not renewed: that needs new files on every node and client.
+// Renew replaces the certificates that expire within the given duration or do not match their keys.
+// It returns all certificates in the directory, CAs first. The CAs themselves are never renewed,
+// because that would require distributing new files to every node and client.
 func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 	var found []Certificate
 	err := filepath.WalkDir(a.dir, func(path string, entry fs.DirEntry, err error) error {
@@ -139,7 +143,7 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 		file = strings.TrimSuffix(file, ".crt")
 		inFolder := filepath.Dir(file) != "."
 		if inFolder && (filepath.Base(file) == "peers-ca" || filepath.Base(file) == "clients-ca") {
-			return nil // a node's copy
+			return nil // a node's copy of a CA certificate
 		}
 		cert, err := parse(path)
 		if err != nil {
@@ -183,7 +187,8 @@ func (a *Authority) renew(file string, old *x509.Certificate) (*x509.Certificate
 	return a.read(file)
 }
 
-// ensure creates a certificate, unless the folder has it for the same hosts, with its key, and still valid.
+// ensure issues a certificate unless an unexpired one already exists for the same hosts and matches
+// its key.
 func (a *Authority) ensure(file, ca, name string, hosts []string, use []x509.ExtKeyUsage) error {
 	want := leaf(name, hosts, use, a.now)
 	old, err := a.read(file)
@@ -193,7 +198,8 @@ func (a *Authority) ensure(file, ca, name string, hosts []string, use []x509.Ext
 	return a.issue(file, ca, want)
 }
 
-// leaf returns what a certificate of a node or client says. It is valid for its own name if it names no host.
+// leaf returns the template for a node or client certificate. The name becomes the subject's common
+// name, and the hosts become its subject alternative names.
 func leaf(name string, hosts []string, use []x509.ExtKeyUsage, now time.Time) *x509.Certificate {
 	cert := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotAfter: now.Add(lifetime),
@@ -219,10 +225,12 @@ func hostsOf(cert *x509.Certificate) []string {
 
 func (a *Authority) path(file string) string { return filepath.Join(a.dir, file) }
 
-// begin is the time from which new certificates are valid: an hour ago, for machines whose clocks are behind.
+// notBefore returns the start of the validity period for new certificates. It is backdated by an
+// hour to allow for machines whose clocks are behind.
 func (a *Authority) begin() time.Time { return a.now.Add(-time.Hour).UTC().Truncate(time.Second) }
 
-// read returns a certificate of the folder. One without its own key is an error.
+// read loads a certificate from the directory. It returns an error if the key is missing or does
+// not match.
 func (a *Authority) read(file string) (*x509.Certificate, error) {
 	pair, err := tls.LoadX509KeyPair(a.path(file+".crt"), a.path(file+".key"))
 	if err != nil {
@@ -231,7 +239,7 @@ func (a *Authority) read(file string) (*x509.Certificate, error) {
 	return pair.Leaf, nil
 }
 
-// parse returns the certificate in a file, without looking for its key.
+// parse loads the certificate at path without checking its key.
 func parse(path string) (*x509.Certificate, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -248,7 +256,8 @@ func parse(path string) (*x509.Certificate, error) {
 	return cert, nil
 }
 
-// issue signs a certificate for a new key, and writes both. A CA signs itself.
+// issue generates a new key, signs cert for it with the named CA, and writes both files. If file is
+// the CA itself, the certificate is self-signed.
 func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

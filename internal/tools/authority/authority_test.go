@@ -25,7 +25,7 @@ func open(t *testing.T, dir string, now time.Time) *Authority {
 	return a
 }
 
-// connect returns the error of a TLS connection, whichever end has it.
+// connect performs a TLS handshake over a pipe and returns the errors from both ends.
 func connect(t *testing.T, server, client *tls.Config) error {
 	t.Helper()
 	near, far := net.Pipe()
@@ -55,7 +55,8 @@ func load(t *testing.T, dir, pair, ca string) *certs.Certificates {
 	return c
 }
 
-// The server's code must accept each certificate for its intended use, and for no other.
+// The server's TLS configuration must accept each certificate for its intended use and reject it
+// for any other.
 func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 	dir := t.TempDir()
 	a := open(t, dir, time.Now())
@@ -130,7 +131,7 @@ func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 		t.Errorf("renewed for other hosts: %v, %v", hostsOf(cert), err)
 	}
 
-	// A crash between a key and its certificate.
+	// Simulate a crash between writing a key and writing its certificate.
 	if err := os.Rename(filepath.Join(dir, "db1/peer.key"), filepath.Join(dir, "db1/server.key")); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +139,7 @@ func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 		t.Errorf("with a wrong and a missing key: %v", got)
 	}
 
-	// Other hosts need another certificate, the same ones do not.
+	// A certificate is reissued only when its hosts change.
 	again := open(t, dir, later.Add(2*time.Hour))
 	for _, hosts := range [][]string{{"a", "10.0.0.1"}, {"b"}} {
 		if err := again.Node("db1", hosts); err != nil {

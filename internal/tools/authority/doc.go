@@ -1,25 +1,27 @@
-// Package authority is a small certificate authority (CA) in a folder, for clusters that have no other.
+// Package authority implements a small certificate authority (CA) that keeps its files in a
+// directory. It is meant for clusters that need TLS but have no existing CA.
 //
-// Example:
-//
-//	a, err := authority.Open("certs", time.Now())        // creates the CAs if the folder has none
+//	a, err := authority.Open("certs", time.Now()) // creates the CAs if necessary
 //	err = a.Node("db1", []string{"db1.example", "10.0.0.1"})
 //	err = a.Client("shop")
-//	all, err := a.Renew(30 * 24 * time.Hour)             // and lists all certificates
+//	all, err := a.Renew(30 * 24 * time.Hour) // also lists all certificates
 //
-// The folder:
+// # Files
 //
-//	ca.crt            the CA that clients trust, and that signs the certificates of clients
-//	peers-ca.crt      the CA of connections between nodes; a machine with a certificate of it is accepted as a node
-//	ca.key, peers-ca.key
-//	db1/              the files of a node: server.crt, server.key, peer.crt, peer.key, peers-ca.crt, clients-ca.crt
-//	clients/shop.crt, clients/shop.key
+// There are two separate CAs, because any machine that presents a certificate from the peer CA is
+// accepted as a cluster node.
 //
-// Invariants:
+//	ca.crt, ca.key              the CA that clients trust, which also signs client certificates
+//	peers-ca.crt, peers-ca.key  the CA for connections between nodes
+//	db1/                        one node's files: server.crt, server.key, peer.crt, peer.key,
+//	                            peers-ca.crt and clients-ca.crt
+//	clients/shop.crt, .key      one client's certificate and key
 //
-//   - A key never leaves the file that it was created in, which only its owner can read. A new
-//     certificate has a new key.
-//   - No certificate is valid longer than its CA.
-//   - Files appear whole or not at all. A crash between a key and its certificate leaves a pair
-//     that does not match; the next run finds and replaces it.
+// # Invariants
+//
+//   - A private key is never copied out of the file in which it was created, and only the owner can
+//     read that file. Every new certificate is issued for a new key.
+//   - No certificate outlives the CA that signed it.
+//   - Each file is written atomically. A crash between writing a key and writing its certificate
+//     leaves a mismatched pair, which the next run detects and replaces.
 package authority

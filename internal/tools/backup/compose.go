@@ -13,11 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// Composer writes a backup whose entries do not come from a running cluster.
+// A Composer writes a backup from entries supplied by the caller rather than read from a running
+// cluster.
 type Composer struct{ t *taker }
 
-// Compose begins a backup of a cluster at a moment. dir must be empty or missing. Call Add for each
-// partition, and then Finish or Abandon. Errors: ErrComplete, ErrIncomplete, ErrNotEmpty, those of dir.
+// Compose starts a backup that represents the given cluster at the given moment. The folder dir
+// must be empty or not exist. Call Add for each partition, and then either Finish or Abandon.
+//
+// If dir is already in use, the error matches ErrComplete, ErrIncomplete or ErrNotEmpty.
 func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o Options) (*Composer, error) {
 	o.Resume = false
 	t := newTaker(nil, dir, o)
@@ -30,7 +33,8 @@ func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o O
 	return &Composer{t}, t.makeFolder()
 }
 
-// Add writes the file of a partition, whose entries have no version above index. entries may be nil.
+// Add writes the file for one partition. No entry may have a version greater than index. If entries
+// is nil, the partition is empty.
 func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error {
 	t := c.t
 	meta := snapshot.Meta{Group: uint32(partition + 1), Index: index, Timestamp: t.m.Moment.UnixMilli(), Partitions: 1}
@@ -53,7 +57,8 @@ func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries
 	return nil
 }
 
-// Finish completes the backup. functions is the payload of FUNCTION DUMP; nil: there are none.
+// Finish completes the backup by writing its manifest. The functions argument is a FUNCTION DUMP
+// payload, or nil if there are no libraries.
 func (c *Composer) Finish(functions []byte, offset wire.VersionOffset) (*Manifest, error) {
 	c.t.m.Functions = functions
 	c.t.m.VersionOffset = offset
@@ -70,7 +75,7 @@ func (c *Composer) Abandon() error {
 	return c.t.undo()
 }
 
-// Functions returns the function libraries of a cluster as Finish takes them.
+// Functions returns a cluster's function libraries in the form that [Composer.Finish] expects.
 func Functions(ctx context.Context, db Cluster) ([]byte, error) {
 	t := newTaker(db, nil, Options{})
 	err := t.addFunctions(ctx)

@@ -11,47 +11,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// Folder is the place of a backup, or of a series of them: a directory (Local), or a prefix in object
-// storage (package s3). It is safe for concurrent use. All changes are durable when their method returns.
-// If a file does not exist, errors.Is(err, os.ErrNotExist) is true.
+// A Folder is a storage location for a backup or a series of backups. It is either a local
+// directory (see [Local]) or a prefix in object storage (see package s3).
+//
+// A Folder is safe for concurrent use, and every change is durable by the time the method returns.
+// Errors about a missing file match os.ErrNotExist.
 type Folder interface {
-	// String returns the path or URL, for messages.
+	// String returns the folder's path or URL, for use in messages.
 	String() string
-	// Path returns the path or URL of a file, for messages.
+	// Path returns the path or URL of the named file, for use in messages.
 	Path(name string) string
-	// Sub returns a folder in this one. It need not exist.
+	// Sub returns the named subfolder, which need not exist yet.
 	Sub(name string) Folder
 
-	// List returns the names of the files and folders, sorted. A missing folder is empty.
+	// List returns the sorted names of the files and subfolders. A folder that does not exist is
+	// treated as empty.
 	List() ([]string, error)
 	// Open opens a file for reading.
 	Open(name string) (snapshot.File, error)
-	// Put creates or replaces a file with what write writes. If that fails, the file stays as it was.
-	// After ErrUploadLost, the caller should begin again.
+	// Put atomically creates or replaces a file with the data produced by write. On failure, the
+	// file is left unchanged. If the error matches ErrUploadLost, the caller should retry from the
+	// beginning.
 	Put(name string, write func(io.Writer) error) error
-	// Rename renames a small file. After a crash, both names may exist.
+	// Rename renames a small file. It need not be atomic, so both names may exist after a crash.
 	Rename(from, to string) error
-	// Remove removes a file. It is not an error if that is missing.
+	// Remove removes a file. Removing a file that does not exist is not an error.
 	Remove(name string) error
 
-	// Make creates the folder and its parents, and reports whether it was missing.
+	// Make creates the folder and its parents if necessary, and reports whether it created the
+	// folder.
 	Make() (made bool, err error)
-	// Delete removes the folder, which is empty.
+	// Delete removes the folder itself, which must be empty.
 	Delete() error
-	// Lock keeps other processes out until the result is closed. Errors: vfs.ErrLocked, errors.ErrUnsupported.
+	// Lock excludes other processes until the returned Closer is closed. It returns vfs.ErrLocked
+	// if another process holds the lock, or errors.ErrUnsupported if the storage has no locks.
 	Lock() (io.Closer, error)
 }
 
-// ErrUploadLost means that a store has dropped an upload in parts, or has spoiled one of the parts.
+// ErrUploadLost is returned if the object store has discarded a multipart upload or corrupted one
+// of its parts.
 var ErrUploadLost = errors.New("the store has lost a part of the upload")
 
-// ObjectScheme begins the URL of a folder in object storage.
+// ObjectScheme is the URL prefix of a folder in object storage.
 const ObjectScheme = "s3://"
 
-// IsObjectURL reports whether a place is in object storage.
+// IsObjectURL reports whether the location place refers to object storage.
 func IsObjectURL(place string) bool { return strings.HasPrefix(place, ObjectScheme) }
 
-// CheckPlace returns an error unless a user's input is a local path or begins with s3://.
+// CheckPlace validates a location entered by a user, which must be a local path or an s3:// URL.
 func CheckPlace(place string) error {
 	if IsObjectURL(place) {
 		return nil
@@ -61,11 +68,11 @@ func CheckPlace(place string) error {
 
 const (
 	lockName = ".lock"
-	// syncEvery is the maximum number of written but unsynced bytes of a file.
+	// syncEvery is the number of bytes written to a file between syncs.
 	syncEvery = 32 << 20
 )
 
-// Local returns a directory as a Folder.
+// Local returns a Folder for the directory dir in fs.
 func Local(fs vfs.FS, dir string) Folder { return directory{fs, dir} }
 
 type directory struct {
@@ -110,7 +117,8 @@ func (d directory) Put(name string, write func(io.Writer) error) error {
 	return nil
 }
 
-// syncingWriter keeps the last sync of a large file short.
+// syncingWriter syncs its file at regular intervals, so that the final sync of a large file is
+// quick.
 type syncingWriter struct {
 	file     vfs.File
 	unsynced int
@@ -138,7 +146,7 @@ func (d directory) Remove(name string) error {
 	if err == nil || errors.Is(err, os.ErrNotExist) {
 		err = d.fs.SyncDir(d.dir)
 	}
-	if errors.Is(err, os.ErrNotExist) { // the directory is missing, too
+	if errors.Is(err, os.ErrNotExist) { // the directory does not exist either
 		return nil
 	}
 	return err

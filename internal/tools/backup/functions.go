@@ -15,9 +15,9 @@ import (
 // Libraries returns the number of function libraries in the backup.
 func (m *Manifest) Libraries() int { return len(m.LibrarySources()) }
 
-// addFunctions puts the cluster's function libraries into the manifest. It runs after the
-// partitions, so the backup has every function that has written its entries, unless that
-// function was deleted.
+// addFunctions adds the cluster's function libraries to the manifest. It runs after the partitions
+// have been copied, so that the backup includes every function that wrote any of its entries,
+// unless the function has since been deleted.
 func (t *taker) addFunctions(ctx context.Context) error {
 	payload, err := t.dumpFunctions(ctx)
 	var sources [][]byte
@@ -33,7 +33,8 @@ func (t *taker) addFunctions(ctx context.Context) error {
 	return nil
 }
 
-// dumpFunctions tries for Options.RetryTimeout, because the meta group may be electing a leader.
+// dumpFunctions runs FUNCTION DUMP. It retries for up to Options.RetryTimeout, because the meta
+// group may be in the middle of an election.
 func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	begun := t.o.Now()
 	var pause backoff.Pause
@@ -46,11 +47,12 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// ErrLibraryExists means that the cluster has a function library with a name that the backup has.
+// ErrLibraryExists is returned if the cluster already has a function library with the same name as
+// one in the backup.
 var ErrLibraryExists = errors.New("the cluster already has a function library of the backup")
 
-// RestoreFunctions loads the function libraries of the backup, all or none. Without replace, it
-// returns ErrLibraryExists if a name is in use.
+// RestoreFunctions atomically loads the backup's function libraries into the cluster. Unless
+// replace is set, it returns ErrLibraryExists if a library name is already in use.
 func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool) error {
 	if b.Functions == nil {
 		return nil
@@ -69,7 +71,8 @@ func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool)
 	return fmt.Errorf("restore the function libraries: %w", err)
 }
 
-// function executes a FUNCTION command and returns its reply. The protocol treats all of them as writes.
+// function executes a FUNCTION subcommand and returns its reply. The protocol treats every such
+// subcommand as a write.
 func function(ctx context.Context, db Cluster, words ...string) ([]byte, error) {
 	reply, err := db.DoRaw(ctx, resp.Args(words...), false, 2)
 	if err != nil {

@@ -5,17 +5,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// joiner passes on the entries of a snapshot. A large collection comes in several parts, which it joins.
+// A joiner reassembles the entries of a snapshot. A snapshot stores a large collection as several
+// consecutive parts, so the joiner loads the parts into a scratch table and emits the collection as
+// a single entry. Other entries are emitted unchanged.
 type joiner struct {
 	path string
 	pass func(e *store.Entry) error // e is valid only during the call
 
-	table *store.Table // has the collection whose parts are arriving; nil: there was none yet
+	table *store.Table // scratch table; created on first use
 	key   []byte
-	open  bool // there is such a collection
+	open  bool // a collection is being assembled
 }
 
-// take handles one entry or part.
+// add processes the next entry or collection part.
 func (j *joiner) take(e *store.Entry) error {
 	if e.Part != store.NextPart {
 		if err := j.end(); err != nil {
@@ -36,7 +38,7 @@ func (j *joiner) take(e *store.Entry) error {
 	return j.table.Load(e)
 }
 
-// end passes on the collection whose parts have arrived, if there is one.
+// flush emits the collection that is being assembled, if any.
 func (j *joiner) end() error {
 	if !j.open {
 		return nil
@@ -48,11 +50,12 @@ func (j *joiner) end() error {
 	err := j.pass(&e)
 	s.Delete(h, j.key)
 	s.Unlock()
-	j.table.Sweep(0, sweepEntries) // frees the memory of the collection
+	j.table.Sweep(0, sweepEntries) // free the collection's memory
 	return err
 }
 
-// sweepEntries is how many entries a sweep visits. There is at most one.
+// sweepEntries is the number of entries that a sweep may visit. It is ample, since the scratch
+// table holds at most one entry.
 const sweepEntries = 16
 
 func (j *joiner) close() {

@@ -12,13 +12,15 @@ import (
 
 // LibrarySources returns the source code of each function library in the backup.
 func (m *Manifest) LibrarySources() [][]byte {
-	sources, _ := rdb.RestoreLibraries(m.Functions) // checked when the manifest was read or written
+	sources, _ := rdb.RestoreLibraries(m.Functions) // validated when the manifest was read or written
 	return sources
 }
 
-// Load passes the entries of all files to sinks, in the form that store.Table.Load takes. It reads at
-// most workers files at a time, and calls newSink before each and done after it. It reads
-// each file once, so a sink may get entries before damage is found: discard them after an error.
+// Load streams the entries of every file to sinks, in the form that store.Table.Load expects. It
+// reads up to workers files concurrently, calling newSink before each file and done after it.
+//
+// Each file is read only once, so a sink may receive entries before corruption is detected. If Load
+// returns an error, the caller must discard everything that the sinks received.
 func (b *Backup) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
 	return timeutil.Parallel(ctx, len(b.Files), workers, func(ctx context.Context, i int) error {
 		defer done(b.Files[i].Bytes)
@@ -34,7 +36,8 @@ func (b *Backup) load(ctx context.Context, f *File, sink snapshot.Sink) error {
 	return loadFile(ctx, in, &b.Manifest, f, sink)
 }
 
-// loadFile passes the entries of the file f of m, which is open as in, to sink. It closes in.
+// loadFile streams the entries of the open file in to sink, after checking its header against the
+// manifest m and the description f. It closes in.
 func loadFile(ctx context.Context, in snapshot.File, m *Manifest, f *File, sink snapshot.Sink) error {
 	known := func(entries []store.Entry) error {
 		for i := range entries {

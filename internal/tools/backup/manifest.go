@@ -26,25 +26,28 @@ const (
 	partialName  = "BACKUP.partial.json"
 	tmpSuffix    = ".tmp"
 
-	// maxManifest is the maximum size of a manifest. With 16384 partitions a manifest needs a quarter of
-	// it.
+	// maxManifest is the maximum size of a manifest, in bytes. A manifest for 16384 partitions uses
+	// about a quarter of this.
 	maxManifest   = 16 << 20
 	maxPartitions = 16384
 )
 
-// File describes the file of one partition in a backup.
+// File describes one partition's file in a backup.
 type File struct {
-	Partition int                `json:"partition"`
-	Name      string             `json:"name"`
-	Index     uint64             `json:"index"`              // index of the partition's log up to which the file contains all changes
-	Timeline  changelog.Timeline `json:"timeline,omitempty"` // of that index
-	Entries   uint64             `json:"entries"`
-	Hidden    uint64             `json:"hidden,omitempty"` // of Entries: definitions of search indexes, if verified
-	Bytes     int64              `json:"bytes"`
-	SHA256    string             `json:"sha256"` // hexadecimal
-	Taken     time.Time          `json:"taken"`
+	Partition int    `json:"partition"`
+	Name      string `json:"name"`
+	// Index is the position in the partition's log up to which the file includes all changes.
+	Index    uint64             `json:"index"`
+	Timeline changelog.Timeline `json:"timeline,omitempty"` // timeline of Index
+	Entries  uint64             `json:"entries"`
+	// Hidden is the number of Entries that are search index definitions. It is set when the file is
+	// verified.
+	Hidden uint64    `json:"hidden,omitempty"`
+	Bytes  int64     `json:"bytes"`
+	SHA256 string    `json:"sha256"` // hexadecimal
+	Taken  time.Time `json:"taken"`
 
-	maxKind uint8 // the largest type number of its values, after Verify
+	maxKind uint8 // highest value type in the file; set by Verify
 }
 
 // Manifest describes a backup.
@@ -56,34 +59,37 @@ type Manifest struct {
 	Partitions int       `json:"partitions"`
 	Begun      time.Time `json:"begun"`
 	Completed  time.Time `json:"completed,omitzero"`
-	// Moment is the time that all files show.
+	// Moment is the point in time that all files reflect.
 	Moment time.Time `json:"moment,omitzero"`
-	// Position is where the change feed continues after that moment. A composed backup has none.
+	// Position is the change feed position from which to continue after Moment. It is empty for a
+	// backup written by Compose.
 	Position string `json:"position,omitempty"`
-	// Token names the snapshots of that moment on the nodes. Only an incomplete backup has it.
+	// Token identifies the snapshots that the nodes are holding for this backup. It is set only
+	// while the backup is incomplete.
 	Token   uint64 `json:"token,omitempty,string"`
 	Program string `json:"program,omitempty"`
-	Entries uint64 `json:"entries"` // without File.Hidden
+	Entries uint64 `json:"entries"` // excludes File.Hidden
 	Bytes   int64  `json:"bytes"`
-	Files   []File `json:"files"` // in the order of partitions
-	// VersionOffset is what the cluster has added to log indexes to make the versions of keys.
+	Files   []File `json:"files"` // sorted by partition
+	// VersionOffset is the number that the cluster added to log indexes to form key versions.
 	VersionOffset wire.VersionOffset `json:"version_offset,omitempty"`
-	// Functions are the function libraries as FUNCTION DUMP returns them; nil: there are none.
+	// Functions holds the function libraries as a FUNCTION DUMP payload, or nil if there are none.
 	Functions []byte `json:"functions,omitempty"`
 }
 
 var (
-	// ErrNoBackup means that the directory contains no backup, complete or not.
+	// ErrNoBackup is returned if the folder contains neither a complete nor an incomplete backup.
 	ErrNoBackup = errors.New("contains no backup")
-	// ErrIncomplete means that the backup was interrupted.
+	// ErrIncomplete is returned if the folder contains a backup that was interrupted.
 	ErrIncomplete = errors.New("contains an incomplete backup")
-	// ErrComplete means that the directory already contains a complete backup.
+	// ErrComplete is returned for an attempt to write to a folder that already contains a complete
+	// backup.
 	ErrComplete = errors.New("already contains a complete backup")
-	// ErrNotEmpty means that the directory contains other files.
+	// ErrNotEmpty is returned if the folder contains files that do not belong to a backup.
 	ErrNotEmpty = errors.New("is not empty")
-	// ErrDamaged means that a part of the backup is missing or has changed.
+	// ErrCorrupt is returned if part of the backup is missing or has been altered.
 	ErrDamaged = errors.New("damaged")
-	// ErrNewer means that the backup has a newer format.
+	// ErrNewer is returned if the backup uses a format version that is too new to read.
 	ErrNewer = errors.New("of a newer format")
 )
 
@@ -109,7 +115,8 @@ func readManifest(dir Folder, name string) (*Manifest, error) {
 	return m, nil
 }
 
-// parseManifest decodes a manifest. It ignores unknown fields, which a later version may have written.
+// parseManifest decodes and validates a manifest. It ignores unknown fields, since a later version
+// may have added some.
 func parseManifest(text []byte) (*Manifest, error) {
 	damaged := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
@@ -155,14 +162,15 @@ func parseManifest(text []byte) (*Manifest, error) {
 	return m, nil
 }
 
-// find returns the index in Files at which the file of a partition is, or belongs.
+// find returns the index of the partition's file in m.Files, or the index at which it should be
+// inserted.
 func (m *Manifest) find(partition int) (at int, found bool) {
 	return slices.BinarySearchFunc(m.Files, partition, func(f File, partition int) int {
 		return f.Partition - partition
 	})
 }
 
-// add inserts a file in the order of partitions.
+// add inserts f into m.Files, replacing any existing file for the same partition.
 func (m *Manifest) add(f File) {
 	at, found := m.find(f.Partition)
 	if found {
@@ -172,7 +180,7 @@ func (m *Manifest) add(f File) {
 	m.Files = slices.Insert(m.Files, at, f)
 }
 
-// setPosition sets Position from the files of all partitions.
+// setPosition computes Position from the log indexes of all files.
 func (m *Manifest) setPosition() {
 	var p changelog.Position
 	for _, f := range m.Files {
@@ -181,7 +189,8 @@ func (m *Manifest) setPosition() {
 	m.Position = p.Text(m.ClusterID)
 }
 
-// NextVersionOffset returns the version offset for a cluster that gets the backup's data now.
+// NextVersionOffset returns the version offset that a cluster should use if it restores this backup
+// at the time now.
 func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
 	var index uint64
 	for i := range m.Files {
@@ -190,7 +199,7 @@ func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
 	return m.VersionOffset.Next(index, now.Sub(m.Moment))
 }
 
-// sum updates the sums over the files.
+// sum recomputes the Entries and Bytes totals.
 func (m *Manifest) sum() {
 	m.Entries = 0
 	m.Bytes = 0
@@ -200,7 +209,7 @@ func (m *Manifest) sum() {
 	}
 }
 
-// write writes the manifest atomically and durably under a name.
+// write atomically and durably stores the manifest in dir under the given name.
 func (m *Manifest) write(dir Folder, name string) error {
 	m.sum()
 	text, err := json.MarshalIndent(m, "", "  ")
@@ -217,17 +226,17 @@ func (m *Manifest) write(dir Folder, name string) error {
 	return nil
 }
 
-// state is the kind of content of a directory.
+// state classifies the contents of a folder.
 type state int
 
 const (
-	nothing        state = iota // the directory is missing or empty
+	nothing        state = iota // the folder is empty or does not exist
 	unrelatedFiles              // files that do not belong to a backup
 	incomplete                  // an interrupted backup
 	complete
 )
 
-// look returns the kind of content of dir.
+// inspect classifies the contents of dir.
 func look(dir Folder) (state, error) {
 	names, err := dir.List()
 	if err != nil {
@@ -241,7 +250,7 @@ func look(dir Folder) (state, error) {
 		case name == partialName:
 			found = incomplete
 		case name == partialName+tmpSuffix || strings.HasPrefix(name, "."):
-			// an unfinished manifest; hidden files of the operating system
+			// Ignore a partly written manifest and the operating system's hidden files.
 		case found != incomplete:
 			found = unrelatedFiles
 		}
@@ -249,13 +258,14 @@ func look(dir Folder) (state, error) {
 	return found, nil
 }
 
-// Backup is a complete backup.
+// A Backup is a complete backup that has been opened for reading.
 type Backup struct {
 	Manifest
 	dir Folder
 }
 
-// Open reads the manifest in dir. Errors: ErrNoBackup, ErrIncomplete, ErrDamaged, ErrNewer.
+// Open reads the manifest of the backup in dir. If there is no usable backup, the error matches
+// ErrNoBackup, ErrIncomplete, ErrCorrupt or ErrNewer.
 func Open(dir Folder) (*Backup, error) {
 	st, err := look(dir)
 	switch {
@@ -282,8 +292,8 @@ func Open(dir Folder) (*Backup, error) {
 	return &Backup{Manifest: *m, dir: dir}, nil
 }
 
-// Fits returns an error if the backup does not belong to the cluster with this id. The user must confirm such a
-// restore.
+// CheckCluster returns an error if the backup was not taken from the cluster with the given ID.
+// Restoring such a backup requires confirmation from the user.
 func (b *Backup) Fits(clusterID string) error {
 	if b.ClusterID != clusterID {
 		return fmt.Errorf("the backup is from cluster %.8s, but this is cluster %.8s", b.ClusterID, clusterID)

@@ -2,8 +2,8 @@ package backup
 
 import "fmt"
 
-// Metrics returns the metrics of a complete backup in Prometheus's text format, for the
-// textfile collector of node_exporter.
+// Metrics describes a complete backup in the Prometheus text format, for use with node_exporter's
+// textfile collector.
 func (m *Manifest) Metrics() (text []byte) {
 	add := func(name, help string, value int64) {
 		text = fmt.Appendf(text, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s{cluster=%[3]q} %[4]d\n",

@@ -11,20 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// All files of a backup show one moment, which the cluster fixes at the start (wire.BackupAll). The leaders keep
-// their snapshots under one token. If one of them loses its snapshot, or the store loses an upload, all files are
-// received again, of a new moment.
+// This file keeps a backup consistent across partitions. When a backup starts, the cluster picks a
+// single point in time, the moment (see wire.BackupAll), and each partition leader holds a snapshot
+// of that moment under a shared token. If a leader loses its snapshot, or the object store loses an
+// upload, the backup picks a new moment and downloads all files again.
 
 const (
-	// keepEvery is how often the nodes are asked to keep the snapshots that are not received yet. A node closes a
-	// backup after a minute without a request.
+	// keepEvery is the interval between keepalive requests for the snapshots that have not been
+	// downloaded yet. A node releases its snapshot after a minute without any request.
 	keepEvery = 15 * time.Second
-	// releaseWithin limits the time for closing the snapshots of a moment that is given up.
+	// releaseTimeout limits the time spent releasing the snapshots of an abandoned moment.
 	releaseWithin = 2 * time.Second
 )
 
-// atOneMoment calls receive until it has got all files of one moment. It continues with the moment of the
-// manifest, if that has one.
+// atOneMoment calls receive, starting over with a new moment if necessary, until all files have
+// been downloaded from the same moment. If the manifest already has a token, the first attempt
+// resumes that moment.
 func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) error) (err error) {
 	for attempt := range startsMost {
 		if t.m.Token == 0 || attempt > 0 {
@@ -44,7 +46,8 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 	return fmt.Errorf("failed after %d attempts: %w", startsMost, err)
 }
 
-// fixMoment begins a backup of all partitions, and forgets the files of an earlier moment.
+// beginMoment asks the cluster to snapshot all partitions at a new moment, and removes any files of
+// the previous moment from the manifest.
 func (t *taker) fixMoment(ctx context.Context) error {
 	piece, err := t.newReception(0).ask(ctx, wire.BackupAll)
 	if err != nil {
@@ -61,10 +64,12 @@ func (t *taker) fixMoment(ctx context.Context) error {
 	if t.dir == nil {
 		return nil
 	}
-	return t.m.write(t.dir, partialName) // before a file of the old moment is replaced
+	// Save the new manifest before any file from the previous moment is overwritten.
+	return t.m.write(t.dir, partialName)
 }
 
-// keepingSnapshots calls receive, and keeps the snapshots of the missing partitions open meanwhile.
+// keepingSnapshots calls receive. While it runs, a background goroutine sends keepalives for the
+// snapshots that have not been downloaded yet.
 func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Context) error) error {
 	keep, cancel := context.WithCancel(ctx)
 	var keepAlive sync.WaitGroup
@@ -78,15 +83,16 @@ func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Conte
 	return receive(ctx)
 }
 
-// release closes the snapshots of the missing partitions.
+// release tells the nodes to discard the snapshots that have not been downloaded.
 func (t *taker) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWithin)
 	defer cancel()
 	t.askMissing(ctx, wire.BackupEnd)
 }
 
-// askMissing sends one request for each partition of the moment that has no file yet. It ignores errors: the
-// reception of the partition meets them, too.
+// notifyMissing sends a request with the given flags for each partition that has not been
+// downloaded yet. It ignores errors, because the partition's download will run into the same
+// problem and report it.
 func (t *taker) askMissing(ctx context.Context, flags uint8) {
 	for _, partition := range t.missing() {
 		if t.m.Token == 0 || ctx.Err() != nil {
@@ -98,7 +104,7 @@ func (t *taker) askMissing(ctx context.Context, flags uint8) {
 	}
 }
 
-// missing returns the partitions without a file.
+// missing returns the partitions that do not have a file in the manifest yet.
 func (t *taker) missing() (partitions []int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

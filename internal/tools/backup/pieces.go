@@ -7,27 +7,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// OpenPieces opens a file on a node. fetch returns some bytes from an offset on, and the file's size.
+// OpenPieces opens a remote file that is read piece by piece through fetch. It fetches the first
+// piece immediately to learn the file's size.
 func OpenPieces(name string, fetch Fetch) (snapshot.File, error) {
 	f := &remoteFile{name: name, fetch: fetch}
 	return f, f.moveTo(0)
 }
 
-// Pieces is OpenPieces for a file whose size is known: it fetches nothing before the first read.
+// Pieces is like OpenPieces, but for a file whose size is already known. It fetches nothing until
+// the first read.
 func Pieces(name string, size int64, fetch Fetch) snapshot.File {
 	return &remoteFile{name: name, fetch: fetch, size: size}
 }
 
-// Fetch returns a piece of a file and the size of the file. It may reuse the memory of the last piece.
+// Fetch returns the piece of a file that starts at offset, along with the file's total size. It may
+// reuse the memory of the piece that it returned previously.
 type Fetch func(offset int64) (data []byte, size int64, err error)
 
-// remoteFile keeps the last piece.
+// remoteFile implements snapshot.File on top of a Fetch function, caching the most recent piece.
 type remoteFile struct {
 	name   string
 	fetch  Fetch
 	size   int64
 	piece  []byte
-	offset int64 // of piece
+	offset int64 // file offset of piece
 }
 
 func (f *remoteFile) Name() string         { return f.name }
@@ -51,7 +54,7 @@ func (f *remoteFile) ReadAt(p []byte, offset int64) (n int, err error) {
 }
 
 func (f *remoteFile) moveTo(offset int64) error {
-	f.piece = nil // a fetch that fails may have overwritten it
+	f.piece = nil // even a failed fetch may overwrite it
 	piece, size, err := f.fetch(offset)
 	if err != nil {
 		return err

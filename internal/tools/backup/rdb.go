@@ -13,29 +13,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// rdbConverter writes the entries of one snapshot to an RDB file, without holding a large collection in memory.
+// An rdbConverter writes the entries of one snapshot to an RDB file without holding large
+// collections in memory.
 //
-// RDB puts the number of elements before the elements, but a snapshot reveals it only at the end. So a collection
-// is read several times: from a buffer if it is small, and otherwise from the snapshot.
+// The RDB format stores a collection's element count before its elements, but in a snapshot the
+// count is known only after the last part has been read. The converter therefore makes several
+// passes over each collection. It replays a small collection from a buffer, and rereads a large one
+// from the snapshot.
 type rdbConverter struct {
 	ctx    context.Context
 	out    *rdb.Writer
 	meta   *metadata.Set
-	joiner joiner // for the values that are converted in one piece
-	// position is the block of the snapshot that is being read.
+	joiner joiner // assembles values that cannot be streamed
+	// position tracks the snapshot block that is currently being read.
 	position snapshot.Bookmark
 
-	// The collection whose parts are arriving.
-	current *store.Entry // nil: there is none
+	// The following fields describe the collection whose parts are currently being read.
+	current *store.Entry // nil between collections
 	start   snapshot.Bookmark
-	parts   []byte // concatenated; incomplete if longer than maxBufferedBytes
+	parts   []byte // concatenated; truncated past maxBufferedBytes
 }
 
-// maxBufferedBytes is the size above which a collection is read again instead of being buffered.
+// maxBufferedBytes is the size above which a collection is reread from the snapshot instead of
+// being buffered.
 const maxBufferedBytes = 2 << 20
 
-// convert writes the entries of the snapshot in, and closes it. Entries that hold metadata go to meta
-// instead. check verifies the snapshot's header.
+// convert writes the entries of the snapshot in to out, and then closes in. Entries that hold
+// metadata are collected in meta instead. The check function validates the snapshot's header.
 func convert(
 	ctx context.Context, in snapshot.File, out *rdb.Writer, meta *metadata.Set, check func(*snapshot.Meta) error,
 ) error {
@@ -52,7 +56,7 @@ func convert(
 	return c.end()
 }
 
-// take handles one entry or part.
+// add processes the next entry or collection part.
 func (c *rdbConverter) take(e *store.Entry) error {
 	if c.ctx.Err() != nil {
 		return context.Cause(c.ctx)
@@ -87,7 +91,7 @@ func (c *rdbConverter) write(e *store.Entry, v rdb.Value) error {
 	return c.out.AddValue(number, key, e.ExpireAt, &v)
 }
 
-// end writes the value whose parts have arrived, if there is one.
+// flush writes the pending value, if any, now that all of its parts have been read.
 func (c *rdbConverter) end() error {
 	e := c.current
 	if e == nil {
@@ -98,7 +102,7 @@ func (c *rdbConverter) end() error {
 	v, release := types.Table().TypeOf(e.Kind).DumpParts(func(yield func(store.Element, bool) bool) {
 		if readErr == nil {
 			err := c.readElements(e, yield)
-			readErr = cmp.Or(readErr, err) // another pass may have failed in the meantime
+			readErr = cmp.Or(readErr, err) // keep an error from another pass
 		}
 	})
 	writeErr := c.write(e, v)
@@ -106,7 +110,8 @@ func (c *rdbConverter) end() error {
 	return cmp.Or(readErr, writeErr)
 }
 
-// readElements passes the elements of a collection to yield, until it returns false.
+// readElements makes one pass over the elements of the collection e, stopping early if yield
+// returns false.
 func (c *rdbConverter) readElements(e *store.Entry, yield func(store.Element, bool) bool) error {
 	if len(c.parts) <= maxBufferedBytes {
 		_, err := store.EachInPart(e.Kind, c.parts, yield)

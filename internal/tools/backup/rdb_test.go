@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// sampleValue returns a collection of n elements of about 200 bytes.
+// sampleValue returns a collection with n elements of about 200 bytes each.
 func sampleValue(kind uint8, n int) *rdb.Value {
 	v := &rdb.Value{Type: types.Table().TypeOf(kind).Format}
 	if kind == store.KindStream {
@@ -32,7 +32,7 @@ func sampleValue(kind uint8, n int) *rdb.Value {
 	return v
 }
 
-// sampleStream returns a stream whose groups and consumers were not created in the order of their names.
+// sampleStream returns a stream whose groups and consumers are deliberately not in name order.
 func sampleStream(n int) *rdb.Stream {
 	s := &rdb.Stream{Last: rdb.StreamID{Ms: uint64(n)}, Added: uint64(n)}
 	consumers := []rdb.Consumer{{Name: []byte("z")}, {Name: []byte("idle")}, {Name: []byte("a")}}
@@ -54,7 +54,8 @@ func sampleStream(n int) *rdb.Stream {
 	return s
 }
 
-// restore stores a value, and returns its DUMP payload, which does not depend on the order in v.
+// restore stores v in table and returns its DUMP payload, which does not depend on the order of the
+// elements in v.
 func restore(table *store.Table, key string, kind uint8, v *rdb.Value) []byte {
 	stripe, hash := table.LockKey([]byte(key))
 	defer stripe.Unlock()
@@ -67,7 +68,8 @@ func restore(table *store.Table, key string, kind uint8, v *rdb.Value) []byte {
 	return types.Table().Dump(&e)
 }
 
-// heapMeter discards what is written to it, and records the largest size of the live heap at that time.
+// heapMeter is a writer that discards its input and records the peak size of the live heap across
+// writes.
 type heapMeter struct {
 	writes int
 	peak   uint64
@@ -84,6 +86,8 @@ func (m *heapMeter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// The test converts a snapshot with collections of several sizes to RDB. Every value must survive
+// the round trip, and the heap must stay bounded even for the largest collection.
 func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 	const maxHeapGrowth = 3 * maxBufferedBytes
 	check := func(err error) {
@@ -96,7 +100,7 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 		table := store.New(store.Options{})
 		defer table.Close()
 		want := map[string][]byte{}
-		for _, n := range []int{2, 50, 2000, 30_000} { // packed, one part, buffered, and read again
+		for _, n := range []int{2, 50, 2000, 30_000} { // packed, single part, buffered, reread
 			want[fmt.Sprint(n)] = restore(table, fmt.Sprint(n), kind, sampleValue(kind, n))
 		}
 		fs := vfs.NewMem()

@@ -16,23 +16,25 @@ import (
 )
 
 const (
-	// beginWithin is the time limit for creating a snapshot: the node writes the partition to its disk.
+	// beginTimeout limits the request for the first piece, during which the node writes the
+	// partition's snapshot to disk.
 	beginWithin = 30 * time.Minute
-	// pieceWithin is the time limit for each further piece, which may have to wait for the node's rate
+	// pieceTimeout limits the request for each later piece, which may be delayed by the node's rate
 	// limit.
 	pieceWithin = time.Minute
-	// startsMost is how often a backup is restarted because a leader has changed.
+	// maxAttempts limits how many times a backup is started when leader changes keep invalidating
+	// its snapshots.
 	startsMost = 10
 )
 
-// pauses are those between two attempts of a request. Read only.
+// retryBackoff bounds the delay between retries of a request. It must not be modified.
 var pauses = backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.Second}
 
-// errGone means that the node does not know the token: another node is now the leader, or the node was
-// restarted.
+// errGone means that the node no longer recognizes the backup's token, because leadership has moved
+// or the node has restarted.
 var errGone = errors.New("the node has closed the backup")
 
-// receive writes and verifies the file of one partition.
+// receive downloads, stores and verifies the file for one partition.
 func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
 	r := t.newReception(partition)
 	taken := t.timestamp()
@@ -44,23 +46,27 @@ func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
 		return nil, err
 	}
 	f := r.file(taken)
-	if err := checkSnapshot(t.dir, t.m, f); err != nil { // reads the stored file back
+	// Verify the file by reading it back from storage.
+	if err := checkSnapshot(t.dir, t.m, f); err != nil {
 		t.received(-r.off)
 		return nil, errors.Join(err, t.dir.Remove(f.Name))
 	}
 	return f, nil
 }
 
-// reception is the state of a file that is being received.
+// A download tracks the transfer of one partition's file, which the leader sends in pieces.
 type reception struct {
 	t         *taker
 	partition int
 	sum       hash.Hash
 	off       int64
-	piece     wire.BackupPiece // last piece; all pieces have the same token, size, index and entries
+	// piece is the most recent piece. All pieces must agree on the token, size, index and entry
+	// count.
+	piece wire.BackupPiece
 }
 
-// newReception starts at the beginning of a partition's file of the current moment.
+// newDownload returns a download positioned at the start of the partition's file for the current
+// moment.
 func (t *taker) newReception(partition int) *reception {
 	return &reception{t: t, partition: partition, sum: sha256.New(), piece: wire.BackupPiece{Token: t.m.Token}}
 }
@@ -92,13 +98,14 @@ func (r *reception) run(ctx context.Context, out io.Writer) error {
 		r.off += int64(len(piece.Data))
 		r.t.received(int64(len(piece.Data)))
 		if uint64(r.off) == piece.Size {
-			_, _ = r.ask(ctx, wire.BackupEnd) // optional: the node would close the backup after a timeout
+			_, _ = r.ask(ctx, wire.BackupEnd) // best effort; the snapshot would expire anyway
 			return nil
 		}
 	}
 }
 
-// ask sends one request, and retries after temporary errors, such as a failed leader or a busy node.
+// request sends a backup request with the given flags. It retries after temporary errors, such as a
+// failed leader or a busy node, for up to Options.RetryTimeout.
 func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, error) {
 	body := wire.BackupBody{Partition: uint32(r.partition), Token: r.piece.Token, Offset: uint64(r.off)}
 	if flags&wire.BackupEnd != 0 {
@@ -123,7 +130,7 @@ func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, err
 	}
 }
 
-// askOnce sends one request. It also reports whether a retry may have another result.
+// requestOnce sends req without retrying. On failure, again reports whether a retry might succeed.
 func (r *reception) askOnce(
 	ctx context.Context, within time.Duration, req *wire.Request,
 ) (piece wire.BackupPiece, again bool, err error) {

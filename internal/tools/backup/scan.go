@@ -12,12 +12,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
-// ErrInterrupted means that Scan has passed on only a part of the entries.
+// ErrInterrupted is returned if Scan lost its snapshots after it had already delivered some
+// entries.
 var ErrInterrupted = errors.New("a leader has changed during the transfer: begin again")
 
-// Scan passes each entry that the cluster has at one moment to each, and stores nothing. The manifest
-// has the position of that moment, and the function libraries. Errors: those of
-// each and of the cluster, ErrInterrupted.
+// Scan calls each for every entry in a consistent snapshot of the cluster, without storing a
+// backup. The returned manifest contains the snapshot's change feed position and the function
+// libraries.
+//
+// Scan returns any error from each or from the cluster. If a leader changes after entries have been
+// delivered, it returns ErrInterrupted.
 func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*Manifest, error) {
 	t := newTaker(db, nil, o)
 	passed := false
@@ -29,8 +33,8 @@ func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*
 	})
 }
 
-// ScanParts is like Scan, but passes on entries in the form that store.Table.Load takes. It never holds a whole large
-// collection in memory.
+// ScanParts is like Scan, but delivers entries in the form that store.Table.Load expects. Large
+// collections arrive in parts and are never held in memory as a whole.
 func ScanParts(ctx context.Context, db Cluster, sink snapshot.Sink) error {
 	t := newTaker(db, nil, Options{})
 	passed := false
@@ -43,10 +47,11 @@ func ScanParts(ctx context.Context, db Cluster, sink snapshot.Sink) error {
 	return err
 }
 
-// readFile reads the file f of a backup, which is open as in, and closes it.
+// A readFile function consumes the open file in, which f describes, and closes it.
 type readFile func(ctx context.Context, in snapshot.File, f *File) error
 
-// scanAll reads the files of all partitions. It can start over until read has set *passed.
+// scanAll calls read for the file of every partition. It can restart with a new moment only until
+// read sets *passed to indicate that entries have been delivered.
 func (t *taker) scanAll(ctx context.Context, passed *bool, read readFile) (*Manifest, error) {
 	return t.withoutFolder(ctx, func(ctx context.Context, partition int) (*File, error) {
 		f, err := t.scan(ctx, partition, read)
@@ -57,7 +62,7 @@ func (t *taker) scanAll(ctx context.Context, passed *bool, read readFile) (*Mani
 	})
 }
 
-// scan reads the file of a partition where it is.
+// scan calls read with a file that fetches the partition's snapshot from its leader on demand.
 func (t *taker) scan(ctx context.Context, partition int, read readFile) (*File, error) {
 	r := t.newReception(partition)
 	in, err := OpenPieces(fileName(partition), func(offset int64) ([]byte, int64, error) {
@@ -75,12 +80,13 @@ func (t *taker) scan(ctx context.Context, partition int, read readFile) (*File, 
 	if err := read(ctx, in, f); err != nil {
 		return nil, err
 	}
-	_, _ = r.ask(ctx, wire.BackupEnd) // optional: the node would close the backup after a timeout
+	_, _ = r.ask(ctx, wire.BackupEnd) // best effort; the snapshot would expire anyway
 	return f, nil
 }
 
-// WriteRDB writes the cluster at one moment as a snapshot file of Redis. Without entries, the file has
-// only the function libraries. After an error, out has nothing or a file without its end.
+// WriteRDB writes a consistent snapshot of the cluster to out in Redis's RDB format. If entries is
+// false, the file contains only the function libraries. After an error, the output is either empty
+// or missing its end marker.
 func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) error {
 	w := rdb.NewWriter(out)
 	t := newTaker(db, nil, Options{})

@@ -12,23 +12,27 @@ import (
 )
 
 const (
-	// seriesLayout is the name of a backup in a series: the time of its start in UTC. Names sort by time.
+	// seriesLayout is the time format used to name each backup in a series after its UTC start
+	// time. The names sort chronologically.
 	seriesLayout = "2006-01-02T150405Z"
-	// abandonedAfter is the age at which an incomplete backup is removed from a series that has no lock.
-	// A younger one may belong to another process that is still writing it.
+	// abandonedAfter is the age at which an incomplete backup is removed from a series whose
+	// storage does not support locking. A more recent one might still be in use by another process.
 	abandonedAfter = 7 * 24 * time.Hour
 )
 
-// ErrRunning means that another process is writing a backup into the same series.
+// ErrRunning is returned if another process is already writing a backup to the same series.
 var ErrRunning = errors.New("another backup into this directory is running")
 
-// TakeNext writes a backup into a new folder in dir, which is named after the current time.
-// After that it removes the oldest complete backups of the same cluster, so that keep of them are
-// left; keep is at least 1. If the backup fails, all complete backups stay. Incomplete ones, which
-// earlier calls left behind, are removed first; if dir has no lock, only after a week. TakeNext never
-// changes other files in dir.
+// TakeNext adds a backup to the series in dir, using a new subfolder named after the current time.
+// It then removes the oldest complete backups of the same cluster until keep remain, always keeping
+// at least one. If the new backup fails, no complete backup is removed.
 //
-// If only the removal fails, TakeNext returns the new backup and an error.
+// Before it starts, TakeNext removes incomplete backups left by earlier calls. If dir does not
+// support locking, it removes them only once they are a week old. It never touches other files in
+// dir.
+//
+// If the backup succeeds but an old one cannot be removed, TakeNext returns both the new backup and
+// an error.
 func TakeNext(ctx context.Context, db Cluster, dir Folder, keep int, o Options) (next Folder, m *Manifest, err error) {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -62,13 +66,13 @@ func TakeNext(ctx context.Context, db Cluster, dir Folder, keep int, o Options) 
 	return next, m, nil
 }
 
-// seriesMember is a folder that TakeNext has named.
+// A seriesMember is a subfolder whose name matches seriesLayout.
 type seriesMember struct {
 	dir   Folder
 	begun time.Time
 }
 
-// series returns the backups in dir, complete or not, the oldest first.
+// series returns the complete and incomplete backups in dir, oldest first.
 func series(dir Folder) (members []seriesMember, err error) {
 	names, err := dir.List()
 	if err != nil {
@@ -82,7 +86,7 @@ func series(dir Folder) (members []seriesMember, err error) {
 	return members, nil
 }
 
-// removeIncomplete removes what interrupted calls left behind.
+// removeIncomplete removes the incomplete backups that interrupted calls to TakeNext left behind.
 func removeIncomplete(dir Folder, mayBeRunning func(begun time.Time) bool) error {
 	members, err := series(dir)
 	if err != nil {
@@ -103,8 +107,8 @@ func removeIncomplete(dir Folder, mayBeRunning func(begun time.Time) bool) error
 	return nil
 }
 
-// removeOld removes all complete backups of a cluster except the newest ones. A backup that it
-// cannot read stays: it may be damaged or of a newer version, and a person should decide.
+// removeOld removes all but the newest keep complete backups of the cluster. It leaves unreadable
+// backups for a person to deal with, since they may be corrupt or written by a newer version.
 func removeOld(dir Folder, clusterID string, keep int) error {
 	members, err := series(dir)
 	if err != nil {
@@ -126,9 +130,10 @@ func removeOld(dir Folder, clusterID string, keep int) error {
 	return nil
 }
 
-// remove removes a backup, or returns ErrNotEmpty if there are other files in its folder. First
-// it marks the backup as incomplete, and it removes the mark last. So after a crash in between,
-// the rest cannot be mistaken for a backup, and a later call of removeIncomplete finds it.
+// remove deletes a backup, or returns ErrNotEmpty if its folder also contains other files. It first
+// renames the manifest to mark the backup as incomplete, and deletes that manifest last. If it
+// crashes in between, the remaining files cannot be mistaken for a complete backup, and
+// removeIncomplete cleans them up later.
 func remove(dir Folder) error {
 	names, err := dir.List()
 	if err != nil {
@@ -158,7 +163,7 @@ func remove(dir Folder) error {
 	return dir.Delete()
 }
 
-// ours reports whether Take creates files of this name.
+// isBackupFile reports whether name is the name of a file that Take creates.
 func ours(name string) bool {
 	name = strings.TrimSuffix(name, tmpSuffix)
 	return name == manifestName || name == partialName ||

@@ -12,12 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// Stream writes a backup to out as a tar archive of the files that Take writes. It needs no disk.
-// After `tar x` the directory is a complete backup: BACKUP.json is the last file of the archive, so
-// it is missing if the archive was cut off. Nothing was verified yet: Backup.Verify does that.
+// Stream writes a backup to out as a tar archive, without using any local disk space. Extracting
+// the archive produces the same files that Take writes. BACKUP.json comes last, so a truncated
+// archive cannot be mistaken for a complete backup. Stream does not verify the files; use
+// [Backup.Verify] after extracting them.
 //
-// If the leader of a partition changes, the files are sent again under the same names, and tar keeps the last.
-// Options.Parallel and Options.Resume have no effect.
+// If a partition's leader changes, all files are sent again under the same names, and tar keeps the
+// last version of each. Options.Parallel and Options.Resume are ignored.
 func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifest, error) {
 	t := newTaker(db, nil, o)
 	archive := tar.NewWriter(out)
@@ -42,10 +43,11 @@ func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifes
 	return t.m, errors.Join(err, archive.Close())
 }
 
-// receiver takes the file of a partition.
+// A receiver downloads the file for one partition and returns its description.
 type receiver func(ctx context.Context, partition int) (*File, error)
 
-// withoutFolder takes a backup whose files go to receive, one after the other.
+// withoutFolder takes a backup that is not stored in a Folder. It calls receive for one partition
+// at a time.
 func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest, error) {
 	topology, err := t.db.Topology(ctx)
 	if err != nil {
@@ -75,7 +77,7 @@ func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
 	return nil
 }
 
-// stream adds the file of a partition to the archive.
+// stream appends one partition's file to the tar archive.
 func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) (*File, error) {
 	taken := t.timestamp()
 	r := t.newReception(partition)
@@ -94,7 +96,8 @@ func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) 
 	return nil, err
 }
 
-// member is a file of the archive. Its header needs the size, which the first piece contains.
+// member writes one file in the tar archive. It delays the header until the first Write, because
+// the file's size is not known until the first piece arrives.
 type member struct {
 	archive *tar.Writer
 	header  tar.Header
@@ -113,7 +116,8 @@ func (m *member) Write(data []byte) (int, error) {
 	return m.archive.Write(data)
 }
 
-// pad fills a file that will not be continued, because the archive's next header is expected at its end.
+// pad fills the rest of an abandoned file with zeros. The header has already declared the file's
+// size, and the next header must come after that many bytes.
 func (m *member) pad() error {
 	if !m.begun {
 		return nil
@@ -129,13 +133,14 @@ func (m *member) pad() error {
 	return nil
 }
 
-// announced describes the file as the node has announced it.
+// announced describes the file using the metadata that the node sent with its pieces.
 func (r *reception) announced() *File {
 	return &File{Partition: r.partition, Name: fileName(r.partition), Index: r.piece.Index, Entries: r.piece.Entries,
 		Timeline: changelog.Timeline(r.piece.Timeline), Bytes: int64(r.piece.Size)}
 }
 
-// file describes the file after run has received all of it.
+// file returns the full description of the file, including its checksum. Call it after run has
+// succeeded.
 func (r *reception) file(taken time.Time) *File {
 	f := r.announced()
 	f.SHA256 = hex.EncodeToString(r.sum.Sum(nil))

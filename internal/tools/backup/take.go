@@ -14,41 +14,46 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 )
 
-// Cluster is the cluster to back up. *client.Client implements it.
+// Cluster provides access to the cluster that is being backed up. It is implemented by
+// *client.Client.
 type Cluster interface {
 	Topology(ctx context.Context) (client.Topology, error)
 	rawclient.Holder
 	DoRaw(ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...client.Option) ([]byte, error)
 }
 
-// Progress is the progress of a backup or a verification.
+// Progress reports how far a backup or verification has advanced.
 type Progress struct {
 	Partitions int   // completed partitions
 	Of         int   // total number of partitions
 	Bytes      int64 // received or read so far
 }
 
-// Options configure Take. All fields are optional.
+// Options configures Take. All fields are optional.
 type Options struct {
-	// Parallel is the number of partitions that are received at the same time. Default 2.
+	// Parallel is the number of partitions to download concurrently. The default is 2.
 	Parallel int
-	// Resume continues an interrupted backup: files that are already complete are verified and kept. If the
-	// nodes no longer have the snapshots of its moment, all files are received again.
+	// Resume continues an interrupted backup, verifying and keeping the files that are already
+	// complete. If the nodes no longer hold that backup's snapshots, all files are downloaded
+	// again.
 	Resume bool
-	// RetryTimeout is how long Take retries a partition that is not available, for example during an election.
-	// Default one minute.
+	// RetryTimeout is how long Take keeps retrying a partition that is unavailable, for example
+	// during an election. The default is one minute.
 	RetryTimeout time.Duration
-	// Program is the name and version of the program, for the manifest.
+	// Program is the name and version of the calling tool, which is recorded in the manifest.
 	Program string
-	// Progress is called after each piece, from one goroutine at a time.
+	// Progress is called after each downloaded piece. Calls are never concurrent.
 	Progress func(Progress)
-	Now      func() time.Time // default: time.Now
+	Now      func() time.Time // defaults to time.Now
 }
 
-// Take writes a backup of the cluster to dir. dir must be empty or missing, unless an interrupted backup is
-// resumed. Take returns the manifest when everything is durable. After an error, dir contains an incomplete
-// backup, or, if no partition was complete, its previous content. Errors: ErrComplete, ErrIncomplete,
-// ErrNotEmpty, errors of the cluster (*client.Error) and of dir.
+// Take writes a backup of the cluster to dir, and returns its manifest once everything is durable.
+// Unless an interrupted backup is being resumed, dir must be empty or not exist; otherwise the
+// error matches ErrComplete, ErrIncomplete or ErrNotEmpty. Take also returns errors from the
+// cluster (as *client.Error) and from dir.
+//
+// After a failure, dir contains an incomplete backup that can be resumed. If no partition had been
+// completed, dir is restored to its previous state instead.
 func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, error) {
 	t := newTaker(db, dir, o)
 	if err := t.begin(ctx); err != nil {
@@ -63,7 +68,7 @@ func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, er
 	return t.finish()
 }
 
-// newTaker applies the defaults of the options.
+// newTaker returns a taker, filling in defaults for any unset options.
 func newTaker(db Cluster, dir Folder, o Options) *taker {
 	if o.Parallel <= 0 {
 		o.Parallel = 2
@@ -82,12 +87,12 @@ func (t *taker) newManifest(topology *client.Topology) *Manifest {
 		Partitions: len(topology.Partitions), Begun: t.timestamp(), Program: t.o.Program}
 }
 
-// taker is the state of one call of Take.
+// taker holds the state of a backup in progress.
 type taker struct {
 	db  Cluster
-	dir Folder // nil in Stream
+	dir Folder // nil for Stream and Scan
 	o   Options
-	// made is true if Take has created dir.
+	// made reports whether Take created dir.
 	made bool
 
 	mu       sync.Mutex
@@ -96,11 +101,13 @@ type taker struct {
 	progress Progress  // guarded by mu
 }
 
-// noteEvery is the time between two writes of the partial manifest. Writing it after each file would be too
-// slow with many small files. After a crash, files that are missing in it are received again.
+// checkpointEvery is the minimum interval between writes of the partial manifest. Writing it after
+// every file would be too slow when there are many small files. After a crash, any files that it
+// does not list are downloaded again.
 const noteEvery = time.Second
 
-// lookAtFolder returns an error unless the backup may be written to its folder.
+// checkFolder classifies the destination folder, and returns an error if the backup must not be
+// written there.
 func (t *taker) lookAtFolder() (state, error) {
 	st, err := look(t.dir)
 	switch {
@@ -115,7 +122,7 @@ func (t *taker) lookAtFolder() (state, error) {
 	return st, err
 }
 
-// begin creates the directory and its partial manifest, or resumes an existing backup.
+// begin prepares the folder and its partial manifest, for either a new or a resumed backup.
 func (t *taker) begin(ctx context.Context) error {
 	st, err := t.lookAtFolder()
 	if err != nil {
@@ -135,7 +142,7 @@ func (t *taker) begin(ctx context.Context) error {
 	return t.makeFolder()
 }
 
-// makeFolder creates the directory and its partial manifest.
+// makeFolder creates the folder if necessary and writes the partial manifest.
 func (t *taker) makeFolder() (err error) {
 	t.progress = Progress{Partitions: len(t.m.Files), Of: t.m.Partitions}
 	t.made, err = t.dir.Make()
@@ -145,7 +152,8 @@ func (t *taker) makeFolder() (err error) {
 	return t.m.write(t.dir, partialName)
 }
 
-// resume keeps the files that are complete and valid.
+// resume loads the partial manifest of an interrupted backup, keeping only the files that pass
+// verification.
 func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 	m, err := readManifest(t.dir, partialName)
 	if err != nil {
@@ -156,7 +164,7 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 			"but this is cluster %.8s with %d: choose another directory",
 			t.dir, m.ClusterID, m.Partitions, topology.ClusterID, len(topology.Partitions))
 	}
-	// Damaged files will be received again.
+	// Remove corrupt files from the manifest so that they are downloaded again.
 	m.Files = slices.DeleteFunc(m.Files, func(f File) bool {
 		return ctx.Err() == nil && checkFile(ctx, t.dir, m, &f, nil) != nil
 	})
@@ -164,7 +172,7 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 	return ctx.Err()
 }
 
-// all receives the missing partitions.
+// receiveAll downloads all missing partitions in parallel.
 func (t *taker) all(ctx context.Context) error {
 	missing := t.missing()
 	return timeutil.Parallel(ctx, len(missing), t.o.Parallel, func(ctx context.Context, i int) error {
@@ -172,7 +180,8 @@ func (t *taker) all(ctx context.Context) error {
 	})
 }
 
-// giveUp leaves a backup that can be resumed, or nothing if it has no file.
+// giveUp cleans up after the failure err. It saves the partial manifest so that the backup can be
+// resumed, unless the backup is new and has no files, in which case it removes the backup.
 func (t *taker) giveUp(ctx context.Context, err error) error {
 	if len(t.m.Files) == 0 && !t.o.Resume {
 		t.release(ctx)
@@ -181,8 +190,8 @@ func (t *taker) giveUp(ctx context.Context, err error) error {
 	return errors.Join(err, t.m.write(t.dir, partialName))
 }
 
-// undo reverts the changes of begin. If another file of the backup is left, it leaves the partial
-// manifest too: without one, the file could not be identified.
+// undo reverts the changes made by begin. If any other backup file remains, it keeps the partial
+// manifest, because that file could not be recognized as part of a backup without it.
 func (t *taker) undo() error {
 	names, err := t.dir.List()
 	if err != nil {
@@ -200,7 +209,7 @@ func (t *taker) undo() error {
 	return err
 }
 
-// one receives a partition and adds it to the manifest.
+// receiveOne downloads one partition and adds its file to the manifest.
 func (t *taker) one(ctx context.Context, partition int, receive receiver) error {
 	f, err := receive(ctx, partition)
 	if err != nil {
@@ -219,7 +228,7 @@ func (t *taker) one(ctx context.Context, partition int, receive receiver) error 
 	return t.m.write(t.dir, partialName)
 }
 
-// received adds n received bytes. n is negative if bytes are discarded.
+// received adds n bytes to the progress count. A negative n accounts for bytes that were discarded.
 func (t *taker) received(n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -227,26 +236,26 @@ func (t *taker) received(n int64) {
 	t.tell()
 }
 
-// tell calls Options.Progress. mu is held.
+// reportProgress calls Options.Progress. The caller must hold mu.
 func (t *taker) tell() {
 	if t.o.Progress != nil {
 		t.o.Progress(t.progress)
 	}
 }
 
-// finish publishes the manifest.
+// finish completes the backup by writing the final manifest.
 func (t *taker) finish() (*Manifest, error) {
 	t.m.Token = 0
 	t.m.Completed = t.timestamp()
 	if err := t.m.write(t.dir, manifestName); err != nil {
 		return nil, err
 	}
-	// The backup is complete, even if removing this file fails.
+	// From here on the backup is complete, even if the partial manifest cannot be removed.
 	if err := t.dir.Remove(partialName); err != nil {
 		return nil, fmt.Errorf("the backup is complete; remove %s from %s by hand: %w", partialName, t.dir, err)
 	}
 	return t.m, nil
 }
 
-// timestamp returns the time as a manifest has it.
+// timestamp returns the current time in the form used by manifests: UTC, in whole seconds.
 func (t *taker) timestamp() time.Time { return t.o.Now().UTC().Truncate(time.Second) }

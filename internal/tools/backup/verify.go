@@ -15,8 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Verify reads all files completely. It returns one error for each file that is damaged or missing (the
-// error matches ErrDamaged) or that cannot be read. progress may be nil.
+// Verify reads every file in full, and returns one problem for each file that is corrupt, missing
+// or unreadable. The problems for corrupt and missing files match ErrCorrupt. The progress callback
+// may be nil.
 func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems []error, err error) {
 	done := Progress{Of: b.Partitions}
 	tell := func(n int64) {
@@ -40,8 +41,8 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 	return problems, nil
 }
 
-// checkFile compares a file with the manifest, and verifies it as a snapshot. read (optional) receives the
-// number of bytes read.
+// checkFile checks a file's size and SHA-256 against the manifest, and verifies it as a snapshot.
+// If read is not nil, it is called with the size of each chunk that is read.
 func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(int64)) error {
 	path := dir.Path(f.Name)
 	in, err := dir.Open(f.Name)
@@ -75,7 +76,8 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 	if total != f.Bytes {
 		return fmt.Errorf("%s is %w: it has %d bytes, the manifest says %d", path, ErrDamaged, total, f.Bytes)
 	}
-	// The checksums of the snapshot format show where the file is damaged.
+	// Check the snapshot's own checksums before the SHA-256, because they can show where the
+	// corruption is.
 	if err := checkSnapshot(dir, m, f); err != nil {
 		return err
 	}
@@ -85,7 +87,8 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 	return nil
 }
 
-// checkSnapshot verifies a file as the expected snapshot.
+// checkSnapshot verifies that the file is a valid snapshot whose header matches the manifest. It
+// also sets f.maxKind and f.Hidden.
 func checkSnapshot(dir Folder, m *Manifest, f *File) error {
 	path := dir.Path(f.Name)
 	in, err := dir.Open(f.Name)
@@ -104,8 +107,9 @@ func checkSnapshot(dir Folder, m *Manifest, f *File) error {
 	return checkMeta(path, &info.Meta, m, f)
 }
 
-// Readable returns an error if All would end at a value whose type this program does not know. Call
-// Verify first. A restore needs to know it before it writes the first entry.
+// Readable returns an error if the backup contains a value type that this version does not support,
+// which would make All fail partway through. A restore calls it before writing the first entry.
+// Verify must be called first.
 func (b *Backup) Readable() error {
 	for i := range b.Files {
 		if kind := b.Files[i].maxKind; types.Table().TypeOf(kind) == nil {
@@ -128,7 +132,8 @@ func checkMeta(path string, s *snapshot.Meta, m *Manifest, f *File) error {
 		return fmt.Errorf("%s is %w: it belongs to cluster %s, the backup to %s",
 			path, ErrDamaged, cluster, m.ClusterID)
 	case int(s.Group) != f.Partition+1 || int(s.Partitions) > m.Partitions:
-		// s has the number with which the cluster began
+		// The header holds the cluster's initial partition count, which may be lower than the
+		// current count.
 		return fmt.Errorf("%s is %w: it contains partition %d of %d, not %d of %d",
 			path, ErrDamaged, int(s.Group)-1, s.Partitions, f.Partition, m.Partitions)
 	case s.Index != f.Index || s.Entries != f.Entries:
@@ -138,20 +143,20 @@ func checkMeta(path string, s *snapshot.Meta, m *Manifest, f *File) error {
 	return nil
 }
 
-// Entry is one entry of a backup.
+// An Entry is one key and its value, as read from a backup.
 type Entry struct {
 	Key, Value []byte // valid until the next entry
-	Typed      bool   // Value is a hash, a list or of another type, in the format of DUMP
-	ExpireAt   int64  // unix ms; 0: never
+	Typed      bool   // Value is a non-string type in DUMP format
+	ExpireAt   int64  // in Unix ms; zero if the key never expires
 	Version    uint64 // version in the original cluster
 	File       string
 }
 
-// errStop ends the iteration when the caller leaves the loop.
+// errStop is a sentinel that aborts an iteration when the consumer wants no more entries.
 var errStop = errors.New("stop")
 
-// All returns an iterator over all entries, file after file. It ends with the first error: a damaged file,
-// or a value type that this program does not know.
+// All returns an iterator over all entries, one file after another. Iteration stops at the first
+// error, such as a corrupt file or an unsupported value type.
 func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		each := func(e Entry) error {
@@ -176,7 +181,8 @@ func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 	}
 }
 
-// walk passes on the entries of the file f of m, which is open as in. It closes in.
+// walk calls each for every entry in the open file in, after checking its header against the
+// manifest m and the description f. It closes in.
 func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func(Entry) error) error {
 	j := joiner{path: in.Name(), pass: func(e *store.Entry) error {
 		if ctx.Err() != nil {

@@ -1,5 +1,5 @@
-// Package chart draws line charts as SVG, for `vega-client bench --plot`.
-// A chart is a column of panels, each with its own axes and legend.
+// Package chart renders line charts as SVG for `vega-client bench --plot`. A chart is a vertical
+// stack of panels, each with its own axes and legend.
 package chart
 
 import (
@@ -9,20 +9,21 @@ import (
 	"strings"
 )
 
-// Chart is a whole drawing.
+// A Chart is a titled stack of panels.
 type Chart struct {
 	Title    string
 	Subtitle string
 	Panels   []Panel
 }
 
-// Panel has lines between two axes. The horizontal axis is linear and covers all points and ticks.
+// A Panel plots a set of lines against one pair of axes. The horizontal axis is linear and spans
+// all points and ticks.
 type Panel struct {
 	Title  string
 	XTitle string
 	XTicks []Tick
-	Log    bool                 // the vertical axis is logarithmic; otherwise it begins at 0
-	Format func(float64) string // labels the vertical axis; nil: [Short]
+	Log    bool                 // use a log scale for Y, instead of starting at 0
+	Format func(float64) string // formats Y axis labels; defaults to [Short]
 	Lines  []Line
 	Bands  []Band
 }
@@ -33,16 +34,17 @@ type Tick struct {
 	Label string
 }
 
-// Line connects points. The legend shows the names of the first six lines of a panel.
+// A Line is a series of connected points. Only the first six lines in a panel are colored and named
+// in the legend.
 type Line struct {
 	Name   string
 	Points []Point
 }
 
-// Point is one measurement. On a logarithmic axis, Y must be above 0.
+// A Point is one measurement. On a logarithmic axis, Y must be positive.
 type Point struct{ X, Y float64 }
 
-// Band is a grey range of the horizontal axis, with a tooltip.
+// A Band shades a range of the horizontal axis in gray and shows Title as a tooltip.
 type Band struct {
 	From, To float64
 	Title    string
@@ -52,7 +54,7 @@ type Band struct {
 const (
 	width       = 960
 	left        = 90
-	right       = 770 // the legend follows
+	right       = 770 // the legend is to the right of this
 	titleHeight = 104
 	panelHeight = 200
 	panelGap    = 84
@@ -63,10 +65,10 @@ const (
 	faint = "#616e7c"
 )
 
-// lineColours can be told apart by colour-blind readers (Okabe and Ito).
+// lineColors is the Okabe-Ito palette, whose colors color-blind readers can distinguish.
 var lineColours = [...]string{"#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"}
 
-// SVG returns the chart as a document.
+// SVG renders the chart as an SVG document.
 func (c *Chart) SVG() string {
 	var d drawing
 	height := titleHeight + len(c.Panels)*(panelHeight+panelGap) - panelGap/4
@@ -125,12 +127,12 @@ func (p *Panel) draw(d *drawing, top float64) {
 	}
 }
 
-// interval is the range of the values on an axis.
+// An interval is the range of values on an axis.
 type interval struct{ low, high float64 }
 
 func (i interval) with(v float64) interval { return interval{min(i.low, v), max(i.high, v)} }
 
-// share maps low to 0 and high to 1.
+// fraction returns the relative position of v in the interval, where low maps to 0 and high to 1.
 func (i interval) share(v float64) float64 {
 	if i.high <= i.low {
 		return 0.5
@@ -153,8 +155,8 @@ func (p *Panel) ranges() (xs, ys interval) {
 	return xs, ys
 }
 
-// verticalAxis returns round values that cover ys, and a function that maps a value to its share
-// of the panel's height.
+// verticalAxis returns round tick values that cover ys, and a function that maps a value to a
+// fraction of the panel's height.
 func (p *Panel) verticalAxis(ys interval) (ticks []float64, share func(float64) float64) {
 	if p.Log && ys.low > 0 && ys.low <= ys.high {
 		low := math.Floor(math.Log10(ys.low))
@@ -172,7 +174,7 @@ func (p *Panel) verticalAxis(ys interval) (ticks []float64, share func(float64) 
 	return ticks, all.share
 }
 
-// Ticks returns at most nine ticks at whole, round numbers from 0 to end, with a unit.
+// Ticks returns up to nine ticks at round integers between 0 and end, labeled with unit.
 func Ticks(end float64, unit string) (ticks []Tick) {
 	for v := 0.0; v <= end; v += roundUp(end / 8) {
 		ticks = append(ticks, Tick{v, fmt.Sprintf("%g %s", v, unit)})
@@ -180,7 +182,7 @@ func Ticks(end float64, unit string) (ticks []Tick) {
 	return ticks
 }
 
-// roundUp returns the smallest of 1, 2, 5, 10, 20, … that is not below v.
+// roundUp returns the smallest number in the sequence 1, 2, 5, 10, 20, … that is at least v.
 func roundUp(v float64) float64 {
 	power := math.Pow(10, math.Floor(math.Log10(max(v, 1))))
 	for _, n := range []float64{1, 2, 5} {
@@ -191,7 +193,8 @@ func roundUp(v float64) float64 {
 	return 10 * power
 }
 
-// Short formats a number with at most four digits: 120000 is 120k.
+// Short formats a number with up to four significant digits and a metric suffix. For example,
+// 120000 becomes "120k".
 func Short(v float64) string {
 	switch {
 	case v >= 1e6:
@@ -202,12 +205,13 @@ func Short(v float64) string {
 	return fmt.Sprintf("%.4g", v)
 }
 
-// drawing collects the elements of a document.
+// drawing accumulates the elements of an SVG document.
 type drawing struct{ strings.Builder }
 
 func (d *drawing) add(format string, args ...any) { fmt.Fprintf(d, format+"\n", args...) }
 
-// text adds a line of text. anchor is the part that lies at x: start, middle or end.
+// text adds a line of text. The anchor ("start", "middle" or "end") selects which part of the text
+// is placed at x.
 func (d *drawing) text(x, y float64, size int, anchor, colour, s string) {
 	if s != "" {
 		d.add(`<text x="%.1f" y="%.1f" font-size="%d" text-anchor="%s" fill="%s">%s</text>`,

@@ -31,7 +31,7 @@ func TestSVG_KeepsEachPointWithinItsPanel(t *testing.T) {
 			}
 			for _, dot := range dots {
 				var d Point
-				fmt.Sscan(dot, &d.X, &d.Y) // after an error, it is outside
+				fmt.Sscan(dot, &d.X, &d.Y) // on error, d fails the check below
 				inside := d.X >= left && d.X <= right && d.Y >= titleHeight && d.Y <= titleHeight+panelHeight
 				if !inside {
 					t.Errorf("%s, log %v: a dot at %v", name, log, d)

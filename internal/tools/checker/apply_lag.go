@@ -9,18 +9,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// ApplyLag measures which writes a restore to a time must have. A transaction is acknowledged before its partitions
-// have applied it, and during an election that takes seconds. So no fixed margin is both safe and tight.
-// The zero value is ready, and safe for concurrent use.
+// ApplyLag determines which writes a point-in-time restore must contain, by measuring how long
+// acknowledged writes take to be applied. A transaction is acknowledged before its partitions have
+// applied it, and during an election the delay can be several seconds, so no fixed margin would be
+// both safe and tight.
+//
+// The zero value is ready to use. An ApplyLag is safe for concurrent use.
 type ApplyLag struct {
 	mu    sync.Mutex
 	marks []appliedMark // guarded by mu
 }
 
-// appliedMark records that the writes that were acknowledged before one time were applied everywhere by another.
+// An appliedMark records that every write acknowledged before the time before had been applied on
+// all partitions by the time by.
 type appliedMark struct{ before, by time.Duration }
 
-// Observe waits until all partitions have applied the acknowledged writes, or ctx ends. It writes nothing.
+// Observe takes one measurement by waiting until all partitions have applied the writes
+// acknowledged so far. It records nothing if ctx is canceled first, and it never writes to the
+// cluster.
 func (s *ApplyLag) Observe(ctx context.Context, db *client.Client, now func() time.Duration) {
 	before := now()
 	source := changelog.OpenHistory(db, changelog.HistoryOptions{})
@@ -32,11 +38,12 @@ func (s *ApplyLag) Observe(ctx context.Context, db *client.Client, now func() ti
 	s.marks = append(s.marks, appliedMark{before, now()})
 }
 
-// By returns a time: the writes that were acknowledged before it were applied by t.
+// By returns the latest time such that every write acknowledged before it is known to have been
+// applied by time t.
 func (s *ApplyLag) By(t time.Duration) (before time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before = min(t, 0) // the workload begins at 0
+	before = min(t, 0) // the workload starts at time 0
 	for _, m := range s.marks {
 		if m.by <= t {
 			before = max(before, m.before)

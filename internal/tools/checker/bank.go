@@ -9,8 +9,9 @@ import (
 
 const accounts = 12
 
-// transfer moves an amount between two accounts, and appends a value to a list. So a state shows which
-// transfers it has, and these give its balances.
+// A transfer moves an amount between two accounts and atomically appends a unique value to a list.
+// The lists in a State therefore reveal which transfers it includes, which in turn determine what
+// its balances must be.
 type transfer struct {
 	from, to, amount int
 	list, value      string
@@ -43,7 +44,8 @@ func (c *Caller) sendTransfer(ctx context.Context, steps []step) ([]any, error) 
 	})
 }
 
-// audit returns an error unless the balances of a state are the sums of its transfers. It needs mu.
+// audit checks that each balance in s equals the sum of the transfers that s includes. The caller
+// must hold mu.
 func (w *Transactions) audit(s State) error {
 	var balances [accounts]int
 	for _, t := range w.transfers {

@@ -16,12 +16,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
-// Caller sends the requests of a workload of transactions, one at a time. It is for one goroutine.
+// A Caller is one client of a Transactions workload. It sends one request at a time and must be
+// used by a single goroutine.
 type Caller struct {
 	w      *Transactions
 	number int
 	rng    *rand.Rand
-	db     *client.Client // nil: it uses redis
+	db     *client.Client // nil if the caller uses the Redis protocol
 	redis  *redisConn
 }
 
@@ -30,8 +31,8 @@ func (w *Transactions) NativeCaller(rng *rand.Rand, db *client.Client) *Caller {
 	return w.add(&Caller{rng: rng, db: db})
 }
 
-// RedisCaller returns a caller that uses the Redis protocol, and never repeats a request. It calls
-// dial at first, and after each error.
+// RedisCaller returns a caller that uses the Redis protocol and never retries a request. It calls
+// dial before the first request and again after each error.
 func (w *Transactions) RedisCaller(rng *rand.Rand, dial func(context.Context) (net.Conn, error)) *Caller {
 	return w.add(&Caller{rng: rng, redis: &redisConn{dial: dial}})
 }
@@ -48,14 +49,14 @@ func (w *Transactions) add(c *Caller) *Caller {
 	return c
 }
 
-// Close closes the caller's own connection.
+// Close closes the caller's Redis connection, if it has one.
 func (c *Caller) Close() {
 	if c.redis != nil {
 		c.redis.close()
 	}
 }
 
-// Step sends a random request, and returns its outcome. ctx must have a deadline.
+// Step sends one random request and returns its outcome. The context must have a deadline.
 func (c *Caller) Step(ctx context.Context) history.Outcome {
 	var err error
 	switch n := c.rng.IntN(20); {
@@ -71,8 +72,8 @@ func (c *Caller) Step(ctx context.Context) history.Outcome {
 	return outcomeOf(err)
 }
 
-// TryEachForm sends a transaction in each form. It returns the first error. So a form that the
-// server always refuses does not pass for a correct one.
+// TryEachForm sends one transaction in each form and returns the first error. Without this check, a
+// form that the server always rejects would appear to be correct.
 func (c *Caller) TryEachForm(ctx context.Context) error {
 	for _, f := range forms {
 		if err := c.transact(ctx, f); err != nil {
@@ -82,8 +83,9 @@ func (c *Caller) TryEachForm(ctx context.Context) error {
 	return nil
 }
 
-// ReadAll reads each list and looks for each token, until that succeeds or ctx ends. It returns the
-// number of keys that it could not read. Call it when the other callers have stopped.
+// ReadAll reads every list and looks up every token, retrying each until it succeeds or ctx is
+// canceled. It returns the number of keys that it could not read. Call it after the other callers
+// have stopped.
 func (c *Caller) ReadAll(ctx context.Context) (unread int) {
 	retryUntilDone := func(try func() error) {
 		for try() != nil {
@@ -109,7 +111,7 @@ func (c *Caller) transact(ctx context.Context, f *form) error {
 	return c.run(ctx, f, c.w.plan(c.rng, c.number, f))
 }
 
-// run sends a transaction and records it.
+// run sends a transaction and records it in the history.
 func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 	t := listappend.Txn{Client: c.number, Form: f.name, Call: int64(c.w.opts.Now())}
 	if f.name == watchForm && c.db != nil {
@@ -137,8 +139,8 @@ func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 	return err
 }
 
-// startTimer creates a key that expires in a few milliseconds. The history has the expiry as a
-// transaction that may take effect at any time.
+// startTimer creates a key that expires shortly afterward. The history models the expiration as a
+// transaction with an unknown outcome, which may take effect at any later time.
 func (c *Caller) startTimer(ctx context.Context) error {
 	w := c.w
 	w.mu.Lock()
@@ -158,10 +160,11 @@ func (c *Caller) startTimer(ctx context.Context) error {
 	return nil
 }
 
-// do executes a command. The reply is a string, an int64, nil or a []any of these.
+// do executes a command. The reply is a string, an int64, nil, or a []any of those types.
 func (c *Caller) do(ctx context.Context, args ...string) (any, error) {
 	reply, err := c.send(ctx, args)
-	if err != nil && strings.Contains(err.Error(), "@user_script") { // the script keeps its earlier writes
+	// A script that fails does not roll back its earlier writes.
+	if err != nil && strings.Contains(err.Error(), "@user_script") {
 		err = fmt.Errorf("%w: %w", client.ErrUnknownOutcome, err)
 	}
 	return reply, err
@@ -178,14 +181,15 @@ func (c *Caller) send(ctx context.Context, args []string) (any, error) {
 	return c.db.Do(ctx, args[0], rest...)
 }
 
-// doArray is do for a command that returns an array.
+// doArray is like do, for a command that returns an array.
 func (c *Caller) doArray(ctx context.Context, args ...[]string) ([]any, error) {
 	reply, err := c.do(ctx, slices.Concat(args...)...)
 	array, _ := reply.([]any)
 	return array, err
 }
 
-// outcomeOf follows the promise of package client: after all errors but one, a request has no effect.
+// outcomeOf classifies an error. Package client guarantees that a failed request had no effect
+// unless the error matches client.ErrUnknownOutcome.
 func outcomeOf(err error) history.Outcome {
 	switch {
 	case err == nil:
@@ -196,7 +200,7 @@ func outcomeOf(err error) history.Outcome {
 	return history.Failed
 }
 
-// number converts a reply. It returns -1 if the reply is no number.
+// number converts a reply to an integer, or returns -1 if the reply is not a number.
 func number(reply any) int {
 	text, isText := reply.(string)
 	if !isText {

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// counting is a Store that counts the outcomes of operations.
+// counting wraps a history.Store to count the outcomes of operations and to measure the longest
+// period without a successful one.
 type counting struct {
 	store history.Store
 	now   func() time.Duration
@@ -17,7 +18,7 @@ type counting struct {
 	mu      sync.Mutex
 	counts  Counts        // guarded by mu
 	lastOK  time.Duration // guarded by mu
-	silence time.Duration // guarded by mu: the longest time between two operations with the outcome ok
+	silence time.Duration // guarded by mu; longest gap between successes
 }
 
 func newCounting(store history.Store, now func() time.Duration) *counting {
@@ -53,7 +54,8 @@ func (c *Counts) add(outcome history.Outcome) {
 	}
 }
 
-// longest returns the longest time without an operation with the outcome ok, up to now.
+// longest returns the longest period without a successful operation, including the period that is
+// still running at the time now.
 func (c *counting) longest(now time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

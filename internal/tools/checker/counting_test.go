@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// outcomes is a fake history.Store that replies with a fixed sequence of outcomes.
 type outcomes []history.Outcome
 
 func (o *outcomes) Do(context.Context, history.Op) history.Reply {

@@ -11,14 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
-// form is a way to send a transaction.
+// A form is one way of sending a transaction, such as MULTI and EXEC or a script, along with the
+// constraints on the steps that it can carry.
 type form struct {
 	name                string
-	fewest, most        int     // steps
-	only                keyKind // "": lists and texts
+	fewest, most        int     // bounds on the number of steps
+	only                keyKind // if empty, both list and text keys
 	readOnly, writeOnly bool
-	timers              bool // it also reads a key that expires
-	// send returns a reply for each step. It may change their order.
+	timers              bool // may also read an expiring key
+	// send executes the steps and returns one reply for each. It may reorder the steps in place.
 	send func(c *Caller, ctx context.Context, steps []step) ([]any, error)
 }
 
@@ -27,10 +28,11 @@ const (
 	branchForm = "script with a branch"
 )
 
-// singleCommand is three times among the forms: a lock matters only if other requests meet it.
+// singleCommand appears three times in forms, because a transaction's locks are tested only when
+// other requests contend for them.
 var singleCommand = &form{name: "single command", fewest: 1, most: 1, send: (*Caller).sendSingle}
 
-// forms are the forms that a caller draws from. Read only.
+// forms lists the forms that a caller chooses from at random. It must not be modified.
 var forms = []*form{
 	singleCommand, singleCommand, singleCommand,
 	{name: "MSET", fewest: 2, most: 4, only: textKey, writeOnly: true, send: (*Caller).sendMSet},
@@ -70,7 +72,8 @@ func keysOf(steps []step) (keys []string) {
 
 var errWatched = errors.New("a watched key has changed")
 
-// sendExec sends MULTI, the commands and EXEC. The Go client has no such call, and sends a script.
+// sendExec sends the steps between MULTI and EXEC. The Go client has no equivalent, so a native
+// caller sends a script instead.
 func (c *Caller) sendExec(ctx context.Context, steps []step) ([]any, error) {
 	if c.db != nil {
 		return sendScript("EVAL", true)(c, ctx, steps)
@@ -91,7 +94,8 @@ func (c *Caller) sendExec(ctx context.Context, steps []step) ([]any, error) {
 	return replies, err
 }
 
-// sendWatched executes the reads one by one, and then the writes if no key has changed since its read.
+// sendWatched runs an optimistic transaction. It executes the reads one at a time, and then
+// executes the writes only if none of the keys that were read has changed.
 func (c *Caller) sendWatched(ctx context.Context, steps []step) (replies []any, err error) {
 	slices.SortStableFunc(steps, func(a, b step) int { return min(a.Value, 1) - min(b.Value, 1) })
 	if c.db != nil {
@@ -103,7 +107,8 @@ func (c *Caller) sendWatched(ctx context.Context, steps []step) (replies []any, 
 		}
 		reply, err := c.do(ctx, steps[0].command()...)
 		if err != nil {
-			return nil, errors.New(err.Error()) // nothing was written
+			// Nothing has been written yet, so strip any ErrUnknownOutcome from the error.
+			return nil, errors.New(err.Error())
 		}
 		replies = append(replies, reply)
 		steps = steps[1:]
@@ -145,7 +150,7 @@ func (s *step) inTxn(ctx context.Context, tx *client.Txn) (reply any, err error)
 	return nil, nil
 }
 
-// commandsScript executes the commands in ARGV. Each begins with the number of its words.
+// commandsScript executes the commands in ARGV, each of which is preceded by its number of words.
 const commandsScript = `
 local replies, i = {}, 1
 while i <= #ARGV do
@@ -168,8 +173,8 @@ func sendScript(eval string, declare bool) func(*Caller, context.Context, []step
 	}
 }
 
-// branchScript makes one of two appends, chosen by the length of a list. If a server executes it
-// twice, the second execution may write to another partition than the first.
+// branchScript performs one of two appends, depending on the length of a list. If the server has to
+// run the script twice, the second run may write to a different partition than the first.
 const branchScript = `
 local branch = redis.call('LLEN', KEYS[1]) % 2
 local lengths = {0, 0}
@@ -183,7 +188,8 @@ func (c *Caller) sendBranch(ctx context.Context, steps []step) ([]any, error) {
 	return c.doArray(ctx, []string{"EVAL", branchScript, "1", decides}, steps[0].command()[1:], steps[1].command()[1:])
 }
 
-// recordBranches records each branch as a transaction. The one that was not taken has failed.
+// recordBranches records each branch as a separate transaction, marking the branch that was not
+// taken as failed.
 func (c *Caller) recordBranches(t listappend.Txn, steps []step) {
 	for _, s := range steps {
 		branch := t

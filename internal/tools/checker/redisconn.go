@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// NotExecuted reports whether an error reply promises that its command has had no effect. See the
+// NotExecuted reports whether an error reply guarantees that the command had no effect. See the
 // table of errors in docs/consistency.md.
 func NotExecuted(reply string) bool {
 	switch code, _, _ := strings.Cut(reply, " "); code {
@@ -22,22 +22,24 @@ func NotExecuted(reply string) bool {
 	return strings.HasPrefix(reply, "ERR nothing was written")
 }
 
-// redisConn is a client of the Redis protocol that knows nothing of clusters. Its errors are like
-// those of package client: only after client.ErrUnknownOutcome may a command have had an effect.
+// redisConn is a minimal Redis client with no cluster support. Its errors follow the convention of
+// package client: a failed command may have taken effect only if the error matches
+// client.ErrUnknownOutcome.
 type redisConn struct {
 	dial func(context.Context) (net.Conn, error)
-	conn net.Conn // nil: not connected
+	conn net.Conn // nil while disconnected
 	in   *resp.ReplyReader
 }
 
 func (c *redisConn) close() {
 	if c.conn != nil {
-		_ = c.conn.Close() // nothing is left to send
+		_ = c.conn.Close() // no data is buffered
 		c.conn = nil
 	}
 }
 
-// do executes a command. An unexpected error closes the connection, which also ends a MULTI or a WATCH.
+// do executes a command, connecting first if necessary. After an unexpected error it closes the
+// connection, which also discards any MULTI or WATCH state.
 func (c *redisConn) do(ctx context.Context, args []string) (any, error) {
 	if c.conn == nil {
 		conn, err := c.dial(ctx)
@@ -58,7 +60,8 @@ func (c *redisConn) do(ctx context.Context, args []string) (any, error) {
 	return nil, fmt.Errorf("%w: %w", client.ErrUnknownOutcome, err)
 }
 
-// prepare executes a command that has no effect on the data before EXEC.
+// prepare executes a command that cannot change any data before EXEC. Its errors therefore never
+// match client.ErrUnknownOutcome.
 func (c *redisConn) prepare(ctx context.Context, args []string) error {
 	if _, err := c.do(ctx, args); err != nil {
 		return errors.New(err.Error())
@@ -84,8 +87,9 @@ func (c *redisConn) exchange(ctx context.Context, args []string) (any, error) {
 	return goValue(&v)
 }
 
-// goValue converts a reply as client.Do does. An error inside an array is an error of the whole
-// reply, with an unknown outcome: the other commands of an EXEC were executed.
+// goValue converts a reply in the same way as client.Do. An error inside an array makes the whole
+// reply an error. Its outcome is unknown, because the other commands in the EXEC were still
+// executed.
 func goValue(v *resp.Value) (any, error) {
 	switch {
 	case v.Null:

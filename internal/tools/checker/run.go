@@ -17,13 +17,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Options configure a run.
+// Options configures a run.
 type Options struct {
 	Workload history.Workload
-	For      time.Duration // duration of the workload; 0: until ctx ends
-	Keep     bool          // do not delete the keys
-	// Dial, if set, adds the workload of transactions. It returns a connection in the Redis protocol
-	// that reaches all keys, such as one to the client port.
+	For      time.Duration // how long to run; if zero, until ctx is done
+	Keep     bool          // do not delete the keys afterward
+	// Dial, if set, enables the Transactions workload. It must return a Redis protocol connection
+	// through which all keys are reachable, such as a connection to the client port.
 	Dial func(context.Context) (net.Conn, error)
 
 	// OnTick, if set, is called about once per second while the workload runs. OnPhase is called when a new
@@ -33,13 +33,15 @@ type Options struct {
 }
 
 const (
-	// recoveryTimeout limits the last reads, and the deletion: a cluster needs some time to recover from faults.
+	// recoveryTimeout limits the final reads and, separately, the cleanup. It leaves the cluster
+	// time to recover from faults.
 	recoveryTimeout = time.Minute
-	// clockSlack is the maximum difference between the clocks of the nodes, for bounded reads.
+	// clockSlack is the maximum clock skew between nodes that is tolerated when checking bounded
+	// reads.
 	clockSlack = 50 * time.Millisecond
 )
 
-// Phase is a part of a run.
+// A Phase is one stage of a run.
 type Phase string
 
 // The phases, in order.
@@ -50,19 +52,21 @@ const (
 	Cleaning Phase = "deleting the keys"
 )
 
-// Tick is the progress of a run.
+// A Tick is a progress update from a running workload.
 type Tick struct {
 	Elapsed time.Duration
 	Counts
-	Silent time.Duration // time since the last operation with the outcome ok; 0 if there was one in this tick
+	// Silent is the time since the last successful operation, or zero if that was less than a
+	// second ago.
+	Silent time.Duration
 }
 
-// Counts are the numbers of operations by outcome.
+// Counts holds the number of operations with each outcome.
 type Counts struct {
 	OK      int64 `json:"ok"`
 	Failed  int64 `json:"failed"`
 	Unknown int64 `json:"unknown"`
-	// Conflicts are the failed transactions that WATCH has stopped, as it should.
+	// Conflicts is the number of failed transactions that were correctly aborted by WATCH.
 	Conflicts int64 `json:"conflicts,omitempty"`
 }
 
@@ -70,21 +74,21 @@ type Counts struct {
 type Result struct {
 	History history.History
 	Took    time.Duration // duration of the workload
-	Silence time.Duration // longest time without any operation with the outcome ok
-	Full    bool          // the history was full, which ended the workload early
+	Silence time.Duration // longest period without a successful operation
+	Full    bool          // the workload stopped early at the history limit
 
-	Promised       history.Report  // checked with the level of the reads
-	AsLinearizable *history.Report // nil if the level is linearizable itself
+	Promised       history.Report  // checked against the read level that was used
+	AsLinearizable *history.Report // nil if the reads were already linearizable
 
 	Transactions *TransactionReport // nil without Options.Dial
 
 	Unread int   // keys that could not be read at the end
-	Left   int   // keys that still exist: they were kept, or could not be deleted
-	Clean  error // why keys could not be deleted
+	Left   int   // keys that were kept or could not be deleted
+	Clean  error // the last error from deleting keys
 }
 
-// Run runs a workload and checks its history. It returns an error only if ctx ended before the first
-// operation.
+// Run runs a workload and checks its history. It returns an error only if ctx is done before the
+// first operation.
 func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -117,11 +121,11 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	return r, nil
 }
 
-// maxScannedKeys is the size of the largest store in which the workload may use KEYS.
+// maxScannedKeys is the largest key count at which the workload still uses the KEYS command.
 const maxScannedKeys = 10_000
 
-// newCallers returns the workload of transactions, if the options ask for it. Every second caller
-// uses the Redis protocol.
+// newCallers creates the Transactions workload and its callers, if the options enable it. The
+// callers alternate between the Go client and the Redis protocol.
 func newCallers(
 	ctx context.Context, c *client.Client, rec *history.Recorder, o Options,
 ) (txns *Transactions, callers []*Caller) {
@@ -134,7 +138,8 @@ func newCallers(
 		Lists:  o.Workload.Keys,
 		Now:    rec.Now,
 		Expiry: true,
-		// A hash tag asks for a run within one partition.
+		// A hash tag in the prefix means that the run should stay within one partition, which KEYS
+		// would not.
 		Scans: err == nil && size <= maxScannedKeys && !strings.Contains(o.Workload.Prefix, "{"),
 	})
 	for i := range max(o.Workload.Clients, 2) {
@@ -148,7 +153,8 @@ func newCallers(
 	return txns, callers
 }
 
-// work sends requests until ctx ends or the history is full. The last request may take longer.
+// work sends requests until ctx is done or the history is full. A request that is in flight when
+// ctx is canceled is allowed to finish.
 func (c *Caller) work(ctx context.Context, w *history.Workload, count *counting) {
 	defer c.Close()
 	for ctx.Err() == nil && !c.w.full() {
@@ -158,7 +164,8 @@ func (c *Caller) work(ctx context.Context, w *history.Workload, count *counting)
 		count.note(outcome)
 		pause := time.Duration(c.rng.Int64N(int64(2*w.Pause) + 1))
 		if outcome != history.OK {
-			pause += 10 * time.Millisecond // a node that is down refuses a connection immediately
+			// Back off, because connecting to a node that is down fails immediately.
+			pause += 10 * time.Millisecond
 		}
 		timeutil.Sleep(ctx, pause)
 	}
@@ -177,7 +184,7 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 		stop := timeutil.Every(time.Second, func() { o.OnTick(count.tick()) })
 		defer stop()
 	}
-	// The first history that is full ends the work of all.
+	// Stop both workloads as soon as either history is full.
 	both, end := context.WithCancel(working)
 	var others sync.WaitGroup
 	for _, caller := range callers {
@@ -203,7 +210,7 @@ func (r *Result) judge(o Options) {
 	}
 }
 
-// clean deletes the keys of a legal history.
+// clean deletes the workload's keys, unless they should be kept or the history was not legal.
 func (r *Result) clean(ctx context.Context, c *client.Client, keys []string, o Options) {
 	r.Left = len(keys)
 	legal := r.Promised.Verdict == history.Legal && (r.Transactions == nil || r.Transactions.Verdict == history.Legal)

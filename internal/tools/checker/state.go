@@ -17,10 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// State is a copy of all keys. It has the elements of each list, and the parts of each string between commas.
+// A State is a copy of all keys. It maps a list to its elements, and a string to its
+// comma-separated parts.
 type State map[string][]string
 
-// StateOf returns the state in a backup.
+// StateOf returns the state stored in a backup.
 func StateOf(ctx context.Context, b *backup.Backup) (State, error) {
 	s := State{}
 	for e, err := range b.All(ctx) {
@@ -34,7 +35,7 @@ func StateOf(ctx context.Context, b *backup.Backup) (State, error) {
 	return s, nil
 }
 
-// Restored returns the state that vega-client undo makes for a target.
+// Restored returns the state that vega-client undo would produce for target.
 func Restored(ctx context.Context, past *undo.Past, target undo.Target) (State, error) {
 	plan, err := past.Plan(ctx, target)
 	if err != nil {
@@ -51,7 +52,7 @@ func Restored(ctx context.Context, past *undo.Past, target undo.Target) (State, 
 	return StateOf(ctx, b)
 }
 
-// Add adds a key. It is an error if the state has the key already.
+// Add adds an entry to the state. It returns an error if the key is already present.
 func (s State) Add(e backup.Entry) error {
 	key := string(e.Key)
 	if _, twice := s[key]; twice {
@@ -73,7 +74,8 @@ func (s State) Add(e backup.Entry) error {
 	return nil
 }
 
-// AddSnapshot adds a state, such as a backup, to the history. It must show one moment between since and now.
+// AddSnapshot adds a state, such as a backup, to the history as a read of every key. Check then
+// verifies that it reflects a single point in time between since and now.
 func (w *Transactions) AddSnapshot(name string, since time.Duration, s State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,9 +86,12 @@ func (w *Transactions) AddSnapshot(name string, since time.Duration, s State) {
 	}
 }
 
-// CheckPrefix returns an error unless a state is the result of a prefix of a serial order of the writes. The
-// prefix must have each write that was acknowledged before since, and none that was sent after until.
-// Call it when all callers have stopped. It proves most after Caller.ReadAll.
+// CheckPrefix verifies that s is the result of a prefix of some serial order of the writes. The
+// prefix must include every write acknowledged before since, and must exclude every write sent
+// after until.
+//
+// Call it after all callers have stopped. The check is strongest after Caller.ReadAll, which
+// reveals the final order of the writes.
 func (w *Transactions) CheckPrefix(s State, since, until time.Duration) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,7 +108,7 @@ func (w *Transactions) CheckPrefix(s State, since, until time.Duration) error {
 	return w.audit(s)
 }
 
-// readOfAll returns a state as a transaction. It needs mu.
+// readOfAll represents a state as a transaction that reads every key. The caller must hold mu.
 func (w *Transactions) readOfAll(name string, s State, since, until time.Duration) listappend.Txn {
 	t := listappend.Txn{Form: name, Call: int64(since), Return: int64(until), Outcome: history.OK}
 	for _, key := range slices.Sorted(maps.Keys(w.keys)) {
@@ -119,7 +124,8 @@ func (w *Transactions) readOfAll(name string, s State, since, until time.Duratio
 	return t
 }
 
-// findIn returns the search for the token in a state, with the name and the times of read.
+// findIn represents a state as an operation that searches for the token. The operation takes its
+// name and times from read.
 func (t *token) findIn(s State, read *listappend.Txn) history.Op {
 	times := 0
 	for _, key := range t.keys {

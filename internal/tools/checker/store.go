@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Store returns a history.Store that sends its operations to a client.
+// Store returns a history.Store that executes its operations through cl.
 func Store(cl *client.Client) history.Store { return store{cl} }
 
 type store struct{ c *client.Client }
@@ -78,8 +78,9 @@ func written(r client.Receipt, err error) history.Reply {
 	return history.Reply{Outcome: history.OK, Version: r.Version, Node: r.Node}
 }
 
-// Failed returns the reply for an error of the client. The client documents that after all errors but one,
-// the operation was certainly not executed.
+// Failed converts a client error into a history.Reply. The outcome is unknown if the error matches
+// client.ErrUnknownOutcome; for any other error, the client guarantees that the operation was not
+// executed.
 func Failed(err error) history.Reply {
 	return history.Reply{Outcome: outcomeOf(err), Error: err.Error()}
 }

@@ -10,21 +10,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// token is one value that moves between a few keys. The other keys do not exist. So a request that
-// looks at all of them must find it exactly once, from its creation until a caller takes it.
-// Lists cannot show such faults: their keys never disappear.
+// A token is a single value that callers move between a few keys, so that only one of those keys
+// exists at a time. From the token's creation until a caller takes it, any request that looks at
+// all of the keys must find it exactly once. This catches atomicity bugs that the list-append
+// workload cannot, because list keys never disappear.
 type token struct {
 	prefix    string
 	keys      []string
-	list      bool // the value is a list with one element, not a string
+	list      bool // the value is a one-element list, not a string
 	rec       *history.Recorder
 	snapshots history.History // see AddSnapshot
-	requests  int             // that were sent
-	at        int             // the key to which it has probably moved last
-	taken     bool            // the callers continue with the next token
+	requests  int             // number of requests sent
+	at        int             // index of the key that probably holds it
+	taken     bool            // removed; callers move on to a new token
 }
 
-// The requests of tokenModel. Moves are not in the history, because they change no reply.
+// The request types of tokenModel. Moves are not recorded in the history, because they must not
+// affect any reply.
 const (
 	putToken  = "put"
 	findToken = "find"
@@ -33,7 +35,8 @@ const (
 
 const requestsPerToken = 30
 
-// tokenModel is the model of a token. The reply says how often the request has found it.
+// tokenModel is the sequential specification of a token. The reply is the number of times that the
+// request finds it.
 func tokenModel(state, request string) (reply, next string) {
 	found := fmt.Sprint(len(state))
 	switch request, _, _ = strings.Cut(request, " "); request {
@@ -45,15 +48,17 @@ func tokenModel(state, request string) (reply, next string) {
 	return found, state
 }
 
-// history returns the requests, the snapshots and more in the order of their calls.
+// history returns the recorded requests, the snapshots and any extra operations in more, ordered by
+// call time.
 func (t *token) history(more ...history.Op) history.History {
 	return slices.Concat(t.rec.History(), t.snapshots, more).ByCall()
 }
 
-// command returns a command with all keys of the token.
+// command returns the given words followed by all of the token's keys.
 func (t *token) command(first ...string) []string { return slices.Concat(first, t.keys) }
 
-// nextTokenRequest returns the current token, and the number of requests that it has had.
+// nextTokenRequest returns the current token, creating a new one if necessary, and the number of
+// requests already made for it.
 func (c *Caller) nextTokenRequest() (t *token, requests int) {
 	w := c.w
 	w.mu.Lock()
@@ -78,7 +83,8 @@ func (c *Caller) useToken(ctx context.Context) error {
 		return c.askToken(ctx, t, putToken, []string{"RPUSH", pick(c.rng, t.keys), "token"})
 	case requests == 1:
 		return c.askToken(ctx, t, putToken, []string{"SETNX", pick(c.rng, t.keys), "token"})
-	case t.list && (requests == 0 || requests > 10) && c.rng.IntN(4) == 0: // the first one waits for the token
+	case t.list && (requests == 0 || requests > 10) && c.rng.IntN(4) == 0:
+		// If this is the first request, it blocks until the token is created.
 		return c.askToken(ctx, t, takeToken, append(t.command("BLPOP"), "0.05"))
 	case requests == requestsPerToken:
 		return c.askToken(ctx, t, takeToken, t.command("DEL"))
@@ -93,13 +99,14 @@ func (c *Caller) useToken(ctx context.Context) error {
 	return c.askToken(ctx, t, findToken, t.command("EXISTS"))
 }
 
-// noSuchKey is in the error of a RENAME that has missed the token.
+// noSuchKey appears in the error that RENAME returns if the token is not at the source key.
 const noSuchKey = "no such key"
 
 var globSyntax = regexp.MustCompile(`[*?\[\]\\]`)
 
-// moveToken moves the token a few times in a row, so that it can leave a key and come back during
-// one request of another caller. A move from a key without the token does nothing.
+// moveToken moves the token several times in a row, so that it can leave a key and return while
+// another caller's request is running. A move from a key that does not hold the token has no
+// effect.
 func (c *Caller) moveToken(ctx context.Context, t *token) (err error) {
 	for i := c.rng.IntN(3); i >= 0 && err == nil; i-- {
 		c.w.mu.Lock()
@@ -119,7 +126,7 @@ func (c *Caller) moveToken(ctx context.Context, t *token) (err error) {
 	return err
 }
 
-// askToken executes a command, and records it as a request of tokenModel.
+// tokenRequest executes a command and records it as a tokenModel request.
 func (c *Caller) askToken(ctx context.Context, t *token, request string, args []string) error {
 	op := history.Op{Client: c.number, Kind: history.Do, Key: t.prefix + "*", Value: request + " by " + args[0]}
 	if request == findToken {
@@ -140,7 +147,8 @@ func (c *Caller) askToken(ctx context.Context, t *token, request string, args []
 	return nil
 }
 
-// timesFound returns the number in a reply, or how many of its elements are the token.
+// timesFound returns the value of an integer reply, or the number of elements in an array reply
+// that equal the token.
 func timesFound(reply any) (n int64) {
 	n, _ = reply.(int64)
 	elements, _ := reply.([]any)

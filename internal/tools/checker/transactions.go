@@ -15,68 +15,77 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
-// TransactionOptions configure a workload of transactions.
+// TransactionOptions configures a Transactions workload.
 type TransactionOptions struct {
-	// Prefix begins every key. With a hash tag in it, all keys are in one partition.
+	// Prefix is prepended to every key. If it contains a hash tag, all keys map to the same
+	// partition.
 	Prefix string
-	Lists  int // in use at the same time; 0: 6
-	// Now is the clock of the history. It must never go back.
+	Lists  int // number of lists in use at a time; defaults to 6
+	// Now supplies the timestamps for the history. It must be monotonic.
 	Now func() time.Duration
-	// Expiry adds keys that expire. Scans adds scripts with KEYS, which stop all writes for a moment.
+	// Expiry adds keys that expire. Scans adds scripts that call KEYS, which briefly blocks all
+	// writes.
 	Expiry, Scans bool
-	Bank          bool // adds transfers between accounts, which only CheckPrefix judges
+	// Bank adds transfers between accounts. Only CheckPrefix verifies the balances.
+	Bank bool
 }
 
-// Transactions is a workload of requests with several keys, and its history. Its callers may work
-// at the same time.
+// Transactions is a workload of multi-key requests, together with its recorded history. It treats
+// every key as an append-only list of unique numbers, so that each read reveals the order of all
+// earlier writes to that key. Its callers may run concurrently.
 type Transactions struct {
 	opts TransactionOptions
 
-	mu      sync.Mutex // guards the fields below, and those of all keys and tokens
-	txns    []listappend.Txn
-	keys    map[string]*key // all that were ever used
-	lists   []*key          // in use
-	texts   []*key          // in use; each caller owns textsPerCaller neighbours
-	timer   *key            // the newest one that was created; nil: none
+	mu    sync.Mutex // guards the fields below, and all keys and tokens
+	txns  []listappend.Txn
+	keys  map[string]*key // every key ever used
+	lists []*key          // list keys currently in use
+	// texts holds the text keys currently in use. Each caller owns textsPerCaller consecutive
+	// elements.
+	texts   []*key
+	timer   *key // most recently created timer key, or nil
 	tokens  []*token
-	values  int // the last one that was given out
+	values  int // the last unique value assigned
 	callers int
 	counts  map[string]Counts // by form
 
 	transfers []transfer
 }
 
-// keyKind is how a key stores its list.
+// keyKind specifies how a key represents its list of values.
 type keyKind string
 
 const (
-	// A list is written with RPUSH and read with LRANGE.
+	// A list key is a Redis list, written with RPUSH and read with LRANGE.
 	listKey keyKind = "list"
-	// A text is a string such as "3,8,9". Only its owner writes it, and so knows the whole value. That
-	// makes an append of SET and MSET.
+	// A text key is a string such as "3,8,9". Only one caller, its owner, writes it. The owner
+	// therefore knows the current value and can simulate an append with SET or MSET.
 	textKey keyKind = "text"
-	// A timer is a string that expires. Its list is empty before that, and has one value afterwards.
+	// A timer key is a string that expires. Its list is considered empty until it expires, and to
+	// contain one value afterward.
 	timerKey keyKind = "timer"
 )
 
-// key is a key of the workload.
+// key holds the workload's bookkeeping for one key.
 type key struct {
 	name    string
 	kind    keyKind
-	appends int    // that were sent
-	text    string // of a text: its value
-	retired bool   // it gets no more appends
-	value   int    // of a timer: the value that its expiry appends
+	appends int    // number of appends sent
+	text    string // current value of a text key
+	retired bool   // no more appends will be sent
+	value   int    // value that a timer key's expiration appends
 }
 
 const (
-	appendsPerKey  = 24 // keeps the reads short, and often makes keys that do not exist yet
+	// appendsPerKey is the number of appends after which a key is replaced. This keeps reads short,
+	// and ensures that transactions often touch keys that do not exist yet.
+	appendsPerKey  = 24
 	textsPerCaller = 2
 	// maxTransactions limits the history to about 500 MB.
 	maxTransactions = 1_000_000
 )
 
-// NewTransactions returns a workload without callers.
+// NewTransactions returns a workload that has no callers yet.
 func NewTransactions(o TransactionOptions) *Transactions {
 	w := &Transactions{opts: o, keys: map[string]*key{}, counts: map[string]Counts{}}
 	for range cmp.Or(o.Lists, 6) {
@@ -85,18 +94,18 @@ func NewTransactions(o TransactionOptions) *Transactions {
 	return w
 }
 
-// newKey needs mu.
+// newKey registers a new key of the given kind. The caller must hold mu.
 func (w *Transactions) newKey(kind keyKind) *key {
 	k := &key{name: fmt.Sprintf("%s%s-%d", w.opts.Prefix, kind, len(w.keys)), kind: kind}
 	w.keys[k.name] = k
 	return k
 }
 
-// step is an op with the command that executes it.
+// A step is one read or append in a transaction, with the details needed to build its command.
 type step struct {
 	listappend.Op
 	key  *key
-	text string // the new value of a text
+	text string // new value of a text key
 }
 
 func readOf(k *key) step { return step{Op: listappend.Op{Key: k.name}, key: k} }
@@ -113,8 +122,8 @@ func (s *step) command() []string {
 	return []string{"SET", s.Key, s.text}
 }
 
-// take stores the reply to the command. A reply of the wrong shape becomes a value that no client has
-// appended, which the check reports.
+// setReply stores the reply to the step's command. A malformed reply is turned into a value that no
+// client appended, so that the check reports it.
 func (s *step) take(reply any) {
 	var values []any
 	switch reply := reply.(type) {
@@ -138,7 +147,7 @@ func (s *step) take(reply any) {
 	}
 }
 
-// plan draws the steps of a transaction.
+// plan randomly generates the steps of a transaction that fits the form f.
 func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,15 +171,17 @@ func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) 
 		}
 		steps = append(steps, s)
 	}
-	// Reads judge expiry by the clock of a node, and writes by the time of the log. Only the second is
-	// in one order with all writes.
+	// Add a timer read only to transactions that write. Read-only requests judge expiration by the
+	// node's clock, whereas writes use log time, and only log time is ordered consistently with all
+	// other writes.
 	if w.timer != nil && f.timers && slices.ContainsFunc(steps, func(s step) bool { return !s.Reads() }) {
 		steps = append(steps, readOf(w.timer))
 	}
 	return steps
 }
 
-// planAppend turns a read into an append. It needs mu.
+// planAppend turns the read s into an append of a new unique value. For a text key, it builds on
+// any append to the same key in the earlier steps. The caller must hold mu.
 func (w *Transactions) planAppend(s *step, earlier []step) {
 	w.values++
 	s.Value = w.values
@@ -201,7 +212,7 @@ func (w *Transactions) record(t listappend.Txn, steps []step) {
 		case history.OK:
 			s.key.text = s.text
 		case history.Unknown:
-			s.key.retired = true // its owner no longer knows its value
+			s.key.retired = true // the owner no longer knows the value
 		}
 	}
 	w.txns = append(w.txns, t)
@@ -241,16 +252,16 @@ func (w *Transactions) Keys() []string {
 	return keys
 }
 
-// TransactionReport is the result of checking a workload of transactions.
+// A TransactionReport is the result of checking a Transactions workload.
 type TransactionReport struct {
 	Verdict  history.Verdict      `json:"verdict"`
-	Forms    map[string]Counts    `json:"forms"` // the outcomes of each form of request
+	Forms    map[string]Counts    `json:"forms"` // outcomes for each form of request
 	Problems []listappend.Problem `json:"problems,omitempty"`
-	Token    *history.Problem     `json:"token,omitempty"` // the first token that was lost or doubled
+	Token    *history.Problem     `json:"token,omitempty"` // the first lost or duplicated token
 	History  []listappend.Txn     `json:"-"`
 }
 
-// Check checks the history. Call it when all callers have stopped.
+// Check verifies the recorded history. Call it after all callers have stopped.
 func (w *Transactions) Check() *TransactionReport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -269,7 +280,7 @@ func (w *Transactions) Check() *TransactionReport {
 	return r
 }
 
-// Total returns the outcomes of all forms together.
+// Total returns the outcomes summed over all forms.
 func (r *TransactionReport) Total() (total Counts) {
 	for _, counts := range r.Forms {
 		total.OK += counts.OK
@@ -280,7 +291,7 @@ func (r *TransactionReport) Total() (total Counts) {
 	return total
 }
 
-// Untested returns the forms that were sent, but have never succeeded.
+// Untested returns the forms that were sent but never succeeded.
 func (r *TransactionReport) Untested() (forms []string) {
 	for _, form := range slices.Sorted(maps.Keys(r.Forms)) {
 		if r.Forms[form].OK == 0 {
@@ -290,7 +301,7 @@ func (r *TransactionReport) Untested() (forms []string) {
 	return forms
 }
 
-// Evidence returns the problems as text.
+// Evidence returns a readable description of the problems.
 func (r *TransactionReport) Evidence() string {
 	var b strings.Builder
 	for _, p := range r.Problems {

@@ -28,7 +28,7 @@ func TestTrain_UsesOnlyRunsThatEnoughValuesShare(t *testing.T) {
 	add(MinValues, "a phrase that just enough values share")
 	add(MinValues-1, "SECRET-OF-SEVEN-VALUES")
 	add(1, string(bytes.Repeat([]byte("REPEATED-IN-ONE-VALUE"), 20)))
-	// Every gram of this address is frequent, but the address is not.
+	// Every gram in this address is frequent, but the address as a whole is not.
 	add(1, "<margaret.hamilton@example.org>")
 	add(50, "<margaret.hamilton")
 	add(50, ".hamilton@example.org>")
@@ -44,6 +44,8 @@ func TestTrain_UsesOnlyRunsThatEnoughValuesShare(t *testing.T) {
 	}
 }
 
+// The test samples a mix of compressible, random, tiny and oversized values and a large list. Each
+// estimate must be within 5% of the memory that the full data set really uses.
 func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var entries []store.Entry
@@ -92,8 +94,8 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 	}
 }
 
-// Each value occurs exactly MinValues times. Training on the whole sample would put it into the dictionary, and claim a
-// saving that new values would not get.
+// Each value occurs exactly MinValues times. Training on the whole sample would put these values
+// into the dictionary and predict savings that new values would never achieve.
 func TestSample_DoesNotEvaluateOnItsTrainingValues(t *testing.T) {
 	sample := NewSample(SampleBytes)
 	for i := range 100 * MinValues {

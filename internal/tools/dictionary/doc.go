@@ -1,5 +1,5 @@
-// Package dictionary trains a compression dictionary on a sample of the data, and estimates how much memory
-// compression would save. It implements vega-client dictionary.
+// Package dictionary trains a compression dictionary on a sample of the data, and estimates how
+// much memory compression would save. It implements vega-client dictionary.
 //
 //	sample := dictionary.NewSample(dictionary.SampleBytes)
 //	err := sample.ReadCluster(ctx, db) // or ReadBackup, or ReadSnapshot
@@ -7,20 +7,23 @@
 //
 // # Sampling
 //
-// Every entry of a snapshot is sampled with the same probability, and a large collection arrives as many entries. So
-// each shape of data has the same share of the sample as of the whole data set. Whenever the sample outgrows its
-// limit, the probability is lowered. Memory use and the time for training therefore do not depend on the data size.
+// Every snapshot entry is sampled with the same probability, and a large collection is stored as
+// many entries. Each kind of data therefore makes up the same share of the sample as of the whole
+// data set. Whenever the sample outgrows its size limit, the probability is lowered, so memory use
+// and training time do not depend on the size of the data set.
 //
-// # The estimate
+// # Estimation
 //
-// The sample is loaded into real tables, with and without compression, and their sizes are scaled up to the exact
-// number of bytes that each group of keys has in the whole data set. A quarter of each group is held out from training,
-// and only that quarter is used to measure the gain of the dictionary. The result describes freshly loaded data, as
-// after a restart, and does not include search indexes.
+// The sample is loaded into real tables, with and without compression. The measured sizes are then
+// scaled up by the exact number of bytes in each group of keys (keys with the same type and
+// prefix). A quarter of each group is held out from training, and only that quarter is used to
+// measure the dictionary's benefit. The estimate applies to freshly loaded data, as after a
+// restart, and does not include search indexes.
 //
 // # Privacy
 //
-// A dictionary is a concatenation of byte runs, each of which occurs as a whole in at least [MinValues] values. That
-// keeps out a token that belongs to one session, but not an address that appears in eight orders. A value is a string,
-// a whole small collection, or an element of a large collection.
+// A dictionary is a concatenation of byte runs copied from the data, each of which occurs in full
+// in at least [MinValues] values. This excludes a token that belongs to a single session, but not
+// an address that appears in eight orders. For this purpose, a value is a string, an entire small
+// collection, or one element of a large collection.
 package dictionary

@@ -13,13 +13,13 @@ import (
 
 // A Report is the result of training.
 type Report struct {
-	Estimate                               // for all keys
-	Groups         []Group                 `json:"groups"` // the largest first
+	Estimate                               // totals for all keys
+	Groups         []Group                 `json:"groups"` // largest first
 	TrainingValues int                     `json:"training_values"`
-	Dictionary     *compression.Dictionary `json:"-"` // nil if a dictionary would save less than 1 %
+	Dictionary     *compression.Dictionary `json:"-"` // nil if a dictionary would save less than 1%
 }
 
-// An Estimate is the memory that some keys need in one replica, in bytes.
+// An Estimate predicts the memory, in bytes, that a set of keys uses in one replica.
 type Estimate struct {
 	Keys           int64 `json:"keys"`
 	Plain          int64 `json:"plain_bytes"`
@@ -27,7 +27,8 @@ type Estimate struct {
 	WithDictionary int64 `json:"with_dictionary_bytes"`
 }
 
-// A Group is the keys of one type that have the same prefix. The empty prefix stands for all other keys of the type.
+// A Group is the estimate for the keys that share a type and a prefix. The empty prefix stands for
+// all remaining keys of that type.
 type Group struct {
 	Type   string `json:"type"`
 	Prefix string `json:"prefix"`
@@ -40,8 +41,8 @@ type stratum struct {
 	all, heldOut []*store.Entry
 }
 
-// Train builds a dictionary and estimates the memory of all entries that were added. It returns an error if ctx ends,
-// or if an entry is corrupt.
+// Train builds a dictionary from the sample and estimates the memory use of all entries that were
+// read. It returns an error if ctx is canceled or an entry is corrupt.
 func (s *Sample) Train(ctx context.Context) (*Report, error) {
 	const holdOutEvery = 4
 	strata, stratumOf := s.stratify()
@@ -90,8 +91,8 @@ func (s *Sample) Train(ctx context.Context) (*Report, error) {
 	return r, nil
 }
 
-// stratify merges the groups that have less than 2 % of the data into one per type. It returns the resulting strata by
-// name, and the stratum of each original group.
+// stratify merges the groups that hold less than 2% of the data into a single group per type. It
+// returns the resulting strata by name, and a map from each original group to its stratum.
 func (s *Sample) stratify() (strata, stratumOf map[groupName]*stratum) {
 	var total int64
 	for _, t := range s.groups {
@@ -114,7 +115,8 @@ func (s *Sample) stratify() (strata, stratumOf map[groupName]*stratum) {
 	return strata, stratumOf
 }
 
-// estimate scales the memory of the sampled entries up to the whole group. Without any, it assumes no saving.
+// estimate extrapolates the memory use of the sampled entries to the whole group. If no entries
+// were sampled, it assumes that compression saves nothing.
 func (g *stratum) estimate(trained *compression.Codec) (e Estimate, err error) {
 	// perWeight loads entries into a table, and returns their memory per unit of weight.
 	perWeight := func(entries []*store.Entry, codec *compression.Codec) float64 {

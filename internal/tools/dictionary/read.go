@@ -17,22 +17,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// ErrCorrupt is matched by the error for a corrupt backup or snapshot file.
+// ErrCorrupt is returned, possibly wrapped, when a backup or snapshot file is corrupt.
 var ErrCorrupt = snapshot.ErrCorrupt
 
-// ReadCluster adds all entries of a running node or cluster. It needs the permissions for a backup.
+// ReadCluster adds all entries from a running node or cluster. The client must have permission to
+// take a backup.
 func (s *Sample) ReadCluster(ctx context.Context, db *client.Client) error {
 	err := backup.ScanParts(ctx, db, s.sink(ctx))
 	if errors.Is(err, client.ErrUnsupported) && strings.Contains(err.Error(), "in-memory node") {
-		// The user may take a backup, but the node has no disk for one of this size.
+		// The user is allowed to take a backup, but an in-memory node has no disk on which to stage
+		// one this large. Scan the keys instead.
 		s.reset()
 		return s.scanKeys(ctx, db)
 	}
 	return err
 }
 
-// scanKeys adds all entries by scanning the keys, and converts collections to their stored form in a scratch table.
-// Unlike the other methods, it holds each collection in memory as a whole.
+// scanKeys adds all entries by scanning the keyspace, using a scratch table to convert collections
+// to their stored form. Unlike the other methods, it holds each collection in memory in its
+// entirety.
 func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 	const batchBytes = 4 << 20
 	table := store.New(store.Options{Stripes: 1})
@@ -70,12 +73,12 @@ func (s *Sample) scanKeys(ctx context.Context, db *client.Client) error {
 	return flush()
 }
 
-// ReadBackup adds all entries of a backup.
+// ReadBackup adds all entries from a backup.
 func (s *Sample) ReadBackup(ctx context.Context, b *backup.Backup) error {
 	return b.Load(ctx, 1, func() snapshot.Sink { return s.sink(ctx) }, func(int64) {})
 }
 
-// ReadSnapshot adds all entries of a snapshot file, which may have any name.
+// ReadSnapshot adds all entries from the snapshot file at path, regardless of the file's name.
 func (s *Sample) ReadSnapshot(ctx context.Context, fs vfs.FS, path string) error {
 	file, err := fs.Open(path)
 	if err != nil {

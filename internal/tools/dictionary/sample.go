@@ -14,23 +14,25 @@ import (
 )
 
 const (
-	// SampleBytes is the usual limit of a sample: about 200 times the size of a dictionary.
+	// SampleBytes is the recommended sample size limit, about 200 times the size of a dictionary.
 	SampleBytes = 12 << 20
 
 	maxGroups      = 1000
 	maxPrefixBytes = 40
 
-	// An entry above maxEntryBytes consists mostly of one value that is too long to be compressed.
+	// Entries larger than maxEntryBytes are not sampled, because they consist mostly of a single
+	// value that is too long to be compressed.
 	maxEntryBytes = compression.MaxValueBytes + 64<<10
 )
 
-// A Sample is a uniform random sample of entries, with exact totals for all entries. The same entries in the same
-// order give the same sample. It is not safe for concurrent use.
+// A Sample is a uniform random sample of entries, along with exact totals for all entries seen. It
+// is deterministic: the same entries in the same order produce the same sample. It is not safe for
+// concurrent use.
 type Sample struct {
 	random      *rand.Rand
 	probability float64
 	entries     []sampled // in order of arrival
-	bytes       int       // the memory of entries
+	bytes       int       // memory used by entries
 	limit       int
 	groups      map[groupName]*totals
 	bytesRead   atomic.Int64
@@ -39,7 +41,7 @@ type Sample struct {
 type sampled struct {
 	store.Entry
 	group groupName
-	draw  float64 // the entry stays in the sample while this is below the probability
+	draw  float64 // the entry is kept while draw < probability
 }
 
 func (e *sampled) memory() int { return int(unsafe.Sizeof(*e)) + len(e.Key) + len(e.Value) }
@@ -52,11 +54,11 @@ type groupName struct {
 
 type totals struct {
 	keys      int64
-	bytes     int64 // the sum of weight over the entries that could have been sampled
-	oversized int64 // the memory of the other entries
+	bytes     int64 // total weight of entries eligible for sampling
+	oversized int64 // total weight of entries too large to sample
 }
 
-// weight is roughly proportional to the uncompressed memory of an entry.
+// weight returns a size that is roughly proportional to the entry's uncompressed memory use.
 func weight(e *store.Entry) int64 {
 	const overhead = 24
 	return int64(overhead + len(e.Key) + len(e.Value))
@@ -76,7 +78,8 @@ func (s *Sample) reset() {
 	s.groups = map[groupName]*totals{}
 }
 
-// add counts an entry of a snapshot, and may keep a copy. The parts of a collection must arrive consecutively.
+// add counts a snapshot entry and may add a copy of it to the sample. The parts of a collection
+// must be added consecutively.
 func (s *Sample) add(e *store.Entry) {
 	if database.IsIndexKey(e.Key) {
 		return
@@ -112,14 +115,15 @@ func (s *Sample) add(e *store.Entry) {
 	}
 }
 
-// groupOf returns the group of an entry, and creates it if necessary. The prefix ends at the first separator.
+// groupOf returns the group that e belongs to, creating it if necessary. A key's prefix extends
+// through its first separator.
 func (s *Sample) groupOf(e *store.Entry) groupName {
 	_, key := database.Split(e.Key)
 	key = key[:min(len(key), maxPrefixBytes)]
 	if end := bytes.IndexAny(key, keystats.DefaultSeparators); end >= 0 {
 		key = key[:end+1]
 	} else if e.Part == store.Whole {
-		key = nil // only a large collection deserves a group of its own
+		key = nil // only large collections get their own group
 	}
 	name := groupName{e.Kind, string(key)}
 	if s.groups[name] == nil && len(s.groups) >= maxGroups {

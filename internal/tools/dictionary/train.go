@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// MinValues is the number of values that must contain a run of bytes before it may enter a dictionary.
+	// MinValues is the minimum number of values that must contain a run of bytes for it to be
+	// included in a dictionary.
 	MinValues = 8
 
 	gramBytes   = 8
@@ -29,27 +30,29 @@ const (
 // Grams are counted in a hash table that ignores collisions, which is good enough to rank runs. Whether a run may be
 // used at all is decided exactly, with a suffix array.
 type trainer struct {
-	text  []byte // all values
-	ends  []int  // the end of each value in text
+	text  []byte // all values, concatenated
+	ends  []int  // end offset of each value in text
 	grams []gramCount
 	index *suffixarray.Index
 }
 
 type gramCount struct {
 	values    uint16
-	lastValue uint16 // so that a value counts only once
+	lastValue uint16 // prevents counting a value twice
 }
 
 // A run is a range of trainer.text within one value.
 type run struct{ start, end int32 }
 
-// train returns the content of a dictionary for the values, with the most useful runs last. It may be empty.
+// train builds the contents of a dictionary for values, placing the most useful runs last. The
+// result may be empty.
 func train(ctx context.Context, values [][]byte) ([]byte, error) {
 	t := trainer{text: bytes.Join(values, nil), grams: make([]gramCount, 1<<gramBits)}
 	t.index = suffixarray.New(t.text)
 	t.countGrams(values)
 
-	// Scores only decrease, so a run needs a new score only when it seems to be the best one.
+	// byScore is a bucket queue with lazy updates. Scores can only decrease, so a run has to be
+	// rescored only when it reaches the front of the queue.
 	byScore := make([][]run, math.MaxUint16+1)
 	byScore[math.MaxUint16] = t.candidates()
 	var chosen [][]byte
@@ -81,7 +84,7 @@ func train(ctx context.Context, values [][]byte) ([]byte, error) {
 	return bytes.Join(chosen, nil), ctx.Err()
 }
 
-// gram returns the counter of the gram that starts at an offset.
+// gram returns the counter for the gram that starts at the given offset.
 func (t *trainer) gram(at int) *gramCount {
 	const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing
 	return &t.grams[binary.LittleEndian.Uint64(t.text[at:])*goldenRatio>>(64-gramBits)]
@@ -102,7 +105,7 @@ func (t *trainer) countGrams(values [][]byte) {
 	}
 }
 
-// candidates returns the longest runs in which every gram is frequent.
+// candidates returns the maximal runs in which every gram occurs in at least MinValues values.
 func (t *trainer) candidates() (runs []run) {
 	at := 0
 	for _, end := range t.ends {
@@ -128,8 +131,9 @@ func (t *trainer) score(r run) int {
 	return sum / int(r.end-r.start)
 }
 
-// isShared reports whether at least MinValues values contain the whole run. It may miss a run that a few values
-// repeat very often, but those compress well without a dictionary.
+// isShared reports whether at least MinValues values contain the entire run. It may wrongly return
+// false for a run that is repeated many times within a few values, but such values compress well
+// without a dictionary.
 func (t *trainer) isShared(r run) bool {
 	const maxOccurrences = 32 * MinValues
 	var values []int
@@ -146,7 +150,8 @@ func (t *trainer) isShared(r run) bool {
 	return false
 }
 
-// split cuts a run that is not shared after its longest shared prefix. Both results are shorter than the run.
+// split divides a run that is not shared at the end of its longest shared prefix. Both halves are
+// shorter than the original run.
 func (t *trainer) split(r run) []run {
 	length := sort.Search(int(r.end-r.start)-1, func(n int) bool {
 		return n >= gramBytes-1 && !t.isShared(run{r.start, r.start + int32(n) + 1})

@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// apply sends a unit to VegaDB. A transaction with a command that VegaDB does not execute in one is
-// sent command by command.
+// apply sends a unit to VegaDB. If the unit is a transaction that contains a command that VegaDB
+// cannot run inside one, its commands are sent individually.
 func (f *Follower) apply(u *unit) error {
 	if len(u.requests) == 1 || !slices.ContainsFunc(u.requests, func(r request) bool { return r.standsAlone() }) {
 		return f.applyWhole(u)
@@ -32,6 +32,8 @@ func (f *Follower) apply(u *unit) error {
 	return nil
 }
 
+// applyWhole sends u to VegaDB as a whole. If u cannot be replayed safely, applyWhole skips it and
+// schedules its keys for repair instead.
 func (f *Follower) applyWhole(u *unit) error {
 	first := &u.requests[0]
 	switch {
@@ -85,7 +87,8 @@ func (f *Follower) send(s sent) {
 	f.target.database = s.after
 }
 
-// fetchLater marks keys as wrong after the command that ends at an offset. Omitted keys stay so.
+// fetchLater schedules a repair for keys that are stale as of the command that ends at offset end.
+// Keys that have been omitted are not repaired.
 func (f *Follower) fetchLater(places []databaseKey, end int64) {
 	for _, p := range places {
 		if !f.omitted.has(p) {
@@ -94,8 +97,9 @@ func (f *Follower) fetchLater(places []databaseKey, end int64) {
 	}
 }
 
-// examine returns the keys of a command that this Follower is responsible for. repeatable is false
-// if the command would have another result in VegaDB.
+// examine returns the keys of a command that this Follower is responsible for. It also reports
+// whether the command is repeatable, meaning that replaying it in VegaDB would have the same effect
+// as on the source.
 func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, err error) {
 	places, known := placesOf(r)
 	if !known {
@@ -106,7 +110,8 @@ func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, e
 	if r.changesNoData() {
 		return nil, known, nil
 	}
-	// SORT with BY or GET reads keys that it does not name, which may be wrong or expired.
+	// SORT with BY or GET reads keys that are not among its arguments, and those keys may be stale
+	// or expired.
 	repeatable = known && !r.inexact && !r.is("sort")
 	if f.o.Slots != nil && slices.ContainsFunc(places, f.foreign) {
 		f.tellOnce(r, "%s has written keys of another node's slots, which no client can read: they are ignored")
@@ -119,13 +124,14 @@ func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, e
 		}
 		repeatable = false
 		if _, replaces := expiryOf(r); replaces || r.is("set", "rename", "renamenx", "move") {
-			f.omitted.remove(p) // it is gone or has a new value, so it is worth another attempt
+			// The key was deleted or overwritten, so try copying it again.
+			f.omitted.remove(p)
 		}
 	}
 	return places, repeatable, nil
 }
 
-// placesOf returns the keys of a command. known is false if VegaDB does not have the command.
+// keysOf returns the keys that a command uses. It also reports whether VegaDB knows the command.
 func placesOf(r *request) (places []databaseKey, known bool) {
 	spec, err := types.Table().Resolve(r.args)
 	if err != nil {
@@ -141,8 +147,9 @@ func placesOf(r *request) (places []databaseKey, known bool) {
 	return places, true
 }
 
-// askPlaces asks the old server for the keys of a command that VegaDB does not have. Without keys,
-// the effect of the command is unknown: it may be FLUSHALL under another name.
+// queryKeys asks the source for the keys of a command that VegaDB does not support. If there are
+// none, the command is recorded as an omission, because its effect is unknown: it could be a
+// renamed FLUSHALL.
 func (f *Follower) askPlaces(r *request) (places []databaseKey, err error) {
 	c, err := f.repairs.source.connect(f.ctx)
 	if err != nil {
@@ -166,7 +173,7 @@ func (f *Follower) askPlaces(r *request) (places []databaseKey, err error) {
 	return places, nil
 }
 
-// name returns the name of the command, for messages.
+// name returns the command's name for use in messages.
 func (r *request) name() string {
 	return strings.ToUpper(string(r.args[0][:min(len(r.args[0]), 40)]))
 }
@@ -178,7 +185,8 @@ func (f *Follower) tellOnce(r *request, format string) {
 	}
 }
 
-// flush repeats FLUSHALL or FLUSHDB. In a cluster they delete only the keys of one primary.
+// flush replays FLUSHALL or FLUSHDB. If the source is part of a cluster, these commands affect only
+// that primary, so flush deletes only the keys in its slots.
 func (f *Follower) flush(u *unit) error {
 	db := database.All
 	if u.requests[0].is("flushdb") {
@@ -199,8 +207,9 @@ func (f *Follower) flush(u *unit) error {
 	return nil
 }
 
-// prepareSwap moves the knowledge about keys along with a SWAPDB. It returns errFullResync if keys are
-// being repaired, or if an earlier Follower may have executed the command.
+// prepareSwap updates the tracked expiration times and omissions to match a SWAPDB. It returns
+// errFullResync if repairs are pending, or if a previous Follower may already have executed the
+// command.
 func (f *Follower) prepareSwap(u *unit) error {
 	f.target.drain()
 	if err := f.handleFailures(); err != nil {
@@ -220,7 +229,7 @@ func (f *Follower) prepareSwap(u *unit) error {
 	return nil
 }
 
-// restoreDue sends the fetched values that belong to the current offset.
+// restoreDue writes to VegaDB the fetched values whose offsets the replay has now reached.
 func (f *Follower) restoreDue() {
 	for {
 		v, ok := f.repairs.due(f.offset)
@@ -238,8 +247,9 @@ func (f *Follower) restoreDue() {
 	}
 }
 
-// loadValue stores a value whose RESTORE has failed in the way of the first copy, which sends large
-// collections in pieces and distinguishes a refused value from a temporary error.
+// loadValue stores a value that RESTORE failed to write. It uses the same loader as the initial
+// copy, which sends large collections in pieces and can distinguish a rejected value from a
+// temporary error.
 func (f *Follower) loadValue(v *restored) {
 	f.target.drain()
 	record := loader.Record{Key: database.AppendKey(nil, v.db, []byte(v.key)), ExpireAt: v.expireAt}
@@ -261,25 +271,28 @@ func (f *Follower) loadValue(v *restored) {
 	delete(f.repairs.refused, v.databaseKey)
 	if refusal != nil {
 		f.omitKey(v.databaseKey, refusal)
-		outdated := &restored{databaseKey: v.databaseKey} // an old value would look like the right one
+		// Delete the key, because an outdated value would be mistaken for the current one.
+		outdated := &restored{databaseKey: v.databaseKey}
 		f.target.send(sent{restored: outdated, replies: 1}, v.db, outdated.write)
 		f.target.repaired = f.target.pushed
 	}
 }
 
-// restoreAgain fetches a key once more, after a pause.
+// restoreAgain schedules another repair of a key after a short delay.
 func (f *Follower) restoreAgain(p databaseKey) {
 	f.repairs.refused[p] = true
 	f.repairs.add(p, unfetched-1)
 	f.pause = time.Now().Add(100 * time.Millisecond)
 }
 
-// handleFailures marks the keys of what has failed as wrong.
+// handleFailures schedules repairs for the keys of all requests that have failed.
 func (f *Follower) handleFailures() error {
 	if !f.target.hasFailed() {
 		return nil
 	}
-	f.target.drain() // commands on their way may use the wrong keys: see target.suspects
+	// In-flight commands may also use the stale keys, so wait for their results (see
+	// target.suspects).
+	f.target.drain()
 	for _, x := range f.target.takeFailed() {
 		switch {
 		case x.state:
@@ -309,18 +322,20 @@ func (f *Follower) unitFailed(x *failure) error {
 		case !r.is("function"):
 			f.omitOther("the command %s: %v", r.name(), x.err)
 		case !isRepetition(x.err):
-			last, _, _ := bytes.Cut(r.args[len(r.args)-1], []byte("\n")) // a library begins with its name
+			// The first line of a library contains its name.
+			last, _, _ := bytes.Cut(r.args[len(r.args)-1], []byte("\n"))
 			f.omitOther("FUNCTION with %.60q: %v", last, x.err)
 		}
 	}
 	return nil
 }
 
-// isRefusal reports whether VegaDB has replied with an error.
+// isErrorReply reports whether err is an error reply from a server, as opposed to a connection
+// failure.
 func isRefusal(err error) bool { return errors.As(err, new(resp.ServerError)) }
 
-// isRepetition reports whether a FUNCTION command has failed only because an interrupted Run has
-// executed it already.
+// isAlreadyApplied reports whether a FUNCTION command failed only because an interrupted Run had
+// already executed it.
 func isRepetition(err error) bool {
 	return isRefusal(err) && slices.ContainsFunc([]string{"already exists", "Library not found"},
 		func(text string) bool { return strings.Contains(err.Error(), text) })

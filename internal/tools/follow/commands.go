@@ -11,13 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// request is a command as the old server has sent it. Its slices stay valid: see commands.
+// A request is one command from the source's replication stream. Its slices remain valid
+// indefinitely (see commands).
 type request struct {
 	args [][]byte
 	raw  []byte
-	db   int // the database in which it was executed
-	// inexact is true if the old server may have done something else: Redis 8.8 logs a wrong ID
-	// for "MINID ~" with ACKED or DELREF.
+	db   int // database in which it was executed
+	// inexact is set if replaying the command might not reproduce what the source did. Redis 8.8
+	// replicates the wrong ID for "MINID ~" combined with ACKED or DELREF.
 	inexact bool
 }
 
@@ -27,17 +28,18 @@ func (r *request) is(names ...string) bool {
 
 func (r *request) flushes() bool { return r.is("flushall", "flushdb") }
 
-// standsAlone reports whether VegaDB cannot execute the command in a transaction, or only within limits.
+// standsAlone reports whether the command must be sent outside a transaction, because VegaDB
+// disallows or restricts it inside one.
 func (r *request) standsAlone() bool {
 	return r.flushes() || r.is("swapdb", "function", "script") || r.indexChange() != ""
 }
 
-// changesNoData reports whether VegaDB has the same data with and without the command.
+// changesNoData reports whether the command has no effect on the stored data.
 func (r *request) changesNoData() bool {
 	return r.is("ping", "replconf", "select", "multi", "exec", "publish", "spublish", "script")
 }
 
-// otherDatabase returns the database to which MOVE or COPY writes, or -1.
+// otherDatabase returns the destination database of a MOVE or COPY command, or -1 if there is none.
 func (r *request) otherDatabase() int {
 	if !r.is("move", "copy") {
 		return -1
@@ -51,7 +53,8 @@ func (r *request) otherDatabase() int {
 	return -1
 }
 
-// databaseNumber returns -1 unless VegaDB has this database.
+// databaseNumber parses a database number. It returns -1 if the number is invalid or out of range
+// for VegaDB.
 func databaseNumber(text []byte) int {
 	db, err := strconv.Atoi(string(text))
 	if err != nil || db < 0 || db >= database.Count {
@@ -60,38 +63,43 @@ func databaseNumber(text []byte) int {
 	return db
 }
 
-// unit is what VegaDB has to execute as a whole: a command, or a transaction with MULTI and EXEC.
+// A unit is a piece of the stream that VegaDB must execute atomically: either a single command, or
+// a transaction from MULTI to EXEC.
 type unit struct {
 	requests []request
-	end      int64 // offset after it
-	after    int   // the database that is chosen after it
-	partial  bool  // more parts of the same transaction follow, so end is not reached yet
+	end      int64 // stream offset after the unit
+	after    int   // database selected after the unit
+	// partial is set if more parts of a split transaction follow, so that end has not been reached
+	// yet.
+	partial bool
 }
 
-// commands reads units from the old server's stream. They are views into blocks of memory that are
-// never written again, because a unit may be needed after its reply.
+// commands parses the source's replication stream into units. The units point directly into the
+// receive buffers, which are never reused, because a unit may still be needed after its reply
+// arrives.
 type commands struct {
 	in       *spool
 	parser   resp.Parser
-	block    []byte // received, and not parsed yet; its capacity has room for more
+	block    []byte // unparsed input; new data is appended in place
 	slab     [][]byte
-	open     []request // since MULTI
-	offset   int64     // after the last command
+	open     []request // commands since MULTI
+	offset   int64     // stream offset after the last command
 	database int
 }
 
 const blockBytes = 256 << 10
 
-// newCommands begins at an offset. first is what was already read from in.
+// newCommands returns a parser that starts at the given stream offset and database. The slice first
+// holds bytes that have already been read from in.
 func newCommands(in *spool, first []byte, offset int64, db int) *commands {
 	c := &commands{in: in, offset: offset, database: db}
 	c.parser.Limits = resp.DefaultLimits()
-	c.parser.Limits.MaxArgs = math.MaxInt32 // as in Redis; MaxQuery limits the memory
+	c.parser.Limits.MaxArgs = math.MaxInt32 // as in Redis; MaxQuery bounds the memory
 	c.block = append(make([]byte, 0, max(blockBytes, 2*len(first))), first...)
 	return c
 }
 
-// next returns the next unit. It returns false if none has arrived within a time.
+// next returns the next unit. It returns false if no more data arrives within wait.
 func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
 	for {
 		r, ok, err := c.request(wait)
@@ -151,7 +159,7 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 	}
 }
 
-// receive adds data to the block.
+// receive reads more data into block, and reports whether any arrived within wait.
 func (c *commands) receive(wait time.Duration) (ok bool, err error) {
 	if free := cap(c.block) - len(c.block); free < 4096 {
 		c.block = append(make([]byte, 0, max(blockBytes, 2*len(c.block))), c.block...)

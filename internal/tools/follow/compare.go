@@ -18,34 +18,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Difference is a key that is not the same on both sides.
+// A Difference describes a key that differs between the source and VegaDB.
 type Difference struct {
 	Database int
 	Key      string
 	What     string
 
-	old uint32 // checksum of the old server's value; 0: VegaDB lacks the key
+	old uint32 // checksum of the source's value; 0 if not in VegaDB
 }
 
 // Compared is the result of Compare.
 type Compared struct {
-	Keys        int64 // that were compared
+	Keys        int64 // number of keys compared
 	Differences []Difference
-	// Busy counts other keys, which the old server changed so often that they could not be compared.
+	// Busy is the number of additional keys that could not be compared because they changed too
+	// often on the source.
 	Busy int64
-	// Missing is what the Followers have left out, whether it is in the sample or not.
+	// Missing lists everything that the Followers omitted, whether or not it was part of the
+	// sample.
 	Missing []Omission
 }
 
 const (
 	compareBatch = 128
-	// A key is different only if it stays so: VegaDB gets each write a little later.
+	// VegaDB receives each write slightly later than the source, so a key counts as different only
+	// if it differs in this many consecutive attempts.
 	compareAttempts = 40
 	comparePause    = 50 * time.Millisecond
-	maxDifferences  = 1000 // then Compare ends
+	maxDifferences  = 1000 // Compare gives up at this many
 )
 
-// comparison is the state of one call of Compare.
+// comparison holds the state of one call to Compare.
 type comparison struct {
 	shards []Shard
 	old    []*redis.Conn
@@ -53,15 +56,17 @@ type comparison struct {
 	result Compared
 	tell   func(keys int64)
 
-	// shard returns the old server that has a key of the side that is being compared.
+	// shard returns the index of the source server to compare a key against.
 	shard func(key string) int
 
-	database          int  // that all connections have selected
+	database          int  // currently selected on all connections
 	withoutReadCounts bool // see omitsReadCounts
 }
 
-// Compare compares values and expiry on both sides: up to sample keys of each old server, or all
-// keys of both sides if it is 0. tell receives the number of keys so far.
+// Compare checks that keys have the same values and expiration times on the source and in VegaDB.
+// It compares up to sample keys from each source server. If sample is 0, it compares all keys,
+// including any that exist only in VegaDB. It reports progress by calling tell with the number of
+// keys compared so far.
 func Compare(
 	ctx context.Context, shards []Shard, target redis.Server, sample int, tell func(keys int64),
 ) (Compared, error) {
@@ -88,7 +93,8 @@ func Compare(
 		if err != nil {
 			return c.result, err
 		}
-		s, _ := parseState(string(state.Bulk)) // there is none after a load or a switch-over
+		// There is no state to parse after a plain load or a switch-over.
+		s, _ := parseState(string(state.Bulk))
 		c.result.Missing = append(c.result.Missing, s.omitted...)
 	}
 	for i := range shards {
@@ -104,15 +110,17 @@ func Compare(
 	return c.result, err
 }
 
-// omitsReadCounts reports whether a server does not send the counter entries-read of consumer
-// groups to its replicas. Redis 7.0 and 7.2 send XREADGROUP as XCLAIM, which does not change the
-// counter. Later versions of Valkey call themselves Redis 7.2, too.
+// omitsReadCounts reports whether a server fails to replicate the entries-read counter of consumer
+// groups. Redis 7.0 and 7.2 replicate XREADGROUP as XCLAIM, which does not update the counter. The
+// Valkey version takes precedence, because later Valkey releases still report themselves as Redis
+// 7.2.
 func omitsReadCounts(info []byte) bool {
 	version := cmp.Or(infoField(info, "valkey_version"), infoField(info, "redis_version"))
 	return strings.HasPrefix(version, "7.0.") || strings.HasPrefix(version, "7.2.")
 }
 
-// forgetUnreplicated removes those differences from two streams that a replica of the old server has, too.
+// ignoreUnreplicated adjusts the stream old to match vega in the details that the source does not
+// replicate. A regular Redis replica would differ from its primary in the same ways.
 func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
 	if old.Uncounted {
 		old.Added = vega.Added
@@ -128,7 +136,8 @@ func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
 		if old.Uncounted || c.withoutReadCounts {
 			g.Read = h.Read
 		}
-		// A consumer that reads its pending entries again changes them only on the primary.
+		// When a consumer rereads its pending entries, their delivery counts and times are updated
+		// only on the primary.
 		for j := range min(len(g.Pending), len(h.Pending)) {
 			if p, q := &g.Pending[j], &h.Pending[j]; p.Count > q.Count && p.Delivered >= q.Delivered {
 				p.Count = q.Count
@@ -138,7 +147,7 @@ func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
 	}
 }
 
-// shardOf returns the old server that has a key.
+// shardOf returns the index of the source server that owns a key's slot.
 func (c *comparison) shardOf(key string) int {
 	for i := range c.shards {
 		if c.shards[i].Slots == nil || covers(c.shards[i].Slots, databaseKey{key: key}.slot()) {
@@ -148,7 +157,8 @@ func (c *comparison) shardOf(key string) int {
 	return 0
 }
 
-// side passes keys that one side has to compare, one database after the other.
+// compareSide compares the keys stored on the server from, one database at a time. It passes all
+// keys to compare, or compares a random sample if there are more than sample keys.
 func (c *comparison) side(from *redis.Conn, sample int, compare func(keys []string) error) error {
 	info, err := from.Do("INFO", "keyspace")
 	if err != nil {
@@ -175,7 +185,8 @@ func (c *comparison) side(from *redis.Conn, sample int, compare func(keys []stri
 	return nil
 }
 
-// choose selects a database on both sides. Of all clusters, only those of Valkey 9 have several.
+// selectDB selects a database on all connections. This fails for a source cluster unless it runs
+// Valkey 9, the only one with multiple databases in cluster mode.
 func (c *comparison) choose(db int) error {
 	if db == c.database {
 		return nil
@@ -189,8 +200,9 @@ func (c *comparison) choose(db int) error {
 	return nil
 }
 
-// databases reads the number of keys of each database from INFO keyspace. further has the databases that
-// VegaDB lacks. MOVE and COPY fill them without a SELECT that a Follower would notice.
+// databases parses the key count of each database from INFO keyspace. Nonempty databases that are
+// out of range for VegaDB are returned in further. A Follower cannot always detect them, because
+// MOVE and COPY can write to them without a SELECT.
 func databases(info []byte) (sizes [database.Count]int64, total int64, further []Omission) {
 	for line := range strings.Lines(string(info)) {
 		var db uint
@@ -208,7 +220,7 @@ func databases(info []byte) (sizes [database.Count]int64, total int64, further [
 	return sizes, total, further
 }
 
-// some draws n random keys, and compares each different one once.
+// compareRandom picks n random keys and compares each distinct key once.
 func (c *comparison) some(from *redis.Conn, n int) error {
 	seen := make(map[string]bool)
 	for ; n > 0; n -= compareBatch {
@@ -223,7 +235,8 @@ func (c *comparison) some(from *redis.Conn, n int) error {
 	return nil
 }
 
-// additional compares those keys of VegaDB that the old servers do not have. The others were compared before.
+// compareExtra compares the keys found in VegaDB that do not exist on the source. All other keys
+// have already been compared.
 func (c *comparison) additional(keys []string) error {
 	for _, key := range keys {
 		c.old[c.shard(key)].Send("PTTL", key)
@@ -241,9 +254,9 @@ func (c *comparison) additional(keys []string) error {
 	return c.keys(only)
 }
 
-// keys compares keys until they are equal, or have been different for too long.
+// compareKeys compares keys in batches and adds any persistent differences to the result.
 func (c *comparison) keys(keys []string) error {
-	// No client can read a key that a primary has in the slot of another one.
+	// Skip keys that a primary stores in another primary's slot, since no client can read them.
 	keys = slices.DeleteFunc(keys, func(key string) bool { return c.shard(key) != c.shardOf(key) })
 	c.result.Keys += int64(len(keys))
 	c.tell(c.result.Keys)
@@ -258,7 +271,9 @@ func (c *comparison) keys(keys []string) error {
 	return nil
 }
 
-// compareUntilEqual compares a batch of keys again and again, and adds those that are never equal to the result.
+// compareUntilEqual repeatedly compares a batch of keys, dropping each key as soon as it matches. A
+// key that never matches is reported as a difference, or counted as busy if its value on the source
+// kept changing.
 func (c *comparison) compareUntilEqual(keys []string) error {
 	last := map[string]uint32{}
 	changes := map[string]int{}
@@ -291,7 +306,7 @@ func (c *comparison) compareUntilEqual(keys []string) error {
 	}
 }
 
-// batch compares keys once.
+// compareOnce compares each key a single time and returns the differences.
 func (c *comparison) batch(keys []string) (different []Difference, err error) {
 	for _, key := range keys {
 		for _, conn := range []*redis.Conn{c.old[c.shard(key)], c.vega} {
@@ -320,8 +335,9 @@ func (c *comparison) batch(keys []string) (different []Difference, err error) {
 	return different, nil
 }
 
-// differs describes what is different between the old server's and VegaDB's value and time to live,
-// which were read within a time.
+// differs compares the DUMP and PTTL replies from the source with those from VegaDB. It returns a
+// description of the difference, or "" if they match. The TTLs may differ by within, the time that
+// it took to read them.
 func (c *comparison) differs(old, vega []resp.Value, within time.Duration) string {
 	switch {
 	case old[0].Null && vega[0].Null:
@@ -331,7 +347,7 @@ func (c *comparison) differs(old, vega []resp.Value, within time.Duration) strin
 	case old[0].Null:
 		return "only in VegaDB"
 	}
-	const margin = 100 // ms, for different clocks
+	const margin = 100 // in ms; allows for clock skew
 	if apart := old[1].N - vega[1].N; max(apart, -apart) > margin+within.Milliseconds() {
 		return fmt.Sprintf("its time to live is %d ms, and %d ms in VegaDB", old[1].N, vega[1].N)
 	}

@@ -1,5 +1,7 @@
-// Package follow keeps a VegaDB equal to a running Redis or Valkey: it copies everything, and then
-// repeats each write in the same order.
+// Package follow migrates a running Redis or Valkey server to VegaDB with minimal downtime. It
+// connects to that server, called the source or the old server, as a replica. It copies a snapshot
+// into VegaDB and then replays every write in the original order, until [Switch] performs the
+// switch-over.
 //
 //	shards, err := follow.Shards(ctx, old)
 //	m := follow.Migration{Options: follow.Options{Source: old, Target: vega, Client: db, Load: …, Tell: log}}
@@ -7,38 +9,42 @@
 //
 // # How it works
 //
-//	old server ──snapshot──▶ spool ──▶ loader ──▶ VegaDB          by key, in parallel
-//	           ──commands──▶ spool ──▶ apply  ──▶ VegaDB          one pipeline, in order
-//	                                     ▲           │ replies
-//	                                     └─ repairs ◀┘ errors, lost replies, keys that may have expired
+//	source ──snapshot──▶ spool ──▶ loader ──▶ VegaDB     by key, in parallel
+//	       ──commands──▶ spool ──▶ apply  ──▶ VegaDB     one pipeline, in order
+//	                                 ▲           │ replies
+//	                                 └─ repairs ◀┘ errors, lost replies, keys that may have expired
 //
-// The old server sees a replica (package redis). Its commands are passed on as they are:
-// transactions stay transactions, expiry is absolute, and a script arrives as the commands that it
-// has executed. So most commands are never understood here; only their keys are.
+// Package redis implements the replication protocol. The commands in the replication stream can
+// almost always be forwarded unchanged: transactions remain transactions, expiration times are
+// absolute, and a script arrives as the commands that it executed. For most commands, this package
+// therefore needs to know only which keys they use.
 //
-// A command can fail or get lost on the way. Then its keys are wrong, and so is what later commands
-// make of them. All these cases have one remedy: the keys are fetched from the old server with
-// their offset in the stream, and take their place in it (repairs).
+// A command can fail in VegaDB, or its reply can be lost. Its keys are then stale, meaning that
+// they may differ from the source, and so are the keys of any later command that uses them. All
+// such cases are handled by the same mechanism, called a repair. The stale key is fetched from the
+// source together with the current stream offset, and the fetched value is written to VegaDB when
+// the replay reaches that offset (see the repairs type).
 //
 // # Invariants
 //
-//   - When everything up to an offset is applied and no repair is left, VegaDB has the same data as
-//     the old server had at that offset,
-//     except for the omissions.
-//   - The state in VegaDB never has an offset behind which something is missing (state.go). A new
-//     Follower fetches the keys of all commands after it, because an earlier one may have executed
-//     them already.
-//   - A transaction is atomic in VegaDB.
-//   - A key that VegaDB cannot store, and a command without keys that it cannot repeat, is an
-//     [Omission]. The state names or counts all omissions up to
-//     its offset, and [Switch] refuses because of them.
+//   - Once everything up to an offset has been applied and no repairs are pending, VegaDB holds the
+//     same data that the source held at that offset, apart from omissions.
+//   - Nothing is missing before the offset in the saved state (see state.go). When a new Follower
+//     resumes from that offset, it repairs keys instead of replaying the commands that its
+//     predecessor may already have executed.
+//   - A transaction on the source is applied atomically in VegaDB.
+//   - A key that VegaDB cannot store, or a keyless command that it cannot replay, is recorded as an
+//     [Omission]. The saved state lists or counts all omissions up to its offset, and they make
+//     [Switch] fail unless it is forced.
 //
 // # Goroutines
 //
-// Run has its own, which owns the Follower. Beside it, one reads from the old server (spool.fill),
-// one acknowledges, and one reads VegaDB's replies (target.receive).
+// The goroutine that calls Run owns the Follower. Three others work alongside it: one reads from
+// the source (spool.fill), one sends acknowledgments to the source, and one reads VegaDB's replies
+// (target.receive).
 //
-// # Left out
+// # Limitations
 //
-// Following a move of slots key by key. A [Migration] copies the affected primaries again.
+// Slot migrations in a source cluster are not followed key by key. Instead, a [Migration] copies
+// the affected primaries again.
 package follow

@@ -10,22 +10,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// errExpired is why a key is fetched again: VegaDB may have deleted it too early.
+// errExpired marks a command as failed because VegaDB may have expired its key too early, which
+// triggers a repair.
 var errExpired = errors.New("the key may have expired before the command arrived")
 
-// expiries knows when VegaDB deletes which key, because it deletes keys by its own clock. A replica
-// does not do that, but waits for the old server's DEL. So a key is lost if its time to live is
-// extended, and the command arrives after the old time. For example during the first copy:
+// expiries tracks when each key will expire in VegaDB, so that the Follower can detect commands
+// that arrive too late.
 //
-//	10:00:00  the snapshot has the key s, which expires at 10:00:30
-//	10:00:20  EXPIRE s 30
-//	10:02:00  the snapshot is loaded, and the EXPIRE finds no s
+// A real Redis replica never expires keys itself but waits for a DEL from its primary. VegaDB
+// expires keys according to its own clock. A key is therefore lost if its TTL is extended on the
+// source but the command reaches VegaDB after the original expiration time. This can easily happen
+// during the initial copy:
 //
-// A time in the map may be too early, which costs a fetch that was not needed, but never too late.
+//	10:00:00  the snapshot contains the key s, which expires at 10:00:30
+//	10:00:20  the source executes EXPIRE s 30
+//	10:02:00  the snapshot finishes loading, and the replayed EXPIRE does not find s
+//
+// A tracked time may be too early, which merely causes an unnecessary repair, but it is never too
+// late.
 type expiries struct {
 	seed maphash.Seed
-	// times has unix ms by database and hash of the key. A negative time belongs to a hash whose
-	// fields expire, so a new expiry of the key cannot make it later.
+	// times holds expiration times in Unix milliseconds, indexed by database and key hash. The time
+	// is negated for a hash with expiring fields, since changing the key's own TTL cannot postpone
+	// that time.
 	times [database.Count]map[uint64]int64
 }
 
@@ -35,7 +42,7 @@ func newExpiries() expiries {
 	return e
 }
 
-// flush forgets the times of a database, or of all (database.All).
+// flush discards the times for one database, or for all of them if db is database.All.
 func (e *expiries) flush(db int) {
 	for i := range e.times {
 		if db == database.All || db == i {
@@ -56,7 +63,8 @@ func (e *expiries) set(p databaseKey, at int64) {
 	}
 }
 
-// store sets when a whole value, or the first of its fields, expires.
+// store records the time at which a value expires, or at which its first field does if fieldsExpire
+// is set.
 func (e *expiries) store(p databaseKey, at int64, fieldsExpire bool) {
 	if fieldsExpire {
 		at = -at
@@ -64,7 +72,7 @@ func (e *expiries) store(p databaseKey, at int64, fieldsExpire bool) {
 	e.set(p, at)
 }
 
-// sooner returns the earlier of two times, without its sign. 0 means never.
+// sooner returns the earlier of two times, ignoring their signs. Zero means never.
 func sooner(a, b int64) int64 {
 	a = max(a, -a)
 	b = max(b, -b)
@@ -74,7 +82,8 @@ func sooner(a, b int64) int64 {
 	return min(a, b)
 }
 
-// note updates the times for a command. It returns until when VegaDB must execute it; 0: at any time.
+// observe updates the tracked times for a command. It returns the deadline by which VegaDB must
+// execute the command for its result to be correct, or 0 if there is no deadline.
 func (e *expiries) note(r *request, places []databaseKey) (before int64) {
 	if len(places) == 0 {
 		return 0
@@ -102,12 +111,13 @@ func (e *expiries) note(r *request, places []databaseKey) (before int64) {
 	return before
 }
 
-// keepExpiry is returned by expiryOf for commands that do not change when a key expires.
+// keepExpiry is returned by expiryOf for commands that leave the expiration time unchanged.
 const keepExpiry = math.MinInt64
 
-// expiryOf returns when the first key of a command expires afterwards: 0 for never, keepExpiry, or
-// a negative time if fields of it expire. replaces is true if the result does not depend on what was
-// there before.
+// expiryOf returns the expiration time of the command's first key after the command has run. The
+// result is 0 if the key does not expire, keepExpiry if the time is unchanged, and negative if hash
+// fields expire. It also reports whether the command replaces the key regardless of its previous
+// contents.
 func expiryOf(r *request) (at int64, replaces bool) {
 	number := func(i int) int64 {
 		if i >= len(r.args) {
@@ -128,7 +138,8 @@ func expiryOf(r *request) (at int64, replaces bool) {
 		return 0, false
 	case r.is("expireat"):
 		return number(2) * 1000, false
-	case r.is("pexpire"): // servers before Redis 7 send relative times
+	case r.is("pexpire"):
+		// Servers before Redis 7 replicate relative times.
 		return now + number(2), false
 	case r.is("expire"):
 		return now + number(2)*1000, false
@@ -137,7 +148,9 @@ func expiryOf(r *request) (at int64, replaces bool) {
 	case r.is("setex"):
 		return now + number(2)*1000, true
 	case r.is("restore") && len(r.args) > 3 && rdb.FieldsExpire(r.args[3]):
-		return -1, true // rare: the key is fetched again when it is next written
+		// This case is rare, so treat the key as already expired. Its next write then triggers a
+		// repair.
+		return -1, true
 	case r.is("restore") && len(r.args) > 3:
 		at := number(2)
 		for _, option := range r.args[4:] {
@@ -155,18 +168,18 @@ func expiryOf(r *request) (at int64, replaces bool) {
 		return -number(2), false
 	case r.is("hsetex"):
 		for i := 2; i < len(r.args) && !resp.EqualFold(r.args[i], "fields"); i++ {
-			if resp.EqualFold(r.args[i], "pxat") { // servers convert all other forms
+			if resp.EqualFold(r.args[i], "pxat") { // servers convert other forms to PXAT
 				return -number(i + 1), false
 			}
 		}
 		return -1, false
 	case r.is("hexpireat", "hpexpire", "hexpire", "hgetex"):
-		return -1, false // as for RESTORE
+		return -1, false // same as for RESTORE
 	}
 	return keepExpiry, false
 }
 
-// setExpiry is expiryOf for the options of SET and MSETEX, which begin at the index from.
+// setExpiry implements expiryOf for the options of SET and MSETEX, which start at args[from].
 func setExpiry(args [][]byte, from int, number func(int) int64) (at int64, replaces bool) {
 	replaces = true
 	for i := from; i < len(args); i++ {

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// TestExpiry_ReturnsTheDeadlineOfEachCommand gives commands one after the other. The number is the time before
-// which VegaDB must execute the command.
+// TestExpiry_ReturnsTheDeadlineOfEachCommand feeds a sequence of commands to the expiry tracker.
+// Each step lists the command's deadline: the time before which VegaDB must execute it, because a
+// key that it depends on expires then. Zero means no deadline.
 func TestExpiry_ReturnsTheDeadlineOfEachCommand(t *testing.T) {
 	e := newExpiries()
 	for _, step := range []struct {

@@ -9,25 +9,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// Fence makes a primary answer NOREPLICAS to each write: it demands more replicas than any server has.
+// A Fence stops a source primary from accepting writes after the switch-over. It sets
+// min-replicas-to-write higher than any server can satisfy, so that every write fails with
+// NOREPLICAS.
 type Fence struct {
-	Address  string // of the primary
-	Replicas bool   // it has more replicas than the Follower, so a failover is possible
-	Err      error  // why the server still accepts writes; nil: it does not
-	// Undo has the settings that were changed, each with its earlier value.
+	Address  string // address of the primary
+	Replicas bool   // it has other replicas, so it could fail over
+	Err      error  // why fencing failed; nil on success
+	// Undo lists the settings that were changed, as pairs of name and previous value.
 	Undo [][2]string
 
-	conn     *redis.Conn
-	writable string // a replica on the way to the primary that accepts writes; empty: none
+	conn *redis.Conn
+	// writable is the address of a writable replica between the Follower and the primary, if there
+	// is one.
+	writable string
 }
 
 const (
-	refuseWrites = "1000000" // as min-replicas-to-write
-	defaultLag   = "10"      // of min-replicas-max-lag, whose value 0 turns the demand off
-	maxChain     = 8         // replicas of replicas
+	refuseWrites = "1000000" // value for min-replicas-to-write
+	// defaultLag replaces a min-replicas-max-lag of 0, which would disable the replica check.
+	defaultLag = "10"
+	maxChain   = 8 // maximum depth of chained replicas
 )
 
-// findPrimary connects to a server or, if that is a replica, to the primary whose writes it gets.
+// findPrimary connects to the primary that supplies the writes of s. That is s itself unless s is a
+// replica, in which case findPrimary follows the replication chain.
 func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 	f := &Fence{}
 	followed := s.Address
@@ -43,7 +49,8 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 		}
 		info, err := c.Do("INFO", "replication")
 		field := func(name string) string { return infoField(info.Bulk, name) }
-		// The address is the one that the replica uses. From here it may lead to another server.
+		// The address came from the replica and may resolve to a different server from here, so
+		// verify the replication ID.
 		if err == nil && replicationID != "" && replicationID != field("master_replid") {
 			err = fmt.Errorf("%s is a replica, but %s has other data: nothing was changed; follow the primary",
 				followed,
@@ -55,7 +62,7 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 			f.Replicas = s.Address != followed || field("slave1") != ""
 			return f, nil
 		}
-		_ = c.Close() // only reads
+		_ = c.Close() // the connection was only used for reads
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +75,7 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 	return nil, fmt.Errorf("%s is a replica without a primary: nothing was changed", followed)
 }
 
-// raise changes the settings.
+// raise activates the fence by changing the primary's settings.
 func (f *Fence) raise() error {
 	lag, err := f.conn.Setting("min-replicas-max-lag")
 	if err == nil && lag == "0" {
@@ -80,13 +87,13 @@ func (f *Fence) raise() error {
 	return f.set("min-replicas-to-write", refuseWrites)
 }
 
-// set changes a setting, and reads it back: a proxy may answer OK and do nothing.
+// set changes a setting and reads it back, because a proxy might reply OK without applying it.
 func (f *Fence) set(name, value string) error {
 	before, err := f.conn.Setting(name)
 	if err != nil {
 		return err
 	}
-	if before == refuseWrites { // left by an interrupted switch-over
+	if before == refuseWrites { // left over from an interrupted switch-over
 		before = "0"
 	}
 	_, err = f.conn.Do("CONFIG", "SET", name, value)
@@ -103,7 +110,7 @@ func (f *Fence) set(name, value string) error {
 	return err
 }
 
-// lift undoes raise.
+// lift restores the settings that raise changed.
 func (f *Fence) lift() error {
 	for _, setting := range f.Undo {
 		if _, err := f.conn.Do("CONFIG", "SET", setting[0], setting[1]); err != nil {

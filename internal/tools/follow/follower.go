@@ -15,63 +15,67 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// Options configure a Follower.
+// Options configures a Follower.
 type Options struct {
 	Source redis.Server
-	Target redis.Server   // VegaDB: the client port of any node, or a router
-	Client *client.Client // the same VegaDB
-	// Load is for the snapshot: how to store records, and how many concurrently.
+	Target redis.Server   // any VegaDB node's client port, or a router
+	Client *client.Client // a client for the same VegaDB cluster
+	// Load specifies how the snapshot's records are stored, and with what concurrency.
 	Load loader.LoadOptions
-	// Replace deletes what VegaDB has at the beginning. Without it, the first copy needs an empty VegaDB.
+	// Replace deletes VegaDB's existing keys before the initial copy. If it is not set, VegaDB must
+	// be empty.
 	Replace bool
-	// Slots are those of Source if it belongs to a cluster; nil: it has all keys.
+	// Slots lists the slots that Source owns if it is part of a cluster. It is nil for a standalone
+	// server.
 	Slots []SlotRange
-	// Tell receives messages for people.
+	// Tell is called with progress messages and warnings for the user.
 	Tell func(format string, args ...any)
 }
 
-// ErrSwitched is returned by Run after a switch-over: see Switch.
+// ErrSwitched is returned by Run after a switch-over (see [Switch]).
 var ErrSwitched = errors.New("the switch-over has ended following")
 
-// errFullResync ends a link because VegaDB needs a new copy of everything.
+// errFullResync closes the replication link because VegaDB needs a new full copy.
 var errFullResync = errors.New("VegaDB needs a new copy of everything")
 
-// Follower keeps a VegaDB equal to another server. Create it with New.
+// A Follower replicates one source server into VegaDB. Use [New] to create one.
 type Follower struct {
 	o        Options
 	ctx      context.Context
-	id       string     // the old server's replication id; "": everything must be copied
-	owned    bool       // VegaDB's content comes from this server
-	resumed  bool       // the state comes from an earlier Follower: see gap
-	database int        // of the old server's stream at offset
-	offset   int64      // after the last unit that was handled
-	gap      int64      // up to here an earlier Follower may have written anything
-	selects  []selected // the last one that VegaDB has executed, and later ones
+	id       string // source's replication ID; empty forces a full copy
+	owned    bool   // VegaDB's data was copied from this source
+	resumed  bool   // resuming a previous Follower's state (see gap)
+	database int    // database selected in the stream at offset
+	offset   int64  // stream offset after the last handled unit
+	// A previous Follower may have executed any command up to the offset gap, so those commands are
+	// repaired rather than replayed.
+	gap     int64
+	selects []selected // the last SELECT applied, and all later ones
 
 	target   *target
 	expiries expiries
 	repairs  repairs
 	omitted  omissions
-	pause    time.Time // no fetches before this time
-	state    string    // the last one that was written: see state.go
-	saved    int64     // offset in it
+	pause    time.Time // do not fetch keys before this time
+	state    string    // the state last written (see state.go)
+	saved    int64     // the offset recorded in state
 	lastSave time.Time
-	told     map[string]bool // messages that are not repeated
+	told     map[string]bool // messages that have already been logged
 
-	Progress loader.Progress // of the snapshot
+	Progress loader.Progress // progress of the snapshot load
 	status   status
 }
 
-// status is what Status returns, for other goroutines.
+// status holds the values behind Status. They are atomic because other goroutines access them.
 type status struct {
 	phase          atomic.Int32
 	applied, known atomic.Int64
 	commands       atomic.Int64
 	read           atomic.Int64
-	behind         atomic.Int64 // ms
+	behind         atomic.Int64 // replication lag, as a time.Duration
 }
 
-// New returns a Follower that does nothing yet.
+// New returns a Follower that is idle until Run is called.
 func New(o Options) *Follower {
 	return &Follower{
 		o: o, expiries: newExpiries(), omitted: newOmissions(), told: map[string]bool{}, selects: []selected{{}},
@@ -82,9 +86,9 @@ func New(o Options) *Follower {
 	}
 }
 
-// Run follows until the context ends, after a switch-over (ErrSwitched), or until an error that
-// does not go away by itself. It connects again to both servers whenever that is necessary. It also
-// ends when slots move: see Migration.
+// Run replicates the source into VegaDB, reconnecting to either server whenever necessary. It
+// returns when ctx is canceled, after a switch-over (with ErrSwitched), on a permanent error, or
+// when slots move in the source cluster (see [Migration]).
 func (f *Follower) Run(ctx context.Context) (err error) {
 	f.ctx = ctx
 	f.target, err = openTarget(ctx, &f.o.Target, &f.status.applied)
@@ -92,7 +96,7 @@ func (f *Follower) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer f.repairs.source.close()
-	defer func() { f.target.close() }() // reopenIfEnded replaces it
+	defer func() { f.target.close() }() // reopenIfEnded may replace f.target
 	if err := f.readState(); err != nil {
 		return err
 	}
@@ -111,7 +115,7 @@ func (f *Follower) Run(ctx context.Context) (err error) {
 			f.id = ""
 		}
 		if f.status.phase.Load() == Following || time.Since(began) > time.Minute {
-			attempt = 0 // it has worked
+			attempt = 0 // the link was working, so reset the backoff
 		}
 		wait := backoff.Bounds{First: 250 * time.Millisecond, Last: 10 * time.Second}.After(attempt + 1)
 		f.o.Tell("%v; trying again in %v", err, wait)
@@ -119,12 +123,12 @@ func (f *Follower) Run(ctx context.Context) (err error) {
 	}
 }
 
-// fatalError does not go away by itself.
+// A fatalError is an error that retrying will not resolve.
 type fatalError struct{ error }
 
 func (e fatalError) Unwrap() error { return e.error }
 
-// sourceError returns an error of the old server, as a fatalError if the server will repeat it.
+// sourceError wraps an error from the source in a fatalError if a retry would fail in the same way.
 func sourceError(err error) error {
 	if redis.IsPermanent(err) {
 		return cannotFollow(err)
@@ -137,7 +141,8 @@ func cannotFollow(err error) error {
 		"docs/migrate.md says what follow needs, and how to load a snapshot instead", err)}
 }
 
-// follow uses one connection to the old server.
+// follow runs one replication link until it fails, starting with either a full copy or a partial
+// resynchronization.
 func (f *Follower) follow() error {
 	f.status.phase.Store(Connecting)
 	link, err := f.o.Source.Sync(f.ctx, f.id, f.offset)
@@ -147,7 +152,7 @@ func (f *Follower) follow() error {
 	defer link.Close()
 	in := newSpool()
 	defer in.close()
-	go in.fill(link) // ends with the link
+	go in.fill(link) // exits when the link closes
 	stop := make(chan struct{})
 	defer close(stop)
 	var rest []byte
@@ -155,7 +160,7 @@ func (f *Follower) follow() error {
 		if f.id != "" {
 			f.o.Tell("the old server no longer has all writes since the interruption: copying everything again")
 		}
-		f.id = "" // an interrupted copy must not be continued at this offset
+		f.id = "" // never resume from an unfinished copy
 		f.offset = link.Offset
 		f.database = 0
 		f.selects = []selected{{}}
@@ -175,23 +180,25 @@ func (f *Follower) follow() error {
 	return f.stream(newCommands(in, rest, f.offset, f.database))
 }
 
-// acknowledge keeps reporting to the old server which writes VegaDB has, so that its WAIT command
-// means VegaDB. The server sends nothing after a snapshot until it gets such a message.
+// acknowledge periodically reports to the source the offset that VegaDB has applied, so that a WAIT
+// command on the source waits for VegaDB. The source also needs an acknowledgment before it starts
+// streaming commands after a snapshot.
 func (f *Follower) acknowledge(link *redis.Link, stop chan struct{}) {
 	for range timeutil.Ticks(stop, 100*time.Millisecond) {
 		if link.Acknowledge(f.status.applied.Load()) != nil {
-			return // the reading side reports the error
+			return // the reader reports the error
 		}
 	}
 }
 
-// fetchBudget is how long maintain may fetch keys before commands are handled again.
+// fetchBudget is how long maintain may spend fetching keys before it returns to replaying commands.
 const fetchBudget = 50 * time.Millisecond
 
-// idleWait is the longest wait for a command before other work is looked at.
+// idleWait is how long stream waits for a command before it checks for other work.
 const idleWait = 10 * time.Millisecond
 
-// stream applies the old server's commands until the link ends.
+// stream applies the source's commands until the link fails. It calls maintain whenever the stream
+// is idle, and at regular intervals when it is busy.
 func (f *Follower) stream(c *commands) error {
 	for n := 0; ; n++ {
 		u, ok, err := c.next(0)
@@ -223,7 +230,7 @@ func (f *Follower) stream(c *commands) error {
 	}
 }
 
-// maintain handles failed requests, fetches wrong keys, and saves the state.
+// maintain handles failed requests, fetches stale keys, and saves the state.
 func (f *Follower) maintain() error {
 	if err := f.ctx.Err(); err != nil {
 		return err
@@ -248,8 +255,8 @@ func (f *Follower) maintain() error {
 	return f.saveState()
 }
 
-// reopenIfEnded connects to VegaDB again if the connection has ended. All commands without a reply have
-// failed by then, so their keys are fetched.
+// reopenIfEnded reconnects to VegaDB if the connection has been lost. Commands that never received
+// a reply count as failed, so their keys will be repaired.
 func (f *Follower) reopenIfEnded() error {
 	old := f.target
 	if !old.ended() {

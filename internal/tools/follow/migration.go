@@ -11,22 +11,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// Migration runs a Follower for a server, or one for each primary of its cluster.
+// A Migration runs one Follower for a standalone source, or one for each primary of a source
+// cluster.
 //
-// When a slot moves, the giver logs deletions and the receiver logs writes, and the two streams have
-// no common order. So all Followers end. New ones begin when the cluster is at rest, and those with
-// other slots than before copy their data again. A failover is handled in the same way.
+// When a slot moves, the old owner replicates deletions and the new owner replicates writes, and
+// the two streams cannot be ordered relative to each other. The Migration therefore stops all
+// Followers, waits for the cluster to settle, and starts new ones. Any Follower whose slots have
+// changed copies its data again. A failover is handled in the same way.
 type Migration struct {
-	Options // without Slots
+	Options // Slots is ignored
 
 	followers atomic.Pointer[[]*Follower]
 }
 
 const (
-	// slotsEvery is how often the slots of a cluster are read. A node that gets its first slot has no
-	// Follower that would notice it.
+	// slotsEvery is how often the cluster's slot assignment is polled. Polling is needed because no
+	// Follower is watching a node that receives its first slot.
 	slotsEvery = time.Second
-	// restTime is how long no slot may move before new Followers begin.
+	// settleTime is how long the slots must stay unchanged before new Followers start.
 	restTime = 300 * time.Millisecond
 )
 
@@ -38,8 +40,8 @@ func (m *Migration) Followers() []*Follower {
 	return nil
 }
 
-// Run follows the shards of Source until the context ends, or until an error that does not go away
-// by itself. It returns nil after a switch-over.
+// Run follows the shards of Source until ctx is canceled or a permanent error occurs. It returns
+// nil after a switch-over.
 func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 	if shards[0].Slots == nil {
 		return m.follow(ctx, shards)
@@ -56,12 +58,14 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 		}
 		m.Tell("%v: the affected primaries are copied again", errMoved)
 		if _, err := Started(ctx, shards, m.Target); errors.As(err, new(fatalError)) {
-			return nil // the switch-over came first
+			return nil // a switch-over has already happened
 		}
 	}
 }
 
-// awaitCapacity checks that the Followers of a cluster may delete the keys of their slots.
+// prepareTarget makes sure that the Followers of a cluster can safely delete the keys in their
+// slots. Unless the migration has already started, VegaDB must be empty, or is flushed if Replace
+// is set.
 func (m *Migration) awaitCapacity(ctx context.Context, shards []Shard) error {
 	if started, err := Started(ctx, shards, m.Target); started || err != nil {
 		return err
@@ -76,7 +80,7 @@ func (m *Migration) awaitCapacity(ctx context.Context, shards []Shard) error {
 	return err
 }
 
-// follow runs the Followers until one of them fails, or until a switch-over has ended all.
+// follow runs one Follower per shard until any of them fails or a switch-over has stopped them all.
 func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var work, watches sync.WaitGroup
@@ -113,7 +117,7 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 	return context.Cause(ctx)
 }
 
-// shards reads the current shards from Source, or else from one of the known primaries.
+// shards queries the current shards from Source, falling back to the known primaries if that fails.
 func (m *Migration) shards(ctx context.Context, known []Shard) ([]Shard, error) {
 	shards, err := Shards(ctx, m.Source)
 	for i := 0; err != nil && i < len(known); i++ {
@@ -122,7 +126,7 @@ func (m *Migration) shards(ctx context.Context, known []Shard) ([]Shard, error) 
 	return shards, err
 }
 
-// awaitRest returns the shards when no slot has moved for restTime.
+// awaitStable waits until no slot has moved for settleTime, and returns the shards.
 func (m *Migration) awaitRest(ctx context.Context, known []Shard) ([]Shard, error) {
 	m.followers.Store(nil)
 	var before []Shard

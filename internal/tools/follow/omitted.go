@@ -12,9 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// Omission is data of the old server that VegaDB does not have.
+// An Omission describes data on the source that could not be copied to VegaDB.
 type Omission struct {
-	Database int // of the key; noKey: Reason describes something else, such as a command
+	// Database is the key's database, or noKey if Reason describes something other than a key, such
+	// as a command.
+	Database int
 	Key      string
 	Reason   string
 }
@@ -32,15 +34,15 @@ func omissionf(format string, args ...any) Omission {
 	return Omission{Database: noKey, Reason: fmt.Sprintf(format, args...)}
 }
 
-// omissionFormat is a line of the state.
+// omissionFormat is the format of an omission's line in the saved state.
 const omissionFormat = "%d %q %.200q"
 
-// omissions are what a Follower has left out. They are a part of its state, so the switch-over and
-// the next Follower know them.
+// omissions tracks everything that a Follower could not copy. It is saved as part of the state, so
+// that the switch-over and the next Follower can see it.
 type omissions struct {
-	keys   map[databaseKey]string // with the reason
+	keys   map[databaseKey]string // maps each key to the reason
 	others map[string]bool
-	text   string // for the state; empty: it must be built
+	text   string // cached result of lines; empty if invalidated
 }
 
 func newOmissions() omissions {
@@ -57,7 +59,7 @@ func (o *omissions) remove(p databaseKey) {
 	o.text = ""
 }
 
-// flush forgets the keys of a database, or of all (database.All).
+// flush discards the omitted keys of one database, or of all of them if db is database.All.
 func (o *omissions) flush(db int) {
 	maps.DeleteFunc(o.keys, func(p databaseKey, _ string) bool { return db == database.All || db == p.db })
 	o.text = ""
@@ -78,8 +80,8 @@ func (o *omissions) swap(a, b int) {
 	o.text = ""
 }
 
-// lines returns the omissions for the state, each after a line break. If they need more than limit
-// bytes, one more line counts the rest.
+// lines encodes the omissions for the saved state, with a newline before each. If they do not fit
+// in limit bytes, a final line gives the number that did not fit.
 func (o *omissions) lines(limit int) string {
 	if o.text != "" {
 		return o.text
@@ -99,7 +101,8 @@ func (o *omissions) lines(limit int) string {
 	}
 	for p, reason := range o.keys {
 		one := Omission{p.db, p.key, reason}
-		if !add(one) && !add(omissionf("%v", one)) { // the second form shortens the key
+		// The second form truncates the key, so it may fit when the first does not.
+		if !add(one) && !add(omissionf("%v", one)) {
 			break
 		}
 	}
@@ -131,8 +134,8 @@ func (f *Follower) omitKey(p databaseKey, err error) {
 	f.o.Tell("not copied: %v", Omission{p.db, p.key, reason})
 }
 
-// omitOther records and reports an omission that is not a key. Only a new copy removes it, or the drop
-// of an index.
+// omitOther records and reports an omission that is not a key. Such an omission is cleared only by
+// a new full copy or, for a search index, by dropping the index.
 func (f *Follower) omitOther(format string, args ...any) {
 	reason := fmt.Sprintf(format, args...)
 	if !f.omitted.others[reason] {

@@ -15,13 +15,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// databaseKey is a key in its database.
+// A databaseKey identifies a key within a numbered database.
 type databaseKey struct {
 	db  int
 	key string
 }
 
-// placeOf returns the place of a key as VegaDB's native protocol has it.
+// splitKey decodes a key in the form used by VegaDB's native protocol, which includes the database
+// number.
 func placeOf(stored []byte) databaseKey {
 	db, key := database.Split(stored)
 	return databaseKey{db, string(key)}
@@ -29,36 +30,40 @@ func placeOf(stored []byte) databaseKey {
 
 func (p databaseKey) slot() uint16 { return ring.Slot(database.AppendKey(nil, 0, []byte(p.key))) }
 
-// restored is the value of a key at an offset of the old server's stream.
+// restored is the value that a key had at a particular offset in the source's stream.
 type restored struct {
 	databaseKey
 	offset   int64
-	payload  []byte // of DUMP; nil: the key does not exist
-	expireAt int64  // unix ms; 0: never
+	payload  []byte // DUMP payload; nil if the key does not exist
+	expireAt int64  // in Unix ms; zero if the key never expires
 }
 
-// repairs fetches keys whose commands could not be repeated in VegaDB: after a lost connection or a
-// restart, if VegaDB does not know the command, if a cluster has the command's keys in several
-// partitions, or if the key may have expired. In one transaction, the old server returns the value
-// and its offset in the stream. VegaDB gets the value when everything before that offset was sent.
-// So the key is right again from there on:
+// repairs tracks stale keys and fetches their current values from the source. A key becomes stale
+// when one of its commands cannot be replayed reliably: the connection was lost or the Follower
+// restarted, VegaDB does not support the command, the command's keys span several partitions of a
+// cluster, or the key may have expired too early.
+//
+// A single transaction on the source returns both the value and the stream offset at which it was
+// read. The value is written to VegaDB once every command up to that offset has been sent, and the
+// key is correct from then on:
 //
 //	offset   stream                 VegaDB
-//	100      INCR a                 the connection breaks: was it executed?
-//	120      INCR a                 a is wrong from now on, and so is each key of a command that uses it
+//	100      INCR a                 the connection breaks, so the outcome is unknown
+//	120      INCR a                 a is stale, as is every key in a command that uses it
 //	         fetched: a = 7 at 160
-//	160      INCR a                 sent, and without effect on the result
+//	160      INCR a                 sent, but about to be overwritten
 //	                                RESTORE a 7
-//	180      INCR a                 8
+//	180      INCR a                 a = 8
 type repairs struct {
 	source   lazyConn
-	relative bool // the server has no PEXPIRETIME
+	relative bool // the source does not support PEXPIRETIME
 
-	wrong   map[databaseKey]int64 // keys that are not right yet → the offset of the value that is on its way, or unfetched
-	wanted  []databaseKey         // those with unfetched
-	fetched []restored            // by ascending offset
-	refused map[databaseKey]bool  // keys whose RESTORE has failed: see Follower.loadValue
-	cluster bool                  // a transaction may only have the keys of one slot
+	// stale maps each stale key to the offset of its fetched value, or to unfetched.
+	wrong   map[databaseKey]int64
+	wanted  []databaseKey        // stale keys that have not been fetched yet
+	fetched []restored           // values to write, sorted by offset
+	refused map[databaseKey]bool // RESTORE failed (see Follower.loadValue)
+	cluster bool                 // transactions are limited to one slot
 }
 
 const (
@@ -66,7 +71,8 @@ const (
 	fetchBatch = 64
 )
 
-// add marks a key as wrong after the command that ends at an offset.
+// add marks a key as stale as of the command that ends at offset end. It does nothing if a pending
+// repair already covers that offset.
 func (r *repairs) add(p databaseKey, end int64) {
 	if at, known := r.wrong[p]; known && at >= end {
 		return
@@ -75,7 +81,8 @@ func (r *repairs) add(p databaseKey, end int64) {
 	r.wanted = append(r.wanted, p)
 }
 
-// spread marks all keys of a unit as wrong if one of them is.
+// spread marks all of a unit's keys as stale if any one of them is, because the unit may derive
+// their values from the stale key.
 func (r *repairs) spread(u *unit, keys []databaseKey) {
 	if len(r.wrong) == 0 {
 		return
@@ -90,7 +97,7 @@ func (r *repairs) spread(u *unit, keys []databaseKey) {
 	}
 }
 
-// reset forgets everything, before all keys are copied.
+// reset discards all pending repairs in preparation for a full copy.
 func (r *repairs) reset() {
 	clear(r.wrong)
 	clear(r.refused)
@@ -100,7 +107,8 @@ func (r *repairs) reset() {
 
 func (r *repairs) idle() bool { return len(r.wrong) == 0 }
 
-// due removes and returns the next value that VegaDB must get at this offset.
+// due removes and returns the next fetched value that should be written now that the replay has
+// reached offset.
 func (r *repairs) due(offset int64) (v restored, ok bool) {
 	if len(r.fetched) == 0 || r.fetched[0].offset > offset {
 		return v, false
@@ -113,7 +121,7 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 	return v, true
 }
 
-// nextBatch returns the first wanted keys that one transaction can read.
+// nextBatch returns a prefix of the wanted keys that can be read in a single transaction.
 func (r *repairs) nextBatch() []databaseKey {
 	batch := r.wanted[:min(fetchBatch, len(r.wanted))]
 	for i, p := range batch {
@@ -124,7 +132,8 @@ func (r *repairs) nextBatch() []databaseKey {
 	return batch
 }
 
-// fetch asks the old server for some of the wanted keys. It returns errMoved if another node has them.
+// fetch reads the next batch of wanted keys from the source. It returns errMoved if they now belong
+// to another node.
 func (r *repairs) fetch(ctx context.Context) error {
 	if _, err := r.source.connect(ctx); err != nil {
 		return err
@@ -139,7 +148,7 @@ func (r *repairs) fetch(ctx context.Context) error {
 	case class == "MOVED", class == "ASK":
 		return errMoved
 	case !r.relative && strings.Contains(err.Error(), "unknown command"):
-		r.relative = true // before Redis 7
+		r.relative = true // the source is older than Redis 7
 		return nil
 	default:
 		return fmt.Errorf("the old server refuses to read key %.100q: %w", batch[0].key, err)
@@ -154,7 +163,8 @@ func (r *repairs) fetch(ctx context.Context) error {
 	return nil
 }
 
-// ask reads keys in one transaction.
+// readKeys reads the values and expiration times of keys in one transaction, along with the stream
+// offset at which they were read.
 func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err error) {
 	c := r.source.conn
 	db := -1
@@ -183,7 +193,8 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 	c.Send("INFO", "replication")
 	c.Send("EXEC")
 	replies, err := c.Answers(n + 3)
-	if err != nil { // the first refusal has the reason, and the last is only EXECABORT
+	// This is the first error reply, which gives the reason. The last one is only EXECABORT.
+	if err != nil {
 		return nil, 0, err
 	}
 	answer := replies[n+2]
@@ -211,7 +222,7 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 	return values, offset, nil
 }
 
-// offsetIn finds the offset of the stream in the reply of INFO.
+// offsetIn extracts the replication offset from an INFO reply.
 func offsetIn(info []byte) (int64, error) {
 	digits := infoField(info, "master_repl_offset")
 	if digits == "" {
@@ -220,14 +231,15 @@ func offsetIn(info []byte) (int64, error) {
 	return strconv.ParseInt(digits, 10, 64)
 }
 
-// infoField returns a value in the reply of INFO, or "".
+// infoField returns the value of the named field in an INFO reply, or "" if it is absent.
 func infoField(info []byte, name string) string {
 	_, rest, _ := strings.Cut("\n"+string(info), "\n"+name+":")
 	value, _, _ := strings.Cut(rest, "\r\n")
 	return value
 }
 
-// soonest returns when the value or a part of it expires; 0: never.
+// soonest returns the earliest time at which the value or any of its fields expires, or 0 if
+// nothing expires.
 func (v *restored) soonest() int64 {
 	if value, err := rdb.Restore(v.payload); err == nil {
 		return value.Soonest(v.expireAt)
@@ -235,7 +247,7 @@ func (v *restored) soonest() int64 {
 	return v.expireAt
 }
 
-// write sends the commands that store the value.
+// write sends the command that stores the value, or that deletes the key if it no longer exists.
 func (v *restored) write(c *redis.Conn) {
 	if v.payload == nil {
 		c.Send("DEL", v.key)

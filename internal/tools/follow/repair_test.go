@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// refusing is a server that answers a RESTORE only when answer is closed, and then refuses it.
+// rejectingServer starts a fake server that holds back its reply to RESTORE until release is
+// closed, and then rejects the command with TRYAGAIN.
 func refusing(t *testing.T, answer chan struct{}) redis.Server {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -48,7 +49,8 @@ func refusing(t *testing.T, answer chan struct{}) redis.Server {
 	return redis.Server{Address: l.Addr().String()}
 }
 
-// If the state advanced past the key, a restarted Follower would never repair it.
+// The saved offset must not advance past a key whose repair is still in flight or has failed.
+// Otherwise a restarted Follower would never repair that key.
 func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	answer := make(chan struct{})
 	f := New(Options{Target: refusing(t, answer), Tell: t.Logf})

@@ -6,11 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// The definitions of search indexes are not copied from the snapshot, so their later changes are not repeated
-// either. Each index is an omission, which the switch-over names.
+// Search index definitions are not copied from the snapshot, so later changes to them are not
+// replayed either. Each index is recorded as an omission, which the switch-over reports to the
+// user.
 
-// indexChange returns "create", "alter", "alias" or "drop" if the command changes an index, and otherwise "". The
-// old server logs these commands under names such as FT._CREATEIFNX and _FT._DROPINDEXIFX.
+// indexChange returns "create", "alter", "alias" or "drop" if the command modifies a search index,
+// and "" otherwise. The source replicates these commands under internal names such as
+// FT._CREATEIFNX and _FT._DROPINDEXIFX.
 func (r *request) indexChange() string {
 	name := r.args[0]
 	mayBeSearch := len(name) >= len("ft.drop") && (name[2] == '.' || name[3] == '.')
@@ -26,8 +28,9 @@ func (r *request) indexChange() string {
 	return ""
 }
 
-// noteIndex updates the omissions for a command with an indexChange. If the old server deletes the documents of an
-// index, it logs a DEL for each of them.
+// trackIndex updates the omissions for a command that modifies a search index. Dropping an index
+// along with its documents needs no special handling, because the source replicates a DEL for each
+// document.
 func (f *Follower) noteIndex(r *request) {
 	switch index := rdb.DescribeIndex(r.args[1]); r.indexChange() {
 	case "create":

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// simplify changes a logged command so that VegaDB repeats its effect, and does not decide again.
+// simplify rewrites a replicated command so that VegaDB reproduces its effect instead of evaluating
+// its conditions again.
 func (r *request) simplify() {
 	switch {
 	case r.is("set"):
@@ -24,12 +25,13 @@ func (r *request) replace(args ...[]byte) {
 	r.raw = resp.AppendCommand(nil, args)
 }
 
-// drop removes n arguments, beginning with the index i.
+// drop removes n arguments, starting at index i.
 func (r *request) drop(i, n int) {
 	r.replace(slices.Concat(r.args[:i], r.args[min(i+n, len(r.args)):])...)
 }
 
-// dropCondition removes a comparison from SET. A server logs the command only if it was true.
+// dropCondition removes the comparison from a conditional SET. The source replicates the command
+// only if the comparison succeeded.
 func (r *request) dropCondition() {
 	for i := 3; i+1 < len(r.args); i++ {
 		for _, name := range [...]string{"ifeq", "ifne", "ifdeq", "ifdne"} {
@@ -41,11 +43,13 @@ func (r *request) dropCondition() {
 	}
 }
 
-// adaptStreamOptions removes LIMIT from XADD and XTRIM, adds FORCE to IDMP, and sets r.inexact.
+// adaptStreamOptions rewrites XADD and XTRIM for replay. It removes LIMIT, adds FORCE to commands
+// that use IDMP, and sets r.inexact.
 //
-// Servers log "MAXLEN ~ 5 LIMIT 10" as "MAXLEN = 7 LIMIT 10". Replicas ignore this limit, but a
-// client may not send it. Redis 8.8 logs an XADD that IDMP has recognized as a repetition, too:
-// only that one still has * as its ID.
+// Servers replicate "MAXLEN ~ 5 LIMIT 10" as "MAXLEN = 7 LIMIT 10". Replicas ignore the limit in
+// that form, but it is an error when sent by a client. Redis 8.8 also replicates an XADD that IDMP
+// recognized as a duplicate. That is the only case in which the ID is still *, and the command is
+// replaced with a PING.
 func (r *request) adaptStreamOptions() {
 	var byID, references, idempotent bool
 	for i := 2; i < len(r.args); i++ {
@@ -69,7 +73,7 @@ func (r *request) adaptStreamOptions() {
 		case "idmp":
 			idempotent = true
 			i += 2
-		default: // the ID; fields follow
+		default: // the entry ID, followed by the fields
 			if idempotent && option == "*" {
 				r.replace([]byte("PING"))
 			} else if idempotent {

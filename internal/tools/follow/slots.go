@@ -16,20 +16,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// SlotRange is a range of a cluster's slots; both ends belong to it.
+// A SlotRange is an inclusive range of cluster slots.
 type SlotRange struct{ First, Last uint16 }
 
 func covers(ranges []SlotRange, slot uint16) bool {
 	return slices.ContainsFunc(ranges, func(r SlotRange) bool { return r.First <= slot && slot <= r.Last })
 }
 
-// Shard is a server with all data, or a primary of a cluster with its slots.
+// A Shard is either a standalone source server or one primary of a source cluster.
 type Shard struct {
 	Server redis.Server
-	Slots  []SlotRange // nil: no cluster
+	Slots  []SlotRange // nil for a standalone server
 }
 
-// Shards returns the servers that have all data together: the given one, or the primaries of its cluster.
+// Shards returns the servers that together hold all of the source's data: s itself if it is
+// standalone, or else the primaries of its cluster.
 func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 	c, err := s.Dial(ctx)
 	if err != nil {
@@ -78,10 +79,11 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 
 func isState(key string) bool { return strings.HasPrefix(key, statePrefix) }
 
-// foreign reports whether a key belongs to another primary. Valkey 9.1 stores such keys for MSETEX.
+// foreign reports whether a key's slot belongs to another primary. MSETEX on Valkey 9.1 can store
+// such keys.
 func (f *Follower) foreign(p databaseKey) bool { return !covers(f.o.Slots, p.slot()) }
 
-// slotsSum returns a checksum of the slots, or "" without a cluster.
+// slotsSum returns a checksum of the slot ranges, or "" for a standalone server.
 func slotsSum(slots []SlotRange) string {
 	if slots == nil {
 		return ""
@@ -91,11 +93,11 @@ func slotsSum(slots []SlotRange) string {
 	return fmt.Sprintf("%x", sum.Sum64())
 }
 
-// errMoved ends the Followers of a cluster: see Migration.
+// errMoved stops all Followers of a cluster when its slot assignment changes (see Migration).
 var errMoved = errors.New("the slots of the old cluster have changed")
 
-// movesSlots reports whether the command belongs to a move of slots: CLUSTER SYNCSLOTS and
-// TRIMSLOTS to an atomic one, RESTORE-ASKING to one with MIGRATE.
+// movesSlots reports whether the command is part of a slot migration. Atomic migrations replicate
+// CLUSTER SYNCSLOTS and TRIMSLOTS, and migrations with MIGRATE replicate RESTORE-ASKING.
 func (r *request) movesSlots() bool {
 	return r.is("cluster", "trimslots", "restore-asking")
 }
@@ -106,7 +108,8 @@ func sameShards(a, b []Shard) bool {
 	})
 }
 
-// checkSlotsStable returns an error unless all primaries have their slots, and none is moving a slot.
+// checkSlotsStable returns an error unless every primary still owns the expected slots and no slot
+// is being migrated.
 func checkSlotsStable(ctx context.Context, shards []Shard) error {
 	for i := range shards {
 		if shards[i].Slots == nil {
@@ -145,10 +148,11 @@ func checkPrimary(ctx context.Context, shard *Shard) error {
 	return nil
 }
 
-// openSlot finds a slot that moves key by key in the reply of CLUSTER NODES.
+// openSlot matches a slot that is being migrated key by key in the output of CLUSTER NODES.
 var openSlot = regexp.MustCompile(`\[(\d+)-[<>]-`)
 
-// movesAtomically asks in the ways of Redis 8.4 and Valkey 9. Other servers answer with errors.
+// movesAtomically reports whether an atomic slot migration is in progress. It tries the commands of
+// both Redis 8.4 and Valkey 9, and ignores the errors that other servers return for them.
 func movesAtomically(c *redis.Conn) bool {
 	info, _ := c.Do("CLUSTER", "INFO")
 	if tasks := infoField(info.Bulk, "cluster_slot_migration_active_tasks"); tasks != "" {

@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// copySnapshot loads the snapshot at the start of a link into VegaDB. It returns what was read behind it.
+// copySnapshot loads the snapshot that starts a full resynchronization into VegaDB. It returns any
+// bytes that were read past the end of the snapshot, which are the start of the command stream.
 func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err error) {
 	if err := f.awaitCapacity(); err != nil {
 		return nil, err
@@ -26,7 +27,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	f.expiries = newExpiries()
 	f.repairs.reset()
 	f.omitted = newOmissions()
-	f.target.takeFailed() // the snapshot replaces their keys
+	f.target.takeFailed() // the snapshot supersedes earlier failures
 	body := io.Reader(loader.CountingReader{Reader: in, Count: &f.status.read})
 	if link.Mark == "" {
 		body = io.LimitReader(body, link.Size)
@@ -70,8 +71,8 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	return rest, nil
 }
 
-// finishSnapshot handles the parts of a snapshot that are not keys: it sends the functions, and
-// reports the data of modules.
+// finishSnapshot handles the parts of a snapshot other than keys. It loads the function libraries
+// and records module data as omissions.
 func (f *Follower) finishSnapshot(snapshot *rdb.Reader) error {
 	for _, library := range snapshot.Libraries {
 		var load request
@@ -81,11 +82,13 @@ func (f *Follower) finishSnapshot(snapshot *rdb.Reader) error {
 	for _, what := range snapshot.LeftOut {
 		f.omitOther("%s", what)
 	}
-	f.target.drain() // the first state must name the libraries that VegaDB refuses
+	// Wait for the replies, so that the first saved state lists any libraries that VegaDB rejected.
+	f.target.drain()
 	return f.handleFailures()
 }
 
-// awaitCapacity deletes VegaDB's keys, if that is allowed.
+// prepareTarget clears VegaDB for a full copy. It fails if VegaDB holds keys that did not come from
+// this source, unless Replace is set.
 func (f *Follower) awaitCapacity() error {
 	if err := f.invalidateState(); err != nil {
 		return err
@@ -98,7 +101,7 @@ func (f *Follower) awaitCapacity() error {
 	case err != nil:
 		return err
 	case n == 0:
-	case f.o.Slots != nil: // Migration has checked the whole cluster
+	case f.o.Slots != nil: // Migration has already checked the cluster
 		err = f.deleteSlots(database.All)
 	case !f.owned && !f.o.Replace:
 		return errHasKeys(n)
@@ -114,8 +117,8 @@ func errHasKeys(n int64) error {
 		"deletes them", n)}
 }
 
-// deleteSlots deletes the keys of the old server's part of a cluster, in one database or in all
-// (database.All).
+// deleteSlots deletes the keys in this source's slots from one database, or from all of them if db
+// is database.All.
 func (f *Follower) deleteSlots(db int) error {
 	var b client.Batch
 	flush := func() error {
@@ -142,7 +145,8 @@ func (f *Follower) deleteSlots(db int) error {
 	return flush()
 }
 
-// scanExpiries finds when VegaDB's keys expire, after an earlier Follower.
+// scanExpiries rebuilds the tracked expiration times by scanning VegaDB, after resuming from a
+// previous Follower's state.
 func (f *Follower) scanExpiries() error {
 	for e, err := range loader.Entries(f.ctx, f.o.Client) {
 		if err != nil {
@@ -162,7 +166,8 @@ func (f *Follower) scanExpiries() error {
 	return nil
 }
 
-// noting passes records on and notes when they expire. It leaves out the keys of other nodes' slots.
+// trackingReader wraps the snapshot reader to record each key's expiration time. It also skips keys
+// in other nodes' slots.
 type noting struct {
 	*loader.RDBReader
 	f  *Follower
@@ -177,7 +182,8 @@ func (n *noting) Read(r *loader.Record) error {
 	switch {
 	case err == io.EOF, err != nil && n.in.exhausted, errors.Is(err, rdb.ErrImporting):
 		return err
-	case err != nil: // the connection is not the cause, so each further snapshot would fail, too
+	case err != nil:
+		// The connection is not the cause, so another snapshot would fail in the same way.
 		return fatalError{err}
 	}
 	if at := n.File.Soonest(); at != 0 {

@@ -10,27 +10,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// spool holds what the old server has sent and VegaDB has not got yet. The old server ends the
-// connection of a replica that reads too slowly, so the link's goroutine always writes immediately. Up
-// to memoryBytes wait in memory, and the rest in a temporary file.
+// A spool buffers the data that has been received from the source but not yet sent to VegaDB. The
+// source disconnects a replica that reads too slowly, so writing to the spool never waits for the
+// reader. Up to memoryBytes are buffered in memory, and the rest overflows to a temporary file.
 type spool struct {
 	mu       sync.Mutex
-	memory   [][]byte // before the content of file
-	size     int      // of memory
-	file     *os.File // nil: was not needed yet
-	read, at int64    // offsets of the next read and write in file
-	err      error    // of the writer
+	memory   [][]byte // precedes the data in file
+	size     int      // bytes in memory
+	file     *os.File // nil until first needed
+	read, at int64    // next read and write offsets in file
+	err      error    // the error that stopped the writer
 
-	exhausted bool // Read has returned an error; only the reader uses it
+	exhausted bool // Read has returned an error; used only by the reader
 
-	arrived chan struct{} // has an element if something was written or the writer has ended
+	arrived chan struct{} // signaled on new data or when the writer stops
 }
 
 const memoryBytes = 32 << 20
 
 func newSpool() *spool { return &spool{arrived: make(chan struct{}, 1)} }
 
-// write takes p over: the caller must not change it afterwards.
+// write appends p to the spool and takes ownership of it. The caller must not modify p afterward.
 func (s *spool) write(p []byte) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -45,14 +45,15 @@ func (s *spool) write(p []byte) (err error) {
 		if err != nil {
 			return err
 		}
-		_ = os.Remove(s.file.Name()) // it needs no name; where that is impossible, close removes it
+		// Unlink the file immediately. On systems where that fails, close removes it.
+		_ = os.Remove(s.file.Name())
 	}
 	n, err := s.file.WriteAt(p, s.at)
 	s.at += int64(n)
 	return err
 }
 
-// end makes Read return err after all data.
+// end makes Read return err once all buffered data has been consumed.
 func (s *spool) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,7 +61,8 @@ func (s *spool) end(err error) {
 	timeutil.Signal(s.arrived)
 }
 
-// readWithin waits for data. It returns 0 and no error if none comes within a time.
+// readWithin reads into p, waiting up to wait for data to arrive. On timeout it returns 0 and a nil
+// error.
 func (s *spool) readWithin(p []byte, wait time.Duration) (n int, err error) {
 	if n, err = s.take(p); n > 0 || err != nil || wait == 0 {
 		return n, err
@@ -112,14 +114,14 @@ func (s *spool) close() {
 	defer s.mu.Unlock()
 	if s.file != nil {
 		_ = s.file.Close()
-		_ = os.Remove(s.file.Name()) // mostly gone already
+		_ = os.Remove(s.file.Name()) // usually already unlinked
 		s.file = nil
 	}
 	s.memory = nil
 	s.err = io.ErrClosedPipe
 }
 
-// fill copies from in to the spool until in fails.
+// fill copies from in to the spool until a read or write fails.
 func (s *spool) fill(in io.Reader) {
 	const most = 256 << 10
 	block := make([]byte, most)

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// TestSpool_KeepsTheOrder writes more than fits into memory, and reads pieces of any size meanwhile.
+// TestSpool_PreservesOrder writes more data than the spool can hold in memory, interleaved with
+// reads of random sizes, and checks that every byte comes back in order.
 func TestSpool_KeepsTheOrder(t *testing.T) {
 	t.Parallel()
 	s := newSpool()

@@ -10,22 +10,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// The state of a Follower is a key of VegaDB, so it is always as old as the data there:
+// A Follower saves its progress in a key in VegaDB itself, so that the saved state is always
+// consistent with the data stored there. For example:
 //
 //	vegadb:follow:old:6379      8371b4fb1155b71f4a04d3e1bc3e18c4a990aeeb 1234567 0
 //	                            0 "visitors" "the value is too large"
 //
-// A new Follower continues after that offset, in database 0: the old server only names the database
-// when it changes. For a primary of a cluster, a checksum of its slots follows. Each further line is
-// an Omission. A switch-over replaces the state, which ends the Follower.
+// The first line holds the source's replication ID, the offset after which a new Follower should
+// resume, and the database selected at that offset. The database must be saved because the stream
+// mentions it only when it changes. For a cluster primary, the line also has a checksum of its
+// slots. Each remaining line is an Omission. A switch-over overwrites the state, which signals the
+// Follower to stop.
 
-// stateEvery is the shortest time between two writes of the state.
+// stateEvery is the minimum interval between writes of the state.
 const stateEvery = 100 * time.Millisecond
 
-// lookEvery is how often the state is written without a change, to see whether a switch-over has replaced it.
+// pollEvery is how often the state is rewritten even if it is unchanged. The write is conditional,
+// so it detects whether a switch-over has replaced the state.
 const lookEvery = 500 * time.Millisecond
 
-// StateKey returns the key in VegaDB with the state of the Follower of a server.
+// StateKey returns the VegaDB key that holds the state of the Follower for source.
 func StateKey(source *redis.Server) string { return statePrefix + source.Address }
 
 const statePrefix = "vegadb:follow:"
@@ -39,7 +43,8 @@ type savedState struct {
 	omitted []Omission
 }
 
-// The state has at most maxStateBytes, of which stateHeadBytes are kept for its first and last line.
+// The state is limited to maxStateBytes, of which stateHeadBytes are reserved for its first and
+// last lines.
 const (
 	maxStateBytes  = 16 << 10
 	stateHeadBytes = 200
@@ -65,18 +70,20 @@ func parseState(text string) (s savedState, err error) {
 	return s, nil
 }
 
-// continues reports whether the state belongs to a complete copy of these slots.
+// continues reports whether the state describes a complete copy of exactly these slots, from which
+// a Follower can resume.
 func (s *savedState) continues(slots []SlotRange) bool {
 	return s.id != noReplicationID && s.slots == slotsSum(slots)
 }
 
-// noReplicationID is the id in a state whose data must be copied again.
+// noReplicationID is stored as the replication ID to indicate that the data must be copied again.
 const noReplicationID = "none"
 
-// invalidateState prevents that a Follower continues, or a switch-over begins, before the next
-// copy is complete. It returns ErrSwitched if it is too late for that.
+// invalidateState marks the saved state as invalid, so that no Follower can resume from it and no
+// switch-over can start until the next full copy is complete. It returns ErrSwitched if a
+// switch-over has already happened.
 func (f *Follower) invalidateState() error {
-	f.target.drain() // an earlier state must not arrive later
+	f.target.drain() // an in-flight state write must not undo this
 	c, err := f.o.Target.Dial(f.ctx)
 	if err != nil {
 		return err
@@ -97,13 +104,14 @@ func (f *Follower) invalidateState() error {
 	}
 }
 
-// selected is a change of the database in the old server's stream.
+// selected records a SELECT in the source's stream.
 type selected struct {
-	offset int64 // after it
+	offset int64 // stream offset after the SELECT
 	db     int
 }
 
-// databaseAt returns the database at an offset. The offset never goes back.
+// databaseAt returns the database that is selected at the given offset. It discards older records,
+// so the offset must never decrease between calls.
 func (f *Follower) databaseAt(offset int64) int {
 	for len(f.selects) > 1 && f.selects[1].offset <= offset {
 		f.selects = f.selects[1:]
@@ -111,7 +119,8 @@ func (f *Follower) databaseAt(offset int64) int {
 	return f.selects[0].db
 }
 
-// readState continues where an earlier Follower has ended.
+// readState loads the state saved by a previous Follower, if any, so that this one can resume from
+// it.
 func (f *Follower) readState() error {
 	v, err := f.o.Target.Do(f.ctx, "GET", StateKey(&f.o.Source))
 	if err != nil || v.Null {
@@ -139,7 +148,8 @@ func (f *Follower) readState() error {
 	for _, o := range s.omitted {
 		if o.Database == noKey {
 			f.omitOther("%s", o.Reason)
-		} else { // a limit of VegaDB may have been raised
+		} else {
+			// Try the key again, since one of VegaDB's limits may have been raised.
 			f.repairs.add(databaseKey{o.Database, o.Key}, f.offset)
 		}
 	}
@@ -152,8 +162,8 @@ func errReplaced(source *redis.Server) error {
 		source.Address, StateKey(source))}
 }
 
-// Started reports whether VegaDB has the state of a Follower of one of the shards. It returns an
-// error after a switch-over.
+// Started reports whether VegaDB holds a Follower's state for any of the shards. It returns an
+// error if a switch-over has already happened.
 func Started(ctx context.Context, shards []Shard, target redis.Server) (started bool, err error) {
 	c, err := target.Dial(ctx)
 	if err != nil {
@@ -173,7 +183,8 @@ func Started(ctx context.Context, shards []Shard, target redis.Server) (started 
 	return started, nil
 }
 
-// saveState writes the state if everything up to its offset is right.
+// saveState writes the state if a write is due and all data up to the applied offset is known to be
+// correct.
 func (f *Follower) saveState() error {
 	if f.target.replaced.Swap(false) {
 		if err := f.whyReplaced(); err != nil {
@@ -197,21 +208,23 @@ func (f *Follower) saveState() error {
 	return nil
 }
 
-// hasNoWrongKeys reports whether no key needs a repair, or waits for the reply to one.
+// allKeysRepaired reports whether no key needs a repair or is waiting for the reply to one.
 func (f *Follower) hasNoWrongKeys() bool {
 	return f.repairs.idle() && !f.target.repairing() && !f.target.hasFailed()
 }
 
-// createState writes the state where there is none: after the first copy, and after a FLUSHALL.
+// createState writes the state unconditionally. It is used when the key does not exist, which is
+// after a full copy or a FLUSHALL.
 func (f *Follower) createState() {
 	f.target.send(sent{replies: 1}, 0, func(c *redis.Conn) { c.Send("SET", StateKey(&f.o.Source), f.state) })
 }
 
-// switched is the state after a switch-over. It stays, so that a Follower which is started again by
-// mistake does not replace what VegaDB's clients have written since.
+// switched is the value of the state after a switch-over. It is kept permanently, so that a
+// Follower that is restarted by mistake cannot overwrite what VegaDB's clients have written since.
 const switched = "switched"
 
-// whyReplaced is called when VegaDB did not have the expected state.
+// handleStateMismatch finds out why a conditional write of the state failed. It returns ErrSwitched
+// after a switch-over, and errFullResync if the state has disappeared.
 func (f *Follower) whyReplaced() error {
 	v, err := f.o.Target.Do(f.ctx, "GET", StateKey(&f.o.Source))
 	switch {
@@ -227,7 +240,7 @@ func (f *Follower) whyReplaced() error {
 	return nil
 }
 
-// finish saves the state before the Follower ends.
+// finish saves the state one last time before Run returns.
 func (f *Follower) finish() {
 	if f.id == "" {
 		return
@@ -239,8 +252,9 @@ func (f *Follower) finish() {
 	}
 }
 
-// resume prepares for the commands after the offset of an earlier Follower, which may have written
-// some of them already. Their keys are fetched instead.
+// resume prepares to continue from a previous Follower's saved offset. That Follower may already
+// have executed some of the later commands, so all commands up to the source's current offset are
+// handled by repairing their keys instead of replaying them.
 func (f *Follower) resume() error {
 	if !f.resumed {
 		return nil

@@ -11,22 +11,22 @@ import (
 // The phases of a Follower.
 const (
 	Connecting int32 = iota
-	Copying          // the snapshot
-	Following        // the stream
+	Copying          // loading the snapshot
+	Following        // replaying the command stream
 )
 
-// Status is how far a Follower is.
+// Status describes a Follower's progress.
 type Status struct {
 	Phase    int32
-	Commands int64 // that were repeated
-	Read     int64 // bytes of the snapshot
-	// Behind is the number of bytes of the stream that VegaDB does not have yet, and Lag how old
-	// the first of them is.
+	Commands int64 // number of commands replayed
+	Read     int64 // snapshot bytes read
+	// Behind is the number of stream bytes that VegaDB has not applied yet, and Lag is the age of
+	// the oldest of those bytes.
 	Behind int64
 	Lag    time.Duration
 }
 
-// Status returns how far the Follower is. It may be called from any goroutine.
+// Status returns the Follower's current progress. It may be called from any goroutine.
 func (f *Follower) Status() Status {
 	s := &f.status
 	return Status{
@@ -38,7 +38,8 @@ func (f *Follower) Status() Status {
 	}
 }
 
-// Watch measures the lag until the context ends. Run it on a separate goroutine, beside Run.
+// Watch measures the replication lag for Status until ctx is canceled. Call it on its own
+// goroutine, concurrently with Run.
 func (f *Follower) Watch(ctx context.Context) {
 	type moment struct {
 		offset int64
@@ -46,11 +47,11 @@ func (f *Follower) Watch(ctx context.Context) {
 	}
 	source := lazyConn{server: &f.o.Source}
 	defer source.close()
-	var open []moment // offsets that VegaDB does not have yet, oldest first
+	var open []moment // offsets not yet applied, oldest first
 	for range timeutil.Ticks(ctx.Done(), 200*time.Millisecond) {
 		offset, err := source.offset(ctx)
 		if err != nil {
-			continue // Run reports it
+			continue // Run reports the error
 		}
 		now := time.Now()
 		open = append(open, moment{offset, now})
@@ -67,10 +68,11 @@ func (f *Follower) Watch(ctx context.Context) {
 	}
 }
 
-// lazyConn is a connection for reads that is opened when it is needed, also after close.
+// lazyConn is a connection for read-only commands that is dialed on first use, and again after each
+// close.
 type lazyConn struct {
 	server *redis.Server
-	conn   *redis.Conn // nil: not connected
+	conn   *redis.Conn // nil while disconnected
 }
 
 func (m *lazyConn) connect(ctx context.Context) (_ *redis.Conn, err error) {
@@ -94,7 +96,7 @@ func (m *lazyConn) offset(ctx context.Context) (n int64, err error) {
 
 func (m *lazyConn) close() {
 	if m.conn != nil {
-		_ = m.conn.Close() // only reads
+		_ = m.conn.Close() // the connection was only used for reads
 		m.conn = nil
 	}
 }

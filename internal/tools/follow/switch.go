@@ -13,40 +13,45 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// SwitchOptions configure Switch.
+// SwitchOptions configures Switch.
 type SwitchOptions struct {
-	// Pause is the longest time for which the clients of the old servers wait.
+	// Pause is the maximum time for which writes on the source servers are paused.
 	Pause time.Duration
-	// Force switches although data is missing, or an old server cannot be fenced.
+	// Force completes the switch-over even if data is missing or a source server cannot be fenced.
 	Force bool
 }
 
 // Switched is the result of Switch.
 type Switched struct {
-	Paused  time.Duration // how long clients could not write
-	Missing []Omission    // also with ErrMissing
-	Fences  []*Fence      // one for each shard
+	Paused  time.Duration // how long writes were paused
+	Missing []Omission    // also set when Switch returns ErrMissing
+	Fences  []*Fence      // one per shard
 }
 
 var (
-	// ErrMissing refuses a switch-over because VegaDB lacks data: see Switched.Missing.
+	// ErrMissing is returned if the switch-over was aborted because VegaDB is missing data.
+	// Switched.Missing lists what is missing.
 	ErrMissing = errors.New("VegaDB does not have all data")
-	// ErrNoFence refuses a switch-over because an old server would keep accepting writes.
+	// ErrNoFence is returned if the switch-over was aborted because a source server would have kept
+	// accepting writes.
 	ErrNoFence = errors.New("the old server cannot be told to refuse writes")
 )
 
-// switchOver is the state of one call of Switch.
+// switchOver holds the state of one call to Switch.
 type switchOver struct {
 	SwitchOptions
 	Switched
-	shards   []Shard
-	vega     *redis.Conn
-	deadline time.Time // for VegaDB to catch up, shortly before the pause ends
+	shards []Shard
+	vega   *redis.Conn
+	// deadline is the time by which VegaDB must catch up, shortly before the pause ends.
+	deadline time.Time
 }
 
-// Switch ends the Followers of all shards when VegaDB has every write. Clients of the old primaries
-// wait meanwhile. Then these refuse writes. After an error they accept writes as before, unless
-// the error says otherwise.
+// Switch completes a migration. It pauses writes on the source primaries, waits until VegaDB has
+// applied every write, fences the primaries so that they reject further writes, and stops the
+// Followers of all shards.
+//
+// If Switch fails, the primaries accept writes again as before, unless the error says otherwise.
 func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOptions) (Switched, error) {
 	s := &switchOver{SwitchOptions: o, shards: shards}
 	var err error
@@ -64,7 +69,8 @@ func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOp
 		return s.Switched, fmt.Errorf("nothing was changed, because VegaDB's idle times could not be reset: %w", err)
 	}
 	for i := range shards {
-		// Ctrl-C must not leave a server paused or fenced.
+		// Ignore cancellation on these connections, because Ctrl-C must not leave a server paused
+		// or fenced.
 		fence, err := findPrimary(context.WithoutCancel(ctx), shards[i].Server)
 		if err != nil {
 			return s.Switched, err
@@ -76,14 +82,15 @@ func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOp
 	s.deadline = began.Add(o.Pause * 9 / 10)
 	err = s.run(ctx)
 	for _, fence := range s.Fences {
-		_, _ = fence.conn.Do("CLIENT", "UNPAUSE") // the pause also ends by itself
+		_, _ = fence.conn.Do("CLIENT", "UNPAUSE") // best effort; the pause also times out
 	}
 	s.Paused = time.Since(began)
 	return s.Switched, err
 }
 
-// resetIdleTimes touches all keys. VegaDB has not seen the reads at the old servers, so a busy key would look unused
-// since its last write, and programs delete by OBJECT IDLETIME. This takes too long to be part of the pause.
+// resetIdleTimes touches every key in VegaDB. Reads are not replicated, so a frequently read key
+// would otherwise appear idle since its last write, and some applications delete keys based on
+// OBJECT IDLETIME. This step is too slow to run during the pause.
 func (s *switchOver) resetIdleTimes() (err error) {
 	touch := func(keys []string) (err error) {
 		if len(keys) > 0 {
@@ -96,7 +103,9 @@ func (s *switchOver) resetIdleTimes() (err error) {
 		if err == nil {
 			err = s.vega.Scan(touch)
 		} else if _, refused := errors.AsType[resp.ServerError](err); refused && db > 0 {
-			err = nil // the Follower cannot have copied keys into this database either
+			// If the database cannot be selected, the Follower cannot have copied keys into it
+			// either.
+			err = nil
 		}
 	}
 	_, selectErr := s.vega.Do("SELECT", "0")
@@ -119,7 +128,8 @@ func (s *switchOver) run(ctx context.Context) error {
 	return nil
 }
 
-// prepare does everything that can be undone.
+// prepare performs the reversible steps of the switch-over: it pauses writes, waits for VegaDB to
+// catch up, and raises the fences.
 func (s *switchOver) prepare(ctx context.Context) error {
 	for _, fence := range s.Fences {
 		_, err := fence.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(s.Pause.Milliseconds(), 10), "WRITE")
@@ -136,14 +146,16 @@ func (s *switchOver) prepare(ctx context.Context) error {
 			return fmt.Errorf("%w: %s: %w", ErrNoFence, fence.Address, fence.Err)
 		}
 	}
-	if time.Now().After(s.deadline) { // the pause may have ended before the fence was there
+	// The pause may have expired before the fences were in place and let more writes through, so
+	// check again.
+	if time.Now().After(s.deadline) {
 		s.deadline = time.Now().Add(s.Pause)
 		return s.check(ctx)
 	}
 	return nil
 }
 
-// check waits until VegaDB has handled all writes, and sets Missing.
+// check waits until VegaDB has applied all writes, and then collects any missing data in Missing.
 func (s *switchOver) check(ctx context.Context) error {
 	s.Missing = nil
 	for i, fence := range s.Fences {
@@ -171,7 +183,8 @@ func (s *switchOver) check(ctx context.Context) error {
 	return nil
 }
 
-// state returns the state of a shard's Follower, if its copy is complete.
+// state returns the saved state of a shard's Follower. It returns an error unless the Follower has
+// completed its full copy.
 func (s *switchOver) state(shard int) (state savedState, err error) {
 	server := &s.shards[shard].Server
 	v, err := s.vega.Do("GET", StateKey(server))
@@ -192,7 +205,8 @@ func (s *switchOver) state(shard int) (state savedState, err error) {
 	return state, err
 }
 
-// caughtUp waits until VegaDB has handled everything that a shard's primary has, and returns the omissions.
+// caughtUp waits until VegaDB has reached the current offset of a shard's primary, and returns the
+// Follower's omissions.
 func (s *switchOver) caughtUp(shard int) ([]Omission, error) {
 	primary := s.Fences[shard]
 	info, err := primary.conn.Do("INFO", "replication")

@@ -9,11 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// countKeys looks for losses that no Follower sees: keys that VegaDB has evicted, or that its
-// clients have deleted. Keys with an expiry give no exact number, because VegaDB may remove them
-// first. So VegaDB must have at least as many keys as the old servers have without one.
+// countKeys detects data loss that a Follower cannot see, such as keys that VegaDB evicted or that
+// its own clients deleted. The key counts cannot be compared exactly, because VegaDB may expire a
+// key before the source does. The check therefore requires only that VegaDB has at least as many
+// keys as the source has keys that never expire.
 func (s *switchOver) countKeys() error {
-	stats, _ := s.vega.Do("INFO", "stats") // the count does not need it
+	stats, _ := s.vega.Do("INFO", "stats") // optional; the count works without it
 	if n := infoField(stats.Bulk, "evicted_keys"); n != "" && n != "0" {
 		s.Missing = append(s.Missing, omissionf("VegaDB has evicted %s keys since its start: raise memory-limit", n))
 	}
@@ -51,7 +52,8 @@ func (s *switchOver) countKeys() error {
 	return nil
 }
 
-// lastingKeys returns a lower bound for the keys that never expire, from a line of INFO keyspace.
+// persistentKeys parses a line of INFO keyspace and returns a lower bound on the number of keys
+// that never expire.
 func lastingKeys(line string) (n int64) {
 	for field := range strings.SplitSeq(line, ",") {
 		name, digits, _ := strings.Cut(field, "=")
@@ -66,7 +68,7 @@ func lastingKeys(line string) (n int64) {
 	return max(n, 0)
 }
 
-// size returns the number of keys in a database of VegaDB, without the states.
+// size returns the number of keys in a VegaDB database, excluding the Followers' state keys.
 func (s *switchOver) size(db int) (int64, error) {
 	s.vega.Send("SELECT", strconv.Itoa(db))
 	s.vega.Send("DBSIZE")
@@ -78,7 +80,7 @@ func (s *switchOver) size(db int) (int64, error) {
 	return n, err
 }
 
-// foreignKeys returns how many keys a primary has in the slots of other nodes.
+// foreignKeys returns the number of keys that a primary stores in other nodes' slots.
 func foreignKeys(c *redis.Conn, db int, own []SlotRange) (int64, error) {
 	if own == nil {
 		return 0, nil
@@ -94,7 +96,7 @@ func foreignKeys(c *redis.Conn, db int, own []SlotRange) (int64, error) {
 	return sumReplies(c, sent)
 }
 
-// sumReplies reads n replies, and adds up the integers among them.
+// sumReplies reads n replies and returns the sum of the integer ones.
 func sumReplies(c *redis.Conn, n int) (sum int64, err error) {
 	replies, err := c.Answers(n)
 	for _, v := range replies {

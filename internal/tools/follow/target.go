@@ -14,49 +14,54 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// sent is something that VegaDB was asked to execute, until its reply is there.
+// sent describes a request that has been sent to VegaDB and is waiting for its reply.
 type sent struct {
-	unit                   // of the old server's stream; without requests: something else
-	places   []databaseKey // the keys that it uses
-	restored *restored     // the value that was written; nil: none
-	state    bool          // the state of this follower
-	replies  int           // that belong to it
-	before   int64         // the effect is only right if it was executed before this time, in unix ms of VegaDB; 0: always
+	unit                   // the replayed commands, if any
+	places   []databaseKey // keys that the request uses
+	restored *restored     // the value being written, for a repair
+	state    bool          // the request writes the Follower's state
+	replies  int           // number of replies to expect
+	// before is the time, in Unix milliseconds on VegaDB's clock, by which the request must execute
+	// for its result to be correct. Zero means that there is no deadline.
+	before int64
 }
 
-// failure is a request that had another effect than on the old server.
+// A failure is a request that may not have had the same effect in VegaDB as on the source.
 type failure struct {
 	sent
 	err error
 }
 
-// target sends commands to VegaDB in one pipeline. Its replies are read by a separate goroutine.
+// target sends commands to VegaDB over a single pipelined connection. The Follower's goroutine
+// writes the commands and queues a sent for each request in inFlight. A separate goroutine,
+// receive, reads the replies in the same order and records any failures.
 type target struct {
 	conn     *redis.Conn
 	database int
-	ahead    int64 // VegaDB's clock minus this machine's, in ms
-	maxValue int   // the longest value that VegaDB surely accepts, in bytes
+	ahead    int64 // VegaDB's clock minus the local clock, in ms
+	maxValue int   // a value size that VegaDB is sure to accept
 
 	inFlight chan sent
-	pushed   int64 // into inFlight
-	repaired int64 // pushed, when the last repair was sent
+	pushed   int64 // number of requests added to inFlight
+	repaired int64 // value of pushed after the latest repair
 	answered atomic.Int64
-	applied  *atomic.Int64 // offset up to which every command has a reply
-	replaced atomic.Bool   // the state has gone: see state.go
+	applied  *atomic.Int64 // offset up to which all commands have replies
+	replaced atomic.Bool   // a conditional state write failed (see state.go)
 
 	mu     sync.Mutex
 	failed []failure // guarded by mu
-	// suspects are the keys of failed. Commands that were sent before a failure was known pass the
-	// fault on: after a lost list, LMOVE leaves its destination without an element. Guarded by mu.
+	// suspects holds the keys of the requests in failed. A command that was sent before a failure
+	// was detected can spread the inconsistency: if a list was lost, for example, LMOVE fails to
+	// add an element to its destination. It is guarded by mu.
 	suspects map[databaseKey]bool
-	err      error // guarded by mu; why the connection has ended
+	err      error // guarded by mu; why the connection failed
 	done     chan struct{}
 }
 
 const (
-	maxInFlight   = 16 << 10 // requests without a reply
+	maxInFlight   = 16 << 10 // limit on requests awaiting a reply
 	flushBytes    = 64 << 10
-	clockMarginMs = 50 // for the accuracy with which VegaDB's clock is known
+	clockMarginMs = 50 // uncertainty in our estimate of VegaDB's clock
 )
 
 var errLost = errors.New("the connection to VegaDB has ended before the reply")
@@ -70,13 +75,13 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 		done: make(chan struct{})}
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
-		_ = conn.Close() // the first error has the cause
+		_ = conn.Close() // the earlier error is more useful
 		return nil, errors.Join(errors.New("VegaDB does not answer TIME"), err)
 	}
 	seconds, _ := strconv.ParseInt(string(now.Elements[0].Bulk), 10, 64)
 	micros, _ := strconv.ParseInt(string(now.Elements[1].Bulk), 10, 64)
 	t.ahead = seconds*1000 + micros/1000 - nowMs()
-	t.maxValue = 1 << 10 // the lowest setting
+	t.maxValue = 1 << 10 // the lowest possible limit
 	if limit, err := conn.Setting("proto-max-bulk-len"); err == nil {
 		n, _ := strconv.Atoi(limit)
 		t.maxValue = max(t.maxValue, n)
@@ -85,7 +90,8 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	return t, nil
 }
 
-// send adds a request to the pipeline. write puts its commands into the connection's buffer.
+// send adds a request to the pipeline, selecting database db first if necessary. The write function
+// must add the request's commands to the connection's buffer.
 func (t *target) send(s sent, db int, write func(c *redis.Conn)) {
 	if db != t.database {
 		t.conn.Send("SELECT", strconv.Itoa(db))
@@ -96,18 +102,20 @@ func (t *target) send(s sent, db int, write func(c *redis.Conn)) {
 	t.push(s)
 }
 
-// skip notes that a unit was handled without a command.
+// skip records that a unit was handled without sending anything, so that the applied offset still
+// advances past it.
 func (t *target) skip(u *unit) { t.push(sent{unit: unit{end: u.end, partial: u.partial}}) }
 
 func (t *target) push(s sent) {
 	if t.conn.Buffered() > flushBytes || len(t.inFlight) == cap(t.inFlight) {
-		t.flush() // or the replies that make room would never come
+		// Flush before blocking, or the replies that free up space in inFlight would never arrive.
+		t.flush()
 	}
 	t.inFlight <- s
 	t.pushed++
 }
 
-// drain waits until everything is answered or lost.
+// drain waits until every request has either received its reply or been lost.
 func (t *target) drain() {
 	t.flush()
 	for t.answered.Load() < t.pushed {
@@ -115,14 +123,16 @@ func (t *target) drain() {
 	}
 }
 
-// flush sends what is in the buffer. An error ends the connection, and receive reports it.
+// flush sends the buffered commands. On error it closes the connection, and receive then reports
+// the failure.
 func (t *target) flush() {
 	if err := t.conn.Flush(); err != nil {
-		_ = t.conn.Conn.Close() // so that receive ends
+		_ = t.conn.Conn.Close() // unblocks receive
 	}
 }
 
-// receive reads the replies until the connection ends.
+// receive reads the replies for each request in inFlight until close is called. If the connection
+// fails, it marks the remaining requests as lost.
 func (t *target) receive() {
 	defer close(t.done)
 	for s := range t.inFlight {
@@ -143,7 +153,8 @@ func (t *target) receive() {
 
 var errSuspect = errors.New("an earlier command on one of its keys has failed")
 
-// record adds a request to failed if it has an error, or may have passed one on.
+// record adds a request to failed if it returned an error, or if it may have propagated a stale
+// value from one of its keys to another.
 func (t *target) record(s *sent, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,7 +176,7 @@ func (t *target) ended() bool {
 	return t.err != nil
 }
 
-// reply reads the replies of one request and returns the first error among them.
+// reply reads the replies to one request and returns the first error among them.
 func (t *target) reply(s *sent) (err error) {
 	if t.ended() {
 		return errLost
@@ -191,7 +202,8 @@ func (t *target) reply(s *sent) (err error) {
 	return err
 }
 
-// repairing reports whether a repair has no reply yet. Call it before hasFailed.
+// repairing reports whether a repair is still waiting for its reply. Call it before hasFailed, so
+// that a repair that fails between the two calls is not missed.
 func (t *target) repairing() bool { return t.answered.Load() < t.repaired }
 
 func (t *target) hasFailed() bool {
@@ -200,7 +212,7 @@ func (t *target) hasFailed() bool {
 	return len(t.failed) > 0
 }
 
-// takeFailed returns the failures since the last call.
+// takeFailed returns and clears the failures recorded since the last call.
 func (t *target) takeFailed() (list []failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -210,11 +222,11 @@ func (t *target) takeFailed() (list []failure) {
 	return list
 }
 
-// close waits for all replies that still arrive.
+// close waits for any outstanding replies and then closes the connection.
 func (t *target) close() {
 	t.flush()
-	_ = t.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) // an error ends receive, too
+	_ = t.conn.SetReadDeadline(time.Now().Add(10 * time.Second)) // if this fails, receive fails too
 	close(t.inFlight)
 	<-t.done
-	_ = t.conn.Close() // everything is answered or lost
+	_ = t.conn.Close() // no replies are outstanding
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// brute decides linearizability by brute force: it tries every order that real time allows, with and without each
-// operation of unknown outcome. It shares the meaning of single operations (step) with the search, and nothing of what
-// the search does to be fast: no sightings, no ranks, nothing left out.
+// brute decides linearizability by brute force. It tries every order that is consistent with real
+// time, with and without each operation whose outcome is unknown. It shares only the step function
+// with the real search, and uses none of its optimizations (sightings, ranks and omitted writes).
 func brute(h History, s State) bool {
 	if !slices.ContainsFunc(h, func(op Op) bool { return op.Outcome == OK }) {
 		return true
@@ -29,17 +29,19 @@ func brute(h History, s State) bool {
 	return false
 }
 
-// mayBeNext reports whether no other operation had ended before this one was called.
+// mayBeNext reports whether h[i] can be ordered first, which is the case if no other operation
+// returned before it was called.
 func mayBeNext(h History, i int) bool {
 	return !slices.ContainsFunc(h, func(op Op) bool { return op.Outcome == OK && op.Return < h[i].Call })
 }
 
-// drawHistory returns a short random history of one key. Only some of its replies match a real entry.
+// drawHistory generates a short random history for one key. Some replies are deliberately
+// inconsistent, so that both legal and illegal histories occur.
 func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 	var h History
 	var now int64
 	var entry State
-	busy := make([]int64, 3) // when each client is free
+	busy := make([]int64, 3) // time at which each client becomes idle
 	for n := range rapid.IntRange(1, 7).Draw(t, "operations") {
 		now += rapid.Int64Range(0, 2).Draw(t, "wait")
 		client := rapid.IntRange(0, len(busy)-1).Draw(t, "client")
@@ -63,7 +65,8 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 	return h
 }
 
-// reply gives op the reply that fits the entry and returns the entry's new state, or its last one.
+// reply fills in the reply that op would receive in the state entry, and returns the resulting
+// state. Occasionally it returns the old state instead, to simulate a lost write.
 func reply(t *rapid.T, op *Op, entry State, version uint64) State {
 	op.Reply = Reply{Outcome: OK, Found: entry.Present, Version: version}
 	next := State{Present: true, Value: rapid.SampledFrom([]string{"", "v"}).Draw(t, "numeric") + formatInt(int64(version)), Version: version}
@@ -130,13 +133,15 @@ func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 	}
 }
 
+// TestCheck_MinimizationIsSound uses brute force to check that no shrinking step makes a legal
+// history illegal, and that a minimized illegal history is still illegal.
 func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 	smaller := 0
 	property.Check(t, func(t *rapid.T) {
 		h := drawHistory(t, []Kind{Get, Get, Put, Put, Delete, CompareAndPut, Increment}, rapid.Bool().Draw(t, "versions"))
 		slices.SortStableFunc(h, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 		legal := brute(h, State{})
-		// Try each step separately, also on legal histories: they must stay legal.
+		// Apply each kind of shrinking step on its own. A legal history must remain legal.
 		for i := range h {
 			rest := slices.Delete(slices.Clone(h), i, i+1)
 			if observes(h[i]) || unobserved(h, i) {
@@ -167,7 +172,7 @@ func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 	}
 }
 
-// mustStay fails if a legal history has been turned into an illegal one.
+// mustStayLegal fails the test if h is legal but its shrunken form, rest, is not.
 func mustStay(t *rapid.T, legal bool, h, rest History, start State) {
 	if legal && !brute(rest, start) {
 		t.Fatalf("a legal history\n%s\nhas become illegal:\n%s", Problem{Ops: h}, Problem{Promise: promiseLinearizable, Start: start, Ops: rest})

@@ -9,19 +9,22 @@ import (
 	"time"
 )
 
-// Options are the limits of a check. The zero value has defaults for all.
+// Options limits the resources that a check may use. Fields that are left zero take their default
+// values.
 type Options struct {
-	// Timeout is the time limit for the search of one key. Default 30 s.
+	// Timeout limits how long the search may run for each key. The default is 30 seconds.
 	Timeout time.Duration
-	// Steps is the maximum number of steps for the search of one key. Unlike Timeout it does not depend on
-	// the machine's speed. Default 20 million.
+	// Steps limits the number of search steps for each key. Unlike Timeout, it does not depend on
+	// the speed of the machine. The default is 20 million.
 	Steps int
-	// Memory is the maximum memory for the visited states of one search, in bytes. Default 1 GiB.
+	// Memory limits the memory, in bytes, that one search may use to store visited states. The
+	// default is 1 GiB.
 	Memory int
-	// Slack is added to the maximum age of a bounded read, because clocks are not exact. Default 0.
+	// Slack is added to the maximum age of bounded reads to allow for clock inaccuracy. The default
+	// is zero.
 	Slack time.Duration
-	// MinimiseTime is the time limit for shrinking each illegal history. Default 10 s; negative: do not
-	// shrink.
+	// MinimizeTime limits the time spent shrinking each illegal history. The default is 10 seconds.
+	// A negative value disables shrinking.
 	MinimiseTime time.Duration
 }
 
@@ -33,11 +36,12 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// maxProblems is the maximum number of problems that are shrunk and reported. A broken store usually fails
-// on every key.
+// maxProblems is the maximum number of problems that Check shrinks and reports. A broken store
+// usually fails on every key, so further problems add little information.
 const maxProblems = 8
 
-// Check checks whether the store kept its promises in a history.
+// Check verifies that h satisfies the store's consistency guarantees. It checks each key
+// independently and combines the results into one report.
 func Check(h History, o Options) Report {
 	o = o.withDefaults()
 	keys := h.ByKey()
@@ -76,14 +80,14 @@ func Check(h History, o Options) Report {
 	return r
 }
 
-// judged is the result for one key.
+// keyResult is the result of checking one key.
 type judged struct {
 	key      string
-	verdict  Verdict // result of the search
+	verdict  Verdict // result of the linearizability search
 	problems []Problem
 }
 
-// judgeKeys checks the keys in order, several at the same time.
+// checkKeys checks up to GOMAXPROCS keys concurrently and returns the results sorted by key.
 func judgeKeys(keys map[string]History, o Options) []judged {
 	names := slices.Sorted(maps.Keys(keys))
 	out := make([]judged, len(names))

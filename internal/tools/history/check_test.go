@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// at gives an operation its times, in ms.
+// at returns op with the given call and return times, in milliseconds.
 func at(from, to int64, op Op) Op {
 	op.Key = "k"
 	op.Call = from * 1e6
@@ -28,12 +28,12 @@ func put(value string, version uint64) Op {
 	return Op{Kind: Put, Value: value, Reply: Reply{Version: version}}
 }
 
-// got is a read that has found a value.
+// got returns a read that found the given value.
 func got(value string, version uint64) Op {
 	return Op{Kind: Get, Reply: Reply{Found: true, Got: value, Version: version}}
 }
 
-// gone is a read that has found nothing.
+// gone returns a read that found no entry.
 func gone() Op { return Op{Kind: Get} }
 
 func by(client int, op Op) Op {
@@ -41,19 +41,19 @@ func by(client int, op Op) Op {
 	return op
 }
 
-// lost removes the reply: the operation may take effect at any later time, or never.
+// lost discards op's reply, so that the operation may take effect at any later time, or never.
 func lost(op Op) Op {
 	op.Reply = Reply{Outcome: Unknown}
 	return op
 }
 
-// refused makes the operation fail without an effect.
+// rejected marks op as having failed without any effect.
 func refused(op Op) Op {
 	op.Reply = Reply{Outcome: Failed}
 	return op
 }
 
-// level sets the consistency of a read. A bounded read may be 10 ms old.
+// level sets the consistency level of a read. Bounded reads may be up to 10 ms stale.
 func level(l Level, op Op) Op {
 	op.Level = l
 	op.MaxAge = 10 * time.Millisecond
@@ -62,12 +62,12 @@ func level(l Level, op Op) Op {
 
 func deleted(version uint64) Op { return Op{Kind: Delete, Reply: Reply{Found: true, Version: version}} }
 
-// plus is an increment by one that has returned sum.
+// plus returns an increment by one whose result was sum.
 func plus(sum int64, version uint64) Op {
 	return Op{Kind: Increment, Delta: 1, Reply: Reply{Sum: sum, Version: version}}
 }
 
-// brokenIn returns the names of the broken promises.
+// brokenIn returns the names of the promises that h violates.
 func brokenIn(h History) string {
 	var names []string
 	for _, p := range Check(h, Options{}).Problems {
@@ -76,7 +76,7 @@ func brokenIn(h History) string {
 	return strings.Join(names, "; ")
 }
 
-// legalHistories look suspicious, but break no promise.
+// legalHistories lists histories that look suspicious but do not violate any promise.
 var legalHistories = map[string]History{
 	"a lost reply and an effect later on": {
 		at(0, 0, lost(put("a", 0))),
@@ -121,7 +121,7 @@ var legalHistories = map[string]History{
 	},
 }
 
-// illegalHistories break at least the listed promises.
+// illegalHistories lists histories together with promises that each must be reported to violate.
 var illegalHistories = map[string]struct {
 	breaks  []string
 	history History
@@ -280,7 +280,7 @@ func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
 func TestCheck_SmallestHistoryOfAStaleReadIsAWriteAndTheRead(t *testing.T) {
 	const writes, staleVersion = 200, 151
 	var h History
-	add := func(op Op) { // after all earlier operations
+	add := func(op Op) { // appends op after all earlier operations
 		start := 2 * int64(len(h))
 		h = append(h, at(start, start+1, op))
 	}

@@ -12,41 +12,44 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Store executes one operation and returns the result. It receives an Op with the request fields set; ctx
-// has the deadline of the call. It may return the outcome failed for a write only if the write will
-// certainly never take effect.
+// Store is the system under test. Do executes one operation and returns its result. Only the
+// request fields of op are set, and ctx carries the call's deadline. Do may report a write as
+// Failed only if the write is certain never to take effect.
 type Store interface {
 	Do(ctx context.Context, op Op) Reply
 }
 
-// Workload defines the operations of concurrent clients. All fields except Seed have defaults.
+// Workload describes a random workload run by concurrent clients. Every field except Seed has a
+// default.
 //
-// There are Keys registers, which clients put, delete and compare, and as many counters, which clients
-// increment. After OpsPerKey operations a key is replaced by a new one, because the memory of the search
-// grows with the square of the length of a key's history.
+// The clients use two kinds of keys: registers, which they put, delete and compare-and-put, and
+// counters, which they increment. After OpsPerKey operations, a key is retired and replaced by a
+// new one, because the memory needed by the search grows quadratically with the length of a key's
+// history.
 type Workload struct {
-	Seed      uint64 // seed of all random choices; tests should print it
+	Seed      uint64 // seeds all random choices; tests should print it
 	Clients   int    // default 8
-	Keys      int    // registers in use at the same time, and counters; default 8
+	Keys      int    // number of registers, and of counters, in use at once; default 8
 	OpsPerKey int    // default 400
-	MaxOps    int    // maximum length of the whole history; default 1 million
-	ValueSize int    // values are padded to this many bytes; default 0, no padding
+	MaxOps    int    // maximum length of the history; default 1 million
+	ValueSize int    // values are padded to this many bytes; default is no padding
 
-	// Weights of the operations; all zero: DefaultMix.
+	// Mix sets the relative frequency of each operation. The zero value selects DefaultMix.
 	Mix Mix
-	// Levels are the consistency levels of the reads, with equal shares. Default: only linearizable.
+	// Levels lists the consistency levels for reads, each of which is chosen with equal
+	// probability. By default, all reads are linearizable.
 	Levels []Level
-	MaxAge time.Duration // of bounded reads; default 1 s
+	MaxAge time.Duration // staleness limit for bounded reads; default 1s
 
-	Timeout time.Duration // of each call; default 2 s
-	Pause   time.Duration // mean time between a client's operations; default 0: none
-	Prefix  string        // of the keys, so that several workloads can share a store
+	Timeout time.Duration // timeout for each call; default 2s
+	Pause   time.Duration // mean delay between a client's operations; default 0
+	Prefix  string        // key prefix, which lets several workloads share a store
 }
 
-// Mix are the weights of the operations.
+// Mix holds the relative weight of each kind of operation.
 type Mix struct{ Get, Put, Delete, CompareAndPut, Increment int }
 
-// DefaultMix contains every operation, with enough reads to detect wrong writes.
+// DefaultMix includes every kind of operation, with enough reads to detect incorrect writes.
 var DefaultMix = Mix{Get: 8, Put: 5, Delete: 1, CompareAndPut: 3, Increment: 4}
 
 func (w Workload) withDefaults() Workload {
@@ -63,8 +66,8 @@ func (w Workload) withDefaults() Workload {
 	return w
 }
 
-// Run starts the clients and waits until ctx ends or the history is full. It calls store once for each
-// client; clients may share a Store.
+// Run starts the clients and waits until ctx is done or the history reaches MaxOps operations. It
+// calls store once per client. Clients may share the same Store.
 func (w Workload) Run(ctx context.Context, rec *Recorder, store func(client int) Store) {
 	w = w.withDefaults()
 	keys := &keyring{w, make([]atomic.Int64, w.Keys)}
@@ -77,9 +80,9 @@ func (w Workload) Run(ctx context.Context, rec *Recorder, store func(client int)
 	wg.Wait()
 }
 
-// ReadAll reads every key of the history once with a linearizable read by a new client, and records the
-// results. It repeats each read until it succeeds or ctx ends, and returns the number of keys that it could
-// not read.
+// ReadAll performs a final linearizable read of every key in the history, as a new client, and
+// records the results. It retries each read until it succeeds or ctx is done, and returns the
+// number of keys that it could not read.
 func ReadAll(ctx context.Context, rec *Recorder, store Store) (unread int) {
 	h := rec.History()
 	client := 0
@@ -113,7 +116,7 @@ func readUntil(ctx context.Context, rec *Recorder, store Store, op Op) bool {
 	}
 }
 
-// worker is one running client.
+// A worker runs the operations of one client.
 type worker struct {
 	w      Workload
 	number int
@@ -130,8 +133,8 @@ func (c *worker) run(ctx context.Context) {
 	for ctx.Err() == nil && c.rec.Len() < c.w.MaxOps {
 		op := c.next()
 		call := c.rec.Begin(op)
-		// A running call may continue until its own deadline: cancelling it would only make its outcome
-		// unknown.
+		// Let a call that is in flight run until its own deadline, even if ctx is canceled.
+		// Canceling the call would only make its outcome unknown.
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.w.Timeout)
 		reply := c.store.Do(bounded, op)
 		cancel()
@@ -186,7 +189,7 @@ func (c *worker) kind() Kind {
 	return Increment
 }
 
-// remember stores the version that the next compare-and-put of the key will expect.
+// remember records the version that this client's next compare-and-put on the key will expect.
 func (c *worker) remember(op Op, reply Reply) {
 	if reply.Outcome != OK {
 		return
@@ -197,19 +200,21 @@ func (c *worker) remember(op Op, reply Reply) {
 	default:
 		c.seen[op.Key] = reply.Version
 	}
-	const most = 1024 // this also removes keys that are no longer used
+	// Clearing the map when it grows too large also gets rid of retired keys.
+	const most = 1024
 	if len(c.seen) > most {
 		clear(c.seen)
 	}
 }
 
-// keyring chooses keys, and replaces a key after enough operations.
+// A keyring chooses the key for each operation, and replaces keys with new ones after
+// Workload.OpsPerKey operations.
 type keyring struct {
 	w    Workload
 	used []atomic.Int64
 }
 
-// pick chooses a random register or counter.
+// pick returns the name of a random counter if counter is true, and of a random register otherwise.
 func (k *keyring) pick(rng *rand.Rand, counter bool) string {
 	n := rng.IntN(k.w.Keys)
 	kind := "register"

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// mapStore is a correct Store in memory, that loses every nth reply to a write.
+// mapStore is a correct in-memory Store. If nth is positive, it loses the reply to every nth call
+// that is a write.
 type mapStore struct {
 	mu      sync.Mutex
 	entries map[string]State
@@ -113,7 +114,7 @@ func TestWorkload_EndsWithItsContextAndFinishesAllCalls(t *testing.T) {
 	}
 }
 
-// stopAfter ends the workload after a number of calls.
+// stopAfter is a Store that cancels the workload after n calls.
 type stopAfter struct {
 	*mapStore
 	n      int

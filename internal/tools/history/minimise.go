@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// minimise returns the smallest illegal history of one key that it can find in the given time, and the
-// state at its start. Every step turns a legal history into a legal one, so the result proves that the
-// original history is illegal.
+// minimize shrinks the illegal history of one key as far as it can within o.MinimizeTime. It
+// returns the initial state of the shrunken history and the history itself. Every shrinking step
+// preserves legality, so an illegal result proves that the original history is illegal too.
 func minimise(h History, o Options) (State, History) {
 	m := &minimiser{limits: o, until: time.Now().Add(o.MinimiseTime)}
 	m.h = h.ByCall()
@@ -24,16 +24,18 @@ func minimise(h History, o Options) (State, History) {
 	return m.start, m.h
 }
 
+// A minimizer holds the smallest illegal history found so far.
 type minimiser struct {
 	limits Options
 	until  time.Time
 	start  State
-	h      History // illegal when started from start; in order of calls
+	h      History // sorted by call time; illegal when run from start
 }
 
 func (m *minimiser) late() bool { return time.Now().After(m.until) }
 
-// try replaces the current history by h and start if they are illegal too.
+// try adopts h and start as the current history and initial state if they are still illegal, and
+// reports whether it did.
 func (m *minimiser) try(h History, start State) bool {
 	if m.late() || search(h, start, m.limits) != Illegal {
 		return false
@@ -43,8 +45,9 @@ func (m *minimiser) try(h History, start State) bool {
 	return true
 }
 
-// truncate finds the earliest moment at which the history was already illegal. A prefix of a legal history
-// is legal: operations that had not ended count as in progress.
+// truncate cuts the history off at the earliest time at which it was already illegal. It can use
+// binary search because every prefix of a legal history is legal, provided that operations that had
+// not yet returned are treated as in flight.
 func (m *minimiser) truncate() {
 	var ends []int64
 	for _, op := range m.h {
@@ -62,7 +65,8 @@ func (m *minimiser) truncate() {
 	}
 }
 
-// prefix returns the history as it was at a given time.
+// prefix returns the history as it would have looked at the given time. Writes that were still in
+// flight get an unknown outcome, and reads that were still in flight are omitted.
 func prefix(h History, at int64) History {
 	var out History
 	for _, op := range h {
@@ -79,8 +83,8 @@ func prefix(h History, at int64) History {
 	return out
 }
 
-// dropObservers removes operations that only read, as many at a time as possible. A legal history without a
-// read is still legal.
+// dropObservers removes read-only operations, starting with large ranges and halving the range size
+// after each pass. Removing a read never makes a legal history illegal.
 func (m *minimiser) dropObservers() {
 	for size := len(m.h) / 2; size > 0; size /= 2 {
 		for from := 0; from < len(m.h) && !m.late(); {
@@ -101,14 +105,15 @@ func (m *minimiser) dropRange(from, size int) bool {
 	return m.try(slices.Concat(m.h[:from], kept, m.h[to:]), m.start)
 }
 
-// observes reports whether an operation with a known outcome has changed nothing.
+// observes reports whether op succeeded without changing anything: it is a read, a delete of a
+// missing key, or a compare-and-put that did not match.
 func observes(op Op) bool {
 	missed := (op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found
 	return op.Outcome == OK && (op.Kind == Get || missed)
 }
 
-// absorb turns the oldest writes into the initial state. It leaves one write, so that the reader can see
-// where the value came from.
+// absorb folds the oldest writes into the initial state. It leaves at least one write in the
+// history, so that someone reading the report can see where the value came from.
 func (m *minimiser) absorb() {
 	for !m.late() && acknowledged(m.h) > 1 {
 		i := oldest(m.h)
@@ -122,7 +127,7 @@ func (m *minimiser) absorb() {
 	}
 }
 
-// acknowledged counts the writes with the outcome ok that changed something.
+// acknowledged returns the number of successful writes that changed the key.
 func acknowledged(h History) int {
 	n := 0
 	for _, op := range h {
@@ -133,8 +138,8 @@ func acknowledged(h History) int {
 	return n
 }
 
-// oldest returns the index of the acknowledged write with the lowest version. If versions are unknown, it
-// is the write that ended first. The result is -1 if there is none.
+// oldest returns the index of the acknowledged write with the lowest version, or -1 if there is no
+// such write. If versions are unknown, it picks the write that returned first.
 func oldest(h History) int {
 	at := -1
 	for i, op := range h {
@@ -148,8 +153,9 @@ func oldest(h History) int {
 	return at
 }
 
-// isFirst reports whether the oldest write comes before every other operation with a known effect, in any
-// order that explains the replies. Uncertain writes may always come later.
+// isFirst reports whether the write h[oldest] must precede every other successful operation in any
+// order that explains the replies. Writes with an unknown outcome are ignored because they can
+// always be ordered later.
 func isFirst(h History, oldest int) bool {
 	w := h[oldest]
 	for i, op := range h {
@@ -157,13 +163,13 @@ func isFirst(h History, oldest int) bool {
 			continue
 		}
 		if v := shown(op); w.Version == 0 || v < w.Version {
-			return false // it may have seen an older state, or no entry
+			return false // op may have seen an older state or no entry
 		}
 	}
 	return true
 }
 
-// after returns the state after an acknowledged write.
+// after returns the state of the key after the acknowledged write w.
 func after(w Op) (State, bool) {
 	switch w.Kind {
 	case Increment:
@@ -174,7 +180,8 @@ func after(w Op) (State, bool) {
 	return State{}.write(w.Value, w.Version)
 }
 
-// dropWrites removes writes that no remaining operation has seen, except the last one.
+// dropWrites removes writes that no remaining operation observed. It always keeps one acknowledged
+// write.
 func (m *minimiser) dropWrites() {
 	for i := 0; i < len(m.h) && !m.late(); {
 		isLast := acknowledged(m.h) == 1 && m.h[i].Outcome == OK
@@ -184,8 +191,8 @@ func (m *minimiser) dropWrites() {
 	}
 }
 
-// unobserved reports whether the replies to all other operations would be the same without the write h[i].
-// It may return false in a case where true would be correct.
+// unobserved reports whether all other operations would have received the same replies without the
+// write h[i]. It is conservative and may return false when the write was in fact unobserved.
 func unobserved(h History, i int) bool {
 	w := h[i]
 	if w.Kind == Increment || observes(w) {
@@ -203,6 +210,7 @@ func unobserved(h History, i int) bool {
 	return true
 }
 
+// observesAbsence reports whether op may depend on the key having no entry.
 func observesAbsence(op Op) bool {
 	switch op.Kind {
 	case Get, Delete:
@@ -213,6 +221,7 @@ func observesAbsence(op Op) bool {
 	return false
 }
 
+// observesPut reports whether op may depend on the value or version written by w.
 func observesPut(h History, w, op Op) bool {
 	v := written(w)
 	switch op.Kind {

@@ -5,21 +5,23 @@ import (
 	"strconv"
 )
 
-// State is the content of one key, as far as it follows from the operations applied so far.
+// State is the model's view of one key after the operations that have been applied so far.
 //
-// Invariant: Version is at most the version of the last write, and equal to it if Exact is true. The
-// versions of a key only increase, also after a deletion.
+// Some replies do not include a version, so Version is in general only a lower bound on the version
+// of the last write. If Exact is true, it is the actual version. A key's versions always increase,
+// even across a deletion.
 type State struct {
 	Present bool   `json:"present"`
 	Value   string `json:"value,omitempty"`
 	Version uint64 `json:"version,omitempty"`
 	Exact   bool   `json:"exact,omitempty"`
 
-	// Number of applied writes with an open end that are interchangeable; see event.rank.
+	// These fields count the interchangeable open-ended writes of each kind that have been applied.
+	// See event.rank.
 	puts, deletes, increments uint32
 }
 
-// String returns the state on one line.
+// String returns a one-line description of the state.
 func (s State) String() string {
 	switch {
 	case !s.Present && s.Version == 0:
@@ -32,20 +34,21 @@ func (s State) String() string {
 	return fmt.Sprintf("%s, version above %d", short(s.Value), s.Version)
 }
 
-// event is an operation in the form that the model uses.
+// An event is an operation that has been prepared for the search.
 type event struct {
 	*Op
-	// certain is true if the operation has taken effect: its reply says so, or another client has seen its
-	// effect.
+	// certain is true if the operation is known to have taken effect, either from its own reply or
+	// because a client observed its effect.
 	certain bool
-	// rank orders interchangeable writes with open ends: all deletions, and all increments by the same
-	// delta. Whichever takes effect first might as well have been called first, so the search needs to try
-	// only one order. This leaves n+1 cases instead of 2ⁿ. -1: not ranked.
+	// rank imposes an order on open-ended writes that are interchangeable, such as all deletes, or
+	// all increments by the same delta. Since it makes no difference which of them takes effect
+	// first, the search only tries them in call order. For n such writes, this leaves n+1 cases
+	// instead of 2ⁿ. The rank is -1 for all other events.
 	rank int
 }
 
-// step applies e to s. It returns false if e cannot happen in s with the reply that it got; otherwise it
-// returns the new state.
+// step applies e to s and returns the new state. It returns false if e could not have produced its
+// recorded reply in state s.
 func step(s State, e event) (State, bool) {
 	if !e.certain {
 		return stepUncertain(s, e)
@@ -83,8 +86,9 @@ func step(s State, e event) (State, bool) {
 	return s, false
 }
 
-// stepUncertain applies a write that may have taken effect at any time, or never. This is always possible:
-// a write that never happens is the same as one that happens after everything else.
+// stepUncertain applies a write whose outcome is unknown. There is no reply to check, so it fails
+// only if a ranked write is out of order. A write that never took effect needs no special case,
+// because it is indistinguishable from one that took effect after all other operations.
 func stepUncertain(s State, e event) (State, bool) {
 	switch e.Kind {
 	case Put:
@@ -109,12 +113,13 @@ func stepUncertain(s State, e event) (State, bool) {
 		if sum, ok := s.plus(e.Delta); ok {
 			return s.overwrite(formatInt(sum)), true
 		}
-		return s, true // the increment was refused
+		return s, true // the increment was rejected
 	}
 	return s, false
 }
 
-// takeTurn accepts ranked writes only in the order of their ranks.
+// applyInOrder reports whether a write with the given rank may be applied next and, if so, counts
+// it in *applied. An unranked write may always be applied.
 func takeTurn(applied *uint32, rank int) bool {
 	if rank < 0 {
 		return true
@@ -126,7 +131,7 @@ func takeTurn(applied *uint32, rank int) bool {
 	return true
 }
 
-// observe applies a read.
+// observe applies a read, and reports whether its result is consistent with s.
 func (s State) observe(found bool, value string, version uint64) (State, bool) {
 	if found != s.Present || s.Value != value {
 		return s, false
@@ -137,8 +142,8 @@ func (s State) observe(found bool, value string, version uint64) (State, bool) {
 	return s.hasVersion(version)
 }
 
-// hasVersion reports whether the entry can have this version; 0 means no entry. If so, the new state has
-// this version.
+// hasVersion reports whether the entry could have the given version, where 0 stands for no entry.
+// If it could, the returned state is pinned to exactly that version.
 func (s State) hasVersion(version uint64) (State, bool) {
 	if version == 0 || !s.Present {
 		return s, version == 0 && !s.Present
@@ -154,8 +159,8 @@ func (s State) hasVersion(version uint64) (State, bool) {
 	return s, true
 }
 
-// write applies a write with a known effect. If its version is known, it must be above all earlier
-// versions.
+// write applies a write that is known to have taken effect. A nonzero version must be greater than
+// all earlier versions.
 func (s State) write(value string, version uint64) (State, bool) {
 	if version == 0 {
 		return s.overwrite(value), true
@@ -163,7 +168,7 @@ func (s State) write(value string, version uint64) (State, bool) {
 	return s.overwrite(value).hasVersion(version)
 }
 
-// overwrite applies a write with an unknown version.
+// overwrite applies a write whose version is unknown.
 func (s State) overwrite(value string) State {
 	s.Present = true
 	s.Value = value

@@ -47,7 +47,9 @@ func TestCheck_BugsAreCaughtWithoutVersionsToo(t *testing.T) {
 	}
 }
 
-// catch runs a mutant over many seeds: every history in which the bug shows must be illegal, and it must show in most.
+// catch runs the simulation with the given bug over many seeds. Every history in which the bug is
+// visible must be reported as illegal, and the bug must be visible for at least three quarters of
+// the seeds.
 func catch(t *testing.T, bug string, set func(*simulation)) {
 	showed := 0
 	for seed := range uint64(simSeeds) {

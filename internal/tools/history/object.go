@@ -6,22 +6,22 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Object is the model of something that is more than one entry, such as a queue or several keys that
-// transactions use together. It executes a request on a state, and returns the reply and the next state. The
-// state at the start is "".
+// An Object is a sequential model of something larger than a single entry, such as a queue or a
+// group of keys that are accessed in transactions. It executes a request against a state and
+// returns the reply and the next state. The initial state is "".
 //
 //	func counter(state, request string) (reply, next string) // "incr" in state "3": "4", "4"
 //
-// An operation on an object has the request in Value and the reply in Got. Its kind is Do if it may change the
-// object, and Get otherwise.
+// An operation on an object stores its request in Op.Value and its reply in Op.Got. Its Kind is Do
+// if it may modify the object, and Get otherwise.
 type Object func(state, request string) (reply, next string)
 
 // CheckObject checks whether the history of one object is linearizable. If the object is a group of
-// keys, the transactions on them are then strictly serializable. The problem is nil unless the
-// verdict is Illegal.
+// keys, this is equivalent to its transactions being strictly serializable. The returned Problem is
+// nil unless the verdict is Illegal.
 //
-// Each request with an unknown outcome can double the time of the search. So continue with a new
-// object after a few of them.
+// Each request with an unknown outcome can double the search time, so a workload should switch to a
+// new object after a few such requests.
 func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	h = h.without(func(op Op) bool {
 		return op.Outcome == Failed || (op.Kind == Get && op.Outcome != OK)
@@ -53,7 +53,8 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	return Illegal, p
 }
 
-// endOf returns the last operations of a history, and the earlier ones that were still in progress then.
+// endOf returns the last few operations of h, together with any earlier operations that overlap
+// them.
 func endOf(h History) History {
 	const shown = 12
 	since := h[max(0, len(h)-shown)].Call

@@ -2,7 +2,8 @@ package history
 
 import "testing"
 
-// bank is an object with two accounts: "move" takes 1 from the first and gives it to the second.
+// bank models an object with two accounts. The request "move" transfers 1 from the first account to
+// the second, and any other request reads both balances.
 func bank(state, request string) (reply, next string) {
 	if state == "" {
 		state = "1 0"

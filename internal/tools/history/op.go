@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Kind is the kind of an operation.
+// Kind identifies the type of an operation.
 type Kind string
 
 const (
@@ -33,35 +33,38 @@ const (
 	Local        Level = "local"
 )
 
-// Linearizes reports whether reads with this level promise to return the latest acknowledged write.
+// Linearizes reports whether reads at this level are guaranteed to reflect the latest acknowledged
+// write.
 func (l Level) Linearizes() bool { return l == Linearizable || l == Lease }
 
-// Outcome is what the client knows about the effect of an operation.
+// Outcome describes what the client knows about whether an operation took effect.
 type Outcome string
 
 const (
-	OK      Outcome = "ok"      // a reply came
-	Failed  Outcome = "failed"  // certainly not executed, neither now nor later
-	Unknown Outcome = "unknown" // may have been executed, or may still be
+	OK      Outcome = "ok"      // the client received a reply
+	Failed  Outcome = "failed"  // was not executed and never will be
+	Unknown Outcome = "unknown" // may have been executed, or may be executed later
 )
 
-// Open is the Return time of an operation whose end is unknown.
+// Open is the Return time of an open-ended operation, which is one that may still take effect.
 const Open = math.MaxInt64
 
-// Op is one operation: the request, its times and the reply.
+// Op records one operation: its request, its call and return times, and its reply.
 type Op struct {
 	Client int    `json:"client"`
 	Kind   Kind   `json:"kind"`
 	Key    string `json:"key"`
 
-	// Request.
-	Value  string        `json:"value,omitempty"`  // put, compare-and-put: the new value; of an Object: the request
-	Expect uint64        `json:"expect,omitempty"` // compare-and-put: the version the entry must have; 0: no entry
-	Delta  int64         `json:"delta,omitempty"`  // increment
-	Level  Level         `json:"level,omitempty"`  // get
-	MaxAge time.Duration `json:"maxAge,omitempty"` // get with level bounded: maximum age of the value
+	// The following fields describe the request.
+	// Value is the new value for Put and CompareAndPut, or the request to an Object.
+	Value string `json:"value,omitempty"`
+	// Expect is the version that CompareAndPut requires. Zero requires that there is no entry.
+	Expect uint64        `json:"expect,omitempty"`
+	Delta  int64         `json:"delta,omitempty"`  // for Increment
+	Level  Level         `json:"level,omitempty"`  // for Get
+	MaxAge time.Duration `json:"maxAge,omitempty"` // staleness limit for a Bounded Get
 
-	// Times in ns of the recorder's clock.
+	// Call and Return are timestamps from the recorder's clock, in nanoseconds.
 	Call   int64 `json:"call"`
 	Return int64 `json:"return"` // Open if unknown
 
@@ -71,19 +74,20 @@ type Op struct {
 // Reply is the result of an operation.
 type Reply struct {
 	Outcome Outcome `json:"outcome"`
-	// Found, for get and delete: there was an entry. For compare-and-put: the version matched and the value
-	// was stored.
+	// Found reports, for Get and Delete, whether the entry existed. For CompareAndPut, it reports
+	// whether the version matched and the value was stored.
 	Found bool   `json:"found,omitempty"`
-	Got   string `json:"got,omitempty"` // get: the value; of an Object: the reply
-	Sum   int64  `json:"sum,omitempty"` // increment: the new value
-	// Version is the version of the entry that was read or written. After a compare-and-put that did not
-	// match, it is the current version, or 0 if there is no entry. In other cases 0 means unknown.
+	Got   string `json:"got,omitempty"` // value read by Get, or an Object's reply
+	Sum   int64  `json:"sum,omitempty"` // new value after Increment
+	// Version is the version of the entry that was read or written, or 0 if it is unknown. After a
+	// CompareAndPut that did not match, it is the current version, and 0 means that there is no
+	// entry.
 	Version uint64 `json:"version,omitempty"`
-	Node    string `json:"node,omitempty"`  // node that answered, for people
-	Error   string `json:"error,omitempty"` // cause of the failure, for people
+	Node    string `json:"node,omitempty"`  // node that replied; informational
+	Error   string `json:"error,omitempty"` // cause of the failure; informational
 }
 
-// String returns the operation on one line, without times.
+// String returns a one-line description of the operation, without its timestamps.
 func (o Op) String() string {
 	text := fmt.Sprintf("client %d: %s → %s", o.Client, o.call(), o.reply())
 	if o.Node != "" {
@@ -141,7 +145,7 @@ func (o Op) reply() string {
 	return text
 }
 
-// short shortens long values.
+// short formats a value for display, truncating it if it is long.
 func short(value string) string {
 	const most = 24
 	if len(value) > most {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Names of the promises in reports.
+// These are the names under which the consistency guarantees appear in reports.
 const (
 	promiseLinearizable = "linearizable"
 	promiseObject       = "the requests to an object are linearizable"
@@ -22,7 +22,8 @@ const (
 	promiseBounded      = "bounded reads are not older than requested"
 )
 
-// brokenPromises checks the promises that need no search.
+// brokenPromises runs the checks that do not require a search on the history of one key. It returns
+// at most one Problem per check.
 func brokenPromises(key string, h History, o Options) []Problem {
 	h = h.ByCall()
 	var out []Problem
@@ -37,13 +38,14 @@ func brokenPromises(key string, h History, o Options) []Problem {
 	return out
 }
 
-// broken returns a Problem with the operations that prove it.
+// broken returns a Problem for the given promise, with ops as the evidence.
 func broken(promise string, ops []Op, format string, args ...any) *Problem {
 	return &Problem{Promise: promise, Ops: ops, Text: fmt.Sprintf(format, args...)}
 }
 
-// checkSources: a read of any level must return a value that a client wrote. The write must not have
-// failed, must have begun before the read ended, and must have the same version as in the read.
+// checkSources verifies that every read, at any level, returned a value that some client wrote. The
+// write must not have failed, must have started before the read returned, and must have the version
+// that the read reported.
 func checkSources(h History, _ Options) *Problem {
 	writers := make(map[string][]Op)
 	for _, op := range h {
@@ -53,7 +55,9 @@ func checkSources(h History, _ Options) *Problem {
 				writers[op.Value] = append(writers[op.Value], op)
 			}
 		case Increment:
-			return nil // its values are sums; checkCounter and the search check them
+			// A counter's values are sums rather than written values. They are verified by
+			// checkCounter and by the search.
+			return nil
 		}
 	}
 	for _, read := range h {
@@ -72,14 +76,14 @@ func checkSources(h History, _ Options) *Problem {
 	return nil
 }
 
-// couldShow reports whether a read may return the value written by w.
+// couldShow reports whether read could have returned the value written by w.
 func couldShow(w, read Op) bool {
 	sameVersion := w.Outcome != OK || w.Version == 0 || read.Version == 0 || w.Version == read.Version
 	return w.Outcome != Failed && w.Call <= read.Return && sameVersion
 }
 
-// written returns the version that an acknowledged write gave the key. It is 0 if the write changed nothing
-// or the version is unknown.
+// written returns the version that an acknowledged write assigned to the key. It returns 0 if the
+// write changed nothing or its version is unknown.
 func written(op Op) uint64 {
 	if op.Outcome != OK || observes(op) {
 		return 0
@@ -87,8 +91,8 @@ func written(op Op) uint64 {
 	return op.Version
 }
 
-// shown returns the version of the entry that a successful operation has read or written, or 0 if there was
-// none.
+// shown returns the version of the entry that op read or wrote. It returns 0 if op did not succeed
+// or found no entry.
 func shown(op Op) uint64 {
 	if noEntry := (op.Kind == Delete || op.Kind == Get) && !op.Found; noEntry || op.Outcome != OK {
 		return 0
@@ -96,6 +100,7 @@ func shown(op Op) uint64 {
 	return op.Version
 }
 
+// checkVersions verifies that no two acknowledged writes have the same version.
 func checkVersions(h History, _ Options) *Problem {
 	writer := make(map[uint64]Op)
 	for _, op := range h {
@@ -111,14 +116,15 @@ func checkVersions(h History, _ Options) *Problem {
 	return nil
 }
 
-// checkForward: a linearizable read or a write must return at least the highest version that any client had
-// seen before.
+// checkMonotonic verifies that versions never decrease in real time. A linearizable read must
+// return at least the highest version seen by any write or linearizable read that completed before
+// its call, and a write must return a higher version than that.
 func checkForward(h History, _ Options) *Problem {
 	ended := h.without(func(op Op) bool { return shown(op) == 0 || !op.Level.Linearizes() })
 	slices.SortStableFunc(ended, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	var newest Op
 	next := 0
-	for _, op := range h { // in order of calls
+	for _, op := range h { // in call order
 		for next < len(ended) && ended[next].Return < op.Call {
 			if shown(ended[next]) > shown(newest) {
 				newest = ended[next]
@@ -138,8 +144,9 @@ func checkForward(h History, _ Options) *Problem {
 	return nil
 }
 
-// finalRead returns the last linearizable read that began after all other operations had ended, except
-// those with an unknown outcome.
+// finalRead returns the last successful linearizable read, provided that it reflects the final
+// state of the key. It returns false if a write started after that read, or if an earlier operation
+// with a known outcome was still in flight when the read started.
 func finalRead(h History) (Op, bool) {
 	var last Op
 	found := false
@@ -160,6 +167,7 @@ func finalRead(h History) (Op, bool) {
 	return last, found
 }
 
+// checkDurable verifies that the final read reflects the newest acknowledged write, or a later one.
 func checkKept(h History, _ Options) *Problem {
 	read, ok := finalRead(h)
 	if !ok {
@@ -189,7 +197,9 @@ func checkKept(h History, _ Options) *Problem {
 	return nil
 }
 
-// checkCounter checks keys that are only incremented and read.
+// checkCounter verifies that the final value of a counter equals the sum of its acknowledged
+// increments, plus at most the increments whose outcome is unknown. It skips keys that have other
+// kinds of writes.
 func checkCounter(h History, _ Options) *Problem {
 	read, ok := finalRead(h)
 	if !ok {
@@ -230,8 +240,9 @@ func checkCounter(h History, _ Options) *Problem {
 	return nil
 }
 
-// checkSessions: a session read must return at least the version that the same client has written or read
-// before. Another client may have deleted the entry.
+// checkSessions verifies that each session read returns at least the highest version that the same
+// client previously wrote or read. The read may also find no entry if the key could have been
+// deleted since.
 func checkSessions(h History, _ Options) *Problem {
 	newest := make(map[int]Op)
 	for _, op := range h {
@@ -248,7 +259,9 @@ func checkSessions(h History, _ Options) *Problem {
 	return nil
 }
 
-// notOlder compares the version of a read with the minimum version.
+// notOlder returns a Problem if read saw a state older than minVersion, which is the version
+// established by the operation known. A read that found no entry is acceptable if a sufficiently
+// recent delete explains it.
 func notOlder(promise string, h History, known, read Op, minVersion uint64) *Problem {
 	mayBeNewEnough := func(op Op) bool { return op.Found && (op.Version == 0 || op.Version >= minVersion) }
 	switch {
@@ -270,11 +283,14 @@ func notOlder(promise string, h History, known, read Op, minVersion uint64) *Pro
 		"it must return version %d or later, but found no entry, and no client has deleted it since", minVersion)
 }
 
-// checkBounded: a bounded read must see every write that was acknowledged longer ago than the maximum age.
+// checkBounded verifies that each bounded read reflects every write that was acknowledged more than
+// MaxAge (plus o.Slack) before the read started.
 func checkBounded(h History, o Options) *Problem {
 	acknowledged := h.without(func(op Op) bool { return written(op) == 0 })
 	slices.SortStableFunc(acknowledged, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
-	for i := 1; i < len(acknowledged); i++ { // from here on: the newest write of all that had ended by then
+	// Turn the list into a running maximum, so that each element is the newest write among all
+	// those that had returned by that time.
+	for i := 1; i < len(acknowledged); i++ {
 		if written(acknowledged[i]) < written(acknowledged[i-1]) {
 			newest := acknowledged[i-1]
 			newest.Return = acknowledged[i].Return

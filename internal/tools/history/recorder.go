@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Monotonic returns a clock for a Recorder: the time since now, independent of changes of the system clock.
+// Monotonic returns a clock for a Recorder. The clock reports the time elapsed since the call to
+// Monotonic, and is unaffected by changes to the system clock.
 func Monotonic() func() time.Duration {
 	start := time.Now()
 	return func() time.Duration { return time.Since(start) }
@@ -21,7 +22,8 @@ type Recorder struct {
 	ops []Op // guarded by mu
 }
 
-// NewRecorder returns an empty Recorder. The clock now must never go back.
+// NewRecorder returns an empty Recorder that takes its timestamps from now, which must be
+// monotonic.
 func NewRecorder(now func() time.Duration) *Recorder { return &Recorder{now: now} }
 
 // Call is an operation in progress.
@@ -30,8 +32,8 @@ type Call struct {
 	at int
 }
 
-// Begin records the start of op. Call it right before sending the request: from then on, the operation may
-// take effect.
+// Begin records the start of op. Call it immediately before sending the request, because the
+// checker assumes that the operation can take effect only from this point on.
 func (r *Recorder) Begin(op Op) Call {
 	op.Reply = Reply{Outcome: Unknown}
 	op.Return = Open
@@ -42,8 +44,8 @@ func (r *Recorder) Begin(op Op) Call {
 	return Call{r, len(r.ops) - 1}
 }
 
-// End records the reply. Call it once, right after the reply has arrived. An operation with an unknown
-// outcome keeps an open end.
+// End records the reply. Call it once, immediately after the reply arrives. If the outcome is
+// Unknown, the operation remains open-ended.
 func (c Call) End(reply Reply) {
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
@@ -61,17 +63,18 @@ func (r *Recorder) Len() int {
 	return len(r.ops)
 }
 
-// Now returns the time of the recorder's clock.
+// Now returns the current time on the recorder's clock.
 func (r *Recorder) Now() time.Duration { return r.now() }
 
-// History returns a copy of the recorded operations. Operations in progress have the outcome unknown.
+// History returns a copy of the operations recorded so far. Operations that are still in flight
+// have the outcome Unknown.
 func (r *Recorder) History() History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.ops)
 }
 
-// History is a list of operations in the order of their calls.
+// History is a list of operations, sorted by call time.
 type History []Op
 
 // ByKey returns a separate history for each key.
@@ -83,7 +86,7 @@ func (h History) ByKey() map[string]History {
 	return keys
 }
 
-// AsLinearizable returns the history with the level linearizable for every read.
+// AsLinearizable returns a copy of h in which every read is marked as linearizable.
 func (h History) AsLinearizable() History {
 	strict := slices.Clone(h)
 	for i := range strict {
@@ -93,10 +96,10 @@ func (h History) AsLinearizable() History {
 	return strict
 }
 
-// ByCall returns a copy in the order of the calls.
+// ByCall returns a copy of h sorted by call time.
 func (h History) ByCall() History {
 	return slices.SortedStableFunc(slices.Values(h), func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 }
 
-// without returns a copy that lacks the operations for which drop is true.
+// without returns a copy of h that omits the operations for which drop returns true.
 func (h History) without(drop func(Op) bool) History { return slices.DeleteFunc(slices.Clone(h), drop) }

@@ -20,11 +20,12 @@ type Report struct {
 	Failed       int       `json:"failed"`
 	Unknown      int       `json:"unknown"`
 	Problems     []Problem `json:"problems,omitempty"`
-	MoreProblems int       `json:"moreProblems,omitempty"` // number of problems that are not listed
+	MoreProblems int       `json:"moreProblems,omitempty"` // number of problems omitted from Problems
 	Undecided    []string  `json:"undecided,omitempty"`    // keys whose search reached a limit
 }
 
-// Problem is a broken promise, with the operations that prove it.
+// Problem describes a violated consistency guarantee and lists the operations that demonstrate the
+// violation.
 type Problem struct {
 	Promise string  `json:"promise"`
 	Key     string  `json:"key"`
@@ -33,8 +34,8 @@ type Problem struct {
 	Ops     History `json:"ops"`
 }
 
-// String returns the report for people: one line if the history is legal, otherwise every problem with its
-// smallest history.
+// String formats the report for human readers. It prints a summary line, followed by each problem
+// and its minimized history.
 func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %d operations on %d keys, %d ok, %d failed, %d with unknown outcome\n",
@@ -51,7 +52,7 @@ func (r Report) String() string {
 	return b.String()
 }
 
-// String returns the problem on several lines, with the operations in the order of their calls.
+// String returns a multiline description of the problem, with its operations in call order.
 func (p Problem) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "broken: %s\n  key %s: %s\n", p.Promise, p.Key, p.Text)
@@ -65,10 +66,10 @@ func (p Problem) String() string {
 	return b.String()
 }
 
-// JSON returns the report for programs.
+// JSON returns the report as indented JSON.
 func (r Report) JSON() ([]byte, error) { return json.MarshalIndent(r, "", "  ") }
 
-// WriteHTML writes a picture of the problem's history for a browser, drawn by porcupine.
+// WriteHTML writes porcupine's visualization of the problem's history to w as an HTML page.
 func (p Problem) WriteHTML(w io.Writer) error {
 	list := events(p.Ops, p.Start, true)
 	m := model(p.Start)
@@ -76,7 +77,7 @@ func (p Problem) WriteHTML(w io.Writer) error {
 	return porcupine.Visualize(m, info, w)
 }
 
-// moment formats a time in ms with µs precision.
+// formatTime formats a timestamp in milliseconds, with microsecond precision.
 func moment(ns int64) string {
 	if ns == Open {
 		return "…"

@@ -5,20 +5,23 @@ import (
 	"slices"
 )
 
-// unseen replaces the values of puts that no client has read: the model does not need to distinguish them.
+// unseen replaces the value of any put that no client read. The model has no need to tell such puts
+// apart, so giving them the same value makes them interchangeable.
 const unseen = "(a value that no client has read)"
 
-// events prepares the history of one key for the search. It leaves out operations without an effect or
-// information: failed operations, reads without a reply, and reads with a level that is not linearizable.
+// events prepares the history of one key for the search. It omits operations that do not constrain
+// the order: failed operations, reads that received no reply, and reads at a level weaker than
+// linearizable.
 //
-// Unless withUnseen is true, it also leaves out writes with an unknown outcome that no client has seen. If the
-// history is legal without them, it is legal with them, because they may take effect after everything else.
-// So this cheaper search comes first. If it finds the history illegal, the full search is still needed: for
-// example, a later delete may have found such a write.
+// If withUnseen is false, it also omits puts whose outcome is unknown and whose value no client
+// read. A history that is legal without these puts is also legal with them, because they can be
+// ordered after everything else, so search tries this cheaper variant first. The converse does not
+// hold. For example, a later delete may have found an entry that only such a put can explain. If
+// the cheaper search fails, the full search is therefore still needed.
 func events(h History, start State, withUnseen bool) []event {
 	delta, hasIncrements := commonDelta(h)
 	seen := map[int]sighting{}
-	if !hasIncrements { // a sum may be equal to a value that was put
+	if !hasIncrements { // otherwise a read could match both a put and a sum
 		seen = sightings(h, start)
 	}
 	var out []event
@@ -40,16 +43,16 @@ func events(h History, start State, withUnseen bool) []event {
 	return out
 }
 
-// sighting is the first proof that a write has taken effect.
+// A sighting is the earliest evidence that a write took effect.
 type sighting struct {
-	by      int64  // time by which it had taken effect
-	version uint64 // its version; 0 if unknown
+	by      int64  // time by which the write had taken effect
+	version uint64 // version of the write, or 0 if unknown
 }
 
-// sightings finds the proofs for writes with an unknown outcome: linearizable reads that returned their
-// values.
+// sightings finds the writes with an unknown outcome whose values were returned by a linearizable
+// read. The result is keyed by the write's index in h.
 func sightings(h History, start State) map[int]sighting {
-	writer := make(map[string]int) // index of the write for each value; -1: several
+	writer := make(map[string]int) // index of each value's write, or -1 if ambiguous
 	if start.Present {
 		writer[start.Value] = -1
 	}
@@ -79,20 +82,21 @@ func sightings(h History, start State) map[int]sighting {
 	return seen
 }
 
-// proven returns op with the knowledge from the sighting.
+// proven returns a copy of op that is marked as successful, with the version and return time
+// implied by s.
 func proven(op *Op, s sighting) *Op {
 	known := *op
 	known.Outcome = OK
 	known.Found = true
 	known.Version = s.version
-	// If a value was read before it was written, its interval is empty, and the search must report the
-	// history as illegal.
+	// If the value was read before the write was even called, the write's interval becomes empty.
+	// It then lies after the read, so the search reports the history as illegal.
 	known.Return = max(s.by, op.Call)
 	return &known
 }
 
-// commonDelta returns the most frequent delta of increments with an unknown outcome, and whether there are
-// any increments.
+// commonDelta returns the most frequent delta among increments with an unknown outcome. It also
+// reports whether h contains any increment that did not fail.
 func commonDelta(h History) (delta int64, hasIncrements bool) {
 	count := make(map[int64]int)
 	for _, op := range h {
@@ -111,7 +115,8 @@ func commonDelta(h History) (delta int64, hasIncrements bool) {
 	return delta, hasIncrements
 }
 
-// rank numbers the interchangeable events among the uncertain ones, which are in the order of their calls.
+// rank assigns ranks to the uncertain events that are interchangeable (see event.rank). The events
+// must be sorted by call time.
 func rank(events []event, delta int64, hasIncrements bool) {
 	var puts, deletes, increments int
 	next := func(n *int) int { *n++; return *n - 1 }
@@ -135,7 +140,7 @@ func readAnywhere(events []event, value string) bool {
 	return slices.ContainsFunc(events, func(e event) bool { return e.Kind == Get && e.Found && e.Got == value })
 }
 
-// irrelevant reports whether an operation says nothing about linearizability.
+// irrelevant reports whether op has no bearing on linearizability.
 func irrelevant(op Op) bool {
 	provesOrder := op.Outcome == OK && op.Level.Linearizes()
 	return op.Outcome == Failed || (op.Kind == Get && !provesOrder)

@@ -10,10 +10,12 @@ type Verdict string
 const (
 	Legal     Verdict = "legal"
 	Illegal   Verdict = "illegal"
-	Undecided Verdict = "unknown" // the search reached a limit; the history may be legal or not
+	Undecided Verdict = "unknown" // the search reached a limit before it could decide
 )
 
-// search checks whether the history of one key is linearizable from the given initial state.
+// search checks whether the history of one key is linearizable from the given initial state. It
+// first searches without the unknown writes that no client observed, and adds them only if that
+// does not prove the history legal (see events).
 func search(h History, start State, o Options) Verdict {
 	seen := events(h, start, false)
 	verdict := searchEvents(seen, start, o)
@@ -31,13 +33,13 @@ func searchEvents(list []event, start State, o Options) Verdict {
 	return decide(model(start), operations(list), o)
 }
 
-// decide runs porcupine's search within the limits of the options.
+// decide runs porcupine's search, subject to the limits in o.
 func decide(m porcupine.Model, ops []porcupine.Operation, o Options) Verdict {
 	stepsLeft := o.stepsFor(len(ops))
 	step := m.Step
 	m.Step = func(state, input, output any) (bool, any) {
 		stepsLeft--
-		if stepsLeft < 0 { // rejecting everything ends the search soon
+		if stepsLeft < 0 { // rejecting every step makes the search stop quickly
 			return false, state
 		}
 		return step(state, input, output)
@@ -51,14 +53,14 @@ func decide(m porcupine.Model, ops []porcupine.Operation, o Options) Verdict {
 	return Undecided
 }
 
-// stepsFor returns the maximum number of steps for a history of n operations: for each step the search may
-// store a set of n bits and a state.
+// stepsFor returns the step limit for a history of n operations. The limit also enforces o.Memory,
+// since each step may store an n-bit set and a state.
 func (o Options) stepsFor(n int) int {
 	const state = 160
 	return min(o.Steps, o.Memory/(n/8+state))
 }
 
-// model returns the model of one key for porcupine.
+// model returns the porcupine model of a single key.
 func model(start State) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return start },

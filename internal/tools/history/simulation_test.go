@@ -6,52 +6,54 @@ import (
 	"strconv"
 )
 
-// simulation is a store with clients in virtual time: at each turn a client that is drawn begins an operation, has its
-// operation take effect, or gets its reply. Everything follows from the seed.
+// A simulation runs a store and its clients in virtual time. In each step, a randomly chosen client
+// starts an operation, has its operation applied, or receives its reply. The run is fully
+// determined by the seed.
 //
-// bug is a defect of the store. A bug strikes only where it must show in the history, whatever
-// operations of unknown outcome might explain; shown counts the strikes.
+// If bug is set, the store has the named defect. The bug is triggered only in situations where it
+// is certain to be visible in the history, so that no operation with an unknown outcome can explain
+// it away. The field shown counts how often it was triggered.
 type simulation struct {
 	rng    *rand.Rand
 	bug    string
 	levels []Level
-	silent bool // replies have no versions
+	silent bool // omit versions from replies
 
 	now     int64
 	index   uint64
 	writes  int
-	entries map[string][]simEntry // what each key held, in order
-	pending map[string]int        // increments called that have not taken effect
+	entries map[string][]simEntry // successive contents of each key
+	pending map[string]int        // increments called but not yet applied
 	clients []simClient
 	h       History
 	shown   int
 }
 
-// simEntry is the content of a key from some moment on.
+// A simEntry is the content of a key between one write and the next.
 type simEntry struct {
 	present bool
 	value   string
 	version uint64
-	acked   int64 // when its writer had its reply; 0: not yet, or never
+	acked   int64 // when the writer received its reply, or 0 if it has not
 }
 
-// simClient does one operation at a time.
+// A simClient runs one operation at a time.
 type simClient struct {
-	op      int // in h; -1: none
+	op      int // index in h, or -1 if idle
 	applied bool
-	lost    bool // no reply will come
+	lost    bool // the reply will be lost
 	arrives bool // the request reaches the store
 	reply   Reply
-	wrote   int               // index of its entry; -1: none
-	newest  map[string]uint64 // what its session has seen
-	expect  map[string]uint64 // for compare-and-put
+	wrote   int               // index of the entry it wrote, or -1
+	newest  map[string]uint64 // highest version seen by this session, per key
+	expect  map[string]uint64 // version to expect in compare-and-put, per key
 }
 
 const (
 	simKeys    = 3
 	simTurns   = 900
 	simClients = 5
-	observer   = 90 // number of the client that reads after a bug has taken effect
+	observer   = 90 // client number used for the read that exposes a bug
 )
 
 func newSimulation(seed uint64, bug string) *simulation {
@@ -89,7 +91,8 @@ func (s *simulation) run() History {
 // chance returns true with a probability of 1/n.
 func (s *simulation) chance(n int) bool { return s.rng.IntN(n) == 0 }
 
-// strikes decides whether a bug takes effect now. Call it only where the bug would be visible.
+// triggers decides whether the given bug occurs now. The caller passes shows to indicate whether
+// the bug would be visible in the history; if not, it never occurs.
 func (s *simulation) strikes(bug string, shows bool) bool {
 	if s.bug != bug || !shows || !s.chance(6) {
 		return false
@@ -155,10 +158,10 @@ func (s *simulation) end(c *simClient) {
 	s.lose(c, *op)
 }
 
-// lose undoes a write after it was acknowledged.
+// lose simulates the bugs that lose an acknowledged write, and adds a read that exposes the loss.
 func (s *simulation) lose(c *simClient, op Op) {
 	switch list := s.entries[op.Key]; {
-	case c.wrote < 0 && op.Kind == Put: // it was acknowledged without having taken effect
+	case c.wrote < 0 && op.Kind == Put: // acknowledged but never applied
 		if s.settled(op.Key, op.Call) {
 			s.shown++
 			s.observe(op.Key)
@@ -172,13 +175,13 @@ func (s *simulation) lose(c *simClient, op Op) {
 	}
 }
 
-// settled reports whether a key holds an entry that was acknowledged before t.
+// settled reports whether the key's current entry was acknowledged before time t.
 func (s *simulation) settled(key string, t int64) bool {
 	e := s.last(key)
 	return e.present && e.acked > 0 && e.acked < t
 }
 
-// observe adds a read of the newest entry by a client that gets its reply immediately.
+// observe appends an instantaneous read of the key's newest entry to the history.
 func (s *simulation) observe(key string) {
 	s.now += 2
 	s.h = append(s.h, Op{Client: observer, Kind: Get, Key: key, Call: s.now - 1, Return: s.now, Reply: show(s.last(key))})
@@ -289,7 +292,7 @@ func (s *simulation) increment(c *simClient, op Op) Reply {
 func (s *simulation) read(c *simClient, op Op) Reply {
 	call := s.h[c.op].Call
 	list := append([]simEntry{{}}, s.entries[op.Key]...)
-	must := 0 // the oldest entry that may be shown
+	must := 0 // index of the oldest entry that the read may return
 	for n, e := range list {
 		if s.mustShow(c, op, e, call) {
 			must = n
@@ -299,7 +302,7 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 		return show(list[old])
 	}
 	if op.Level != Linearizable {
-		return show(list[must+s.rng.IntN(len(list)-must)]) // by a replica that lags
+		return show(list[must+s.rng.IntN(len(list)-must)]) // as a lagging replica would
 	}
 	register := op.Key[0] == 'r'
 	if s.strikes("read of a refused write", register) {
@@ -311,7 +314,7 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 		s.h[c.op].Return = s.now
 		s.h[c.op].Reply = reply
 		s.observe(op.Key)
-		c.lost = true // it has had its reply
+		c.lost = true // the reply has already been recorded
 		return reply
 	}
 	return show(s.last(op.Key))
@@ -330,7 +333,8 @@ func (s *simulation) mustShow(c *simClient, op Op, e simEntry, call int64) bool 
 	return false
 }
 
-// phantom is a value that was written, but never takes effect.
+// phantom records a write that never takes effect, and returns a read reply that exposes its value
+// anyway.
 func (s *simulation) phantom(read Op, outcome Reply, end int64) Reply {
 	w := Op{Client: observer + 1 + s.writes, Kind: Put, Key: read.Key, Value: s.value(), Call: read.Call, Return: end, Reply: outcome}
 	s.h = append(s.h, w)

@@ -20,8 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
-// feed sends a snapshot and then all changes, until an error occurs or ctx ends. psync is false if the
-// replica has sent the old command SYNC, which is not supported.
+// feed sends the replica a snapshot and then streams changes to it, until an error occurs or ctx is
+// done. psync is false if the replica used the legacy SYNC command, which is not supported.
 func (r *replica) feed(ctx context.Context, psync bool) error {
 	began := time.Now()
 	watcher, err := r.o.Client.WatchPrefix(ctx, "")
@@ -36,8 +36,8 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	if err != nil {
 		return err
 	}
-	// A replica looks for the EOF mark only in the last 40 bytes of each read. So no command may
-	// follow the mark before the first REPLCONF ACK.
+	// A replica looks for the EOF mark only in the last 40 bytes of each read, and would miss the
+	// mark if a command followed it. Wait for the first REPLCONF ACK before sending anything else.
 	select {
 	case <-r.loaded:
 	case <-ctx.Done():
@@ -64,7 +64,8 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	}
 }
 
-// deadlineWriter gives each write its own time limit, because a snapshot may take any time.
+// deadlineWriter sets a new deadline before each write. A single overall deadline would not work,
+// because sending a snapshot can take arbitrarily long.
 type deadlineWriter struct{ conn net.Conn }
 
 func (d deadlineWriter) Write(p []byte) (int, error) {
@@ -74,8 +75,9 @@ func (d deadlineWriter) Write(p []byte) (int, error) {
 	return d.conn.Write(p)
 }
 
-// sendSnapshot sends all keys as an RDB file, and returns their number. The length is not known in advance,
-// so a random EOF mark ends the file, as in Redis's diskless replication.
+// sendSnapshot sends all keys as an RDB file and returns the number of keys sent. The file's length
+// is not known in advance, so it is terminated by a random EOF mark, as in Redis's diskless
+// replication.
 func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err error) {
 	if !psync {
 		return 0, errors.New("the replica is older than Redis 4")
@@ -118,7 +120,8 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 	return n, r.w.Flush()
 }
 
-// addMetadata adds the metadata to a snapshot. A replica deletes its own libraries when it loads the snapshot.
+// addMetadata writes the function libraries to the snapshot. They must be included because a
+// replica deletes its own libraries when it loads a snapshot.
 func (r *replica) addMetadata(ctx context.Context, w *rdb.Writer) error {
 	meta, unread := metadata.Read(ctx, r.o.Client)
 	r.tellLeftOut(append(unread, meta.UnknownToRedis()...))
@@ -126,7 +129,8 @@ func (r *replica) addMetadata(ctx context.Context, w *rdb.Writer) error {
 	return meta.WriteRDB(w)
 }
 
-// followMetadata polls for changes of the metadata, because a watch does not report them.
+// followMetadata sends the function libraries to the replica if they have changed. It must be
+// called periodically, because watches do not report metadata changes.
 func (r *replica) followMetadata(ctx context.Context) {
 	meta, unread := metadata.Read(ctx, r.o.Client)
 	r.tellLeftOut(append(unread, meta.UnknownToRedis()...))
@@ -136,7 +140,7 @@ func (r *replica) followMetadata(ctx context.Context) {
 	}
 }
 
-// tellLeftOut reports the missing items that it did not report the last time.
+// reportLeftOut logs the items in missing that were not already missing on the previous call.
 func (r *replica) tellLeftOut(missing []string) {
 	for _, what := range missing {
 		if !slices.Contains(r.leftOut, what) {
@@ -146,11 +150,11 @@ func (r *replica) tellLeftOut(missing []string) {
 	r.leftOut = missing
 }
 
-// unixMs returns 0 for the zero time, which is before 1970.
+// unixMs returns t in Unix milliseconds, or 0 for the zero time.
 func unixMs(t time.Time) int64 { return max(t.UnixMilli(), 0) }
 
 func (r *replica) send(args ...string) {
-	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // Flush returns the error
+	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // any error is reported by Flush
 }
 
 // sendChanges sends the new state of the changed keys.
@@ -165,11 +169,11 @@ func (r *replica) sendChanges(ctx context.Context, list []client.Change) error {
 	return nil
 }
 
-// dumpBatchSize is the number of keys whose values are requested together.
+// dumpBatchSize is the number of values that are fetched concurrently.
 const dumpBatchSize = 64
 
-// dumps fetches the values that the changes do not carry: those of other types than string, and those that
-// were left out. payloads[i] belongs to list[i].
+// dumps fetches the values that the watch did not deliver: non-string values, and values that were
+// omitted from their change. payloads[i] corresponds to list[i].
 func (r *replica) dumps(ctx context.Context, list []client.Change) (payloads []string, err error) {
 	payloads = make([]string, len(list))
 	errs := make([]error, len(list))
@@ -196,7 +200,9 @@ func (r *replica) sendCommands(list []client.Change, payloads []string) {
 		case c.Type == client.Deleted, c.Type == client.Expired:
 			r.send("DEL", string(key))
 		case c.Typed, c.LeftOut:
-			if payloads[i] != "" { // otherwise the key is gone, and a later change deletes it
+			// An empty payload means that the key no longer exists. A later change will delete it
+			// on the replica.
+			if payloads[i] != "" {
 				r.send("RESTORE", string(key), strconv.FormatInt(at, 10), payloads[i], "REPLACE", "ABSTTL")
 			}
 		case at != 0:
@@ -207,7 +213,7 @@ func (r *replica) sendCommands(list []client.Change, payloads []string) {
 	}
 }
 
-// dump returns the current value of a key in the format of DUMP, or "" if the key does not exist.
+// dump returns the current value of key as a DUMP payload, or "" if the key does not exist.
 func (r *replica) dump(ctx context.Context, key string) (string, error) {
 	reply, err := r.o.Client.DoRaw(ctx, resp.Args("DUMP", key), true, 2)
 	if err != nil {
@@ -220,8 +226,8 @@ func (r *replica) dump(ctx context.Context, key string) (string, error) {
 	return string(v.Bulk), err
 }
 
-// convert returns a payload of DUMP that the replica can read. Redis does not send its version,
-// so streams have the format that all versions know.
+// convert translates a DUMP payload into a form that the replica can read. A Redis replica does not
+// announce its version, so streams are converted to the format that every version understands.
 func (r *replica) convert(payload []byte) ([]byte, error) {
 	switch {
 	case r.valkey:
@@ -232,20 +238,22 @@ func (r *replica) convert(payload []byte) ([]byte, error) {
 	return rdb.ForRedis(payload)
 }
 
-// changeQueue holds the changes that the replica does not have yet. It keeps only the last change of each key.
+// changeQueue holds the changes that have not yet been sent to the replica. It retains only the
+// latest change for each key.
 type changeQueue struct {
 	mu    sync.Mutex
 	list  []client.Change // guarded by mu
-	last  map[string]int  // position in list, by key; guarded by mu
-	ready chan struct{}   // is signalled after each change
+	last  map[string]int  // each key's index in list; guarded by mu
+	ready chan struct{}   // signaled after each change
 }
 
-// errFlushed ends a replica's connection. Each partition reports a flush at its own time, so a
-// FLUSHALL for the replica would delete later writes.
+// errFlushed closes a replica's connection after a flush, which forces a full resynchronization.
+// The flush cannot simply be forwarded: each partition reports it at a different time, so a
+// FLUSHALL on the replica could delete writes that came after the flush.
 var errFlushed = errors.New("a database was emptied: the replica gets a new full copy")
 
-// collect moves changes from the watcher to the queue as they arrive, because VegaDB does not keep them for
-// long. It returns when the watch fails or ctx ends.
+// collect moves changes from the watcher into the queue as soon as they arrive, because VegaDB
+// retains them only briefly. It returns when the watch fails or ctx is done.
 func (c *changeQueue) collect(ctx context.Context, w *client.Watcher) error {
 	for change, err := range w.Changes(ctx) {
 		if err != nil {

@@ -21,14 +21,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Options configure Serve.
+// Options configures Serve.
 type Options struct {
 	Client   *client.Client
-	Password string // that replicas must send (masterauth); "": none
+	Password string // password that replicas must send (masterauth), if any
 	Tell     func(format string, args ...any)
 }
 
-// Serve accepts replicas until ctx ends, or until VegaDB refuses the user of Options.Client.
+// Serve accepts replica connections on l and replicates to each of them. It runs until ctx is done,
+// or until VegaDB rejects the credentials or permissions of Options.Client.
 func Serve(ctx context.Context, l net.Listener, o Options) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -52,8 +53,8 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			switch {
 			case ctx.Err() != nil || !r.synced:
 			case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrUnauthenticated):
-				cancel(err) // each replica would reconnect forever
-			case err == io.EOF: // not errors.Is: the feed can fail with an EOF from VegaDB
+				cancel(err) // otherwise replicas would reconnect forever
+			case err == io.EOF: // not errors.Is: a wrapped EOF comes from VegaDB
 				o.Tell("replica %s has disconnected", conn.RemoteAddr())
 			default:
 				o.Tell("replica %s: %v", conn.RemoteAddr(), err)
@@ -62,24 +63,26 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 	}
 }
 
-// replica is a connection.
+// A replica is the connection to one Redis or Valkey replica.
 type replica struct {
 	o       *Options
 	conn    net.Conn
 	w       *bufio.Writer
 	trusted bool
-	valkey  bool // Valkey 9 or later, which has its own form of hashes whose fields expire
-	synced  bool
-	// libraries are the function libraries that the replica has received.
+	// valkey is true for Valkey 9 or later, which has its own encoding for hashes with expiring
+	// fields.
+	valkey bool
+	synced bool
+	// libraries holds the function libraries that were last sent to the replica.
 	libraries [][]byte
-	// leftOut describes the metadata that the replica lacks, as last reported to the user.
+	// leftOut lists the metadata that could not be replicated, as last reported to the user.
 	leftOut  []string
 	database int
-	loaded   chan struct{} // capacity 1; gets an element when the replica acknowledges something
+	loaded   chan struct{} // signaled by REPLCONF ACK; capacity 1
 }
 
 const (
-	// timeout is how long a replica may be silent or read nothing.
+	// timeout is how long a replica may go without sending or reading before it is disconnected.
 	timeout   = 60 * time.Second
 	pingEvery = 5 * time.Second
 )
@@ -99,14 +102,14 @@ func (r *replica) serve(ctx context.Context) error {
 		}
 		if n == 0 {
 			if len(buf) == cap(buf) {
-				buf = append(make([]byte, 0, 2*cap(buf)), buf...) // the parser's limits end this
+				buf = append(make([]byte, 0, 2*cap(buf)), buf...) // growth is bounded by the parser's limits
 			}
 			if err := r.conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 				return err
 			}
 			got, err := r.conn.Read(buf[len(buf):cap(buf)])
 			if err != nil {
-				return cmp.Or(context.Cause(ctx), err) // the end of ctx closes the connection
+				return cmp.Or(context.Cause(ctx), err) // canceling ctx closes the connection
 			}
 			buf = buf[:len(buf)+got]
 			continue
@@ -120,7 +123,8 @@ func (r *replica) serve(ctx context.Context) error {
 	}
 }
 
-// command answers one command. After PSYNC, only acknowledgements arrive, which have no answer.
+// command handles one command from the replica. After PSYNC, the replica sends only
+// acknowledgments, which are not replied to.
 func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, args [][]byte) error {
 	is := func(name string) bool { return resp.EqualFold(args[0], name) }
 	reply := "+OK\r\n"
@@ -141,7 +145,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 		reply = "+PONG\r\n"
 	case is("psync"), is("sync"):
 		r.synced = true
-		marked := is("psync") // args are overwritten by the next command
+		marked := is("psync") // evaluate now: the next command overwrites args
 		go func() { cancel(r.feed(ctx, marked)) }()
 		return nil
 	case is("replconf"):
@@ -155,8 +159,8 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	return r.w.Flush()
 }
 
-// options reads a replica's description of itself: alternating names and values. Valkey sends its
-// version, and Redis does not.
+// options parses the name/value pairs of a REPLCONF command. Valkey announces its version this way,
+// whereas Redis does not.
 func (r *replica) options(pairs [][]byte) {
 	for ; len(pairs) > 1; pairs = pairs[2:] {
 		if resp.EqualFold(pairs[0], "version") {
@@ -167,7 +171,8 @@ func (r *replica) options(pairs [][]byte) {
 	}
 }
 
-// randomName returns 40 hexadecimal digits, as replicas expect them.
+// randomName returns 40 random hexadecimal digits, the format that replicas expect for replication
+// IDs and EOF marks.
 func randomName() string {
 	b := make([]byte, 20)
 	_, _ = rand.Read(b) // never fails

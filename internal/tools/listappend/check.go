@@ -8,12 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Check returns the problems of a history: at most one of each anomaly. It returns none if the
-// history is strictly serializable. The time is about linear in the size of the history.
+// Check returns the problems in a history, at most one for each kind of anomaly. The result is
+// empty if the history is strictly serializable. The running time is roughly linear in the size of
+// the history.
 func Check(txns []Txn) []Problem {
 	c := newChecker(slices.Clone(txns))
 	if len(c.problems) > 0 {
-		return c.problems // without an order of the values there is no graph
+		return c.problems // the graph requires a consistent order of values
 	}
 	g := newGraph(c.txns, c.committed)
 	for _, l := range c.lists {
@@ -26,16 +27,16 @@ func Check(txns []Txn) []Problem {
 	return c.problems
 }
 
-// checker is the state of Check. It names a transaction by its index in txns.
+// checker holds the state of one check. Transactions are identified by their index in txns.
 type checker struct {
-	txns      []Txn // in the order of their calls
+	txns      []Txn // sorted by call time
 	committed []bool
 	lists     []*list
 	byName    map[string]*list
 	problems  []Problem
 }
 
-// newChecker sorts txns, and finds the order of each key's values.
+// newChecker sorts txns in place and determines the order of each key's values.
 func newChecker(txns []Txn) *checker {
 	c := &checker{txns: txns, byName: map[string]*list{}, committed: make([]bool, len(txns))}
 	slices.SortStableFunc(c.txns, func(a, b Txn) int { return cmp.Compare(a.Call, b.Call) })
@@ -46,24 +47,24 @@ func newChecker(txns []Txn) *checker {
 	return c
 }
 
-// list is the history of one key.
+// A list holds the operations on one key and the order of its values.
 type list struct {
 	key     string
 	appends []use
-	reads   []use       // with the outcome OK
-	writer  map[int]int // the transaction of each value
-	order   []int       // the longest read
-	longest int         // its transaction
-	place   map[int]int // the index of each value in order
+	reads   []use       // successful reads only
+	writer  map[int]int // transaction that appended each value
+	order   []int       // result of the longest read
+	longest int         // transaction that performed the longest read
+	place   map[int]int // index of each value in order
 }
 
-// use is an op of a transaction.
+// An opRef is an operation together with its transaction and its index in that transaction.
 type use struct {
 	*Op
 	txn, index int
 }
 
-// collect sorts the ops by their keys.
+// collect groups the operations by key.
 func (c *checker) collect() {
 	for i := range c.txns {
 		t := &c.txns[i]
@@ -86,7 +87,8 @@ func (c *checker) collect() {
 	}
 }
 
-// findOrder finds the order of a key's values, and marks their transactions as committed.
+// findOrder takes the order of a key's values from its longest read, and checks that all other
+// reads agree with it. It marks the transactions that appended those values as committed.
 func (c *checker) findOrder(l *list) {
 	for _, r := range l.reads {
 		if len(r.List) > len(l.order) {
@@ -115,7 +117,8 @@ func (c *checker) findOrder(l *list) {
 	}
 }
 
-// checkPlaces checks that each value is where its own transaction has seen it, and is not lost.
+// checkPositions checks that no acknowledged append was lost, and that the position of each value
+// is consistent with the append's reply and with the other operations in its transaction.
 func (c *checker) checkPlaces(l *list) {
 	for _, a := range l.appends {
 		t := &c.txns[a.txn]
@@ -146,7 +149,8 @@ func (c *checker) checkPlaces(l *list) {
 	}
 }
 
-// follows reports whether an op has taken effect after the value at a place of the order.
+// follows reports whether op took effect after the value at the given position in l.order was
+// appended.
 func (l *list) follows(op *Op, place int) bool {
 	if op.Reads() {
 		return len(op.List) > place
@@ -155,9 +159,9 @@ func (l *list) follows(op *Op, place int) bool {
 	return !seen || own > place
 }
 
-// addEdges adds the edges that follow from one key.
+// addEdges adds the dependencies implied by one key to g.
 func (c *checker) addEdges(g *graph, l *list) {
-	// Committed values that no read shows come after the whole order.
+	// Committed values that no read returned must come after all the values in l.order.
 	var unseen []int
 	for _, a := range l.appends {
 		if _, seen := l.place[a.Value]; !seen && c.committed[a.txn] {
@@ -195,7 +199,7 @@ func (c *checker) reportCycle(cycle []edge) {
 	c.problems = append(c.problems, p)
 }
 
-// report adds a problem, if it is the first one of its anomaly.
+// report records a problem, unless one with the same anomaly has already been recorded.
 func (c *checker) report(anomaly Anomaly, l *list, txns []int, format string, args ...any) {
 	if slices.ContainsFunc(c.problems, func(p Problem) bool { return p.Anomaly == anomaly }) {
 		return

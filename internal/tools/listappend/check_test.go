@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// parse reads transactions such as "0 9 ok a+1 b=2,3": call, return, outcome, an append and a read.
-// "a+1@4" is an append that has returned the length 4.
+// parse parses a semicolon-separated list of transactions. For example, "0 9 ok a+1 b=2,3" is
+// called at time 0, returns successfully at time 9, appends 1 to a, and reads b as [2 3]. "a+1@4"
+// is an append that returned the length 4.
 func parse(text string) (txns []Txn) {
 	number := func(s string) int {
 		n, _ := strconv.Atoi(s)
@@ -91,7 +92,9 @@ func TestProblem_ExplainsEachEdgeOfACycle(t *testing.T) {
 	}
 }
 
-// The histories come from a store that lets the ops of transactions interleave.
+// TestCheck_AgreesWithBruteForce compares Check with an exhaustive search over all serial orders.
+// The histories come from a store without isolation, in which the operations of different
+// transactions interleave freely.
 func TestCheck_AgreesWithASearchThroughAllOrders(t *testing.T) {
 	legal := 0
 	const histories = 3000
@@ -124,7 +127,7 @@ func interleaved(rng *rand.Rand) []Txn {
 			op.List = slices.Clone(lists[op.Key])
 		}
 		if t.Ops == nil {
-			t.Call = int64(step + rng.IntN(3) - 1) // some take effect before their call
+			t.Call = int64(step + rng.IntN(3) - 1) // some take effect before they are called
 		}
 		t.Ops = append(t.Ops, op)
 		t.Return = max(t.Call, int64(step))
@@ -137,6 +140,8 @@ func interleaved(rng *rand.Rand) []Txn {
 	return append(slices.DeleteFunc(txns, func(t Txn) bool { return t.Ops == nil }), last)
 }
 
+// serializable reports whether txns can be executed serially from the state before, in an order
+// that respects real time and reproduces every read.
 func serializable(txns []Txn, before map[string][]int) bool {
 	for i, first := range txns {
 		possible := !slices.ContainsFunc(txns, func(t Txn) bool { return t.Return < first.Call })

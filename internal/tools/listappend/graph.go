@@ -17,7 +17,8 @@ const (
 	realTime
 )
 
-// edge means that one transaction comes before another, because of a value of a key.
+// An edge states that transaction from must precede transaction to. Except for real-time edges, key
+// and value identify the list element that causes the dependency.
 type edge struct {
 	from, to int
 	kind     edgeKind
@@ -37,15 +38,17 @@ func (e edge) String() string {
 	return "real time, it had its reply before the other was sent"
 }
 
-// graph has a node for each transaction. Real-time edges are not stored, because their number is
-// quadratic: they lead from transaction i to all committed ones from later[i] on.
+// graph is the dependency graph, with one node per transaction.
+//
+// There can be quadratically many real-time edges, so they are represented implicitly. Transaction
+// i has a real-time edge to every committed transaction whose index is at least later[i].
 type graph struct {
 	committed []bool
 	edges     [][]edge
 	later     []int
 }
 
-// newGraph returns a graph with only real-time edges. txns are in the order of their calls.
+// newGraph returns a graph that contains only real-time edges. txns must be sorted by call time.
 func newGraph(txns []Txn, committed []bool) *graph {
 	n := len(txns)
 	g := &graph{committed: committed, edges: make([][]edge, n), later: make([]int, n)}
@@ -64,10 +67,12 @@ func (g *graph) add(e edge) {
 	}
 }
 
-// suspects returns the transactions that lie on a cycle or can be reached from one. It removes nodes
-// without an incoming edge until none is left (Kahn 1962).
+// candidates returns the transactions that are part of a cycle or reachable from one. It runs a
+// topological sort (Kahn 1962), repeatedly removing nodes that have no incoming edges, and returns
+// the nodes that remain.
 func (g *graph) suspects() (left []int) {
-	// Node n+i stands for the moment before the call of transaction i. It has edges to i and to n+i+1.
+	// To keep the number of edges linear, real time is modeled as a chain of extra nodes. Node n+i
+	// represents the instant just before transaction i was called, and has edges to i and to n+i+1.
 	n := len(g.edges)
 	eachSuccessor := func(node int, visit func(int)) {
 		switch {
@@ -86,7 +91,7 @@ func (g *graph) suspects() (left []int) {
 		eachSuccessor(node, func(next int) { incoming[next]++ })
 	}
 	var free []int
-	if incoming[n] == 0 { // every other node has an edge from a moment
+	if incoming[n] == 0 { // every other node has an edge from the time chain
 		free = append(free, n)
 	}
 	for len(free) > 0 {
@@ -107,7 +112,8 @@ func (g *graph) suspects() (left []int) {
 	return left
 }
 
-// searchSteps limits the search for a cycle that is shorter than the first one, to about a second.
+// searchSteps limits the effort spent looking for a shorter cycle once the first cycle has been
+// found. It corresponds to about one second.
 const searchSteps = 50_000_000
 
 // shortestCycle returns the edges of the shortest cycle, or nil if there is no cycle.
@@ -128,15 +134,17 @@ func (g *graph) shortestCycle() (best []edge) {
 	return best
 }
 
-// search is a breadth-first search that is repeated from several transactions.
+// search holds the state of a breadth-first search, which is reused for successive starting
+// transactions.
 type search struct {
 	*graph
-	via   []edge // by which a transaction was reached
-	round []int  // 1 + the start of the last search that has reached it
+	via   []edge // edge through which each transaction was reached
+	round []int  // 1 + start of the last search that reached each transaction
 	steps int
 }
 
-// cycleThrough returns the shortest cycle through a transaction, if it has at most limit edges.
+// cycleThrough returns the shortest cycle through start, or nil if there is no such cycle with at
+// most limit edges.
 func (s *search) cycleThrough(start, limit int) []edge {
 	var next []int
 	reach := func(e edge) {
@@ -147,7 +155,8 @@ func (s *search) cycleThrough(start, limit int) []edge {
 			next = append(next, e.to)
 		}
 	}
-	timed := len(s.edges) // real-time edges have reached all transactions from here on
+	// All transactions from this index on have already been reached through real-time edges.
+	timed := len(s.edges)
 	for level := []int{start}; len(level) > 0 && limit > 0; limit-- {
 		for _, from := range level {
 			for _, e := range s.edges[from] {

@@ -6,12 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// CheckPrefix returns the problems of a state, which is a transaction that reads every list. The state must be
-// the result of a prefix of a serial order of the writing transactions. The prefix must have each transaction
-// that had its reply before state.Call, and none that was sent after state.Return.
+// CheckPrefix checks a captured state, such as a restored backup, against the history txns. The
+// state is given as a transaction that reads every list. It must be the result of a prefix of some
+// serial order of the writing transactions. That prefix must include every transaction that was
+// acknowledged before state.Call, and none that was sent after state.Return.
 //
-// Otherwise the order need not be that of real time, or the one that read-only transactions have seen. For
-// example, a client appends to a and then to b. A state may have only the second append.
+// Apart from these bounds, the order does not have to match real time or the order that read-only
+// transactions observed. For example, if a client appends to a and then to b, the state may contain
+// only the second append.
 func CheckPrefix(txns []Txn, state Txn) []Problem {
 	const stateClient = -1
 	state.Client = stateClient

@@ -12,38 +12,40 @@ import (
 // Op is an append to a list, or a read of a whole list.
 type Op struct {
 	Key string `json:"key"`
-	// Value is the value to append. It is above 0, and unique for the key. 0: the op is a read.
+	// Value is the value to append, which must be positive and unique for the key. If Value is
+	// zero, the operation is a read.
 	Value int `json:"append,omitempty"`
-	// Length is the length of the list after an append; 0: unknown.
+	// Length is the length of the list after an append, or 0 if it is unknown.
 	Length int `json:"length,omitempty"`
-	// List is the result of a read, if the outcome of the transaction is OK.
+	// List is the result of a read. It is valid only if the transaction's outcome is OK.
 	List []int `json:"list,omitempty"`
 }
 
 // Reads reports whether the op is a read.
 func (o *Op) Reads() bool { return o.Value == 0 }
 
-// Txn is a transaction. A command with one key is a transaction with one op.
+// Txn is a transaction. A single-key command is represented as a transaction with one operation.
 type Txn struct {
 	Client int    `json:"client"`
-	Form   string `json:"form"` // how it was sent, such as "EXEC"; for people
+	Form   string `json:"form"` // how it was sent, such as "EXEC"; informational
 	Ops    []Op   `json:"ops"`
 
-	// Call and Return are times in ns of one monotonic clock. Return counts only if the outcome is OK.
+	// Call and Return are timestamps in nanoseconds, all from the same monotonic clock. Return is
+	// meaningful only if the outcome is OK.
 	Call    int64           `json:"call"`
 	Return  int64           `json:"return"`
 	Outcome history.Outcome `json:"outcome"`
-	Error   string          `json:"error,omitempty"` // for people
+	Error   string          `json:"error,omitempty"` // informational
 }
 
-// only returns the transaction with just its ops on some keys.
+// only returns a copy of the transaction that is restricted to its operations on the given keys.
 func (t *Txn) only(keys ...string) Txn {
 	short := *t
 	short.Ops = slices.DeleteFunc(slices.Clone(t.Ops), func(op Op) bool { return !slices.Contains(keys, op.Key) })
 	return short
 }
 
-// String returns the transaction on one line.
+// String returns a one-line description of the transaction.
 func (t *Txn) String() string {
 	var ops []string
 	for _, op := range t.Ops {
@@ -67,7 +69,7 @@ func (t *Txn) String() string {
 // Anomaly is a kind of problem.
 type Anomaly string
 
-// The anomalies.
+// These are the anomalies that the checker detects.
 const (
 	Cycle     Anomaly = "cycle"
 	Doubled   Anomaly = "doubled value"
@@ -75,19 +77,19 @@ const (
 	Aborted   Anomaly = "aborted value"
 	Invented  Anomaly = "invented value"
 	Diverged  Anomaly = "diverged reads"
-	Misplaced Anomaly = "misplaced value" // not where the reply or the order of its transaction puts it
+	Misplaced Anomaly = "misplaced value" // position contradicts its reply or transaction
 )
 
-// Problem proves that a history is not strictly serializable.
+// A Problem is evidence that a history is not strictly serializable.
 type Problem struct {
 	Anomaly Anomaly `json:"anomaly"`
 	Text    string  `json:"text"`
-	Txns    []Txn   `json:"transactions"` // without their ops on other keys
-	// Edges explain a cycle: Edges[i] says why Txns[i] comes before the next one.
+	Txns    []Txn   `json:"transactions"` // operations on unrelated keys are omitted
+	// Edges describes a cycle. Edges[i] explains why Txns[i] must precede the next transaction.
 	Edges []string `json:"edges,omitempty"`
 }
 
-// String returns the problem with its transactions, on several lines.
+// String returns a multiline description of the problem and its transactions.
 func (p Problem) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", p.Anomaly, p.Text)

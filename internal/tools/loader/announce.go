@@ -9,9 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Call Announce before data is restored. The cluster writes the text what, such as "undo --exact", to its audit log,
-// and raises its version offset to at least the given one. Announce returns the cluster's offset. With "" and
-// 0 it only reads. The user must be an administrator.
+// Announce notifies the cluster that data is about to be restored. The cluster records the
+// description what, such as "undo --exact", in its audit log, and raises its version offset to at
+// least offset. Announce returns the cluster's resulting offset. If what is empty and offset is 0,
+// it only reads the current offset. The user must be an administrator.
 func Announce(
 	ctx context.Context, db *client.Client, what string, offset wire.VersionOffset,
 ) (wire.VersionOffset, error) {

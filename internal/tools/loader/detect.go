@@ -9,19 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// headBytes is how much of a file's beginning decides about its format.
+// headBytes is the number of leading bytes that are examined to detect a file's format.
 const headBytes = 512
 
-// The beginnings of the files of Redis and Valkey.
+// These patterns match the start of a Redis or Valkey snapshot, append-only file and append-only
+// manifest.
 var (
 	snapshotHead = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3})`)
 	commandsHead = regexp.MustCompile(`^(#[^\n]*\r\n)*\*\d+\r\n\$|^#TS:\d+\r\n`)
 	manifestHead = regexp.MustCompile(`^file .+ seq \d+ type [bhi]`)
 )
 
-// detect chooses the format of a file, unless the options name one.
-// A signature counts more than the extension of the name.
-// Every file can be read as lines, so detect refuses files for which that is surely a mistake.
+// detect determines the format of a file from its name and first bytes, unless the options specify
+// a format. A signature in the content takes precedence over the file extension. Since any file
+// could be read in the lines format, detect returns an error for files where that would clearly be
+// a mistake.
 func detect(o Options, head []byte) (Format, error) {
 	byName, err := DetectFormat(o.Name)
 	switch {
@@ -41,10 +43,13 @@ func detect(o Options, head []byte) (Format, error) {
 	return Lines, nil
 }
 
-// CommandsFollow reports whether a file of so many bytes has commands behind a snapshot. Redis and Valkey
-// mark such a file in its header. Without that mark, an Input finds the commands only after all keys.
+// CommandsFollow reports whether a file of the given size consists of a snapshot followed by
+// commands, as in an append-only file with an RDB preamble. Redis and Valkey normally mark such a
+// file in its header. Without that mark, an Input would discover the commands only after reading
+// all the keys.
 func CommandsFollow(file io.ReaderAt, size int64) bool {
-	// A snapshot ends with 0xFF and a checksum. This spares reading most snapshots twice.
+	// A plain snapshot ends with 0xFF and a checksum. Checking for that first avoids reading most
+	// snapshots twice.
 	var end [9]byte
 	_, err := file.ReadAt(end[:], size-int64(len(end)))
 	if err == nil && end[0] == 0xff && !bytes.HasSuffix(end[:], []byte("\r\n")) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// show renders records as "key=value" and bad lines as "!line", in reading order by kind.
+// show renders each record as "line:key=value", followed by each invalid line as "!line".
 func show(records []Record, bad []*LineError) string {
 	var parts []string
 	for _, r := range records {
@@ -50,11 +50,11 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 }
 
 func TestFormats_LineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
-	const limit = 100_000 // above the reader's own buffer
+	const limit = 100_000 // larger than the reader's buffer
 	for _, c := range []struct {
 		format Format
 		long   string
-		at     string // a record of exactly the limit
+		at     string // a record whose size is exactly the limit
 		next   string
 	}{
 		{Lines, strings.Repeat("x", limit+1), strings.Repeat("y", limit), "key"},

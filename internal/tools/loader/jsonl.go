@@ -26,10 +26,10 @@ type jsonRecord struct {
 	ValueType   string          `json:"value_type,omitempty"`
 }
 
-// jsonlReader reads the format jsonl.
+// jsonlReader reads the jsonl format.
 type jsonlReader struct {
 	lines       *lineReader
-	keyColumn   string // "" unless the caller has chosen fields
+	keyColumn   string // empty unless the caller selected custom fields
 	valueColumn string
 }
 
@@ -60,7 +60,8 @@ func (j *jsonlReader) Read(r *Record) error {
 }
 
 func (j *jsonlReader) parse(line []byte, r *Record) error {
-	// encoding/json would replace invalid bytes by U+FFFD and so change the key. Refuse the line instead.
+	// encoding/json would replace invalid bytes with U+FFFD, silently changing the key. Reject the
+	// line instead.
 	if !utf8.Valid(line) {
 		return errors.New("not valid UTF-8: write such bytes as key_base64 or value_base64")
 	}
@@ -124,7 +125,7 @@ func (rec *jsonRecord) fill(r *Record) (err error) {
 	return nil
 }
 
-// parseChosen reads the fields that the caller has chosen.
+// parseChosen takes the key and value from the fields that the caller selected.
 func (j *jsonlReader) parseChosen(line []byte, r *Record) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
@@ -150,7 +151,7 @@ func (j *jsonlReader) parseChosen(line []byte, r *Record) error {
 	return err
 }
 
-// jsonBytes returns the text of a string, and the JSON text of any other value.
+// jsonBytes returns the contents of a JSON string, or the JSON text of any other non-null value.
 func jsonBytes(raw json.RawMessage) ([]byte, error) {
 	if bytes.Equal(raw, []byte("null")) {
 		return nil, errors.New("is null")
@@ -165,8 +166,7 @@ func jsonBytes(raw json.RawMessage) ([]byte, error) {
 	return raw, nil
 }
 
-// checkSurrogates refuses \uD800–\uDFFF escapes without a partner, because they do not represent a
-// character.
+// checkSurrogates rejects unpaired \uD800–\uDFFF escapes, which do not represent a character.
 func checkSurrogates(line []byte) error {
 	for i := bytes.IndexByte(line, '\\'); i >= 0 && i+1 < len(line); {
 		step := 2
@@ -187,7 +187,8 @@ func checkSurrogates(line []byte) error {
 	return nil
 }
 
-// surrogate parses a \uXXXX escape at the start of b if it is a surrogate.
+// surrogate parses the \uXXXX escape at the start of b, if there is one, and reports whether it is
+// a surrogate.
 func surrogate(b []byte) (rune, bool) {
 	if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 		return 0, false
@@ -196,7 +197,7 @@ func surrogate(b []byte) (rune, bool) {
 	return rune(r), err == nil && utf16.IsSurrogate(rune(r))
 }
 
-// jsonlWriter writes the format jsonl.
+// jsonlWriter writes the jsonl format.
 type jsonlWriter struct {
 	w   *bufio.Writer
 	enc *json.Encoder
@@ -241,7 +242,8 @@ func (j *jsonlWriter) Write(r *Record) error {
 	return j.enc.Encode(&out)
 }
 
-// jsonText returns b as text or, if b is not valid UTF-8, in base64.
+// jsonText returns b as text if it is valid UTF-8, and in base64 otherwise. The other result is
+// nil.
 func jsonText(b []byte) (text, inBase64 *string) {
 	if utf8.Valid(b) {
 		return new(string(b)), nil

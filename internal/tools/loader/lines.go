@@ -8,13 +8,13 @@ import (
 	"strconv"
 )
 
-// lineReader splits the input into lines of limited length.
+// lineReader splits its input into lines and enforces a maximum line length.
 type lineReader struct {
 	r    *bufio.Reader
 	name string
 	max  int
-	line int64  // lines returned so far
-	long []byte // buffer for a line that is longer than r's buffer
+	line int64  // number of lines returned so far
+	long []byte // holds a line that does not fit in r's buffer
 }
 
 func newLineReader(r io.Reader, name string, max int) *lineReader {
@@ -24,7 +24,7 @@ func newLineReader(r io.Reader, name string, max int) *lineReader {
 	return &lineReader{r: bufio.NewReaderSize(r, 64<<10), name: name, max: max}
 }
 
-// next returns the next line without its line break, valid until the next call.
+// next returns the next line without its line ending. The result is valid until the next call.
 func (l *lineReader) next() ([]byte, error) {
 	part, err := l.r.ReadSlice('\n')
 	if err == bufio.ErrBufferFull {
@@ -43,14 +43,15 @@ func (l *lineReader) next() ([]byte, error) {
 	return part, nil
 }
 
-// trimBreak removes the line break: LF or CR LF.
+// trimBreak removes a trailing LF or CR LF.
 func trimBreak(b []byte) []byte {
 	b = bytes.TrimSuffix(b, []byte{'\n'})
 	return bytes.TrimSuffix(b, []byte{'\r'})
 }
 
-// readLongLine reads the rest of a long line. It discards everything above the limit. If the line was too long,
-// the result without its line break is longer than the limit.
+// readLongLine reads the rest of a line that begins with part and does not fit in the buffer. It
+// discards bytes beyond the limit, but retains enough that an overlong line still exceeds the limit
+// once its line ending has been trimmed.
 func (l *lineReader) readLongLine(part []byte) ([]byte, error) {
 	l.long = append(l.long[:0], part...)
 	for {
@@ -62,18 +63,18 @@ func (l *lineReader) readLongLine(part []byte) ([]byte, error) {
 			continue
 		}
 		if err == io.EOF {
-			err = nil // return the text first; the next call finds the end
+			err = nil // return the line now; the next call reports EOF
 		}
 		return l.long, err
 	}
 }
 
-// bad returns an error with the number of the last line.
+// bad wraps err in a LineError for the most recently read line.
 func (l *lineReader) bad(err error) error {
 	return &LineError{File: l.name, Line: l.line, Err: err}
 }
 
-// plainReader reads the format lines.
+// plainReader reads the lines format.
 type plainReader struct {
 	lines *lineReader
 	empty bool
@@ -87,7 +88,7 @@ func (p *plainReader) Read(r *Record) error {
 			return err
 		}
 		if len(line) == 0 {
-			continue // an empty line has no key
+			continue // skip empty lines
 		}
 		p.value = p.value[:0]
 		if !p.empty {

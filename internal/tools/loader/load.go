@@ -16,65 +16,70 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Store stores the records of one batch. It calls fail for each record that the server refuses because of
-// this record alone. It returns an error if the whole batch, or the rest of it, was not stored. Storing a
-// batch twice must be harmless: see LoadOptions.Retry.
+// A Store writes one batch of records. For each record that the server rejects for a reason
+// specific to that record, it calls fail with the record's index. It returns an error if all or
+// part of the batch could not be written for any other reason. A Store must be idempotent, because
+// failed batches are retried (see LoadOptions.Retry).
 type Store func(ctx context.Context, batch []Record, fail func(i int, err error)) error
 
-// LoadOptions configure Load.
+// LoadOptions configures Load.
 type LoadOptions struct {
 	Store       Store
-	Concurrency int // number of batches stored at the same time; 0: 4
-	BatchSize   int // records per batch; 0: 256; a batch also ends at batchBytes
+	Concurrency int // number of batches written concurrently; default 4
+	BatchSize   int // maximum records per batch (see also batchBytes); default 256
 
-	Skip    int64         // leave out the first records: see Progress.Sure
-	SkipBad bool          // continue after invalid lines and refused records
-	Prefix  string        // put before every key
-	TTL     time.Duration // for records without their own expiry
+	Skip    int64         // number of leading records to skip; see Progress.Completed
+	SkipBad bool          // continue after invalid lines and rejected records
+	Prefix  string        // prepended to every key
+	TTL     time.Duration // applied to records that have no expiration of their own
 
-	// OnBad receives the error of each invalid line and refused record, from one goroutine at a time. May
-	// be nil.
+	// OnBad, if not nil, is called with the error for each invalid line or rejected record that is
+	// skipped. Calls are serialized.
 	OnBad func(err error)
-	// OnPresent receives the key of each record with ErrPresent, like OnBad. May be nil.
+	// OnPresent, if not nil, is called with the key of each record that was skipped with
+	// ErrPresent. Calls are serialized.
 	OnPresent func(key []byte)
-	// Retry returns whether a batch that failed with err may be stored again, and after which pause.
-	// attempt counts from 1. nil: the function Retry.
+	// Retry reports whether a batch that failed with err should be retried, and how long to wait
+	// first. The first attempt is number 1. If Retry is nil, the package-level Retry function is
+	// used.
 	Retry func(err error, attempt int) (time.Duration, bool)
-	// Name is the name of the input for messages.
+	// Name identifies the input in error messages.
 	Name string
-	Now  func() time.Time // nil: time.Now
+	Now  func() time.Time // defaults to time.Now
 }
 
+// batchBytes is the size of keys and values at which a batch is sent, even if it has fewer than
+// BatchSize records.
 const batchBytes = 1 << 20
 
-// ErrPresent is the error that a Store passes to fail for a record that it has left out, because
-// the key exists. It does not stop the load.
+// ErrPresent is passed to fail by a Store that skipped a record because its key already exists. It
+// does not stop the load.
 var ErrPresent = errors.New("the key exists")
 
-// PartialError is the error of a load that has stored a part of the data.
+// PartialError reports that a load failed after storing some of the data.
 type PartialError struct {
 	Err    error
-	Advice string // how to continue
+	Advice string // how to resume
 }
 
 func (e *PartialError) Error() string { return e.Err.Error() + "; " + e.Advice }
 func (e *PartialError) Unwrap() error { return e.Err }
 
-// Progress contains the counters of a running Load.
+// Progress holds the counters of a Load. It may be read while the Load is running.
 type Progress struct {
 	Loaded  atomic.Int64 // records stored
-	Bad     atomic.Int64 // invalid lines and refused records
-	Expired atomic.Int64 // records that had already expired; not stored
-	Present atomic.Int64 // records that were not stored, because their keys exist: see ErrPresent
-	Bytes   atomic.Int64 // bytes of stored keys and values
+	Bad     atomic.Int64 // invalid lines and rejected records
+	Expired atomic.Int64 // records skipped because they had already expired
+	Present atomic.Int64 // records skipped because their keys exist; see ErrPresent
+	Bytes   atomic.Int64 // total size of stored keys and values
 
 	mu   sync.Mutex
-	open []int64 // numbers of the first records of the batches that are not stored yet, ascending; guarded by mu
-	read int64   // records that were read; guarded by mu
+	open []int64 // first record of each in-flight batch, ascending; guarded by mu
+	read int64   // number of records read; guarded by mu
 }
 
-// Sure returns how many records from the beginning of the input were stored or refused. Another
-// Load can skip them.
+// Completed returns the number of leading input records that are known to have been stored or
+// rejected. To resume an interrupted load, pass this number as LoadOptions.Skip.
 func (p *Progress) Sure() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -84,7 +89,7 @@ func (p *Progress) Sure() int64 {
 	return p.read
 }
 
-// begin records that the records from first up to read are in flight.
+// begin records that a batch with the records in the range [first, read) is in flight.
 func (p *Progress) begin(first, read int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,8 +103,10 @@ func (p *Progress) stored(first int64) {
 	p.open = slices.DeleteFunc(p.open, func(n int64) bool { return n == first })
 }
 
-// Load stores all records of in. It returns when every record that was read has been stored or has failed.
-// p counts meanwhile. If an invalid line stops the load, the error is its *LineError.
+// Load stores all the records from in, updating p as it goes. The calling goroutine reads the input
+// and fills batches, which a pool of workers writes concurrently. Load returns once every record
+// that was read has been stored or has failed. If an invalid line stops the load, the error is a
+// *LineError.
 func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	o.Concurrency = cmp.Or(o.Concurrency, 4)
 	o.BatchSize = cmp.Or(o.BatchSize, 256)
@@ -135,21 +142,22 @@ func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
 	return err
 }
 
-// load is the state of one call of Load.
+// load holds the state of one call to Load.
 type load struct {
 	o      LoadOptions
 	p      *Progress
 	cancel context.CancelCauseFunc
-	free   chan *batch // limits the number of batches in memory
+	free   chan *batch // pool that bounds the batches in memory
 
-	badMu sync.Mutex // serialises OnBad and OnPresent
+	badMu sync.Mutex // serializes OnBad and OnPresent
 }
 
-// batch contains records and the memory for their keys and values.
+// A recordBatch is a group of records that are written together. It owns the buffer that holds
+// their keys and values.
 type batch struct {
 	records []Record
 	bytes   []byte
-	first   int64 // records before the batch
+	first   int64 // number of input records that precede this batch
 }
 
 func (b *batch) reset() {
@@ -157,12 +165,13 @@ func (b *batch) reset() {
 	b.bytes = b.bytes[:0]
 }
 
-// add copies a record. When bytes grows, the earlier records keep its old array.
+// add appends a copy of r to the batch, with prefix prepended to its key. If the buffer is
+// reallocated, earlier records remain valid because they still refer to the old array.
 func (b *batch) add(prefix string, r Record) {
 	start := len(b.bytes)
 	if prefix == "" {
 		b.bytes = append(b.bytes, r.Key...)
-	} else { // the key stays in its database
+	} else { // prefix the key itself, not its database number
 		db, key := database.Split(r.Key)
 		b.bytes = database.AppendKey(b.bytes, db, append([]byte(prefix), key...))
 	}
@@ -172,11 +181,12 @@ func (b *batch) add(prefix string, r Record) {
 	b.records = append(b.records, r)
 }
 
-// read converts the input to batches. Only read uses the reader.
+// read reads records from in, groups them into batches and sends the batches to full. It is the
+// only user of in.
 func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 	var b *batch
 	var r Record
-	n := int64(0) // records that were read
+	n := int64(0) // number of records read
 	send := func() bool {
 		if len(b.records) == 0 {
 			return true
@@ -197,7 +207,7 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 				b.reset()
 				b.first = n
 			case <-ctx.Done():
-				return nil // Load knows the error
+				return nil // Load reports the cause
 			}
 		}
 		err := in.Read(&r)
@@ -208,12 +218,12 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 			return nil
 		case errors.As(err, &bad):
 			if stop := l.bad(err); stop {
-				send() // store the records before the invalid line
+				send() // store the records that precede the invalid line
 				return err
 			}
 			continue
 		case err != nil:
-			send() // what was read before is good
+			send() // the records read so far are valid
 			return fmt.Errorf("read %s: %w", l.o.Name, err)
 		}
 		n++
@@ -233,7 +243,8 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 	}
 }
 
-// normalizeExpiry converts all forms of expiry to TTL, and reports whether the record has not yet expired.
+// normalizeExpiry sets r.TTL from the record's expiration time or from the default TTL. It returns
+// false if the record has already expired.
 func (l *load) normalizeExpiry(r *Record) bool {
 	if r.ExpireAt > 0 {
 		r.TTL = r.ExpireAt - l.o.Now().UnixMilli()
@@ -248,7 +259,7 @@ func (l *load) normalizeExpiry(r *Record) bool {
 	return true
 }
 
-// bad reports err and returns whether the load must stop.
+// bad counts an invalid line or rejected record, and reports whether the load must stop.
 func (l *load) bad(err error) bool {
 	l.p.Bad.Add(1)
 	if !l.o.SkipBad {
@@ -262,7 +273,7 @@ func (l *load) bad(err error) bool {
 	return false
 }
 
-// present reports a record that was left out, because its key exists.
+// present counts a record that was skipped because its key already exists.
 func (l *load) present(key []byte) {
 	l.p.Present.Add(1)
 	if l.o.OnPresent != nil {
@@ -272,9 +283,9 @@ func (l *load) present(key []byte) {
 	}
 }
 
-// store stores one batch, and repeats it if Retry allows it.
+// store writes one batch, retrying for as long as the Retry option allows.
 func (l *load) store(ctx context.Context, b *batch) {
-	var refused []*LineError // records refused in the last attempt; a retry sends all records again
+	var refused []*LineError // from the latest attempt only; a retry resends all records
 	fail := func(i int, err error) {
 		r := &b.records[i]
 		if r.written && errors.Is(err, ErrPresent) {

@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// memory is a server that stores the records that it receives.
+// memory is a fake server that stores records in a map.
 type memory struct {
 	mu      sync.Mutex
 	values  map[string]string
 	ttl     map[string]int64
 	refuse  func(key string) error
-	failing int // batches still to fail as a whole
+	failing int // number of upcoming batches that fail midway
 }
 
 var errDown = errors.New("server down")
@@ -188,7 +188,7 @@ func TestLoad_EndsWhenItsContextDoes(t *testing.T) {
 	}
 }
 
-// endless is input without end.
+// endless is a reader that produces an infinite sequence of lines.
 type endless struct{}
 
 func (endless) Read(p []byte) (int, error) {

@@ -15,16 +15,16 @@ import (
 // Input is an open source of records.
 type Input struct {
 	Reader
-	// Format is the detected or chosen format, never Auto.
+	// Format is the format that was specified or detected. It is never Auto.
 	Format Format
 
-	// Consumed counts the bytes that were read from the source; for compressed input, the compressed bytes.
+	// Consumed counts the bytes read from the source, before decompression.
 	Consumed atomic.Int64
 
-	decompressor io.Closer // nil: the input is not compressed
+	decompressor io.Closer // nil if the input is not compressed
 }
 
-// Close frees the resources of the decompression. It does not close the source.
+// Close releases the decompressor, if any. It does not close the source.
 func (in *Input) Close() error {
 	if in.decompressor == nil {
 		return nil
@@ -32,8 +32,8 @@ func (in *Input) Close() error {
 	return in.decompressor.Close()
 }
 
-// NewInput returns an Input for the records in src. It detects compression by the first bytes. With
-// Format Auto it chooses the format by content and name: see detect.
+// NewInput returns an Input that reads records from src. Compression is recognized from the first
+// bytes. If o.Format is Auto, the format is detected from the content and the name (see detect).
 func NewInput(src io.Reader, o Options) (*Input, error) {
 	in := &Input{}
 	plain, err := in.decompress(bufio.NewReaderSize(CountingReader{src, &in.Consumed}, 64<<10))
@@ -85,7 +85,7 @@ func (in *Input) decompress(r *bufio.Reader) (*bufio.Reader, error) {
 	return r, nil
 }
 
-// CountingReader adds the number of bytes that are read to Count.
+// CountingReader is an io.Reader that adds the number of bytes read to Count.
 type CountingReader struct {
 	io.Reader
 	Count *atomic.Int64

@@ -14,13 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// Output is a file being written. It gets its final name only when it is complete, so that an interrupted
-// dump cannot be mistaken for a complete one.
+// Output is a dump that is being written. A dump file is created under a temporary name and renamed
+// only when it is complete, so that an interrupted dump cannot be mistaken for a finished one.
 type Output struct {
 	Writer
 
-	compress io.Closer // nil: not compressed
-	file     *os.File  // nil: the caller owns the file
+	compress io.Closer // nil if the output is not compressed
+	file     *os.File  // nil if the caller owns the destination
 	name     string
 }
 
@@ -39,7 +39,8 @@ func Create(name string, f Format) (*Output, error) {
 	return o, nil
 }
 
-// NewOutput writes to w. The extension of name only determines the compression.
+// NewOutput returns an Output that writes to w. The name is used only to select compression by its
+// extension.
 func NewOutput(w io.Writer, name string, f Format) (*Output, error) {
 	o := &Output{}
 	switch {
@@ -60,7 +61,8 @@ func NewOutput(w io.Writer, name string, f Format) (*Output, error) {
 	return o, err
 }
 
-// Commit completes the output: it writes everything to disk and gives the file its final name.
+// Commit flushes the output. If it was opened by Create, Commit also syncs the file and renames it
+// to its final name.
 func (o *Output) Commit() error {
 	err := o.Flush()
 	if err == nil && o.compress != nil {

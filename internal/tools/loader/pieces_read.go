@@ -13,17 +13,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// A piece of a collection ends after about pieceElements elements or pieceBytes bytes.
+// Large collections are read in pieces of roughly pieceElements elements or pieceBytes bytes,
+// whichever is reached first.
 const (
 	pieceElements = 4096
 	pieceBytes    = 256 << 10
 )
 
-// Entries is like Client.Scan with WithAllTypes, but reads large collections in pieces.
+// Entries is like Client.Scan with WithAllTypes, except that it reads large collections in pieces.
 //
-// Such a hash, set or sorted set has all elements that exist during the whole time, as with HSCAN.
-// A list is read again if it has changed meanwhile. A stream has the entries that existed at the
-// beginning, and were not deleted meanwhile.
+// A collection that is read in pieces is not a point-in-time snapshot. As with HSCAN, a hash, set
+// or sorted set includes every element that existed throughout the read. A list is reread if it
+// changed during the read. A stream includes the entries that existed when the read began and were
+// not deleted during it.
 func Entries(ctx context.Context, db *client.Client, options ...client.Option) iter.Seq2[client.Entry, error] {
 	return func(yield func(client.Entry, error) bool) {
 		for e, err := range db.Scan(ctx,
@@ -31,7 +33,7 @@ func Entries(ctx context.Context, db *client.Client, options ...client.Option) i
 			if err == nil && e.Typed && len(e.Value) == 0 {
 				e.Value, err = readInPieces(ctx, db, e.Key)
 				if err == nil && e.Value == nil {
-					continue // deleted meanwhile
+					continue // deleted since the scan saw it
 				}
 			}
 			if !yield(e, err) || err != nil {
@@ -41,7 +43,8 @@ func Entries(ctx context.Context, db *client.Client, options ...client.Option) i
 	}
 }
 
-// readInPieces returns a value as DUMP does, or nil if the key does not exist.
+// readInPieces reads a large value with several commands and returns it as a DUMP payload. It
+// returns nil if the key does not exist.
 func readInPieces(ctx context.Context, db *client.Client, key string) (payload []byte, err error) {
 	k := &remoteKey{ctx: ctx, db: db, key: []byte(key)}
 	var v rdb.Value
@@ -69,13 +72,13 @@ func readInPieces(ctx context.Context, db *client.Client, key string) (payload [
 	return payload, nil
 }
 
-// nextCount returns how many elements to request after a reply with these parts, so that replies
-// have about pieceBytes.
+// nextCount returns the number of elements to request next, given that the previous request for
+// count elements returned parts. It aims for replies of about pieceBytes.
 func nextCount(count int, parts []resp.Value) int {
 	return max(1, min(2*count, pieceElements, count*pieceBytes/(1+bulkBytes(parts))))
 }
 
-// bulkBytes returns the length of all strings in parts, also of those in nested arrays.
+// bulkBytes returns the total length of the strings in parts, including strings in nested arrays.
 func bulkBytes(parts []resp.Value) (size int) {
 	for i := range parts {
 		size += len(parts[i].Bulk) + bulkBytes(parts[i].Elements)
@@ -83,7 +86,8 @@ func bulkBytes(parts []resp.Value) (size int) {
 	return size
 }
 
-// scan reads all elements with a command like HSCAN, whose reply has so many parts for each.
+// scan reads all elements using a cursor command such as HSCAN. parts is the number of reply items
+// per element.
 func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 	v := rdb.Value{Type: t}
 	seen := map[string]struct{}{}
@@ -98,7 +102,7 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 				e.Score, k.err = strconv.ParseFloat(string(e.Value), 64)
 			}
 			seen[string(e.Key)] = struct{}{}
-			if len(seen) > len(v.Elements) { // Redis refuses a file that has an element twice
+			if len(seen) > len(v.Elements) { // skip duplicates, which Redis rejects in a file
 				v.Elements = append(v.Elements, e)
 			}
 		}
@@ -108,7 +112,8 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 	}
 }
 
-// withExpiries returns the fields that still exist, with their expiries.
+// withExpiries fills in the expiration time of each hash field, and removes the fields that no
+// longer exist.
 func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 	const absent = -2
 	kept := fields[:0]
@@ -133,8 +138,8 @@ func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 
 var errListChanges = errors.New("the list changes faster than it can be read: stop its writers, or take a backup")
 
-// list reads all elements. A change moves their positions, so the list must have the same version
-// before and after.
+// list reads all elements of a list. A concurrent write could shift their positions, so list starts
+// over unless the key has the same version before and after the read.
 func (k *remoteKey) list() (all []rdb.Element) {
 	for range 5 {
 		all = all[:0]
@@ -157,7 +162,7 @@ func (k *remoteKey) list() (all []rdb.Element) {
 	return nil
 }
 
-// version returns 0 if the key does not exist.
+// version returns the key's version, or 0 if the key does not exist.
 func (k *remoteKey) version() uint64 {
 	var r client.Receipt
 	_, err := k.db.TTL(k.ctx, string(k.key), client.WithReceipt(&r))

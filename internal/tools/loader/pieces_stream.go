@@ -11,9 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// stream reads a stream in pieces, or returns nil if the key does not exist. The counters and the
-// positions of the groups are those of the first request. So a group never skips an entry: after a
-// load, it gets the entries again that it has read during the dump.
+// stream reads a stream in pieces. It returns nil if the key does not exist.
+//
+// The stream's counters and the consumer groups' positions all come from the first request. This
+// ensures that a group never skips an entry. Instead, entries that it read while the dump was
+// running are delivered again after the dump is loaded.
 func (k *remoteKey) stream() *rdb.Stream {
 	info := k.do(true, resp.Args("XINFO", "STREAM", string(k.key), "FULL", "COUNT", "1"))
 	if k.ignore("ERR no such key") {
@@ -39,14 +41,15 @@ func (k *remoteKey) stream() *rdb.Stream {
 	return s
 }
 
-// producers reads the idempotent requests of the entries up to an ID. info is the reply of XINFO STREAM.
+// producers reads the stream's record of idempotent requests, for entries up to the ID last. info
+// is the reply to XINFO STREAM.
 func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers {
 	number := func(name string) uint64 { return uint64(info.Field(name).N) }
 	p := &rdb.Producers{
 		Seconds: number("idmp-duration"), MaxRequests: number("idmp-maxsize"),
 		Added: number("iids-added"), Duplicates: number("iids-duplicates"),
 	}
-	if p.Seconds == 0 { // the node has an older version
+	if p.Seconds == 0 { // the node runs an older version
 		return nil
 	}
 	if number("iids-tracked") == 0 {
@@ -57,7 +60,7 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 		name := nth(r, 0).Bulk
 		id := k.streamID(nth(r, 2))
 		if cmp.Or(cmp.Compare(id.Ms, last.Ms), cmp.Compare(id.Seq, last.Seq)) > 0 {
-			break // the dump lacks this entry, so a retry must add it
+			break // not in the dump, so a retry must add the entry again
 		}
 		at, known := places[string(name)]
 		if !known {
@@ -67,11 +70,11 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 		}
 		p.List[at].Requests = append(p.List[at].Requests, rdb.Request{Key: nth(r, 1).Bulk, Entry: id})
 	}
-	k.ignore("ERR no such key") // deleted meanwhile
+	k.ignore("ERR no such key") // the key was deleted concurrently
 	return p
 }
 
-// group converts a group of XINFO STREAM FULL, without its pending entries.
+// group converts one consumer group from an XINFO STREAM FULL reply, excluding its pending entries.
 func (k *remoteKey) group(about resp.Value) rdb.Group {
 	g := rdb.Group{Name: about.Field("name").Bulk, Last: k.streamID(about.Field("last-delivered-id")), Read: -1}
 	if read := about.Field("entries-read"); read.Kind == ':' {
@@ -87,7 +90,7 @@ func (k *remoteKey) group(about resp.Value) rdb.Group {
 	return g
 }
 
-// entries reads the entries up to an ID.
+// entries reads the stream's entries up to and including the ID last.
 func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 	for from, count := []byte("-"), 1; ; {
 		page := k.read("XRANGE", from, appendStreamID(nil, last), []byte("COUNT"), decimal(count)).Elements
@@ -106,14 +109,16 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 	}
 }
 
-// readPending adds the pending entries up to an ID to a group. first is the first one, from XINFO STREAM FULL.
+// readPending adds the group's pending entries, up to the ID last, to g. first is the group's first
+// pending entry as reported by XINFO STREAM FULL.
 //
-// XPENDING returns idle times, but a dump needs the times of delivery. So each page begins with an
-// entry whose time of delivery is known: the sum of both times is the server's time. If that entry
-// is acknowledged or released, the latest known time of the server is used. Released entries get the
-// order of their IDs.
+// A dump needs each entry's delivery time, but XPENDING returns only idle times. To convert them,
+// each page starts at an entry whose delivery time is already known: that entry's delivery time
+// plus its idle time is the server's current time. If the entry has since been acknowledged or
+// released, the most recent known server time is used instead. Released entries are listed in ID
+// order.
 func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamID) {
-	const released = -1 // the idle time of an entry after XNACK
+	const released = -1 // idle time reported for an entry after XNACK
 	known := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}
 	now := int64(0)
 	for _, c := range g.Consumers {
@@ -122,7 +127,7 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 	for {
 		page := k.read("XPENDING", g.Name, appendStreamID(nil, known.ID),
 			appendStreamID(nil, last), decimal(pieceElements)).Elements
-		k.ignore("NOGROUP") // deleted meanwhile
+		k.ignore("NOGROUP") // the group was deleted concurrently
 		for _, p := range page {
 			id := k.streamID(nth(p, 0))
 			idle := nth(p, 2).N
@@ -150,7 +155,8 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 	}
 }
 
-// consumerOf returns the index of a consumer. It adds a consumer that has joined during the dump.
+// consumerOf returns the index of the named consumer in g, adding the consumer if it joined during
+// the dump.
 func consumerOf(g *rdb.Group, name []byte, seen int64) int {
 	if i := slices.IndexFunc(g.Consumers, func(c rdb.Consumer) bool { return bytes.Equal(c.Name, name) }); i >= 0 {
 		return i
@@ -175,7 +181,7 @@ func appendStreamID(dst []byte, id rdb.StreamID) []byte {
 	return fmt.Appendf(dst, "%d-%d", id.Ms, id.Seq)
 }
 
-// nth returns an element of an array, or an empty value if the array is shorter.
+// nth returns element i of array, or the zero Value if the array is too short.
 func nth(array resp.Value, i int) resp.Value {
 	if i >= len(array.Elements) {
 		return resp.Value{}

@@ -24,7 +24,7 @@ func openNode(t *testing.T) *client.Client {
 	return db
 }
 
-// manyPieces returns a value that needs three pieces.
+// manyPieces returns a value of the given type that is large enough to need three pieces.
 func manyPieces(t rdb.Type) *rdb.Value {
 	const n = 2*pieceElements + 10
 	v := &rdb.Value{Type: t}

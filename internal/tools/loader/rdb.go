@@ -10,18 +10,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
-// RDBReader reads a snapshot file of Redis or Valkey.
+// RDBReader reads records from a Redis or Valkey snapshot file.
 type RDBReader struct {
-	// File has the parts of the snapshot that are not keys, as far as it was read. It is nil before the first Read.
+	// File gives access to the snapshot's contents other than keys, as far as they have been read.
+	// It is nil until the first call to Read.
 	File *rdb.Reader
 
 	in    io.Reader
 	key   []byte
 	value []byte
-	whole bool // nothing may follow the snapshot
+	whole bool // report an error if data follows the snapshot
 }
 
-// NewRDBReader returns a reader of the snapshot in in.
+// NewRDBReader returns an RDBReader that reads a snapshot from in.
 func NewRDBReader(in io.Reader) *RDBReader { return &RDBReader{in: in} }
 
 // Read implements Reader.
@@ -70,7 +71,8 @@ func (w rdbWriter) Write(r *Record) error {
 	return w.w.Add(db, key, r.ExpireAt, payload)
 }
 
-// AddMetadata writes the metadata if the format can store it, and reports whether it can.
+// AddMetadata writes meta to the output if the format supports metadata, and reports whether it
+// does.
 func (o *Output) AddMetadata(meta *metadata.Set) (stored bool, err error) {
 	w, ok := o.Writer.(rdbWriter)
 	if !ok {
@@ -79,8 +81,8 @@ func (o *Output) AddMetadata(meta *metadata.Set) (stored bool, err error) {
 	return true, meta.WriteRDB(w.w)
 }
 
-// OldestRedis returns the first version of Redis that loads the output, if it is a snapshot that
-// Redis 7.0 and Valkey refuse. Otherwise it returns "".
+// OldestRedis returns the oldest Redis version that can load the output, if the output is a
+// snapshot that Redis 7.0 and Valkey would reject. Otherwise it returns "".
 func (o *Output) OldestRedis() string {
 	w, ok := o.Writer.(rdbWriter)
 	if !ok {

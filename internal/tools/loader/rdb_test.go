@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// Redis does not start on a file that has a key twice.
+// Redis fails to start if its snapshot contains a key twice, so the writer must skip duplicates.
 func TestRDB_SnapshotForRedisHasEachKeyOnce(t *testing.T) {
 	var file bytes.Buffer
 	w, err := NewWriter(&file, RDB)

@@ -7,32 +7,32 @@ import (
 	"strings"
 )
 
-// Record is one key with its value, read from or written to a file.
+// A Record is a key and its value, as read from or written to a file.
 type Record struct {
 	Key   []byte
 	Value []byte
-	// Typed is true if the value is a hash, a list or of another type. Value is then what DUMP
-	// returns for it.
+	// Typed is true if the value is not a string but, for example, a hash or a list. Value then
+	// holds its DUMP payload.
 	Typed bool
-	// Accepted is true if a node has stored the value before, as in a backup. It is then stored even if max-value-bytes
-	// is lower now.
+	// Accepted is true if a node has accepted the value before, as is the case for values in a
+	// backup. Such a value is stored even if max-value-bytes has since been lowered.
 	Accepted bool
-	// ExpireAt is the expiry time in unix milliseconds; 0: never.
+	// ExpireAt is the expiration time in Unix milliseconds. Zero means no expiration.
 	ExpireAt int64
-	// TTL is the time to live in milliseconds, counted from the time when the record is stored; 0: none.
-	// Dumps of VegaDB do not use it.
+	// TTL is the time to live in milliseconds, measured from when the record is stored. Zero means
+	// no TTL. VegaDB's own dumps do not use this field.
 	TTL int64
-	// Version is the version of the record when it was dumped; 0: unknown.
+	// Version is the key's version when it was dumped, or 0 if it is unknown.
 	Version uint64
-	// Line is the number of the record's first line, from 1; 0: the file has no lines.
+	// Line is the 1-based number of the record's first line, or 0 for a binary format.
 	Line int64
-	// Offset is the beginning of the record in a file without lines.
+	// Offset is the record's byte offset in a binary file.
 	Offset int64
 
-	written bool // by an earlier attempt to store its batch
+	written bool // an earlier attempt already stored this record
 }
 
-// span describes where the records from r to last are in their file.
+// span describes the location of the records from r through last, for use in error messages.
 func (r *Record) span(last *Record) string {
 	if r.Line > 0 {
 		return fmt.Sprintf("lines %d to %d", r.Line, last.Line)
@@ -46,18 +46,19 @@ func (r *Record) span(last *Record) string {
 // Format is a file format.
 type Format string
 
-// The formats. Auto is replaced by DetectFormat before a file is read.
+// These are the supported formats. Auto is resolved to a concrete format before a file is read.
 const (
 	Auto  Format = "auto"
 	JSONL Format = "jsonl"
 	Lines Format = "lines"
 	RDB   Format = "rdb"
-	// Valkey is RDB for Valkey 9 and later, which does not load hashes whose fields expire from
-	// Redis's files. Both are read in the same way.
+	// Valkey is the RDB variant for Valkey 9 and later, which cannot load hashes with expiring
+	// fields from Redis's files. The two formats differ only when writing.
 	Valkey Format = "valkey"
 )
 
-// errTable refuses CSV and TSV. Read as plain lines, each whole row would become a key.
+// errTable is returned for CSV and TSV files. If they were read as plain lines, each row would
+// become a single key.
 var errTable = errors.New(
 	`CSV and TSV are not supported: use JSONL, with a line such as {"key":"k","value":"v"} for each record`)
 
@@ -88,21 +89,23 @@ func DetectFormat(name string) (Format, error) {
 	return f, err
 }
 
-// ErrTooLong is wrapped by the LineError of a line or record above the limit.
+// ErrTooLong is wrapped in the LineError for a line or record that exceeds Options.MaxRecordBytes.
 var ErrTooLong = errors.New("longer than the limit")
 
-// LineError is the error of one line or record of the input. The reader can continue with the next one.
+// A LineError describes a problem with one line or record of the input. The reader can continue
+// with the next record.
 type LineError struct {
 	File   string // file name as given by the user
-	Line   int64  // the record's first line, from 1; 0: the file has no lines
-	Offset int64  // of the record, if the file has no lines
-	Key    []byte // of the record, if the file has no lines
+	Line   int64  // 1-based first line of the record, or 0 for a binary format
+	Offset int64  // byte offset of the record, for a binary format
+	Key    []byte // key of the record, for a binary format
 	Err    error
 }
 
 func (e *LineError) Error() string { return fmt.Sprintf("%s: %v", e.Place(), e.Err) }
 
-// Place names the file, and the line or the key.
+// Place returns the location of the error: the file name, followed by the line number or by the
+// offset and key.
 func (e *LineError) Place() string {
 	if e.Line == 0 {
 		return fmt.Sprintf("%s: at byte %d: key %.64q", e.File, e.Offset, e.Key)
@@ -113,9 +116,9 @@ func (e *LineError) Place() string {
 // Unwrap returns the cause.
 func (e *LineError) Unwrap() error { return e.Err }
 
-// Reader reads records. Read fills r; its slices are valid until the next call. Read returns io.EOF at the
-// end, and a *LineError for an invalid record; the next call then continues after that record. After any
-// other error the reader cannot continue.
+// A Reader reads records. Read fills in r, whose slices remain valid until the next call. It
+// returns io.EOF at the end of the input. For an invalid record, it returns a *LineError, and the
+// next call continues after that record. Any other error is fatal.
 type Reader interface {
 	Read(r *Record) error
 }
@@ -126,18 +129,18 @@ type Writer interface {
 	Flush() error
 }
 
-// Options configure how input is read.
+// Options configures how input is read.
 type Options struct {
-	Name   string // for messages
+	Name   string // identifies the input in error messages
 	Format Format
-	// KeyColumn and ValueColumn choose the fields of JSONL. Empty means "key" and "value". A ValueColumn
-	// of "." means the whole line.
+	// KeyColumn and ValueColumn select the JSONL fields that hold the key and the value. They
+	// default to "key" and "value". A ValueColumn of "." selects the entire line.
 	KeyColumn, ValueColumn string
-	// EmptyValues stores empty values for the format lines, instead of line numbers.
+	// EmptyValues makes the lines format store empty values instead of line numbers.
 	EmptyValues bool
-	// MaxRecordBytes is the maximum size of a line or record; 0: DefaultMaxRecordBytes.
+	// MaxRecordBytes is the maximum size of a line or record. Zero means DefaultMaxRecordBytes.
 	MaxRecordBytes int
 }
 
-// DefaultMaxRecordBytes has room for a value of 64 MiB in base64 and its key.
+// DefaultMaxRecordBytes is large enough for a base64-encoded 64 MiB value and its key.
 const DefaultMaxRecordBytes = 96 << 20

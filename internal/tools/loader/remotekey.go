@@ -9,13 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// remoteKey executes Redis commands on one key of a VegaDB. After the first error it executes
-// nothing, and all replies are empty.
+// remoteKey runs Redis commands against one key in a VegaDB cluster. Errors are sticky: after the
+// first error, further commands are skipped and return empty replies, so callers need to check err
+// only once.
 type remoteKey struct {
 	ctx context.Context
 	db  *client.Client
 	key []byte
-	err error // a resp.ServerError if the server has refused a command
+	err error // a resp.ServerError if the server rejected a command
 }
 
 func (k *remoteKey) read(command string, args ...[]byte) resp.Value {
@@ -34,7 +35,7 @@ func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 	return v
 }
 
-// ignore clears the error if it is a reply with this prefix, and reports whether it was.
+// ignore clears k.err if it is an error reply that starts with prefix, and reports whether it did.
 func (k *remoteKey) ignore(prefix string) bool {
 	refused, ok := k.err.(resp.ServerError)
 	if ok = ok && strings.HasPrefix(string(refused), prefix); ok {

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// readAll reads the records and the bad lines of text.
+// readAll parses text and returns its records and the errors for its invalid lines.
 func readAll(t rapid.TB, text []byte, o Options) (records []Record, bad []*LineError) {
 	t.Helper()
 	in, err := NewInput(bytes.NewReader(text), o)
@@ -42,7 +42,8 @@ func readAll(t rapid.TB, text []byte, o Options) (records []Record, bad []*LineE
 	}
 }
 
-// anyBytes draws troublesome bytes: line breaks, quotes, separators, NUL, bytes that are not UTF-8.
+// anyBytes generates byte strings that tend to break parsers, with line breaks, quotes, separators,
+// NUL bytes and invalid UTF-8.
 func anyBytes() *rapid.Generator[[]byte] {
 	return rapid.OneOf(
 		rapid.SliceOfN(rapid.Byte(), 0, 40),
@@ -141,7 +142,7 @@ func FuzzReadersNeverPanicAndKeepTheirBounds(f *testing.F) {
 		const limit = 64
 		in, err := NewInput(bytes.NewReader(text), Options{Name: "f", Format: formats[int(kind)%len(formats)], MaxRecordBytes: limit})
 		if err != nil {
-			return // not really compressed
+			return // looks compressed but is not
 		}
 		for range len(text) + 1<<16 { // compressed input may hold more records than bytes
 			var r Record

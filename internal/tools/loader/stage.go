@@ -16,17 +16,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// chunkBytes is the size of one step of Stage. The smallest limits of a node allow it, with the longest key.
+// chunkBytes is the amount of data sent in each VEGA STAGE command. A chunk of this size fits
+// within a node's lowest possible limits, even with the longest key.
 const chunkBytes = 256 << 10
 
-// Stage calls send with each VEGA STAGE for a value, and returns the checksum for InstallCommand. It is for
-// values of any type and size: see command.Stage. The arguments of send are valid during the call.
-// The error is that of send, or a resp.ServerError if no node could store the value.
+// Stage uploads a value of any type and size in chunks, without making it visible (see
+// command.Stage). It calls send with each VEGA STAGE command, and returns the checksum to pass to
+// InstallCommand. The arguments to send are valid only for the duration of the call.
+//
+// The error is either the one returned by send, or a resp.ServerError if the value is one that no
+// node could store.
 func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64, err error) {
 	table := store.New(store.Options{Stripes: 1})
 	defer table.Close()
-	importer := command.NewImporter(types.Table(), clusterversion.Oldest) // the server may be older
-	// The time 0 keeps all fields of a hash. Only the node can tell which ones have expired.
+	// Use the oldest format, because the server may be running an older version.
+	importer := command.NewImporter(types.Table(), clusterversion.Oldest)
+	// Pass time 0 to retain all hash fields, since only the node can decide which of them have
+	// expired.
 	err = importer.Store(table, table.Hash(nil), nil, v, store.Meta{}, 0)
 	if err != nil {
 		return 0, resp.ServerError("ERR " + err.Error())
@@ -52,7 +58,8 @@ func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64,
 	return sum, nil
 }
 
-// InstallCommand returns the command that gives key its staged value. expireAt is in unix ms; 0: never.
+// InstallCommand returns the command that atomically makes the staged value the value of key.
+// expireAt is in Unix milliseconds, and zero means no expiration.
 func InstallCommand(key []byte, sum, expireAt int64, ifAbsent bool) [][]byte {
 	mode := "REPLACE"
 	if ifAbsent {
@@ -61,12 +68,14 @@ func InstallCommand(key []byte, sum, expireAt int64, ifAbsent bool) [][]byte {
 	return [][]byte{[]byte("VEGA"), []byte("INSTALL"), key, decimal(sum), decimal(expireAt), []byte(mode)}
 }
 
-// discardTimeout limits the attempt to free a staged value after an error. Otherwise the value expires.
+// discardTimeout limits the time spent discarding a staged value after an error. If the attempt
+// fails, the staged value eventually expires.
 const discardTimeout = 2 * time.Second
 
-// storeStaged stores a record that does not fit into a batch. Other clients see the old value
-// or the new one, with its expiry. Only if the memory cannot hold both, the key is absent in between. After an
-// error it can be called again.
+// storeStaged stores a record that is too large for a batch by staging and then installing it.
+// Other clients see either the old value or the new value with its expiration time. The exception
+// is when there is not enough memory for both values: the old value is then deleted first, and the
+// key is missing in between. It is safe to call storeStaged again after an error.
 func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) (err error) {
 	v := &rdb.Value{Text: r.Value}
 	if r.Typed {
@@ -80,13 +89,13 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		return resp.ServerError(err.Error())
 	}
 	k := &remoteKey{ctx: ctx, db: db, key: r.Key}
-	unsent := len(r.Value) // about
+	unsent := len(r.Value) // an estimate
 	sum, err := Stage(r.Key, v, func(args [][]byte) error {
 		k.do(false, args)
 		unsent -= chunkBytes
 		return k.err
 	})
-	if err != nil && k.err == nil { // the value itself is the cause, and nothing was sent
+	if err != nil && k.err == nil { // the value itself is invalid; nothing was sent
 		return err
 	}
 	if err != nil {
@@ -113,7 +122,8 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 	return k.err
 }
 
-// deleteIfLarger deletes a key if that frees more than so many bytes, and reports whether it did.
+// deleteIfLarger deletes key if doing so would free more than the given number of bytes, and
+// reports whether it did.
 func deleteIfLarger(ctx context.Context, db *client.Client, key []byte, bytes int) bool {
 	k := &remoteKey{ctx: ctx, db: db, key: key}
 	usage := k.do(true, append(resp.Args("MEMORY", "USAGE"), key))

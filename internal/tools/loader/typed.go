@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// Values that are not byte strings, in JSONL:
+// This file converts non-string values to and from JSONL, where they look like this:
 //
 //	{"key":"h","value_type":"hash","value":{"name":"Ada"}}
 //	{"key":"l","value_type":"list","value":["a","b"]}
@@ -20,10 +20,11 @@ import (
 //	{"key":"z","value_type":"zset","value":[["a","1.5"],["b","inf"]]}
 //	{"key":"j","value_type":"ReJSON-RL","value":{"n":1}}
 //
-// If a value cannot be written so, because it has bytes that are not UTF-8, fields that expire, or
-// is a stream or a Bloom filter, value_base64 is its payload of DUMP.
+// Streams, Bloom filters, hashes with expiring fields, and values that contain invalid UTF-8 cannot
+// be represented this way. For those, value_base64 holds the value's DUMP payload.
 
-// typedJSON returns the name of a payload's type, and its readable form, or nil if that would lose something.
+// typedJSON returns the type name of a DUMP payload and its readable JSON form. The readable form
+// is nil if it would lose information.
 func typedJSON(payload []byte) (name string, readable json.RawMessage, err error) {
 	v, err := rdb.Restore(payload)
 	if err != nil {
@@ -36,8 +37,9 @@ func typedJSON(payload []byte) (name string, readable json.RawMessage, err error
 	return v.TypeName(), readable, nil
 }
 
-// Describe returns a payload of DUMP as people read it: its type, and its elements as in JSONL. It
-// leaves out the expiry of fields, and the consumer groups of a stream. Example:
+// Describe returns a human-readable form of a DUMP payload: its type, followed by its elements in
+// the JSONL notation. Field expiration times and a stream's consumer groups are omitted. For
+// example:
 //
 //	stream {"1-0":{"sensor":"a"},"2-0":{"sensor":"b"}}
 func Describe(payload []byte) string {
@@ -51,7 +53,8 @@ func Describe(payload []byte) string {
 	return fmt.Sprintf("%s of %d bytes", v.TypeName(), len(payload))
 }
 
-// elementsJSON returns the elements of a collection or a JSON document, or nil if they are not UTF-8 or the value has none.
+// elementsJSON returns the elements of a collection, or the text of a JSON document. It returns nil
+// if the elements are not valid UTF-8 or if the type has no readable form.
 func elementsJSON(v *rdb.Value) json.RawMessage {
 	var w orderedJSON
 	switch all := v.Elements; v.Type {
@@ -78,13 +81,13 @@ func elementsJSON(v *rdb.Value) json.RawMessage {
 	return w.Bytes()
 }
 
-// orderedJSON writes JSON in which objects keep their order.
+// orderedJSON writes JSON while preserving the order of object members.
 type orderedJSON struct {
 	bytes.Buffer
-	binary bool // a text was not UTF-8
+	binary bool // some string was not valid UTF-8
 }
 
-// join writes n items with commas between two brackets.
+// join writes n comma-separated items between the two characters in brackets.
 func (w *orderedJSON) join(brackets string, n int, item func(i int)) {
 	w.WriteByte(brackets[0])
 	for i := 0; i < n && !w.binary; i++ {
@@ -100,8 +103,8 @@ func (w *orderedJSON) text(s []byte) {
 	w.binary = w.binary || !utf8.Valid(s)
 	e := json.NewEncoder(w)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(string(s)) // a string has no error
-	w.Truncate(w.Len() - 1) // the line break
+	_ = e.Encode(string(s)) // encoding a string cannot fail
+	w.Truncate(w.Len() - 1) // remove the trailing newline
 }
 
 func (w *orderedJSON) pair(name, value []byte) {
@@ -116,7 +119,7 @@ func (w *orderedJSON) streamEntry(e *rdb.StreamEntry) {
 	w.join("{}", len(e.Fields)/2, func(i int) { w.pair(e.Fields[2*i], e.Fields[2*i+1]) })
 }
 
-// typedPayload is the opposite of typedJSON.
+// typedPayload is the inverse of typedJSON.
 func typedPayload(name string, readable json.RawMessage) ([]byte, error) {
 	v := rdb.Value{}
 	switch name {

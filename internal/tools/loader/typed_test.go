@@ -11,7 +11,7 @@ import (
 
 const farFuture = 4_000_000_000_000
 
-// Lines with values of all types, as dump writes them.
+// typedLines contains values of several types, formatted as dump writes them.
 const typedLines = `{"key":"l","value_type":"list","value":["a","","b"],"expire_at_ms":4000000000000}
 {"key":"s","value_type":"set","value":["m\n"]}
 {"key":"z","value_type":"zset","value":[["a","-Inf"],["b","1.5"]]}

@@ -10,21 +10,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Report is the result of a scan. Sizes are those of one replica, and lists start with the largest item.
+// Report is the result of a scan. Sizes are for a single replica, and lists are sorted by size,
+// largest first.
 type Report struct {
 	Complete bool    `json:"complete"`
-	Scanned  float64 `json:"scanned"`           // the share of the key space, from 0 to 1
-	Problem  string  `json:"problem,omitempty"` // Scan.Err
+	Scanned  float64 `json:"scanned"`           // fraction of the key space, from 0 to 1
+	Problem  string  `json:"problem,omitempty"` // text of Scan.Err, if any
 	keystats.Usage
 	WithExpiry    keystats.Usage `json:"with_expiry"`
 	WithoutExpiry keystats.Usage `json:"without_expiry"`
 	Types         []Type         `json:"types"`
-	Databases     []Prefix       `json:"databases"` // their names are the prefix of the request
+	Databases     []Prefix       `json:"databases"` // each is named after the request's prefix
 	Biggest       []Key          `json:"biggest"`
-	Nodes         []Node         `json:"nodes,omitempty"` // for the caller to fill in
+	Nodes         []Node         `json:"nodes,omitempty"` // filled in by the caller
 }
 
-// Name is a key or a prefix in a database. Binary replaces Text if the name is not UTF-8.
+// Name identifies a key or a prefix within a database. If the name is not valid UTF-8, it is stored
+// in Binary instead of Text.
 type Name struct {
 	Database int    `json:"database"`
 	Text     string `json:"name"`
@@ -41,30 +43,33 @@ func nameOf(db int, name []byte) Name {
 // Raw returns the bytes of the name.
 func (n Name) Raw() string { return n.Text + string(n.Binary) }
 
-// Type is the usage of one data type.
+// Type is the memory usage of one data type.
 type Type struct {
 	Type string `json:"type"`
 	keystats.Usage
 }
 
-// Prefix is the usage of the keys that start with a name.
+// Prefix is the memory usage of all keys that start with Name.
 type Prefix struct {
 	Name
 	keystats.Usage
-	AtLeast  bool     `json:"at_least,omitempty"` // there were too many prefixes to count each one exactly
-	Prefixes []Prefix `json:"prefixes,omitempty"` // with one more separator
+	// AtLeast is true if Usage is only a lower bound, because there were too many prefixes to count
+	// each one exactly.
+	AtLeast  bool     `json:"at_least,omitempty"`
+	Prefixes []Prefix `json:"prefixes,omitempty"` // prefixes that are one separator longer
 }
 
-// Key is one of the biggest keys.
+// Key describes one of the largest keys.
 type Key struct {
 	Name
-	Truncated bool   `json:"truncated,omitempty"` // Name is only the start of the key
+	Truncated bool   `json:"truncated,omitempty"` // Name is only the beginning of the key
 	Type      string `json:"type"`
 	Bytes     int64  `json:"bytes"`
 	ExpireAt  int64  `json:"expire_at_ms,omitempty"`
 }
 
-// Report returns the result so far, with at most top keys, and top prefixes below each prefix.
+// Report returns the results so far. It lists at most top keys, and at most top children under each
+// prefix.
 func (s *Scan) Report(top int) *Report {
 	all := *s.finished
 	all.Biggest = slices.Clone(all.Biggest)
@@ -93,7 +98,7 @@ func (s *Scan) Report(top int) *Report {
 	return r
 }
 
-// prefixTree returns the databases with their prefixes. It builds the tree from the leaves up.
+// prefixTree returns one tree of prefixes for each database. It builds the trees bottom-up.
 func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 	type parent struct {
 		database int
@@ -102,7 +107,8 @@ func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 	children := map[parent][]Prefix{}
 	build := func(p keystats.Prefix) Prefix {
 		below := children[parent{p.Database, string(p.Name)}]
-		// If the figures are lower bounds, those of the children may be the better ones.
+		// If the parent's figures are only lower bounds, the sum of its children may be more
+		// accurate.
 		var sum keystats.Usage
 		for _, child := range below {
 			sum.Add(child.Usage)

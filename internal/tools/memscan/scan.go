@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// maxFailures is the number of failed partitions in a row that end a scan. Each of them costs a timeout.
+	// maxFailures is the number of consecutive partition failures after which a scan gives up. It
+	// is low because each failure takes a full timeout.
 	maxFailures = 3
-	// maxRestarts is how often a scan may start the same partition again.
+	// maxRestarts is the number of times that a scan may restart the same partition.
 	maxRestarts = 16
 )
 
@@ -32,23 +33,25 @@ var (
 // Scan is a scan in progress. It is not safe for concurrent use.
 type Scan struct {
 	db      *client.Client
-	request keystats.Request // for the next page
+	request keystats.Request // request for the next page
 
-	finished      *keystats.Tally // of the complete partitions
+	finished      *keystats.Tally // totals for the completed partitions
 	finishedSlots int
 	current       *keystats.Tally
-	currentSlots  float64 // the slots of the current partition, times the share that has been scanned
+	currentSlots  float64 // slots in the current partition × fraction scanned
 
 	restarts, failures int
 	err                error
 }
 
-// New returns a scan that has not started. The position in the request must be zero.
+// New returns a Scan that starts with the first call to Next. The position fields of request must
+// be zero.
 func New(db *client.Client, request keystats.Request) *Scan {
 	return &Scan{db: db, request: request, finished: keystats.NewTally(), current: keystats.NewTally()}
 }
 
-// Next fetches one page, and reports whether there are more. It skips a partition that is unavailable.
+// Next fetches one page of results and reports whether there are more. Unavailable partitions are
+// skipped.
 func (s *Scan) Next(ctx context.Context) (more bool) {
 	topology, err := s.db.Topology(ctx)
 	if err != nil {
@@ -122,28 +125,30 @@ func (s *Scan) startPartition(firstSlot uint16) {
 }
 
 func merge(into, from *keystats.Tally) {
-	_ = into.Merge(from.Append(nil)) // the encoding is valid
+	_ = into.Merge(from.Append(nil)) // cannot fail: the input was just encoded
 }
 
-// Progress returns the number of keys so far, and the scanned share of the key space, from 0 to 1.
+// Progress returns the number of keys counted so far and the fraction of the key space that has
+// been scanned, from 0 to 1.
 func (s *Scan) Progress() (keys int64, share float64) {
 	keys = s.finished.Total().Keys + s.current.Total().Keys
 	return keys, (float64(s.finishedSlots) + s.currentSlots) / keystats.Slots
 }
 
-// Err returns the last reason why keys are missing from the report, or nil.
+// Err returns the most recent error that caused keys to be missing from the report, or nil.
 func (s *Scan) Err() error { return s.err }
 
-// Node is the memory of one node's process, with all its replicas.
+// Node describes the memory usage of one node's process, including all of its replicas.
 type Node struct {
 	Name       string         `json:"name"`
-	LimitBytes int64          `json:"limit_bytes"` // 0: none
+	LimitBytes int64          `json:"limit_bytes"` // 0 if there is no limit
 	UsedBytes  int64          `json:"used_bytes"`
-	PlainBytes int64          `json:"plain_bytes"` // without compression; 0 if the node is too old to report it
+	PlainBytes int64          `json:"plain_bytes"` // uncompressed size; 0 if the node is too old
 	Resident   stats.Resident `json:"resident_bytes"`
 }
 
-// Nodes returns the nodes that answer. The user needs the right to INFO.
+// Nodes returns the memory usage of every node that responds. The user needs permission to run
+// INFO.
 func Nodes(ctx context.Context, db *client.Client) (nodes []Node, err error) {
 	replies, err := rawclient.Of(db).ForwardToAll(ctx, &wire.Request{Op: wire.OpStats, OpFlags: wire.StatsOfNodes})
 	for decoder := json.NewDecoder(bytes.NewReader(slices.Concat(replies...))); decoder.More(); {

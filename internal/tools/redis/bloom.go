@@ -10,15 +10,16 @@ import (
 var errBloomDefaults = errors.New("BF.ADD would create other Bloom filters in VegaDB: " +
 	"use BF.RESERVE in your applications, and give that setting its default")
 
-// checkBloomDefaults compares the settings with which BF.ADD creates a filter, because a replica
-// gets only the command. It accepts a server that hides them, as hosted services do.
+// checkBloomDefaults returns an error if the server overrides the defaults that BF.ADD uses to
+// create a filter. A replica receives only the command, so it would create a different filter. A
+// server that hides these settings, as hosted services do, passes the check.
 func (c *Conn) checkBloomDefaults() error {
 	settings, err := c.Do("CONFIG", "GET", "bf-*")
 	if err != nil && !IsPermanent(err) {
 		return err
 	}
 	pairs := settings.Elements
-	if len(pairs) == 0 { // before Redis 8, the module has only the arguments of loadmodule
+	if len(pairs) == 0 { // before Redis 8, the settings are loadmodule arguments
 		modules, _ := c.Modules()
 		pairs = modules["bf"]
 	}

@@ -12,29 +12,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Server is how to reach a server.
+// Server holds the address and credentials needed to connect to a server.
 type Server struct {
 	Address            string // host:port, or the path of a Unix socket
 	Username, Password string
-	TLS                *tls.Config   // nil: plain TCP
-	Timeout            time.Duration // for connecting, and for one call of Do; 0: 5 s
-	// Dialer replaces net.Dialer.DialContext, for tests.
+	TLS                *tls.Config   // nil if TLS is disabled
+	Timeout            time.Duration // for connecting and for each call to Do; default 5s
+	// Dialer, if not nil, is used instead of net.Dialer.DialContext. It is intended for tests.
 	Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 const defaultTimeout = 5 * time.Second
 
-// Conn is a connection for one goroutine. Send, Flush and Receive may be used by two: one that
-// sends, and one that receives.
+// Conn is a connection to a server. It is not safe for concurrent use, except that one goroutine
+// may send commands while another reads replies.
 type Conn struct {
 	net.Conn
 	*resp.ReplyReader
-	out     []byte // commands that Flush has not sent yet
+	out     []byte // commands buffered until the next Flush
 	timeout time.Duration
 	end     func() bool
 }
 
-// Dial connects and logs in. The connection ends with ctx.
+// Dial connects to the server and authenticates. The connection is closed when ctx is done.
 func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	timeout := s.Timeout
 	if timeout <= 0 {
@@ -55,7 +55,7 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	if s.TLS != nil {
 		config := s.TLS.Clone()
 		if config.ServerName == "" {
-			config.ServerName, _, _ = net.SplitHostPort(s.Address) // Dial has accepted the address
+			config.ServerName, _, _ = net.SplitHostPort(s.Address) // the address was just dialed
 		}
 		nc = tls.Client(nc, config)
 	}
@@ -67,14 +67,14 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 			login = []string{"AUTH", s.Password}
 		}
 		if _, err := c.Do(login...); err != nil {
-			_ = c.Close() // the first error has the cause
+			_ = c.Close() // report the original error instead
 			return nil, fmt.Errorf("log in to %s: %w", s.Address, err)
 		}
 	}
 	return c, nil
 }
 
-// Do sends one command on a new connection, and returns its reply as Conn.Do does.
+// Do is like Conn.Do, but uses a new connection for the one command.
 func (s *Server) Do(ctx context.Context, args ...string) (resp.Value, error) {
 	c, err := s.Dial(ctx)
 	if err != nil {
@@ -84,19 +84,19 @@ func (s *Server) Do(ctx context.Context, args ...string) (resp.Value, error) {
 	return c.Do(args...)
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Conn) Close() error {
 	c.end()
 	return c.Conn.Close()
 }
 
-// Send puts a command into the output buffer.
+// Send appends a command to the output buffer.
 func (c *Conn) Send(args ...string) {
 	c.out = resp.AppendCommand(c.out, args)
 }
 
-// SendBytes is Send for arguments that are bytes. It does not allocate, because vega-client bench calls it for
-// each request.
+// SendBytes is like Send but takes byte slices. It does not allocate, because vega-client bench
+// calls it for every request.
 func (c *Conn) SendBytes(name string, args ...[]byte) {
 	w := resp.Writer{Buf: c.out}
 	w.Array(1 + len(args))
@@ -107,7 +107,7 @@ func (c *Conn) SendBytes(name string, args ...[]byte) {
 	c.out = w.Buf
 }
 
-// SendRaw puts whole commands, as they are on the wire, into the output buffer.
+// SendRaw appends complete, already encoded commands to the output buffer.
 func (c *Conn) SendRaw(commands []byte) { c.out = append(c.out, commands...) }
 
 // Buffered returns the number of bytes that Flush would send.
@@ -132,10 +132,10 @@ func (c *Conn) Do(args ...string) (resp.Value, error) {
 	return c.Answer()
 }
 
-// StartTimeout lets all reads and writes fail after Server.Timeout from now.
+// StartTimeout sets the connection's read and write deadline to Server.Timeout from now.
 func (c *Conn) StartTimeout() error { return c.SetDeadline(time.Now().Add(c.timeout)) }
 
-// Answer sends the output buffer and reads one reply.
+// AwaitReply flushes the output buffer and reads one reply.
 func (c *Conn) Answer() (v resp.Value, err error) {
 	if err := c.StartTimeout(); err != nil {
 		return v, err
@@ -149,8 +149,8 @@ func (c *Conn) Answer() (v resp.Value, err error) {
 	return v, cmp.Or(c.SetDeadline(time.Time{}), v.Err())
 }
 
-// Answers is Answer for n replies. After an error reply it reads the others, too, and returns all of them with
-// the first such error. After any other error it returns no replies.
+// AwaitReplies is like AwaitReply but reads n replies. If some of them are error replies, it still
+// returns all n, along with the first such error. On any other error, it returns no replies.
 func (c *Conn) Answers(n int) (all []resp.Value, refusal error) {
 	for range n {
 		v, err := c.Answer()
@@ -163,7 +163,7 @@ func (c *Conn) Answers(n int) (all []resp.Value, refusal error) {
 	return all, refusal
 }
 
-// Setting returns the value of a setting.
+// Setting returns the value of a configuration parameter, using CONFIG GET.
 func (c *Conn) Setting(name string) (string, error) {
 	v, err := c.Do("CONFIG", "GET", name)
 	if len(v.Elements) != 2 {
@@ -172,20 +172,20 @@ func (c *Conn) Setting(name string) (string, error) {
 	return string(v.Elements[1].Bulk), nil
 }
 
-// Modules returns the arguments of each module, by its name.
+// Modules returns the arguments of each loaded module, keyed by module name.
 func (c *Conn) Modules() (map[string][]resp.Value, error) {
 	list, err := c.Do("MODULE", "LIST")
 	modules := map[string][]resp.Value{}
 	for _, m := range list.Elements {
-		if n := len(m.Elements); n > 1 { // the name is the first field, and the arguments the last
+		if n := len(m.Elements); n > 1 { // name is the first field, args the last
 			modules[string(m.Elements[1].Bulk)] = m.Elements[n-1].Elements
 		}
 	}
 	return modules, err
 }
 
-// RandomKeys draws n random keys of the selected database. It returns the keys that are not in seen
-// yet, and adds them to seen.
+// RandomKeys samples n random keys from the selected database. It returns the keys that are not
+// already in seen, and adds them to seen.
 func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error) {
 	for range n {
 		c.Send("RANDOMKEY")
@@ -203,7 +203,7 @@ func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error
 	return keys, nil
 }
 
-// Scan passes all keys of the selected database to each, a page at a time.
+// Scan iterates over the keys of the selected database, calling each once per page.
 func (c *Conn) Scan(each func(keys []string) error) error {
 	for cursor := "0"; ; {
 		page, err := c.Do("SCAN", cursor, "COUNT", "1000")

@@ -7,14 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// temporary matches the error replies that can end without an administrator. It is not anchored,
-// because EXECABORT quotes its reason.
+// temporary matches error replies for conditions that can clear up without an administrator's
+// intervention. The pattern is not anchored because EXECABORT embeds the underlying error in its
+// message.
 var temporary = regexp.MustCompile(`\b(LOADING|NOMASTERLINK|MASTERDOWN|BUSY|TRYAGAIN|CLUSTERDOWN|MISCONF|OOM|` +
 	`max number of clients|BGSAVE|background save)\b`)
 
-// IsPermanent reports whether err is a refusal that a server will repeat, such as a wrong password,
-// a missing right or an unknown command, or a setting that forbids following.
-// A lost connection is not permanent.
+// IsPermanent reports whether retrying would fail with the same error. Examples are a wrong
+// password, a missing permission, an unknown command, or a setting that prevents following the
+// server. Connection errors are not permanent.
 func IsPermanent(err error) bool {
 	refusal, ok := errors.AsType[resp.ServerError](err)
 	return (ok && !temporary.MatchString(string(refusal))) || errors.Is(err, errBloomDefaults)

@@ -13,21 +13,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Link is a connection on which a server sends its data and writes, as to a replica.
+// Link is a replication connection, on which the server sends its data and then a stream of writes.
 type Link struct {
 	*Conn
-	// Full is true if a snapshot comes first: the server could not continue.
+	// Full is true if the server chose a full resynchronization, in which case a snapshot precedes
+	// the commands.
 	Full   bool
-	ID     string // the server's replication id
-	Offset int64  // bytes of the replication stream before the first command that follows
-	// Size is the length of the snapshot, or 0 if Mark follows it.
+	ID     string // the server's replication ID
+	Offset int64  // stream offset at which the commands begin
+	// Size is the length of the snapshot. It is 0 if the snapshot is terminated by Mark instead.
 	Size int64
 	Mark string
 
 	in *bufio.Reader
 }
 
-// Sync asks the server for its writes after an offset of the replication stream id, or for everything if id is empty.
+// Sync starts replicating from the server. It requests the writes after offset in the replication
+// stream id, or a full resynchronization if id is empty.
 func (s *Server) Sync(ctx context.Context, id string, offset int64) (*Link, error) {
 	c, err := s.Dial(ctx)
 	if err != nil {
@@ -35,17 +37,18 @@ func (s *Server) Sync(ctx context.Context, id string, offset int64) (*Link, erro
 	}
 	l := &Link{Conn: c, ID: id, Offset: offset}
 	if err := l.begin(); err != nil {
-		_ = c.Close() // the first error has the cause
+		_ = c.Close() // report the original error instead
 		return nil, err
 	}
 	return l, nil
 }
 
-// CheckFollowable returns an error if the server refuses replicas, or if a replica would create other
-// Bloom filters. It tells the server what a Link understands, and changes nothing else.
+// CheckFollowable returns an error if the server does not accept replicas, or if a replica would
+// create different Bloom filters than the server. Its only side effect is to announce a Link's
+// capabilities to the server.
 func (c *Conn) CheckFollowable() error {
-	// eof: snapshots with a mark at their end; psync2: streams that continue on another server
-	// after a failover
+	// The eof capability allows snapshots that are terminated by a mark. The psync2 capability
+	// allows resuming on a different server after a failover.
 	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
 		return fmt.Errorf("REPLCONF: %w", err)
 	}
@@ -59,16 +62,16 @@ func (l *Link) begin() error {
 	if err := l.CheckFollowable(); err != nil {
 		return err
 	}
-	// Valkey 9 has hashes whose fields expire. It ends the connection to a replica that cannot have
-	// them, and an older one is what it expects without this version. Redis answers with an error,
-	// which means nothing.
+	// Valkey 9 supports expiring hash fields, and disconnects replicas that do not. Unless we
+	// announce a version, it assumes that we are an older replica. Redis replies to this command
+	// with an error, which is safe to ignore.
 	if v, err := l.Do("REPLCONF", "version", "9.0.0"); err != nil && v.Kind != '-' {
 		return err
 	}
 	if l.ID == "" {
 		l.Send("PSYNC", "?", "-1")
 	} else {
-		l.Send("PSYNC", l.ID, strconv.FormatInt(l.Offset+1, 10)) // the first byte that is missing
+		l.Send("PSYNC", l.ID, strconv.FormatInt(l.Offset+1, 10)) // the first byte that we need
 	}
 	if err := l.Flush(); err != nil {
 		return err
@@ -96,7 +99,7 @@ func (l *Link) begin() error {
 	return fmt.Errorf("PSYNC: %w", resp.ServerError(strings.TrimPrefix(answer, "-")))
 }
 
-// snapshot reads how long the snapshot is.
+// snapshot reads the snapshot's header, which gives either its length or its EOF mark.
 func (l *Link) snapshot() error {
 	head, err := l.line()
 	if err != nil {
@@ -115,11 +118,12 @@ func (l *Link) snapshot() error {
 	return fmt.Errorf("the server could not write its snapshot: it sent %.80q", head)
 }
 
-// syncTimeout is how long a server may be silent. It sends an empty line now and then while it
-// writes a snapshot, and PING every 10 s afterwards.
+// syncTimeout is how long the server may stay silent before the link is considered dead. A healthy
+// server periodically sends an empty line while it prepares a snapshot, and a PING every 10 seconds
+// after that.
 const syncTimeout = 60 * time.Second
 
-// line reads a line. Empty ones are keepalives.
+// line returns the next nonempty line. Empty lines are keepalives.
 func (l *Link) line() (string, error) {
 	for {
 		if err := l.SetReadDeadline(time.Now().Add(syncTimeout)); err != nil {
@@ -138,7 +142,7 @@ func (l *Link) line() (string, error) {
 	}
 }
 
-// Read reads the snapshot and the commands.
+// Read reads raw bytes from the link: first the snapshot, if any, and then the commands.
 func (l *Link) Read(p []byte) (int, error) {
 	if l.in.Buffered() == 0 {
 		if err := l.SetReadDeadline(time.Now().Add(syncTimeout)); err != nil {
@@ -148,7 +152,7 @@ func (l *Link) Read(p []byte) (int, error) {
 	return l.in.Read(p)
 }
 
-// Acknowledge tells the server up to which offset everything is applied.
+// Acknowledge reports to the server that everything up to offset has been applied.
 func (l *Link) Acknowledge(offset int64) error {
 	l.Send("REPLCONF", "ACK", strconv.FormatInt(offset, 10))
 	if err := l.SetWriteDeadline(time.Now().Add(l.timeout)); err != nil {

@@ -10,15 +10,15 @@ import (
 	"strings"
 )
 
-// ParseURL reads redis://[user:password@]host[:port], or rediss://… for TLS. Without a scheme, text
-// is host[:port].
+// ParseURL parses a URL of the form redis://[user:password@]host[:port], or rediss://… for TLS.
+// Text without a scheme is interpreted as host[:port].
 func ParseURL(text string) (s Server, err error) {
 	if !strings.Contains(text, "://") {
 		text = "redis://" + text
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		// err can contain a part of the password.
+		// Do not wrap err, because it may contain part of the password.
 		return s, errors.New(
 			"this is not an address: write redis://user:password@host:port, with special characters such as / as %2F")
 	}
@@ -39,7 +39,7 @@ func ParseURL(text string) (s Server, err error) {
 	s.Username = u.User.Username()
 	s.Password, _ = u.User.Password()
 	if s.Username == "default" {
-		s.Username = "" // so that servers without users accept it
+		s.Username = "" // for servers that do not support ACL users
 	}
 	return s, nil
 }

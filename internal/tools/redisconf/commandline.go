@@ -12,25 +12,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Stdin is the name under which Apply asks Options.ReadFile for standard input.
+// Stdin is the path that Apply passes to Options.ReadFile to read standard input.
 const Stdin = "-"
 
-// CommandLine is the part of a server's arguments that only Redis's rules can interpret:
+// CommandLine holds the server arguments that must be interpreted by Redis's rules, such as:
 //
 //	redis.conf --save 60 1 "--appendonly yes" --LogLevel=warning -
 //
-// As in Redis, the file comes first, then standard input, and then each flag as one more line.
+// As in Redis, the file is applied first, then standard input, and then each flag as if it were an
+// additional line.
 type CommandLine struct {
 	Files []string // may include Stdin
 	flags []*Line
 }
 
-// dependent has the flags that a server has too, but whose meaning depends on other directives.
+// dependent lists the flags that vega-server also defines, but whose meaning depends on other
+// directives.
 const dependent = "dir bind port appendfsync aclfile unixsocket unixsocketperm proto-max-bulk-len"
 
-// Take keeps the flags of Redis, and returns the other arguments. own has the server's flags, which Take
-// rewrites from Redis's spelling: "--MaxMemory 1gb" in one argument becomes --maxmemory=1gb. Unknown
-// flags are returned too, so that the server reports them.
+// Take extracts the Redis flags from args and returns the remaining arguments. own holds the
+// server's own flags, which Take normalizes from Redis's syntax. For example, the single argument
+// "--MaxMemory 1gb" becomes --maxmemory=1gb. Unknown flags are also returned, so that the server
+// can report them.
 func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) {
 	// A single dash means standard input only as the first or the last argument.
 	isStdin := func(i int) bool { return args[i] == Stdin && (i == 0 || i == len(args)-1) }
@@ -42,13 +45,15 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 		}
 		line := parseFlag(args[i])
 		if line.unclosedQuote {
-			// Apply reports it. The server's own error would quote the argument, which may be a password.
+			// Leave this for Apply to report. The server's own error message would quote the
+			// argument, which may be a password.
 			l.flags = append(l.flags, line)
 			continue
 		}
 		flag := own.Lookup(line.Name)
 		if flag == nil && !isDirective(line.Name) {
-			if len(line.args) > 0 { // without "=", the server's error would quote the value as a part of the name
+			// Insert "=", or the server's error message would quote the value as part of the name.
+			if len(line.args) > 0 {
 				others = append(others, line.forServer()...)
 			} else {
 				others = append(others, args[i])
@@ -74,18 +79,22 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 	return others
 }
 
-// needsRulesOfRedis reports whether the converter must handle a flag although the server has one of this name.
+// needsRedisRules reports whether the converter must handle this flag even though the server
+// defines a flag with the same name.
 func (l *Line) needsRulesOfRedis(wordsFollow bool) bool {
 	switch l.Name {
-	case "requirepass": // the server's own error would quote the second word of a password
+	case "requirepass":
+		// The server's own error message would reveal the second word of the password.
 		return len(l.args) > 1 || wordsFollow
-	case "shutdown-timeout": // that of Redis has no unit, and limits the wait for replicas
+	case "shutdown-timeout":
+		// Redis's setting has no unit, and limits the time spent waiting for replicas.
 		return strings.Trim(l.joined(), "0123456789") == ""
 	}
 	return listed(dependent, l.Name)
 }
 
-// parseFlag parses --name, --name=value, and "--name value…". For another argument, the line has no name.
+// parseFlag parses an argument of the form --name, --name=value or "--name value…". For any other
+// argument, it returns a Line without a name.
 func parseFlag(arg string) *Line {
 	line := &Line{}
 	text, isFlag := strings.CutPrefix(arg, "--")
@@ -101,7 +110,8 @@ func parseFlag(arg string) *Line {
 	return line
 }
 
-// setWords sets the name and the values from the text of a line. It returns false if a quote is not closed.
+// setWords parses text into the line's name and values. It returns false if text has an unclosed
+// quote.
 func (l *Line) setWords(text []byte) bool {
 	words, ok := resp.SplitJoinedWords(text)
 	if !ok || len(words) == 0 {
@@ -114,7 +124,7 @@ func (l *Line) setWords(text []byte) bool {
 	return true
 }
 
-// forServer returns a flag as arguments for package pflag.
+// forServer formats the line as arguments for package pflag.
 func (l *Line) forServer() []string {
 	if len(l.args) == 0 {
 		return []string{"--" + l.Name}
@@ -122,10 +132,11 @@ func (l *Line) forServer() []string {
 	return append([]string{"--" + l.Name + "=" + l.args[0]}, l.args[1:]...)
 }
 
-// Given reports whether there is a file or a flag.
+// Given reports whether the command line contains any Redis configuration file or flag.
 func (l *CommandLine) Given() bool { return len(l.Files)+len(l.flags) > 0 }
 
-// FlagNames returns the names of the flags, such as --requirepass. It returns no word that may be secret.
+// FlagNames returns the names of the flags, such as --requirepass. The result never includes
+// anything that could be secret.
 func (l *CommandLine) FlagNames() (names []string) {
 	for _, line := range l.flags {
 		if isDirective(line.Name) {
@@ -135,14 +146,14 @@ func (l *CommandLine) FlagNames() (names []string) {
 	return slices.Compact(names)
 }
 
-// SetsAddress reports whether there is a flag for the host or the port.
+// SetsAddress reports whether any flag sets the host or the port.
 func (l *CommandLine) SetsAddress() bool {
 	return slices.ContainsFunc(l.flags, func(f *Line) bool { return listed("bind port tls-port", f.Name) })
 }
 
-// Apply returns the settings of a server after the files and flags have changed them. It returns an error
-// for a line that is not possible, unless its loss is harmless. The caller validates the settings, and
-// chooses the data directory.
+// Apply applies the files and flags to settings and returns the result. It fails if a directive has
+// the verdict NotPossible, unless ignoring that directive is harmless. The caller is responsible
+// for validating the settings and choosing the data directory.
 func (l *CommandLine) Apply(settings config.Server, o Options) (*Result, error) {
 	host, _, err := net.SplitHostPort(settings.Addr)
 	if err != nil {

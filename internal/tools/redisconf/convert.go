@@ -14,55 +14,59 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// Options are what Convert and CommandLine.Apply need from their caller.
+// Options provides Convert and CommandLine.Apply with access to files.
 type Options struct {
 	ReadFile func(path string) ([]byte, error)
 	Glob     func(pattern string) ([]string, error)
-	// UsersFile is where the caller will write Result.Users. Only Convert needs it.
+	// UsersFile is the path to which the caller will write Result.Users. It is used only by
+	// Convert.
 	UsersFile string
 }
 
 // Result is a converted configuration.
 type Result struct {
 	Settings config.Server
-	Users    string // the text of an ACL file; "": none is needed
+	Users    string // contents of the ACL file, or empty if none is needed
 	Lines    []*Line
-	Warnings []string // about durability and access
+	Warnings []string // warnings about durability and access
 
-	// Where Redis keeps its data. Dir is "" unless a line sets it; the other names are relative to it.
+	// These fields locate Redis's data files. Dir is empty unless a directive sets it, and the
+	// other names are relative to Dir.
 	Dir, SnapshotFile, AppendFile, AppendDir string
 }
 
 const (
-	// DefaultPort is the port of Redis.
+	// DefaultPort is Redis's default port.
 	DefaultPort = "6379"
-	// Subdirectory is the name of the data directory inside a directory that has Redis's files.
+	// Subdirectory is the name of VegaDB's data directory when it is placed inside Redis's
+	// directory.
 	Subdirectory = "vega-data"
 )
 
-// Verdict is the outcome for a line.
+// Verdict describes what the conversion did with a directive.
 type Verdict string
 
-// The verdicts.
+// These are the possible verdicts.
 const (
 	Taken       Verdict = "taken"
-	Lowered     Verdict = "lowered" // taken with VegaDB's maximum
+	Lowered     Verdict = "lowered" // converted, but capped at VegaDB's maximum
 	NotNeeded   Verdict = "not needed"
 	NotPossible Verdict = "not possible"
 )
 
-// Line is a directive of the old configuration.
+// Line is one directive of the Redis configuration, together with its verdict.
 type Line struct {
-	File          string // "": the line is a flag
+	File          string // empty for a command-line flag
 	Number        int
-	Name          string // in lower case
+	Name          string // lowercase
 	Verdict       Verdict
 	Reason        string
-	args          []string // they may be secret
-	unclosedQuote bool     // the values of this flag cannot be parsed
+	args          []string // may contain secrets
+	unclosedQuote bool     // the flag's values could not be parsed
 }
 
-// place returns "redis.conf:7: maxmemory", or "--maxmemory" for a flag.
+// place identifies the line in messages, as in "redis.conf:7: maxmemory", or "--maxmemory" for a
+// flag.
 func (l *Line) place() string {
 	if l.File == "" {
 		return "--" + l.Name
@@ -77,7 +81,8 @@ func (l *Line) String() string {
 // joined returns all values of the line, separated by spaces.
 func (l *Line) joined() string { return strings.Join(l.args, " ") }
 
-// judge sets the verdict. l may be nil, for a directive that the file does not have.
+// judge sets the line's verdict and reason. It does nothing if l is nil, so callers need not check
+// whether the directive was present.
 func (l *Line) judge(v Verdict, format string, args ...any) {
 	if l != nil {
 		l.Verdict = v
@@ -85,20 +90,21 @@ func (l *Line) judge(v Verdict, format string, args ...any) {
 	}
 }
 
-// converter is the state of one call of Convert.
+// converter holds the state of one call to Convert or CommandLine.Apply.
 type converter struct {
 	Result
 	opts Options
-	// serving is set if the settings are for a server that is starting, and not for a file. Where the
-	// lines say nothing, the server's own settings apply then, and not the defaults of Redis.
+	// serving is true if the settings are for a server that is starting up, rather than for a
+	// generated file. In that case, anything that the directives do not specify keeps the server's
+	// own setting instead of taking Redis's default.
 	serving   bool
-	host      string // applies without bind
+	host      string // used if there is no bind directive
 	bytesRead int
-	err       error // the first one
+	err       error // first error encountered
 }
 
-// Convert reads a configuration file of Redis or Valkey. It returns an error if a file cannot be read, or if a
-// line about durability or access is invalid.
+// Convert converts the Redis or Valkey configuration file at path. It returns an error if a file
+// cannot be read, or if a directive that affects durability or access is invalid.
 func Convert(path string, o Options) (*Result, error) {
 	c := &converter{opts: o, host: "0.0.0.0"}
 	c.Settings = config.Default()
@@ -110,7 +116,7 @@ func Convert(path string, o Options) (*Result, error) {
 	return &c.Result, cmp.Or(c.err, c.Settings.Validate())
 }
 
-// convert gives each line a verdict.
+// convert processes all lines and assigns a verdict to each.
 func (c *converter) convert() {
 	c.convertPlainLines()
 	c.convertDurability()
@@ -122,7 +128,7 @@ func (c *converter) convert() {
 		}
 		line.Verdict, line.Reason = explain(line.Name)
 		if line.Verdict == NotNeeded && !listed(severalValues, line.Name) {
-			c.value(line) // a further word may be a misplaced file or flag
+			c.value(line) // an extra word may be a misplaced file name or flag
 		}
 	}
 }
@@ -137,14 +143,15 @@ func (c *converter) warn(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// take sets a parameter for a line, if the settings stay valid. The reason names all settings that change.
+// take sets a parameter on behalf of line, provided that the settings remain valid. The line's
+// reason lists every setting that changed as a result.
 func (c *converter) take(line *Line, name, value string) {
 	now := c.Settings
 	err := config.SetParameter(&now, name, value)
 	if name == "proto-max-bulk-len" || name == "client-output-buffer-limit" {
 		now.RaiseLimits()
 	}
-	if err == nil && !c.serving { // a server validates its settings when they are complete
+	if err == nil && !c.serving { // a server validates once all settings are known
 		err = now.Validate()
 	}
 	if err != nil {
@@ -161,7 +168,8 @@ func (c *converter) take(line *Line, name, value string) {
 	line.judge(Taken, "%s", strings.Join(changes, ", "))
 }
 
-// sameMeaning has the directives that are settings of VegaDB under these names.
+// sameMeaning lists the directives that VegaDB accepts under the same name and with the same
+// meaning.
 const sameMeaning = `
 	maxmemory maxmemory-policy maxclients timeout tcp-keepalive notify-keyspace-events
 	proto-max-bulk-len client-query-buffer-limit unixsocketperm acl-pubsub-default acllog-max-len
@@ -169,17 +177,17 @@ const sameMeaning = `
 	commandlog-request-larger-than commandlog-large-request-max-len
 	commandlog-reply-larger-than commandlog-large-reply-max-len log-format`
 
-// logLevels has VegaDB's level for each of Redis. Read only.
+// logLevels maps Redis's log levels to VegaDB's. It must not be modified.
 var logLevels = map[string]string{
 	"debug": "debug", "verbose": "debug", "notice": "info", "warning": "warn", "nothing": "error",
 }
 
-// convertPlainLines converts the directives that do not depend on others.
+// convertPlainLines converts the directives that do not depend on any other directive.
 func (c *converter) convertPlainLines() {
 	for _, line := range c.Lines {
 		value := line.joined()
 		isBloomDefault, _ := rdb.IsBloomDefault(line.Name, value)
-		size, _ := config.ParseSize(value) // 0 for other values
+		size, _ := config.ParseSize(value) // 0 if the value is not a size
 		switch name := line.Name; {
 		case name == "proto-max-bulk-len" && size > command.MaxValueBytes:
 			c.take(line, name, config.FormatSize(command.MaxValueBytes))
@@ -208,7 +216,7 @@ func (c *converter) convertPlainLines() {
 			}
 		case name == "loadmodule":
 			judgeModule(line)
-		case name == "sentinel": // as a flag, it has no value
+		case name == "sentinel": // has no value when given as a flag
 		case withoutCounterpart[name] != "" && slices.Contains([]string{"", "0", "no", "no one"}, strings.ToLower(value)):
 			line.judge(NotNeeded, "it is off")
 		}
@@ -245,7 +253,8 @@ func judgeModule(line *Line) {
 	}
 }
 
-// convertDurability converts the directives about Redis's files. The result is never less durable than Redis.
+// convertDurability converts the persistence directives. The resulting settings are never less
+// durable than Redis's.
 func (c *converter) convertDurability() {
 	c.SnapshotFile = c.fileName("dbfilename", "dump.rdb")
 	c.AppendFile = c.fileName("appendfilename", "appendonly.aof")
@@ -254,7 +263,8 @@ func (c *converter) convertDurability() {
 	saves := c.all("save")
 	hasSnapshots := true
 	for _, line := range saves {
-		// Whether earlier lines add up or are replaced, only the last one can leave no schedule.
+		// Whether save lines accumulate or replace each other, only the last line determines
+		// whether the schedule ends up empty.
 		schedule := strings.Trim(line.joined(), `"' `)
 		hasSnapshots = schedule != ""
 		if err := config.SetParameter(new(config.Server), "save", schedule); err != nil {
@@ -271,7 +281,7 @@ func (c *converter) convertDurability() {
 	}
 	fsyncLine, policy := c.text("appendfsync", c.Settings.Fsync)
 	if fsyncLine != nil && !hasLog && strings.EqualFold(policy, "no") {
-		policy = config.FsyncEverySec // Redis syncs its snapshots, whatever appendfsync says
+		policy = config.FsyncEverySec // Redis syncs snapshots regardless of appendfsync
 	}
 	dirLine := c.last("dir")
 	if !hasLog && !hasSnapshots {
@@ -301,7 +311,8 @@ func (c *converter) convertDurability() {
 	}
 }
 
-// fileName returns the value of a directive that names one of Redis's files.
+// fileName returns the value of a directive that names one of Redis's files, or otherwise if the
+// directive is absent.
 func (c *converter) fileName(directive, otherwise string) string {
 	line, name := c.text(directive, otherwise)
 	line.judge(NotNeeded, "VegaDB has its own log and snapshots")

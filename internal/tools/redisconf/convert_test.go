@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// convert converts a text, in which semicolons end lines. more has paths and texts of other files.
+// convert converts a configuration in which semicolons separate the lines. more holds alternating
+// paths and contents of additional files.
 func convert(text string, more ...string) (*Result, error) {
 	files := map[string]string{"redis.conf": text}
 	for pair := range slices.Chunk(more, 2) {
@@ -42,7 +43,8 @@ func convert(text string, more ...string) (*Result, error) {
 	})
 }
 
-// summary returns the changed settings, and the first letter of each verdict: taken, not needed (-), not possible (!).
+// summary returns the changed settings, and one character for each line's verdict: t for taken, -
+// for not needed, and ! for not possible.
 func summary(r *Result) (settings, verdicts string) {
 	settings = strings.NewReplacer(" = ", "=", `"`, "", "\n", " ").Replace(config.ServerTable().ChangedText(&r.Settings))
 	for _, line := range r.Lines {

@@ -1,20 +1,26 @@
-// Package redisconf converts the configuration file of a Redis or Valkey to settings of VegaDB, for
-// `vega-server config --from`. With the same table, a server takes the command line of redis-server: see
-// [CommandLine].
+// Package redisconf converts a Redis or Valkey configuration file to VegaDB settings. It implements
+// `vega-server config --from`. The same rules allow the server to accept a redis-server command
+// line; see [CommandLine].
 //
 //	result, err := redisconf.Convert("redis.conf", redisconf.Options{ReadFile: os.ReadFile, Glob: filepath.Glob, …})
 //	for _, line := range result.Lines { fmt.Println(line) } // redis.conf:7: maxmemory: taken: memory-limit = 2GiB
 //
-// Invariants of Convert:
+// Convert makes the following guarantees:
 //
-//   - Each line that is not empty or a comment gets a Verdict with a reason, also in included files and the ACL file.
-//   - The settings pass config.Server.Validate.
-//   - Settings that can lose acknowledged writes, or let clients in without a password, come with a warning.
-//   - A line about access that cannot be converted never gives more access: it is an error, or its user is left out.
-//   - Lines, warnings and errors contain no passwords. The ACL file has only their hashes.
+//   - Every directive, including those in included files and in the ACL file, receives a Verdict
+//     and a reason.
+//   - The resulting settings pass config.Server.Validate.
+//   - A warning accompanies any setting that can lose acknowledged writes or that admits clients
+//     without a password.
+//   - An access control directive that cannot be converted never results in broader access. Either
+//     the conversion fails or the affected user is omitted.
+//   - Reasons, warnings and errors never contain passwords, and the generated ACL file contains
+//     only password hashes.
 //
-// Where the file says nothing, Redis's defaults apply to the address and to TLS, and VegaDB's to everything else.
-// So a file without appendfsync gets fsync always.
+// For anything that the file does not specify, Redis's defaults apply to the address and to TLS,
+// and VegaDB's defaults apply to everything else. For example, a file without appendfsync results
+// in fsync = always.
 //
-// Left out: the topology. Replicas and clusters are set up in another way; see docs/cluster.md.
+// The topology is not converted, because VegaDB sets up replicas and clusters differently. See
+// docs/cluster.md.
 package redisconf

@@ -10,7 +10,8 @@ import (
 
 const alwaysTCP = "VegaDB always has a TCP port: use one on loopback, or protect it with a password"
 
-// convertNetwork converts the address, TLS and the Unix socket. open is true if the user default needs no password.
+// convertNetwork converts the directives for the address, TLS and the Unix socket. open is true if
+// the default user does not need a password.
 func (c *converter) convertNetwork(open bool) {
 	port, needsCertificate := c.convertPorts()
 	socketLine, socket := c.text("unixsocket", "")
@@ -18,7 +19,7 @@ func (c *converter) convertNetwork(open bool) {
 		c.take(socketLine, "unix-socket", c.path(socket))
 	}
 	bindLine, host := c.convertBind()
-	if c.serving { // the server refuses a public address that is not protected
+	if c.serving { // the server itself rejects an unprotected public address
 		line, mode := c.text("protected-mode", c.Settings.ProtectedMode)
 		c.take(line, "protected-mode", mode)
 		c.Settings.Addr = net.JoinHostPort(host, port)
@@ -40,7 +41,9 @@ func (c *converter) convertNetwork(open bool) {
 		bindLine.judge(Taken, "only loopback is open, because protected-mode refuses other machines without a password")
 		protectedLine.judge(Taken, "only loopback is open")
 	case needsCertificate && c.Users == "":
-	case c.Users != "": // a users file closes the port, whatever protected-mode says
+	case c.Users != "":
+		// With a users file, the server rejects remote clients without a password, regardless of
+		// protected-mode.
 		c.Settings.AllowNoAuth = true
 		protectedLine.judge(Taken, "allow-no-auth = true")
 		c.warn("the user default has no password (allow-no-auth), as with protected-mode no: other machines " +
@@ -79,7 +82,8 @@ func (c *converter) convertBind() (line *Line, host string) {
 	return line, host
 }
 
-// convertPorts returns the port for clients; "" if Redis has none. If Redis has one with TLS, it is that one.
+// convertPorts returns the client port, or "" if Redis does not listen on TCP. If Redis has a TLS
+// port, that port takes precedence.
 func (c *converter) convertPorts() (port string, needsCertificate bool) {
 	_, current, _ := net.SplitHostPort(c.Settings.Addr)
 	plainLine, plain := c.port("port", current)
@@ -87,7 +91,9 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 	switch {
 	case secure != "":
 		tlsLine.judge(Taken, "addr has the port %s", secure)
-		if c.serving && plainLine == nil { // it must refuse also if that port is only Redis's default
+		// The server must fail to start even if the plaintext port is only implied by Redis's
+		// default.
+		if c.serving && plainLine == nil {
 			plainLine = tlsLine
 		}
 		if plain == "" {
@@ -113,7 +119,7 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 	return plain, false
 }
 
-// port returns the line and the value of a port; "" for 0.
+// port returns the line and value of a port directive. The value is "" for port 0.
 func (c *converter) port(name, otherwise string) (*Line, string) {
 	line, value := c.text(name, otherwise)
 	if line == nil {
@@ -129,7 +135,7 @@ func (c *converter) port(name, otherwise string) (*Line, string) {
 	return line, strconv.FormatUint(n, 10)
 }
 
-// convertTLS reports whether Redis requires certificates of its clients.
+// convertTLS converts the TLS directives and reports whether Redis requires client certificates.
 func (c *converter) convertTLS() (needsCertificate bool) {
 	s := &c.Settings
 	file := func(directive, setting string, to *string) {
@@ -166,7 +172,8 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 	c.last("tls-ca-cert-dir").judge(NotPossible, "put the certificates into one file, and name it in tls-client-ca")
 	authLine.judge(Taken, "with tls-client-ca, clients need a certificate")
 	if s.TLSClientCA == "" {
-		if c.serving { // it must refuse also if the requirement is only Redis's default
+		// The server must fail to start even if the requirement is only implied by Redis's default.
+		if c.serving {
 			authLine = c.last("tls-port")
 		}
 		authLine.judge(NotPossible, "it needs tls-ca-cert-file, or tls-auth-clients no")

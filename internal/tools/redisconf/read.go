@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// Limits on the input, which also end a file that includes itself.
+// These limits bound the input. They also stop the recursion if a file includes itself.
 const (
 	maxDepth = 16
-	MaxBytes = 16 << 20 // of all files
+	MaxBytes = 16 << 20 // total size of all files
 )
 
-// load returns the contents of a file.
+// load returns the contents of a file, counting its size against MaxBytes.
 func (c *converter) load(path string) ([]byte, error) {
 	data, err := c.opts.ReadFile(path)
 	c.bytesRead += len(data) + 1
@@ -45,11 +45,13 @@ func (c *converter) read(path string, depth int) error {
 	return nil
 }
 
-// add appends a line, and the lines of the files that it includes.
+// add appends a line. For an include directive, it also appends the lines of the included files.
 func (c *converter) add(line *Line, depth int) error {
 	c.Lines = append(c.Lines, line)
 	switch line.Name {
-	case "dir": // Redis changes its working directory immediately, so later paths are relative to this one
+	case "dir":
+		// Redis changes its working directory immediately, so later paths are relative to the new
+		// directory.
 		c.Dir = c.path(c.value(line))
 	case "include":
 		return c.include(line, depth)
@@ -57,7 +59,8 @@ func (c *converter) add(line *Line, depth int) error {
 	return nil
 }
 
-// include reads the files that a line names. As in Redis, a pattern need not match any.
+// include reads the files named by an include directive. As in Redis, it is not an error if a
+// pattern matches no files.
 func (c *converter) include(line *Line, depth int) (err error) {
 	if depth == maxDepth {
 		return fmt.Errorf("%s: files include each other more than %d times", line.place(), maxDepth)
@@ -78,7 +81,7 @@ func (c *converter) include(line *Line, depth int) (err error) {
 	return nil
 }
 
-// path returns the file that Redis means by a path.
+// path resolves a path as Redis would, relative to the most recent dir directive.
 func (c *converter) path(path string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path
@@ -86,7 +89,8 @@ func (c *converter) path(path string) string {
 	return filepath.Join(c.Dir, path)
 }
 
-// value returns the only argument of a line. Otherwise Redis would not start, and the conversion fails.
+// value returns the line's single argument. Any other number of arguments fails the conversion,
+// just as it would prevent Redis from starting.
 func (c *converter) value(line *Line) string {
 	if len(line.args) != 1 {
 		c.fail(line, "needs one value")
@@ -95,7 +99,8 @@ func (c *converter) value(line *Line) string {
 	return line.args[0]
 }
 
-// last returns the line that decides a directive, or nil. It marks the earlier ones as replaced.
+// last returns the last line for a directive, which is the one that takes effect, or nil if there
+// is none. It marks earlier lines as replaced.
 func (c *converter) last(name string) (last *Line) {
 	for _, line := range c.all(name) {
 		if last != nil {
@@ -106,7 +111,7 @@ func (c *converter) last(name string) (last *Line) {
 	return last
 }
 
-// all returns the lines of a directive in their order.
+// all returns every line for a directive, in order.
 func (c *converter) all(name string) (lines []*Line) {
 	for _, line := range c.Lines {
 		if line.Name == name {
@@ -116,7 +121,8 @@ func (c *converter) all(name string) (lines []*Line) {
 	return lines
 }
 
-// text returns the line and the value of a directive. Without a line, the value is Redis's default.
+// text returns the line and value of a directive. If the directive is absent, it returns nil and
+// otherwise, which should be Redis's default.
 func (c *converter) text(name, otherwise string) (*Line, string) {
 	line := c.last(name)
 	if line == nil {
@@ -125,7 +131,7 @@ func (c *converter) text(name, otherwise string) (*Line, string) {
 	return line, c.value(line)
 }
 
-// yes is text for a directive that is yes or no.
+// yes is like text, for a directive whose value is yes or no.
 func (c *converter) yes(name, otherwise string) (*Line, bool) {
 	line, value := c.text(name, otherwise)
 	yes := strings.EqualFold(value, "yes")

@@ -14,7 +14,8 @@ const (
 	fixedBloomDefaults = "BF.ADD has fixed defaults: create other filters with BF.RESERVE"
 )
 
-// withoutCounterpart has the directives that do something which VegaDB cannot, unless they are off. Read only.
+// unsupported maps each directive that enables a feature missing from VegaDB to an explanation.
+// Such a directive is accepted only if it turns the feature off. The map must not be modified.
 var withoutCounterpart = map[string]string{
 	"replicaof":                  useCluster + "; vega-client follow copies a running Redis",
 	"slaveof":                    useCluster + "; vega-client follow copies a running Redis",
@@ -40,8 +41,9 @@ var withoutCounterpart = map[string]string{
 	"mptcp":                      "there is no setting for Multipath TCP",
 }
 
-// unneeded has the directives that have no purpose here. They are spelled out, because a pattern such as
-// append* would also accept a misspelled appendonly. Read only.
+// unneeded lists the directives that serve no purpose in VegaDB, grouped by reason. The names are
+// spelled out because a pattern such as append* would also match a misspelling of appendonly. The
+// slice must not be modified.
 var unneeded = []struct{ reason, names string }{
 	{"it is for Redis's replication", `
 		bind-source-addr dual-channel-replication-enabled masterauth masteruser min-replicas-max-lag
@@ -113,7 +115,7 @@ var unneeded = []struct{ reason, names string }{
 		vset-force-single-threaded-execution`},
 }
 
-// converted has the directives that the converter handles with special code.
+// converted lists the directives that have dedicated conversion code.
 const converted = `
 	aclfile appenddirname appendfilename appendfsync appendonly availability-zone bf-error-rate
 	bf-expansion-factor bf-initial-size bind client-output-buffer-limit databases dbfilename dir
@@ -121,16 +123,16 @@ const converted = `
 	stream-idmp-duration stream-idmp-maxsize tls-auth-clients tls-auth-clients-user tls-ca-cert-dir
 	tls-ca-cert-file tls-cert-file tls-key-file tls-port tls-protocols unixsocket user`
 
-// harmless has the directives that a server ignores with a warning if they are not possible. Their loss
-// affects neither data nor access.
+// harmless lists the unsupported directives that a server ignores with a warning instead of
+// failing. Ignoring them affects neither data nor access control.
 const harmless = "logfile syslog-enabled enable-debug-command enable-module-command mptcp cluster-slot-stats-enabled"
 
-// severalValues has the directives that are not needed, and can have more or fewer values than one.
+// severalValues lists the unneeded directives that do not take exactly one value.
 const severalValues = `
 	oom-score-adj-values latency-tracking-info-percentiles shutdown-on-sigint shutdown-on-sigterm
 	ignore-warnings rdma-bind`
 
-// listed reports whether a name is one of the words of a list.
+// listed reports whether name is one of the space-separated words in list.
 func listed(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
 
 const (
@@ -138,7 +140,7 @@ const (
 	unknown = "neither Redis nor Valkey has such a setting"
 )
 
-// explain returns the verdict for a directive that sets nothing.
+// explain returns the verdict and reason for a directive that does not map to any setting.
 func explain(name string) (v Verdict, reason string) {
 	if reason := withoutCounterpart[name]; reason != "" {
 		return NotPossible, reason
@@ -154,7 +156,7 @@ func explain(name string) (v Verdict, reason string) {
 	return NotPossible, unknown
 }
 
-// isDirective reports whether Redis or Valkey has a directive. The name is in lower case.
+// isDirective reports whether name, which must be lowercase, is a Redis or Valkey directive.
 func isDirective(name string) bool {
 	_, reason := explain(name)
 	return reason != unknown || listed(converted, name) || listed(sameMeaning, name)

@@ -9,18 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// convertUsers converts user, aclfile, requirepass and rename-command. It reports whether the user default can
-// log in without a password.
+// convertUsers converts the user, aclfile, requirepass and rename-command directives. It reports
+// whether the default user can log in without a password.
 func (c *converter) convertUsers() (open bool) {
 	c.readACLFile()
 	forbidden := c.convertRenames()
 	lines := c.all("user")
-	if c.serving { // the server adds these rules to every user, also to those that clients create
+	if c.serving { // the server applies these rules to every user, even ones created later
 		c.Settings.RemovedCommands = strings.Join(forbidden, " ")
 		forbidden = nil
 	}
 	passwordLine, password := c.text("requirepass", "")
-	if c.serving && passwordLine != nil { // the server adds it to the users itself
+	if c.serving && passwordLine != nil { // the server applies it to the users itself
 		c.Settings.RequirePass = password
 		passwordLine.judge(Taken, "it is the password of default")
 		passwordLine = nil
@@ -69,8 +69,9 @@ func (c *converter) convertUsers() (open bool) {
 
 func (l *Line) isDefaultUser() bool { return len(l.args) > 0 && l.args[0] == auth.DefaultName }
 
-// convertDefaultUser is convertUser for the user default. It reports whether the rules let that user log in without
-// a password. The user then gets the one of requirepass as a hash, so that no server that reads the file is open.
+// convertDefaultUser is like convertUser, for the default user. It reports whether the user's own
+// rules allow logging in without a password. If they do and requirepass is set, the hash of that
+// password is added to the user, so that any server that reads the ACL file is protected.
 func (c *converter) convertDefaultUser(parser *auth.Users, line *Line, forbidden []string, requirepass *Line) bool {
 	otherUsers := c.Users
 	user := c.convertUser(parser, line, forbidden)
@@ -86,14 +87,14 @@ func (c *converter) convertDefaultUser(parser *auth.Users, line *Line, forbidden
 	return true
 }
 
-// convertUser adds the user of a line to the ACL file, without the forbidden commands. It returns nil if the user
-// is left out.
+// convertUser adds the user defined by line to the ACL file, denying it the forbidden commands. It
+// returns nil if the user's rules are invalid and the user is omitted.
 func (c *converter) convertUser(parser *auth.Users, line *Line, forbidden []string) *auth.User {
 	name := line.args[0]
 	user, err := parser.ParseUser(&c.Settings, name, forbid(line.args[1:], forbidden))
 	if err != nil {
 		line.judge(NotPossible, "%s cannot log in: %s", name, err)
-		if name == auth.DefaultName { // without a line, it would have all rights
+		if name == auth.DefaultName { // if omitted, it would have all permissions
 			c.Users += "user default off\n"
 		}
 		return nil
@@ -103,7 +104,7 @@ func (c *converter) convertUser(parser *auth.Users, line *Line, forbidden []stri
 	return user
 }
 
-// forbid adds rules such as -flushall to the end of a user's rules, and to the end of each selector.
+// forbid appends rules such as -flushall to a user's rules, and to each of its selectors.
 func forbid(rules, forbidden []string) []string {
 	if len(forbidden) == 0 {
 		return rules
@@ -120,7 +121,7 @@ func forbid(rules, forbidden []string) []string {
 	return append(rules, forbidden...)
 }
 
-// convertRenames returns a rule for each command that rename-command has removed or hidden.
+// convertRenames returns an ACL rule that denies each command disabled or hidden by rename-command.
 func (c *converter) convertRenames() (forbidden []string) {
 	for _, line := range c.all("rename-command") {
 		if len(line.args) != 2 {
@@ -148,7 +149,7 @@ func (c *converter) convertRenames() (forbidden []string) {
 	return forbidden
 }
 
-// readACLFile adds the lines of the file that aclfile names.
+// readACLFile adds the lines of the file named by the aclfile directive.
 func (c *converter) readACLFile() {
 	line, path := c.text("aclfile", "")
 	if path == "" {
@@ -156,7 +157,7 @@ func (c *converter) readACLFile() {
 		return
 	}
 	path = c.path(path)
-	if c.serving { // ACL LOAD and ACL SAVE need the file itself
+	if c.serving { // ACL LOAD and ACL SAVE need the original file
 		c.take(line, "users-file", path)
 		return
 	}
@@ -167,7 +168,7 @@ func (c *converter) readACLFile() {
 	}
 	line.judge(Taken, "its users are copied")
 	for i, text := range strings.Split(string(data), "\n") {
-		words := strings.Fields(text) // this file has no quotes
+		words := strings.Fields(text) // ACL files do not support quoting
 		if len(words) == 0 || words[0][0] == '#' {
 			continue
 		}

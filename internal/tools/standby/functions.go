@@ -12,13 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// functionsEvery is how often the function libraries and the users are compared. They have no change log.
+// functionsEvery is how often the function libraries and the users are compared. They must be
+// polled because they are not in the change log.
 const functionsEvery = 500 * time.Millisecond
 
-// libraries are the function libraries of a cluster.
+// libraries holds a cluster's function libraries.
 type libraries struct {
 	dump    []byte
-	sources [][]byte // in the order of their names
+	sources [][]byte // sorted by library name
 }
 
 func librariesOf(ctx context.Context, db *client.Client) (l libraries, err error) {
@@ -29,7 +30,8 @@ func librariesOf(ctx context.Context, db *client.Client) (l libraries, err error
 	return l, err
 }
 
-// missingLibraries returns the dump of the source's libraries, or nil if the target has the same.
+// missingLibraries returns a dump of the source's libraries, or nil if the target already has the
+// same libraries.
 func missingLibraries(ctx context.Context, source, target *client.Client) (dump []byte, err error) {
 	have, err := librariesOf(ctx, target)
 	if err != nil {
@@ -42,7 +44,8 @@ func missingLibraries(ctx context.Context, source, target *client.Client) (dump 
 	return want.dump, nil
 }
 
-// copyFunctions also copies the version offset, which has no change log either.
+// copyFunctions copies the function libraries to the standby. It also copies the version offset,
+// which is not in the change log either.
 func (f *Follower) copyFunctions(ctx context.Context) error {
 	if err := copyVersionOffset(ctx, f.Source, f.Target); err != nil {
 		return fmt.Errorf("copy the version offset: %w", err)
@@ -57,8 +60,9 @@ func (f *Follower) copyFunctions(ctx context.Context) error {
 	return nil
 }
 
-// repeat runs a task until ctx ends. It is for the state that has no change log. Its errors do not stop the data,
-// and each is logged once.
+// poll runs task periodically until ctx is done. It is used for state that is not in the change
+// log. An error from task does not stop replication, and is logged only if it differs from the last
+// logged error.
 func (f *Follower) repeat(ctx context.Context, task func(context.Context) error) {
 	told := ""
 	for ctx.Err() == nil {

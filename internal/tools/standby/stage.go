@@ -13,15 +13,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// A value that is larger than a group goes ahead in chunks (loader.Stage), and its group only installs it.
+// A value that is too large for a group is first staged in chunks (see loader.Stage). Its group
+// then contains only the op that installs it.
 //
-// VEGA REPLAY does not report the results of ops, so an install must never fail. It cannot: each chunk is a group
-// of its own, so no other Follower comes between them. And the staged value does not expire,
-// because the standby's log time stays behind the time of the chunks.
+// VEGA REPLAY does not report the results of individual ops, so the install must never fail. Two
+// things ensure this. First, each chunk is committed as its own group, so the compare-and-set
+// prevents another Follower from interleaving its chunks. Second, the staged value cannot expire,
+// because the standby's log time stays behind the timestamp of the chunks.
 
-// stage sends the value in a payload of DUMP, and appends the op that installs it to ops. Commit them before the
-// next call. now is a time in unix ms that the standby's log time does not pass meanwhile. divisible is as
-// in commit: earlier ops may free the memory that the value needs.
+// stage uploads the value in a DUMP payload and appends the op that installs it to ops. The caller
+// must commit the returned ops before calling stage again.
+//
+// now is a time, in Unix milliseconds, that the standby's log time will not pass before the
+// install. divisible is passed on to commit, because committing the earlier ops separately may free
+// the memory that the value needs.
 func (t *target) stage(
 	ctx context.Context, ops, key, payload []byte, expireAt, now int64, divisible bool,
 ) ([]byte, error) {
@@ -35,8 +40,8 @@ func (t *target) stage(
 	return command.AppendCall(ops, loader.InstallCommand(key, sum, expireAt, false)), err
 }
 
-// addPart appends the ops of a part to the group. staged reports that it was one large value, such as that of a
-// restore at the source.
+// addPart appends the ops of one part of a transaction to the current group. It reports whether the
+// part was a single large value that had to be staged, as happens after a restore at the source.
 func (s *stream) addPart(ctx context.Context, r *changelog.Record) (staged bool, err error) {
 	s.ops = command.AppendTime(s.ops, r.Time)
 	var e command.Effect

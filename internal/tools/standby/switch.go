@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Errors of Promote and Switch. Nothing was changed.
+// Promote and Switch return these errors without having changed anything.
 var (
 	ErrNoStandby  = errors.New("the cluster is not a standby")
 	ErrIncomplete = errors.New("the first copy is not complete")
@@ -21,18 +21,23 @@ var (
 
 // Promoted is the result of Promote.
 type Promoted struct {
-	// Complete is a time: the cluster has all writes that its source has acknowledged before it, and may have some
-	// later ones. Zero: it had no source, or only a part of a first copy.
+	// Complete is the time up to which the cluster is complete. It contains every write that its
+	// source acknowledged before then, and possibly some later ones. Complete is zero if the
+	// cluster had no source or its first copy was unfinished.
 	Complete time.Time
-	Position string   // in the source's change feed, after the last transaction that the cluster has; "": none
-	Silent   []string // the nodes that take writes only when they are back
-	// DifferingUsers is as in wire.StandbyStatus.
+	// Position is the position in the source's change feed after the last applied transaction, or
+	// "" if there is none.
+	Position string
+	// Silent lists the nodes that did not respond. They will accept writes once they are back.
+	Silent []string
+	// DifferingUsers lists the users that differ from the source's; see wire.StandbyStatus.
 	DifferingUsers string
 	opened         time.Time
 }
 
-// Promote lets a standby take writes, and ends its Follower. It does not ask the source. With force, it also
-// promotes a part of a first copy. After an error it can be called again.
+// Promote makes a standby accept writes, which also stops its Follower. It does not contact the
+// source. If force is true, it promotes the standby even if the first copy is unfinished. It is
+// safe to call Promote again after an error.
 func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, err error) {
 	t := &target{db: db}
 	role, err := admin(ctx, db, wire.AdminRequest{})
@@ -58,11 +63,11 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 	}
 	p.Silent = opened.Silent
 	p.opened = time.Now()
-	if err := t.load(ctx); err != nil { // the Follower can no longer change it
+	if err := t.load(ctx); err != nil { // the state is now final
 		return p, err
 	}
 	p.Position = t.state.Position
-	if p.Position != "" && role.Standby != nil { // an idle source changes only the report
+	if p.Position != "" && role.Standby != nil { // with an idle source, only the report advances
 		t.state.CompleteMs = max(t.state.CompleteMs, role.Standby.CompleteMs)
 	}
 	p.Complete = timeOf(t.state.CompleteMs)
@@ -70,9 +75,12 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 	return p, err
 }
 
-// Switch exchanges the roles of a source and its standby without the loss of a write, while a Follower runs. The
-// source becomes a standby without a Follower. paused is the time in which neither cluster took writes. If that
-// would exceed limit, the source takes writes again. So it does after any error that does not say otherwise.
+// Switch swaps the roles of a source and its standby without losing any write. A Follower must be
+// running. Afterward, the old source is a standby that has no Follower.
+//
+// paused is the time during which neither cluster accepted writes. If the pause would exceed limit,
+// Switch gives up and the source accepts writes again. The same is true after any other error,
+// unless its message says otherwise.
 func Switch(ctx context.Context, source, standby *client.Client, limit time.Duration) (paused time.Duration, err error) {
 	history := changelog.OpenHistory(source, changelog.HistoryOptions{})
 	s := switcher{source: source, history: history, target: &target{db: standby}}
@@ -82,7 +90,7 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 	if role, err := adminAll(ctx, standby, ""); err != nil || role.Standby == nil {
 		return 0, cmp.Or(err, ErrNoStandby)
 	}
-	if err := within(ctx, limit, s.catchUp); err != nil { // so that little is left for the pause
+	if err := within(ctx, limit, s.catchUp); err != nil { // keeps the pause short
 		return 0, err
 	}
 	began := time.Now()
@@ -95,7 +103,7 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 		}
 		return s.catchUp(ctx)
 	})
-	ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave both without writes
+	ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave both clusters read-only
 	if err != nil {
 		return 0, errors.Join(err, s.reopen(ctx))
 	}
@@ -104,7 +112,8 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 		return 0, fmt.Errorf("the source refuses writes now, and the standby has them all: "+
 			"end the switch with vega-client promote: %w", err)
 	}
-	// In case the old source is promoted again without a new copy. Otherwise that copy repeats this.
+	// Copy the new offset back in case the old source is later promoted without a new copy. Errors
+	// can be ignored because a new copy would also transfer the offset.
 	_ = within(ctx, limit, func(ctx context.Context) error { return copyVersionOffset(ctx, standby, source) })
 	return p.opened.Sub(began), nil
 }
@@ -115,16 +124,16 @@ func within(ctx context.Context, limit time.Duration, f func(context.Context) er
 	return f(ctx)
 }
 
-// switcher is the state of one call of Switch.
+// switcher holds the state of one call to Switch.
 type switcher struct {
 	source  *client.Client
-	history changelog.History // of source
+	history changelog.History // the source's change log
 	target  *target
 }
 
 var errBehind = errors.New("the standby has not caught up in time: does vega-client follow run, and what does it print?")
 
-// catchUp waits until the standby has all writes and libraries that the source has now.
+// catchUp waits until the standby has all the writes and libraries that the source has now.
 func (s *switcher) catchUp(ctx context.Context) error {
 	var ends changelog.Position
 	for {
@@ -138,7 +147,8 @@ func (s *switcher) catchUp(ctx context.Context) error {
 	}
 }
 
-// reached compares the standby with *ends, which it fetches first if they are nil.
+// reached reports whether the standby has reached the position *ends and has the source's
+// libraries. If *ends is nil, it first sets it to the current end of the source's change log.
 func (s *switcher) reached(ctx context.Context, ends *changelog.Position) (bool, error) {
 	t := s.target
 	switch err := t.load(ctx); {
@@ -149,9 +159,11 @@ func (s *switcher) reached(ctx context.Context, ends *changelog.Position) (bool,
 	case t.state.Position == "":
 		return false, ErrIncomplete
 	}
-	position, err := s.history.ParsePosition(t.state.Position) // the next call refuses another cluster
+	position, err := s.history.ParsePosition(t.state.Position) // EndsAfter checks the cluster
 	if err == nil && *ends == nil {
-		*ends, err = s.history.EndsAfter(ctx, position) // on another timeline, a higher index means nothing
+		// EndsAfter also checks the timeline, since indexes from different timelines cannot be
+		// compared.
+		*ends, err = s.history.EndsAfter(ctx, position)
 	}
 	if err != nil || !changelog.NewMerger(position).Reached(*ends) {
 		return false, err
@@ -160,7 +172,8 @@ func (s *switcher) reached(ctx context.Context, ends *changelog.Position) (bool,
 	return dump == nil && err == nil, err
 }
 
-// reopen lets the source take writes again, unless somebody else has promoted the standby meanwhile.
+// reopen makes the source accept writes again, unless someone else has promoted the standby in the
+// meantime.
 func (s *switcher) reopen(ctx context.Context) error {
 	var role wire.AdminStandbyReply
 	err := within(ctx, time.Second, func(ctx context.Context) (err error) {

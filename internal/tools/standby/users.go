@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// compareUsers tells the standby which of its users differ from the source's. Users are not copied, so without
-// this an application could learn only in a failover that its new password never reached the standby.
+// compareUsers reports to the standby which of its users differ from the source's. Users are not
+// replicated, so without this check an operator might discover only during a failover that a new
+// password never reached the standby.
 func (f *Follower) compareUsers(ctx context.Context) error {
-	// No users have this mark, so the reply has them with their password hashes.
+	// Seen never matches "-", so the reply always includes the users and their password hashes.
 	request := wire.AdminRequest{Op: wire.AdminUsers, Seen: "-"}
 	var users [2]wire.AdminUsersReply
 	for i, db := range []*client.Client{f.Source, f.Target} {

@@ -10,27 +10,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// A standby has its own log indexes, so its versions must be raised before it takes writes. It keeps a version
-// offset that is not below its source's. So Promote can find the next one without the source.
+// Key versions derive from log indexes, and a standby's indexes are unrelated to its source's.
+// Before the standby accepts writes, its versions must therefore be raised above any that the
+// source issued. The standby's version offset is kept at least as high as the source's, so that
+// Promote can compute the next offset without contacting the source.
 
-// copyVersionOffset raises the version offset of one cluster to that of another.
+// copyVersionOffset reads the version offset of from, and raises the offset of to if it is lower.
 func copyVersionOffset(ctx context.Context, from, to *client.Client) error {
 	offset, err := loader.Announce(ctx, from, "", 0)
 	if err != nil || offset == 0 {
 		return err
 	}
 	own, err := loader.Announce(ctx, to, "", 0)
-	if err == nil && own < offset { // each request to raise it leaves a line in the audit log
+	if err == nil && own < offset { // check first: every raise adds a line to the audit log
 		_, err = loader.Announce(ctx, to, "follow", offset)
 	}
 	return err
 }
 
-// raiseVersions puts the versions of a standby above all that its source can have given to clients.
+// raiseVersions raises the standby's versions above any version that its source could have returned
+// to a client.
 func (t *target) raiseVersions(ctx context.Context) error {
 	var index uint64
 	var age time.Duration
-	if _, position, err := changelog.ParsePosition(t.state.Position); err == nil { // otherwise it has none
+	// Parsing fails if the standby has no position yet.
+	if _, position, err := changelog.ParsePosition(t.state.Position); err == nil {
 		index = position.MaxIndex()
 		age = time.Since(time.UnixMilli(t.state.CompleteMs))
 	}

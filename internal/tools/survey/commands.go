@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// different are commands that VegaDB has, but with a difference that some applications notice.
-// docs/redis-compatibility.md has the details.
+// different describes the commands that VegaDB supports, but with a difference that some
+// applications will notice. See docs/redis-compatibility.md for details.
 var different = map[string]string{
 	"wait":            "counts the followers of the partitions that the connection has written to",
 	"waitaof":         "counts the followers of the partitions that the connection has written to",
@@ -25,10 +25,11 @@ var different = map[string]string{
 	"swapdb":          "is refused in transactions, in scripts and at the Redis Cluster port",
 }
 
-// renamed looks for commands that rename-command has changed or removed.
+// renamed reports commands that the migration depends on and that rename-command has renamed or
+// disabled.
 func (s *survey) renamed() error {
 	if s.info["vegadb_version"] != "" {
-		return nil // it renames nothing, and is followed without PSYNC
+		return nil // VegaDB does not rename commands, and is followed without PSYNC
 	}
 	const skipped, needed = "follow cannot repeat it under another name, and the switch-over is refused after it",
 		"follow or the switch-over needs it"
@@ -45,14 +46,15 @@ func (s *survey) renamed() error {
 	return nil
 }
 
-// forServers are commands of administrators and replicas that applications do not use.
+// adminCommands lists commands that are used only by administrators and replicas, not by
+// applications.
 var forServers = []string{
 	"psync", "sync", "replconf", "replicaof", "slaveof", "bgrewriteaof", "debug",
 	"failover", "module", "lolwut", "pfselftest", "pfdebug", "restore-asking", "migrate",
 }
 
-// commands compares the commands that the server has executed since its start with those of VegaDB.
-// It returns the names of those that VegaDB has.
+// commands checks the commands that the server has executed since startup against VegaDB's command
+// table. It returns the names of the ones that VegaDB supports.
 func (s *survey) commands() (used []string) {
 	known := 0
 	for _, name := range slices.Sorted(maps.Keys(s.info)) {

@@ -1,8 +1,10 @@
-// Package survey looks at a running Redis or Valkey, and reports what moving to VegaDB will be like.
+// Package survey inspects a running Redis or Valkey server and reports what to expect from
+// migrating it to VegaDB.
 //
 //	report, err := survey.Take(ctx, server, survey.Options{Sample: 10000, MaxValueBytes: 64 << 20})
 //
-// It only reads: INFO, the commands that were used since the start and their documented options, the settings,
-// scripts, modules and users, the type and size of each key, and a random sample of keys. The sample is
-// stored in a table as in a node, so the memory that VegaDB will need is measured, not guessed.
+// The survey never writes to the server. It examines INFO, the commands used since startup and
+// their documented options, the settings, scripts, modules and users, the type and size of every
+// key, and a random sample of values. The sample is loaded into the same kind of table that a node
+// uses, so the memory estimate for VegaDB is based on a measurement.
 package survey

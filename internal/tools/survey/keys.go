@@ -12,15 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// namedKeys is how many keys of one kind of problem a report names. It counts the others.
+// namedKeys is the number of keys that a report lists by name for each kind of problem. Further
+// keys are only counted.
 const namedKeys = 10
 
-// keyCheck looks for keys that cannot be copied. A sample would miss them: they are few.
+// keyCheck scans the entire keyspace for keys that cannot be copied. Such keys are rare, so
+// sampling would miss them.
 type keyCheck struct {
 	*survey
 	maxValue int64
 	db       int
-	found    map[string]int // keys by problem
+	found    map[string]int // number of keys with each problem
 }
 
 // allKeys checks the type and size of every key.
@@ -68,21 +70,21 @@ func (k *keyCheck) page(keys []string) error {
 	for i, key := range keys {
 		if string(types[i].Bulk) == "string" {
 			k.c.Send("STRLEN", key)
-		} else { // exact up to so many elements; for more, the server would stand still too long
+		} else { // exact up to 10000 elements; more would block the server too long
 			k.c.Send("MEMORY", "USAGE", key, "SAMPLES", "10000")
 		}
 	}
 	sizes, err := k.replies(len(keys))
 	for i := 0; i < len(keys) && err == nil; i++ {
-		if types[i].Err() == nil { // else MOVED: no client can read the key
+		if types[i].Err() == nil { // otherwise MOVED: no client can read the key
 			err = k.check(keys[i], string(types[i].Bulk), sizes[i].N)
 		}
 	}
 	return err
 }
 
-// replies reads n replies. Of the refusals, it returns only missing rights and commands as errors:
-// others mean that a key has changed meanwhile.
+// replies reads n replies. An error reply is returned as an error only if it indicates a missing
+// permission or command. Other error replies just mean that a key changed during the scan.
 func (k *keyCheck) replies(n int) (all []resp.Value, refusal error) {
 	for range n {
 		v, err := k.c.Answer()

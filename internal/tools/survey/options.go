@@ -11,14 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// fieldExpiries take several conditions in Valkey, which its COMMAND DOCS does not show. Read only.
+// fieldExpiries lists the commands for which Valkey accepts several conditions at once, although
+// its COMMAND DOCS does not show this. The slice must not be modified.
 var fieldExpiries = []string{"hexpire", "hpexpire", "hexpireat", "hpexpireat"}
 
-// options names the options that the server documents for some commands, and that VegaDB lacks. A server's
-// statistics do not show whether applications use them, so they are warnings.
+// options reports the options that the server documents for the given commands but that VegaDB does
+// not support. These are only warnings, because the server's statistics do not show whether
+// applications use them.
 func (s *survey) options(commands []string) error {
 	if major, _, _ := strings.Cut(s.info["redis_version"], "."); len(major) == 1 && major < "7" {
-		return nil // it has no COMMAND DOCS, and no option that VegaDB lacks
+		return nil // no COMMAND DOCS, and all its options are supported
 	}
 	for _, name := range commands {
 		docs, err := s.c.Do("COMMAND", "DOCS", name)
@@ -37,18 +39,19 @@ func (s *survey) options(commands []string) error {
 	return nil
 }
 
-// lackingOptions returns the words in a reply of COMMAND DOCS that a syntax does not have.
+// unsupportedOptions returns the option tokens in a COMMAND DOCS reply that do not occur in
+// VegaDB's syntax for the command.
 func lackingOptions(docs resp.Value, ours []syntax.Arg) []string {
 	tokens := map[string]bool{}
 	addTokens(tokens, docs)
 	removeTokens(tokens, ours)
-	delete(tokens, "*") // IDs of streams, which are plain arguments here
+	delete(tokens, "*") // stream IDs, which VegaDB treats as plain arguments
 	delete(tokens, "$")
 	return slices.Sorted(maps.Keys(tokens))
 }
 
-// addTokens adds the values of all fields "token" in a reply of RESP2, at any depth. It leaves out
-// subcommands: the statistics name them separately.
+// addTokens collects the value of every "token" field in a RESP2 reply, at any depth. It skips
+// subcommands, because the statistics list those separately.
 func addTokens(tokens map[string]bool, v resp.Value) {
 	for i, element := range v.Elements {
 		if i%2 == 1 && string(v.Elements[i-1].Bulk) == "subcommands" {

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// list returns an array of strings and other arrays.
+// list builds an array reply from strings and nested arrays.
 func list(elements ...any) (v resp.Value) {
 	for _, e := range elements {
 		if text, ok := e.(string); ok {

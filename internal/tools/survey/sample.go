@@ -17,7 +17,8 @@ import (
 
 const sampleBatch = 200
 
-// sample looks at random keys, and stores them in a table.
+// sample loads up to size random keys into a table, and extrapolates from them the memory that
+// VegaDB will need and the duration of the first copy.
 func (s *survey) sample(ctx context.Context, size int) error {
 	r := &s.report
 	if r.Keys <= 0 {
@@ -60,8 +61,8 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	return ctx.Err()
 }
 
-// copiesFaster is how much faster the first copy is than the sample, which asks for each key on its
-// own. Measured with strings of 100 bytes.
+// copiesFaster is the factor by which the first copy is faster than sampling, which requests each
+// key individually. It was measured with 100-byte strings.
 const copiesFaster = 4
 
 func (s *survey) look(keys []string, m *measurement) error {
@@ -76,14 +77,14 @@ func (s *survey) look(keys []string, m *measurement) error {
 		if err != nil {
 			return err
 		}
-		if payload := answers[3]; !payload.Null { // else it has expired
+		if payload := answers[3]; !payload.Null { // otherwise the key has expired
 			m.add(key, string(answers[0].Bulk), string(answers[1].Bulk), answers[2].N, payload.Bulk)
 		}
 	}
 	return nil
 }
 
-// measurement is a table with the sample.
+// A measurement holds the sampled keys in a table, so that their memory usage can be measured.
 type measurement struct {
 	table   *store.Table
 	applier *command.Applier
@@ -107,6 +108,7 @@ func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte)
 	m.index++
 	command.SetVersion(entry, clusterversion.Newest)
 	command.SetTimestamp(entry, time.Now().UnixMilli())
-	// The value of an unknown module has no place in the table; the report names the module.
+	// Values from an unknown module cannot be stored. Ignore the failure, since the report lists
+	// the module separately.
 	_ = m.applier.Apply(m.table, m.index, entry, command.SinkFunc(func(int, *command.Result) {}))
 }

@@ -14,43 +14,44 @@ import (
 
 // Report is the result of Take.
 type Report struct {
-	Program string `json:"program"` // with its version
-	Keys    int64  `json:"keys"`    // -1: the server does not count them
-	// Memory is what the server uses for its data, and Needed what VegaDB will need on each node
-	// that has all of it, both in bytes.
+	Program string `json:"program"` // server name and version
+	Keys    int64  `json:"keys"`    // -1 if the server does not count its keys
+	// Memory is the number of bytes that the server uses for its data. Needed is the estimated
+	// number of bytes that VegaDB will need on each node that holds all of the data.
 	Memory int64 `json:"memory"`
 	Needed int64 `json:"needed"`
 	// Sampled is the number of keys on which Needed, Copying and Types are based.
 	Sampled int           `json:"sampled"`
-	Copying time.Duration `json:"copying_ns"` // for the first copy, roughly
+	Copying time.Duration `json:"copying_ns"` // rough duration of the first copy
 	Types   []Type        `json:"types"`
-	// Missing has what will not work, Differs what to look at, and Works what was checked and is fine.
+	// Missing lists what will not work, Differs lists what deserves attention, and Works lists the
+	// checks that passed.
 	Missing []string `json:"missing"`
 	Differs []string `json:"differs"`
 	Works   []string `json:"works"`
 }
 
-// Type is the share of a type and encoding in the sample.
+// Type summarizes the sampled keys that have the same type and encoding.
 type Type struct {
 	Name, Encoding string
 	Keys           int
-	Largest        int    // bytes of the largest value, as DUMP returns it
-	LargestKey     string // its key
+	Largest        int    // size of the largest DUMP payload, in bytes
+	LargestKey     string // key of the largest value
 }
 
-// survey is the state of one call of Take.
+// survey holds the state of one call to Take.
 type survey struct {
 	c      *redis.Conn
 	info   map[string]string
-	main   int // the database with most keys
+	main   int // the database with the most keys
 	report Report
 }
 
-// Options configure Take.
+// Options configures Take.
 type Options struct {
-	Sample int // number of random keys from which memory and time are estimated
-	// MaxValueBytes is the setting max-value-bytes of VegaDB. All keys are checked against it and for
-	// their type; 0: none are.
+	Sample int // number of random keys used to estimate memory and time
+	// MaxValueBytes is VegaDB's max-value-bytes setting. Take checks every key against this limit,
+	// and checks that its type is supported. Zero skips both checks.
 	MaxValueBytes int64
 }
 
@@ -118,7 +119,7 @@ func (s *survey) works(format string, args ...any) {
 	s.report.Works = append(s.report.Works, fmt.Sprintf(format, args...))
 }
 
-// databases counts the keys.
+// databases counts the keys in all databases, and reports any database that VegaDB does not have.
 func (s *survey) databases() {
 	used := 0
 	most := int64(0)
@@ -139,7 +140,7 @@ func (s *survey) databases() {
 			s.missing("database %d has %d keys, and VegaDB has the databases 0 to %d", db, keys, database.Count-1)
 		}
 	}
-	// Kvrocks counts its keys only on request, and shows 0 or an old number until then.
+	// Kvrocks counts its keys only on request, and reports zero or a stale count until then.
 	key, _ := s.c.Do("RANDOMKEY")
 	hasKeys := key.Kind == '$' && !key.Null
 	if s.info["kvrocks_version"] != "" || (s.report.Keys == 0 && hasKeys) {
@@ -150,7 +151,7 @@ func (s *survey) databases() {
 	}
 }
 
-// role describes what a switch-over does at a replica.
+// role warns if the server is a replica, because the switch-over must then connect to its primary.
 func (s *survey) role() {
 	if s.info["role"] == "slave" {
 		s.differs("this is a replica: the switch-over must reach its primary %s:%s with the same user",
@@ -158,7 +159,7 @@ func (s *survey) role() {
 	}
 }
 
-// modules looks for the modules whose values VegaDB does not have.
+// modules reports the loaded modules that VegaDB does not fully support.
 func (s *survey) modules() error {
 	modules, err := s.c.Modules()
 	if err != nil {
@@ -182,7 +183,7 @@ func (s *survey) functions() error {
 	}
 	answer, err := s.c.Do("FUNCTION", "LIST")
 	if err != nil {
-		return nil // before Redis 7
+		return nil // the server predates Redis 7
 	}
 	if n := len(answer.Elements); n > 0 {
 		s.works("functions (libraries: %d)", n)
@@ -201,7 +202,7 @@ func (s *survey) users() error {
 	return nil
 }
 
-// settings looks at settings that have another name or meaning.
+// settings reports the settings that have a different name or meaning in VegaDB.
 func (s *survey) settings() error {
 	for name, look := range map[string]func(value string){
 		"maxmemory-policy": func(value string) {

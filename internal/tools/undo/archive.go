@@ -14,15 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// FromArchive returns the change log in an archive. It needs no running cluster.
+// FromArchive returns the change log stored in an archive. It does not require a running cluster.
 func FromArchive(r *archive.Reader) *Past {
 	return &Past{Source: r, Inventory: r.Inventory, Ends: r.Ends, events: archivedEvents{r}, archive: r}
 }
 
-// Latest returns the target with all writes that the change log has.
+// Latest returns a target that includes every write in the change log.
 func Latest() Target { return Target{time: math.MaxInt64} }
 
-// archivedEvents has the flushes and swaps of an archive, as commands.
+// archivedEvents reads an archive's flushes and swaps, converted to commands.
 type archivedEvents struct{ *archive.Reader }
 
 func (a archivedEvents) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
@@ -33,9 +33,10 @@ func (a archivedEvents) Read(_ context.Context, partition int, after uint64) (ch
 	return page, err
 }
 
-// lateInArchive returns the partitions whose base snapshot may have a part of a transaction after the cut. The
-// records cannot tell, because the other parts may never have been uploaded. So each base snapshot lists what it
-// needs.
+// lateInArchive returns the partitions whose base snapshot may contain part of a transaction that
+// is after the cut. This cannot be determined from the records, because the transaction's other
+// parts may never have been uploaded. Instead, each archived base snapshot lists the positions that
+// the other partitions must reach.
 func (p *Plan) lateInArchive() (late []int) {
 	cut := byPartition(p.Cut)
 	unmet := func(need changelog.Cursor) bool { return !archive.Reaches(cut[need.Partition], need) }
@@ -47,15 +48,20 @@ func (p *Plan) lateInArchive() (late []int) {
 	return late
 }
 
-// completeIn returns a time in unix ms: the state has each write to a partition that was acknowledged before it and
-// before the target, unless that write follows a transaction that another partition lacks.
+// completeIn returns the time, in Unix milliseconds, up to which a partition is complete. The state
+// contains every write to the partition that was acknowledged before both that time and the target,
+// unless the write follows a transaction that is missing from another partition.
 func (p *Plan) completeIn(partition int) int64 {
 	return max(p.past.archive.Complete(partition), p.splitAt[partition])
 }
 
-// Complete returns the last moment that all partitions of an archive have: the state has each write that was
-// acknowledged before it. A transaction that one partition lacks was acknowledged after the moment of that
-// partition, and so were the writes that wait for it. limited is false if the state reaches its target.
+// Complete returns the latest time up to which all partitions of an archive are complete, so that
+// the state contains every write acknowledged before it. limited is false if the state is complete
+// all the way to its target.
+//
+// The minimum over all partitions is a safe answer. A transaction that is missing from one
+// partition was acknowledged after that partition's time, and so were any writes that had to wait
+// for that transaction.
 func (p *Plan) Complete() (moment time.Time, limited bool) {
 	complete := p.target.time
 	for _, c := range p.Cut {
@@ -66,7 +72,7 @@ func (p *Plan) Complete() (moment time.Time, limited bool) {
 	return time.UnixMilli(complete).UTC(), complete < p.target.time
 }
 
-// Describe names the state that the plan restores.
+// Describe returns a human-readable description of the state that the plan restores.
 func (p *Plan) Describe() string {
 	moment, limited := p.Complete()
 	switch {
@@ -84,10 +90,12 @@ func (p *Plan) Describe() string {
 	return text + ")"
 }
 
-// usualDelay is more than the partitions of an archive differ while all uploads work.
+// usualDelay is an upper bound on how far an archive's partitions lag behind each other when all
+// uploads are working.
 const usualDelay = 5 * time.Second
 
-// Warning explains why the state from an archive may not be what the operator expects; "": there is no reason.
+// Warning explains why a state restored from an archive may not be what the operator expects. It
+// returns "" if there is no cause for concern.
 func (p *Plan) Warning() string {
 	warning := p.lagWarning()
 	if p.past.archive != nil && p.past.archive.LacksReports {
@@ -97,7 +105,8 @@ func (p *Plan) Warning() string {
 	return warning
 }
 
-// lagWarning names the partitions of an archive that end long before the others; "": there are none.
+// lagWarning returns a warning that lists the partitions whose archived logs end long before the
+// others, or "" if there are none.
 func (p *Plan) lagWarning() string {
 	moment, limited := p.Complete()
 	if !limited {
@@ -120,7 +129,8 @@ func (p *Plan) lagWarning() string {
 		"because their uploads have failed, or their objects are lost", archive.FormatTime(moment.UnixMilli()), behind)
 }
 
-// BaseSize returns the entries and the bytes of the snapshots that a plan of an archive reads.
+// BaseSize returns the total number of entries and bytes in the plan's base snapshots. The plan
+// must come from an archive.
 func (p *Plan) BaseSize() (entries uint64, bytes int64) {
 	for _, b := range p.bases {
 		whole := p.past.archive.Base(b)

@@ -15,27 +15,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// Event is a flush or a swap.
+// An Event is a flush or a database swap.
 type Event struct {
-	ID      uint64    `json:"id"` // the index of its record in partition 0
+	ID      uint64    `json:"id"` // index of its record in partition 0
 	Time    time.Time `json:"time"`
 	Command string    `json:"command"` // such as "FLUSHDB 3"
-	// Databases are those that the event has flushed or swapped, in ascending order.
+	// Databases lists the databases that were flushed or swapped, in ascending order.
 	Databases []int `json:"databases"`
-	// GapFollows is true if the change log lacks records after the event, so it may not be the last event.
+	// GapFollows is true if the change log has a gap after this event, which may hide later events.
 	GapFollows bool `json:"gap_follows,omitempty"`
-	// User and Client are empty if the node that had the request does not answer, or has lost it in a crash.
+	// User and Client identify who sent the request. They are empty if the node that received it
+	// does not respond, or lost this information in a crash.
 	User   string `json:"user,omitempty"`
 	Client string `json:"client,omitempty"`
 
 	batch changelog.Batch
 }
 
-// Before returns the target just before an event.
+// Before returns the target for the state just before the event.
 func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event: e.ID, batch: e.batch} }
 
-// requestWithin is how far the times of a request and its record may differ. A flush waits up to ten
-// seconds for a leader.
+// maxRequestSkew is the largest expected difference between the time of a request and the time of
+// its record. It allows for a flush waiting up to ten seconds for a leader.
 const requestWithin = 15 * time.Second
 
 // Events returns the flushes and swaps in the change log, oldest first.
@@ -46,9 +47,9 @@ func (p *Past) Events(ctx context.Context) ([]Event, error) {
 	return p.newestEvents(ctx, p.Ends[0].Index, math.MaxInt)
 }
 
-// newestEvents returns at most limit events. end is the last index of partition 0.
+// newestEvents returns up to limit of the most recent events. end is the last index in partition 0.
 func (p *Past) newestEvents(ctx context.Context, end uint64, limit int) (events []Event, err error) {
-	// Each flush and swap has a record in partition 0.
+	// Every flush and swap has a record in partition 0, so no other partition needs to be read.
 	for after, ok := p.spanFrom(0, 0); ok && after < end; {
 		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*changelog.GapError](err); gap || (err == nil && page.Last == after) {
@@ -73,15 +74,16 @@ func (p *Past) newestEvents(ctx context.Context, end uint64, limit int) (events 
 	return p.withUsers(events), nil
 }
 
-// isRepeated reports whether an earlier undo holds the state before an event, and no node knows of a later
-// one. The hold itself may have caused a gap after it, which must not stop the same command.
+// isRerun reports whether an earlier undo has a retention hold on the state before e, and no node
+// knows of a later event. In that case the hold itself may have caused the gap after e, and the gap
+// must not prevent the user from rerunning the same command.
 func (p *Past) isRepeated(e *Event) bool {
 	at := e.Time.UnixMilli()
 	return slices.ContainsFunc(p.Holds, func(h changelog.RetentionHold) bool { return h.Time == at }) &&
 		!slices.ContainsFunc(p.Requests, func(r changelog.Request) bool { return r.Time > at })
 }
 
-// spanFrom returns the beginning of the first span of a partition that begins at an index or later.
+// spanFrom returns the start of the partition's first available span that begins at or after index.
 func (p *Past) spanFrom(partition int, index uint64) (after uint64, ok bool) {
 	after = math.MaxUint64
 	for _, s := range p.Spans {
@@ -120,7 +122,7 @@ func appendEvent(events []Event, r *changelog.Record) ([]Event, error) {
 	return append(events, e), err
 }
 
-// flushesOf describes changelog.Record.Flushed.
+// flushesOf formats a changelog.Record.Flushed set as the equivalent commands.
 func flushesOf(flushed databases) string {
 	if flushed == allDatabases {
 		return "FLUSHALL"
@@ -132,8 +134,8 @@ func flushesOf(flushed databases) string {
 	return strings.Join(texts, ", ")
 }
 
-// withUsers gives each event the user of the request of its kind that is nearest in time. A request without a
-// record has had no effect, and is left out.
+// withUsers fills in each event's user and client from the request for the same command that is
+// closest in time. Requests that match no event had no effect and are ignored.
 func (p *Past) withUsers(events []Event) []Event {
 	type match struct {
 		event, request int
@@ -148,7 +150,8 @@ func (p *Past) withUsers(events []Event) []Event {
 			}
 		}
 	}
-	// The closest go first, so that an event whose request is lost does not take that of another one.
+	// Match the closest pairs first, so that an event whose request was lost does not claim another
+	// event's request.
 	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
 	hasUser := make([]bool, len(events))
 	used := make([]bool, len(p.Requests))

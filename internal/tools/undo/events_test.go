@@ -28,6 +28,9 @@ func TestEvents_AFailedFlushIsNoEvent(t *testing.T) {
 	}
 }
 
+// An undo places a retention hold on the state before its event, and the hold may itself cause a
+// gap in the log. Running the same undo again must be recognized as a retry, unless there has been
+// another flush since.
 func TestEvents_AGapDoesNotStopTheRepetitionOfAnUndo(t *testing.T) {
 	var p Past
 	event := &Event{Time: time.UnixMilli(1000)}

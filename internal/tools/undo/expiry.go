@@ -8,41 +8,47 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// An expiry is final if it passes before the state is used, and no later op reads its key, as PERSIST or another EXPIRE
-// would. The replay treats a final expiry as a deletion, and skips the earlier writes of the key, unless another key
-// may have been derived from them. Conditions such as NX do not matter, because the log has only the ops that took
-// effect.
+// This file lets a replay skip keys that will have expired by the time the state is used.
+//
+// An expiry is final if it passes before the state is used and no later op reads the key, as
+// PERSIST or another EXPIRE would. The replay treats a final expiry as a deletion and skips the
+// key's earlier writes, unless another key may have been derived from them. Conditions such as NX
+// can be ignored, because the log contains only the ops that took effect.
 
 const (
-	// maxExpiryBytes limits the memory for the final expiries of one replay. Further keys are loaded, and freed when
-	// they expire.
+	// maxExpiryBytes limits the memory that one replay uses to track final expiries. Beyond this
+	// limit, keys are loaded normally and freed when they expire.
 	maxExpiryBytes = 16 << 20
-	// expiryBytes is about what a final expiry needs, besides its key.
+	// expiryBytes is the approximate memory used per final expiry, excluding its key.
 	expiryBytes = 80
 )
 
-// opPosition identifies an op in the log of a partition. The zero value is before all ops.
+// opPosition identifies an op in a partition's log. The zero value precedes all ops.
 type opPosition struct {
-	index  uint64 // of the record
-	number int    // within the record, from 1
+	index  uint64 // index of the record
+	number int    // 1-based position within the record
 }
 
 func (p opPosition) compare(other opPosition) int {
 	return cmp.Or(cmp.Compare(p.index, other.index), cmp.Compare(p.number, other.number))
 }
 
-// finalExpiry is the op that has set the final expiry of a key.
+// finalExpiry identifies the op that set a key's final expiry.
 type finalExpiry struct {
 	opPosition
-	laterSwaps int // so the last swap before the op has this position in needs.swaps
+	// laterSwaps is the number of swaps after the op. It is also the index in needs.swaps of the
+	// last swap before the op.
+	laterSwaps int
 }
 
-// expiresUnused reports whether a key with this expiry is gone before anybody uses the state.
+// expiresUnused reports whether a key with this expiration time will be gone before the state is
+// used.
 func (w *writer) expiresUnused(expireAt int64) bool {
 	return command.Expired(expireAt, max(w.Time.UnixMilli(), w.only.ExpiredBy))
 }
 
-// noteRead records that an op reads a key. The analysis visits the records backward, but their ops forward.
+// recordRead records that an op reads key, and remembers the op if it is the key's final expiry.
+// The analysis visits records in reverse order, but the ops within each record in forward order.
 func (w *writer) noteRead(n *needs, r *changelog.Record, at opPosition, op *redo.Op, key []byte) {
 	if n.expiries[string(key)].index == r.Index {
 		delete(n.expiries, string(key))
@@ -51,12 +57,15 @@ func (w *writer) noteRead(n *needs, r *changelog.Record, at opPosition, op *redo
 		w.sources.add(nameHash(key))
 	}
 	isFinal := op.Name == "expire" && w.expiresUnused(op.At) && !w.read.mayHave(key)
-	// A record with a swap has no final expiries, because needs.swaps does not order the ops within a record.
+	// Ignore expiries in a record that contains a swap, because needs.swaps does not capture the
+	// order of ops within a record.
 	if isFinal && !r.AllKeys && n.isLive(key) && w.expiryBytes < maxExpiryBytes {
 		n.expiries[string(key)] = finalExpiry{at, len(n.swaps)}
 		w.expiryBytes += expiryBytes + len(key)
 	}
-	// The reads of a record must not count as later than its own expiries. If they do, the replay only loads more.
+	// Buffer the record's reads, so that they are not mistaken for reads that come after the
+	// record's own expiries. Flushing the buffer early is safe: it only makes the replay load more
+	// keys.
 	const maxRecordReads = 256 << 10
 	w.recordReads = append(w.recordReads, nameHash(key))
 	if len(w.recordReads) == maxRecordReads {
@@ -72,20 +81,22 @@ func (w *writer) flushReads() {
 	w.recordReads = w.recordReads[:0]
 }
 
-// finalExpiryOf returns the op with the final expiry of the value that a key has at a position. The result is zero if
-// there is none, or if the value may be needed anyway.
+// finalExpiryOf returns the position of the final expiry for the value that a key has at position
+// at. It returns the zero position if there is no final expiry, or if the value may be needed
+// regardless.
 func (r *replay) finalExpiryOf(stored []byte, at opPosition) opPosition {
 	e, ok := r.needs.expiries[string(stored)]
 	if !ok || r.clockWentBack || r.sources.mayHave(stored) {
 		return opPosition{}
 	}
 	if swaps := r.needs.swaps; e.laterSwaps < len(swaps) && at.index <= swaps[e.laterSwaps] {
-		return opPosition{} // the value may move to another database first
+		return opPosition{} // a swap may move the value first
 	}
 	return e.opPosition
 }
 
-// isDiscardedAfter reports whether a final expiry after a position makes the value of a key there useless.
+// isDiscardedAfter reports whether a key's value at position at is irrelevant because of a later
+// final expiry.
 func (r *replay) isDiscardedAfter(stored []byte, at opPosition) bool {
 	return r.finalExpiryOf(stored, at).compare(at) > 0
 }

@@ -12,25 +12,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// feedWaitMs is how long a request of a feed waits for the next record.
+// feedWaitMs is how long each feed request waits for the next record.
 const feedWaitMs = 5000
 
-// Feed returns the change feed after the state. Unlike client.Client.Feed, it converts records to commands in this
-// process: a full node may have no memory to convert a single large command.
+// Feed returns the change feed, starting just after the plan's state. Unlike client.Client.Feed, it
+// converts records to commands locally, because a node at its memory limit may be unable to convert
+// a large command.
 func (p *Plan) Feed() (*client.Feed, error) {
 	cluster, ok := p.past.Source.(*running)
 	if !ok {
 		return nil, errors.New("a change feed needs a running server")
 	}
 	source := changelog.OpenHistory(cluster.db, changelog.HistoryOptions{Flags: wire.HistoryUndo, WaitMs: feedWaitMs})
-	after, err := source.ParsePosition(p.Cut.Text(p.past.ClusterID)) // this binds the source to the cluster
+	after, err := source.ParsePosition(p.Cut.Text(p.past.ClusterID)) // also binds source to this cluster
 	if err != nil {
 		return nil, err
 	}
 	return rawclient.Of(cluster.db).(feedMaker).FeedOf(commandSource{source}, after), nil
 }
 
-// feedMaker is a part of a client's internal side that rawclient.API cannot list: see changelog.OpenHistory.
+// feedMaker is an internal client method that rawclient.API cannot declare. See
+// changelog.OpenHistory.
 type feedMaker interface {
 	FeedOf(changelog.History, changelog.Position) *client.Feed
 }

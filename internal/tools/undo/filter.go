@@ -11,18 +11,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Filter selects the commands of the change feed that change a key, or the keys with a prefix. That includes the
-// flushes and swaps of its database, but not the commands that only read it, such as COPY from the key.
+// A Filter selects the change feed commands that modify a key, or any key with a given prefix. This
+// includes flushes and swaps of the key's database. It excludes commands that only read the key,
+// such as a COPY that has the key as its source.
 type Filter struct {
 	Key
 	IsPrefix bool
 }
 
-// Selects reports whether the filter selects a command that was executed in a database, or in database.All.
+// Selects reports whether the filter matches the command args, which was executed in database db.
+// db may be database.All.
 func (f *Filter) Selects(db int, args [][]byte) bool {
 	spec, err := types.Table().Resolve(args)
 	if err != nil {
-		return true // a newer server has this command, and it may have changed the key
+		return true // a command from a newer server, which may have changed the key
 	}
 	namesDatabase := spec.FindDatabases != nil && slices.ContainsFunc(spec.FindDatabases(args), func(arg []byte) bool {
 		return string(arg) == strconv.Itoa(f.Database)

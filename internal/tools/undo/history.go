@@ -17,44 +17,47 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// HistoryOptions limit a History, and so its memory.
+// HistoryOptions limits the size of a History, and therefore its memory usage.
 type HistoryOptions struct {
-	Since       time.Time // zero: as far back as the setting history allows
-	Until       time.Time // the last millisecond; zero: no limit
-	MaxChanges  int       // the newest ones are kept
-	MaxArgBytes int       // of each change; at most wire.MaxKeyBytes
+	Since       time.Time // if zero, as far back as the history setting allows
+	Until       time.Time // last millisecond to include; zero means no limit
+	MaxChanges  int       // only the newest changes are kept
+	MaxArgBytes int       // per change; at most wire.MaxKeyBytes
 }
 
-// History lists the changes of a key. Its times are log times in unix ms.
+// History lists the changes to a key. All times are log times in Unix milliseconds.
 type History struct {
 	Changes []Change // oldest first
-	Omitted int      // the number of older changes, beyond MaxChanges
-	Since   int64    // no later change is missing, except in Gaps; 0: since the beginning
-	Gaps    []Gap
+	Omitted int      // number of older changes dropped because of MaxChanges
+	// Since is the time after which the list is complete, except for Gaps. Zero means that it is
+	// complete from the beginning.
+	Since int64
+	Gaps  []Gap
 }
 
-// Change is a command of the change feed.
+// A Change is one command from the change feed.
 type Change struct {
-	Time         int64    `json:"time_ms"` // the time of Event, if there is one
-	Database     int      `json:"db"`      // for MOVE and COPY, that of the source
+	Time         int64    `json:"time_ms"` // the time of Event, if it is set
+	Database     int      `json:"db"`      // for MOVE and COPY, the source database
 	Args         [][]byte `json:"args"`
-	OmittedBytes int      `json:"omitted_bytes"` // beyond MaxArgBytes
-	Event        *Event   `json:"event"`         // the flush or swap of the same transaction, if it is known
+	OmittedBytes int      `json:"omitted_bytes"` // bytes cut off by MaxArgBytes
+	Event        *Event   `json:"event"`         // flush or swap in this transaction, if known
 
 	partition int
 	record    changelog.Record // without its ops
 	op        string           // command.Effect.Name
-	replaces  bool             // it sets or deletes the key, whatever its value was
-	sweeps    bool             // it only removes expired fields of a hash
+	replaces  bool             // sets or deletes the key regardless of its value
+	sweeps    bool             // only removes expired hash fields
 }
 
-// Gap is a period for which no node that answers has all records.
+// A Gap is a period for which none of the responding nodes has all the records.
 type Gap struct {
 	From int64 `json:"from_ms"`
 	To   int64 `json:"to_ms"`
 }
 
-// Notes describes how far back the history reaches, and what it lacks.
+// Notes returns messages that tell the user how far back the history reaches and what is missing
+// from it.
 func (h *History) Notes() []string {
 	since := "the beginning"
 	if h.Since != 0 {
@@ -73,8 +76,9 @@ func (h *History) Notes() []string {
 	return notes
 }
 
-// History returns the changes of a key, with the flushes and swaps of its database. It returns none that is older
-// than the setting history allows. Besides the result, it holds a few MiB in memory, however large the records are.
+// History returns the changes to a key, including flushes and swaps of its database. It omits
+// changes that are older than the history setting allows. Apart from the result, it uses only a few
+// MiB of memory, regardless of the size of the records.
 func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History, error) {
 	cluster, ok := p.Source.(*running)
 	if !ok {
@@ -93,7 +97,8 @@ func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History
 			return nil, err
 		}
 	}
-	// Records that are missing at the start only limit how far back the history reaches.
+	// Missing records at the start are not reported as a gap. They only limit how far back the
+	// history reaches.
 	for len(s.Gaps) > 0 && (s.Gaps[0].From == 0 || s.Gaps[0].From < s.Since) {
 		s.Since = max(s.Since, s.Gaps[0].To)
 		s.Gaps = s.Gaps[1:]
@@ -101,7 +106,7 @@ func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History
 	return &s.History, p.addEvents(ctx, cluster, s.Changes)
 }
 
-// historySearch is the state of one call of Past.History.
+// historySearch holds the state of one call to Past.History.
 type historySearch struct {
 	History
 	past     *Past
@@ -109,15 +114,16 @@ type historySearch struct {
 	filter   Filter
 	stored   []byte
 	ops      redo.OpReader
-	lastTime int64 // of the last record
-	inGap    bool  // no record has followed the last gap
+	lastTime int64 // time of the last record visited
+	inGap    bool  // no record has been seen since the last gap
 }
 
-// readSpan searches a span, and continues after each gap.
+// readSpan visits the records in span. When it hits a gap, it records the gap and continues after
+// it.
 func (s *historySearch) readSpan(ctx context.Context, cluster *running, span changelog.Span) error {
 	visit := func(r *changelog.Record) error { return s.visit(span.Partition, r) }
 	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: s.past.hasGapAfter, Lazy: true}
-	o.Search = command.AppendBytes(nil, s.stored) // as an op encodes it
+	o.Search = command.AppendBytes(nil, s.stored) // the key as it is encoded in ops
 	source := changelog.OpenHistory(cluster.db, o)
 	for {
 		err := eachRecord(ctx, source, span, 0, visit)
@@ -125,7 +131,8 @@ func (s *historySearch) readSpan(ctx context.Context, cluster *running, span cha
 		if !ok {
 			return err
 		}
-		if !s.past.hasGapAfter(span.Partition, gap.After) { // the nodes have deleted files since they listed them
+		// The nodes have deleted files since the inventory was taken, so refresh it.
+		if !s.past.hasGapAfter(span.Partition, gap.After) {
 			s.past.Inventory, err = cluster.inventory(ctx)
 			if err != nil {
 				return err
@@ -137,7 +144,8 @@ func (s *historySearch) readSpan(ctx context.Context, cluster *running, span cha
 	}
 }
 
-// addGap notes that the records up to an index are missing. The next base snapshot or record limits their times.
+// addGap records that the records up to index last are missing. The time of the next base snapshot
+// or record bounds the end of the gap.
 func (s *historySearch) addGap(partition int, last uint64) {
 	if !s.inGap {
 		s.Gaps = append(s.Gaps, Gap{From: s.lastTime})
@@ -180,18 +188,20 @@ func (s *historySearch) visit(partition int, r *changelog.Record) error {
 	return nil
 }
 
-// removesExpiredFields reports whether an op is HGETEX without options, as from command.AppendRemoveExpired.
+// removesExpiredFields reports whether op is an HGETEX without options, which is the op that
+// command.AppendRemoveExpired generates.
 func removesExpiredFields(op *redo.Op) bool {
 	return op.Name == "call" && len(op.Args) > 2 &&
 		bytes.EqualFold(op.Args[0], []byte("hgetex")) && bytes.EqualFold(op.Args[2], []byte("fields"))
 }
 
-// add completes the change for an op and appends it, if the filter selects it.
+// add fills in change from op and appends it to the history, if it matches the filter.
 func (s *historySearch) add(change Change, op *redo.Op) error {
 	change.record.Ops = nil
 	change.record.Unread = nil
 	if op.Name == "store" && op.Kind != store.KindString && len(op.Value) > s.options.MaxArgBytes {
-		// The payload of RESTORE would take several copies of the value, only to be cut off.
+		// Building the RESTORE payload would copy the value several times, only for it to be
+		// truncated.
 		change.Args = [][]byte{[]byte("RESTORE"), []byte(s.filter.Name)}
 		change.OmittedBytes = len(op.Value)
 	} else {
@@ -211,7 +221,8 @@ func (s *historySearch) add(change Change, op *redo.Op) error {
 	return nil
 }
 
-// copyArgs copies the first bytes of a command, and counts the others. An empty argument counts as one byte.
+// copyArgs copies up to limit bytes of a command's arguments, and returns the number of bytes
+// omitted. An empty argument counts as one byte.
 func copyArgs(args [][]byte, room int) (copied [][]byte, omitted int) {
 	for _, arg := range args {
 		if room > 0 {
@@ -222,10 +233,13 @@ func copyArgs(args [][]byte, room int) (copied [][]byte, omitted int) {
 	return copied, max(-room, 0)
 }
 
-// maxHistoryEvents is the number of recent flushes and swaps whose ids and users a History can name.
+// maxHistoryEvents is the number of recent flushes and swaps for which a History can report the ID
+// and user.
 const maxHistoryEvents = 1000
 
-// addEvents sets Change.Event. Only partition 0 has the ids of events, and knows of flushes in scripts.
+// addEvents sets Change.Event for the changes that belong to a flush or a swap. This requires
+// reading partition 0, because only its log has the event IDs and records the flushes made by
+// scripts.
 func (p *Past) addEvents(ctx context.Context, cluster *running, changes []Change) error {
 	mayBeEvent := func(c Change) bool { return c.record.IsEvent() || len(c.record.Batch.Members) >= p.Roots }
 	if !slices.ContainsFunc(changes, mayBeEvent) {
@@ -233,7 +247,7 @@ func (p *Past) addEvents(ctx context.Context, cluster *running, changes []Change
 	}
 	end, err := cluster.endOf(ctx, 0)
 	if errors.Is(err, errNoLeader) {
-		return nil // the list is complete without the ids and users
+		return nil // the list is still complete, but has no IDs or users
 	}
 	if err != nil {
 		return err
@@ -245,7 +259,9 @@ func (p *Past) addEvents(ctx context.Context, cluster *running, changes []Change
 		}
 		if at := slices.IndexFunc(events, c.isPartOf); at >= 0 {
 			changes[i].Event = &events[at]
-			changes[i].Time = events[at].Time.UnixMilli() // the partitions may differ, but a time must name the event
+			// Times can differ between partitions. Report the event's own time, so that the time
+			// can be used to refer to the event.
+			changes[i].Time = events[at].Time.UnixMilli()
 		}
 	}
 	return err

@@ -13,21 +13,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Key is a key in one database.
+// Key identifies a key in a specific database.
 type Key struct {
 	Database int
 	Name     string
 }
 
-// Stored returns the key in the form that tables and records use.
+// Stored returns the key's internal encoding, as used in tables and records.
 func (k Key) Stored() []byte { return database.AppendKey(nil, k.Database, []byte(k.Name)) }
 
-// topologyPause is the wait for a topology that includes the latest split.
+// topologyPause is the polling interval while waiting for the topology to reflect the latest split.
 const topologyPause = 100 * time.Millisecond
 
 var errNoLeader = errors.New("no leader answers: see vega-client cluster status")
 
-// endOf returns the end of a partition's log. It waits for a failover, but not for a lost quorum.
+// endOf returns the end of a partition's log. It waits long enough for a failover, but gives up if
+// the partition has lost its quorum.
 func (r *running) endOf(ctx context.Context, partition int) (changelog.End, error) {
 	limited, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
@@ -38,9 +39,10 @@ func (r *running) endOf(ctx context.Context, partition int) (changelog.End, erro
 	return ends[0], err
 }
 
-// spansOf returns the parts of the logs that can contain changes of a key, oldest first. Each one but the last ends
-// with the split that moved the key to the next partition. Whether the nodes still have the records does not matter.
-// roots is the number of partitions before the first split.
+// spansOf returns the ranges of partition logs that can contain changes to key, oldest first. Every
+// span except the last ends with the split that moved the key to the next partition. The spans are
+// returned whether or not the nodes still have their records. roots is the number of partitions
+// before the first split.
 func (r *running) spansOf(ctx context.Context, key Key, roots int) (spans []changelog.Span, err error) {
 	slot := int(ring.Slot(key.Stored()))
 	candidates := make([]changelog.Cursor, roots)
@@ -64,8 +66,9 @@ func (r *running) spansOf(ctx context.Context, key Key, roots int) (spans []chan
 	}
 }
 
-// ownerOf returns the one of some sibling partitions that was created with a slot. A partition's first slot never
-// changes, so it is the last one that starts at or before that slot.
+// ownerOf returns the partition among siblings that owned slot when it was created. A partition's
+// first slot never changes, so the owner is the sibling with the highest first slot that is not
+// above slot.
 func (r *running) ownerOf(
 	ctx context.Context, slot int, siblings []changelog.Cursor,
 ) (owner changelog.Cursor, found bool, err error) {
@@ -101,8 +104,9 @@ func (r *running) firstSlot(ctx context.Context, partition int) (int, error) {
 	}
 }
 
-// fromNewestBase returns the newest base snapshot within the spans of a key that is not after the target, and the
-// spans from there on. It may be the empty partition at the beginning.
+// fromNewestBase finds the newest base snapshot within a key's spans that is not after the target.
+// It returns that snapshot and the spans that follow it. The snapshot may be the empty initial
+// state of a partition.
 func (p *Past) fromNewestBase(spans []changelog.Span, target Target) (changelog.BaseSnapshot, []changelog.Span) {
 	all := p.candidates(target)
 	for i, span := range slices.Backward(spans) {
@@ -117,8 +121,9 @@ func (p *Past) fromNewestBase(spans []changelog.Span, target Target) (changelog.
 	return changelog.BaseSnapshot{Cursor: changelog.Cursor{Partition: spans[0].Partition}}, spans
 }
 
-// eachRecord visits the records of a span, one page at a time. It stops at a gap, and at the first error. timeline is
-// the one that the log must have at the start of the span; 0: any.
+// eachRecord calls visit for each record in span, reading one page at a time. It stops at the first
+// error, and treats a gap as an error. The log must be on the given timeline at the start of the
+// span, unless timeline is 0.
 func eachRecord(
 	ctx context.Context, source changelog.Source, span changelog.Span, timeline changelog.Timeline,
 	visit func(*changelog.Record) error,
@@ -146,7 +151,8 @@ func eachRecord(
 	return nil
 }
 
-// canPlanKey reports whether planKey can serve a target. A standby needs all partitions: see checkStandby.
+// canPlanKey reports whether planKey can handle the target. For a target time on a standby, all
+// partitions are needed (see checkStandby).
 func (r *running) canPlanKey(ctx context.Context, target Target) bool {
 	if target.key == nil || target.event != 0 {
 		return false
@@ -158,8 +164,9 @@ func (r *running) canPlanKey(ctx context.Context, target Target) bool {
 	return err == nil && !t.Standby
 }
 
-// planKey is Plan for a single key, and a time or a change. One key cannot show a torn transaction, so the plan leaves
-// out the partitions that never had the key. It includes exactly the changes that History lists up to the target.
+// planKey is a cheaper version of Plan for a single key, where the target is a time or a change. A
+// single key cannot expose a torn transaction, so the plan omits the partitions that never held the
+// key. It includes exactly the changes that History lists up to the target.
 func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*Plan, error) {
 	spans, err := cluster.spansOf(ctx, *target.key, p.Roots)
 	if err != nil {
@@ -195,7 +202,9 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 		timeline = 0
 	}
 	slices.SortFunc(plan.Cut, func(a, b changelog.Cursor) int { return a.Partition - b.Partition })
-	// A standby applies each write in a batch with its state. A base snapshot does not show how it was written.
+	// A standby applies every write in a cross-partition batch, together with its replication
+	// state, so batches suggest a standby. If there is only a base snapshot, we cannot tell how it
+	// was written.
 	mayBeStandby := hasBatches || (!hasRecords && base.Index > 0)
 	if mayBeStandby && target.isTime() {
 		return plan, plan.checkFormerStandby(ctx, cluster)
@@ -203,15 +212,16 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 	return plan, nil
 }
 
-// checkFormerStandby applies checkStandby to the plan for a single key, because the cluster may have been promoted
-// since the target. Few clusters were, so the check is skipped if the partition with the state cannot be read.
+// checkFormerStandby applies checkStandby to a single-key plan, because the cluster may have been a
+// standby at the target time and been promoted since. This is rare, so the check is skipped if the
+// partition that holds the standby state cannot be read.
 func (p *Plan) checkFormerStandby(ctx context.Context, cluster *running) error {
 	state := Key{Name: changelog.StandbyKey}
 	if *p.target.key == state {
 		return nil
 	}
 	other, err := p.past.planKey(ctx, cluster, p.target.Only(&state))
-	if err == nil && !slices.Equal(other.Cut, p.Cut) { // otherwise, replaying p does the check
+	if err == nil && !slices.Equal(other.Cut, p.Cut) { // otherwise replaying p does the check
 		_, err = other.Value(ctx, state, 2)
 	}
 	if _, gap := errors.AsType[*changelog.GapError](err); gap || errors.Is(err, errNoLeader) {

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Load is backup.Backup.Load for the state of an archive. It needs the memory of as many partitions as it
-// has workers.
+// Load is like backup.Backup.Load, for a state planned from an archive. Each worker holds one
+// partition in memory at a time.
 func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
 	bases := slices.Collect(maps.Values(p.bases))
 	return timeutil.Parallel(ctx, len(bases), workers, func(ctx context.Context, i int) error {
@@ -23,12 +23,12 @@ func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Si
 	})
 }
 
-// NextVersionOffset is backup.Manifest.NextVersionOffset for the state of an archive.
+// NextVersionOffset is like backup.Manifest.NextVersionOffset, for a state planned from an archive.
 func (p *Plan) NextVersionOffset(now time.Time) wire.VersionOffset {
 	return p.past.VersionOffset.Next(p.past.Ends.MaxIndex(), now.Sub(p.Time))
 }
 
-// loading passes the entries of partitions to a sink.
+// loading is an output that passes each partition's entries to a snapshot.Sink.
 type loading struct{ sink snapshot.Sink }
 
 func (l loading) Add(ctx context.Context, _ int, _ uint64, entries snapshot.Source) error {

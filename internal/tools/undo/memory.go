@@ -5,20 +5,22 @@ import (
 	"runtime/debug"
 )
 
-// ErrMemory means that an operation has stopped, because it needs more memory than Past.FreeMemory reports.
+// ErrMemory is returned when an operation needs more memory than Past.FreeMemory reports to be
+// available.
 var ErrMemory = errors.New("the earlier state does not fit into the free memory of the client's container")
 
-// checkEveryBytes is how much a replay may grow between two measurements of the free memory.
+// checkEveryBytes is how much a replay may grow between measurements of the free memory.
 const checkEveryBytes = 1 << 20
 
-// memoryGuard stops a replay before it exhausts the memory. It measures instead of counting, because other processes
-// may share that memory.
+// memoryGuard stops a replay before it runs out of memory. It measures the free memory instead of
+// counting its own allocations, because other processes may share the same memory.
 type memoryGuard struct {
-	free    func() int64 // nil: there is no limit
-	checked int64        // the argument of check at its last measurement
+	free    func() int64 // nil if there is no limit
+	checked int64        // size passed to check at the last measurement
 }
 
-// reserve returns ErrMemory unless so many more bytes can be allocated. Small amounts are always allowed.
+// reserve returns ErrMemory unless the given number of additional bytes can be allocated. Small
+// allocations are always allowed.
 func (g *memoryGuard) reserve(bytes int64) error {
 	if g.free == nil || bytes < checkEveryBytes || g.free() >= bytes {
 		return nil
@@ -30,8 +32,8 @@ func (g *memoryGuard) reserve(bytes int64) error {
 	return nil
 }
 
-// check takes the current size of something that grows in small steps, and returns ErrMemory if it must not grow
-// further.
+// check returns ErrMemory if a gradually growing structure, currently of the given size, must not
+// grow any further.
 func (g *memoryGuard) check(size int64) error {
 	g.checked = min(g.checked, size)
 	if size-g.checked < checkEveryBytes {
@@ -41,13 +43,13 @@ func (g *memoryGuard) check(size int64) error {
 	return g.reserve(checkEveryBytes)
 }
 
-// Reserve returns ErrMemory unless the process can allocate so many more bytes.
+// Reserve returns ErrMemory unless the process can allocate the given number of additional bytes.
 func (p *Past) Reserve(bytes int64) error { return (&memoryGuard{free: p.FreeMemory}).reserve(bytes) }
 
-// Size describes the keys that Plan.Write has written.
+// Size summarizes the keys written by Plan.Write.
 type Size struct {
 	Keys      int64
 	NameBytes int64
-	Bytes     int64 // of names and values
-	Largest   int64 // the bytes of the largest value
+	Bytes     int64 // total size of names and values
+	Largest   int64 // size of the largest value
 }

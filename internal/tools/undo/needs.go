@@ -12,9 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 )
 
-// A replay loads only the keys that the selected keys depend on. To find them, it first reads the records backward,
-// like the liveness analysis of a compiler. A key is live at some point in the log if its value there can affect the
-// result. For example, with the selection "price":
+// A replay loads only the keys on which the selected keys depend. To find them, it first reads the
+// records backward, much like a compiler's liveness analysis. A key is live at a point in the log
+// if its value at that point can affect the result. For example, if only the key "price" is
+// selected:
 //
 //	record               live before it
 //	SET draft 10         nothing
@@ -22,10 +23,12 @@ import (
 //	RENAME draft price   draft
 //	APPEND price 0       price
 //
-// The replay then applies the ops that write a live key. Applying further ops would cost memory, but could not change
-// the result, so the analysis may overestimate which keys are live.
+// The replay then applies only the ops that write a live key. Applying additional ops would use
+// more memory but could not change the result, so it is safe for the analysis to overestimate the
+// set of live keys.
 
-// databases is a set of databases, with a bit for each. It never contains the database of a staging key.
+// databases is a bit set of database numbers. It never includes the internal database that holds
+// staging keys.
 type databases uint16
 
 const allDatabases databases = 1<<database.Count - 1
@@ -49,7 +52,8 @@ func (set databases) numbers() (numbers []int) {
 	return numbers
 }
 
-// before returns the databases that were live before a flush or a swap, if the set is live after it.
+// before returns the databases that are live before the flush or swap s, given that set is live
+// after it.
 func (set databases) before(s *step) databases {
 	if !s.isSwap {
 		return set &^ s.databases
@@ -60,42 +64,45 @@ func (set databases) before(s *step) databases {
 	return set
 }
 
-// needs is the result of the analysis for one partition. While the analysis runs, it describes the place that it has
-// reached. In the end, that is the start of the replay.
+// needs is the result of the liveness analysis for one partition. While the analysis is running, it
+// describes the log position that the analysis has reached. Once the analysis is finished, that
+// position is the start of the replay.
 type needs struct {
 	only     *Selection
-	selected databases            // where the keys with the prefixes of the selection are live
-	keys     map[string]*lifetime // the other keys that were ever live, by name
-	earliest int64                // no later op is executed at an earlier time than this, in unix ms
-	pages    []neededPage         // newest first
-	children map[int]*needs       // of the partitions that are split off without a base snapshot
+	selected databases            // databases in which the selected prefixes are live
+	keys     map[string]*lifetime // all other keys that were ever live, by name
+	earliest int64                // lower bound on the time of later ops, in Unix ms
+	pages    []neededPage         // pages that the replay must read, newest first
+	children map[int]*needs       // partitions split off without a base snapshot
 
 	expiries map[string]finalExpiry // by stored key
-	swaps    []uint64               // the indexes of the records with a swap, newest first
+	swaps    []uint64               // indexes of records with a swap, newest first
 }
 
-// lifetime says where a name is live, and which part of the log encloses all places where it was.
+// A lifetime records the databases in which a key name is currently live or was ever live, and a
+// range of log indexes that covers every point at which it was live.
 type lifetime struct {
 	live, ever  databases
-	first, last uint64 // indexes; first is only valid if live is empty
+	first, last uint64 // log indexes; first is valid only if live is empty
 }
 
-// neededPage is a part of the log that the replay has to read.
+// A neededPage is a range of the log that the replay must read.
 type neededPage struct {
 	changelog.Span
 	timeline changelog.Timeline
-	selected databases // the union of needs.selected within the page
-	earliest int64     // needs.earliest at its start
+	selected databases // union of needs.selected over the page
+	earliest int64     // needs.earliest at the start of the page
 }
 
-// step is an op that can change which keys are live: a flush, a swap, or an op with keys.
+// A step is an op that can change which keys are live: a flush, a swap, or an op that accesses
+// keys.
 type step struct {
-	databases databases // of a flush or a swap
+	databases databases // affected by a flush or a swap
 	isSwap    bool
 	accesses  []redo.Access
 }
 
-// isSelected reports whether a key has a prefix of the selection, and is in one of some databases.
+// isSelected reports whether db is in the set in and name has one of the selection's prefixes.
 func (n *needs) isSelected(in databases, db int, name []byte) bool {
 	return in&databaseSet(db) != 0 && n.only.hasPrefix(name)
 }
@@ -105,14 +112,14 @@ func (n *needs) isLive(stored []byte) bool {
 	return n.isSelected(n.selected, db, name) || n.isNamed(stored)
 }
 
-// isNamed reports whether a key is live in n.keys.
+// isNamed reports whether a key is tracked individually in n.keys and is currently live.
 func (n *needs) isNamed(stored []byte) bool {
 	db, name := database.Split(stored)
 	l := n.keys[string(name)]
 	return l != nil && l.live&databaseSet(db) != 0
 }
 
-// mayBeLive reports whether the replay must apply the writes to a key in the record with an index.
+// mayBeLive reports whether the replay must apply writes to a key in the record at index.
 func (n *needs) mayBeLive(stored []byte, page *neededPage, index uint64) bool {
 	db, name := database.Split(stored)
 	l := n.keys[string(name)]
@@ -120,7 +127,7 @@ func (n *needs) mayBeLive(stored []byte, page *neededPage, index uint64) bool {
 	return inLifetime || n.isSelected(page.selected, db, name)
 }
 
-// add makes a name live in some databases before the record with an index.
+// add marks name as live in the given databases, just before the record at index.
 func (n *needs) add(name string, in databases, index uint64) {
 	if n.keys[name] == nil {
 		n.keys[name] = &lifetime{last: index}
@@ -138,7 +145,8 @@ func (l *lifetime) set(live databases, index uint64) {
 	l.ever |= live
 }
 
-// revert moves the analysis to the place before a step of the record with an index.
+// revert moves the analysis backward over step s, which belongs to the record at index. If s writes
+// a live key, the keys that it overwrites stop being live and the keys that it reads become live.
 func (n *needs) revert(s *step, index uint64) {
 	if s.accesses == nil {
 		n.selected = n.selected.before(s)
@@ -163,7 +171,8 @@ func (n *needs) revert(s *step, index uint64) {
 	}
 }
 
-// analyze returns what the replay of a partition needs, from an index to the cut.
+// analyze determines which keys and pages are needed to replay a partition from the index after up
+// to the cut.
 func (w *writer) analyze(ctx context.Context, partition int, after uint64) (*needs, error) {
 	n := &needs{only: &w.only, keys: map[string]*lifetime{}, earliest: math.MaxInt64, children: map[int]*needs{}}
 	n.expiries = map[string]finalExpiry{}
@@ -225,7 +234,8 @@ func (w *writer) analyzePage(ctx context.Context, n *needs, page neededPage, rec
 	return nil
 }
 
-// analyzeChild adds the needs of the partition that a record has split off, unless that has a base snapshot.
+// analyzeChild analyzes the partition that was split off by r and merges its needs into n. It does
+// nothing if that partition has its own base snapshot.
 func (w *writer) analyzeChild(ctx context.Context, n *needs, r *changelog.Record) error {
 	_, hasBase := w.bases[r.Split.Into]
 	_, isInState := w.cut[r.Split.Into]
@@ -247,10 +257,11 @@ func (w *writer) analyzeChild(ctx context.Context, n *needs, r *changelog.Record
 	return nil
 }
 
-// stepsOf returns the steps of a record, and reports whether it writes a key that is live after it. It leaves out most
-// ops with a single key: they can only end the life of a named key.
+// stepsOf returns the steps in a record, and reports whether the record writes a key that is live
+// after it. Most single-key ops are omitted, because the only way that they can affect liveness is
+// by overwriting an individually tracked key.
 func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLive bool, err error) {
-	const accessBytes = 128 // about what a step and a lifetime need for a key, besides its name
+	const accessBytes = 128 // approximate overhead per key in a step and a lifetime
 	n.earliest = min(n.earliest, r.Time)
 	defer w.flushReads()
 	err = w.eachOp(r, func(op *redo.Op, at opPosition) error {
@@ -286,8 +297,8 @@ func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLiv
 	return steps, writesLive, err
 }
 
-// nameSet is a Bloom filter of the names of keys, with one hash function. It has 1 MiB. If it fills up, a replay
-// only keeps expired keys for longer.
+// nameSet is a 1 MiB Bloom filter of key names, with a single hash function. False positives are
+// harmless: they only make a replay retain expired keys for longer.
 type nameSet [1 << 20]byte
 
 func nameHash(stored []byte) uint32 {
@@ -309,8 +320,8 @@ func (s *nameSet) mayHave(stored []byte) bool {
 	return *cell&bit != 0
 }
 
-// pageLog is a Source that remembers where its pages begin, so that they can be read again in reverse order. It is not
-// safe for concurrent use.
+// pageLog is a Source that records where each page begins, so that the pages can later be reread in
+// reverse order. It is not safe for concurrent use.
 type pageLog struct {
 	changelog.Source
 	starts map[int][]changelog.Cursor // by partition, in ascending order
@@ -329,7 +340,7 @@ func (l *pageLog) Read(ctx context.Context, partition int, after uint64) (change
 	return page, err
 }
 
-// between returns the starts of the pages with the records above after, up to last.
+// between returns the start positions of the pages that cover the index range (after, last].
 func (l *pageLog) between(partition int, after, last uint64) []changelog.Cursor {
 	starts := []changelog.Cursor{{Index: after}}
 	for _, start := range l.starts[partition] {

@@ -19,32 +19,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// askWithin limits a request to all nodes. One that hangs delays it so long. One that has died does the
-// same to a request for the inventory, until the cluster has marked it as down.
+// requestTimeout limits a request that is sent to all nodes. A hung node delays the request by this
+// long. So does a dead node in the case of an inventory request, until the cluster has marked the
+// node as down.
 const askWithin = 10 * time.Second
 
-// Source has the records and the base snapshots of a cluster.
+// A Source provides the records and base snapshots of a cluster.
 type Source interface {
 	changelog.Source
 	OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error)
-	// Functions returns the payload of FUNCTION DUMP; nil: there are no libraries.
+	// Functions returns the FUNCTION DUMP payload, or nil if there are no libraries.
 	Functions(ctx context.Context) ([]byte, error)
 }
 
-// Past is the change log of a cluster, as far as it went when it was opened.
+// Past gives access to a cluster's change log, up to the point at which it was opened.
 type Past struct {
 	Source              Source
-	changelog.Inventory // of all nodes
-	// In a running cluster, Ends are after all transactions of which a base snapshot has a part.
+	changelog.Inventory // merged from all nodes
+	// Ends is the end of each partition's log. In a running cluster, it is after every transaction
+	// that is partly contained in a base snapshot.
 	Ends changelog.Position
-	// FreeMemory returns how many more bytes the process may use. The caller may set it; nil means no limit.
+	// FreeMemory returns the number of additional bytes that the process may use. It is set by the
+	// caller. If it is nil, there is no limit.
 	FreeMemory func() int64
 
-	events  changelog.Source // has only the flushes and swaps, as commands
-	archive *archive.Reader  // nil: the source is a running cluster
+	events  changelog.Source // returns only flushes and swaps, as commands
+	archive *archive.Reader  // nil if the source is a running cluster
 }
 
-// Open lists the snapshots and records on all nodes of a cluster. The user must be an administrator.
+// Open queries all nodes of a cluster for the base snapshots and records that they hold. The user
+// must be an administrator.
 func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	p, err := OpenForKey(ctx, db)
 	if err != nil {
@@ -53,8 +57,8 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	return p, p.loadEnds(ctx)
 }
 
-// OpenForKey is Open for questions about a single key. It leaves Ends empty until a plan needs them, so it does not
-// wait for the leaders of all partitions.
+// OpenForKey is like Open, for queries about a single key. It leaves Ends empty until a plan needs
+// it, so it does not have to wait for the leader of every partition.
 func OpenForKey(ctx context.Context, db *client.Client) (*Past, error) {
 	p := &Past{}
 	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: p.hasGapAfter, Lazy: true}
@@ -75,7 +79,7 @@ func (p *Past) loadEnds(ctx context.Context) (err error) {
 	return err
 }
 
-// inventory joins the inventories of the nodes that answer.
+// inventory merges the inventories of all nodes that respond.
 func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err error) {
 	pieces, err := r.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
 	if err != nil {
@@ -83,7 +87,8 @@ func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err e
 	}
 	all.Oldest = math.MaxInt64
 	for _, piece := range pieces {
-		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
+		// A proxy replies with the concatenated inventories of all nodes.
+		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); {
 			var one changelog.Inventory
 			if err := in.Decode(&one); err != nil {
 				return all, fmt.Errorf("the list of a node's change log: %w", err)
@@ -102,7 +107,8 @@ func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err e
 	return all, nil
 }
 
-// hasGapAfter reports whether the nodes have listed later records of a partition, but not the next one.
+// hasGapAfter reports whether the inventory contains later records for the partition, but not the
+// record that immediately follows index.
 func (p *Past) hasGapAfter(partition int, index uint64) (gap bool) {
 	for _, s := range p.Spans {
 		if s.Partition == partition && s.Last > index {
@@ -115,12 +121,14 @@ func (p *Past) hasGapAfter(partition int, index uint64) (gap bool) {
 	return gap
 }
 
-// Allows reports whether the setting history allows a target. The records may reach further back, to a base snapshot.
+// Allows reports whether the target is within the period allowed by the history setting. The
+// available records may reach further back than that, to a base snapshot.
 func (p *Past) Allows(target Target) bool { return target.time >= p.Oldest }
 
-// Retain asks the nodes to keep what a restore to the target needs, for at most an hour. They may still
-// run out of disk space. release ends the hold, also for earlier runs with the same target and readOnly.
-// An archive needs no hold.
+// Retain asks the nodes to retain everything needed to restore the target, for up to an hour. The
+// hold is best effort, since the nodes may still run out of disk space. Calling release removes the
+// hold, along with any holds left by earlier runs with the same target and readOnly value. For an
+// archive, Retain does nothing.
 func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (release func(), err error) {
 	source, ok := p.Source.(*running)
 	if !ok {
@@ -136,11 +144,11 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 	}
 	begin := body
 	begin.WaitMs |= wire.HoldBegin
-	// A hold that is not released ends by itself.
+	// An error from releasing can be ignored, because the hold expires automatically.
 	return func() { _ = ask(context.WithoutCancel(ctx), body) }, ask(ctx, begin)
 }
 
-// running is a running cluster as a Source.
+// running is a Source that reads from a running cluster.
 type running struct {
 	changelog.History
 	db *client.Client
@@ -150,13 +158,14 @@ func (r *running) Functions(ctx context.Context) ([]byte, error) {
 	return backup.Functions(ctx, r.db)
 }
 
-// askAll returns the replies of the nodes that have an answer.
+// queryAll sends a history request to all nodes, and returns the replies from the nodes that have
+// the requested data.
 func (r *running) askAll(ctx context.Context, flag uint8, body wire.HistoryBody) ([]wire.HistoryPiece, error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flag | wire.HistoryHere, Body: body.Append(nil)}
 	replies, err := rawclient.Of(r.db).ForwardToAll(ctx, &req)
-	if first, ok := errors.AsType[*client.Error](err); ok { // all nodes tend to give the same reason
+	if first, ok := errors.AsType[*client.Error](err); ok { // nodes usually fail for the same reason
 		return nil, first
 	}
 	pieces := make([]wire.HistoryPiece, len(replies))

@@ -11,29 +11,34 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// Target is the state to restore.
+// A Target identifies the state to restore: the state at a given time, just before an event, or
+// just before a change to one key.
 type Target struct {
-	time  int64           // unix ms
-	event uint64          // Event.ID; 0: the state at time
-	batch changelog.Batch // of the event
-	key   *Key            // nil: all keys
-	// change is the index of the first excluded record in the partitions of key, or 0 for a time or an event.
+	time  int64           // in Unix milliseconds
+	event uint64          // Event.ID, or 0 if the target is not an event
+	batch changelog.Batch // the event's batch
+	key   *Key            // nil means all keys
+	// change is the index of the first record to exclude from the key's partitions. It is 0 if the
+	// target is a time or an event.
 	change uint64
 }
 
 // isTime reports whether the target is the state at a time, rather than before an event or a change.
 func (t Target) isTime() bool { return t.event == 0 && t.change == 0 }
 
-// Only returns a target whose state may lack all other keys. A nil key stands for all keys.
+// Only returns a copy of t that needs to restore only key, so the resulting state may omit all
+// other keys. A nil key means all keys.
 func (t Target) Only(key *Key) Target {
 	t.key = key
 	return t
 }
 
-// At returns the target at the end of a millisecond.
+// At returns the target for the state at the end of the millisecond that contains t.
 func At(t time.Time) Target { return Target{time: t.UnixMilli()} }
 
-// excludes reports whether a record is after the target. An event's batch stops the other partitions.
+// excludes reports whether a record is after the target. For an event, only partition 0 is checked.
+// The other partitions stop at the event's batch, because the merger cannot complete that batch
+// without partition 0.
 func (t Target) excludes(partition int, r *changelog.Record) bool {
 	if t.change != 0 {
 		return r.Index >= t.change
@@ -44,9 +49,10 @@ func (t Target) excludes(partition int, r *changelog.Record) bool {
 	return r.Time > t.time
 }
 
-// allows reports whether a base snapshot seems to be before the target.
+// allows reports whether a base snapshot appears to precede the target.
 func (t Target) allows(b *changelog.BaseSnapshot) bool {
-	// The time cannot tell this for a base snapshot that was written right after the event.
+	// Comparing times is not enough for a base snapshot that was written immediately after the
+	// event.
 	hasEvent := func(m changelog.Member) bool { return m.Partition == b.Partition && b.HasPassed(&t.batch, m) }
 	if slices.ContainsFunc(t.batch.Members, hasEvent) {
 		return false
@@ -56,25 +62,28 @@ func (t Target) allows(b *changelog.BaseSnapshot) bool {
 	return b.Time <= t.time && !includesEvent && !includesChange
 }
 
-// Plan describes how to restore a state. Its records have been read once.
+// A Plan describes how to restore a state: which base snapshots to start from, and how far to
+// replay each partition. All of its records have already been read once.
 type Plan struct {
 	Cut changelog.Position
-	// Time is that of the last write in the state; zero: it has none.
+	// Time is the time of the last write in the state, or zero if the state contains no writes.
 	Time time.Time
 
-	// Unreadable has the errors of the base snapshots that Write has replaced by others.
+	// Unreadable holds an error for each base snapshot that Write could not read and had to
+	// replace.
 	Unreadable []error
 	// Written is set by Write.
 	Written Size
 
 	past    *Past
-	pages   *pageLog // the source from which the plan has read its records
+	pages   *pageLog // source from which the plan read its records
 	target  Target
-	bases   map[int]changelog.BaseSnapshot // the other partitions begin with a split
-	splitAt map[int]int64                  // the time of each split in the records, by the new partition; unix ms
+	bases   map[int]changelog.BaseSnapshot // partitions without one start at a split
+	splitAt map[int]int64                  // time of each split in Unix ms, by new partition
 }
 
-// Plan finds the cut for a target. If the change log does not reach it, the error is a *changelog.GapError.
+// Plan finds the cut for a target. If the change log does not cover the target, the error is a
+// *changelog.GapError.
 func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	if cluster, ok := p.Source.(*running); ok && cluster.canPlanKey(ctx, target) {
 		return p.planKey(ctx, cluster, target)
@@ -100,7 +109,7 @@ func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	}
 }
 
-// candidates are the base snapshots of each partition that may serve, newest first.
+// candidates lists the usable base snapshots of each partition, newest first.
 type candidates map[int][]changelog.BaseSnapshot
 
 func (p *Past) candidates(target Target) candidates {
@@ -119,8 +128,8 @@ func (p *Past) candidates(target Target) candidates {
 	return c
 }
 
-// drop gives up the newest base snapshot of a partition. The empty base snapshot can be unusable only
-// if records are damaged.
+// drop discards a partition's newest candidate. It fails if only the empty initial snapshot is
+// left, since that can be unusable only if the records are corrupt.
 func (c candidates) drop(partition int) error {
 	if len(c[partition]) == 0 || c[partition][0].Index == 0 {
 		return changelog.ErrDamaged
@@ -129,8 +138,9 @@ func (c candidates) drop(partition int) error {
 	return nil
 }
 
-// newest returns the newest base snapshot of each partition. It first drops the base snapshots that lack the
-// keys of a child, if that has no base snapshot of its own.
+// newest returns the newest candidate for each partition. It first discards any snapshot that was
+// taken after a split if the child has no candidate of its own, because the child's keys must then
+// come from an older snapshot of the parent.
 func (c candidates) newest() map[int]changelog.BaseSnapshot {
 	lacksBase := func(child int) bool { return len(c[child]) == 0 }
 	for {
@@ -152,7 +162,8 @@ func (c candidates) newest() map[int]changelog.BaseSnapshot {
 	}
 }
 
-// cut sets Cut and Time. late are the partitions whose base snapshot has something that is after the cut.
+// cut computes p.Cut and p.Time. It returns the partitions whose base snapshot is too late, meaning
+// that it contains data from after the cut.
 func (p *Plan) cut(ctx context.Context) (late []int, err error) {
 	var from changelog.Position
 	var latest int64
@@ -210,19 +221,24 @@ func byPartition(p changelog.Position) map[int]changelog.Cursor {
 	return all
 }
 
-// baseMargin allows for a difference between the clock of Base.Created and the log time, in ms.
+// baseMargin allows for skew between the clock behind BaseSnapshot.Created and the log time, in
+// milliseconds.
 const baseMargin = 1000
 
-// errFound ends a search of the records.
+// errFound is returned by a callback to stop a scan of the records early.
 var errFound = errors.New("the search has ended")
 
-// lookBeyond continues a merge after the cut, while a base snapshot could have a part of a later transaction.
-// It returns the partitions with such a base snapshot. In a cluster, the ids of batches limit the search. A single node
-// has no ids, and its clock may have gone back. So a partition is read to its end, unless it shows a batch of a
-// cluster.
+// lookBeyond continues the merge past the cut, for as long as a base snapshot could contain part of
+// a later transaction. It returns the partitions whose base snapshot does.
+//
+// In a cluster, cross-partition batches have IDs, which bound the search. A single node does not
+// assign batch IDs, and its clock may have gone backward. Each partition is therefore read to its
+// end, unless it contains a batch with an ID.
 func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (late []int, err error) {
 	var newest changelog.BatchID
-	var horizon int64 // by a right clock, no base snapshot has a part of a later transaction
+	// If the clocks are correct, no base snapshot contains part of a transaction later than
+	// horizon.
+	var horizon int64
 	for _, b := range p.bases {
 		if b.Index > 0 {
 			horizon = max(horizon, b.Created+baseMargin)
@@ -241,7 +257,8 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 	err = changelog.Drain(ctx, p.past.Source, m, func(t *changelog.Transaction) error {
 		now = t.Time()
 		s.visit(t, p.bases)
-		// No base snapshot has a later transaction than one that all partitions still have to apply, such as a flush.
+		// If every partition still has to apply this transaction, as with a flush, then no base
+		// snapshot can contain a later one.
 		isInAll := len(t.Parts) >= len(p.Cut) && len(t.Parts) == len(m.Position())
 		if isInAll || s.done() {
 			return errFound
@@ -249,21 +266,22 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 		return nil
 	})
 	_, gap := errors.AsType[*changelog.GapError](err)
-	gapIsTooLate := gap && len(s.open) == 0 && now > horizon // such a gap must not prevent a restore
+	gapIsTooLate := gap && len(s.open) == 0 && now > horizon // such a gap is harmless
 	if err == errFound || gapIsTooLate {
 		return s.late, nil
 	}
 	return s.late, err
 }
 
-// lateSearch is the state of lookBeyond.
+// lateSearch holds the state of lookBeyond.
 type lateSearch struct {
-	open      map[int]changelog.BatchID // the batch that a partition has to pass
-	withoutID map[int]bool              // the partitions that may still be in their time on a single node
-	late      []int                     // the result
+	open      map[int]changelog.BatchID // the batch that each partition must still pass
+	withoutID map[int]bool              // partitions that may still be in their single-node period
+	late      []int                     // partitions whose base snapshot is too late
 }
 
-// newLateSearch starts at the cut. newest is the last batch that any base snapshot has passed.
+// newLateSearch returns a search that starts at the cut. newest is the latest batch that any base
+// snapshot has passed.
 func (p *Plan) newLateSearch(newest changelog.BatchID) *lateSearch {
 	s := &lateSearch{open: map[int]changelog.BatchID{}, withoutID: map[int]bool{}}
 	cut := byPartition(p.Cut)
@@ -282,12 +300,14 @@ func (p *Plan) newLateSearch(newest changelog.BatchID) *lateSearch {
 
 func (s *lateSearch) done() bool { return s.late != nil || len(s.open)+len(s.withoutID) == 0 }
 
-// visit examines a transaction after the cut. If one of its parts is missing, a base snapshot already includes it.
+// visit examines a transaction after the cut. If the merge did not deliver one of its parts, that
+// partition's base snapshot must already include the part.
 func (s *lateSearch) visit(t *changelog.Transaction, bases map[int]changelog.BaseSnapshot) {
 	batch := &t.Parts[0].Batch
 	for _, member := range batch.Members {
 		isMember := func(part changelog.Part) bool { return part.Partition == member.Partition }
-		// A part is also missing if it had no ops and is no longer kept. An empty base snapshot cannot have it.
+		// A part can also be missing because it had no ops and is no longer retained. That is the
+		// only possibility if the base snapshot is empty.
 		if !slices.ContainsFunc(t.Parts, isMember) && bases[member.Partition].Index > 0 {
 			s.late = append(s.late, member.Partition)
 			continue

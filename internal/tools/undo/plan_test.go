@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// records is a Source with one record at each index, whose time is given. nil is a gap. A batch without members
-// stands for a part that had no ops and is no longer kept.
+// records is a fake Source that serves a fixed log for each partition, one record per page. A nil
+// record represents a gap. A record whose batch has an ID but no members represents a part of a
+// cross-partition batch that had no ops and has since been discarded.
 type records struct {
 	Source
 	all [][]*changelog.Record
@@ -36,17 +37,17 @@ func (s records) Read(_ context.Context, partition int, after uint64) (changelog
 	return page, nil
 }
 
-// gap stands for a record that is missing in a log.
+// gap represents a record that is missing from a log.
 var gap *changelog.Record
 
 func writeAt(second int64) *changelog.Record { return &changelog.Record{Time: second * 1000} }
 
-// partAt is one partition's part of a batch across partitions.
+// partAt returns a record that holds one partition's part of a cross-partition batch.
 func partAt(second int64, batch changelog.Batch) *changelog.Record {
 	return &changelog.Record{Time: second * 1000, Batch: batch}
 }
 
-// splitAt creates partition 1.
+// splitAt returns the record of a split that creates partition 1.
 func splitAt(second int64) *changelog.Record {
 	return &changelog.Record{Time: second * 1000, Split: changelog.Split{Into: 1, At: 8192}}
 }
@@ -56,17 +57,18 @@ type baseAt struct {
 	partition int
 	index     uint64
 	second    int64
-	passed    changelog.BatchID // the last batch that it includes
+	passed    changelog.BatchID // the last batch that the snapshot includes
 	children  []int
 }
 
-// planCase is the history of a cluster, and the cut that restores it to a target.
+// planCase describes a cluster's history and the expected cut, which is the index in each
+// partition's log at which the restore stops.
 type planCase struct {
 	roots     int                   // the number of partitions before any split
 	logs      [][]*changelog.Record // by partition; the first record has index 1
 	bases     []baseAt
 	lastBatch changelog.BatchID
-	wantCut   string // "/partition:index,..."
+	wantCut   string // in the form "/partition:index,..."
 	wantGap   bool
 }
 
@@ -105,9 +107,13 @@ func (c planCase) check(t *testing.T, past *Past, target Target) {
 	}
 }
 
+// Each case restores to second 20. A replay only moves forward, so the plan must not start from a
+// base snapshot that includes anything beyond the cut, even if the snapshot's timestamp is before
+// the target. A gap must cause an error only if the replay has to cross it.
 func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	target := At(time.Unix(20, 0))
-	// A cluster identifies a batch by its ID, and a single node by the indexes of its parts.
+	// A cluster identifies a cross-partition batch by its ID, whereas a single node identifies it
+	// by the log indexes of its parts.
 	id := changelog.BatchID{Epoch: 1, Counter: 5}
 	ofCluster := changelog.Batch{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}}
 	ofNode := changelog.Batch{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
@@ -223,7 +229,9 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	}
 }
 
-// The base snapshot of partition 1 has the time of the flush. From there, nothing stops the partition before its gap.
+// Partition 1 has a base snapshot with the same timestamp as the flush, and the snapshot already
+// includes the flush. The plan must not use it, because a replay that started there would never see
+// the flush and would run into the gap.
 func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
 	id := changelog.BatchID{Epoch: 1, Counter: 5}
 	for name, batch := range map[string]changelog.Batch{
@@ -243,7 +251,8 @@ func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
 				wantCut: "/0:1,1:1",
 			}
 			past := c.past()
-			past.Bases[0].Created = 0 // so only its time can rule it out
+			// Clear the creation time, so that only the snapshot's log time can rule it out.
+			past.Bases[0].Created = 0
 			events, _ := appendEvent(nil, flush)
 			c.check(t, past, events[0].Before())
 		})

@@ -15,24 +15,28 @@ import (
 )
 
 const (
-	// applyBytes is the size of the ops after which a replay applies a part of a large record.
+	// applyBytes is the amount of ops that a replay buffers before applying them, so that a large
+	// record is applied in parts.
 	applyBytes = 256 << 10
-	// sweepEntries is how many keys a replay checks for expiry before each page. It exceeds the writes of a page.
+	// sweepEntries is the number of keys that a replay checks for expiration before each page. It
+	// is larger than the number of writes in a page, so that sweeping keeps up.
 	sweepEntries = 32 << 10
-	// loadCopies estimates the memory for loading a large value, in multiples of its encoding.
+	// loadCopies estimates the memory needed to load a large value, as a multiple of its encoded
+	// size.
 	loadCopies = 4
 )
 
-// replay rebuilds the live keys of one partition.
+// A replay rebuilds the live keys of one partition in a private table.
 type replay struct {
 	*writer
 	needs  *needs
 	table  *store.Table
-	now    int64  // the time of table, in unix ms
-	wanted []byte // the ops that have not been applied yet
+	now    int64  // the table's current time, in Unix ms
+	wanted []byte // ops that are waiting to be applied
 }
 
-// fromBase replays a partition and its children without a base snapshot, and passes their keys to w.out.
+// fromBase replays a partition from base and passes the resulting keys to w.out. It does the same
+// for the partition's children that have no base snapshot of their own.
 func (w *writer) fromBase(ctx context.Context, base changelog.BaseSnapshot) error {
 	w.expiryBytes = 0
 	n, err := w.analyze(ctx, base.Partition, base.Index)
@@ -79,12 +83,13 @@ func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) erro
 	return err
 }
 
-// needsInitial reports whether the value that a key has at the start of the replay can affect the result.
+// needsInitial reports whether a key's value at the start of the replay can affect the result.
 func (r *replay) needsInitial(stored []byte) bool {
 	return r.needs.isLive(stored) && !r.isDiscardedAfter(stored, opPosition{})
 }
 
-// load stores the live entries among some from the start of the replay. It overwrites the slice.
+// load adds the live keys among a batch of initial entries to the table. It overwrites the contents
+// of entries.
 func (r *replay) load(entries []store.Entry) error {
 	kept := entries[:0]
 	for _, e := range entries {
@@ -103,8 +108,9 @@ func (r *replay) load(entries []store.Entry) error {
 	return r.memory.check(r.tables.Resident())
 }
 
-// isExpired reports whether the value of a key is useless: it expires before anybody uses the result, and no op can
-// extend its life or copy it. If the key is still part of the state, it gets an empty string as its value.
+// isExpired reports whether a key's value is irrelevant because it expires before the result is
+// used, and no op can extend its lifetime or copy it. If such a key still belongs in the state, the
+// replay stores an empty string as its value.
 func (w *writer) isExpired(stored []byte, expireAt int64) bool {
 	return w.expiresUnused(expireAt) && !w.clockWentBack && !w.read.mayHave(stored)
 }
@@ -113,10 +119,11 @@ func (w *writer) isInState(expireAt int64) bool {
 	return !command.Expired(expireAt, w.Time.UnixMilli())
 }
 
-// run applies the needed records, and writes the partition's keys. It also writes those of the children without a
-// base snapshot.
+// run applies the needed records and emits the partition's keys. It also emits the keys of children
+// that have no base snapshot.
 func (r *replay) run(ctx context.Context, partition int) error {
-	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
+	// Keys in slots from end on remain in the table, but belong to child partitions.
+	end := uint16(ring.Slots)
 	for _, page := range slices.Backward(r.needs.pages) {
 		r.freeMemory(page.earliest)
 		err := eachRecord(ctx, r.past.Source, page.Span, page.timeline, func(record *changelog.Record) error {
@@ -140,7 +147,8 @@ func (r *replay) run(ctx context.Context, partition int) error {
 	return r.emit(ctx, partition, r.table, func(key []byte) bool { return ring.Slot(key) < end })
 }
 
-// freeMemory removes the keys that have expired by a time, before which no remaining op is executed.
+// freeMemory removes keys that have expired by earliest, which must be a lower bound on the times
+// of all remaining ops.
 func (r *replay) freeMemory(earliest int64) {
 	if earliest > r.now {
 		r.now = earliest
@@ -152,11 +160,11 @@ func (r *replay) freeMemory(earliest int64) {
 	}
 }
 
-// applyRecord applies the ops of a record that write a key that may be live.
+// applyRecord applies the ops in a record that write a potentially live key.
 func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 	part := changelog.Record{Index: record.Index, Time: record.Time, TimeBefore: record.TimeBefore}
 	if record.TimeBefore != 0 {
-		r.now = record.Time // Apply sets the table's time back
+		r.now = record.Time // Apply rolls back the table's time
 	}
 	opTime := record.Time
 	apply := func() error {
@@ -201,7 +209,8 @@ func (r *replay) add(op *redo.Op, at opPosition) (err error) {
 		}
 		return nil
 	}
-	// The destination of a command such as COPY was not live, so it may have a wrong value that would make it fail.
+	// The destination of a command such as COPY was not live before this op, so it may hold a stale
+	// value that would make the command fail. Delete it first.
 	for _, a := range op.Accesses {
 		isSource := func(other redo.Access) bool { return other.Reads && string(other.Key) == string(a.Key) }
 		if op.Name == "call" && !a.Reads && !slices.ContainsFunc(op.Accesses, isSource) {
@@ -215,7 +224,8 @@ func (r *replay) add(op *redo.Op, at opPosition) (err error) {
 	return err
 }
 
-// split replays a new partition, unless it has a base snapshot. It gets the parent's slots below end.
+// split replays the partition created by a split, unless it has its own base snapshot. The new
+// partition receives the parent's keys in the slots from split.At up to, but not including, end.
 func (r *replay) split(ctx context.Context, split changelog.Split, end uint16) (err error) {
 	n := r.needs.children[split.Into]
 	if n == nil {

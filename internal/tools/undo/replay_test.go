@@ -23,7 +23,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// journal executes commands, and is the Source with their records. It has one partition until a split.
+// journal is a fake Source that executes commands and serves the resulting change log records. It
+// has a single partition until split is called.
 type journal struct {
 	Source
 	*commandtest.Executor
@@ -33,7 +34,7 @@ type journal struct {
 	base     changelog.BaseSnapshot
 	snapshot bytes.Buffer
 	splitAt  uint16
-	lag      int64 // how much later than its ops a record is committed, in ms
+	lag      int64 // delay between a record's ops and its commit, in milliseconds
 }
 
 func newJournal(t *testing.T) *journal {
@@ -44,7 +45,7 @@ func newJournal(t *testing.T) *journal {
 
 func (j *journal) partitionOf(key string) int { return int(ring.Slot([]byte(key)) / j.splitAt) }
 
-// commit records the effects of execute in some partitions.
+// commit calls execute and appends its effects to the logs of the given partitions.
 func (j *journal) commit(execute func(), partitions ...int) {
 	j.effects = command.Effects{}
 	j.effects.Reset(j.Now + j.lag)
@@ -57,7 +58,8 @@ func (j *journal) commit(execute func(), partitions ...int) {
 	}
 }
 
-// do executes commands as one transaction in partition 0. The word HUGE stands for a string of 8 MiB.
+// do executes the commands as a single transaction in partition 0. An argument HUGE is replaced
+// with an 8 MiB string.
 func (j *journal) do(lines ...string) {
 	j.commit(func() {
 		for _, line := range lines {
@@ -72,7 +74,7 @@ func (j *journal) do(lines ...string) {
 	}, 0)
 }
 
-// applyToAll commits a flush or a swap.
+// applyToAll commits a flush or swap op to every partition.
 func (j *journal) applyToAll(op []byte) {
 	partitions := []int{0, 1}[:ring.Slots/j.splitAt]
 	j.Entry = append(command.Begin(nil), op...)
@@ -97,7 +99,7 @@ func (j *journal) split() {
 	j.logs[0] = append(j.logs[0], r)
 }
 
-// Read returns up to three records, with large ops unread.
+// Read returns a page of up to three records. Large ops are decoded lazily.
 func (j *journal) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
 	page := changelog.Page{After: after, Last: after}
 	for _, r := range j.logs[partition] {
@@ -123,7 +125,7 @@ func (j *journal) OpenBase(context.Context, changelog.BaseSnapshot) (snapshot.Fi
 	return snapshotFile{bytes.NewReader(j.snapshot.Bytes())}, nil
 }
 
-// contents describes the selected keys of a table that have not expired.
+// contents returns a comparable description of each selected, unexpired key in table.
 func (j *journal) contents(table *store.Table, only Selection) map[string]string {
 	all := map[string]string{}
 	view := table.NewView()
@@ -138,7 +140,8 @@ func (j *journal) contents(table *store.Table, only Selection) map[string]string
 	return all
 }
 
-// replay compares a replay of some keys with the executor's data. free is Past.FreeMemory.
+// replay replays the selected keys and returns an error if the result differs from the executor's
+// data. free is used as Past.FreeMemory.
 func (j *journal) replay(only Selection, free func() int64) error {
 	j.t.Helper()
 	past := &Past{Source: j, FreeMemory: free}
@@ -160,8 +163,11 @@ func (j *journal) replay(only Selection, free func() int64) error {
 	return nil
 }
 
+// The test generates random histories with multi-key commands, expiry, flushes, swaps and a split.
+// Replaying only a selection of keys must give those keys the same values as executing the whole
+// history did.
 func TestReplay_OfSomeKeysEqualsTheWholeState(t *testing.T) {
-	names := []string{"a", "ab", "b", "c"} // b and c are in the lower half of the slots, and a is not
+	names := []string{"a", "ab", "b", "c"} // b and c hash to the lower half of the slots, a to the upper half
 	templates := []string{
 		"SET A N", "SET A N PX 40", "DEL A", "APPEND A N", "INCR A", "PEXPIRE A 40", "PERSIST A", "RENAME A B",
 		"RENAMENX A B", "COPY A B", "COPY A B REPLACE", "VEGA MOVE A B", "RPUSH A N", "LPOP A", "LMOVE A B LEFT LEFT",
@@ -173,7 +179,8 @@ func TestReplay_OfSomeKeysEqualsTheWholeState(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, round))
 		j := newJournal(t)
 		templates := templates
-		if round%2 == 1 { // with few commands that have several keys, more expiries are final
+		// Use few multi-key commands in every other round, so that more expiry times are final.
+		if round%2 == 1 {
 			templates = []string{
 				"SET A N", "APPEND A N", "HSET A N N", "PEXPIRE A 9", "PEXPIRE A 40", "PEXPIRE A 60 NX", "PERSIST A",
 				templates[random.IntN(len(templates))],
@@ -231,13 +238,15 @@ func TestReplay_OfSomeKeysEqualsTheWholeState(t *testing.T) {
 	}
 }
 
+// Each history contains a huge value and is replayed twice, the second time without any free
+// memory. The second replay must fail if and only if the selected keys depend on the huge value.
 func TestReplay_LoadsOnlyWhatTheResultDependsOn(t *testing.T) {
 	key := Selection{Key: &Key{Name: "k"}}
 	inOne := string(Key{1, "k"}.Stored())
 	for _, c := range []struct {
 		name     string
 		only     Selection
-		log      []string // a semicolon joins the commands of a transaction
+		log      []string // commands separated by semicolons form one transaction
 		needsBig bool
 	}{
 		{"another key in the snapshot", key, []string{"SET big HUGE", "SET k 1", "snapshot", "INCR k"}, false},
@@ -286,7 +295,9 @@ func TestReplay_FreesKeysAsTheyExpire(t *testing.T) {
 		for i := range 400 {
 			j.Now++
 			j.do(fmt.Sprint("SET ", i, " x"), fmt.Sprint("PEXPIRE ", i, " ", ttl))
-			j.do(fmt.Sprint("APPEND ", i, " ", strings.Repeat("x", 10_000))) // so the expiry is not final
+			// A later write means that the expiry time is not final, so the replay has to load the
+			// key.
+			j.do(fmt.Sprint("APPEND ", i, " ", strings.Repeat("x", 10_000)))
 		}
 		fits := ttl == "5"
 		if err := j.replay(Selection{}, func() int64 { return 0 }); (err == nil) != fits {

@@ -11,13 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Write is the changes of a key that were committed together, oldest first. It is never empty.
+// A Write is a nonempty list of changes to a key that were committed together, oldest first.
 //
-// They may be from several requests, because a cluster puts concurrent and pipelined writes into one record. But the
-// record does not distinguish these from a transaction, so a state within it may never have been visible.
+// The changes may come from several requests, because a cluster combines concurrent and pipelined
+// writes into one record. They are treated as a unit anyway. The record does not distinguish them
+// from a transaction, so an intermediate state may never have been visible to clients.
 type Write []Change
 
-// Writes groups the changes of a history, except for removals of expired fields. The newest write comes first.
+// Writes groups the history's changes by record and returns the newest write first. It omits
+// removals of expired hash fields.
 func (h *History) Writes() (writes []Write) {
 	changes := slices.DeleteFunc(slices.Clone(h.Changes), func(c Change) bool { return c.sweeps })
 	end := len(changes)
@@ -30,35 +32,37 @@ func (h *History) Writes() (writes []Write) {
 	return writes
 }
 
-// consistsOf reports whether a write has no other ops than the named ones.
+// consistsOf reports whether every change in w is one of the named ops.
 func (w Write) consistsOf(ops ...string) bool {
 	return !slices.ContainsFunc(w, func(c Change) bool { return !slices.Contains(ops, c.op) })
 }
 
-// HasGapAfter reports whether the history may lack a change that is newer than a write.
+// HasGapAfter reports whether the history may be missing a change that is newer than w.
 func (h *History) HasGapAfter(w Write) bool {
 	return slices.ContainsFunc(h.Gaps, func(g Gap) bool { return g.From >= w[0].record.Time })
 }
 
-// Before returns the target just before a write to a key. Unlike a time, it separates the writes of one millisecond.
+// Before returns the target just before w was applied to key. Unlike a time, it can distinguish
+// between writes in the same millisecond.
 func (w Write) Before(key Key) Target {
 	return Target{time: w[0].record.Time, change: w[0].record.Index, key: &key}
 }
 
-// after returns the target just after a write to a key.
+// after returns the target just after w was applied to key.
 func (w Write) after(key Key) Target {
 	target := w.Before(key)
 	target.change++
 	return target
 }
 
-// FromLastChange drops the newest writes as long as they are flushes or swaps before and after which the key was
-// absent. writes is a result of History.Writes.
+// FromLastChange returns writes, starting at the newest write that actually changed key. It skips
+// leading flushes and swaps if the key did not exist either before or after them. writes must come
+// from History.Writes.
 func (p *Past) FromLastChange(ctx context.Context, key Key, writes []Write) ([]Write, error) {
 	for ; len(writes) > 0 && writes[0].consistsOf("flush", "swap"); writes = writes[1:] {
 		w := writes[0]
 		if len(writes) > 1 && w.consistsOf("flush") && writes[1].consistsOf("flush", "delete") {
-			continue // this saves a replay for each flush of a series
+			continue // avoids a replay for each flush in a series
 		}
 		old, current, err := p.summaries(ctx, w.Before(key), w.after(key))
 		if err != nil || old.exists || current.exists {
@@ -68,13 +72,15 @@ func (p *Past) FromLastChange(ctx context.Context, key Key, writes []Write) ([]W
 	return writes, nil
 }
 
-// receipt returns the changelog.RetentionHold.Tag that stands for a write to a key. It is never 0.
+// receipt returns the changelog.RetentionHold.Tag that identifies this write to key. The result is
+// never 0.
 func (w Write) receipt(key Key) uint64 {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(key.Stored(), w[0].record.Index))
 	return binary.BigEndian.Uint64(sum[:]) | 1
 }
 
-// NoteReverted tells the nodes that an undo has written the value from before a write. See Reverted.
+// NoteReverted records on the nodes that an undo has restored the value from before w. See
+// Reverted.
 func (p *Past) NoteReverted(ctx context.Context, key Key, w Write) error {
 	cluster, ok := p.Source.(*running)
 	if !ok {
@@ -85,12 +91,12 @@ func (p *Past) NoteReverted(ctx context.Context, key Key, w Write) error {
 	return err
 }
 
-// Reverted returns the write that the newest one has reverted, if that was made by an undo; otherwise nil. writes is a
-// result of FromLastChange, and not empty.
+// Reverted checks whether the newest write was made by an undo. If so, it returns the write that
+// was reverted, and otherwise nil. writes must be a nonempty result of FromLastChange.
 //
-// A record does not name its author. But NoteReverted leaves a retention hold as a receipt, which survives restarts and
-// failovers. So a write counts as an undo if there is a receipt for the key's preceding change, and if it has replaced
-// the key by the value from before that change.
+// Records do not identify their author, so NoteReverted leaves a receipt in the form of a retention
+// hold, which survives restarts and failovers. A write counts as an undo if there is a receipt for
+// the key's previous change, and the write replaced the key with its value from before that change.
 func (p *Past) Reverted(ctx context.Context, key Key, writes []Write) (Write, error) {
 	last, older := writes[0], writes[1:]
 	at := slices.IndexFunc(older, func(w Write) bool {
@@ -103,7 +109,7 @@ func (p *Past) Reverted(ctx context.Context, key Key, writes []Write) (Write, er
 		return nil, nil
 	}
 	between := older[:at]
-	if at > 0 && between[0].consistsOf("delete") { // on a full server, an undo first deletes the key
+	if at > 0 && between[0].consistsOf("delete") { // on a full server, undo deletes the key first
 		between = between[1:]
 	}
 	between, err := p.FromLastChange(ctx, key, between)
@@ -117,7 +123,8 @@ func (p *Past) Reverted(ctx context.Context, key Key, writes []Write) (Write, er
 	return older[at], nil
 }
 
-// summaries describes a key at two targets. It expires by the time of the second one.
+// summaries summarizes a key at two targets. In both cases, expiration is evaluated as of the
+// second target's time.
 func (p *Past) summaries(ctx context.Context, before, after Target) (old, current summary, err error) {
 	old, err = p.summaryAt(ctx, before, after.time)
 	if err == nil {
@@ -126,15 +133,16 @@ func (p *Past) summaries(ctx context.Context, before, after Target) (old, curren
 	return old, current, err
 }
 
-// summary is the part of a value that an undo restores exactly. The order and the encoding of a collection may change,
-// but applications rarely replace a collection in a single op.
+// A summary captures the properties of a value that an undo restores exactly. It ignores the
+// contents of collections, because their order and encoding may change. This rarely causes a false
+// match, since applications seldom replace a collection in a single op.
 type summary struct {
 	exists, expires bool
 	kind            uint8
 	stringHash      [sha256.Size]byte
 }
 
-// summaryAt describes the key of a target. now is the time by which the key expires, in unix ms.
+// summaryAt summarizes the target's key. Expiration is evaluated as of now, in Unix milliseconds.
 func (p *Past) summaryAt(ctx context.Context, target Target, now int64) (s summary, err error) {
 	plan, err := p.Plan(ctx, target)
 	if err != nil {

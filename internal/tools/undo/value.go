@@ -11,19 +11,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Value is the value of a key at an earlier moment.
+// Value is the value that a key had at an earlier time.
 type Value struct {
-	Type     string        // as from TYPE; "none": the key did not exist
-	ExpireAt int64         // unix ms; 0: never
-	Command  *command.Spec // that reads a whole value of the type, such as HGETALL
-	Reply    resp.Value    // of Command
-	Groups   resp.Value    // the consumer groups of a stream, as in XINFO STREAM FULL
+	Type     string        // as reported by TYPE; "none" if the key did not exist
+	ExpireAt int64         // in Unix ms; 0 means no expiration
+	Command  *command.Spec // command that reads the entire value, such as HGETALL
+	Reply    resp.Value    // the reply to Command
+	Groups   resp.Value    // a stream's consumer groups, as in XINFO STREAM FULL
 }
 
-// Value returns the value of a key in the state. Keys and fields expire by the time of the target. protocol is the
-// version of RESP for the reply.
+// Value returns the value of key in the plan's state. Keys and fields that had expired by the
+// target time are treated as missing. protocol is the RESP version to use for the reply.
 func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err error) {
-	const replyCopies = 8 // an estimate of the memory for a reply and its text, in multiples of the value
+	// A reply and its text take roughly this multiple of the value's size in memory.
+	const replyCopies = 8
 	err = p.withKey(ctx, key, p.target.time, func(k lockedKey) error {
 		if err := p.past.Reserve(replyCopies * k.bytes); err != nil {
 			return err
@@ -34,7 +35,8 @@ func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err e
 	return v, err
 }
 
-// withKey replays a key, and passes it to use. now is the time by which it expires, in unix ms.
+// withKey replays a single key and passes it to use. Expiration is evaluated as of now, in Unix
+// milliseconds.
 func (p *Plan) withKey(ctx context.Context, key Key, now int64, use func(lockedKey) error) error {
 	return p.withReadableBases(ctx, func() error {
 		table := store.New(store.Options{Stripes: 1})
@@ -51,12 +53,12 @@ func (p *Plan) withKey(ctx context.Context, key Key, now int64, use func(lockedK
 	})
 }
 
-// lockedKey is the command.Data for one key at a time in unix ms.
+// lockedKey implements command.Data for a single key as of the time now, in Unix milliseconds.
 type lockedKey struct {
 	stripe *store.Stripe
 	hash   uint64
 	now    int64
-	bytes  int64 // of its value
+	bytes  int64 // size of the value
 }
 
 func (k lockedKey) Find(key []byte, e *store.Entry) (*store.Stripe, uint64, bool) {
@@ -97,7 +99,7 @@ func (k lockedKey) execute(args [][]byte, protocol int) (*command.Spec, resp.Val
 	return spec, reply, err
 }
 
-// readCommand returns the command that shows a whole value, without its key.
+// readCommand returns the command that reads an entire value of type t, without the key argument.
 func readCommand(t *command.Type) [][]byte {
 	switch t.Name {
 	case "string":

@@ -19,20 +19,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Selection chooses keys. An empty list allows all.
+// A Selection specifies which keys to restore. An empty Prefixes or Databases list matches
+// everything.
 type Selection struct {
 	Prefixes  []string
 	Databases []int
-	Key       *Key // if it is set, no other key is selected
-	// ExpiredBy is a time in unix ms at which the state will be used. To save memory, the keys that have expired by
-	// then may get an empty string as their value. Zero keeps all values.
+	Key       *Key // if not nil, only this key is selected
+	// ExpiredBy is the time, in Unix milliseconds, at which the state will be used. To save memory,
+	// the values of keys that expire by then may be replaced with empty strings. Zero preserves all
+	// values.
 	ExpiredBy int64
 }
 
 // All reports whether every key is selected.
 func (s *Selection) All() bool { return s.Key == nil && len(s.Prefixes)+len(s.Databases) == 0 }
 
-// Has reports whether a key is selected. It takes the key as it is stored.
+// Has reports whether a key, given in its stored form, is selected.
 func (s *Selection) Has(stored []byte) bool {
 	db, key := database.Split(stored)
 	if s.Key != nil {
@@ -47,12 +49,14 @@ func (s *Selection) hasPrefix(name []byte) bool {
 	return len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins)
 }
 
-// maxLostUploads is how often Write begins again because the store has lost an upload.
+// maxLostUploads is the number of times that Write starts over because the object store lost an
+// upload.
 const maxLostUploads = 3
 
-// Write writes the selected keys of the state as a backup. dir must be empty or missing, and stays so after
-// an error. If a base snapshot is damaged or its node is gone, Write makes a new plan without it, and begins again.
-// It returns ErrMemory if the selected keys of a partition do not fit.
+// Write writes the selected keys of the state to dir as a backup. dir must be empty or not exist,
+// and is left that way after an error. If a base snapshot is corrupt or its node is unavailable,
+// Write replans without that snapshot and starts over. It returns ErrMemory if a partition's
+// selected keys do not fit in memory.
 func (p *Plan) Write(
 	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
 ) (m *backup.Manifest, err error) {
@@ -67,7 +71,8 @@ func (p *Plan) Write(
 	}
 }
 
-// withReadableBases calls replay. While that fails at a base snapshot, it plans without that one, and calls it again.
+// withReadableBases calls replay. Each time replay fails because a base snapshot is unreadable, it
+// replaces p with a plan that avoids that snapshot and calls replay again.
 func (p *Plan) withReadableBases(ctx context.Context, replay func() error) error {
 	for {
 		err := replay()
@@ -88,7 +93,7 @@ func (p *Plan) withReadableBases(ctx context.Context, replay func() error) error
 	}
 }
 
-// baseError means that a base snapshot cannot be read.
+// baseError reports that a base snapshot could not be read.
 type baseError struct {
 	base changelog.BaseSnapshot
 	error
@@ -116,7 +121,7 @@ func (p *Plan) write(
 	for partition := range partitions {
 		if base, ok := p.bases[partition]; ok {
 			err = w.fromBase(ctx, base)
-		} else if _, exists := w.cut[partition]; !exists { // it is split off later, or the target does not need it
+		} else if _, exists := w.cut[partition]; !exists { // split off later, or not needed
 			err = out.Add(ctx, partition, 0, nil)
 		}
 		if err != nil {
@@ -127,12 +132,12 @@ func (p *Plan) write(
 	return out.Finish(functions, p.past.VersionOffset)
 }
 
-// output takes the entries of each partition, as backup.Composer does.
+// An output receives the entries of each partition. It is implemented by backup.Composer.
 type output interface {
 	Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error
 }
 
-// writer is the state of one call of Write.
+// writer holds the state shared by the replays in one call to Write.
 type writer struct {
 	*Plan
 	out     output
@@ -142,15 +147,15 @@ type writer struct {
 	applier *redo.Applier
 	tables  *store.Memory
 	memory  memoryGuard
-	size    Size // of the keys that out has received
+	size    Size // total size of the keys passed to out
 
-	// These are results of the analysis.
-	read          *nameSet // the keys whose value or expiry is used by an op
-	recordReads   []uint32 // the nameHash of the keys that the current record adds to read
-	sources       *nameSet // the keys that are read by an op with several keys
+	// The following fields are results of the analysis.
+	read          *nameSet // keys whose value or expiration time some op reads
+	recordReads   []uint32 // name hashes that the current record will add to read
+	sources       *nameSet // keys that are read by a multi-key op
 	expiryBytes   int      // see maxExpiryBytes
 	clockWentBack bool
-	stepBytes     int64 // an upper bound for the memory that it has used
+	stepBytes     int64 // upper bound on the memory used by the analysis
 }
 
 func (p *Plan) newWriter(out output, only Selection) *writer {
@@ -162,7 +167,7 @@ func (p *Plan) newWriter(out output, only Selection) *writer {
 	}
 }
 
-// eachOp visits the ops of a record, with their positions in the log.
+// eachOp calls visit for each op in a record, along with the op's position in the log.
 func (w *writer) eachOp(r *changelog.Record, visit func(*redo.Op, opPosition) error) error {
 	count := 0
 	return w.ops.Each(r, func(op *redo.Op) error {
@@ -171,10 +176,10 @@ func (w *writer) eachOp(r *changelog.Record, visit func(*redo.Op, opPosition) er
 	})
 }
 
-// emit passes the selected keys of a table to w.out, as far as they belong to a partition.
+// emit passes the selected keys in table to w.out, skipping keys for which belongs returns false.
 func (w *writer) emit(ctx context.Context, partition int, table *store.Table, belongs func(key []byte) bool) error {
-	var valueBytes int64 // of the current key, which may have several parts
-	var errMemory error  // the output takes memory too if it is a file in a tmpfs
+	var valueBytes int64 // size of the current value, which may span several entries
+	var errMemory error  // the output also uses memory if it is a file in a tmpfs
 	entries := filtered{table.NewView(), func(e *store.Entry) bool {
 		if errMemory != nil || !belongs(e.Key) || !w.only.Has(e.Key) {
 			return false
@@ -195,8 +200,9 @@ func (w *writer) emit(ctx context.Context, partition int, table *store.Table, be
 	return cmp.Or(errMemory, err)
 }
 
-// checkStandby refuses the state of a standby that has writes after the target. A standby's log time is
-// behind that of its source.
+// checkStandby returns an error if the state comes from a standby and contains writes that the
+// source made after the target. This can happen because a standby's log time lags behind its
+// source's.
 func (w *writer) checkStandby(table *store.Table) error {
 	key := []byte(changelog.StandbyKey)
 	stripe, hash := table.LockKey(key)
@@ -214,7 +220,7 @@ func (w *writer) checkStandby(table *store.Table) error {
 		"target: use --before, an earlier time, or the change log of the source", ahead.Round(time.Millisecond))
 }
 
-// filtered is a table view with only some keys.
+// filtered is a table view that returns only the entries accepted by keeps.
 type filtered struct {
 	*store.TableView
 	keeps func(*store.Entry) bool

@@ -9,7 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// caller is one of the goroutines that send requests. Only this goroutine uses it.
+// caller holds the state of one goroutine that sends requests. It sends them in groups, where a
+// group is a single request, a batch of records or a pipeline. A caller is not safe for concurrent
+// use.
 type caller struct {
 	run     *run
 	index   int
@@ -19,16 +21,20 @@ type caller struct {
 	values  *values
 	shard   *recorderShard
 
-	phase    context.Context // ends with the time of the phase; requests in progress continue
-	due      time.Time       // open loop: when to send the next group
-	interval time.Duration   // open loop: time between groups; 0: closed loop
+	// phase is canceled when the phase's time is up. Requests in flight are allowed to finish.
+	phase    context.Context
+	due      time.Time     // when to send the next group in an open loop
+	interval time.Duration // time between groups, or zero in a closed loop
 
-	ops    []Op
-	as     []Kind // kind under which ops[i] is counted: the Read of a ReadModifyWrite counts as ReadModifyWrite
-	second []Op   // writes of the ReadModifyWrites
+	ops []Op
+	// as[i] is the kind under which ops[i] is reported. It differs from the op's own kind for the
+	// read half of a ReadModifyWrite.
+	as     []Kind
+	second []Op // the write halves of ReadModifyWrite requests
 }
 
-// begin prepares the caller for a phase that started at start.
+// begin prepares the caller for a phase that started at the given time. Config.Rate applies only if
+// paced is true.
 func (c *caller) begin(phase context.Context, start time.Time, paced bool) {
 	c.phase = phase
 	c.interval = 0
@@ -36,13 +42,13 @@ func (c *caller) begin(phase context.Context, start time.Time, paced bool) {
 	if !paced || cfg.Rate == 0 {
 		return
 	}
-	// Each caller has an equal share of the schedule, and their start times are spread evenly.
+	// Give each caller an equal share of the rate, and stagger their start times evenly.
 	c.interval = time.Duration(float64(cfg.Callers*cfg.group()) / cfg.Rate * float64(time.Second))
 	c.due = start.Add(c.interval * time.Duration(c.index) / time.Duration(cfg.Callers))
 }
 
-// pace waits until the next group is due and returns the time from which its latency is measured (see the
-// package comment). It returns false if the phase ended meanwhile.
+// pace waits until the next group is due and returns the time from which its latency should be
+// measured (see the package comment). It returns false if the phase finishes during the wait.
 func (c *caller) pace() (time.Time, bool) {
 	now := time.Now()
 	if c.interval == 0 {
@@ -59,9 +65,11 @@ func (c *caller) pace() (time.Time, bool) {
 	return time.Now(), true
 }
 
-// step sends one group of requests of the mix.
+// step sends one group of requests drawn from the mix.
 func (c *caller) step(ctx context.Context) bool { return c.requests(ctx, c.run.cfg.group()) }
 
+// requests sends a group of n random requests and records the results. It reports whether the
+// caller should continue.
 func (c *caller) requests(ctx context.Context, n int) bool {
 	begin, ok := c.pace()
 	if !ok {
@@ -72,7 +80,7 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 	c.conn.Do(ctx, c.ops, batch)
 	took := time.Since(begin)
 	if ctx.Err() != nil {
-		return false // cancelled, not failed
+		return false // cancellation does not count as a failure
 	}
 	c.second = c.second[:0]
 	succeeded := 0
@@ -98,7 +106,8 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 	return true
 }
 
-// modify sends the writes of ReadModifyWrites.
+// modify sends the write halves of the group's ReadModifyWrite requests and returns the number that
+// succeeded.
 func (c *caller) modify(ctx context.Context, begin time.Time, batch bool) (succeeded int) {
 	c.conn.Do(ctx, c.second, batch)
 	took := time.Since(begin)
@@ -114,7 +123,8 @@ func (c *caller) modify(ctx context.Context, begin time.Time, batch bool) (succe
 	return succeeded
 }
 
-// record records the latency of all ops that succeeded and are complete.
+// record records the latency of the group's successful ops. It skips ReadModifyWrite requests,
+// which are not complete until modify has run.
 func (c *caller) record(took time.Duration) {
 	var n [kinds]int64
 	for i := range c.ops {
@@ -129,7 +139,8 @@ func (c *caller) record(took time.Duration) {
 	}
 }
 
-// recordKind records successful requests. A batch is one sample.
+// recordKind records count successful requests of kind k. A batch of records counts as a single
+// latency sample.
 func (c *caller) recordKind(k Kind, took time.Duration, count int64) {
 	samples := count
 	if c.run.cfg.Batch > 1 {
@@ -140,7 +151,8 @@ func (c *caller) recordKind(k Kind, took time.Duration, count int64) {
 	}
 }
 
-// draw fills c.ops with n random requests of the mix. The requests of a batch have the same kind.
+// draw fills c.ops with n random requests from the mix. All requests in a batch are of the same
+// kind.
 func (c *caller) draw(n int) {
 	c.reset(n)
 	cfg := &c.run.cfg
@@ -191,7 +203,8 @@ func (c *caller) prepare(i int, kind Kind, record int64) {
 	}
 }
 
-// finish evaluates the result of a request and reports whether it succeeded.
+// finish processes the result of op, verifying it if required, and reports whether the op
+// succeeded.
 func (c *caller) finish(op *Op) bool {
 	if op.Kind == Insert {
 		c.run.records.finish(op.Record)
@@ -227,7 +240,7 @@ func (c *caller) verify(op *Op) {
 		c.run.violations.add("%s: has version %d, although a write of it was acknowledged with version %d",
 			op.Key, op.Version, op.least)
 	default:
-		// If this run did not write the record, it may have any value.
+		// A record that this run has not written may hold any value.
 		if err := c.values.check(op.Key, op.Got); err != nil && op.least > 0 {
 			c.run.violations.add("%s: %v", op.Key, err)
 		}
@@ -239,13 +252,15 @@ func (c *caller) fail(err error) {
 	c.shard.failure(c.run.cfg.Classify(err))
 }
 
-// backOff waits before the next request to a server that does not answer. It returns false if the phase
-// ends meanwhile.
+// backOff pauses for a short random time after requests have failed, to avoid flooding an
+// unavailable server. It returns false if the phase finishes during the pause.
 func (c *caller) backOff() bool {
 	return timeutil.Sleep(c.phase, 10*time.Millisecond+time.Duration(c.rng.Int64N(int64(40*time.Millisecond))))
 }
 
-// bulk inserts, reads or deletes the next records below last, and retries until it succeeds.
+// bulk claims the next range of record numbers below last and inserts, reads or deletes those
+// records, retrying until it succeeds. It returns false if no records are left or the phase is
+// over.
 func (c *caller) bulk(ctx context.Context, kind Kind, next *atomic.Int64, last int64) bool {
 	bulk := int64(c.run.cfg.bulk())
 	first := next.Add(bulk) - bulk
@@ -260,7 +275,8 @@ func (c *caller) bulk(ctx context.Context, kind Kind, next *atomic.Int64, last i
 	return c.retryUntilDone(ctx)
 }
 
-// retryUntilDone repeats the requests in c.ops, which have the same kind, until each has succeeded.
+// retryUntilDone sends the requests in c.ops and retries the failed ones until all have succeeded.
+// The requests must be of the same kind. It returns false if the phase is canceled first.
 func (c *caller) retryUntilDone(ctx context.Context) bool {
 	all := len(c.ops)
 	defer func() { c.ops = c.ops[:all] }()
@@ -293,7 +309,8 @@ func (c *caller) retryUntilDone(ctx context.Context) bool {
 	}
 }
 
-// finishBulk is finish for records that are not part of the mix: loaded records are visible from the start.
+// finishBulk is like finish, but for the ops of a bulk phase. It treats an insert as an update,
+// because the initial records count as visible from the start and were never claimed.
 func (c *caller) finishBulk(op *Op) bool {
 	kind := op.Kind
 	if kind == Insert {

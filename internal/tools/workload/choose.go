@@ -5,17 +5,17 @@ import (
 	"math/rand/v2"
 )
 
-// Distribution is how the records for requests are chosen.
+// Distribution determines how the record for each request is chosen.
 type Distribution string
 
-// The distributions.
+// The supported distributions.
 const (
 	Uniform Distribution = "uniform" // all records are equally likely
-	Zipfian Distribution = "zipfian" // a few records get most of the requests; their numbers look random
+	Zipfian Distribution = "zipfian" // a few records, scattered over the key space, receive most requests
 	Latest  Distribution = "latest"  // zipfian, with the newest record as the most popular
 )
 
-// ParseDistribution returns the distribution with the name s.
+// ParseDistribution returns the distribution named s.
 func ParseDistribution(s string) (Distribution, error) {
 	switch d := Distribution(s); d {
 	case Uniform, Zipfian, Latest:
@@ -24,11 +24,12 @@ func ParseDistribution(s string) (Distribution, error) {
 	return "", fmt.Errorf("unknown distribution %q: use uniform, zipfian or latest", s)
 }
 
-// chooser chooses record numbers. It belongs to one goroutine.
+// chooser draws record numbers from a distribution. It is not safe for concurrent use.
 type chooser struct {
 	kind Distribution
 	rng  *rand.Rand
-	// Zipfian only: number of records loaded at the start. Only these are chosen.
+	// loaded is the initial number of records. The zipfian distribution chooses only among these
+	// records, and the other distributions ignore the field.
 	loaded  int64
 	scatter permutation
 }
@@ -37,7 +38,7 @@ func newChooser(d Distribution, rng *rand.Rand, loaded int64) *chooser {
 	return &chooser{kind: d, rng: rng, loaded: loaded, scatter: newPermutation(loaded)}
 }
 
-// next chooses one of n ≥ 1 records. n never decreases.
+// next returns a record number in [0, n). n must be at least 1 and must not decrease between calls.
 func (c *chooser) next(n int64) int64 {
 	switch c.kind {
 	case Zipfian:

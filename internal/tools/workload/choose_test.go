@@ -26,8 +26,9 @@ func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 		expected := draws * math.Pow(float64(i+1), -ZipfExponent) / sum
 		chi2 += (float64(count) - expected) * (float64(count) - expected) / expected
 	}
-	// 999 degrees of freedom: mean 999, standard deviation 45. The seed is fixed,
-	// so this cannot fail by chance; six deviations leave room for another seed.
+	// With 999 degrees of freedom, χ² has a mean of 999 and a standard deviation of 45. The seed is
+	// fixed, so the test cannot fail by chance, and a margin of six standard deviations allows the
+	// seed to be changed.
 	if chi2 > 999+6*45 {
 		t.Fatalf("χ² = %.0f for 999 degrees of freedom", chi2)
 	}
@@ -47,7 +48,8 @@ func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
 				first++
 			}
 		}
-		// ζ(n, s) by the Euler–Maclaurin formula from 1,000 on.
+		// Compute ζ(n, s) by summing the first 1,000 terms and approximating the rest with the
+		// Euler–Maclaurin formula.
 		sum := 0.0
 		limit := min(n, 1000)
 		for k := int64(1); k <= limit; k++ {
@@ -80,7 +82,7 @@ func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 }
 
 func TestPopularRecords_AreScattered(t *testing.T) {
-	// The hundred most popular of a million must not be next to each other.
+	// The 100 most popular of a million records must not cluster in one part of the key space.
 	p := newPermutation(1e6)
 	var tenths [10]int
 	for rank := range int64(100) {

@@ -7,37 +7,38 @@ import (
 	"time"
 )
 
-// Config defines a workload for a Target.
+// Config describes a workload to run against a Target.
 type Config struct {
 	Mix          Mix
-	Distribution Distribution // empty: the default of the mix
-	Records      int64        // number of records to load, or that exist already
-	KeySize      int          // bytes; longer if the record numbers need it
+	Distribution Distribution // defaults to the distribution of the mix
+	Records      int64        // number of records to load, or that already exist
+	KeySize      int          // in bytes; keys are longer if the record number does not fit
 	ValueSizes   Sizes
-	Callers      int // goroutines; each has one request, batch or pipeline in progress
-	Batch        int // records per request; 0 or 1: single requests
-	Pipeline     int // requests sent before waiting for the first reply; 0 or 1: no pipelining
+	Callers      int // number of goroutines, each with one request, batch or pipeline in flight
+	Batch        int // records per request; 0 or 1 disables batching
+	Pipeline     int // requests sent before waiting for a reply; 0 or 1 disables pipelining
 
 	Load     bool          // load the records first
-	Clean    bool          // delete them at the end, and those that the run has inserted
-	Warmup   time.Duration // time before the measured run
-	Duration time.Duration // duration of the measured run; 0: no time limit
-	Count    int64         // number of requests in the measured run; 0: no limit
-	Rate     float64       // requests per second, over all callers; 0: as fast as possible
+	Clean    bool          // delete the records at the end, including those inserted by the run
+	Warmup   time.Duration // how long to run the mix before measuring
+	Duration time.Duration // length of the measured run; zero means no limit
+	Count    int64         // number of requests in the measured run; zero means no limit
+	Rate     float64       // total requests per second; zero means as fast as possible
 	Verify   bool
 	Seed     uint64
 
-	// OnTick receives the progress once per second and at the end of each phase, from one goroutine at a
-	// time. May be nil.
+	// OnTick, if non-nil, is called with the current progress once per second and at the end of
+	// each phase. It is never called concurrently.
 	OnTick func(Tick)
-	// Classify returns the class of an error for the report. nil: the text of the error.
+	// Classify returns the class under which an error is counted in the report. If it is nil,
+	// errors are grouped by their text.
 	Classify func(error) string
 }
 
-// Phase is a part of a run.
+// Phase identifies one stage of a run.
 type Phase string
 
-// The phases, in order.
+// The phases, in the order in which they run.
 const (
 	PhaseLoad   Phase = "load"
 	PhaseWarmup Phase = "warmup"
@@ -46,32 +47,35 @@ const (
 	PhaseClean  Phase = "clean"
 )
 
-// Tick is the progress of a phase.
+// Tick is a periodic progress report for a phase.
 type Tick struct {
 	Phase   Phase
 	Elapsed time.Duration // since the phase began
 	Done    int64         // requests so far in this phase
-	Of      int64         // total requests of this phase; 0: unknown
+	Of      int64         // total requests in this phase, or zero if unknown
 	Rate    float64       // requests per second since the last tick
-	P50     time.Duration // median latency of the requests since the last tick; 0: there were none
+	P50     time.Duration // median latency since the last tick, or zero if there were no requests
 	P99     time.Duration
 	Errors  int64 // so far in this phase
-	Last    bool  // the phase is over
+	Last    bool  // whether this is the phase's final tick
 }
 
 const (
-	// giveUpAfter ends a run in which no request has succeeded for this time. Until then errors are counted
-	// and the load continues, so that a run can measure a restart of the server.
+	// giveUpAfter is how long a run may continue without a successful request before it is aborted.
+	// Until then, errors are only counted, so that a run can measure the effect of a server
+	// restart.
 	giveUpAfter  = 30 * time.Second
 	tickInterval = time.Second
-	// Loading and the final check use batches of this size, whatever is measured.
+	// bulkRecords and bulkBytes limit the size of each request in the load, verify and clean
+	// phases, regardless of Config.Batch.
 	bulkRecords = 100
 	bulkBytes   = 1 << 20
 )
 
-// Check returns an error if c contains a contradiction. It sends nothing.
+// Check validates the configuration without contacting the server.
 func (c Config) Check() error { return c.complete() }
 
+// complete fills in the defaults and validates the result.
 func (c *Config) complete() error {
 	c.Distribution = cmp.Or(c.Distribution, c.Mix.Distribution)
 	if c.Classify == nil {
@@ -96,9 +100,10 @@ func (c *Config) complete() error {
 	return nil
 }
 
-// group returns the number of requests or records that a caller has in progress at a time.
+// group returns the number of requests or records that a caller has in flight at a time.
 func (c *Config) group() int { return max(c.Batch, c.Pipeline) }
 
+// bulk returns the number of records per request in the load, verify and clean phases.
 func (c *Config) bulk() int {
 	return min(max(bulkBytes/max(c.ValueSizes.Max, 1), 1), bulkRecords)
 }

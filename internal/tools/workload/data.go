@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// KeyPrefix is the prefix of every key.
+// KeyPrefix is the prefix of every generated key.
 const KeyPrefix = "user"
 
-// Sizes is a range of sizes in bytes, including both ends.
+// Sizes is an inclusive range of sizes in bytes.
 type Sizes struct{ Min, Max int }
 
-// ParseSizes parses "100" or "64-1024".
+// ParseSizes parses a single size such as "100" or a range such as "64-1024".
 func ParseSizes(s string) (Sizes, error) {
 	low, high, ranged := strings.Cut(s, "-")
 	if !ranged {
@@ -31,7 +31,7 @@ func ParseSizes(s string) (Sizes, error) {
 	return Sizes{minimum, maximum}, nil
 }
 
-// String is the inverse of ParseSizes.
+// String formats s in the syntax that ParseSizes accepts.
 func (s Sizes) String() string {
 	if s.Min == s.Max {
 		return strconv.Itoa(s.Min)
@@ -41,7 +41,8 @@ func (s Sizes) String() string {
 
 const maxValueSize = 64 << 20
 
-// appendKey appends the key of a record. It has size bytes, or more if the prefix and the number need more.
+// appendKey appends the record's key to dst. The record number is padded with zeros to make the key
+// size bytes long. The key is longer if the prefix and the number do not fit.
 func appendKey(dst []byte, record int64, size int) []byte {
 	dst = append(dst, KeyPrefix...)
 	var digits [20]byte
@@ -52,23 +53,24 @@ func appendKey(dst []byte, record int64, size int) []byte {
 	return append(dst, number...)
 }
 
-// A verifiable value is checksum(key) | checksum(body) | body, each checksum a
-// CRC-32C in four bytes, little-endian.
+// checksumBytes is the size of the header of a verifiable value, which has the layout checksum(key)
+// | checksum(body) | body. Each checksum is a four-byte little-endian CRC-32C.
 const checksumBytes = 8
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// values generates values. It belongs to one goroutine; the pool is shared and never written.
+// values generates random values for one caller. It is not safe for concurrent use, but its pool is
+// read-only and is shared by all callers.
 type values struct {
 	sizes  Sizes
 	verify bool
 	rng    *rand.Rand
 	pool   []byte
-	buf    []byte // the values generated since the last reset
+	buf    []byte // holds the values generated since the last reset
 }
 
-// newPool returns random bytes. Values are parts of it: they cannot be compressed, and differ from each
-// other.
+// newPool returns a buffer of random bytes. Values are sliced from it at random offsets, which
+// makes them incompressible and different from one another.
 func newPool(seed uint64, sizes Sizes) []byte {
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[:], seed)
@@ -78,10 +80,10 @@ func newPool(seed uint64, sizes Sizes) []byte {
 	return pool
 }
 
-// reset reuses the memory of the values generated so far.
+// reset invalidates the values generated so far, so that their memory can be reused.
 func (v *values) reset() { v.buf = v.buf[:0] }
 
-// next generates a value for key. It is valid until reset.
+// next generates a value for key. The result is valid until the next call to reset.
 func (v *values) next(key []byte) []byte {
 	size := v.sizes.Min
 	if v.sizes.Max > size {
@@ -102,7 +104,7 @@ func (v *values) next(key []byte) []byte {
 	return v.buf[at:len(v.buf):len(v.buf)]
 }
 
-// check returns an error if value was not written for key or has changed.
+// check returns an error if value is corrupt or was written for a different key.
 func (v *values) check(key, value []byte) error {
 	if len(value) < checksumBytes {
 		return fmt.Errorf("a value of %d bytes cannot carry its checksum", len(value))

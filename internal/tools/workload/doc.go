@@ -4,36 +4,45 @@
 //		Records: 100_000, Callers: 64, Load: true, Duration: 10 * time.Second,
 //	})
 //
-// The mixes A to F and their request distributions are those of the Yahoo! Cloud Serving Benchmark (Cooper
-// et al., "Benchmarking Cloud Serving Systems with YCSB", SoCC 2010, section 4 and table 2). A workload
-// runs in phases: the records are loaded, the server is warmed up, the mix is run and measured and, with
-// Config.Verify, every record is read back at the end.
+// A record is a key with its value, a caller is a goroutine that sends requests, and a mix defines
+// the proportions of reads, updates and other requests. Mixes A to F and their request
+// distributions come from the Yahoo! Cloud Serving Benchmark (Cooper et al., "Benchmarking Cloud
+// Serving Systems with YCSB", SoCC 2010, section 4 and table 2).
+//
+// A workload runs in phases. It loads the records, warms up the server, and then runs and measures
+// the mix. If Config.Verify is set, it finally reads every record back.
 //
 // # How latency is measured
 //
-//   - Closed loop (Config.Rate 0): a caller sends its next request when it has the reply to the last one.
-//     The latency is the time from sending the first byte to the reply.
-//   - Open loop (Config.Rate > 0): requests have a fixed schedule. If a caller is still busy when its next
-//     request is due, the latency of that request is measured from the scheduled time, not from the time when
-//     it is sent. Otherwise a server that stalls would get fewer requests while it is slow, and the report
-//     would hide the stall ("coordinated omission"). If the caller was idle and woke up late, this is not the
-//     server's fault, and the latency is measured from the time when the request is sent.
-//   - Latencies go into HDR histograms with three significant digits, from 1 µs to one minute.
+// In a closed loop (Config.Rate is 0), a caller sends its next request as soon as it receives the
+// reply to the previous one. Latency is the time from sending the first byte to receiving the
+// reply.
+//
+// In an open loop (Config.Rate is positive), requests follow a fixed schedule. If a caller is still
+// busy when its next request is due, that request's latency is measured from the scheduled time
+// rather than from the time it is sent. Otherwise a stalled server would receive fewer requests
+// while it is slow, and the report would hide the stall, an effect known as coordinated omission.
+// If the caller was idle and merely woke up late, the server is not to blame, so latency is
+// measured from the time the request is sent.
+//
+// Latencies are recorded in HDR histograms that cover 1 µs to one minute with three significant
+// digits.
 //
 // # Verification
 //
-// With Config.Verify each value contains checksums of its key and of itself, and every read checks them.
-// Replies of the native protocol also contain versions. If a write was acknowledged with version v, a later
-// read must return a version ≥ v. So the next read of a key detects a lost write, at the latest in the
-// final pass over all records. This also works across restarts of the server, because versions continue to
-// increase.
+// If Config.Verify is set, each value embeds checksums of its key and its contents, and every read
+// verifies them. Replies in the native protocol also carry versions. Once a write has been
+// acknowledged with version v, any later read must return a version of at least v. A lost write is
+// therefore detected by the next read of that key, or at the latest by the final pass over all
+// records. The check also works across server restarts, because versions keep increasing.
 //
 // # Differences from YCSB
 //
-//   - Records have one field. A hash table has no order, so a scan (mix E) reads a page of entries and
-//     continues where the last scan of the same caller ended.
-//   - With the zipfian distribution, records inserted during the run are never read, so that the popularity
-//     of each record stays constant.
-//   - The zipfian numbers are exact (rejection-inversion) and spread over the records by a permutation,
-//     while YCSB uses approximate numbers and a hash with collisions.
+//   - Records have a single field.
+//   - A hash table is unordered, so a scan (mix E) reads one page of entries, starting where the
+//     same caller's previous scan stopped.
+//   - The zipfian distribution never selects records that were inserted during the run, so that
+//     each record's popularity stays constant.
+//   - Zipfian ranks are drawn exactly (by rejection-inversion) and mapped to records by a
+//     permutation. YCSB uses an approximation and a hash function that has collisions.
 package workload

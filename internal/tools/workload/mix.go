@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Kind is the kind of a request.
+// Kind identifies the type of a request.
 type Kind uint8
 
-// The kinds. ReadModifyWrite reads a record and then writes it. Delete is in no mix; it removes the
-// records at the end.
+// The request kinds. ReadModifyWrite reads a record and then writes it. Delete never appears in a
+// mix, and is used only to remove the records at the end of a run.
 const (
 	Read Kind = iota
 	Update
@@ -23,23 +23,25 @@ const (
 	kinds
 )
 
-// String returns the name of the kind in reports.
+// String returns the name used for the kind in reports.
 func (k Kind) String() string {
 	return [kinds]string{"read", "update", "insert", "scan", "read-modify-write", "delete"}[k]
 }
 
-// Mix contains the share of each kind among the requests. The sum of the shares is 1.
+// Mix defines the fraction of requests that are of each kind. The shares add up to 1.
 type Mix struct {
 	Name   string
 	Shares [kinds]float64
-	// Distribution is the default distribution of the mix; Config can override it.
+	// Distribution is the mix's default distribution, which Config.Distribution overrides.
 	Distribution Distribution
 }
 
-// MaxScan is the longest scan of mix E. The lengths are uniformly distributed from 1.
+// MaxScan is the maximum length of a scan in mix E. Scan lengths are uniformly distributed between
+// 1 and MaxScan.
 const MaxScan = 100
 
-// ParseMix parses a letter from a to f, or a list like "read=90,update=10".
+// ParseMix parses the name of a YCSB mix (a letter from a to f) or a list of shares such as
+// "read=90,update=10".
 func ParseMix(s string) (Mix, error) {
 	for _, m := range []Mix{
 		{"a", [kinds]float64{Read: 0.5, Update: 0.5}, Zipfian},
@@ -92,7 +94,8 @@ func parseShares(s string) (Mix, error) {
 func (m *Mix) draw(rng *rand.Rand) (kind Kind) {
 	u := rng.Float64()
 	for k := range kinds {
-		if u >= 0 && m.has(k) { // if rounding leaves a remainder, the last kind with a share gets it
+		// If rounding leaves a remainder, the last kind with a nonzero share is chosen.
+		if u >= 0 && m.has(k) {
 			kind = k
 			u -= m.Shares[k]
 		}

@@ -8,14 +8,14 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Native is a Target that uses the Go client of VegaDB. All callers share the connections of the client,
-// like the goroutines of a program.
+// Native is a Target that uses VegaDB's Go client. All callers share the client's connections, as
+// the goroutines of an application would.
 type Native struct{ Client *client.Client }
 
 // Conn returns a Conn for one caller.
 func (n Native) Conn(context.Context) (Conn, error) { return &nativeConn{client: n.Client}, nil }
 
-// Close does nothing: the owner of the client closes it.
+// Close is a no-op, because the client is closed by its owner.
 func (n Native) Close() error { return nil }
 
 type nativeConn struct {
@@ -30,8 +30,8 @@ func (c *nativeConn) Close() error {
 	return nil
 }
 
-// Do sends single requests one after the other. The client itself combines the requests of several callers
-// into pipelines.
+// Do implements Conn. Unless batch is set, it sends the requests one at a time and relies on the
+// client to pipeline the requests of concurrent callers.
 func (c *nativeConn) Do(ctx context.Context, ops []Op, batch bool) {
 	switch {
 	case !batch:
@@ -69,7 +69,8 @@ func (c *nativeConn) read(ctx context.Context, op *Op) {
 	op.Found, op.Err = found(op.Err)
 }
 
-// found separates "not found", which is a valid answer, from errors.
+// found reports whether a read found its key. It converts ErrNotFound to a nil error, because a
+// missing key is a valid result.
 func found(err error) (bool, error) {
 	if errors.Is(err, client.ErrNotFound) {
 		return false, nil
@@ -115,14 +116,16 @@ func (c *nativeConn) writeBatch(ctx context.Context, ops []Op) {
 	}
 }
 
-// scanner iterates over all entries. Each scan continues where the last one ended.
+// scanner is an iterator over all entries that stays open between scans, so that each scan can
+// resume where the previous one stopped.
 type scanner struct {
-	ctx  context.Context // context of the phase that started the iteration; the iteration ends with it
+	ctx  context.Context // the context of the phase that started the iteration
 	next func() (client.Entry, error, bool)
 	stop func()
 }
 
-// readOn reads the next op.Limit entries of the caller's iteration. After the last entry it starts again.
+// continueScan reads up to op.Limit entries from the caller's iterator. Once the iterator is
+// exhausted, the next scan starts from the beginning.
 func (c *nativeConn) readOn(ctx context.Context, op *Op) {
 	if c.scan != nil && c.scan.ctx.Err() != nil {
 		c.endScan()

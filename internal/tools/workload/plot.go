@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/chart"
 )
 
-// WritePlot draws the measured run of r as SVG: the latency by percentile, with one curve for each
-// kind of request, and below it the throughput over time.
+// WritePlot writes an SVG chart of the measured run in r. The upper panel shows latency by
+// percentile, with one curve for each kind of request, and the lower panel shows throughput over
+// time.
 func WritePlot(w io.Writer, r *Report) error {
 	if r.Run == nil || r.Run.All.Count == 0 {
 		return errors.New("there is no measured run to plot")
@@ -34,7 +35,7 @@ func WritePlot(w io.Writer, r *Report) error {
 	return err
 }
 
-// percentile converts a number of nines to a percentile: 0 → 0, 1 → 90, 2 → 99.
+// percentile converts a number of nines to a percentile. For example, 0, 1 and 2 yield 0, 90 and 99.
 func percentile(nines float64) float64 { return 100 * (1 - math.Pow(10, -nines)) }
 
 func latencyPanel(r *Report) chart.Panel {
@@ -45,7 +46,7 @@ func latencyPanel(r *Report) chart.Panel {
 		Log:    true,
 		Format: func(ns float64) string { return time.Duration(math.Round(ns)).String() },
 	}
-	// The axis ends at the last percentile that is based on more than one sample.
+	// End the axis at the highest percentile that is backed by more than one sample.
 	nines := min(max(math.Floor(math.Log10(float64(r.Run.All.Count))), 2), 6)
 	for n := 0.0; n <= nines; n++ {
 		label := fmt.Sprintf("%.*f %%", max(int(n)-2, 0), percentile(n))
@@ -73,7 +74,8 @@ func throughputPanel(r *Report) chart.Panel {
 	p := chart.Panel{Title: "Requests per second (grey: intervals with errors)"}
 	var line chart.Line
 	from := 0.0
-	for _, interval := range r.Run.Series { // one step for each interval, at its mean
+	// Draw each interval as a flat step at its mean rate.
+	for _, interval := range r.Run.Series {
 		line.Points = append(line.Points,
 			chart.Point{X: from, Y: interval.PerSecond},
 			chart.Point{X: interval.Seconds, Y: interval.PerSecond})

@@ -7,7 +7,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Range and precision of the histograms.
+// The range and precision of the latency histograms.
 const (
 	latencyMin    = time.Microsecond
 	latencyMax    = time.Minute
@@ -18,18 +18,20 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(int64(latencyMin), int64(latencyMax), latencyDigits)
 }
 
-// recorder collects measurements. Callers write to different shards, so that they do not wait for each
-// other; drain empties the shards.
+// recorder collects measurements from all callers. It is sharded to reduce lock contention between
+// them, and drain periodically merges the shards.
 type recorder []recorderShard
 
-// tally contains the measurements of a period.
+// tally accumulates the measurements for a period of time.
 type tally struct {
-	latency [kinds]*hdrhistogram.Histogram // nil: no request of that kind yet
-	ops     [kinds]int64                   // records in requests; each record of a batch counts
+	latency [kinds]*hdrhistogram.Histogram // nil until a request of that kind is recorded
+	ops     [kinds]int64                   // operations, counting each record in a batch
 	misses  int64                          // reads of missing records
 	errors  map[string]int64               // by class
 }
 
+// recorderShard is double-buffered. Callers add to now, and drain swaps it with spare so that it
+// can merge the measurements without holding the lock.
 type recorderShard struct {
 	mu    sync.Mutex
 	now   *tally // guarded by mu
@@ -46,7 +48,7 @@ func newRecorder(shards int) recorder {
 	return r
 }
 
-// record adds n records that were sent in `samples` requests with latency d each.
+// record adds n operations of kind k, along with the given number of latency samples of duration d.
 func (s *recorderShard) record(k Kind, d time.Duration, n, samples int64) {
 	v := int64(min(max(d, latencyMin), latencyMax))
 	s.mu.Lock()
@@ -54,7 +56,7 @@ func (s *recorderShard) record(k Kind, d time.Duration, n, samples int64) {
 	if s.now.latency[k] == nil {
 		s.now.latency[k] = newHistogram()
 	}
-	// This cannot fail: the value is within the range.
+	// RecordValues cannot fail, because v has been clamped to the histogram's range.
 	_ = s.now.latency[k].RecordValues(v, samples)
 	s.now.ops[k] += n
 }
@@ -74,7 +76,7 @@ func (s *recorderShard) failure(class string) {
 	s.now.errors[class]++
 }
 
-// drain moves all measurements into t. Only one goroutine may call it.
+// drain moves the measurements from all shards into t. It must not be called concurrently.
 func (r recorder) drain(t *tally) {
 	for i := range r {
 		s := &r[i]
@@ -117,7 +119,7 @@ func (t *tally) reset() {
 	clear(t.errors)
 }
 
-// all returns the latencies of all kinds together.
+// all returns a histogram that combines the latencies of all kinds.
 func (t *tally) all() *hdrhistogram.Histogram {
 	sum := newHistogram()
 	for _, h := range t.latency {

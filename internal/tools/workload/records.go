@@ -5,14 +5,15 @@ import (
 	"sync/atomic"
 )
 
-// records counts the records that exist: all records with 0 ≤ record < visible() have been inserted. All
-// callers share it.
+// records allocates record numbers for inserts and tracks which records may be read. Inserts can
+// finish out of order, so a record becomes visible only when the inserts of all lower records have
+// finished too. It is safe for concurrent use.
 type records struct {
 	next  atomic.Int64 // the next record to insert
-	known atomic.Int64 // all lower records are finished
+	known atomic.Int64 // all inserts below this number have finished
 
 	mu       sync.Mutex
-	finished map[int64]bool // guarded by mu: finished records ≥ known
+	finished map[int64]bool // finished inserts beyond known; guarded by mu
 }
 
 func newRecords(loaded int64) *records {
@@ -22,10 +23,11 @@ func newRecords(loaded int64) *records {
 	return r
 }
 
-// visible returns how many records may be read.
+// visible returns the number of records that may be read.
 func (r *records) visible() int64 { return r.known.Load() }
 
-// claim returns the number of a record to insert. The caller must finish it, even if the insert fails.
+// claim allocates the number of the next record to insert. The caller must pass it to finish, even
+// if the insert fails.
 func (r *records) claim() int64 { return r.next.Add(1) - 1 }
 
 func (r *records) finish(record int64) {
@@ -40,9 +42,9 @@ func (r *records) finish(record int64) {
 	r.known.Store(known)
 }
 
-// receipts stores, for each record, the highest version with which a write was acknowledged, or 0. It grows
-// without moving its memory, so callers need no lock. It ignores records beyond its capacity; they are not
-// checked.
+// receipts tracks the highest acknowledged version of each record, which is zero if no write has
+// been acknowledged. It is allocated in chunks that never move, so callers can use it without
+// locking. Records beyond its capacity are ignored, and are therefore not verified.
 type receipts struct {
 	chunks [receiptChunks]atomic.Pointer[[receiptChunk]atomic.Uint64]
 }
@@ -68,7 +70,7 @@ func (r *receipts) at(record int64, create bool) *atomic.Uint64 {
 	return &chunk[record%receiptChunk]
 }
 
-// acknowledged stores that a write of record was acknowledged with version.
+// acknowledged notes that the server acknowledged a write to record with the given version.
 func (r *receipts) acknowledged(record int64, version uint64) {
 	slot := r.at(record, true)
 	if slot == nil {
@@ -82,7 +84,7 @@ func (r *receipts) acknowledged(record int64, version uint64) {
 	}
 }
 
-// least returns the minimum version for a read that starts now.
+// least returns the lowest version that a read of record may return if it starts now.
 func (r *receipts) least(record int64) uint64 {
 	if slot := r.at(record, false); slot != nil {
 		return slot.Load()

@@ -20,8 +20,8 @@ type Report struct {
 	Interrupted bool         `json:"interrupted,omitempty"`
 }
 
-// Settings repeat the configuration, so that a report can be understood, and its run repeated, without the
-// command line.
+// Settings is a copy of the configuration. It allows a reader to interpret a report and reproduce
+// the run without knowing the command line.
 type Settings struct {
 	Workload     string             `json:"workload"`
 	Shares       map[string]float64 `json:"shares"`
@@ -38,7 +38,7 @@ type Settings struct {
 	Count        int64              `json:"count,omitempty"`
 	Verify       bool               `json:"verify"`
 	Seed         uint64             `json:"seed"`
-	// Fields that only the caller of Run knows.
+	// The remaining fields are filled in by the caller of Run.
 	Protocol    string `json:"protocol,omitempty"`
 	Address     string `json:"address,omitempty"`
 	Connections int    `json:"connections,omitempty"`
@@ -58,7 +58,7 @@ type PhaseReport struct {
 	byKind [kinds]*hdrhistogram.Histogram
 }
 
-// Latency contains latencies of one kind of request, in microseconds.
+// Latency summarizes the latencies of one kind of request, in microseconds.
 type Latency struct {
 	Kind  string  `json:"kind"`
 	Ops   int64   `json:"ops"`
@@ -72,12 +72,12 @@ type Latency struct {
 	P999  float64 `json:"p999_us"`
 	P9999 float64 `json:"p9999_us"`
 	Max   float64 `json:"max_us"`
-	// HDR is the complete histogram, in nanoseconds, for other tools: HdrHistogram's compressed V2 format
-	// in base64.
+	// HDR is the complete histogram in nanoseconds, for use by other tools. It is in HdrHistogram's
+	// compressed V2 format, encoded as base64.
 	HDR string `json:"hdr,omitempty"`
 }
 
-// Point contains the measurements of one second.
+// Point holds the measurements for one tick of a phase, which normally lasts one second.
 type Point struct {
 	Seconds   float64 `json:"t_s"`
 	PerSecond float64 `json:"ops_per_s"`
@@ -86,7 +86,7 @@ type Point struct {
 	Errors    int64   `json:"errors"`
 }
 
-// Violations are the errors found by a verification: wrong values or versions.
+// Violations describes the incorrect values and versions that verification found.
 type Violations struct {
 	Count int64    `json:"count"`
 	First []string `json:"first,omitempty"`
@@ -148,7 +148,7 @@ func newLatency(kind string, ops int64, h *hdrhistogram.Histogram) Latency {
 	return l
 }
 
-// ErrorClasses returns the classes of errors, sorted by name.
+// ErrorClasses returns the classes of the errors that occurred, sorted by name.
 func (p *PhaseReport) ErrorClasses() []string { return slices.Sorted(maps.Keys(p.Errors)) }
 
 func micros(d time.Duration) float64 { return math.Round(float64(d)/100) / 10 }

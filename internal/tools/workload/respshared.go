@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// respShared lets several callers share one connection. When the connection is free, it sends all waiting
-// requests as one pipeline.
+// respShared multiplexes several callers over one connection. Whenever the connection becomes idle,
+// it sends all queued requests as a single pipeline.
 type respShared struct {
 	conn  *respConn
 	queue chan respJob
 	done  sync.WaitGroup
 }
 
-// sharedQueue is the maximum number of jobs that wait for one connection, and so the maximum size of a
-// pipeline.
+// sharedQueue is the maximum number of jobs that can be queued for a connection. It also limits the
+// number of jobs in a pipeline.
 const sharedQueue = 256
 
 func newRESPShared(conn *respConn) *respShared {
@@ -23,21 +23,21 @@ func newRESPShared(conn *respConn) *respShared {
 	return s
 }
 
-// close closes the connection. The callers must have finished.
+// close closes the connection. It must not be called until all callers have finished.
 func (s *respShared) close() {
 	close(s.queue)
 	s.done.Wait()
-	_ = s.conn.Close() // no request is in progress
+	_ = s.conn.Close() // no requests are in flight
 }
 
 func (s *respShared) run() {
 	var jobs []respJob
 	for first := range s.queue {
 		jobs = append(jobs[:0], first)
-		for len(s.queue) > 0 && len(jobs) < sharedQueue { // this is the only receiver
+		for len(s.queue) > 0 && len(jobs) < sharedQueue { // cannot block, as there is no other receiver
 			jobs = append(jobs, <-s.queue)
 		}
-		// The dialer's own timeout limits a reconnection.
+		// No deadline is needed here, because the dialer has its own timeout for reconnecting.
 		s.conn.do(context.Background(), jobs)
 		for _, job := range jobs {
 			job.ready <- struct{}{}
@@ -45,17 +45,17 @@ func (s *respShared) run() {
 	}
 }
 
-// respHandle is the view of one caller on a shared connection.
+// respHandle is one caller's handle to a shared connection.
 type respHandle struct {
 	shared *respShared
-	ready  chan struct{} // capacity 1
+	ready  chan struct{} // buffered, with capacity 1
 }
 
-// Do waits until the shared connection has executed ops; see Conn.
+// Do implements Conn. It queues ops and waits until the shared connection has executed them.
 func (h respHandle) Do(_ context.Context, ops []Op, batch bool) {
 	h.shared.queue <- respJob{ops: ops, batch: batch, ready: h.ready}
 	<-h.ready
 }
 
-// Close does nothing: the target closes the connection.
+// Close is a no-op, because the shared connection is closed by the Target.
 func (h respHandle) Close() error { return nil }

@@ -11,17 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// RESP is a Target that uses RESP2: VegaDB, Redis or Valkey.
+// RESP is a Target that speaks RESP2, and therefore works with VegaDB, Redis and Valkey.
 type RESP struct {
 	server redis.Server
 
 	shared []*respShared
-	opened int // number of conns returned
+	opened int // number of calls to Conn so far
 }
 
-// NewRESP returns the target. callers is the number of times that Conn will be called. If connections
-// is 0 or that number, each caller has its own connection. With fewer, callers share connections, and their
-// requests are sent together.
+// NewRESP returns a Target for server. callers is the number of times that Conn will be called. If
+// connections is zero or at least callers, each caller gets a dedicated connection. Otherwise the
+// callers share that many connections, and their requests are pipelined together.
 func NewRESP(server redis.Server, connections, callers int) *RESP {
 	r := &RESP{server: server}
 	if connections < callers {
@@ -30,7 +30,7 @@ func NewRESP(server redis.Server, connections, callers int) *RESP {
 	return r
 }
 
-// Conn returns a connection for one more caller.
+// Conn returns a connection for a new caller.
 func (r *RESP) Conn(ctx context.Context) (Conn, error) {
 	i := r.opened
 	r.opened++
@@ -49,7 +49,7 @@ func (r *RESP) Conn(ctx context.Context) (Conn, error) {
 	return respHandle{*slot, make(chan struct{}, 1)}, nil
 }
 
-// Close closes the shared connections. Callers close their own connections.
+// Close closes the shared connections. Dedicated connections are closed by their callers.
 func (r *RESP) Close() error {
 	for _, s := range r.shared {
 		if s != nil {
@@ -59,13 +59,14 @@ func (r *RESP) Close() error {
 	return nil
 }
 
-// respConn is one connection, for one goroutine. After an error, the next Do connects again.
+// respConn is a single RESP connection. After an error, the next call to Do reconnects. It is not
+// safe for concurrent use.
 type respConn struct {
 	server *redis.Server
-	conn   *redis.Conn // nil: not connected
-	args   [][]byte    // of a batch
-	cursor []byte      // where the next scan continues
-	page   [][]byte    // keys returned by scans whose values are still to be read
+	conn   *redis.Conn // nil if not connected
+	args   [][]byte    // reusable buffer for the arguments of a batch command
+	cursor []byte      // cursor for the next SCAN
+	page   [][]byte    // scanned keys whose values have yet to be read
 }
 
 func (c *respConn) connect(ctx context.Context) (err error) {
@@ -74,7 +75,7 @@ func (c *respConn) connect(ctx context.Context) (err error) {
 	return err
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *respConn) Close() error {
 	if c.conn == nil {
 		return nil
@@ -84,20 +85,21 @@ func (c *respConn) Close() error {
 	return err
 }
 
-// Do executes ops; see Conn.
+// Do implements Conn.
 func (c *respConn) Do(ctx context.Context, ops []Op, batch bool) {
 	c.do(ctx, []respJob{{ops: ops, batch: batch}})
 }
 
-// respJob contains the ops of one caller. Their requests are adjacent in the pipeline.
+// respJob holds one caller's ops, which are sent consecutively within a pipeline.
 type respJob struct {
 	ops   []Op
 	batch bool
-	ready chan struct{} // respShared signals here that the job is done
+	ready chan struct{} // signaled by respShared when the job is done
 }
 
-// do executes jobs as one pipeline. If the connection fails, every op gets the error, because the waiting
-// callers cannot know which ones were answered before. The next call connects again.
+// do executes jobs as a single pipeline. If the connection fails, do marks every op as failed,
+// because the waiting callers cannot tell which ops had already received a reply. The next call
+// reconnects.
 func (c *respConn) do(ctx context.Context, jobs []respJob) {
 	err := error(nil)
 	if c.conn == nil {
@@ -111,22 +113,22 @@ func (c *respConn) do(ctx context.Context, jobs []respJob) {
 		err = c.exchange(func() error { return c.replies(jobs) })
 	}
 	if err == nil && len(c.page) > 0 {
-		// Read the values of the scanned keys, so that a scan transfers the same data as with the native
-		// protocol.
+		// Fetch the values of the scanned keys, so that a scan transfers the same data as it does
+		// over the native protocol.
 		c.conn.SendBytes("MGET", c.page...)
 		err = c.exchange(c.conn.Skip)
 	}
 	if err != nil {
-		_ = c.Close() // err already has the cause
+		_ = c.Close() // err is the error worth reporting
 		for i := range jobs {
 			failAll(jobs[i].ops, err)
 		}
 	}
 }
 
-// exchange writes the output buffer and reads the replies. It does both at the same time if the output is
-// large. Otherwise a server that waits for its replies to be read before it reads more input would block
-// forever.
+// exchange flushes the buffered requests and calls read to consume the replies. If the output is
+// large, it writes and reads concurrently. Otherwise it could deadlock with a server that stops
+// reading requests until its replies have been consumed.
 func (c *respConn) exchange(read func() error) error {
 	if err := c.conn.StartTimeout(); err != nil {
 		return err
@@ -142,7 +144,7 @@ func (c *respConn) exchange(read func() error) error {
 	go func() { written <- c.conn.Flush() }()
 	err := read()
 	if err != nil {
-		_ = c.conn.Close() // ends the writer
+		_ = c.conn.Close() // unblock the writer
 	}
 	return cmp.Or(err, <-written)
 }
@@ -153,7 +155,7 @@ func failAll(ops []Op, err error) {
 	}
 }
 
-// request appends the commands for ops.
+// request writes the commands for ops to the output buffer.
 func (c *respConn) request(ops []Op, batch bool) {
 	if batch {
 		c.batchRequest(ops)
@@ -186,8 +188,8 @@ func (c *respConn) batchRequest(ops []Op) {
 	c.conn.SendBytes(name, c.args...)
 }
 
-// replies reads the results of jobs. It returns an error of the connection; errors of single ops are in
-// Op.Err.
+// replies reads the replies for jobs. It returns only errors that make the connection unusable. An
+// error reply to an individual op is stored in Op.Err.
 func (c *respConn) replies(jobs []respJob) error {
 	for i := range jobs {
 		read := c.singleReplies
@@ -231,7 +233,7 @@ func (c *respConn) batchReply(ops []Op) error {
 	return c.singleReplies(ops)
 }
 
-// outcome sets the result of one op from its reply.
+// outcome sets the result fields of op from its reply.
 func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
 	op.Err = reply.Err()
 	if op.Err != nil {
@@ -247,7 +249,8 @@ func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
 	return nil
 }
 
-// scanOutcome reads the two parts of a SCAN reply and stores the keys for do.
+// scanOutcome reads the cursor and the keys of a SCAN reply. It saves the keys in c.page, so that
+// do can fetch their values.
 func (c *respConn) scanOutcome(op *Op, outer *resp.Reply) error {
 	if outer.Kind != '*' || outer.N != 2 {
 		return fmt.Errorf("SCAN was answered with %s", outer.Describe())

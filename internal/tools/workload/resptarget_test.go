@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// respServer is a small server that speaks RESP2, for tests.
+// respServer is a minimal in-memory RESP2 server.
 type respServer struct {
 	listener net.Listener
 	done     sync.WaitGroup
@@ -56,7 +56,7 @@ func startRESPServer(t *testing.T) *respServer {
 	return s
 }
 
-// cut closes all connections.
+// closeConns closes all client connections but keeps listening.
 func (s *respServer) cut() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -237,8 +237,8 @@ func TestRESP_Authenticates(t *testing.T) {
 }
 
 func TestRESP_LargePipelinesDoNotWaitForEachOther(t *testing.T) {
-	// Requests and replies of many MiB together: a side that only writes, or only
-	// reads, is stuck when the buffers between are full.
+	// The requests and the replies each total many MiB. A client that wrote the whole pipeline
+	// before reading would deadlock with the server once the socket buffers filled up.
 	server := startRESPServer(t)
 	target := NewRESP(redis.Server{Address: server.listener.Addr().String(), Timeout: 20 * time.Second}, 0, 1)
 	conn, err := target.Conn(context.Background())

@@ -9,9 +9,11 @@ import (
 	"time"
 )
 
-// Run runs the workload cfg on target. If ctx ends early, the report covers the time until then and says
-// so. Run returns an error if the server could not be reached at all, or for so long that the run gave up.
-// If the load had begun, there is also a report.
+// Run runs the workload described by cfg against target. If ctx is canceled, the report covers the
+// time up to the cancellation and is marked as interrupted.
+//
+// Run returns an error if it cannot connect to the server, or if no request succeeds for so long
+// that the run is aborted. In the latter case it also returns a partial report.
 func Run(ctx context.Context, target Target, cfg Config) (*Report, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -30,7 +32,7 @@ func Run(ctx context.Context, target Target, cfg Config) (*Report, error) {
 	if err == nil && cfg.Clean {
 		err = r.clean(ctx)
 	}
-	report.Violations = r.violations.Violations // all callers have ended
+	report.Violations = r.violations.Violations // no lock needed, as all callers have exited
 	if ctx.Err() != nil {
 		report.Interrupted = true
 		err = nil
@@ -40,12 +42,12 @@ func Run(ctx context.Context, target Target, cfg Config) (*Report, error) {
 
 const maxShards = 8
 
-// run is the state of one call of Run.
+// run holds the state of one call to Run.
 type run struct {
 	cfg      Config
 	recorder recorder
 	records  *records
-	receipts *receipts // nil: no verification
+	receipts *receipts // nil if verification is disabled
 	pool     []byte
 	callers  []*caller
 
@@ -59,8 +61,8 @@ func (r *run) openCallers(ctx context.Context, target Target) error {
 		if err != nil {
 			return err
 		}
-		// Each caller has its own random stream, so that the same seed gives each caller the same requests,
-		// independent of timing.
+		// Each caller has its own random stream, so that a given seed produces the same requests
+		// for each caller regardless of timing.
 		rng := rand.New(rand.NewPCG(r.cfg.Seed, uint64(i)))
 		r.callers = append(r.callers, &caller{
 			run: r, index: i, conn: conn, rng: rng,
@@ -74,7 +76,7 @@ func (r *run) openCallers(ctx context.Context, target Target) error {
 
 func (r *run) closeCallers() {
 	for _, c := range r.callers {
-		_ = c.conn.Close() // the load is over, so an error does not matter
+		_ = c.conn.Close() // the run is over, so errors no longer matter
 	}
 }
 
@@ -110,10 +112,10 @@ func (r *run) phases(ctx context.Context, report *Report) error {
 	return nil
 }
 
-// cleanWithin limits the time that an interrupted run takes to delete its records.
+// cleanTimeout limits how long an interrupted run may spend deleting its records.
 const cleanWithin = 10 * time.Second
 
-// clean deletes all records, also after an interruption.
+// clean deletes all records, even if the run was interrupted.
 func (r *run) clean(ctx context.Context) error {
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
@@ -124,7 +126,7 @@ func (r *run) clean(ctx context.Context) error {
 	return err
 }
 
-// limited returns a step that ends after count requests of all callers together.
+// limited returns a step function that stops once the callers have sent a total of count requests.
 func (r *run) limited(count int64) step {
 	var taken atomic.Int64
 	group := int64(r.cfg.group())
@@ -137,7 +139,8 @@ func (r *run) limited(count int64) step {
 	}
 }
 
-// step does the next part of a phase and reports whether there may be more.
+// A step performs one caller's next unit of work in a phase, and reports whether there may be more
+// work.
 type step func(*caller, context.Context) bool
 
 // outcome is the result of a phase.
@@ -147,8 +150,9 @@ type outcome struct {
 	series  []Point
 }
 
-// phase runs steps on all callers until there are no more steps, the time limit has passed (0: none), or
-// ctx ends.
+// phase calls do repeatedly on every caller until it runs out of work, limit has elapsed, or ctx is
+// canceled. A zero limit means no time limit. of is the expected number of requests, and is used
+// only for progress reports.
 func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Duration, do step) (*outcome, error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -196,7 +200,7 @@ func gaveUp(ctx context.Context) error {
 	return nil
 }
 
-// bulkPhase sends a request of one kind for each record.
+// bulkPhase runs a phase that inserts, reads or deletes every record once.
 func (r *run) bulkPhase(ctx context.Context, name Phase, kind Kind) (*outcome, error) {
 	var next atomic.Int64
 	last := r.records.next.Load()

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// fakeServer is a key-value store that can be slow, fail and forget.
+// fakeServer is an in-memory Target that can inject delays, errors and lost writes.
 type fakeServer struct {
 	mu      sync.Mutex
 	values  map[string][]byte
@@ -24,7 +24,7 @@ type fakeServer struct {
 	batches int64
 	delay   func(call int64) time.Duration
 	err     func(call int64) error
-	forget  bool // acknowledges updates without doing them
+	forget  bool // acknowledge updates without applying them
 }
 
 func newFakeServer() *fakeServer {
@@ -43,7 +43,7 @@ func (f *fakeServer) Do(_ context.Context, ops []Op, batch bool) {
 	}
 	f.mu.Unlock()
 	if f.delay != nil {
-		time.Sleep(f.delay(call)) // in a synctest bubble: this is the served time
+		time.Sleep(f.delay(call)) // simulated service time, in a synctest bubble
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -117,7 +117,8 @@ func TestRun_SendsTheConfiguredMix(t *testing.T) {
 				ops += k.Ops
 				share := float64(k.Ops) / 4000
 				want := report.Settings.Shares[k.Kind]
-				// A batch's kind is drawn once; six standard deviations.
+				// Allow six standard deviations. The kind is drawn once per batch, so batching
+				// reduces the sample size.
 				if math.Abs(share-want) > 6*math.Sqrt(want*(1-want)/(4000/float64(group.batch)))+1e-9 {
 					t.Errorf("%s %v: %s has a share of %.3f, want %.3f", mix, group, k.Kind, share, want)
 				}
@@ -188,7 +189,8 @@ func TestVerification_FindsVanishedAndDamagedRecords(t *testing.T) {
 func TestOpenLoop_CountsTheTimeRequestsHadToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
-		// One caller, 100 requests per second, 1 ms each, but the 50th takes a second.
+		// A single caller sends 100 requests per second. Each takes 1 ms, except that the 50th
+		// stalls for a second.
 		server.delay = func(call int64) time.Duration {
 			if call == 50 {
 				return time.Second
@@ -208,7 +210,8 @@ func TestOpenLoop_CountsTheTimeRequestsHadToWait(t *testing.T) {
 		if all.P50 > 1100 || all.Max < 990_000 {
 			t.Errorf("p50 %v µs, max %v µs", all.P50, all.Max)
 		}
-		// The stall of one second touched about 100 of 300 requests, not one.
+		// The stall delayed about 100 of the 300 requests, so it must show up in the 90th
+		// percentile and not only in the maximum.
 		if all.P90 < 500_000 {
 			t.Errorf("p90 %v µs: the requests that were due during the stall are missing", all.P90)
 		}
@@ -390,7 +393,7 @@ func BenchmarkCallerOverhead(b *testing.B) {
 	}
 }
 
-// nothing is a server that answers immediately.
+// nopServer is a Target that completes every request immediately.
 type nothing struct{}
 
 func (nothing) Conn(context.Context) (Conn, error)     { return nothing{}, nil }

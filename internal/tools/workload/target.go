@@ -2,37 +2,40 @@ package workload
 
 import "context"
 
-// Op is one request with its result.
+// Op holds a single request and its result.
 type Op struct {
 	Kind   Kind
-	Record int64  // number of the record
+	Record int64  // record number
 	Key    []byte // empty for Scan
 	Value  []byte // value to write
-	Limit  int    // number of entries for a Scan
+	Limit  int    // number of entries to scan
 
-	// Set by Conn.Do:
+	// The following fields are set by Conn.Do.
 
 	Err     error
-	Found   bool   // the read found a record
-	Got     []byte // value that was read; valid until the next Do, which reuses its memory
-	Version uint64 // version of the record; 0 if the protocol has no versions
+	Found   bool   // whether a read found the record
+	Got     []byte // the value read; valid until the next Do, which reuses the buffer
+	Version uint64 // the record's version, or 0 if the protocol has no versions
 	Scanned int    // number of entries scanned
 
-	least uint64 // with verification: minimum version for a read
+	least uint64 // lowest version that a verified read may return
 }
 
-// Conn is the connection of one caller. It belongs to one goroutine.
+// Conn is one caller's connection to the target. It is not safe for concurrent use.
 type Conn interface {
-	// Do executes ops and sets the result of each. None of them is a ReadModifyWrite. If batch is true, all
-	// ops have the same kind (Read or a write) and are sent as one request. Otherwise each op is a separate
-	// request, and all are sent before Do waits for the first reply.
+	// Do executes ops and fills in their results. The ops never include a ReadModifyWrite, which
+	// the caller splits into a read and a write.
+	//
+	// If batch is true, all ops are of the same kind (a read or a write) and are sent as a single
+	// request. Otherwise each op is a separate request, and all of them are sent before Do waits
+	// for the first reply.
 	Do(ctx context.Context, ops []Op, batch bool)
 	Close() error
 }
 
-// Target is the server under test. Run calls its methods from one goroutine.
+// Target is the server under test. Run calls its methods from a single goroutine.
 type Target interface {
-	// Conn returns a connection for one more caller.
+	// Conn returns a connection for a new caller.
 	Conn(ctx context.Context) (Conn, error)
 	Close() error
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// watch observes a phase once per tick.
+// watch monitors a running phase. On each tick it collects the callers' measurements, reports
+// progress, and checks that requests are still succeeding.
 type watch struct {
 	run         *run
 	name        Phase
@@ -18,7 +19,8 @@ type watch struct {
 	out         *outcome
 }
 
-// tick collects the measurements since the last tick. It returns an error if the run should be given up.
+// tick collects the measurements taken since the previous tick. It returns an error if the run
+// should be aborted.
 func (w *watch) tick(now time.Time, last bool) error {
 	w.interval.reset()
 	w.run.recorder.drain(&w.interval)
@@ -57,7 +59,8 @@ func (w *watch) tick(now time.Time, last bool) error {
 	return nil
 }
 
-// violations contains the number of errors found by a verification, and the first few of them.
+// violations counts verification failures and retains the first few messages. It is safe for
+// concurrent use.
 type violations struct {
 	mu         sync.Mutex
 	Violations // guarded by mu

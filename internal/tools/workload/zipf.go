@@ -9,10 +9,11 @@ import (
 // ZipfExponent is the exponent s of the zipfian distribution, as in YCSB.
 const ZipfExponent = 0.99
 
-// Constants of drawZipf. Read only.
+// Precomputed values for drawZipf. They are never modified.
 var (
 	zipfHatStart = zipfIntegral(1.5) - 1
-	// A rank this close to its x needs no further test.
+	// A candidate rank within zipfAccept of the sampled x is accepted without the more expensive
+	// exact test.
 	zipfAccept = 2 - zipfInverse(zipfIntegral(2.5)-math.Pow(2, -ZipfExponent))
 )
 
@@ -22,10 +23,12 @@ func zipfIntegral(x float64) float64 { return (math.Pow(x, 1-ZipfExponent) - 1) 
 // zipfInverse returns H⁻¹(y).
 func zipfInverse(y float64) float64 { return math.Pow(1+y*(1-ZipfExponent), 1/(1-ZipfExponent)) }
 
-// drawZipf returns a random rank 0 ≤ r < n with probability proportional to 1/(r+1)^s, by
-// rejection-inversion (Hörmann and Derflinger, "Rejection-inversion to generate variates from monotone
-// discrete distributions", ACM TOMACS 6(3), 1996). It needs no table and no sum over n, so n may change
-// with every call. n ≥ 1.
+// drawZipf returns a random rank r in [0, n) with probability proportional to 1/(r+1)^s. n must be
+// at least 1.
+//
+// It uses rejection-inversion (Hörmann and Derflinger, "Rejection-inversion to generate variates
+// from monotone discrete distributions", ACM TOMACS 6(3), 1996). That method does not precompute a
+// table or a sum over all ranks, so n may change from call to call.
 func drawZipf(rng *rand.Rand, n int64) int64 {
 	hn := zipfIntegral(float64(n) + 0.5)
 	for {
@@ -38,8 +41,8 @@ func drawZipf(rng *rand.Rand, n int64) int64 {
 	}
 }
 
-// permutation is a bijection of the numbers 0 ≤ x < n that looks random. It spreads the popular ranks
-// over the records.
+// permutation is a pseudorandom permutation of [0, n). It scatters the popular ranks across the
+// records.
 type permutation struct {
 	n    uint64
 	mask uint64 // the smallest 2^width − 1 that covers n − 1
@@ -51,9 +54,10 @@ func newPermutation(n int64) permutation {
 	return permutation{n: uint64(n), mask: 1<<width - 1, half: width / 2}
 }
 
-// of returns the value to which x is mapped. It applies invertible steps to `width` bits until the result is
-// below n ("cycle walking": Black and Rogaway, "Ciphers with arbitrary finite domains", CT-RSA 2002). Fewer
-// than two rounds are needed on average.
+// of returns the image of x under the permutation. It repeatedly applies an invertible mixing
+// function to the bits within the mask until the result is less than n, which takes fewer than two
+// iterations on average. This technique is known as cycle walking (Black and Rogaway, "Ciphers with
+// arbitrary finite domains", CT-RSA 2002).
 func (p permutation) of(x int64) int64 {
 	v := uint64(x)
 	for {

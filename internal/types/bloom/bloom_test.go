@@ -45,7 +45,8 @@ func (x executor) dump(key string) []byte {
 	return r.Bulk
 }
 
-// scanDump returns the arguments of BF.LOADCHUNK for a filter: iterators and chunks.
+// scanDump exports a filter with BF.SCANDUMP and returns the (iterator, chunk) pairs to pass to
+// BF.LOADCHUNK.
 func (x executor) scanDump(key string) (chunks [][2]string) {
 	for iterator := "0"; ; {
 		_, rest, _ := resp.CutReply([]byte(x.do("BF.SCANDUMP", key, iterator)))
@@ -59,7 +60,7 @@ func (x executor) scanDump(key string) (chunks [][2]string) {
 	}
 }
 
-// items returns n different items, each after a space.
+// items returns n distinct items, each preceded by a space.
 func items(prefix string, n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -70,7 +71,8 @@ func items(prefix string, n int) string {
 
 func errorReply(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
 
-// fromRedis is the DUMP of Redis 8 after BF.INSERT k CAPACITY 50 ERROR 0.05 EXPANSION 3 ITEMS a b c.
+// fromRedis is the payload that DUMP returns in Redis 8 after BF.INSERT k CAPACITY 50 ERROR 0.05
+// EXPANSION 3 ITEMS a b c.
 var fromRedis, _ = hex.DecodeString("07813016e5a289bef80402030201020502030232049a9999999999993f0206" +
 	"040bd81f7830b61e400241800200053010000000000001200040200000c2000000000008001000000000008400000000" +
 	"000400020000000020000080100000000203000f000ec4213c2476ee3a")
@@ -139,7 +141,8 @@ func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
 	}
 }
 
-// WATCH relies on it.
+// Adding an existing item must not change the key's version, because WATCH uses the version to
+// detect changes.
 func TestBFAdd_OfAKnownItemIsNoChange(t *testing.T) {
 	x := start(t)
 	x.Line("BF.ADD k a")
@@ -167,7 +170,7 @@ func TestBFScanDump_IsLoadedAsTheSameFilter(t *testing.T) {
 	x := start(t)
 	x.Line("BF.INSERT k CAPACITY 40 EXPANSION 30000 ITEMS" + items("i", 200))
 	chunks := x.scanDump("k")
-	if len(chunks) != 4 { // the outline, a small layer, and a large one in two chunks
+	if len(chunks) != 4 { // the outline, one small layer, and a large layer split in two
 		t.Fatalf("%d chunks", len(chunks))
 	}
 	for _, chunk := range chunks {
@@ -263,7 +266,8 @@ func TestEstimate_KnowsTheNextLayer(t *testing.T) {
 	}
 }
 
-// use runs every command on the filter at k, and checks that a backup can restore it.
+// use runs a range of commands on the filter at key k, and then checks that its dump can be
+// restored.
 func (x executor) use() {
 	x.ApplyLimited(command.Limits{Growth: 1 << 20}, nil, "BF.MADD k"+items("i", 20))
 	for _, line := range []string{"BF.MEXISTS k a i1", "BF.INFO k", "BF.DEBUG k", "BF.SCANDUMP k 1"} {
@@ -331,7 +335,7 @@ func TestOtherTypes_CannotChangeAFilter(t *testing.T) {
 			if !bytes.Equal(x.dump("k"), filter) && x.Line("TYPE k") == "+MBbloom--\r\n" {
 				t.Errorf("%q has changed the filter", args)
 			}
-			x.do("RESTORE", "k", "0", string(filter), "REPLACE") // some commands replace any value
+			x.do("RESTORE", "k", "0", string(filter), "REPLACE") // some commands overwrite keys of any type
 		}
 	}
 }

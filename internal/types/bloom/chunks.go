@@ -7,15 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// BF.SCANDUMP returns a filter in chunks, each with an iterator, and BF.LOADCHUNK takes these pairs.
-// The first chunk has the header and the descriptors, and the iterator 1. The others have the bits of
-// all layers in order. Their iterator is 1 plus the number of such bytes up to the chunk's end.
+// This file implements BF.SCANDUMP, which exports a filter as a sequence of (iterator, chunk)
+// pairs, and BF.LOADCHUNK, which imports those pairs. The first chunk holds the header and the
+// layer descriptors, and its iterator is 1. The remaining chunks hold the bit arrays of all layers,
+// in order. The iterator of such a chunk is 1 plus the number of bit array bytes up to the end of
+// the chunk.
 
 // maxChunkBytes is the size of the largest chunk that BF.SCANDUMP returns.
 const maxChunkBytes = 1 << 20
 
-// bitsFrom returns the places of one layer's bits in the filter, from the byte that an iterator points
-// to. They are equal if there is none.
+// bitsFrom returns the range of blob offsets that starts at the byte the iterator points to and
+// ends with that layer's bit array. The range is empty if the iterator is out of bounds.
 func (f filter) bitsFrom(iterator int64) (from, to int) {
 	at := iterator - 1
 	for l := range f.layers() {
@@ -56,13 +58,14 @@ func doScanDump(c *command.Call) {
 	c.W.Bulk(chunk)
 }
 
-// outline is a filter without its bits.
+// outline is a filter's metadata, without the bit arrays.
 type outline struct {
 	header
 	descriptors []descriptor
 }
 
-// valid reports whether commands can safely use a filter that a client has described.
+// valid reports whether the outline, which comes from a client and is untrusted, describes a filter
+// that commands can safely use.
 func (o *outline) valid() bool {
 	var items uint64
 	for _, d := range o.descriptors {
@@ -77,7 +80,8 @@ func (o *outline) valid() bool {
 	return known && expands && layered && items == o.items
 }
 
-// size is summary.size for a valid outline.
+// size returns the size of the filter, computed in the same way as summary.size. The outline must
+// be valid.
 func (o *outline) size() int64 {
 	size := int64(filterOverhead)
 	for _, d := range o.descriptors {
@@ -86,7 +90,8 @@ func (o *outline) size() int64 {
 	return size
 }
 
-// decodeFirstChunk returns the outline in the first chunk, if it is valid and not above maxBytes.
+// decodeFirstChunk decodes the outline in the first chunk of a dump. It returns an error if the
+// outline is invalid or the filter would be larger than maxBytes.
 func decodeFirstChunk(chunk []byte, maxBytes int64) (o outline, err *resp.Error) {
 	if len(chunk) < headerBytes {
 		return o, errBadData

@@ -9,23 +9,25 @@ import (
 )
 
 const (
-	// filterOverhead and layerOverhead are the bytes that a filter and a layer count besides their bits.
-	// With them, the size of a filter equals rdb.ModuleValue.Bytes of its dump, which RESTORE limits.
+	// filterOverhead and layerOverhead are the bytes charged to a filter and to each layer in
+	// addition to the bit arrays. They are chosen so that a filter's size equals
+	// rdb.ModuleValue.Bytes of its dump, which is the size that RESTORE checks.
 	filterOverhead = 32
 	layerOverhead  = 64
 
-	// tightening is the error rate of a layer, as a part of the rate of the layer before.
+	// tightening is the ratio of a layer's error rate to the previous layer's.
 	tightening = 0.5
 
-	// After 1,075 halvings a float64 is 0. So no filter that was built by commands has more layers,
-	// and no layer has more hashes.
+	// A float64 error rate underflows to zero after 1,075 halvings, which bounds both the number of
+	// layers and the number of hashes per layer in any filter built by commands.
 	maxLayers = 1075
 	maxHashes = 1075
-	// maxCount bounds the numbers of a foreign descriptor, so that no sum or product overflows.
+	// maxCount bounds the numbers in an imported descriptor, so that sums and products of them
+	// cannot overflow.
 	maxCount = 1 << 40
 )
 
-// descriptor is the decoded descriptor of a layer.
+// descriptor holds the decoded parameters of one layer.
 type descriptor struct {
 	bytes, bits, items, capacity uint64
 	errorRate, bitsPerItem       float64
@@ -54,10 +56,11 @@ func (d *descriptor) append(dst []byte) []byte {
 	return append(dst, d.log2)
 }
 
-// size returns what the layer adds to summary.size.
+// size returns the layer's contribution to summary.size.
 func (d *descriptor) size() int64 { return layerOverhead + int64(d.bytes) }
 
-// valid reports whether commands can safely use a layer that a client has described.
+// valid reports whether the descriptor, which comes from a client and is untrusted, describes a
+// layer that commands can safely use.
 func (d *descriptor) valid() bool {
 	sized := d.bytes > 0 && d.bytes <= maxCount && d.bits == 8*d.bytes
 	counted := d.capacity > 0 && d.capacity <= maxCount && d.items <= maxCount
@@ -65,8 +68,9 @@ func (d *descriptor) valid() bool {
 	return sized && counted && hashed && validRate(d.errorRate)
 }
 
-// newDescriptor returns the smallest layer that holds capacity items with an error rate below 1. The
-// optimum is -ln(rate) / ln(2)² bits for each item, and ln(2) times as many hashes.
+// newDescriptor returns the descriptor of the smallest layer that holds capacity items at the given
+// error rate, which must be less than 1. The optimal layer uses -ln(rate) / ln(2)² bits per item,
+// and its number of hashes is ln(2) times the bits per item.
 func newDescriptor(capacity uint64, errorRate float64) (descriptor, *resp.Error) {
 	const ln2, ln2Squared = 0.693147180559945, 0.480453013918201 // rounded as in Redis
 	if errorRate == 0 {
@@ -85,25 +89,26 @@ func newDescriptor(capacity uint64, errorRate float64) (descriptor, *resp.Error)
 	return d, nil
 }
 
-// next returns the layer that follows d.
+// next returns the descriptor for the layer after d.
 func (d *descriptor) next(expansion uint32) (descriptor, *resp.Error) {
 	return newDescriptor(d.capacity*uint64(expansion), d.errorRate*tightening)
 }
 
-// logarithm returns ln(x) for 0 < x < 1, with the same bits on every processor. math.Log does not
-// promise that, and replicas must choose the same sizes. So it computes with integers that have 62
-// binary places, and rounds once at the end.
+// logarithm returns ln(x) for 0 < x < 1. Replicas must choose identical layer sizes, but math.Log
+// does not guarantee identical results on different processors. This function therefore uses
+// fixed-point integer arithmetic with 62 fractional bits, and rounds only once, at the end.
 func logarithm(x float64) float64 {
 	const (
 		places = 62
 		one    = 1 << places
-		ln2    = 0x2c5c85fdf473de6b // times one
+		ln2    = 0x2c5c85fdf473de6b // ln(2) in fixed point
 	)
 	times := func(a, b uint64) uint64 {
 		high, low := bits.Mul64(a, b)
 		return high<<(64-places) | low>>places
 	}
-	// x is m·2^exponent with ½ ≤ m < 1. With s = (1-m) / (1+m), -ln(m) is 2 (s + s³/3 + s⁵/5 + …).
+	// Write x as m·2^exponent with ½ ≤ m < 1, and let s = (1-m) / (1+m). Then -ln(m) = 2 (s + s³/3
+	// + s⁵/5 + …).
 	fraction, exponent := math.Frexp(x)
 	m := uint64(math.Ldexp(fraction, places))
 	s, _ := bits.Div64((one-m)>>(64-places), (one-m)<<places, one+m)

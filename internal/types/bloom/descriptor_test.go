@@ -18,7 +18,8 @@ func TestLogarithm_IsAsExactAsThatOfTheLibrary(t *testing.T) {
 	})
 }
 
-// These bits are in stored filters, so they must be the same on every processor.
+// The bits per item are stored in the filter, so the value must be bit-for-bit identical on every
+// processor.
 func TestNewDescriptor_HasTheBitsPerItemOfRedis(t *testing.T) {
 	for rate, want := range map[float64]uint64{
 		0.01: 0x40232b8cc58a1688, 0.005: 0x40260e35b22f86e9, 0.0025: 0x4028f0de9ed4f74a,

@@ -1,18 +1,21 @@
-// Package bloom has the commands BF.* on Bloom filters.
+// Package bloom implements the Bloom filter type and its BF.* commands.
 //
-// A Bloom filter answers "was this item added?" with "no" or "probably", from a few bits for each
-// item (Bloom, 1970). To add an item, it sets the bits at k positions that the item's hash
-// determines. A filter that is full gets another layer with a larger capacity and half the error
-// rate, so the rates of all layers add up to less than the requested one (Almeida and others,
-// Scalable Bloom Filters, 2007). A query looks into each layer. An item is added to the last one.
+// A Bloom filter is a compact set that uses only a few bits per item (Bloom, 1970). A query reports
+// either that an item was definitely not added or that it probably was. Adding an item sets the
+// bits at k positions derived from the item's hash.
 //
-// The hash, the positions and the sizes are those of Redis 8. So filters move between the two
-// servers by DUMP, BF.SCANDUMP and snapshot files.
+// A filter consists of one or more layers. When it is full, it gains a new layer with a larger
+// capacity and half the error rate, so that the error rates of all layers add up to less than the
+// requested rate (Almeida et al., Scalable Bloom Filters, 2007). A query checks every layer, and
+// new items always go into the last layer.
 //
-// # Blob
+// The hash function, bit positions and layer sizes match Redis 8, so filters can be moved between
+// the two servers with DUMP, BF.SCANDUMP or snapshot files.
 //
-// A filter is one blob, of which commands read and change only the bytes that they need (store.Blob).
-// Numbers are little-endian.
+// # Storage format
+//
+// A filter is stored as a single blob (see store.Blob), and commands read and modify only the bytes
+// that they need. All numbers are little-endian.
 //
 //	header | descriptor, bits | descriptor, bits | …
 //
@@ -20,15 +23,19 @@
 //	descriptor   bytes u64 | bits u64 | items u64 | error rate f64 | bits per item f64 |
 //	             hashes u32 | capacity u64 | log2 of the bits that are used u8 (0: all are)
 //
-// The first chunk of BF.SCANDUMP is the header with all descriptors.
+//	header       items u64 | layers u32 | options u32 | expansion u32
+//	descriptor   bytes u64 | bits u64 | items u64 | error rate f64 | bits per item f64 |
+//	             hashes u32 | capacity u64 | log2 of the number of bits used u8 (0 if all are used)
+//
+// The first chunk returned by BF.SCANDUMP consists of the header followed by all descriptors.
 //
 // # Limits
 //
-// The size that BF.INFO shows is at most max-value-bytes. New layers count against memory-limit, and
-// the positions that a command may visit against work-limit. A command checks both before it changes
-// anything.
+// The size reported by BF.INFO cannot exceed max-value-bytes. New layers count against
+// memory-limit, and the bit positions that a command may visit count against work-limit. A command
+// checks both before it modifies anything.
 //
-// # Left out
+// # Not supported
 //
-// Filters with a hash of 32 bits, from before version 2 of Redis's module, are refused.
+// Filters that use a 32-bit hash, which predate version 2 of Redis's module, are rejected.
 package bloom

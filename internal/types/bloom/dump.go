@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// In Redis's format a filter is the value of a module, with these items:
+// formatVersion is the supported version of Redis's serialization format. Redis stores a filter as
+// a module value that consists of the following items:
 //
 //	items, layers, options, expansion
 //	for each layer: capacity, error rate, hashes, bits per item, bits, log2, the bits, items
@@ -68,7 +69,8 @@ func restore(v *rdb.Value) ([]byte, error) {
 	return blob, nil
 }
 
-// itemReader reads the items of a module's value. An item that is not as expected sets bad.
+// itemReader reads the items of a module value in order. It sets bad if an item is missing, has the
+// wrong kind or is out of range, so callers need to check for errors only once, at the end.
 type itemReader struct {
 	items []rdb.Item
 	bad   bool

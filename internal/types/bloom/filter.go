@@ -10,7 +10,8 @@ import (
 
 var le = binary.LittleEndian
 
-// Sizes in bytes, and the places of the fields in the header and in a descriptor. See doc.go.
+// The sizes of the header and of a descriptor, and the byte offsets of their fields. The package
+// comment describes the layout.
 const (
 	headerBytes  = 20
 	atTotalItems = 0
@@ -29,9 +30,9 @@ const (
 	atLog2          = 52
 )
 
-// Options in the header, with the numbers of Redis.
+// Option flags in the header. The values match those used by Redis.
 const (
-	optionExactSize  = 1 // the bits of a layer are not rounded up to a power of two
+	optionExactSize  = 1 // layer sizes are not rounded up to a power of two
 	optionHash64     = 4
 	optionNonScaling = 8
 	allOptions       = 15
@@ -62,10 +63,12 @@ func (h header) append(dst []byte) []byte {
 
 func (h header) scales() bool { return h.options&optionNonScaling == 0 }
 
-// filter is the blob of a Bloom filter. It is empty if the key is absent.
+// filter provides access to the blob that stores a Bloom filter. The blob is empty if the key does
+// not exist.
 type filter struct{ store.Blob }
 
-// layer is a descriptor with the place of its bits in a filter. The descriptor ends there.
+// layer is a descriptor together with the blob offset at which the layer's bit array starts. The
+// encoded descriptor immediately precedes that offset.
 type layer struct {
 	descriptor
 	start int
@@ -73,7 +76,7 @@ type layer struct {
 
 func (f filter) header() header { return decodeHeader(f.Read(0, headerBytes)) }
 
-// layers returns the layers, the oldest one first.
+// layers iterates over the layers from oldest to newest.
 func (f filter) layers() iter.Seq[layer] {
 	return func(yield func(layer) bool) {
 		for at := headerBytes; at < f.Len(); {
@@ -86,11 +89,11 @@ func (f filter) layers() iter.Seq[layer] {
 	}
 }
 
-// summary is what a walk over the layers of a filter finds.
+// summary holds totals over all of a filter's layers.
 type summary struct {
 	last   layer
-	size   int64 // bytes, as BF.INFO shows them
-	hashes int   // how many positions a query visits at most
+	size   int64 // in bytes, as reported by BF.INFO
+	hashes int   // maximum number of positions that a query visits
 }
 
 func (f filter) summary() summary {
@@ -121,7 +124,7 @@ func (f filter) layerHas(l *layer, h hash) bool {
 	return true
 }
 
-// add adds an item that the filter does not have to its last layer.
+// add inserts an item into the last layer. The filter must not already contain the item.
 func (f filter) add(last *layer, h hash) {
 	for i := range uint64(last.hashes) {
 		f.SetBits(last.position(h, i))
@@ -137,13 +140,13 @@ func (f filter) increment(at int) {
 	f.Write(at, n[:])
 }
 
-// end returns the place after the bits of the layer.
+// end returns the blob offset just past the layer's bit array.
 func (l *layer) end() int { return l.start + int(l.bytes) }
 
-// remainingItems returns how many more items the layer takes.
+// remainingItems returns the number of items that can be added before the layer is full.
 func (l *layer) remainingItems() uint64 { return l.capacity - min(l.items, l.capacity) }
 
-// position returns the place in the filter and the mask of an item's bit number i.
+// position returns the blob offset and the mask of the i'th bit for an item.
 func (l *layer) position(h hash, i uint64) (at int, bit byte) {
 	positions := l.bits
 	if l.log2 > 0 {
@@ -153,8 +156,8 @@ func (l *layer) position(h hash, i uint64) (at int, bit byte) {
 	return l.start + int(n/8), 1 << (n % 8)
 }
 
-// hash is the two hashes of an item. All its positions follow from them (Kirsch and Mitzenmacher,
-// Less Hashing, Same Performance, 2006).
+// hash holds an item's two hash values, from which all of its bit positions are derived by double
+// hashing (Kirsch and Mitzenmacher, Less Hashing, Same Performance, 2006).
 type hash struct{ first, step uint64 }
 
 func hashOf(item []byte) hash {

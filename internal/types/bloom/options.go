@@ -9,14 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// The limits of Redis.
+// These limits match Redis.
 const (
-	maxErrorRate = 0.25 // a higher rate is lowered to this one
+	maxErrorRate = 0.25 // higher rates are clamped to this value
 	maxCapacity  = 1 << 30
 	maxExpansion = 32768
 )
 
-// Errors with the texts of Redis.
+// Errors whose texts match Redis.
 var (
 	errNotFound = resp.Err("not found")
 	errExists   = resp.Err("item exists")
@@ -24,19 +24,20 @@ var (
 	errBadData  = resp.Err("received bad data")
 )
 
-// Errors for the limits of this server.
+// Errors for limits that are specific to VegaDB.
 var (
 	errTooLarge      = command.ErrFilterTooLarge
 	errRateExhausted = resp.Err("the filter cannot get a layer with a lower error rate")
 )
 
-// redisError is for a text of Redis that starts with an ordinary word instead of a code.
+// redisError builds an error from a Redis message that starts with an ordinary word rather than an
+// error code. The first word takes the place of the code.
 func redisError(text string) *resp.Error {
 	code, rest, _ := strings.Cut(text, " ")
 	return resp.NewError(code, rest)
 }
 
-// settings are the properties of a new filter.
+// settings holds the parameters for creating a filter.
 type settings struct {
 	errorRate  float64
 	capacity   int64
@@ -48,7 +49,7 @@ func defaultSettings() settings {
 	return settings{errorRate: rdb.BloomErrorRate, capacity: rdb.BloomCapacity, expansion: rdb.BloomExpansion}
 }
 
-// header returns the header of a filter without layers.
+// header returns the header for a new filter that has no layers yet.
 func (s *settings) header() header {
 	h := header{options: optionExactSize | optionHash64, expansion: uint32(s.expansion)}
 	if s.nonScaling || s.expansion == 0 {
@@ -57,7 +58,8 @@ func (s *settings) header() header {
 	return h
 }
 
-// firstLayer returns the first layer. If more can follow, it leaves half of the error rate to them.
+// firstLayer returns the descriptor of a new filter's first layer. If the filter can scale, the
+// layer uses only half of the requested error rate, leaving the other half for later layers.
 func (s *settings) firstLayer() (descriptor, *resp.Error) {
 	errorRate := min(s.errorRate, maxErrorRate)
 	if s.header().scales() {
@@ -70,8 +72,8 @@ func validRate(rate float64) bool { return rate > 0 && rate < 1 }
 func validCapacity(n int64) bool  { return n >= 1 && n <= maxCapacity }
 func validExpansion(n int64) bool { return n >= 0 && n <= maxExpansion }
 
-// parseReserve reads BF.RESERVE key rate capacity [EXPANSION n] [NONSCALING]. Like Redis, it
-// ignores words that it does not know.
+// parseReserve parses BF.RESERVE key rate capacity [EXPANSION n] [NONSCALING]. Like Redis, it
+// ignores unknown options.
 func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	if len(args) > 7 {
 		return s, parse.ErrArity("bf.reserve")
@@ -112,19 +114,19 @@ func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	return s, nil
 }
 
-// insertion is a request of BF.ADD, BF.MADD or BF.INSERT.
+// insertion is a parsed BF.ADD, BF.MADD or BF.INSERT command.
 type insertion struct {
-	settings // if the key is absent
+	settings // used only if the key does not exist
 	noCreate bool
 	items    [][]byte
 }
 
-// parseAdd reads BF.ADD and BF.MADD.
+// parseAdd parses BF.ADD and BF.MADD.
 func parseAdd(args [][]byte) (insertion, *resp.Error) {
 	return insertion{settings: defaultSettings(), items: args[2:]}, nil
 }
 
-// parseInsert reads BF.INSERT key [option...] ITEMS item...
+// parseInsert parses BF.INSERT key [option...] ITEMS item...
 func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
 	in.settings = defaultSettings()
 	for args = args[2:]; len(args) > 1; {
@@ -148,7 +150,8 @@ func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
 
 var errUnknownOption = redisError("Unknown argument received")
 
-// option reads an option of BF.INSERT, and returns the number of its arguments; 0 for ITEMS.
+// option parses one BF.INSERT option and returns the number of arguments that it consumed. It
+// returns 0 for ITEMS, which ends the options.
 func (in *insertion) option(word, value []byte) (used int, err *resp.Error) {
 	var ok bool
 	switch parse.Keyword(word) {

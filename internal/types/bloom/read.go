@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// open returns the filter of the command. If there is none, it replies with an error, and ok is false.
+// open returns the filter stored at the command's key. If the key does not exist or holds another
+// type, open replies with an error and returns false.
 func open(c *command.Call) (f filter, ok bool) {
 	blob, exists, ok := c.Blob(c.Args[1], kind)
 	if ok && !exists {
@@ -23,8 +24,8 @@ func doMExists(c *command.Call) {
 	doExists(c)
 }
 
-// doExists replies for each item whether the filter probably has it. As in Redis, a key of
-// another type has no items.
+// doExists writes one reply per item, indicating whether the filter probably contains it. As in
+// Redis, a key of another type is treated as an empty filter.
 func doExists(c *command.Call) {
 	items := c.Args[2:]
 	var f filter
@@ -49,10 +50,10 @@ func doCard(c *command.Call) {
 	}
 }
 
-// fact is a part of the reply of BF.INFO.
+// infoField is one field of the BF.INFO reply.
 type fact struct {
 	option, name string
-	value        int64 // -1: null
+	value        int64 // -1 is sent as null
 }
 
 func factsOf(f filter) []fact {

@@ -10,10 +10,10 @@ import (
 
 const (
 	kind     = store.KindBloom
-	typeName = "MBbloom--" // as in Redis
+	typeName = "MBbloom--" // the type name that Redis uses
 )
 
-// Type returns the type of Bloom filters.
+// Type returns the definition of the Bloom filter type, including its commands.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       kind,
@@ -75,7 +75,7 @@ func writes() []*command.Spec {
 		s.KeyFlags = "RW access update"
 		s.Since = "8.0.0"
 		s.Unbounded = command.AlwaysUnbounded
-		s.Event = command.Silent // as in Redis
+		s.Event = command.Silent // no keyspace events, as in Redis
 	}
 	return specs
 }

@@ -7,10 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// probesPerStep is the number of positions that count as one step of Limits.Work.
+// probesPerStep is the number of bit probes that count as one step toward Limits.Work.
 const probesPerStep = 8
 
-// mayProbe counts the work of hashing items, and of visiting so many positions for each.
+// mayProbe accounts for the work of hashing the items and probing the given number of bit positions
+// for each. It reports whether the command is still within its work limit.
 func mayProbe(c *command.Call, items [][]byte, hashes int) bool {
 	steps := 0
 	for _, item := range items {
@@ -19,16 +20,17 @@ func mayProbe(c *command.Call, items [][]byte, hashes int) bool {
 	return c.MayWork(steps)
 }
 
-// plan is the layers that a filter may get during one command.
+// plan lists the layers that a command may have to add to a filter. It is computed in advance, so
+// that the command can check its limits before it modifies anything.
 type plan struct {
 	layers []descriptor
-	bytes  int64       // of these layers
-	hashes int         // of these layers
-	end    *resp.Error // why no layer can follow them; nil: no more are needed
+	bytes  int64       // total size of the layers
+	hashes int         // total number of hashes in the layers
+	end    *resp.Error // why no further layer can be added, or nil if these layers suffice
 }
 
-// planFor returns the layers that so many new items need. A filter that does not exist yet gets a layer
-// even without items.
+// planFor returns the layers that f needs in order to hold the given number of new items. If f does
+// not exist yet, the plan includes its first layer even if items is zero.
 func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
 	h := s.header()
 	sum := f.summary()
@@ -62,14 +64,15 @@ func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
 	return p
 }
 
-// create stores a filter with empty layers, and returns it for changes.
+// create stores a new filter with the given empty layers and returns it, ready for editing.
 func create(c *command.Call, h header, layers []descriptor) filter {
 	h.layers = 0
 	c.PutBlob(c.Args[1], kind, h.append(nil), 0)
 	return extend(c, headerBytes, layers)
 }
 
-// extend adds empty layers to the filter, which has this length now, and returns it for changes.
+// extend appends empty layers to the filter, whose blob is currently length bytes long, and returns
+// the filter, ready for editing.
 func extend(c *command.Call, length int, layers []descriptor) filter {
 	end := length
 	for _, d := range layers {
@@ -114,10 +117,11 @@ func doAdd(c *command.Call) {
 	}
 }
 
-// insertionParser is parseAdd or parseInsert.
+// insertionParser is the type of parseAdd and parseInsert.
 type insertionParser func(args [][]byte) (insertion, *resp.Error)
 
-// doInsert returns Do for BF.MADD and BF.INSERT. The reply ends with the first item that fails.
+// doInsert returns the Spec.Do function for BF.MADD and BF.INSERT. If an item cannot be added, its
+// error is the last element of the reply.
 func doInsert(read insertionParser) func(*command.Call) {
 	return func(c *command.Call) {
 		in, err := read(c.Args)
@@ -139,17 +143,17 @@ func doInsert(read insertionParser) func(*command.Call) {
 	}
 }
 
-// adder adds the items of one command.
+// adder holds the state of a command that adds items to a filter.
 type adder struct {
 	c        *command.Call
 	f        filter
-	last     layer // of f
-	editable bool  // f is from Call.EditBlob
+	last     layer // the last layer of f
+	editable bool  // whether f was obtained from Call.EditBlob
 	plan
 }
 
-// prepare checks the key and all limits, and creates the filter if it is absent. If ok is false,
-// the command has failed without a change.
+// prepare checks the key and all limits, and creates the filter if it does not exist. If ok is
+// false, the command has failed and nothing was modified.
 func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 	a.c = c
 	blob, exists, ok := c.Blob(c.Args[1], kind)
@@ -189,7 +193,7 @@ func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 	return a, true
 }
 
-// addLayer adds the first layer of the plan.
+// addLayer appends the next planned layer to the filter.
 func (a *adder) addLayer() {
 	a.f = extend(a.c, a.f.Len(), a.layers[:1])
 	a.last = a.f.summary().last
@@ -206,11 +210,12 @@ func countAbsent(f filter, items [][]byte) (n uint64) {
 	return n
 }
 
-// add adds an item, and replies whether it was new. It returns false if it has replied with an error.
+// add adds an item and writes a reply that indicates whether the item was new. If the item cannot
+// be added, add writes an error and returns false.
 func (a *adder) add(item []byte) bool {
 	h := hashOf(item)
 	switch {
-	case a.f.has(h): // the key keeps its version
+	case a.f.has(h): // no edit, so the key's version is unchanged
 		a.c.W.Bool(false)
 		return true
 	case a.last.remainingItems() == 0 && len(a.layers) == 0:
@@ -228,7 +233,7 @@ func (a *adder) add(item []byte) bool {
 	return true
 }
 
-// insertGrowth returns Spec.Growth for the commands that add items.
+// insertGrowth returns the Spec.Growth function for a command that adds items.
 func insertGrowth(read insertionParser) func(*command.Sizes, [][]byte) (least, most int64) {
 	return func(s *command.Sizes, args [][]byte) (least, most int64) {
 		in, err := read(args)

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// The events are those that Redis 8.8 has sent.
+// The expected events were recorded from Redis 8.8.
 func TestEvents_OfFieldsAreThoseOfRedis(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("HSET h a 1 b 2")
@@ -89,7 +89,7 @@ func TestEvents_FieldsThatTheSweeperRemovesHaveExpired(t *testing.T) {
 	}
 }
 
-// The fields are those that Redis 8.8 has named.
+// The expected field names were recorded from Redis 8.8.
 func TestEvents_NameTheChangedFields(t *testing.T) {
 	for _, large := range []string{"", " long " + strings.Repeat("v", 100_000)} {
 		x := commandtest.New(t, types.Table(), 2)

@@ -8,8 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// openHash is Open for a hash that the command changes. It removes expired fields: all those that
-// the command names, and some others.
+// openHash opens the hash at the command's key for writing, and returns nil if the key holds
+// another type.
+//
+// It first removes expired fields. To bound the cost of a write, it removes only a limited number
+// of them, plus any expired fields that are named in the command's arguments. The caller can
+// therefore assume that none of the fields it operates on has expired.
 func openHash(c *command.Call) *store.Collection {
 	h := c.Open(c.Args[1], store.KindHash)
 	if h == nil {
@@ -28,7 +32,7 @@ func openHash(c *command.Call) *store.Collection {
 	return h
 }
 
-// liveField returns a field of a hash, if it has not expired.
+// liveField looks up a field, treating an expired field as missing.
 func liveField(c *command.Call, h *store.Collection, name []byte) (e store.Element, found bool) {
 	if e, found = h.Get(name); found && command.Expired(e.ExpireAt, c.Now) {
 		return store.Element{}, false
@@ -36,7 +40,8 @@ func liveField(c *command.Call, h *store.Collection, name []byte) (e store.Eleme
 	return e, found
 }
 
-// expiryEvent returns the event for fields that get this expiry.
+// expiryEvent returns the keyspace event for setting a field's expiry time to at. A time that has
+// already passed deletes the field.
 func expiryEvent(c *command.Call, at int64) string {
 	if at <= c.Now {
 		return "hdel"
@@ -44,17 +49,19 @@ func expiryEvent(c *command.Call, at int64) string {
 	return "hexpire"
 }
 
-// setExpiry sets when a field expires, or removes it if the time has passed.
+// setExpiry sets a field's expiry time. If that time has already passed, it deletes the field
+// instead and reports whether it did so.
 func setExpiry(c *command.Call, h *store.Collection, field []byte, at int64) (removed bool) {
 	if at <= c.Now {
 		return h.Delete(field)
 	}
 	h.SetExpiry(field, at)
-	c.ForceEvent(c.Args[1]) // the field may have had this expiry already
+	c.ForceEvent(c.Args[1]) // notify even if the expiry time is unchanged
 	return false
 }
 
-// fieldTime reads a time in the arguments of the named command, and returns it in unix ms.
+// fieldTime parses an expiry argument and returns it as a Unix time in milliseconds. name is the
+// command name to use in errors.
 func fieldTime(name, number []byte, unit parse.ExpiryUnit, now int64) (at int64, err *resp.Error) {
 	v, ok := resp.ParseInt(number)
 	switch {
@@ -103,7 +110,10 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 	}
 }
 
-// doHTTL returns when fields expire, or with left, how long they have left. -1: never; -2: the field is absent.
+// doHTTL returns the Spec.Do function for HTTL, HEXPIRETIME and their millisecond variants. The
+// reply for each field is its remaining time to live if left is true, and its expiry time
+// otherwise, rounded up to multiples of unit milliseconds. The reply is -1 for a field without an
+// expiry and -2 for a missing field.
 func doHTTL(left bool, unit int64) func(*command.Call) {
 	return func(c *command.Call) {
 		eachField(c, readHash(c), func(_ []byte, e store.Element, found bool) {
@@ -139,7 +149,7 @@ func doHPersist(c *command.Call) {
 	})
 }
 
-// mayReplyFields is MayReply for the values of these fields.
+// mayReplyFields reports whether the values of the given fields fit within the reply limit.
 func mayReplyFields(c *command.Call, h *store.Collection, fields [][]byte) bool {
 	if c.Limits.Reply == 0 {
 		return true
@@ -205,7 +215,7 @@ func doHGetEX(c *command.Call) {
 	}
 }
 
-// fieldSetting is an HSETEX.
+// hsetexArgs holds the parsed arguments of HSETEX.
 type fieldSetting struct {
 	fields   [][]byte // alternating names and values
 	expiry   fieldExpiry
@@ -233,7 +243,8 @@ func (x *fieldSetting) parse(args [][]byte, now int64) (err *resp.Error) {
 	return err
 }
 
-// allowed reports whether the conditions hold. A hash whose fields have all expired is absent.
+// allowed reports whether the command's conditions are met. A hash whose fields have all expired
+// counts as missing.
 func (x *fieldSetting) allowed(c *command.Call, h *store.Collection) bool {
 	if x.ofKey != 0 && (h.Len() > h.Expired(c.Now)) != (x.ofKey == command.IfPresent) {
 		return false
@@ -279,7 +290,8 @@ func doHSetEX(c *command.Call) {
 	c.W.Int(1)
 }
 
-// overdraftOfHGetEx is Spec.Overdraft. Only a new expiry time needs more memory.
+// overdraftOfHGetEx implements Spec.Overdraft for HGETEX, which needs additional memory only when
+// it sets an expiry time.
 func overdraftOfHGetEx(args [][]byte) command.Overdraft {
 	if resp.EqualFold(args[2], "fields") || resp.EqualFold(args[2], "persist") {
 		return command.NoOverdraft

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// A write removes a limited number of expired fields. The others must not be seen either.
+// A write removes only a limited number of expired fields. The test creates more than that number
+// and checks that the leftover fields are invisible to every command.
 func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 	const fields = 2*command.ExpiredAtOnce + 10
 	x := commandtest.New(t, types.Table(), 2)
@@ -58,7 +59,8 @@ func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 	}
 }
 
-// The writes of package node remove all expired fields in the end, and the hash with its last one.
+// Package node removes expired fields with background writes. Applying such writes repeatedly must
+// eventually remove every expired field, and delete a hash along with its last field.
 func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	for i := range 3 * command.ExpiredAtOnce {

@@ -10,9 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// This file reads the arguments FIELDS count field..., and the options around them.
+// This file parses the argument block FIELDS count field..., along with the options that may
+// surround it.
 
-// fieldsAfter reads the arguments FIELDS count field... of commands without options.
+// fieldsAfter parses FIELDS count field... for commands that have no options, and returns the
+// fields.
 func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
 	if !resp.EqualFold(args[0], "fields") {
 		return nil, resp.Err("Mandatory argument FIELDS is missing or not at the right position")
@@ -27,8 +29,9 @@ func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
 	return args[2:], nil
 }
 
-// eachField executes a command of the form KEY FIELDS count field...: its reply is an array of what
-// reply writes for each field. h is nil if the key holds another type.
+// eachField executes a command of the form KEY FIELDS count field... It writes an array header and
+// then calls reply to write the element for each field. It does nothing if h is nil, which means
+// that the key holds another type.
 func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e store.Element, found bool)) {
 	if h == nil {
 		return
@@ -44,10 +47,11 @@ func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e s
 	}
 }
 
-// fieldFaults are texts of errors, which depend on the command.
+// fieldErrors holds the error texts for a malformed FIELDS block, which Redis words differently for
+// different commands.
 type fieldFaults struct {
-	count string // the number of fields is not positive
-	short string // there is nothing after it
+	count string // the field count is not positive
+	short string // too few arguments follow FIELDS
 }
 
 var (
@@ -57,9 +61,11 @@ var (
 	otherFaults = fieldFaults{"invalid number of fields", "wrong number of arguments"}
 )
 
-// parseFields reads FIELDS count field..., with options before and after it. Each field has width
-// arguments. option reads an option at the beginning of args and returns the number of its
-// arguments, or 0 if it is none.
+// parseFields parses FIELDS count field..., which may be preceded and followed by options. Each
+// field consists of width arguments.
+//
+// The option callback parses one option at the start of its arguments. It returns the number of
+// arguments consumed, or 0 if it does not recognize the option.
 func parseFields(
 	args [][]byte,
 	width int64,
@@ -100,7 +106,7 @@ func parseFields(
 	return fields, nil
 }
 
-// conditionOption reads NX, XX, GT or LT.
+// conditionOption parses NX, XX, GT or LT into flags.
 func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error) {
 	flag, bad := parse.ExpireConditions([][]byte{arg})
 	switch {
@@ -113,20 +119,23 @@ func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Er
 	return 1, nil
 }
 
-// existenceOption returns IfAbsent or IfPresent if arg is the option with that name, and otherwise 0.
+// existenceOption returns IfAbsent if arg matches ifAbsent, IfPresent if it matches ifPresent, and
+// 0 otherwise.
 func existenceOption(arg []byte, ifAbsent, ifPresent string) command.OpFlags {
 	return [...]command.OpFlags{0, command.IfAbsent, command.IfPresent}[parse.Choice(arg, ifAbsent, ifPresent)]
 }
 
-// fieldExpiry is the expiry in HGETEX and HSETEX.
+// fieldExpiry holds the expiry option of HGETEX or HSETEX. The option is either a time or a
+// keyword, which is PERSIST for HGETEX and KEEPTTL for HSETEX.
 type fieldExpiry struct {
-	other  string // the option that can be in place of a time, in lower case
-	given  bool   // there is a time, or the other option
-	chosen bool   // there is the other option
-	at     int64  // unix ms
+	other  string // the keyword accepted instead of a time, in lower case
+	given  bool   // whether a time or the keyword was given
+	chosen bool   // whether the keyword was given
+	at     int64  // Unix time in milliseconds
 }
 
-// option reads an option of the named command.
+// option parses an expiry option and returns the number of arguments consumed, or 0 if args does
+// not start with one. name is the command name to use in errors.
 func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, err *resp.Error) {
 	unit := parse.ExpiryOption(args[0])
 	other := resp.EqualFold(args[0], x.other)

@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// writeField writes the value of a field, or null.
+// writeField writes a field's value to the reply, or null if the field is missing or has expired.
 func writeField(c *command.Call, h *store.Collection, field []byte) {
 	if e, found := liveField(c, h, field); found {
 		c.W.Bulk(e.Value)
@@ -43,7 +43,8 @@ func doHKeys(c *command.Call) { writeFields(c, c.W.Array, func(e store.Element) 
 
 func doHVals(c *command.Call) { writeFields(c, c.W.Array, func(e store.Element) { c.W.Bulk(e.Value) }) }
 
-// writeFields writes all fields of a hash after a header with their number.
+// writeFields calls header with the number of unexpired fields in the hash, and then calls write
+// for each of them.
 func writeFields(c *command.Call, header func(n int), write func(store.Element)) {
 	h := readHash(c)
 	if h == nil {
@@ -82,5 +83,6 @@ func doHRandField(c *command.Call) {
 	collection.Random(c, store.KindHash, "withvalues", func(e store.Element) { c.W.Bulk(e.Value) })
 }
 
-// readHash is Open for the hash that the first argument names, if the command only reads. See also openHash.
+// readHash opens the hash at the command's key for reading. Unlike openHash, it does not remove
+// expired fields.
 func readHash(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindHash) }

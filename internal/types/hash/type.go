@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Type returns the type of hashes.
+// Type returns the definition of the hash type, including its commands.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindHash,

@@ -22,8 +22,8 @@ func doHMSet(c *command.Call) {
 	}
 }
 
-// setFields sets the fields of HSET and HMSET, and returns how many were new. If it has replied
-// with an error, ok is false.
+// setFields implements HSET and HMSET. It returns the number of fields that were created. If ok is
+// false, it has already replied with an error.
 func setFields(c *command.Call) (created int64, ok bool) {
 	fields := c.Args[2:]
 	if len(fields)%2 != 0 {
@@ -37,7 +37,8 @@ func setFields(c *command.Call) (created int64, ok bool) {
 	for i := 0; i < len(fields); i += 2 {
 		c.FieldChanged(fields[i])
 	}
-	if len(fields) > 2 && h.Len() == 0 && !h.Changed() { // a new hash is written once, and not once per field
+	// Build a new hash in a single pass instead of rewriting it for each field.
+	if len(fields) > 2 && h.Len() == 0 && !h.Changed() {
 		h.Fill(len(fields)/2, func(i int) store.Element {
 			return store.Element{Key: fields[2*i], Value: fields[2*i+1]}
 		})
@@ -65,7 +66,7 @@ func doHSetNX(c *command.Call) {
 	c.W.Int(collection.OneIf(!found))
 }
 
-// replaceValue sets the field of HINCRBY and HINCRBYFLOAT, which keeps its expiry.
+// replaceValue stores the result of HINCRBY or HINCRBYFLOAT, preserving the field's expiry time.
 func replaceValue(c *command.Call, h *store.Collection, value []byte, expireAt int64) {
 	h.Set(c.Args[2], value)
 	c.FieldChanged(c.Args[2])

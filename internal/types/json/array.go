@@ -2,7 +2,8 @@ package json
 
 import "bytes"
 
-// resolve converts an index that may be negative. ok is false if v is no array with that element.
+// resolve converts an index, which counts from the end if negative, to an absolute index. ok is
+// false if v is not an array or the index is out of range.
 func (d *document) resolve(v value, index int) (i int, ok bool) {
 	if !v.is(Array) {
 		return 0, false
@@ -14,8 +15,8 @@ func (d *document) resolve(v value, index int) (i int, ok bool) {
 	return index, index >= 0 && index < n
 }
 
-// findElement returns where an element begins and ends in the body of an inline array. If there is
-// none with that index, both are len(body).
+// findElement returns the start and end offsets of an element within the body of an inline array.
+// If the index is out of range, both are len(body).
 func (d *document) findElement(body []byte, index int) (at, end int) {
 	d.scan(len(body))
 	if index < 0 {
@@ -30,7 +31,7 @@ func (d *document) findElement(body []byte, index int) (at, end int) {
 	return at, at
 }
 
-// element returns element i, which the array v must have.
+// element returns element i of the array v. The index must be in range.
 func (d *document) element(v value, i int) value {
 	items := v.body()
 	d.scan(len(items))
@@ -44,12 +45,13 @@ func (d *document) element(v value, i int) value {
 	return found
 }
 
-// eachElement calls f for the elements of an array, from the one at place from on.
+// eachElement calls f for each element of the array v, starting at index from.
 func (d *document) eachElement(v value, from int, f func(i int, v value) bool) bool {
 	return d.eachIn(v.body(), 0, from, f)
 }
 
-// eachIn is eachElement for items whose first element has the place i.
+// eachIn implements eachElement for a list of items (elements or pages) whose first element has
+// index i.
 func (d *document) eachIn(items []byte, i, from int, f func(i int, v value) bool) bool {
 	for pages := hasPages(items); len(items) > 0; {
 		var item value
@@ -71,8 +73,9 @@ func (d *document) eachIn(items []byte, i, from int, f func(i int, v value) bool
 	return true
 }
 
-// changeElement returns the array v after a change of one element. The result is nil if change
-// returns nil, or v is no array with that element.
+// changeElement replaces one element of the array v with the result of change, and returns the
+// updated array. It returns nil if change returns nil, v is not an array, or the index is out of
+// range.
 func (d *document) changeElement(v value, index int, change func(old value) value) value {
 	if v.tag() == tagArray {
 		return d.changeInlineElement(v, index, change)
@@ -105,7 +108,8 @@ func (d *document) changeInlineElement(v value, index int, change func(old value
 	return d.joinArray(body[:at], changed, body[end:])
 }
 
-// joinArray returns the array with the elements in some parts.
+// joinArray returns an array whose elements are the concatenation of a, b and c. The result is a
+// long array if the elements do not fit inline.
 func (d *document) joinArray(a, b, c []byte) value {
 	v := d.scratch.build(tagArray, a, b, c)
 	if elements := v.body(); len(elements) > inlineBytes {
@@ -114,13 +118,15 @@ func (d *document) joinArray(a, b, c []byte) value {
 	return v
 }
 
-// cutOut replaces the elements from … to-1 by others.
+// spliceOp describes the replacement of the elements in [from, to) with the encoded elements in
+// added.
 type cutOut struct {
 	from, to int
 	added    []byte
 }
 
-// splice returns the array v after a cutOut. The caller discards the removed elements.
+// splice applies c to the array v and returns the updated array. The caller must discard the
+// removed elements.
 func (d *document) splice(v value, c cutOut) value {
 	items := v.body()
 	if v.tag() == tagArray {
@@ -130,14 +136,14 @@ func (d *document) splice(v value, c cutOut) value {
 	return d.fitArray(d.spliceItems(items, c, true))
 }
 
-// offsets returns where the removed elements begin and end.
+// offsets returns the byte range of the removed elements within elements.
 func (c *cutOut) offsets(elements []byte) (from, to int) {
 	from = skip(elements, 0, c.from)
 	return from, skip(elements, from, c.to-c.from)
 }
 
-// fitArray returns an array with these items, in as many levels as they need. The elements must fit
-// already.
+// fitArray returns an array that holds the given items, adding as many levels of pages as
+// necessary. The individual elements must already have been passed through fit.
 func (d *document) fitArray(items []byte) value {
 	if !hasPages(items) && len(items) <= inlineBytes {
 		return d.scratch.build(tagArray, items, nil, nil)
@@ -148,7 +154,7 @@ func (d *document) fitArray(items []byte) value {
 	return d.scratch.build(tagLongArray, items, nil, nil)
 }
 
-// removeElements returns the array v without the elements from … to-1.
+// removeElements returns the array v without the elements in [from, to).
 func (d *document) removeElements(v value, from, to int) value {
 	if from >= to {
 		return v
@@ -160,7 +166,7 @@ func (d *document) removeElements(v value, from, to int) value {
 	return d.splice(v, cutOut{from: from, to: to})
 }
 
-// keepElements returns the array v with only the elements from … to-1.
+// keepElements returns the array v trimmed to the elements in [from, to).
 func (d *document) keepElements(v value, from, to int) value {
 	switch n := d.length(v); {
 	case from >= to:
@@ -170,7 +176,8 @@ func (d *document) keepElements(v value, from, to int) value {
 	case to == n:
 		return d.removeElements(v, 0, from)
 	}
-	// A second splice would not see the writes of the first one, so the array is built again.
+	// Trimming both ends would require two splices, but the second would not see the buffered
+	// writes of the first. Rebuild the array instead.
 	var kept []byte
 	d.eachElement(v, 0, func(i int, element value) bool {
 		if i < from || i >= to {

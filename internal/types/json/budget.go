@@ -9,16 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// budget counts what one command uses of its command.Limits, and keeps its first error. Once the
-// command has failed, all methods return false, and no further change is stored.
+// budget charges one command's work and scratch memory against its command.Limits, and records the
+// command's first error. Once the command has failed, every method that reports success returns
+// false and no further changes are stored.
 type budget struct {
 	call *command.Call
 	err  *resp.Error
-	// held is the scratch memory in use, and borrowed what the call has counted.
+	// held is the scratch memory currently in use, in bytes, and borrowed is the amount that has
+	// been charged to the call so far.
 	held, borrowed int
 }
 
-// unlimited returns a budget for work outside of a command.
+// unlimited returns a budget without limits, for work that is not part of a command.
 func unlimited() *budget { return &budget{call: &command.Call{MaxValue: math.MaxInt64}} }
 
 func (b *budget) ok() bool { return b.err == nil && !b.call.Refused() }
@@ -32,14 +34,14 @@ func (b *budget) fail(err *resp.Error) bool {
 
 func (b *budget) work(steps int) bool { return b.call.MayWork(steps) && b.err == nil }
 
-// scan counts the work of skipping through values with so many bytes.
+// scan charges the work of skipping over the given number of bytes of encoded values.
 func (b *budget) scan(bytes int) bool { return b.work(1 + bytes/32) }
 
-// convert counts the work of parsing a number.
+// convert charges the work of parsing a number.
 func (b *budget) convert(number []byte) bool { return b.work(parse.FloatSteps(number)) }
 
-// borrow counts scratch memory. The number must not depend on the capacity of a reused buffer,
-// because all replicas must refuse the same commands.
+// borrow charges scratch memory. The amount must not depend on the capacity of a reused buffer,
+// because that differs between replicas, and all replicas must reject the same commands.
 func (b *budget) borrow(bytes int) bool {
 	b.held += bytes
 	if b.held > b.borrowed {
@@ -48,7 +50,8 @@ func (b *budget) borrow(bytes int) bool {
 	return b.ok()
 }
 
-// borrowMore borrows more than is needed, so that most commands call it once.
+// borrowMore charges the shortfall to the call. It adds some headroom, so that most commands need
+// to call it only once.
 func (b *budget) borrowMore() {
 	const spareBytes = 8 << 10
 	more := b.held - b.borrowed + spareBytes
@@ -58,10 +61,10 @@ func (b *budget) borrowMore() {
 
 func (b *budget) release(bytes int) { b.held -= bytes }
 
-// keepBytes is the size of a buffer that stays for the next command.
+// keepBytes is the size of the largest buffer that is retained for the next command.
 const keepBytes = 16 << 10
 
-// reuse empties a buffer, and gives it up if it is large.
+// reuse returns buffer truncated to zero length, or nil if it is too large to be worth retaining.
 func reuse[T any](buffer []T) []T {
 	var element T
 	if uintptr(cap(buffer))*unsafe.Sizeof(element) > keepBytes {

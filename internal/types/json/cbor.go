@@ -7,15 +7,15 @@ import (
 	"unicode/utf8"
 )
 
-// cborReader converts CBOR (RFC 8949) to JSON text. It reads what Redis writes: items of a definite
-// length, and arrays of little-endian numbers (RFC 8746).
+// cborReader converts CBOR (RFC 8949) to JSON text. It supports the subset that Redis writes, which
+// consists of definite-length items and typed arrays of little-endian numbers (RFC 8746).
 type cborReader struct {
 	data []byte
 	text []byte
 	bad  bool
 }
 
-// The major types.
+// The CBOR major types.
 const (
 	cborUnsigned = iota
 	cborNegative
@@ -46,7 +46,8 @@ func (r *cborReader) take(n uint64) []byte {
 	return taken
 }
 
-// head reads the major type of an item, and its argument, which takes size more bytes.
+// head reads an item's major type and argument. size is the number of bytes that the argument
+// occupies after the initial byte.
 func (r *cborReader) head() (major byte, argument uint64, size int) {
 	const firstSized, lastSized = 24, 27
 	first := r.take(1)
@@ -66,8 +67,8 @@ func (r *cborReader) head() (major byte, argument uint64, size int) {
 	return major, argument, size
 }
 
-// item converts one item. The parser finds the mistakes that the text shows, such as a name that
-// is no string.
+// item converts one item. It does not check for errors that remain visible in the JSON text, such
+// as a map key that is not a string, because the parser will reject those.
 func (r *cborReader) item(depth int) {
 	major, n, size := r.head()
 	switch {
@@ -143,11 +144,11 @@ func floatFromBits(bits uint64, size int) float64 {
 	return sign * math.Ldexp(1024+fraction, exponent-25)
 }
 
-// numberType is the type of the numbers in an array.
+// numberType is the element type of a typed array.
 type numberType struct {
-	size   int // bytes
+	size   int // in bytes
 	signed bool
-	format *floatFormat // nil: an integer
+	format *floatFormat // nil for integers
 }
 
 func numberTypeOf(tag uint64) (t numberType, ok bool) {
@@ -164,7 +165,7 @@ func numberTypeOf(tag uint64) (t numberType, ok bool) {
 	return t, false
 }
 
-// numbers converts the array of numbers that follows a tag.
+// numbers converts the typed array that follows the given tag.
 func (r *cborReader) numbers(tag uint64) {
 	t, ok := numberTypeOf(tag)
 	major, n, _ := r.head()
@@ -193,7 +194,7 @@ func (r *cborReader) number(bits uint64, t numberType) {
 		r.text = strconv.AppendInt(r.text, int64(bits<<unused)>>unused, 10)
 	case t.format == nil:
 		r.text = strconv.AppendUint(r.text, bits, 10)
-	case t.format == &bf16: // the upper half of an FP32
+	case t.format == &bf16: // BF16 is the upper half of an FP32
 		r.float(t.format.shorten(floatFromBits(bits<<16, 4)))
 	default:
 		r.float(t.format.shorten(floatFromBits(bits, t.size)))

@@ -1,25 +1,22 @@
-// Package json has the commands JSON.* on documents.
+// Package json implements the JSON document type and its JSON.* commands.
 //
-// A command parses its path (path.go, filter.go) and its JSON text (parse.go), selects values in the
-// document (selection.go), and prints them (print.go) or edits them (update.go, edit.go, scalar.go).
+// A command parses its path (path.go, filter.go) and any JSON text in its arguments (parse.go), and
+// selects the matching values in the document (selection.go). It then either prints those values
+// (print.go) or edits them (update.go, edit.go, scalar.go).
+//
+// A path is either a JSONPath, which starts with $, or a legacy path such as .a.b, which uses the
+// older syntax of Redis's JSON module. Most commands return a result for every match of a JSONPath,
+// but only one result for a legacy path.
 //
 // # Values
 //
-// A value is stored as its text, with a length instead of the punctuation. So a search skips a value
-// in one step, printing copies bytes, and a value is hardly ever longer than its compact text.
+// A value is stored as its JSON text, except that a short head with a tag and a length replaces the
+// quotes, brackets and separators. A lookup can therefore skip a value without scanning it,
+// printing mostly copies bytes, and a stored value is rarely longer than its compact JSON text.
 //
 //	value   tag: 3 bits, length: 5 bits │ [length u8, u16 or u32: if the 5 bits are 29, 30 or 31] │ body
 //
 //	{"a":[1,true]}   object 10 │ string 1 │ a │ array 7 │ literal 1 │ 1 │ literal 4 │ true
-//
-// # Records
-//
-// A document is a collection of records, sorted by key (store.KindDocument). Snapshots, the undo log
-// and the copies of jobs treat it like any collection: they copy only the nodes that change.
-//
-// A small document is one record. A value whose body would exceed 2 KiB moves into records of its
-// own, and leaves a few bytes that refer to them. So an edit of one value rewrites at most 2 KiB for
-// each step of its path, in a document of any size. Numbers are uvarints.
 //
 //	key            record                                      referred to by
 //	0              root value, size (see measure), next ID
@@ -27,24 +24,52 @@
 //	0, ID          elements or pages: see pages.go             page: elements below it, ID
 //	1, ID, name    number for the order of members, value      long object: ID, members, next number
 //
+// # Records
+//
+// A document is stored as a collection of records that are sorted by key (store.KindDocument).
+// Snapshots, the undo log and the copies made for jobs treat it like any other collection, and copy
+// only the tree nodes that change.
+//
+// A small document fits in a single record, the root record. When a value's body would exceed 2
+// KiB, the value moves into records of its own, and its parent holds only a reference of a few
+// bytes. Such a value is called long, and any other value is called inline. As a result, editing
+// one value rewrites at most 2 KiB for each step of its path, regardless of the size of the
+// document.
+//
+// The records have the following layout, in which all numbers are uvarints:
+//
+//	key            record                                      referenced by
+//	0              root value, size (see measure), next ID
+//	0, ID          the text of a long string                   long string: ID
+//	0, ID          elements or pages (see pages.go)            page: element count, ID
+//	1, ID, name    member's sequence number, value             long object: ID, member count, next number
+//
 // # Invariants
 //
-//   - Each record but the root is referred to exactly once. Only the text of a long string, and a
-//     name in a key, exceed 2 KiB by more than a few bytes.
-//   - The records depend only on the commands that were applied. So all replicas count the same work.
-//   - A command that fails has changed nothing. One edit collects its writes before it stores them. A
-//     command with several edits works on copies of the nodes (execution.transact).
+//   - Every record except the root is referenced exactly once.
+//   - Only the text of a long string and a member name in a key can exceed 2 KiB by more than a few
+//     bytes.
+//   - The records are determined solely by the commands that have been applied, so all replicas
+//     count the same amount of work for a command.
+//   - A command that fails leaves the document unchanged. A single edit buffers its writes and
+//     stores them only on success, and a command that makes several edits works on copies of the
+//     tree nodes (see execution.transact).
 //
 // # Limits
 //
-// A document nests at most 127 arrays and objects, and its compact text fits into max-value-bytes. A
-// path has at most 64 KiB. Each value that a command visits counts against work-limit, copies of a
-// value against memory-limit, and parsed text, matches and printed text against buffer-limit. The
-// matches of a path are also limited by the size of the document (selection.eachInDocument). A
-// reply that is much longer than its document is counted before it is built (printer.printReply).
+// A document can nest at most 127 arrays and objects, and its compact text must fit in
+// max-value-bytes. A path can be at most 64 KiB long.
 //
-// # Left out
+// Every value that a command visits counts against work-limit. Copies of a value count against
+// memory-limit, and parsed text, matches and printed text count against buffer-limit. The number of
+// matches for a path is also limited in proportion to the size of the document (see
+// selection.eachInDocument). A reply that would be much longer than the document is measured before
+// it is built (see printer.printReply).
 //
-// The extensions of JSONPath in Redis 8.10, the undocumented option FORMAT, and the versions 0 and
-// 5 of Redis's format. See docs/decisions/0066 for the alternatives to this layout.
+// # Not supported
+//
+// This package does not support the JSONPath extensions in Redis 8.10, the undocumented FORMAT
+// option, or versions 0 and 5 of Redis's serialization format.
+//
+// See docs/decisions/0066 for the alternatives to this storage layout.
 package json

@@ -8,25 +8,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The first byte of a record's key. The root record has this byte alone, so it comes first.
+// The possible first bytes of a record's key. The root record's key is recordOfValue alone, so it
+// sorts first.
 const (
-	recordOfValue  = 0 // then an ID: a long string, or a page of a long array
-	recordOfMember = 1 // then the ID of a long object, and a name
+	recordOfValue  = 0 // followed by the ID of a long string or an array page
+	recordOfMember = 1 // followed by a long object's ID and a member name
 )
 
-// lookupSteps is the work of finding one record.
+// lookupSteps is the work charged for looking up one record.
 const lookupSteps = 8
 
-// document reads and changes the records of one key.
+// document reads and modifies the records that make up the JSON document at one key.
 //
-// The values that it returns are views into these records, and any write makes them invalid. So an
-// edit first collects its writes, and flush then stores all of them, or none after an error.
+// The values that it returns point into those records, and are invalidated by any change to them.
+// An edit therefore buffers its writes. If the edit succeeds, flush stores all of them, and
+// otherwise they are discarded.
 type document struct {
 	*budget
 	records  *store.Collection
 	detached bool // see execution.transact
 
-	// The root record. root is nil if the key is absent.
+	// The contents of the root record. root is nil if the key does not exist.
 	root   value
 	size   int64 // see measure
 	nextID uint64
@@ -36,7 +38,7 @@ type document struct {
 	key     []byte
 }
 
-// write is a change of the records that is not stored yet.
+// write is a buffered change to the records.
 type write struct {
 	action      action
 	key, record []byte
@@ -47,16 +49,18 @@ type action uint8
 const (
 	putRecord action = iota
 	deleteRecord
-	deletePrefix // all records whose keys begin with write.key
+	deletePrefix // delete all records whose keys start with write.key
 )
 
-// writeBytes is the scratch memory of a write besides its key and record.
+// writeBytes is the scratch memory charged for a write in addition to its key and record.
 const writeBytes = 96
 
-// load reads the root record.
+// load attaches d to a collection of records and decodes the root record.
 func (d *document) load(records *store.Collection) {
 	d.records = records
-	records.DecompressOnce() // the matches of a path refer to records, and may repeat them
+	// The matches of a path point into records and may refer to the same record many times, so each
+	// record must be decompressed only once.
+	records.DecompressOnce()
 	if records.Len() == 0 {
 		d.root = nil
 		d.size = 0
@@ -70,7 +74,7 @@ func (d *document) load(records *store.Collection) {
 	d.nextID, _ = cutUvarint(rest)
 }
 
-// reset forgets the writes and the results of alloc.
+// reset discards the buffered writes and everything allocated from d.scratch.
 func (d *document) reset() {
 	clear(d.writes)
 	d.writes = reuse(d.writes)
@@ -82,28 +86,28 @@ func (d *document) newID() uint64 {
 	return d.nextID - 1
 }
 
-// keyOf returns the key of a record. It is valid until the next call.
+// keyOf builds the key of a record. The result is valid until the next call.
 func (d *document) keyOf(first byte, id uint64, name []byte) []byte {
 	d.key = append(binary.AppendUvarint(append(d.key[:0], first), id), name...)
 	return d.key
 }
 
-// get returns a record, or nil. It does not see the writes that are not stored yet.
+// get returns a record, or nil if it does not exist. It does not see buffered writes.
 func (d *document) get(first byte, id uint64, name []byte) []byte {
 	d.work(lookupSteps + len(name)/command.BytesPerStep)
 	e, _ := d.records.Get(d.keyOf(first, id, name))
 	return e.Value
 }
 
-// write adds a write. record must not be a view into the records.
+// write buffers a write. record must not point into the stored records.
 func (d *document) write(a action, key, record []byte) {
 	if d.scratch.hold(writeBytes) && d.work(lookupSteps+command.StepsOf(len(key)+len(record))) {
 		d.writes = append(d.writes, write{a, d.scratch.concat(key, nil, nil), record})
 	}
 }
 
-// writeRoot adds the write of the root record. It leaves that out if the record stays as it is,
-// unless nothing else would give the key a new version.
+// writeRoot buffers a write of the root record. It skips the write if the record is unchanged,
+// except when there are no other writes, since the edit must still give the key a new version.
 func (d *document) writeRoot(root value) {
 	record := append(d.scratch.alloc(len(root)+2*binary.MaxVarintLen64), root...)
 	record = appendTotals(record, d.size, d.nextID)
@@ -112,14 +116,14 @@ func (d *document) writeRoot(root value) {
 	}
 }
 
-// appendTotals appends what follows the value in the root record.
+// appendTotals appends the fields that follow the root value in the root record.
 func appendTotals(record []byte, size int64, nextID uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(record, uint64(size)), nextID)
 }
 
-// flush stores the writes.
+// flush applies the buffered writes to the records.
 func (d *document) flush() {
-	if d.root == nil && len(d.writes) > 1 { // a new document: all writes are puts
+	if d.root == nil && len(d.writes) > 1 { // for a new document, all writes are puts
 		d.records.Fill(len(d.writes), func(i int) store.Element {
 			return store.Element{Key: d.writes[i].key, Value: d.writes[i].record}
 		})
@@ -138,10 +142,10 @@ func (d *document) flush() {
 	}
 }
 
-// afterAllNames is a byte that UTF-8 does not use.
+// afterAllNames sorts after every member name, because this byte never occurs in UTF-8.
 const afterAllNames = 0xff
 
-// text returns the stored text of a string.
+// text returns a string's text in its stored form, which is still escaped.
 func (d *document) text(v value) []byte {
 	text := v.body()
 	if v.tag() == tagLongString {
@@ -152,7 +156,7 @@ func (d *document) text(v value) []byte {
 	return text
 }
 
-// length returns the bytes of a string, the elements of an array, or the members of an object.
+// length returns the number of bytes in a string, elements in an array, or members in an object.
 func (d *document) length(v value) int {
 	body := v.body()
 	d.scan(len(body))
@@ -169,13 +173,14 @@ func (d *document) length(v value) int {
 	return len(unescape(d.text(v)))
 }
 
-// step leads from a container to one of its values.
+// A step is one component of a path. It selects an object member by name or an array element by
+// index.
 type step struct {
-	name  []byte // of a member; nil for an element
-	index int    // negative: from the end
+	name  []byte // nil for an array element
+	index int    // counts from the end if negative
 }
 
-// child returns the value that a step leads to, or nil.
+// child returns the child of v that s selects, or nil if there is none.
 func (d *document) child(v value, s step) value {
 	if s.name != nil {
 		return d.member(v, s.name)
@@ -191,7 +196,7 @@ func (d *document) child(v value, s step) value {
 	return nil
 }
 
-// find returns the value that some steps lead to, or nil.
+// find follows steps from v and returns the value that it reaches, or nil if there is none.
 func (d *document) find(v value, steps []step) value {
 	for i := 0; i < len(steps) && v != nil; i++ {
 		v = d.child(v, steps[i])
@@ -199,8 +204,8 @@ func (d *document) find(v value, steps []step) value {
 	return v
 }
 
-// eachChild calls f for the values in a container, in their order. Like all methods whose names
-// begin with each, it stops and returns false if f returns false, or after an error.
+// eachChild calls f for each value in a container, in order. Like the other methods whose names
+// start with "each", it stops and returns false if f returns false or the command has failed.
 func (d *document) eachChild(v value, f func(s step, child value) bool) bool {
 	if v.is(Object) {
 		return d.eachMember(v, func(name []byte, child value) bool { return f(step{name: name}, child) })

@@ -11,11 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// In Redis's format a document is the value of a module. Its items depend on the version:
+// Redis serializes a document as a module value, whose items depend on the format version:
 //
-//	2   the text; a number, and if that is not 0, two names of a search index
-//	3   the text, as dump writes it: see rdb.JSON
-//	4   the document in CBOR: see cbor.go
+//	2   the JSON text, then a number, then two names of a search index if that number is nonzero
+//	3   the JSON text; this is the version that dump writes (see rdb.JSON)
+//	4   the document encoded as CBOR (see cbor.go)
 const (
 	versionWithIndex = 2
 	versionCBOR      = 4
@@ -31,7 +31,7 @@ func dump(e *store.Entry) rdb.Value {
 	return rdb.JSON(p.text)
 }
 
-// decode returns the records of a document in Redis's format.
+// decode converts a document from Redis's serialization format into records.
 func decode(v *rdb.Value) ([]rdb.Element, error) {
 	root, err := parseModule(v.Module)
 	if err != nil {
@@ -73,20 +73,21 @@ func textOf(m *rdb.ModuleValue) ([]byte, error) {
 	return m.Items[0].Text, nil
 }
 
-// sameDocument is Type.Equal. The version of the format and the order of members do not count.
+// sameDocument implements Type.Equal. It ignores the format version and the order of object
+// members.
 func sameDocument(a, b *rdb.Value) bool {
 	x, errX := parseModule(a.Module)
 	y, errY := parseModule(b.Module)
 	return errX == nil && errY == nil && sameParsed(x, y)
 }
 
-// sameParsed compares two values from the parser. Unlike document.equal, it sorts the members,
-// because such a value has no index.
+// sameParsed compares two values produced by the parser. Unlike document.equal, it sorts the
+// members instead of looking them up by name, because a parsed object has no index.
 func sameParsed(a, b value) bool {
 	if a.tag() != b.tag() || !a.isContainer() {
 		return bytes.Equal(a, b)
 	}
-	children := func(v value) (all [][2]value) { // with their names
+	children := func(v value) (all [][2]value) { // (name, value) pairs
 		for rest := v.body(); len(rest) > 0; {
 			var child [2]value
 			if v.tag() == tagObject {
@@ -103,7 +104,7 @@ func sameParsed(a, b value) bool {
 	})
 }
 
-// newDocument returns a document without limits.
+// newDocument returns a document with an unlimited budget.
 func newDocument() *document {
 	b := unlimited()
 	return &document{budget: b, scratch: scratch{budget: b}}

@@ -35,7 +35,8 @@ func TestDump_IsTheCompactTextAndRestoresTheDocument(t *testing.T) {
 	}
 }
 
-// The plain items are examples of RFC 8949, appendix A.
+// cborCases maps hex-encoded CBOR to the equivalent JSON text. The untagged items are based on the
+// examples in RFC 8949, appendix A.
 var cborCases = map[string]string{
 	"1b ffffffffffffffff": "18446744073709551615",
 	"39 03e7":             "-1000",

@@ -6,14 +6,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// dumpOverhead is what rdb.ModuleValue.Bytes adds to the text. RESTORE limits their sum.
+// dumpOverhead is the number of bytes that rdb.ModuleValue.Bytes adds to the length of the JSON
+// text. RESTORE applies max-value-bytes to the sum, so edits must do the same.
 const dumpOverhead = 8
 
-// edit changes the value that some steps lead to, and reports whether it has. change is not called
-// if there is no such value. It returns the new value, or nil to change nothing. It must discard the
-// values that it removes, and adopt those that it adds.
+// edit replaces the value at the path given by steps with the result of change, and reports whether
+// the document was modified. If the path does not exist, change is not called.
 //
-// An edit rewrites only the records on its way. It takes effect as a whole, or not at all.
+// change returns the new value, or nil to leave the document unchanged. It must call discard for
+// each value that it removes and adopt for each value that it adds.
+//
+// An edit is atomic, and rewrites only the records along its path.
 func (d *document) edit(steps []step, change func(old value) value) (changed bool) {
 	oldSize := d.size
 	root := d.rewrite(d.root, steps, change)
@@ -25,13 +28,16 @@ func (d *document) edit(steps []step, change func(old value) value) (changed boo
 	return changed
 }
 
-// replace replaces the whole document, which may be absent, by a value from the parser.
+// replace replaces the entire document with v, a value produced by the parser. The document need
+// not exist.
 func (d *document) replace(v value) (changed bool) {
 	d.root = nil
 	d.size = 0
 	d.nextID = 0
 	changed = d.prepare(d.adopt(v), 0)
-	if n := d.records.Len(); changed && n > 0 && n+len(d.writes) > 2 { // else one put replaces all
+	// If the old and new documents are each a single record, the put overwrites everything and
+	// there is no need to clear.
+	if n := d.records.Len(); changed && n > 0 && n+len(d.writes) > 2 {
 		d.clear()
 	}
 	if changed {
@@ -41,7 +47,8 @@ func (d *document) replace(v value) (changed bool) {
 	return changed
 }
 
-// endEdit prepares the next edit. Only a detached document can have one.
+// endEdit resets the per-edit state. Only a detached document may be edited again, so only then
+// does it reload the root record.
 func (d *document) endEdit() {
 	d.reset()
 	d.root = nil
@@ -50,11 +57,12 @@ func (d *document) endEdit() {
 	}
 }
 
-// clear removes all records, and so the key.
+// clear removes all records, which deletes the key.
 func (d *document) clear() { d.records.Cut(0, d.records.Len()) }
 
-// prepare completes the writes of an edit, and reports whether they may be stored. A document may
-// shrink even if it stays too large, because the limit may have been lowered.
+// prepare checks the size limit, buffers the write of the root record, and reports whether the edit
+// may be flushed. An edit that shrinks the document is allowed even if the result is still too
+// large, because the limit may have been lowered since the document was written.
 func (d *document) prepare(root value, oldSize int64) bool {
 	if d.size > oldSize && d.size+dumpOverhead > d.call.MaxValue {
 		return d.fail(errTooLarge)
@@ -63,7 +71,8 @@ func (d *document) prepare(root value, oldSize int64) bool {
 	return d.ok()
 }
 
-// rewrite returns v after a change of the value that some steps lead to; nil if nothing changes.
+// rewrite applies change to the value at steps below v, and returns the updated v. It returns nil
+// if nothing changed.
 func (d *document) rewrite(v value, steps []step, change func(old value) value) value {
 	switch {
 	case v == nil:
@@ -78,14 +87,15 @@ func (d *document) rewrite(v value, steps []step, change func(old value) value) 
 	return d.changeElement(v, steps[0].index, next)
 }
 
-// adopt returns a value from the parser in the form for a record. Large parts get their own records.
+// adopt prepares a value produced by the parser for storage in the document. It adds the value to
+// the document's size and moves any large parts into records of their own.
 func (d *document) adopt(v value) value {
 	d.size += d.measure(v, false)
 	d.work(command.StepsOf(len(v)))
 	return d.fit(v)
 }
 
-// adoptAll is adopt for several values.
+// adoptAll is like adopt, but for a sequence of values.
 func (d *document) adoptAll(values []byte) []byte {
 	for rest := values; len(rest) > 0; {
 		var v value
@@ -95,10 +105,11 @@ func (d *document) adoptAll(values []byte) []byte {
 	return d.fitAll(values, false)
 }
 
-// discard gives up a value that an edit removes.
+// discard accounts for a value that an edit removes. It subtracts the value from the document's
+// size and deletes its records.
 func (d *document) discard(v value) { d.size -= d.measure(v, true) }
 
-// exchange discards a value, unless it is nil, and adopts another one.
+// exchange discards old, if it is non-nil, and adopts v in its place.
 func (d *document) exchange(old, v value) value {
 	if old != nil {
 		d.discard(old)
@@ -106,14 +117,15 @@ func (d *document) exchange(old, v value) value {
 	return d.adopt(v)
 }
 
-// nameSize returns what a member adds to the size besides its value.
+// nameSize returns the number of bytes that a member's name adds to the document's size.
 func nameSize(name []byte) int64 { return int64(len(name) + len(`"":`)) }
 
-// emptyContainerSize is the result of measure for [] and {}.
+// emptyContainerSize is the size that measure returns for [] and {}.
 const emptyContainerSize = int64(len("[],"))
 
-// measure returns the size of a value: the length of its compact text, with a comma after it and
-// after each value in it. If remove is true, measure also deletes the records of the value.
+// measure returns the size of v, defined as the length of its compact JSON text if v and every
+// value nested in it were followed by a comma. If remove is true, measure also deletes the records
+// of v and its nested values.
 func (d *document) measure(v value, remove bool) (size int64) {
 	size = emptyContainerSize
 	switch v.tag() {
@@ -138,7 +150,7 @@ func (d *document) measure(v value, remove bool) (size int64) {
 	return size
 }
 
-// deleteRecords deletes the records of a value, but not those of the values in it.
+// deleteRecords deletes v's own records, but not the records of values nested in it.
 func (d *document) deleteRecords(v value) {
 	id, _ := cutUvarint(v.body())
 	switch v.tag() {
@@ -151,7 +163,8 @@ func (d *document) deleteRecords(v value) {
 	}
 }
 
-// fit is adopt without counting the size.
+// fit makes v small enough to be stored inside a record, by moving its large parts into records of
+// their own. Unlike adopt, it does not update the document's size.
 func (d *document) fit(v value) value {
 	body := v.body()
 	switch {
@@ -172,7 +185,8 @@ func (d *document) fit(v value) value {
 	return d.fitObject(v)
 }
 
-// fitAll is fit for several values. If named is true, a name comes before each.
+// fitAll is like fit, but for a sequence of values. If named is true, each value is preceded by a
+// member name.
 func (d *document) fitAll(values []byte, named bool) []byte {
 	var fitted []byte
 	copied := 0
@@ -193,8 +207,9 @@ func (d *document) fitAll(values []byte, named bool) []byte {
 	return append(fitted, values[copied:]...)
 }
 
-// equal compares two values. The order of members does not matter. If exactType is true, 1 and 1.0
-// differ. Only b may be a value from the parser.
+// equal reports whether two values are equal, ignoring the order of object members. If exactType is
+// true, 1 and 1.0 are considered different. a must come from a document, whereas b may also come
+// from the parser.
 func (d *document) equal(a, b value, exactType bool) bool {
 	t := a.valueType()
 	switch {

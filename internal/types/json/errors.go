@@ -5,7 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Errors with the texts of Redis.
+// Errors whose texts match Redis.
 var (
 	errNoKey      = resp.Err("could not perform this operation on a key that doesn't exist")
 	errNoPath     = resp.Err("Path does not exist")
@@ -21,7 +21,7 @@ var (
 	errFloatRange = resp.Err("value out of range for the FPHA type")
 )
 
-// Errors for the limits of this server.
+// Errors for limits that are specific to VegaDB.
 var (
 	errTooLarge    = command.ErrDocumentTooLarge
 	errLongPath    = resp.Err("the path is longer than 64 KiB")
@@ -30,7 +30,7 @@ var (
 	errFormat      = resp.Err("FORMAT is not supported, except as STRING or JSON in JSON.GET and JSON.SET")
 )
 
-// errNoSuch is for a legacy path that selects no value of a type.
+// errNoSuch returns the error for a legacy path that does not match any value of type t.
 func errNoSuch(t ValueType) *resp.Error {
 	what := [...]string{
 		Boolean: "not a bool", Number: "does not contains a number",

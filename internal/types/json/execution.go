@@ -6,7 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// execution is the state of one command. The next commands of a command.Call reuse its buffers.
+// execution holds the state of one running JSON command. It is cached in the command.Call, so that
+// later commands can reuse its buffers.
 type execution struct {
 	budget
 	args      [][]byte
@@ -18,11 +19,12 @@ type execution struct {
 	selection selection
 	printer   printer
 
-	depth   int      // of the value that is being changed
+	depth   int      // nesting depth of the value being modified
 	results []result // see update
 }
 
-// execute returns Spec.Do for a command. If the command fails, its error replaces its reply.
+// execute wraps do as a Spec.Do function. If the command fails, any partial reply is replaced with
+// the error.
 func execute(do func(x *execution)) func(*command.Call) {
 	return func(c *command.Call) {
 		x, ok := c.Buffers[kind].(*execution)
@@ -57,7 +59,8 @@ func newExecution() *execution {
 	return x
 }
 
-// reset drops large buffers, and the views into the request, which may be large.
+// reset releases large buffers and clears all references to the request, so that a large request is
+// not kept alive.
 func (x *execution) reset() {
 	x.args = nil
 	x.w = nil
@@ -74,7 +77,8 @@ func (x *execution) reset() {
 	x.doc.key = reuse(x.doc.key)
 }
 
-// pathArg parses the argument at a place as x.path. The default is the root, as a legacy path.
+// pathArg parses the argument at index into x.path. If the argument is missing, the path defaults
+// to the root in legacy syntax.
 func (x *execution) pathArg(place int) bool {
 	if place >= len(x.args) {
 		x.path = path{steps: x.path.steps[:0], legacy: true}
@@ -83,7 +87,8 @@ func (x *execution) pathArg(place int) bool {
 	return x.paths.parse(x.args[place], &x.path)
 }
 
-// intArg returns the integer at a place among the arguments, or absent. After an error, x has failed.
+// intArg parses the argument at index as an integer, and returns absent if the argument is missing.
+// If it is not an integer, intArg fails the command.
 func (x *execution) intArg(place int, absent int64) int64 {
 	if place >= len(x.args) {
 		return absent
@@ -95,37 +100,38 @@ func (x *execution) intArg(place int, absent int64) int64 {
 	return n
 }
 
-// atMost checks the number of arguments, with the command's name.
+// atMost fails the command if it has more than n arguments, including the command name.
 func (x *execution) atMost(n int) bool {
 	return len(x.args) <= n || x.failArity()
 }
 
 func (x *execution) failArity() bool { return x.fail(parse.ErrArity(x.args[0])) }
 
-// open opens the document at key, which may be absent.
+// open opens the document at key, which need not exist.
 func (x *execution) open(key []byte) bool {
 	records := x.call.Open(key, kind)
 	if records == nil {
-		return x.fail(command.ErrWrongType) // a refusal takes the place of this error
+		return x.fail(command.ErrWrongType) // overridden if a limit caused the failure
 	}
 	if x.doc.root != nil && x.doc.records != records {
-		// max-value-bytes bounds one decompressed document, but nothing bounds all documents of a JSON.MSET.
+		// Release the previous document's decompressed records. max-value-bytes bounds the size of
+		// one document, but nothing bounds the total for all documents in a JSON.MSET.
 		x.doc.records.ForgetDecompressed()
 	}
 	x.doc.load(records)
 	return x.ok()
 }
 
-// openAtPath reads the arguments key [path], and opens the document, which may be absent.
+// openAtPath parses the arguments key [path] and opens the document, which need not exist.
 func (x *execution) openAtPath() bool { return x.atMost(3) && x.pathArg(2) && x.open(x.args[1]) }
 
-// exists checks that the open document is present.
+// exists fails the command if the open document does not exist.
 func (x *execution) exists() bool { return x.doc.root != nil || x.fail(errNoKey) }
 
-// openPresent opens the document of the first argument, which must exist.
+// openPresent opens the document at the command's key, and fails the command if it does not exist.
 func (x *execution) openPresent() bool { return x.open(x.args[1]) && x.exists() }
 
-// eachMatch calls found for the values that x.path selects, for a read.
+// eachMatch calls found for each value that x.path selects. It is meant for reads only.
 func (x *execution) eachMatch(found func(v value) bool) {
 	if !x.path.singular() {
 		x.selection.eachInDocument(&x.path, found)

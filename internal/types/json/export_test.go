@@ -7,10 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Power is power.
+// Power exports power for tests.
 func Power(x, y float64) float64 { return power(x, y) }
 
-// CheckRecords checks the size of a document, and that deleting its values would delete all records.
+// CheckRecords verifies two invariants of a stored document: the size in the root record is
+// accurate, and every record is reachable from the root. It finds the reachable records by
+// computing which records a deletion of the root value would remove.
 func CheckRecords(e *store.Entry) error {
 	d := newDocument()
 	d.load(collection.View(e))

@@ -7,14 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// floatFormat is a binary format for the option FPHA of JSON.SET.
+// floatFormat describes a binary floating-point format. The FPHA option of JSON.SET rounds arrays
+// of numbers to such a format.
 type floatFormat struct {
 	name string
-	// A number has so many significant bits, and is below 2^maxExponent.
+	// bits is the number of significant bits. All finite numbers are less than 2^maxExponent in
+	// magnitude.
 	bits, maxExponent int
 }
 
-// The formats. They never change.
+// The supported formats. They must not be modified.
 var (
 	fp16 = floatFormat{"fp16", 11, 16}
 	bf16 = floatFormat{"bf16", 8, 128}
@@ -22,7 +24,7 @@ var (
 	fp64 = floatFormat{"fp64", 53, 1024}
 )
 
-// floatFormatNamed returns the format with a name, in upper or lower case, or nil.
+// floatFormatNamed returns the format with the given name, ignoring case, or nil if there is none.
 func floatFormatNamed(name []byte) *floatFormat {
 	for _, f := range [...]*floatFormat{&fp16, &bf16, &fp32, &fp64} {
 		if resp.EqualFold(name, f.name) {
@@ -32,10 +34,11 @@ func floatFormatNamed(name []byte) *floatFormat {
 	return nil
 }
 
-// round returns the nearest number of the format, or an infinity.
+// round rounds x to the nearest number that the format can represent. It returns an infinity if x
+// is out of range.
 func (f *floatFormat) round(x float64) float64 {
 	_, exponent := math.Frexp(x)
-	unit := max(exponent, 3-f.maxExponent) - f.bits // the exponent of the last bit
+	unit := max(exponent, 3-f.maxExponent) - f.bits // exponent of the least significant bit
 	x = math.Ldexp(math.RoundToEven(math.Ldexp(x, -unit)), unit)
 	if _, exponent = math.Frexp(x); exponent > f.maxExponent {
 		return math.Inf(1)
@@ -43,10 +46,10 @@ func (f *floatFormat) round(x float64) float64 {
 	return x
 }
 
-// shorten returns the number with the fewest digits that the format rounds as it rounds x. Example:
-// 0.123456 in FP16 is 0.1235. The result is an infinity if x is out of range.
+// shorten returns the shortest decimal number that rounds to the same value as x in this format.
+// For example, 0.123456 becomes 0.1235 in FP16. It returns an infinity if x is out of range.
 func (f *floatFormat) shorten(x float64) float64 {
-	const maxDigits = 9 // identify any FP32
+	const maxDigits = 9 // enough to identify any FP32
 	if f == &fp64 {
 		return x
 	}

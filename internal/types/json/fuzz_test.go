@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// textOf returns a document, and checks that its text gives the same document again.
+// textOf returns the JSON text of the document at key, after checking that the text round-trips
+// through JSON.SET.
 func (db *database) textOf(key string) string {
 	db.checkRecords(key)
 	reply, _, _ := resp.CutReply([]byte(db.do("JSON.GET", key)))
@@ -20,8 +21,8 @@ func (db *database) textOf(key string) string {
 	return text
 }
 
-// FuzzParse compares with the standard library, which also accepts bad UTF-8, half of a surrogate
-// pair, and more levels.
+// FuzzParse compares the parser with encoding/json. The standard library is more lenient in that it
+// accepts invalid UTF-8, unpaired surrogates and deeper nesting.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{
 		`{"a":[1,-0,1.5e3,"\u00e9\n\ud83d\ude00"],"a":null,"":{}}`, `[1,]`, ` true`, `1e999`, `"\ud800"`,
@@ -49,7 +50,9 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzPath runs each command with any path on a document with all kinds of records.
+// FuzzPath runs a range of commands with arbitrary paths on a document that contains every kind of
+// record. A command that fails must leave the document unchanged, and one that succeeds must leave
+// it consistent.
 func FuzzPath(f *testing.F) {
 	for _, path := range []string{
 		"$..*", ".a[-1].b", `$['o', "s"]`, "$.l[1:900:7,0]", `$..[?(@.b=~"^x" || !(@>=$.n) && @!=null)]`, "$[?",

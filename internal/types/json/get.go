@@ -30,13 +30,13 @@ func doGet(x *execution) {
 	})
 }
 
-// getOptions reads the options of JSON.GET, and appends its other arguments to paths.
+// getOptions parses the options of JSON.GET and appends the remaining arguments to paths.
 func (x *execution) getOptions(paths [][]byte) [][]byte {
 	for args := x.args[2:]; len(args) > 0; args = args[1:] {
 		var option *[]byte
 		var format []byte
 		switch parse.Keyword(args[0]) {
-		case "noescape": // has had no effect since version 2 of Redis's module
+		case "noescape": // ignored since version 2 of Redis's module
 			continue
 		case "indent":
 			option = &x.printer.indent
@@ -64,13 +64,14 @@ func (x *execution) getOptions(paths [][]byte) [][]byte {
 	return paths
 }
 
-// checkFormat checks the argument of the option FORMAT, which some clients send with its default.
+// checkFormat validates the argument of the FORMAT option. The option is otherwise unsupported, but
+// some clients always send it with its default value.
 func (x *execution) checkFormat(format []byte) bool {
 	return parse.Choice(format, "string", "json") != 0 || x.fail(errFormat)
 }
 
-// printMatches prints an array of the values that x.path selects, or only the first one. It returns
-// false if that one is missing.
+// printMatches prints the values that x.path selects as a JSON array. If onlyFirst is true, it
+// prints just the first value instead, and returns false if there is none.
 func (x *execution) printMatches(onlyFirst bool) (found bool) {
 	p := &x.printer
 	if !onlyFirst {
@@ -86,8 +87,8 @@ func (x *execution) printMatches(onlyFirst bool) (found bool) {
 	return v != nil
 }
 
-// printSeveral prints an object with a member for each path. If one path is not a legacy path, all
-// get an array of their values.
+// printSeveral prints a JSON object with one member per path. If all paths are legacy paths, each
+// member holds the path's first match. Otherwise every member holds an array of all matches.
 func (x *execution) printSeveral(paths [][]byte) {
 	legacy := true
 	for _, text := range paths {
@@ -110,7 +111,7 @@ func (x *execution) printSeveral(paths [][]byte) {
 	x.printer.close('}')
 }
 
-// doMGet replies with null for a key of another type, as MGET does.
+// doMGet implements JSON.MGET. Like MGET, it returns null for a key of another type.
 func doMGet(x *execution) {
 	keys := x.args[1 : len(x.args)-1]
 	w := x.w

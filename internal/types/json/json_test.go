@@ -43,7 +43,7 @@ func (db *database) want(reply string, args ...string) {
 	}
 }
 
-// limited applies a write with limits.
+// limited applies a command with the given limits and returns its reply.
 func (db *database) limited(l command.Limits, line string) string {
 	var replies []string
 	db.ApplyLimited(l, &replies, line)
@@ -74,7 +74,8 @@ func (db *database) wantDocument(key, text string) {
 	db.checkRecords(key)
 }
 
-// repeated joins items in two brackets until the text has about so many bytes.
+// repeated returns a comma-separated list of items that is roughly the given number of bytes long,
+// enclosed in brackets ("[]" or "{}").
 func repeated(brackets string, bytes int, item func(i int) string) string {
 	var b strings.Builder
 	for i := 0; b.Len() < bytes; i++ {
@@ -83,7 +84,8 @@ func repeated(brackets string, bytes int, item func(i int) string) string {
 	return brackets[:1] + b.String()[1:] + brackets[1:]
 }
 
-// shape is a kind of document, with the path of a number in the middle of one with so many bytes.
+// shape describes a family of test documents. document generates one of roughly the given size, and
+// path returns the path to a number in the middle of that document.
 type shape struct {
 	name     string
 	document func(bytes int) string
@@ -177,7 +179,8 @@ func TestEdit_OfOneValueTakesLittleWorkInALargeDocument(t *testing.T) {
 	}
 }
 
-// The lengths cross those at which a head gets wider, and at which a value leaves its record.
+// The string lengths cross the thresholds at which a container's head becomes wider, and at which a
+// value moves into records of its own.
 func TestSet_OfAScalarKeepsTheContainersAroundItIntact(t *testing.T) {
 	db := newDatabase(t)
 	document := func(v string) string { return `{"a":1,"b":[2,{"c":` + v + `,"d":3},4],"e":"f"}` }
@@ -206,7 +209,8 @@ func TestField_IsReadAndChangedWithoutAllocations(t *testing.T) {
 	}
 }
 
-// runner returns a function that executes commands with one command.Call, as a connection does.
+// runner returns a function that executes the commands on a single reused command.Call, as a
+// connection does.
 func (db *database) runner(commands ...[]string) func() {
 	var requests [][][]byte
 	for _, args := range commands {
@@ -251,7 +255,8 @@ func BenchmarkField(b *testing.B) {
 	}
 }
 
-// Each write runs with ever higher limits. Until it succeeds, it must leave the key as it is.
+// Each write is retried with increasing limits until it succeeds. Every rejected attempt must leave
+// the data unchanged, and the final result must match the same write without limits.
 func TestLimits_ARefusedWriteChangesNothing(t *testing.T) {
 	large := `{"a":` + shapes()[0].document(6000) + `,"o":` + shapes()[1].document(3000) + `}`
 	for _, text := range []string{`{"a":[{"id":1,"name":"x","tags":[1]},{"id":2,"tags":[]}],"o":{}}`, large} {
@@ -387,7 +392,7 @@ func TestPattern_WithCountedRepeatsFitsTheWorkLimit(t *testing.T) {
 	db := newDatabase(t)
 	const address = `"user.name12345@example.com"`
 	db.want(ok, "JSON.SET", "k", "$", "["+strings.Repeat(address+",", 20)+"0]")
-	limits := command.Limits{Work: 50_000, Reply: 100_000, Scratch: 8 << 20} // a thousandth of the default
+	limits := command.Limits{Work: 50_000, Reply: 100_000, Scratch: 8 << 20} // 1/1000 of the default
 	got := db.limited(limits, `JSON.GET k $[?@=~"^[a-z0-9._-]{1,64}@[a-z0-9.-]{1,63}$"]`)
 	if strings.Count(got, address) != 20 {
 		t.Errorf("got %q", got)
@@ -487,7 +492,8 @@ func TestArithmetic_RefusesAnIntegerOverflowExceptInEntriesOfVersion1(t *testing
 		{"2", "JSON.NUMPOWBY", "64", "1.8446744073709552e19"},
 	} {
 		db.want(ok, "JSON.SET", "k", "$", c[0])
-		if _, err := strconv.ParseInt(c[0], 10, 64); err == nil { // a larger number counts as a float
+		// A number beyond the int64 range is treated as a float, so it cannot overflow.
+		if _, err := strconv.ParseInt(c[0], 10, 64); err == nil {
 			db.Version = clusterversion.V2
 			db.want("-ERR numeric overflow\r\n", c[1], "k", ".", c[2])
 			db.wantDocument("k", c[0])

@@ -12,9 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// node is the model of a value: a scalar with its text, an array, or an object with names.
+// node is the reference model of a JSON value. It is a scalar, an array or an object.
 type node struct {
-	text     string // "[" or "{" for a container
+	text     string // a scalar's JSON text, or "[" or "{" for a container
 	names    []string
 	children []*node
 }
@@ -41,7 +41,7 @@ func (n *node) String() string {
 	return b.String()
 }
 
-// model makes random changes to a document, and to its own copy of it.
+// model applies random edits both to a stored document and to a reference copy of it.
 type model struct {
 	*rand.Rand
 	db    *database
@@ -57,7 +57,7 @@ func (m *model) newName() string {
 	return "name-" + strconv.Itoa(m.names)
 }
 
-// newValue returns a value of about so many scalars.
+// newValue returns a random value that contains roughly size scalars.
 func (m *model) newValue(size int) *node {
 	switch {
 	case size > 1:
@@ -89,7 +89,7 @@ func (n *node) pathTo(path string, i int) string {
 	return fmt.Sprintf("%s[%d]", path, i)
 }
 
-// pick returns a container and its path.
+// pick returns a random container in the document, along with its path.
 func (m *model) pick() (*node, string) {
 	n := m.root
 	path := "$"
@@ -119,7 +119,9 @@ func (m *model) change() {
 	default:
 		m.removeMember(n, path, i)
 	}
-	if len(m.root.children) == 0 { // JSON.DEL has removed the key; JSON.ARRPOP has not
+	// Recreate an empty root if necessary, because JSON.DEL deletes the key in that case, although
+	// JSON.ARRPOP does not.
+	if len(m.root.children) == 0 {
 		m.db.do("JSON.SET", "k", "$", m.root.String(), "NX")
 	}
 }
@@ -159,7 +161,8 @@ func (m *model) removeElements(n *node, path string, i int) {
 	}
 }
 
-// removeMember accepts both orders: a small object moves its last member into the gap.
+// removeMember removes member i. It accepts either resulting order, because an inline object moves
+// its last member into the gap whereas a long object preserves the order.
 func (m *model) removeMember(n *node, path string, i int) {
 	m.db.want(":1\r\n", "JSON.DEL", "k", n.pathTo(path, i))
 	n.names = slices.Delete(n.names, i, i+1)

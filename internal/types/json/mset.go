@@ -5,17 +5,18 @@ import (
 	"slices"
 )
 
-// tripleArgs is the number of arguments for one value of JSON.MSET: key, path and value.
+// tripleArgs is the number of arguments in each (key, path, value) triple of JSON.MSET.
 const tripleArgs = 3
 
-// targets are the places that one triple of JSON.MSET sets.
+// targets holds the locations that one JSON.MSET triple writes to.
 type targets struct {
 	all  []location
-	only precondition // ifAbsent for a new member, else ifPresent
+	only precondition // ifAbsent for a new member, otherwise ifPresent
 }
 
-// doMSet resolves all paths before it writes, as Redis does. So a path does not see what earlier
-// triples add, and is skipped if they remove its place.
+// doMSet implements JSON.MSET. Like Redis, it resolves all paths before it writes anything. A path
+// therefore does not match values added by earlier triples, and a location is skipped if an earlier
+// triple has removed it.
 func doMSet(x *execution) {
 	if (len(x.args)-1)%tripleArgs != 0 {
 		x.failArity()
@@ -43,7 +44,7 @@ func doMSet(x *execution) {
 	x.w.OK()
 }
 
-// resolveTargets returns the places that x.path names in the open document.
+// resolveTargets returns the locations that x.path refers to in the open document.
 func (x *execution) resolveTargets() targets {
 	d := &x.doc
 	t := targets{only: ifPresent}
@@ -63,7 +64,9 @@ func (x *execution) resolveTargets() targets {
 		}
 		steps = slices.Clone(steps)
 		for i, v := 0, d.root; i < len(steps) && x.ok(); i++ {
-			if steps[i].index < 0 { // an earlier triple may change the length of the array
+			// Resolve negative indexes now, because an earlier triple may change the length of the
+			// array.
+			if steps[i].index < 0 {
 				steps[i].index += d.length(v)
 			}
 			v = d.child(v, steps[i])
@@ -76,8 +79,9 @@ func (x *execution) resolveTargets() targets {
 	return t
 }
 
-// recordTriples records one step for each key. The triples of a key must stay in one command,
-// because their paths refer to the document before the first of them.
+// recordTriples records the command's effects as one JSON.MSET per key. The triples for a key
+// cannot be split further, because all of their paths refer to the document as it was before the
+// first triple.
 func (x *execution) recordTriples() {
 	byKey := map[string][][]byte{}
 	for triple := range slices.Chunk(x.args[1:], tripleArgs) {

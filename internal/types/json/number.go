@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Numbers are stored as JSON.GET prints them. An integer from -2^63 to 2^64-1 keeps its digits.
-// Any other number is a float64, and its text has a point or an exponent.
+// Numbers are stored as the text that JSON.GET prints. An integer between -2^63 and 2^64-1 is
+// stored exactly. Any other number is rounded to a float64, and its text always contains a decimal
+// point or an exponent.
 
 // isFloat reports whether a stored number is a float64.
 func isFloat(text []byte) bool {
@@ -23,8 +24,9 @@ func isFloat(text []byte) bool {
 	return false
 }
 
-// scanNumber returns the length of the JSON number at the start of text, and whether it has only
-// digits. If ok is false, n is the place of the error.
+// scanNumber returns the length of the JSON number at the start of text, and whether it is an
+// integer, meaning that it has no fraction or exponent. If ok is false, n is the offset of the
+// syntax error.
 func scanNumber(text []byte) (n int, integer, ok bool) {
 	has := func(a, b byte) bool { return n < len(text) && (text[n] == a || text[n] == b) }
 	digits := func() bool {
@@ -65,7 +67,8 @@ func scanNumber(text []byte) (n int, integer, ok bool) {
 
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
 
-// appendNumber appends the value for a JSON number. ok is false if a float64 cannot hold it.
+// appendNumber appends the encoded value for a JSON number. ok is false if the number overflows a
+// float64.
 func appendNumber(dst, text []byte, integer bool) (_ []byte, ok bool) {
 	if integer && fits64Bits(text) {
 		return appendValue(dst, tagLiteral, text), true
@@ -77,7 +80,8 @@ func appendNumber(dst, text []byte, integer bool) (_ []byte, ok bool) {
 	return appendFloat(dst, f), true
 }
 
-// fits64Bits reports whether digits are stored as they are. -0 is a float64.
+// fits64Bits reports whether an integer's digits can be stored unchanged. It returns false for -0,
+// which is stored as a float64.
 func fits64Bits(digits []byte) bool {
 	limit := "18446744073709551615"
 	if digits[0] == '-' {
@@ -89,11 +93,11 @@ func fits64Bits(digits []byte) bool {
 	return len(digits) < len(limit) && string(digits) != "-0"
 }
 
-// maxNumberBytes is more than the size of any number with its head.
+// maxNumberBytes exceeds the size of any encoded number, including its head.
 const maxNumberBytes = 32
 
-// appendFloat appends the value for a finite number, with the fewest digits that identify it. The
-// forms are those of Redis: 1.0, 0.00001, 1e-6, 1.5e16.
+// appendFloat appends the encoded value for a finite number, using the fewest digits that
+// round-trip. The formatting matches Redis, for example 1.0, 0.00001, 1e-6 and 1.5e16.
 func appendFloat(dst []byte, f float64) []byte {
 	var scratch [maxNumberBytes]byte
 	if size := math.Abs(f); size == 0 || (1e-5 <= size && size < 1e16) {
@@ -109,16 +113,17 @@ func appendFloat(dst []byte, f float64) []byte {
 	return appendValue(dst, tagLiteral, strconv.AppendInt(text[:at], int64(exponent), 10))
 }
 
-// intOf returns a number if it is an int64.
+// intOf returns the number v as an int64. ok is false if v is a float or is out of range.
 func intOf(v value) (n int64, ok bool) { return resp.ParseInt(v.body()) }
 
-// floatOf returns the float64 that is nearest to a number.
+// floatOf returns the float64 closest to the number v.
 func floatOf(v value) float64 {
 	f, _ := strconv.ParseFloat(string(v.body()), 64)
 	return f
 }
 
-// compareNumbers compares exactly, also integers that no float64 can hold.
+// compareNumbers compares two numbers exactly, even if they are integers that a float64 cannot
+// represent.
 func (d *document) compareNumbers(a, b value) int {
 	x, xIsInt := intOf(a)
 	y, yIsInt := intOf(b)

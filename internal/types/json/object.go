@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// longObject is an object with a record for each member. The records are sorted by name, and each
-// begins with a number that gives the order of the members.
+// longObject is the decoded reference to an object that stores each member in a separate record.
+// The records are sorted by name, so each one starts with a sequence number that preserves the
+// order of the members.
 type longObject struct{ id, members, nextOrder uint64 }
 
 func decodeLongObject(v value) (o longObject) {
@@ -26,8 +27,8 @@ func (d *document) encodeLongObject(o longObject) value {
 	return d.scratch.buildNumbers(tagLongObject, o.id, o.members, o.nextOrder)
 }
 
-// findMember returns where the member with a name begins in the body of an object, where its
-// value begins, and where it ends. If there is none, all are len(body).
+// findMember looks up a member in the body of an inline object. It returns the offsets of the
+// member's start, its value and its end. If there is no such member, all three are len(body).
 func findMember(body, name []byte) (at, valueAt, end int) {
 	for ; ; at = end {
 		if at = skipOtherMembers(body, at, name); at == len(body) {
@@ -42,9 +43,10 @@ func findMember(body, name []byte) (at, valueAt, end int) {
 	}
 }
 
-// skipOtherMembers returns where the next member begins that may have a name, or len(body). Names with a
-// common prefix are frequent, so it compares the length and the last byte. The loop calls no function,
-// and so keeps its variables in registers.
+// skipOtherMembers is the fast path of findMember. It returns the offset of the next member whose
+// name might equal name, or len(body) if there is none. Names often share a prefix, so it compares
+// the length and the last byte. The loop avoids function calls, so that its variables stay in
+// registers.
 func skipOtherMembers(body []byte, at int, name []byte) int {
 	if len(name) == 0 {
 		return at
@@ -65,7 +67,7 @@ func skipOtherMembers(body []byte, at int, name []byte) int {
 	return at
 }
 
-// member returns the value with a name, or nil if v is not an object that has it.
+// member returns the value of the named member, or nil if v is not an object or has no such member.
 func (d *document) member(v value, name []byte) value {
 	switch v.tag() {
 	case tagObject:
@@ -81,7 +83,7 @@ func (d *document) member(v value, name []byte) value {
 	return nil
 }
 
-// eachMember calls f for the members of an object, in their order.
+// eachMember calls f for each member of an object, in order.
 func (d *document) eachMember(v value, f func(name []byte, v value) bool) bool {
 	if v.tag() == tagObject {
 		return d.eachMemberUnordered(v, func(_ uint64, name []byte, v value) bool { return f(name, v) })
@@ -110,7 +112,8 @@ func (d *document) eachMember(v value, f func(name []byte, v value) bool) bool {
 	return d.ok()
 }
 
-// eachMemberUnordered is eachMember without sorting a long object.
+// eachMemberUnordered is like eachMember, but avoids a sort by visiting a long object's members in
+// name order. It passes each member's sequence number to f.
 func (d *document) eachMemberUnordered(v value, f func(order uint64, name []byte, v value) bool) bool {
 	if v.tag() == tagObject {
 		for rest := v.body(); len(rest) > 0; {
@@ -140,8 +143,9 @@ func (d *document) eachMemberUnordered(v value, f func(order uint64, name []byte
 	return true
 }
 
-// changeMember returns the object v after a change of the member with a name. change gets nil if
-// there is no such member, and may add it. The result is nil if change returns nil, or v is no object.
+// changeMember replaces the named member of the object v with the result of change, and returns the
+// updated object. If the member does not exist, change is called with nil and may return a value to
+// add it. changeMember returns nil if change returns nil or v is not an object.
 func (d *document) changeMember(v value, name []byte, change func(old value) value) value {
 	switch v.tag() {
 	case tagObject:
@@ -201,8 +205,8 @@ func (d *document) putMember(id, order uint64, name []byte, v value) {
 	d.write(putRecord, d.keyOf(recordOfMember, id, name), record)
 }
 
-// fitObject returns an inline object as it is, or as a long object if it is too large. Its values
-// must fit already.
+// fitObject converts an inline object to a long object if it is too large, and otherwise returns it
+// unchanged. Its values must already have been passed through fit.
 func (d *document) fitObject(v value) value {
 	if len(v.body()) <= inlineBytes {
 		return v
@@ -215,10 +219,11 @@ func (d *document) fitObject(v value) value {
 	return d.encodeLongObject(o)
 }
 
-// removeMember returns the object v without the member with a name; nil if v has none.
+// removeMember returns the object v without the named member, or nil if there is no such member.
 //
-// In Redis, the last member takes the place of the removed one, and the tests of its clients expect
-// that order. A long object cannot find its last member, so its members keep their order.
+// Redis moves the last member into the position of the removed one, and the test suites of its
+// clients depend on that order, so inline objects do the same. A long object cannot look up its
+// last member, so it preserves the order instead.
 func (d *document) removeMember(v value, name []byte) value {
 	old := d.member(v, name)
 	if old == nil {

@@ -2,34 +2,35 @@ package json
 
 import "bytes"
 
-// A long array is a counted B-tree. Its body is a list of pages, and each page names a record with
-// elements, or with further pages. All elements are equally far from the top.
+// This file implements long arrays as counted B-trees. The body of a long array is a list of pages.
+// Each page holds the ID of a record and the number of elements below it, and that record contains
+// either elements or further pages. All elements are at the same depth. For example:
 //
 //	long array   page(count 90, ID 7) page(count 3, ID 8)
 //	record 7     page(count 45, ID 1) page(count 45, ID 2)
 //	record 8     page(count 3, ID 3)
 //	record 3     "a" "b" "c"
 //
-// Elements and pages are both called items here.
+// In this file, an item is either an element or a page.
 
-// The limits of a page's record. A single element may be larger.
+// The size limits for a page's record. A record that holds a single element may exceed pageBytes.
 const (
 	pageBytes = 1024
 	pageItems = 64
 )
 
-// hasPages reports whether some items are pages.
+// hasPages reports whether items is a list of pages rather than elements.
 func hasPages(items []byte) bool { return len(items) > 0 && value(items).tag() == tagPage }
 
-// pageAt decodes the page at items[at:], and returns the offset of the next one.
+// pageAt decodes the page at items[at:]. It also returns the offset of the next page.
 func pageAt(items []byte, at int) (elements int, id uint64, next int) {
-	next = at + 1 + int(items[at]&lengthMask) // its head has one byte
+	next = at + 1 + int(items[at]&lengthMask) // a page's head is always one byte
 	n, rest := cutUvarint(items[at+1 : next])
 	id, _ = cutUvarint(rest)
 	return int(n), id, next
 }
 
-// countInPages returns the number of elements below some pages.
+// countInPages returns the total number of elements below a list of pages.
 func countInPages(items []byte) (total int) {
 	for at := 0; at < len(items); {
 		var n int
@@ -39,8 +40,8 @@ func countInPages(items []byte) (total int) {
 	return total
 }
 
-// pageWith returns the offset of the page with element i, or of the last page, and the number of
-// elements before that page.
+// pageWith returns the offset of the page that contains element i, and the number of elements
+// before that page. If i is past the end, it returns the last page.
 func pageWith(items []byte, i int) (at, before int) {
 	for {
 		n, _, next := pageAt(items, at)
@@ -52,21 +53,25 @@ func pageWith(items []byte, i int) (at, before int) {
 	}
 }
 
-// itemsOf returns the record of a page.
+// itemsOf returns the items in the page record with the given ID.
 func (d *document) itemsOf(id uint64) []byte {
 	items := d.get(recordOfValue, id, nil)
 	d.scan(len(items))
 	return items
 }
 
-// spliceItems returns some items after a cutOut, however many they are then. If top is true, the
-// result may be of a lower level.
+// spliceItems applies c to a list of items and returns the new list. The result may be of any size,
+// and the caller is responsible for dividing it into pages.
+//
+// top is true for the root of the tree. If the change affects all of the root's pages, spliceItems
+// returns their items directly, which allows the tree to lose a level.
 func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
 	if !hasPages(items) {
 		from, to := c.offsets(items)
 		return d.scratch.concat(items[:from], c.added, items[to:])
 	}
-	// The pages in items[start:end] are replaced by new ones for the items in middle.
+	// Splice each affected page, and collect the resulting items in middle. The pages in
+	// items[start:end] are then replaced with new pages that hold middle.
 	start, before := pageWith(items, c.from)
 	end := start
 	var middle []byte
@@ -75,7 +80,8 @@ func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
 		old := d.itemsOf(id)
 		part := cutOut{from: max(c.from-before, 0), to: min(c.to-before, n), added: c.added}
 		changed := d.spliceItems(old, part, false)
-		if end == start && c.to <= before+n && bytes.Equal(changed, old) { // only a lower level differs
+		// The change was absorbed by a lower level, so this level stays the same.
+		if end == start && c.to <= before+n && bytes.Equal(changed, old) {
 			return d.scratch.concat(items, nil, nil)
 		}
 		switch {
@@ -98,7 +104,8 @@ func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
 	return d.scratch.concat(items[:start], d.paginate(middle, items[start:end]), items[end:])
 }
 
-// joinNeighbour extends items[start:end] by a page, if there is one, and adds its items to middle.
+// joinNeighbor avoids an underfull page by merging it with a sibling. It extends the range
+// items[start:end] by one adjacent page, if there is one, and adds that page's items to middle.
 func (d *document) joinNeighbour(items []byte, start, end int, middle []byte) (int, int, []byte) {
 	if end < len(items) {
 		_, id, next := pageAt(items, end)
@@ -112,8 +119,9 @@ func (d *document) joinNeighbour(items []byte, start, end int, middle []byte) (i
 	return previous, end, d.scratch.concat(d.itemsOf(id), middle, nil)
 }
 
-// paginate writes items to records of about equal size, and returns their pages. These take the
-// IDs of the old pages, whose other records are deleted.
+// paginate distributes items over records of roughly equal size and returns the pages that refer to
+// them. It reuses the IDs of the pages in old, and deletes the records of any old pages that are
+// left over.
 func (d *document) paginate(items, old []byte) (pages []byte) {
 	divide := func(a, b int) int { return (a + b - 1) / b }
 	total := count(items)
@@ -153,7 +161,8 @@ func (d *document) paginate(items, old []byte) (pages []byte) {
 	return pages
 }
 
-// deletePages deletes the records of some pages, but not the records below them.
+// deletePages deletes the records that the pages refer to directly, but not the records below
+// those.
 func (d *document) deletePages(pages []byte) {
 	for at := 0; at < len(pages); {
 		var id uint64
@@ -162,7 +171,7 @@ func (d *document) deletePages(pages []byte) {
 	}
 }
 
-// deleteAllPages deletes the records of all pages in and below some items.
+// deleteAllPages recursively deletes the records of all pages in items.
 func (d *document) deleteAllPages(items []byte) {
 	if !hasPages(items) {
 		return

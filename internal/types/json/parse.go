@@ -13,25 +13,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// maxDepth is the greatest number of arrays and objects around a value, as in Redis.
+// maxDepth is the maximum nesting depth of arrays and objects. It matches Redis.
 const maxDepth = 127
 
-// parser converts JSON text (RFC 8259) to values. These have any size, and refer to no record.
-// After an error, its methods return false, and the budget has the reason.
+// parser converts JSON text (RFC 8259) to encoded values. A parsed value is entirely inline,
+// however large it is, so it must be adopted before it can be stored in a document. On error, the
+// parser's methods return false and record the error in the budget.
 type parser struct {
 	*budget
-	floats *floatFormat // for arrays of numbers; nil: they stay as they are
+	floats *floatFormat // format to round numeric arrays to, or nil for no rounding
 
-	out     []byte // all values since reset
-	deepest int    // the most containers that one of them nests
+	out     []byte // all values parsed since the last reset
+	deepest int    // the maximum nesting depth among those values
 
 	text    []byte
 	at      int
 	depth   int
-	members []int // offsets in out, of the members of the open objects
+	members []int // offsets in out of the members of all unfinished objects
 }
 
-// reset forgets all values.
+// reset discards all parsed values.
 func (p *parser) reset() {
 	p.out = reuse(p.out)
 	p.members = reuse(p.members)
@@ -40,7 +41,8 @@ func (p *parser) reset() {
 	p.text = nil
 }
 
-// parse appends the value of a text to p.out and returns it; nil after an error.
+// parse parses text, appends the encoded value to p.out, and returns that value. It returns nil on
+// error.
 func (p *parser) parse(text []byte) value {
 	const bytesPerStep, scratchPerByte = 8, 4
 	if !p.work(len(text)/bytesPerStep) || !p.borrow(scratchPerByte*len(text)) {
@@ -60,7 +62,8 @@ func (p *parser) parse(text []byte) value {
 	return p.out[start:]
 }
 
-// failAt reports an error at the current byte. Lines and columns count from 1, columns in bytes.
+// failAt reports an error at the current position. Line and column numbers start at 1, and columns
+// are counted in bytes.
 func (p *parser) failAt(problem string) bool {
 	if p.at == len(p.text) {
 		problem = "EOF while parsing a value"
@@ -71,7 +74,7 @@ func (p *parser) failAt(problem string) bool {
 	return p.fail(resp.Errf("%s at line %d column %d", problem, line, column))
 }
 
-// peek skips white space, and returns the next byte; 0 at the end.
+// peek skips whitespace and returns the next byte, or 0 at the end of the input.
 func (p *parser) peek() byte {
 	for ; p.at < len(p.text); p.at++ {
 		if b := p.text[p.at]; b > ' ' || (b != ' ' && b != '\n' && b != '\r' && b != '\t') {
@@ -110,7 +113,8 @@ func (p *parser) value() bool {
 	return true
 }
 
-// wordAt returns the value of true, false or null at the start of text; "" for anything else.
+// wordAt returns the encoded value for true, false or null if text starts with one of those words,
+// and "" otherwise.
 func wordAt(text []byte) string {
 	for _, v := range [...]string{trueValue, falseValue, nullValue} {
 		if bytes.HasPrefix(text, []byte(v[1:])) {
@@ -137,14 +141,16 @@ func (p *parser) number() bool {
 	return true
 }
 
-// open begins a value whose length is not known yet, and returns its offset.
+// open starts a value whose length is not yet known by reserving space for the longest possible
+// head. It returns the value's offset.
 func (p *parser) open() (start int) {
 	p.out = append(p.out, make([]byte, maxHeadBytes)...)
 	return len(p.out) - maxHeadBytes
 }
 
-// close completes that value. A large one keeps the longest head, because nested values would be
-// moved once for each level.
+// close finishes the value that open started by writing its head. A small body is moved down to use
+// the shortest head. A large body stays where it is and keeps the longest head, because otherwise
+// nested values would be moved once per level.
 func (p *parser) close(t tag, start int) {
 	body := p.out[start+maxHeadBytes:]
 	if len(body) <= inlineBytes {
@@ -158,7 +164,7 @@ func (p *parser) close(t tag, start int) {
 func (p *parser) string() bool {
 	p.at++
 	plain := p.plainText()
-	if p.at < len(p.text) && p.text[p.at] == '"' { // the usual case
+	if p.at < len(p.text) && p.text[p.at] == '"' { // fast path for strings without escapes
 		p.at++
 		p.out = appendValue(p.out, tagString, plain)
 		return true
@@ -185,7 +191,8 @@ func (p *parser) string() bool {
 	}
 }
 
-// plainText consumes and returns the valid characters that need no escape.
+// plainText consumes and returns the longest run of valid UTF-8 characters that do not need
+// escaping.
 func (p *parser) plainText() []byte {
 	text := p.text[p.at:]
 	n := 0
@@ -202,7 +209,7 @@ func (p *parser) plainText() []byte {
 	return text[:n]
 }
 
-// container reads an array or an object, which ends with the byte last.
+// container parses an array or an object. last is its closing bracket.
 func (p *parser) container(t tag, last byte) bool {
 	if p.depth == maxDepth {
 		return p.failAt(errTooDeep.Text)
@@ -234,7 +241,7 @@ func (p *parser) container(t tag, last byte) bool {
 	return p.ok()
 }
 
-// name reads the name of a member, and the colon.
+// name parses a member name and the colon that follows it.
 func (p *parser) name() bool {
 	if p.peek() != '"' {
 		return p.failAt("key must be a string")
@@ -243,14 +250,17 @@ func (p *parser) name() bool {
 	return p.string() && (p.accept(':') || p.failAt("expected `:`"))
 }
 
-// removeDuplicates leaves one member for each name in the object at p.out[bodyAt:]. As in Redis, it
-// has the first place and the last value.
+// removeDuplicates removes duplicate member names from the object whose body is p.out[bodyAt:]. As
+// in Redis, the surviving member has the position of the first occurrence and the value of the
+// last.
 func (p *parser) removeDuplicates(bodyAt int, members []int) {
 	nameAt := func(at int) []byte { return value(p.out[at:]).body() }
 	slices.SortFunc(members, func(a, b int) int {
 		return cmp.Or(bytes.Compare(nameAt(a), nameAt(b)), a-b)
 	})
-	var replacements map[int]int // by the offset of a member; -1: it is left out
+	// replacements maps a member's offset to the offset of the member that replaces it, or to -1 if
+	// the member is removed.
+	var replacements map[int]int
 	for first, i := 0, 1; i < len(members); i++ {
 		if !bytes.Equal(nameAt(members[first]), nameAt(members[i])) {
 			first = i
@@ -273,8 +283,8 @@ func (p *parser) removeDuplicates(bodyAt int, members []int) {
 	p.out = append(p.out[:bodyAt], body...)
 }
 
-// roundFloats rounds the array at p.out[bodyAt:] to p.floats, if it has only numbers, and not only
-// integers.
+// roundFloats rounds the elements of the array whose body is p.out[bodyAt:] to the format p.floats.
+// It does so only if all elements are numbers and at least one is a float.
 func (p *parser) roundFloats(bodyAt int) {
 	const stepsPerNumber = 32
 	hasFloat := false

@@ -12,15 +12,17 @@ import (
 
 const (
 	maxPathBytes = 64 << 10
-	// maxNesting limits the filters, parentheses and negations around a condition.
+	// maxNesting is the maximum nesting depth of filters, parentheses and negations in a path.
 	maxNesting = 32
 )
 
-// path is a parsed JSONPath. Example: $.a[0]..b has the steps a and 0, and then one segment.
+// path is a parsed JSONPath or legacy path. It is split into a prefix of simple steps, which select
+// at most one value, and the remaining segments, which may select many. For example, $.a[0]..b
+// consists of the steps a and 0, followed by the segment ..b.
 type path struct {
-	steps    []step    // the beginning, which leads to at most one value
-	segments []segment // the rest
-	legacy   bool      // it does not begin with $
+	steps    []step
+	segments []segment
+	legacy   bool // whether the path uses the legacy syntax; see isLegacy
 }
 
 // singular reports whether the path selects at most one value in any document.
@@ -28,7 +30,8 @@ func (p *path) singular() bool { return len(p.segments) == 0 }
 
 func (p *path) isRoot() bool { return len(p.steps) == 0 && p.singular() }
 
-// segment selects children of a value, and with descends also of all values in it.
+// segment applies its selectors to the children of a value. If descends is true (the .. operator),
+// it also applies them to the children of every nested value.
 type segment struct {
 	selectors []selector
 	descends  bool
@@ -36,8 +39,8 @@ type segment struct {
 
 type selector struct {
 	kind        selectorKind
-	step            // selectChild; for selectSlice, index is the start
-	end, stride int // selectSlice
+	step            // for selectChild; for selectSlice, index is the start
+	end, stride int // for selectSlice
 	filter      *condition
 }
 
@@ -50,16 +53,18 @@ const (
 	selectFilter
 )
 
-// isLegacy reports whether a path has the syntax from before JSONPath: ., .a.b or a.b.
+// isLegacy reports whether a path uses the syntax that Redis supported before JSONPath, such as
+// ".", ".a.b" or "a.b".
 func isLegacy(text []byte) bool {
 	rest, hasRoot := bytes.CutPrefix(text, []byte("$"))
 	return !hasRoot || (len(rest) > 0 && rest[0] != '.' && rest[0] != '[')
 }
 
-// surelySingular is a quick test without parsing. It may be false for a singular path.
+// surelySingular reports whether a path is certain to be singular, without parsing it. It is
+// conservative, and may return false for a singular path.
 func surelySingular(text []byte) bool {
 	for i, b := range text {
-		if b > '?' { // most bytes are letters
+		if b > '?' { // fast path for letters
 			continue
 		}
 		descends := b == '.' && i > 0 && text[i-1] == '.'
@@ -70,7 +75,7 @@ func surelySingular(text []byte) bool {
 	return true
 }
 
-// pathParser reads paths. After an error, its methods return false, and the budget has the reason.
+// pathParser parses paths. On error, its methods return false and record the error in the budget.
 type pathParser struct {
 	*budget
 	text    []byte
@@ -78,7 +83,8 @@ type pathParser struct {
 	nesting int
 }
 
-// parse reads a whole path into to, and reuses its steps. The names may be views into text.
+// parse parses a complete path into to, reusing the capacity of to.steps. Names in the result may
+// point into text.
 func (p *pathParser) parse(text []byte, to *path) bool {
 	const scratchPerByte = 64
 	*to = path{steps: to.steps[:0], legacy: isLegacy(text)}
@@ -100,12 +106,12 @@ func (p *pathParser) parse(text []byte, to *path) bool {
 	return p.segments(to) && (p.at == len(text) || p.expected("`.` or `[`"))
 }
 
-// expected reports an error at the current byte. Positions count bytes from 1.
+// expected reports a syntax error at the current position, which is counted in bytes starting at 1.
 func (p *pathParser) expected(what string) bool {
 	return p.fail(resp.Errf("invalid path: expected %s at position %d", what, p.at+1))
 }
 
-// next returns the next byte; 0 at the end.
+// next returns the next byte without consuming it, or 0 at the end of the input.
 func (p *pathParser) next() byte {
 	if p.at < len(p.text) {
 		return p.text[p.at]
@@ -113,7 +119,7 @@ func (p *pathParser) next() byte {
 	return 0
 }
 
-// peek is next after any spaces.
+// peek is like next, but skips spaces first.
 func (p *pathParser) peek() byte {
 	for p.next() == ' ' {
 		p.at++
@@ -121,7 +127,7 @@ func (p *pathParser) peek() byte {
 	return p.next()
 }
 
-// accept consumes a token if it comes next, after any spaces.
+// accept skips spaces and consumes token if it comes next.
 func (p *pathParser) accept(token string) bool {
 	p.peek()
 	found := bytes.HasPrefix(p.text[p.at:], []byte(token))
@@ -131,7 +137,7 @@ func (p *pathParser) accept(token string) bool {
 	return found
 }
 
-// segments reads as many segments as follow.
+// segments parses zero or more segments.
 func (p *pathParser) segments(to *path) bool {
 	for ok := true; ok; {
 		switch p.peek() {
@@ -151,7 +157,8 @@ func (p *pathParser) segments(to *path) bool {
 	return false
 }
 
-// add adds a segment.
+// add appends a segment to the path. It stores the segment as a simple step if the path remains
+// singular.
 func (p *path) add(descends bool, selectors ...selector) {
 	if len(selectors) == 1 && selectors[0].kind == selectChild && !descends && p.singular() {
 		p.steps = append(p.steps, selectors[0].step)
@@ -160,7 +167,7 @@ func (p *path) add(descends bool, selectors ...selector) {
 	p.segments = append(p.segments, segment{append([]selector(nil), selectors...), descends})
 }
 
-// dotted reads what follows a dot.
+// dotted parses the name, wildcard or bracketed selectors that follow a dot.
 func (p *pathParser) dotted(to *path, descends bool) bool {
 	switch p.next() {
 	case '[':
@@ -184,7 +191,7 @@ func (p *pathParser) dotted(to *path, descends bool) bool {
 	return true
 }
 
-// nameBytes are the bytes of a name that needs no quotes. It never changes.
+// nameBytes marks the bytes that are allowed in an unquoted name. It must not be modified.
 var nameBytes = func() (allowed [256]bool) {
 	for b := '!'; b < 256; b++ {
 		allowed[b] = !strings.ContainsRune(`.[](){}*?,;'"\=<>!&|`, b)
@@ -192,7 +199,7 @@ var nameBytes = func() (allowed [256]bool) {
 	return allowed
 }()
 
-// bracketed reads selectors in brackets.
+// bracketed parses a comma-separated list of selectors in brackets.
 func (p *pathParser) bracketed(to *path, descends bool) bool {
 	p.at++
 	selectors := make([]selector, 0, 1)
@@ -233,7 +240,8 @@ func (p *pathParser) selector() (s selector, ok bool) {
 	return s, s.stride > 0 || p.expected("a positive step")
 }
 
-// integer reads an index, or returns absent if none follows. No array is as long as the largest int32.
+// integer parses an array index, and returns absent if there is none. It clamps the index to the
+// int32 range, which is safe because no array is that long.
 func (p *pathParser) integer(absent int) (n int, ok bool) {
 	p.peek()
 	size, integer, ok := scanNumber(p.text[p.at:])
@@ -251,13 +259,13 @@ func (p *pathParser) integer(absent int) (n int, ok bool) {
 	return n, true
 }
 
-// quoted reads a string in single or double quotes, and returns it in the stored form. A backslash
-// that begins no escape stands for itself, as in '\d+'.
+// quoted parses a single- or double-quoted string and returns it in stored form. A backslash that
+// does not start a valid escape is taken literally, as in '\d+'.
 func (p *pathParser) quoted() (text []byte, ok bool) {
 	quote := p.next()
 	p.at++
 	plain, _, closed := bytes.Cut(p.text[p.at:], []byte{quote})
-	if closed && utf8.Valid(plain) && !bytes.ContainsFunc(plain, escapes) { // the usual case
+	if closed && utf8.Valid(plain) && !bytes.ContainsFunc(plain, escapes) { // fast path
 		p.at += len(plain) + 1
 		return plain, true
 	}

@@ -8,23 +8,25 @@ import (
 	"unicode/utf8"
 )
 
-// pattern is a regular expression, with the syntax of RE2.
+// pattern is a compiled regular expression for the =~ filter operator. It uses RE2 syntax.
 type pattern struct {
 	text    []byte
-	regexp  *regexp.Regexp // nil: it is invalid, and matches nothing, as in Redis
+	regexp  *regexp.Regexp // nil for an invalid pattern, which matches nothing, as in Redis
 	states  int
-	scratch int // bytes that it has borrowed
+	scratch int // bytes of scratch memory charged for the pattern
 }
 
-// The limits of a pattern. Nothing can interrupt the compiler, so they are checked before it runs. A match
-// visits each state at most once for each byte.
+// Limits on the size of a pattern. Compilation cannot be interrupted, so they are checked
+// beforehand. maxStates also bounds the cost of matching, which visits each state at most once per
+// input byte.
 const (
 	maxPatternBytes = 4 << 10
 	maxParseSteps   = 1 << 19
 	maxStates       = 10_000
 )
 
-// matches reports whether a pattern matches a part of a string. Both are in the stored form.
+// matches reports whether the pattern matches any part of text. Both arguments are in stored form.
+// The compiled pattern is cached in c.
 func (s *selection) matches(c *condition, text, patternText []byte) bool {
 	s.doc.scan(len(patternText))
 	if c.pattern == nil || !bytes.Equal(c.pattern.text, patternText) {
@@ -38,7 +40,8 @@ func (s *selection) matches(c *condition, text, patternText []byte) bool {
 	return p.regexp != nil && s.doc.work(steps) && p.regexp.Match(unescape(text))
 }
 
-// literalPattern checks the size of a condition's pattern, if that is part of the path.
+// literalPattern fails the command if the condition has a literal pattern that is too large.
+// Patterns that come from the document are checked later, by compile.
 func (p *pathParser) literalPattern(c *condition) bool {
 	v := c.right.literal
 	if c.op != opMatches || v == nil || !v.is(String) {
@@ -47,7 +50,8 @@ func (p *pathParser) literalPattern(c *condition) bool {
 	return parseSteps(v.body()) <= maxParseSteps || p.fail(errLongPattern)
 }
 
-// checkPatterns is Spec.Check for writes. It keeps a path with too large a pattern out of the log.
+// checkPatterns implements Spec.Check for writes. It rejects a path with an oversized pattern
+// before the command enters the log.
 func (w writePaths) checkPatterns(args [][]byte) error {
 	for at := 2; at < w.end(args); at += 3 {
 		if !bytes.Contains(args[at], []byte("=~")) {
@@ -61,15 +65,19 @@ func (w writePaths) checkPatterns(args [][]byte) error {
 	return nil
 }
 
-// Parts of a pattern. They may match more than they name, which only raises the result of parseSteps.
+// These expressions recognize constructs within a pattern. False positives are harmless, because
+// they only increase the estimate that parseSteps returns.
 var (
 	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z]*i`)
 	hexRune     = regexp.MustCompile(`^\\x\{([[:xdigit:]]+)\}`)
 )
 
-// parseSteps returns an upper bound of the work of parsing a pattern in the stored form. That does not
-// follow its length: the parser builds each class of characters. A named class such as \pL has hundreds of
-// ranges. And to ignore case, the parser visits each character of a range such as a-z.
+// parseSteps returns an upper bound on the work of parsing a pattern, which is given in stored
+// form.
+//
+// The work is not proportional to the pattern's length, because the regexp parser expands every
+// character class. A named class such as \pL has hundreds of ranges, and in case-insensitive mode
+// the parser visits every character in a range such as a-z.
 func parseSteps(text []byte) int {
 	const stepsPerByte, stepsPerNamedClass, stepsPerRune = 64, 8 << 10, 4
 	if len(text) > maxPatternBytes {
@@ -78,7 +86,7 @@ func parseSteps(text []byte) int {
 	text = unescape(text)
 	named := bytes.Count(text, []byte(`\p`)) + bytes.Count(text, []byte(`\P`))
 	steps := stepsPerByte*(1+len(text)) + stepsPerNamedClass*named
-	if named > 0 { // each alternative may sort the ranges again
+	if named > 0 { // each alternative may cause the ranges to be sorted again
 		steps += stepsPerNamedClass * bytes.Count(text, []byte("|"))
 	}
 	if !ignoresCase.Match(text) {
@@ -87,7 +95,9 @@ func parseSteps(text []byte) int {
 	parts := bytes.Split(text, []byte("-"))
 	for i, rest := range parts[1:] {
 		runes := endOfRange(rest)
-		if first, size := utf8.DecodeLastRune(parts[i]); size > 1 { // one byte may be the end of an escape
+		// A single byte might be the end of an escape sequence, so only a multibyte character is
+		// trusted as the start of the range.
+		if first, size := utf8.DecodeLastRune(parts[i]); size > 1 {
 			runes = max(runes-int(first), 0)
 		}
 		steps = min(steps+stepsPerRune*runes, maxParseSteps+1)
@@ -95,19 +105,22 @@ func parseSteps(text []byte) int {
 	return steps
 }
 
-// endOfRange returns an upper bound of the character with which a part of a pattern begins.
+// endOfRange returns an upper bound on the code point at the start of text, which is the part of a
+// pattern that follows a hyphen.
 func endOfRange(text []byte) int {
 	if found := hexRune.FindSubmatch(text); found != nil {
-		r, _ := strconv.ParseUint(string(found[1]), 16, 21) // too large a number becomes the largest
+		r, _ := strconv.ParseUint(string(found[1]), 16, 21) // saturates on overflow
 		return int(r)
 	}
 	r, size := utf8.DecodeRune(text)
 	if r == '\\' || size == 0 {
-		return 0o777 // the highest of the other escapes
+		return 0o777 // the largest value of any other escape
 	}
 	return int(r)
 }
 
+// compile compiles a pattern and charges its cost to b. If the pattern is invalid or exceeds a
+// limit, the result has a nil regexp.
 func compile(b *budget, text []byte) *pattern {
 	const scratchPerStep, stepsPerState, scratchPerState = 16, 8, 128
 	steps := parseSteps(text)
@@ -131,14 +144,15 @@ func compile(b *budget, text []byte) *pattern {
 	}
 	p.scratch += scratchPerState * p.states
 	if b.borrow(scratchPerState*p.states) && b.work(stepsPerState*p.states) {
-		// The empty group changes no match. Without it, a pattern that begins with ^ would be compiled once
-		// more, for one-pass matching, with work that does not follow its states.
-		p.regexp, _ = regexp.Compile("()" + expression) // it has been parsed
+		// Prepending an empty group does not affect what the pattern matches, but it disables
+		// one-pass compilation. Package regexp would otherwise compile a pattern that starts with ^
+		// a second time, at a cost that the number of states does not bound.
+		p.regexp, _ = regexp.Compile("()" + expression) // already parsed successfully
 	}
 	return p
 }
 
-// statesOf estimates the size of a compiled pattern.
+// statesOf estimates the number of states in the compiled pattern.
 func statesOf(tree *syntax.Regexp) int {
 	n := 1
 	if tree.Op == syntax.OpLiteral {

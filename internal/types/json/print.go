@@ -2,34 +2,36 @@ package json
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// printer writes values as JSON text.
+// printer formats encoded values as JSON text. A reply may consist of several texts, such as one
+// per key for JSON.MGET. The printer builds them one at a time in text.
 type printer struct {
 	doc *document
 	layout
 	text     []byte
-	capacity int // the length of text that the budget has paid for
+	capacity int // bytes of text that have been charged to the budget
 	level    int
 	replySize
 }
 
-// replySize is the state of printReply.
+// replySize tracks the size of the reply for printReply.
 type replySize struct {
-	mayCount bool // this is the first pass
-	counting bool // the texts are counted, but not kept
-	finished int  // bytes of the earlier texts of the reply
-	dropped  int  // bytes of the current text that are not in printer.text
-	longest  int  // of the earlier texts
+	mayCount bool // whether this is the first pass
+	counting bool // whether text is only being measured, not retained
+	finished int  // total size of the reply's completed texts
+	dropped  int  // bytes of the current text dropped from printer.text
+	longest  int  // size of the longest completed text
 }
 
-// countAboveBytes is by how much a reply may exceed its document before it is only counted.
+// countAboveBytes is the amount by which a reply may exceed the size of its document before the
+// printer stops building it and only measures it.
 const countAboveBytes = 4 << 20
 
-// layout is the white space of JSON.GET. The zero value gives compact text.
+// layout holds the whitespace options of JSON.GET. The zero value produces compact JSON.
 type layout struct {
 	indent, newline, space []byte
 }
 
-// reset empties the text.
+// reset discards the text and releases its memory from the budget.
 func (p *printer) reset() {
 	p.text = reuse(p.text)
 	p.doc.release(p.capacity)
@@ -38,9 +40,12 @@ func (p *printer) reset() {
 	p.replySize = replySize{}
 }
 
-// printReply calls print, which writes a reply with sendText. White space, paths and keys can repeat
-// a small document until any limit is reached. So a long reply is only counted at first, and print
-// is called again if it fits.
+// printReply calls print, which must write the reply using sendText.
+//
+// A small document can produce an enormous reply, because of whitespace options or repeated paths
+// and keys. To avoid allocating such a reply only to reject it, the printer switches to measuring
+// once the reply becomes much larger than the document. If the reply turns out to be within the
+// limits, print is called a second time to build it.
 func (p *printer) printReply(print func()) {
 	w := p.doc.call.W
 	start := len(w.Buf)
@@ -59,7 +64,7 @@ func (p *printer) printReply(print func()) {
 	}
 }
 
-// sendText writes the text as a bulk string, and begins the next one.
+// sendText writes the current text to the reply as a bulk string and starts a new text.
 func (p *printer) sendText() {
 	if !p.fits(len(p.text)) {
 		return
@@ -75,8 +80,8 @@ func (p *printer) sendText() {
 	p.dropped = 0
 }
 
-// write appends to the text, unless that exceeds a limit. Punctuation is appended without a check:
-// it is short, and a value follows.
+// write appends b to the text, and returns false if that would exceed a limit. Punctuation bypasses
+// this check, which is safe because it is short and is soon followed by a checked write.
 func (p *printer) write(b []byte) bool {
 	if need := len(p.text) + len(b); need > p.capacity {
 		if !p.fits(need) {
@@ -93,12 +98,14 @@ func (p *printer) write(b []byte) bool {
 	return true
 }
 
-// fits checks the size of the reply, if the text gets a length. It may begin to count.
+// fits reports whether the reply stays within its limit if the current text grows to length bytes.
+// During the first pass, it switches the printer to measuring if the reply has become too large to
+// build speculatively.
 func (p *printer) fits(length int) bool {
 	c := p.doc.call
 	size := p.finished + p.dropped + length
 	if c.Limits.Reply != 0 && int64(size) > c.Limits.Reply {
-		return c.MayReply(size) // refuses the command
+		return c.MayReply(size) // fails the command
 	}
 	if p.mayCount && !p.counting && int64(size) > countAboveBytes+p.doc.size {
 		p.counting = true
@@ -108,7 +115,8 @@ func (p *printer) fits(length int) bool {
 	return p.doc.ok()
 }
 
-// drop counts the text and n more bytes. One byte stays in their place, for atStart.
+// drop discards the buffered text and adds its size, plus n more bytes, to the measured total. It
+// leaves one placeholder byte in the buffer, because atStart inspects the last byte.
 func (p *printer) drop(n int) bool {
 	p.dropped += len(p.text) + n - 1
 	p.text = append(p.text[:0], ' ')
@@ -143,13 +151,15 @@ func (p *printer) quoted(text []byte) bool {
 	return ok
 }
 
-// open begins a container. Call element, or name and value, for its children, and then close.
+// open starts an array or object. The caller then prints the children, using element or name and
+// value, and finally calls close.
 func (p *printer) open(bracket byte) {
 	p.text = append(p.text, bracket)
 	p.level++
 }
 
-// atStart reports whether the open container has no child yet. No value ends with these bytes.
+// atStart reports whether the innermost open container is still empty. Checking the last byte is
+// enough, because no complete value ends with an opening bracket.
 func (p *printer) atStart() bool {
 	last := p.text[len(p.text)-1]
 	return last == '[' || last == '{'
@@ -170,7 +180,7 @@ func (p *printer) name(name []byte) bool {
 	return ok && (len(p.space) == 0 || p.write(p.space))
 }
 
-// separate begins a child.
+// separate writes the comma and line break that precede a child, as needed.
 func (p *printer) separate() bool {
 	if !p.atStart() {
 		p.text = append(p.text, ',')

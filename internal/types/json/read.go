@@ -5,10 +5,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// The reads in this file reply with an array for a JSONPath, and with one value for a legacy path.
-// As in Redis, they differ in what they reply for a missing key or value.
+// The read commands in this file reply with an array of results for a JSONPath, and with a single
+// result for a legacy path. Their replies for a missing key or value vary from command to command,
+// as they do in Redis.
 
-// replyEach writes an array with one reply for each value that x.path selects.
+// replyEach writes an array, calling reply to write an element for each value that x.path selects.
 func (x *execution) replyEach(reply func(v value)) {
 	w := x.w
 	collection.ReplyCounted(w, w.Array, func() (n int) {
@@ -21,16 +22,18 @@ func (x *execution) replyEach(reply func(v value)) {
 	})
 }
 
-// typedRead is a read of the values of one type.
+// typedRead describes a read command that applies only to values of one type, such as JSON.STRLEN.
 type typedRead struct {
 	of    ValueType
 	reply func(x *execution, v value)
-	// The errors for a missing key, and for a legacy path with no value or with another type. nil:
-	// the reply is null.
+	// noKey and noKeyLegacy are the errors for a missing key with a JSONPath and a legacy path,
+	// respectively. noValue and otherType are the errors for a legacy path that matches nothing or
+	// matches a value of another type. If one of the first three is nil, the command replies with
+	// null instead.
 	noKey, noKeyLegacy, noValue, otherType *resp.Error
 }
 
-// do executes a command with the arguments key [path].
+// do executes the command, whose arguments are key [path].
 func (r typedRead) do(x *execution) {
 	if x.atMost(3) && x.pathArg(2) {
 		r.replyTo(x, func(v value) { r.reply(x, v) })
@@ -88,7 +91,7 @@ func replyNames(x *execution, v value) {
 	})
 }
 
-// arrIndex returns the function for JSON.ARRINDEX key path value [start [stop]].
+// arrIndex returns the implementation of JSON.ARRINDEX key path value [start [stop]].
 func arrIndex() func(x *execution) {
 	read := &typedRead{
 		of:    Array,
@@ -106,8 +109,9 @@ func arrIndex() func(x *execution) {
 	}
 }
 
-// indexOf returns the first place of a value in an array, or -1. A stop of 0 means the end. As in
-// Redis, a start behind the end means the last element.
+// indexOf returns the index of the first occurrence of wanted in array between start and stop, or
+// -1 if there is none. A stop of 0 means the end of the array. As in Redis, a start past the end is
+// clamped to the last element.
 func (d *document) indexOf(array, wanted value, start, stop int64) (place int) {
 	n := d.length(array)
 	from := min(clampIndex(start, n), n-1)
@@ -144,7 +148,8 @@ func doType(x *execution) {
 	}
 }
 
-// replyAny replies for the values of any type that x.path selects in a present document.
+// replyAny writes the reply for a command that accepts values of any type, calling reply for the
+// values that x.path selects. The document must exist.
 func (x *execution) replyAny(reply func(v value)) {
 	if !x.path.legacy {
 		x.replyEach(reply)
@@ -166,7 +171,7 @@ func doResp(x *execution) {
 	}
 }
 
-// replyAsResp writes a value as JSON.RESP does.
+// replyAsResp writes v as nested RESP values, in the format of JSON.RESP.
 func (x *execution) replyAsResp(v value) {
 	w := x.w
 	d := &x.doc
@@ -199,7 +204,7 @@ func (x *execution) replyAsResp(v value) {
 	})
 }
 
-// replyNumber writes an integer if RESP has one for the number, and otherwise a double.
+// replyNumber writes v as a RESP integer if it is an int64, and as a double otherwise.
 func replyNumber(w *resp.Writer, v value) {
 	if n, ok := intOf(v); ok {
 		w.Int(n)
@@ -208,7 +213,7 @@ func replyNumber(w *resp.Writer, v value) {
 	}
 }
 
-// doDebugMemory executes JSON.DEBUG MEMORY key [path].
+// doDebugMemory implements JSON.DEBUG MEMORY key [path].
 func doDebugMemory(x *execution) {
 	w := x.w
 	d := &x.doc

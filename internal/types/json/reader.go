@@ -8,17 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Reader evaluates JSONPaths outside of a command, for search. The zero value is ready to use, and keeps its buffers
-// between calls. It is not safe for concurrent use, and its methods must not be called from visit.
+// Reader evaluates JSONPaths outside of a command, on behalf of search. The zero value is ready to
+// use, and it reuses its buffers between calls. A Reader is not safe for concurrent use, and its
+// methods must not be called from within Select's visit callback.
 type Reader struct {
-	Limits command.Limits // for each call
+	Limits command.Limits // applied to each call separately
 
 	x    *execution
 	call command.Call
 	path []byte
 }
 
-// start prepares the next call, and returns its state.
+// start resets the Reader for a new call and returns its execution state.
 func (r *Reader) start() *execution {
 	if r.x == nil {
 		r.x = newExecution()
@@ -29,7 +30,8 @@ func (r *Reader) start() *execution {
 	return r.x
 }
 
-// Result returns the work of the last call, and its error: an invalid path, or a limit.
+// Result returns the work done by the most recent call. It also returns an error if that call had
+// an invalid path or exceeded a limit.
 func (r *Reader) Result() (steps int64, err error) {
 	if failure := cmp.Or(r.call.Refusal(), r.x.err); failure != nil {
 		err = failure
@@ -37,7 +39,7 @@ func (r *Reader) Result() (steps int64, err error) {
 	return r.call.Used().Work, err
 }
 
-// CheckPath returns an error if a path has invalid syntax.
+// CheckPath returns an error if path is syntactically invalid.
 func (r *Reader) CheckPath(path []byte) error {
 	x := r.start()
 	x.paths.parse(path, &x.path)
@@ -45,8 +47,9 @@ func (r *Reader) CheckPath(path []byte) error {
 	return err
 }
 
-// Select calls visit for each value that a path selects in a document. text is a string without quotes and escapes,
-// or else compact JSON. It is valid during the visit.
+// Select calls visit for each value that path selects in the document. For a string, text is the
+// unquoted and unescaped content, and for any other value it is compact JSON. text is valid only
+// until visit returns.
 func (r *Reader) Select(records *store.Collection, path string, visit func(of ValueType, text []byte)) {
 	x := r.start()
 	r.path = append(r.path[:0], path...)
@@ -67,7 +70,8 @@ func (r *Reader) Select(records *store.Collection, path string, visit func(of Va
 	})
 }
 
-// Text returns a whole document as compact JSON. The result is valid until the next call.
+// Text returns the entire document as compact JSON. The result is valid until the next call to any
+// method of r.
 func (r *Reader) Text(records *store.Collection) []byte {
 	x := r.start()
 	x.doc.load(records)

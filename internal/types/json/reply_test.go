@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// read executes a read with a limit for its reply, and also returns the bytes that it has allocated.
+// read executes a read command with the given reply limit. It returns the reply and the number of
+// bytes allocated.
 func (db *database) read(limit int64, args ...string) (reply string, allocated uint64) {
 	db.Data.LockAll()
 	defer db.Data.UnlockAll()

@@ -6,11 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// replaceScalar is a shortcut of edit for the most frequent write: a number, string, boolean or null in the
-// root record becomes another one. It copies the record once, and edit once for each step. It returns false
-// if it does not apply or the command has failed, and has then changed nothing.
+// replaceScalar is a fast path for the most common write, which replaces a number, string, boolean
+// or null in the root record with another scalar. It copies the record once and patches the lengths
+// of the enclosing containers, whereas edit makes a copy for each step of the path.
+//
+// It returns false, without changing anything, if the fast path does not apply or the command has
+// failed.
 func (d *document) replaceScalar(steps []step, v value) bool {
-	var containers [8]int // offsets in the root of the values that the steps begin at
+	var containers [8]int // offsets in root of the containers along the path
 	if len(steps) > len(containers) || v.tag() > tagString {
 		return false
 	}
@@ -50,8 +53,8 @@ func (d *document) replaceScalar(steps []step, v value) bool {
 	return true
 }
 
-// inlineChild returns where the value begins and ends to which a step leads from the container at
-// root[at:]. Both are equal if there is none, or if the container has records of its own.
+// inlineChild returns the start and end offsets of the child that s selects in the container at
+// root[at:]. The offsets are equal if there is no such child or the container is not inline.
 func (d *document) inlineChild(root value, at int, s *step) (from, to int) {
 	start, end := span(root, at)
 	switch t := root[at:].tag(); {

@@ -2,27 +2,28 @@ package json
 
 import "encoding/binary"
 
-// scratch is the memory for the values that a command builds.
+// scratch is an arena allocator for the temporary values that a command builds. It charges all
+// allocations to the command's budget.
 type scratch struct {
 	budget  *budget
-	arena   []byte // the newest chunk for alloc
-	pending int    // see hold
+	arena   []byte // the chunk that alloc is currently using
+	pending int    // bytes charged since the last reset
 }
 
-// reset forgets the results of alloc.
+// reset frees everything that alloc has returned.
 func (s *scratch) reset() {
 	s.arena = reuse(s.arena)
 	s.budget.release(s.pending)
 	s.pending = 0
 }
 
-// hold counts scratch memory that is in use until reset.
+// hold charges scratch memory to the budget until the next reset.
 func (s *scratch) hold(bytes int) bool {
 	s.pending += bytes
 	return s.budget.borrow(bytes)
 }
 
-// alloc returns an empty buffer for n bytes. It is valid until reset.
+// alloc returns an empty buffer with capacity n, which is valid until the next reset.
 func (s *scratch) alloc(n int) []byte {
 	s.hold(n)
 	if n > cap(s.arena)-len(s.arena) {
@@ -33,18 +34,18 @@ func (s *scratch) alloc(n int) []byte {
 	return s.arena[start : start : start+n]
 }
 
-// concat returns a copy of some parts, from alloc.
+// concat returns the concatenation of a, b and c in scratch memory.
 func (s *scratch) concat(a, b, c []byte) []byte {
 	return append(append(append(s.alloc(len(a)+len(b)+len(c)), a...), b...), c...)
 }
 
-// build returns a value whose body has some parts, from alloc.
+// build returns a value in scratch memory whose body is the concatenation of a, b and c.
 func (s *scratch) build(t tag, a, b, c []byte) value {
 	n := len(a) + len(b) + len(c)
 	return append(append(append(appendHead(s.alloc(maxHeadBytes+n), t, n), a...), b...), c...)
 }
 
-// buildNumbers returns a value whose body is some numbers.
+// buildNumbers returns a value whose body consists of the given numbers, encoded as uvarints.
 func (s *scratch) buildNumbers(t tag, numbers ...uint64) value {
 	body := make([]byte, 0, 3*binary.MaxVarintLen64)
 	for _, n := range numbers {

@@ -1,20 +1,23 @@
 package json
 
-// selection evaluates paths in a document, in the order of RFC 9535.
+// selection evaluates paths against a document. It visits matches in the order specified by RFC 9535.
 type selection struct {
 	doc *document
-	// trail leads from the end of path.steps to the value that is being visited.
+	// trail holds the steps from the end of path.steps to the value currently being visited.
 	trail []step
 }
 
-// The steps to all matches of a path may be stepsPerByte for each byte of the document, and spareSteps more.
-// A path that selects no value twice needs fewer. But each ".." or list of selectors can multiply the matches.
+// The total length of the paths to all matches is limited to stepsPerByte steps for each byte of
+// the document, plus spareSteps. A path that never selects the same value twice always stays below
+// this limit. The limit is needed because each ".." or selector list can multiply the number of
+// matches.
 const (
 	stepsPerByte = maxDepth
 	spareSteps   = 1 << 18
 )
 
-// eachInDocument calls found for the values that a path selects from the root.
+// eachInDocument calls found for each value that p selects, starting from the document's root. It
+// fails the command if there are too many matches.
 func (s *selection) eachInDocument(p *path, found func(v value) bool) {
 	left := spareSteps + stepsPerByte*s.doc.size
 	s.each(s.doc.root, p, func(v value) bool {
@@ -26,12 +29,15 @@ func (s *selection) eachInDocument(p *path, found func(v value) bool) {
 	})
 }
 
-// each calls found for the values that a path selects in v.
+// each calls found for each value that p selects, starting from v.
 func (s *selection) each(v value, p *path, found func(v value) bool) bool {
 	v = s.doc.find(v, p.steps)
 	return v == nil || s.walk(v, p.segments, found)
 }
 
+// walk applies the first segment to v and recurses into the selected children with the remaining
+// segments. For a descending segment, it then also recurses into every child with the same
+// segments.
 func (s *selection) walk(v value, segments []segment, found func(v value) bool) bool {
 	switch {
 	case !s.doc.work(1):
@@ -57,7 +63,7 @@ func (s *selection) walk(v value, segments []segment, found func(v value) bool) 
 	return !segments[0].descends || s.doc.eachChild(v, visit)
 }
 
-// apply calls visit for the children of a container that a selector selects.
+// apply calls visit for each child of the container v that the selector matches.
 func (s *selection) apply(by *selector, v value, visit func(to step, child value) bool) bool {
 	d := s.doc
 	switch {
@@ -89,7 +95,8 @@ func (s *selection) apply(by *selector, v value, visit func(to step, child value
 	return more
 }
 
-// clampIndex converts an index that may be negative to a place from 0 to n.
+// clampIndex converts an index, which counts from the end if negative, to an absolute index between
+// 0 and n inclusive.
 func clampIndex(index int64, n int) int {
 	if index < 0 {
 		index += int64(n)

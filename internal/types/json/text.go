@@ -7,16 +7,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
-// Strings and names are stored as JSON.GET prints them: only quotes, backslashes and control
-// characters are escaped, each in one way. So equal strings have equal bytes.
+// Strings and member names are stored in a canonical form, which is the text that JSON.GET prints.
+// Only quotes, backslashes and control characters are escaped, and each of them always in the same
+// way. Strings can therefore be compared for equality byte by byte.
 
-// needsEscape reports whether a byte cannot stand for itself in a string.
+// needsEscape reports whether b must be escaped in a JSON string.
 func needsEscape(b byte) bool { return b < ' ' || b == '"' || b == '\\' }
 
-// escapes is needsEscape for a character.
+// escapes is like needsEscape, but for a rune.
 func escapes(r rune) bool { return r < utf8.RuneSelf && needsEscape(byte(r)) }
 
-// appendEscaped appends the stored form of a character.
+// appendEscaped appends r in stored form.
 func appendEscaped(dst []byte, r rune) []byte {
 	if escapes(r) {
 		return jsonescape.Append(dst, byte(r))
@@ -24,7 +25,7 @@ func appendEscaped(dst []byte, r rune) []byte {
 	return utf8.AppendRune(dst, r)
 }
 
-// appendAllEscaped appends the stored form of valid UTF-8.
+// appendAllEscaped appends text, which must be valid UTF-8, in stored form.
 func appendAllEscaped(dst, text []byte) []byte {
 	for _, r := range string(text) {
 		dst = appendEscaped(dst, r)
@@ -32,7 +33,8 @@ func appendAllEscaped(dst, text []byte) []byte {
 	return dst
 }
 
-// unescape returns the characters of a stored string. The result may be text itself.
+// unescape decodes a string from its stored form. If text contains no escapes, it is returned
+// without copying.
 func unescape(text []byte) []byte {
 	var plain []byte
 	for {

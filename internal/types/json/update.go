@@ -6,28 +6,32 @@ import (
 	"slices"
 )
 
-// transact makes the edits of the open document take effect only if the whole command succeeds.
-// Each of them then copies the nodes that it changes first.
+// transact makes all further edits to the open document atomic, so that they take effect only if
+// the whole command succeeds. It detaches the collection, after which each edit copies the tree
+// nodes that it modifies. If the command fails, execute discards the copies.
 func (x *execution) transact() {
 	x.doc.detached = true
 	x.doc.records.Detach()
 	x.doc.load(x.doc.records)
 }
 
-// fitsBelow checks the depth of the parsed values, at a place with so many containers around it.
+// fitsBelow fails the command if storing the parsed values inside depth enclosing containers would
+// exceed maxDepth.
 func (x *execution) fitsBelow(depth int) bool {
 	return depth+x.parser.deepest <= maxDepth || x.fail(errTooDeep)
 }
 
-// location is a value that a path has selected.
+// location is the concrete path to one value that a path has matched.
 type location struct {
 	steps []step
-	match int // its place among the matches
+	match int // position in the original order of matches
 }
 
-// locate returns the locations of the values that x.path selects, and prepares the document for an
-// edit of each. No edit moves a value that comes later: the values in a container come before it,
-// and the last elements first.
+// locate returns the locations of all values that x.path selects, and calls transact if there is
+// more than one.
+//
+// The locations are sorted so that editing one never invalidates a later one. Nested values come
+// before their container, and array elements are ordered from last to first.
 func (x *execution) locate() (all []location) {
 	const locationBytes, stepBytes = 64, 40
 	x.selection.eachInDocument(&x.path, func(value) bool {
@@ -38,7 +42,7 @@ func (x *execution) locate() (all []location) {
 			size += len(steps[i].name)
 		}
 		all = append(all, location{steps, len(all)})
-		return x.borrow(size) && x.work(size/8) // with its share of the sorting
+		return x.borrow(size) && x.work(size/8) // includes its share of the sort
 	})
 	if !x.ok() {
 		return nil
@@ -57,29 +61,32 @@ func (x *execution) locate() (all []location) {
 	return all
 }
 
-// compareSteps orders the children of one container. Redis removes members in the same order.
+// compareSteps orders the children of a container, by ascending name or descending index. Redis
+// removes members in the same order.
 func compareSteps(a, b step) int { return cmp.Or(bytes.Compare(a.name, b.name), b.index-a.index) }
 
-// eachLocation calls edit for the locations, and counts by how much the edits let the document grow.
+// eachLocation calls edit for each location, and charges the resulting growth of the document to
+// the command.
 func (x *execution) eachLocation(all []location, edit func(l *location)) {
 	for i := 0; i < len(all) && x.ok(); i++ {
 		size := x.doc.size
 		edit(&all[i])
-		if i > 0 && x.doc.size > size { // the request has paid for the first
+		if i > 0 && x.doc.size > size { // the request's size already covers the first edit
 			x.call.MayGrow(int(x.doc.size - size))
 		}
 	}
 }
 
-// eachOutermost calls edit with the steps to each value that x.path selects, unless the value is in
-// another such value. It returns the number of calls. A singular path always causes one.
+// eachOutermost calls edit with the steps to each value that x.path selects, skipping values that
+// are nested inside another selected value. It returns the number of calls. For a singular path, it
+// calls edit exactly once, even if the value does not exist.
 func (x *execution) eachOutermost(edit func(steps []step)) int {
 	if x.path.singular() {
 		edit(x.path.steps)
 		return 1
 	}
 	all := x.locate()
-	first := len(all) // all[first:] are kept
+	first := len(all) // all[first:] holds the outermost locations
 	for _, l := range slices.Backward(all) {
 		if first == len(all) || !hasPrefix(l.steps, all[first].steps) {
 			first--
@@ -95,15 +102,16 @@ func hasPrefix(steps, prefix []step) bool {
 	return len(steps) >= len(prefix) && slices.EqualFunc(steps[:len(prefix)], prefix, same)
 }
 
-// result is what a write has done with one value.
+// result is the outcome of a write for one selected value.
 type result struct {
-	applied bool // the value has the right type
+	applied bool // whether the value was of the required type
 	number  int
 	text    []byte
 }
 
-// update calls change for each value of a type that x.path selects; see document.edit. Then
-// x.results has an entry for each selected value of any type, in the order of the path.
+// update calls change for each value of type t that x.path selects. change follows the rules
+// described at document.edit. When update returns, x.results holds an entry for every selected
+// value, regardless of its type, in the order in which the path matched them.
 func (x *execution) update(t ValueType, change func(old value, r *result) value) bool {
 	edit := func(steps []step, r *result) (found bool) {
 		x.depth = len(steps)
@@ -130,7 +138,8 @@ func (x *execution) update(t ValueType, change func(old value, r *result) value)
 	return x.ok()
 }
 
-// replyResults writes x.results as an array, or the last applied one for a legacy path.
+// replyResults writes x.results as an array. For a legacy path, it writes only the last applied
+// result.
 func (x *execution) replyResults(t ValueType, reply func(r *result)) {
 	if x.path.legacy {
 		if r := x.lastApplied(t); r != nil {
@@ -141,7 +150,7 @@ func (x *execution) replyResults(t ValueType, reply func(r *result)) {
 	x.replyAll(reply)
 }
 
-// replyAll writes x.results as an array, with null for values of another type.
+// replyAll writes x.results as an array, with null for each value that was of the wrong type.
 func (x *execution) replyAll(reply func(r *result)) {
 	x.w.Array(len(x.results))
 	for i := range x.results {
@@ -153,7 +162,8 @@ func (x *execution) replyAll(reply func(r *result)) {
 	}
 }
 
-// lastApplied returns the result for a legacy path. If there is none, the command fails.
+// lastApplied returns the last applied result, which is the one reported for a legacy path. If
+// there is none, it fails the command and returns nil.
 func (x *execution) lastApplied(t ValueType) *result {
 	for i := range slices.Backward(x.results) {
 		if x.results[i].applied {
@@ -164,7 +174,7 @@ func (x *execution) lastApplied(t ValueType) *result {
 	return nil
 }
 
-// updateLengths is update for a command that replies with the new lengths.
+// updateLengths calls update and replies with the new length of each value.
 func (x *execution) updateLengths(t ValueType, change func(old value, r *result) value) {
 	if x.update(t, change) {
 		x.replyResults(t, func(r *result) { x.w.Int(int64(r.number)) })

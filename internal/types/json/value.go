@@ -2,36 +2,39 @@ package json
 
 import "encoding/binary"
 
-// value is one encoded value: a head with its tag and length, and a body. See doc.go.
+// value is an encoded JSON value. It consists of a head, which holds the tag and the body's length,
+// followed by the body. The package comment describes the format.
 type value []byte
 
-// tag says what the body of a value is.
+// tag identifies how a value's body is encoded.
 type tag uint8
 
-// The tags. They are part of the formats on disk.
+// The tags, each with the contents of its body. They are part of the on-disk format and must not be
+// renumbered.
 const (
 	tagLiteral    tag = iota // the text of a number, true, false or null
 	tagString                // the text between the quotes
-	tagArray                 // values
-	tagObject                // for each member, a string and a value
-	tagLongString            // the ID of a record with the text
-	tagLongArray             // pages
-	tagLongObject            // a longObject
-	tagPage                  // a part of a long array, never a value of its own: see pages.go
+	tagArray                 // the elements
+	tagObject                // alternating member names and values
+	tagLongString            // the ID of the record that holds the text
+	tagLongArray             // a list of pages
+	tagLongObject            // an encoded longObject
+	tagPage                  // part of a long array, never a standalone value; see pages.go
 )
 
 const (
-	// inlineBytes is the size of the largest body in a record. A larger value gets its own records.
+	// inlineBytes is the maximum size of a body that is stored inline. A larger value is moved into
+	// records of its own.
 	inlineBytes = 2048
 
 	lengthBits = 5
 	lengthMask = 1<<lengthBits - 1
-	// These lengths in a head say that the real length follows, in 1, 2 or 4 bytes.
+	// These values of a head's length field mean that the actual length follows in 1, 2 or 4 bytes.
 	length8, length16, length32 = 29, 30, 31
 	maxHeadBytes                = 5
 )
 
-// Values that commands create.
+// Pre-encoded values that commands need to create.
 const (
 	nullValue   = "\x04null"
 	trueValue   = "\x04true"
@@ -41,7 +44,7 @@ const (
 	emptyObject = string(rune(tagObject << lengthBits))
 )
 
-// appendHead appends the head for a body of n bytes.
+// appendHead appends the head of a value with tag t and a body of n bytes.
 func appendHead(dst []byte, t tag, n int) []byte {
 	first := byte(t << lengthBits)
 	switch {
@@ -59,14 +62,14 @@ func appendValue(dst []byte, t tag, body []byte) []byte {
 	return append(appendHead(dst, t, len(body)), body...)
 }
 
-// span returns where the body of the value at b[at:] begins and ends.
+// span returns the start and end offsets of the body of the value at b[at:].
 func span(b []byte, at int) (start, end int) {
 	start = at + 1
 	n := int(b[at] & lengthMask)
 	if n < length8 {
 		return start, start + n
 	}
-	// A loop is short enough for the compiler to inline span.
+	// Decoding the length in a loop keeps span small enough to be inlined.
 	start += 1 << (n - length8)
 	n = 0
 	for i := start - 1; i > at; i-- {
@@ -75,13 +78,13 @@ func span(b []byte, at int) (start, end int) {
 	return start, start + n
 }
 
-// cut returns the first of some values, and the others.
+// cut splits a sequence of encoded values into the first value and the rest.
 func cut(values []byte) (first value, rest []byte) {
 	_, end := span(values, 0)
 	return values[:end], values[end:]
 }
 
-// skip returns the offset of the value that is n places behind the one at b[at:].
+// skip skips n values starting at b[at:] and returns the resulting offset.
 func skip(b []byte, at, n int) int {
 	for range n {
 		_, at = span(b, at)
@@ -104,10 +107,10 @@ func (v value) body() []byte {
 	return v[start:end]
 }
 
-// ValueType is the type of a value, as clients see it.
+// ValueType is the JSON type of a value, regardless of how the value is stored.
 type ValueType uint8
 
-// The types of values.
+// The JSON types.
 const (
 	Null ValueType = iota
 	Boolean
@@ -128,7 +131,7 @@ func (v value) valueType() ValueType {
 	case tagObject, tagLongObject:
 		return Object
 	}
-	switch v[1] { // no literal needs a longer head
+	switch v[1] { // a literal always has a one-byte head
 	case 'n':
 		return Null
 	case 't', 'f':
@@ -143,7 +146,7 @@ func (t ValueType) String() string {
 	return [...]string{"null", "boolean", "number", "string", "array", "object"}[t]
 }
 
-// typeName returns the reply of JSON.TYPE.
+// typeName returns the name that JSON.TYPE reports for v.
 func (v value) typeName() string {
 	if v.is(Number) && !isFloat(v.body()) {
 		return "integer"
@@ -151,7 +154,7 @@ func (v value) typeName() string {
 	return v.valueType().String()
 }
 
-// cutUvarint returns the number at the start of b, and the bytes behind it.
+// cutUvarint decodes the uvarint at the start of b and returns it along with the remaining bytes.
 func cutUvarint(b []byte) (n uint64, rest []byte) {
 	for i, next := range b {
 		n |= uint64(next&0x7f) << (7 * i & 63)

@@ -7,9 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// The writes in this file change values of one type, and leave the others as they are.
+// Each write command in this file applies to values of one type, and leaves selected values of
+// other types unchanged.
 
-// do executes JSON.NUMINCRBY and its relatives.
+// do implements JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY.
 func (op operation) do(x *execution) {
 	if !x.pathArg(2) {
 		return
@@ -40,7 +41,7 @@ func (op operation) do(x *execution) {
 	}
 }
 
-// replyNumbers writes the new numbers: in RESP3 as an array, and in RESP2 as JSON text.
+// replyNumbers replies with the updated numbers, as an array in RESP3 and as JSON text in RESP2.
 func (x *execution) replyNumbers() {
 	w := x.w
 	switch {
@@ -51,7 +52,8 @@ func (x *execution) replyNumbers() {
 		x.replyResults(Number, func(r *result) { w.Bulk(value(r.text).body()) })
 		return
 	}
-	// Without the printer, because its limits could refuse the command after its change.
+	// Build the text by hand. The printer enforces limits, which must not fail the command now that
+	// the document has been modified.
 	text := append(x.printer.text, '[')
 	for i, r := range x.results {
 		if i > 0 {
@@ -91,7 +93,7 @@ func doToggle(x *execution) {
 	})
 }
 
-// doStrAppend executes JSON.STRAPPEND key [path] value.
+// doStrAppend implements JSON.STRAPPEND key [path] value.
 func doStrAppend(x *execution) {
 	pathAt := 2
 	if len(x.args) == 3 {
@@ -129,7 +131,8 @@ func doArrInsert(x *execution) {
 	})
 }
 
-// insert inserts values into the selected arrays. place returns where, for an array of n elements.
+// insert parses texts and inserts the values into each selected array. indexFor returns the
+// insertion index for an array of n elements.
 func (x *execution) insert(texts [][]byte, place func(n int) int64) {
 	if !x.pathArg(2) {
 		return
@@ -158,7 +161,8 @@ func (x *execution) insert(texts [][]byte, place func(n int) int64) {
 	})
 }
 
-// doArrPop executes JSON.ARRPOP key [path [index]]. An index beyond an end means that end.
+// doArrPop implements JSON.ARRPOP key [path [index]]. An out-of-range index is clamped to the first
+// or last element.
 func doArrPop(x *execution) {
 	if len(x.args) > 3 && resp.EqualFold(x.args[2], "format") {
 		x.fail(errFormat)
@@ -194,7 +198,7 @@ func doArrPop(x *execution) {
 	})
 }
 
-// doArrTrim executes JSON.ARRTRIM key path start stop. Both ends are kept.
+// doArrTrim implements JSON.ARRTRIM key path start stop. The range is inclusive.
 func doArrTrim(x *execution) {
 	start := x.intArg(3, 0)
 	stop := x.intArg(4, 0)

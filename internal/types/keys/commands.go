@@ -58,7 +58,7 @@ func keyCommands() []*command.Spec {
 			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
 		},
 		{
-			// It is for administrators, because it connects to any address.
+			// MIGRATE requires admin access because it can make the server connect to any address.
 			Name: "migrate", Kind: command.KindEngine,
 			Flags: command.FlagWrite | command.FlagNoScript, FindKeys: migrateKeys, Categories: "dangerous",
 			KeySpecs: []command.KeySpec{
@@ -165,7 +165,8 @@ func expiryCommands() []*command.Spec {
 	}
 }
 
-// migrateKeys finds the keys of MIGRATE: the third argument, or those after KEYS.
+// migrateKeys returns the positions of the keys in a MIGRATE request. The key is normally the third
+// argument. If that argument is empty, the keys are listed after the KEYS option.
 func migrateKeys(args [][]byte) []int {
 	for i := 6; i < len(args) && len(args[3]) == 0; i++ {
 		switch parse.Keyword(args[i]) {

@@ -1,3 +1,7 @@
-// Package keys has the commands for keys of any type: DEL, EXPIRE, RENAME, DUMP, SORT and others.
-// It gets what differs between types from command.Type.
+// Package keys implements the commands that work on keys of any type, such as DEL, EXPIRE, RENAME,
+// DUMP and SORT.
+//
+// When a command depends on the type of a value, as TYPE, DUMP and OBJECT ENCODING do, it delegates
+// to that type's command.Type. A few commands, such as SCAN and MIGRATE, are only declared here and
+// are executed by the engine or the server.
 package keys

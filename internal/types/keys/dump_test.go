@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// The test dumps a key of each type, restores it under another name, and checks that both keys give
+// the same replies. It also covers restoring over an existing key, with a TTL, and from a corrupt
+// payload.
 func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 4)
 	run := func(words ...string) string {

@@ -6,12 +6,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// encodeDel is called with one key.
+// encodeDel is the Spec.Encode function of DEL. It is called once per key, with that key as its
+// only argument.
 func encodeDel(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 	return command.AppendDelete(dst, args[0], command.DeleteOp{}), nil
 }
 
-// encodeExpiry returns Spec.Encode for EXPIRE and its relatives.
+// encodeExpiry returns the Spec.Encode function for EXPIRE, PEXPIRE, EXPIREAT or PEXPIREAT. The
+// function converts the time argument, which is in the given unit, to an absolute time, so that
+// every replica applies the same expiry.
 func encodeExpiry(unit parse.ExpiryUnit) func([]byte, [][]byte, int64) ([]byte, error) {
 	return func(dst []byte, args [][]byte, now int64) ([]byte, error) {
 		flags, err := parse.ExpireConditions(args[3:])

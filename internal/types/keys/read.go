@@ -8,8 +8,10 @@ const (
 	replyNoKey    = -2
 )
 
-// doTTL returns Spec.Do for a command that replies when a key expires, or with left, how long it has left. The time
-// is rounded to the nearest unit, which is in ms.
+// doTTL returns the Spec.Do function for TTL, PTTL, EXPIRETIME or PEXPIRETIME. If remaining is
+// true, the command replies with the key's remaining time to live, and otherwise with its absolute
+// expiry time. unit is the reply's unit in milliseconds, and the result is rounded to the nearest
+// unit.
 func doTTL(left bool, unit int64) func(*command.Call) {
 	return func(c *command.Call) {
 		switch e := c.Peek(c.Args[1]); {

@@ -65,7 +65,8 @@ func doRenameNX(c *command.Call) {
 	}
 }
 
-// renameKey moves a value with its expiry. If the key is absent, it replies with that error and returns false.
+// renameKey moves the source key's value and expiry to the destination key. If the source does not
+// exist, it replies with an error and returns false.
 func renameKey(c *command.Call) bool {
 	from := c.Args[1]
 	to := c.Args[2]
@@ -74,7 +75,7 @@ func renameKey(c *command.Call) bool {
 		c.W.Error(command.ErrNoKey)
 		return false
 	}
-	if store.IsBlob(e.Kind) { // its bytes are copied
+	if store.IsBlob(e.Kind) { // moving a blob copies its bytes
 		c.AddWork(command.StepsOf(int(e.Bytes())))
 	}
 	if !bytes.Equal(from, to) {
@@ -83,8 +84,9 @@ func renameKey(c *command.Call) bool {
 	return true
 }
 
-// copyDatabase returns the database in the option DB of a COPY. ok is false if there is none. The
-// destination in the arguments is then the stored key of that database.
+// copyDatabase returns the database that the DB option of a COPY request selects. ok is false if
+// the request has no such option or is invalid. When the option is present, the destination in the
+// arguments is the key as it is stored in that database.
 func copyDatabase(args [][]byte) (db int, ok bool) {
 	o, err := parseCopy(args)
 	return int(o.db), err == nil && o.db >= 0
@@ -92,7 +94,7 @@ func copyDatabase(args [][]byte) (db int, ok bool) {
 
 type copyOptions struct {
 	replace bool
-	db      int64 // -1: that of the source
+	db      int64 // destination database, or -1 for the source's database
 }
 
 func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
@@ -128,7 +130,8 @@ func doCopy(c *command.Call) {
 		c.W.Errf("source and destination objects are the same")
 		return
 	}
-	if c.Peek(from) == nil || (!o.replace && c.Peek(to) != nil) { // a refused copy uses its source, too
+	// Even a COPY that copies nothing counts as an access to the source key.
+	if c.Peek(from) == nil || (!o.replace && c.Peek(to) != nil) {
 		c.W.Int(0)
 		return
 	}
@@ -142,11 +145,13 @@ func copyGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	return s.StoredBytes(args[1]) - s.StoredBytes(args[2]), s.ValueBytes(args[1]) + s.Pending
 }
 
-// Values of Spec.MayBeLong. DEL stores no key, and RENAME does not store its source.
+// anyKey and sourceKey are Spec.MayBeLong functions, which exempt keys from the length limit. This
+// is safe because DEL does not store any of its keys, and RENAME does not store its source key.
 func anyKey(int) bool      { return true }
 func sourceKey(i int) bool { return i == 1 }
 
-// copyDatabases is Spec.FindDatabases of COPY.
+// copyDatabases is the Spec.FindDatabases function of COPY. It returns the argument of every DB
+// option.
 func copyDatabases(args [][]byte) (numbers [][]byte) {
 	for i := 4; i < len(args); i++ {
 		if resp.EqualFold(args[i-1], "db") {
@@ -156,7 +161,8 @@ func copyDatabases(args [][]byte) (numbers [][]byte) {
 	return numbers
 }
 
-// overdraftOfRename is Spec.Overdraft. Only a longer name needs more memory.
+// renameOverdraft is the Spec.Overdraft function of RENAME, which needs more memory only if the new
+// name is longer than the old one.
 func overdraftOfRename(args [][]byte) command.Overdraft {
 	if len(args[2]) > len(args[1]) {
 		return command.OrdinaryOverdraft

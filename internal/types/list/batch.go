@@ -17,15 +17,19 @@ const (
 	batchSyntax = " how-many:[selector:(COUNT count | EXACTLY exactly:integer) ordering:(OBO | BULK)]"
 )
 
-// batch says how many elements LMOVEM moves, and in which order.
+// moveOptions holds the options of LMOVEM and BLMOVEM, which specify how many elements to move and
+// in what order.
 type batch struct {
 	count   int64
-	exactly bool // a shorter list stays as it is
-	// oneByOne pushes the elements in the order in which they were popped. Otherwise they keep
-	// the order that they have in the source.
+	exactly bool // move nothing if the source has fewer than count elements
+	// oneByOne is true if the elements are pushed in the order in which they were popped, as a
+	// series of LMOVE commands would do. Otherwise, they keep the order that they had in the
+	// source.
 	oneByOne bool
 }
 
+// parseMoveOptions parses the optional arguments of LMOVEM, such as COUNT 3 BULK. Without them, the
+// command moves a single element.
 func parseBatch(args [][]byte) (b batch, err *resp.Error) {
 	if len(args) == 0 {
 		return batch{count: 1}, nil
@@ -44,7 +48,8 @@ func parseBatch(args [][]byte) (b batch, err *resp.Error) {
 	return b, err
 }
 
-// moveBatch executes LMOVEM and BLMOVEM. The reply has the elements in the order of the destination.
+// moveMany executes LMOVEM and BLMOVEM. The reply lists the moved elements in the order in which
+// they appear in the destination.
 func moveBatch(c *command.Call, options [][]byte) {
 	from, fromErr := parseListEnd(c.Args[3])
 	to, toErr := parseListEnd(c.Args[4])
@@ -89,8 +94,8 @@ func moveBatch(c *command.Call, options [][]byte) {
 	}
 }
 
-// take removes n elements from this end of list, and returns copies of them from left to right. It
-// returns nil if the command is refused.
+// take removes n elements from this end of the list and returns copies of them, ordered from left
+// to right. If the command would exceed its limits, take removes nothing and returns nil.
 func (end listEnd) take(c *command.Call, list *store.Collection, n int) (values [][]byte) {
 	from, to := end.places(list, n)
 	for e := range collection.Range(list, from, to, false) {

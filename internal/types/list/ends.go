@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// listEnd is the end of a list at which elements are added or removed.
+// listEnd identifies one end of a list. Commands that come in a left and a right variant, such as
+// LPUSH and RPUSH, are implemented once, as methods of listEnd.
 type listEnd bool
 
 const (
@@ -29,13 +30,13 @@ func parseListEnd(word []byte) (end listEnd, err *resp.Error) {
 	return left, command.ErrSyntax
 }
 
-// push adds an element at this end of list.
+// push adds an element at this end of the list.
 func (end listEnd) push(list *store.Collection, value []byte) {
 	at, _ := end.places(list, 0)
 	list.Insert(at, value)
 }
 
-// places returns the places from … to-1 of n elements at this end of list.
+// positions returns the range [from, to) that the n elements at this end of the list occupy.
 func (end listEnd) places(list *store.Collection, n int) (from, to int) {
 	if end == left {
 		return 0, n
@@ -43,8 +44,8 @@ func (end listEnd) places(list *store.Collection, n int) (from, to int) {
 	return list.Len() - n, list.Len()
 }
 
-// pop writes n elements from this end of list, the outermost first, and removes them. The list must
-// have so many.
+// pop removes n elements from this end of the list and writes them to the reply, starting with the
+// outermost. The list must contain at least n elements.
 func (end listEnd) pop(c *command.Call, list *store.Collection, n int) {
 	from, to := end.places(list, n)
 	if !collection.MayReplyRange(c, list, from, to) {
@@ -124,7 +125,8 @@ func doLMove(c *command.Call) {
 
 func doRPopLPush(c *command.Call) { moveElement(c, right, left) }
 
-// moveElement moves an element between two lists, or within one, and replies with it.
+// moveElement pops an element from the source list, pushes it onto the destination list, and
+// replies with it. The source and the destination may be the same list.
 func moveElement(c *command.Call, from, to listEnd) {
 	source := c.Args[1]
 	destination := c.Args[2]
@@ -141,7 +143,8 @@ func moveElement(c *command.Call, from, to listEnd) {
 		return
 	}
 	var small [128]byte
-	value := append(small[:0], s.At(i).Value...) // the change of the lists may overwrite it
+	// Copy the value, because modifying the lists may overwrite it.
+	value := append(small[:0], s.At(i).Value...)
 	s.Cut(i, end)
 	to.push(d, value)
 	orderMoveEvents(c, from, to)
@@ -150,7 +153,7 @@ func moveElement(c *command.Call, from, to listEnd) {
 	c.W.Bulk(value)
 }
 
-// popCommand and pushCommand return the names of the commands for this end.
+// popCommand returns the name of the command that pops from this end.
 func (end listEnd) popCommand() string {
 	if end == left {
 		return "lpop"
@@ -158,6 +161,7 @@ func (end listEnd) popCommand() string {
 	return "rpop"
 }
 
+// pushCommand returns the name of the command that pushes onto this end.
 func (end listEnd) pushCommand() string {
 	if end == left {
 		return "lpush"
@@ -165,7 +169,8 @@ func (end listEnd) pushCommand() string {
 	return "rpush"
 }
 
-// moveEvent is Spec.EventOf for LMOVE and its relatives.
+// moveEvent is the Spec.EventOf function of LMOVE and its variants. The source key reports a pop,
+// and the destination key reports a push.
 func moveEvent(args [][]byte, _ *command.KeyList, place int) string {
 	if place == 0 {
 		return endAt(args[3]).popCommand()
@@ -173,7 +178,8 @@ func moveEvent(args [][]byte, _ *command.KeyList, place int) string {
 	return endAt(args[4]).pushCommand()
 }
 
-// orderMoveEvents makes a move report its push before its pop, as in Redis. A rotation reports both for one key.
+// orderMoveEvents arranges for a move's push event to be published before its pop event, as in
+// Redis. If the move rotates a single list, both events are published for that key.
 func orderMoveEvents(c *command.Call, from, to listEnd) {
 	if key := c.Args[1]; bytes.Equal(key, c.Args[2]) {
 		c.SetEvent(key, to.pushCommand())
@@ -182,12 +188,13 @@ func orderMoveEvents(c *command.Call, from, to listEnd) {
 	c.ReverseEvents()
 }
 
-// multiPopEvent is Spec.EventOf for LMPOP and BLMPOP, in which the end follows the keys.
+// multiPopEvent is the Spec.EventOf function of LMPOP and BLMPOP, whose LEFT or RIGHT argument
+// comes directly after the keys.
 func multiPopEvent(args [][]byte, keys *command.KeyList, _ int) string {
 	return endAt(args[keys.Place(keys.Len()-1)+1]).popCommand()
 }
 
-// endAt returns the end for a valid argument LEFT or RIGHT.
+// endAt converts a LEFT or RIGHT argument, which must already have been validated, to a listEnd.
 func endAt(word []byte) listEnd {
 	end, _ := parseListEnd(word)
 	return end

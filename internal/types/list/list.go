@@ -14,7 +14,7 @@ import (
 var errIndexRange = resp.Err("index out of range")
 
 func doLIndex(c *command.Call) {
-	list := openExisting(c, c.W.Null) // Redis ignores the index if the key is absent
+	list := openExisting(c, c.W.Null) // like Redis, look up the key before parsing the index
 	if list == nil {
 		return
 	}
@@ -29,7 +29,8 @@ func doLIndex(c *command.Call) {
 	c.W.Null()
 }
 
-// placeOf converts an index, which counts from the end if it is negative, to the place of one of n elements.
+// resolveIndex converts an index argument to a position in a list of n elements. A negative index
+// counts from the tail, so -1 is the last element. ok is false if the index is out of range.
 func placeOf(index int64, n int) (i int, ok bool) {
 	if index < 0 {
 		index += int64(n)
@@ -55,7 +56,8 @@ func doLSet(c *command.Call) {
 	c.W.OK()
 }
 
-// rangeOf reads the first and the last place of a range of a list.
+// openRange opens the list for LRANGE or LTRIM, and converts the command's inclusive start and stop
+// indexes to the positions [from, to). If it has replied with an error, list is nil.
 func rangeOf(c *command.Call) (list *store.Collection, from, to int) {
 	first, last, err := parse.Integers(c.Args[2], c.Args[3])
 	if c.ReplyIfError(err) {
@@ -143,7 +145,9 @@ func doLRem(c *command.Call) {
 	c.W.Count(len(found))
 }
 
-// removeAt removes the elements at these places, which ascend. Neighbours are removed together.
+// removeAt removes the elements at the given positions, which must be in ascending order. It works
+// from the tail so that the remaining positions stay valid, and removes each run of adjacent
+// elements in a single step.
 func removeAt(list *store.Collection, found []int) {
 	for last := len(found) - 1; last >= 0; {
 		first := last
@@ -155,10 +159,11 @@ func removeAt(list *store.Collection, found []int) {
 	}
 }
 
-// openList is Open for the list that the first argument names.
+// openList opens the list named by the command's first argument; see Call.Open.
 func openList(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindList) }
 
-// openExisting is openList for a list that must exist. If it does not, openExisting calls replyAbsent and returns nil.
+// openExisting is like openList, but if the list does not exist, it calls replyAbsent and returns
+// nil.
 func openExisting(c *command.Call, replyAbsent func()) *store.Collection {
 	list := openList(c)
 	if list != nil && list.Len() == 0 {

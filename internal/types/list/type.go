@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Type returns the type of lists.
+// Type returns the definition of the list data type, including its commands.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindList,
@@ -32,10 +32,11 @@ func Type() *command.Type {
 	}
 }
 
-// maxListpackBytes is Redis's default limit for a list in the encoding listpack.
+// maxListpackBytes is the size up to which Redis stores a list as a listpack by default.
 const maxListpackBytes = 8 << 10
 
-// encoding adds up the size of a list in Redis's listpack format.
+// encoding returns the reply to OBJECT ENCODING. To find out which encoding Redis would use, it
+// computes the size that the list would have as a listpack.
 func encoding(entry *store.Entry) string {
 	const header = 7
 	size := header
@@ -48,7 +49,8 @@ func encoding(entry *store.Entry) string {
 	return "listpack"
 }
 
-// listpackBytes returns the size of an element: a type, the value, and its length for the way back.
+// listpackBytes returns the size of an element in a listpack. An element consists of a header, the
+// value, and a trailing length that allows backward traversal.
 func listpackBytes(value []byte) int {
 	if v, ok := resp.ParseInt(value); ok {
 		return listpackIntBytes(v)
@@ -68,12 +70,12 @@ func listpackBytes(value []byte) int {
 	return n + 2
 }
 
-// listpackIntBytes is listpackBytes for an integer.
+// listpackIntBytes returns the size of an integer element in a listpack.
 func listpackIntBytes(v int64) int {
 	if v >= 0 && v < 1<<7 {
 		return 2
 	}
-	for i, bits := range [...]int{13, 16, 24, 32} { // each size has one byte more
+	for i, bits := range [...]int{13, 16, 24, 32} { // each width needs one more byte
 		if limit := int64(1) << (bits - 1); v >= -limit && v < limit {
 			return 3 + i
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// Commands that wait for an element of a list. See Wait.
+// This file defines the blocking list commands. Their Do functions never block; see command.Wait
+// for how the waiting works.
 
 func waitingListCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
@@ -62,7 +63,8 @@ func waitingListCommands() []*command.Spec {
 	}
 }
 
-// doBlockingPop executes BLPOP and BRPOP, but does not wait.
+// doBlockingPop executes BLPOP and BRPOP. It does not block, and replies with null if all of the
+// lists are empty.
 func (end listEnd) doBlockingPop(c *command.Call) {
 	if key, list := collection.FirstNonEmpty(c, c.Args[1:len(c.Args)-1], store.KindList); list != nil {
 		c.W.Array(2)
@@ -76,6 +78,8 @@ func readyToMove(c *command.Call, again bool) command.Found {
 	return collection.FirstReady(c, c.Args[1:2], store.KindList, again)
 }
 
+// readyToMoveMany is the Wait.Ready function of BLMOVEM. With EXACTLY, the request keeps waiting
+// until the source has enough elements.
 func readyToMoveBatch(c *command.Call, again bool) command.Found {
 	found := readyToMove(c, again)
 	if b, err := parseBatch(c.Args[6:]); err == nil && b.exactly && int64(found.N) < b.count {

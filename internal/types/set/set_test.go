@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// members are the words of a reply that is an array or a set.
+// members returns the elements of an array or set reply in sorted order.
 func members(reply string) (words []string) {
 	words = resptest.Strings(reply)
 	slices.Sort(words)
@@ -48,13 +48,15 @@ func TestSRandMember_MembersAreDifferentAndComeFromTheSet(t *testing.T) {
 func TestSRandMember_RepeatedMembersHaveALimit(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	x.Run([][]byte{[]byte("SADD"), []byte("s"), make([]byte, 16<<20)})
-	x.W.Buf = make([]byte, 0, 128<<20) // growing would take most of the test's time
+	// Preallocate the buffer, because growing it would dominate the test's run time.
+	x.W.Buf = make([]byte, 0, 128<<20)
 	if got, want := x.Line("SRANDMEMBER s -9223372036854775807"), "-ERR value is out of range\r\n"; got != want {
 		t.Fatalf("the reply is %.100q", got)
 	}
 }
 
-// WATCH and compare-and-set rely on it.
+// Adding members that already exist must not change the key's version, because WATCH and
+// compare-and-set would otherwise report a conflict.
 func TestSAdd_OfAnExistingMemberChangesNothing(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	version := func() string { return x.Line("VEGA VERSION s") }
@@ -66,7 +68,9 @@ func TestSAdd_OfAnExistingMemberChangesNothing(t *testing.T) {
 	}
 }
 
-// A small set is in the order of its additions, and a large one in the order of its hashes.
+// Small sets are stored in insertion order and large sets in hash order. The test combines sets of
+// both kinds, which hold multiples of 2 and of 3, and compares the results with the arithmetically
+// expected members.
 func TestCombinations_AgreeWithArithmeticAtAllSizes(t *testing.T) {
 	multiples := func(n int, wanted func(i int) bool) (all []string) {
 		for i := range n {
@@ -92,7 +96,8 @@ func TestCombinations_AgreeWithArithmeticAtAllSizes(t *testing.T) {
 		} {
 			x.Line(line)
 			want := multiples(30_000, wanted)
-			// SINTER looks each member up, so it also notices one at a wrong place of the tree.
+			// SINTER looks up each member, so it also detects a member that is stored at the wrong
+			// position in the tree.
 			if got := members(x.Line("SINTER result result")); !slices.Equal(got, want) {
 				t.Errorf("%s with the sizes %v stored %d members, want %d others", line, sizes, len(got), len(want))
 			}

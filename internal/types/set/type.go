@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Type returns the type of sets.
+// Type returns the definition of the set data type, including its commands.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindSet,
@@ -32,6 +32,7 @@ func Type() *command.Type {
 	}
 }
 
+// encoding returns the encoding that Redis would use for the set, for OBJECT ENCODING.
 func encoding(e *store.Entry) string {
 	if collection.IsIntSet(collection.View(e)) {
 		return "intset"

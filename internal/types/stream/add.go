@@ -11,7 +11,8 @@ import (
 
 var errStreamTop = resp.Err("The ID specified in XADD is equal or smaller than the target stream top item")
 
-// parseAddition parses an XADD. After an error, to which it has replied, fields is nil.
+// parseXAdd parses an XADD request into its options, its ID and the entry's fields. If the request
+// is invalid, it replies with an error and returns nil fields.
 func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 	t, at, err := parseTrimming(c.Args, true)
 	if err == nil && at == len(c.Args) {
@@ -41,6 +42,8 @@ func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 	return t, id, fields
 }
 
+// doXAdd executes XADD. It appends the entry and then trims the stream if requested. If the request
+// is a retry of an idempotent request, it only replies with the ID of the original entry.
 func doXAdd(c *command.Call) {
 	t, wanted, fields := parseAddition(c)
 	if fields == nil {
@@ -85,10 +88,10 @@ func doXAdd(c *command.Call) {
 	writeStreamID(c.W, id)
 }
 
-// recordAddition records an XADD for the change log, with the ID that its entry has received. exact is
-// as in stream.trim.
+// recordXAdd records an XADD in the change log, with the ID that was assigned to the entry. If
+// exact is not nil, it replaces the request's trimming options; see stream.trim.
 func recordAddition(c *command.Call, once *idempotence, exact [][]byte, id streamID, fields [][]byte) {
-	place := len(c.Args) - len(fields) - 1 // of the ID
+	place := len(c.Args) - len(fields) - 1 // position of the ID
 	options := c.Args[2:place]
 	if exact != nil {
 		options = append(exact, once.args...)
@@ -98,13 +101,14 @@ func recordAddition(c *command.Call, once *idempotence, exact [][]byte, id strea
 	}
 	var scratch [41]byte
 	text := id.text(scratch[:0])
-	if once.given { // IDMP allows only the ID *
+	if once.given { // IDMP requires the ID *, so keep the original argument
 		text = c.Args[place]
 	}
 	recordCommand(c, "xadd", options, text, fields)
 }
 
-// recordCommand makes another command on the same key the effect of this one. id is nil if it has none.
+// recordCommand records a different command on the same key as the effect of the current command.
+// id is nil if the recorded command has no ID argument.
 func recordCommand(c *command.Call, name string, options [][]byte, id []byte, fields [][]byte) {
 	n := len(options) + len(fields)
 	if id != nil {
@@ -122,7 +126,8 @@ func recordCommand(c *command.Call, name string, options [][]byte, id []byte, fi
 	}
 }
 
-// newID is the ID in an XADD: 5-1, 5-* for the next sequence number, or * for the next ID.
+// newID is the ID argument of XADD. It is either explicit (5-1), asks for the next sequence number
+// (5-*), or asks for a fully generated ID (*).
 type newID struct {
 	streamID
 	nextSeq, next bool
@@ -137,7 +142,8 @@ func parseNewID(arg []byte) (n newID, err *resp.Error) {
 	return n, err
 }
 
-// after returns the ID of an entry that follows last.
+// after returns the ID to assign to a new entry, given the stream's last ID and the current time in
+// Unix milliseconds. It returns an error if the ID would not be greater than last.
 func (n newID) after(last streamID, now int64) (streamID, *resp.Error) {
 	following, ok := last.next()
 	switch {

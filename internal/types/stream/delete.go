@@ -29,15 +29,15 @@ func doXDel(c *command.Call) {
 	c.W.Int(n)
 }
 
-// Replies of XDELEX and XACKDEL for an ID.
+// The status codes that XDELEX and XACKDEL return for each ID.
 const (
 	entryMissing    = -1
 	entryDeleted    = 1
-	entryReferenced = 2 // with ACKED: a group has not read or not acknowledged it
+	entryReferenced = 2 // not deleted, because ACKED was given and a group still needs the entry
 )
 
-// parseDeletions parses the arguments of XDELEX and XACKDEL: KEEPREF, DELREF or ACKED, and IDS with
-// their number.
+// parseDeletions parses the arguments of XDELEX and XACKDEL, which have the form [KEEPREF | DELREF
+// | ACKED] IDS numids id....
 func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error) {
 	given := false
 	for i := 0; i < len(args); i++ {
@@ -71,8 +71,8 @@ func doXDelEx(c *command.Call) { deleteEntries(c, c.Args[2:], nil) }
 
 func doXAckDel(c *command.Call) { deleteEntries(c, c.Args[3:], c.Args[2]) }
 
-// deleteEntries executes XDELEX, and with the name of a group XACKDEL, which only deletes entries
-// that it has acknowledged.
+// deleteEntries executes XDELEX or, if a group name is given, XACKDEL. XACKDEL first acknowledges
+// each entry in that group, and skips entries that were not pending.
 func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	refs, args, err := parseDeletions(args)
 	if c.ReplyIfError(err) {
@@ -116,8 +116,9 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	s.save()
 }
 
-// removeReferenced deletes an entry, and returns what the reply has for it. acknowledged: a missing
-// entry counts as deleted.
+// removeReferenced deletes an entry, handling the groups' references to it as r specifies, and
+// returns the entry's status code. acknowledged is true if XACKDEL has just acknowledged the entry,
+// in which case it is reported as deleted even if it was no longer in the stream.
 func (s *stream) removeReferenced(groups []*group, id streamID, r references, acknowledged bool) int64 {
 	if r == onlyAcknowledged && referenced(groups, id) {
 		return entryReferenced

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// dump returns the stream with its groups.
+// dump converts the stream, including its groups and producers, to its RDB representation.
 func (s *stream) dump() *rdb.Stream {
 	out := &rdb.Stream{
 		First:      rdb.StreamID(s.first()),
@@ -50,7 +50,7 @@ func (s *stream) dump() *rdb.Stream {
 	return out
 }
 
-// dumpEntry converts a stored entry. The result refers to value.
+// dumpEntry converts a stored entry to its RDB representation. The result aliases value.
 func (s *stream) dumpEntry(key, value []byte) rdb.StreamEntry {
 	entry := rdb.StreamEntry{ID: rdb.StreamID(s.idOf(key))}
 	for r := s.readEntry(value); r.left > 0; {
@@ -59,12 +59,13 @@ func (s *stream) dumpEntry(key, value []byte) rdb.StreamEntry {
 	return entry
 }
 
-// dump converts a pending entry, except for its consumer.
+// dump converts a pending entry to its RDB representation. The caller must fill in the consumer.
 func (p pending) dump() rdb.Pending {
 	return rdb.Pending{ID: rdb.StreamID(p.id), Delivered: p.delivered(), Count: uint64(p.times)}
 }
 
-// dump returns the producers with all their requests; nil if the stream has never used them.
+// dump returns the producers with all of their requests, or nil if the stream has never used
+// idempotent requests.
 func (p *producers) dump() *rdb.Producers {
 	from, to := p.span(p.key(sideProduced))
 	for e := range collection.Range(p.side, from, to, false) {
@@ -81,7 +82,8 @@ func (p *producers) dump() *rdb.Producers {
 	return &p.Producers
 }
 
-// restore fills an empty stream, or appends to one without groups. scratch is for its elements.
+// restore adds the entries and groups in from to the stream, which must either be new or have no
+// groups. For a new stream, the elements are collected in scratch and then stored in bulk.
 func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 	if !s.exists {
 		s.restored = scratch
@@ -118,7 +120,8 @@ func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 	scratch.Reset()
 }
 
-// restoreRecent adds the state of Redis 8.6 and later to a restored stream. now is in unix ms.
+// restoreRecent restores the state that only Redis 8.6 and later serialize, namely released entries
+// and idempotent requests. It is called after restore. now is in Unix milliseconds.
 func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
 	for i := range from.Groups {
 		if group := &from.Groups[i]; group.UsesRelease() {
@@ -134,7 +137,7 @@ func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
 	p.Added = from.Producers.Added
 	p.Duplicates = from.Producers.Duplicates
 	p.save()
-	p = s.producers(now) // the settings decide what has expired
+	p = s.producers(now) // reload, because the settings determine which requests have expired
 	for _, producer := range from.Producers.List {
 		for _, r := range producer.Requests {
 			if id := streamID(r.Entry); !id.less(p.oldest) {
@@ -144,18 +147,20 @@ func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
 	}
 }
 
+// restoreReleased marks the given pending entries as released, preserving their order.
 func (g *group) restoreReleased(released []rdb.StreamID) {
 	g.index()
 	for _, id := range released {
-		if p, ok := g.pending(streamID(id)); ok { // unless a damaged payload has the group twice
+		if p, ok := g.pending(streamID(id)); ok { // missing only if a corrupt payload lists the group twice
 			g.release(p)
 		}
 	}
 	g.save()
 }
 
-// bytesOfRequests returns the size of the requests of producers. A payload has the name of a producer
-// once, and a stream three times for each request.
+// bytesOfRequests estimates the memory that the producers' requests will use once restored. This
+// can be much more than their size in the payload, which contains each producer's name only once,
+// whereas a stream stores the name three times per request.
 func bytesOfRequests(p *rdb.Producers) (size int) {
 	if p == nil {
 		return 0
@@ -168,8 +173,9 @@ func bytesOfRequests(p *rdb.Producers) (size int) {
 	return size
 }
 
-// bytesOfEntries returns the size of a stream's entries. A payload has the names of fields once for
-// many entries. A stream stores them with each entry, unless they have a shape: see entryFormat.
+// bytesOfEntries estimates the memory that the entries will use once restored. A payload shares
+// field names among many entries, but a stream stores them in every entry that does not have a
+// shape; see entryFormat.
 func bytesOfEntries(entries []rdb.StreamEntry) (size int) {
 	format := entryFormat{hasBase: true}
 	scratch := make([]byte, 0, 2*maxShapeBytes)

@@ -11,8 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// dumpParts is Type.DumpParts. It keeps only an outline of the stream in memory: its groups, consumers, producers
-// and released entries. The entries and the pending entries are read again while the value is encoded.
+// dumpParts implements Type.DumpParts, which serializes a stream without loading all of it into
+// memory. It builds only an outline of the stream, consisting of its groups, consumers, producers
+// and released entries. The entries and pending entries are read from elements on demand while the
+// value is being encoded.
 func dumpParts(elements store.Elements) (v rdb.Value, release func()) {
 	table := store.New(store.Options{Stripes: 1})
 	stripe, hash := table.LockKey(nil)
@@ -23,15 +25,16 @@ func dumpParts(elements store.Elements) (v rdb.Value, release func()) {
 	out := s.dump()
 	out.EntrySource = func(yield func(rdb.StreamEntry) bool) {
 		for e, side := range elements {
-			// The encoder keeps several entries, so each needs its own memory.
+			// The encoder buffers several entries, so each value must be copied.
 			if side || !yield(s.dumpEntry(e.Key, bytes.Clone(e.Value))) {
 				return
 			}
 		}
 	}
 
-	// The encoder alternates between the two kinds of records, so each kind has its own cursor. Cursors only move
-	// forward, so the groups and consumers must be in the order of their records, which is that of their numbers.
+	// The encoder alternates between sidePending and sideOwned records, so each kind needs its own
+	// cursor. A cursor can only move forward, so groups and consumers must be encoded in the order
+	// in which their records are stored, which is by number.
 	nextPending, stopPending := iter.Pull2(elements)
 	nextOwned, stopOwned := iter.Pull2(elements)
 	slices.SortFunc(out.Groups, func(a, b rdb.Group) int {
@@ -59,16 +62,17 @@ func dumpParts(elements store.Elements) (v rdb.Value, release func()) {
 	}
 }
 
-// idBytes is the size of the ID at the end of the keys of sidePending and sideOwned.
+// idBytes is the size of the entry ID at the end of a sidePending or sideOwned key.
 const idBytes = 16
 
-// readOutline copies the elements that dumpParts keeps in memory. It returns the number of records of sidePending
-// and sideOwned for each key without its ID.
+// readOutline copies the elements that dumpParts needs in memory into outline. It also counts the
+// sidePending and sideOwned records, and returns the counts indexed by key prefix (the key without
+// its ID).
 func readOutline(outline *store.Collection, elements store.Elements) (counts map[string]int) {
 	counts = map[string]int{}
 	for e, side := range elements {
 		if !side {
-			if outline.Len() == 0 { // the format names the first ID
+			if outline.Len() == 0 { // the RDB format includes the first entry's ID
 				outline.Set(e.Key, e.Value)
 			}
 			continue
@@ -92,7 +96,8 @@ func readOutline(outline *store.Collection, elements store.Elements) (counts map
 	return counts
 }
 
-// records returns the records whose keys consist of prefix and an ID. It reads them from the cursor next.
+// records returns the series of records whose keys consist of prefix followed by an ID. The records
+// are read lazily from the cursor next and passed through convert.
 func records[T any](
 	next func() (e store.Element, side, ok bool), prefix []byte, counts map[string]int,
 	convert func(id streamID, value []byte) T,

@@ -11,28 +11,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// entryFormat is how a stream stores its entries. It is part of the format of snapshots.
+// entryFormat encodes and decodes a stream's entries. The encoding is part of the snapshot format.
 //
-// Most entries of a stream have the same field names, and IDs that are close together. So a
-// stream stores its first lists of names (shapes) only once, and the milliseconds of IDs as the
-// distance from a base, which its first entry sets.
-// Numbers are uvarints, unless they are ordered (appendOrdered):
+// Most entries in a stream have the same field names and IDs that are close together, and the
+// encoding takes advantage of both. A list of field names, called a shape, is stored only once per
+// stream, and entries refer to it by its offset. An entry stores its own names only if there is no
+// space left for another shape. The millisecond part of an ID is stored relative to a base, which
+// is set when the first entry is added.
 //
-//	key     ordered ms - base | ordered sequence number
-//	        0 | ID 16                                             if ms ≤ base
-//	value   2 × offset of its shape + 1 | values                  each is 2 × length | bytes, or 2 × integer + 1
-//	        2 × fields | names and values, each after its length  if it has no shape
-//	shape   length | fields | names, each after its length
+// In the layout below, "ordered" numbers are encoded by appendOrdered, and other numbers are
+// uvarints:
+//
+//	key     ordered (ms - base) | ordered sequence number  if ms > base
+//	        0 | 16-byte ID                                 otherwise
+//	value   2 × shape offset + 1 | values                  if the entry has a shape
+//	        2 × field count | names and values             otherwise
+//	shape   length | field count | names
+//
+// In an entry with a shape, each value is encoded as 2 × length followed by its bytes, or as 2 × n
+// + 1 if it is a non-negative integer n. All other names and values are prefixed with their length.
 type entryFormat struct {
 	hasBase bool
 	base    uint64
-	shapes  []byte // one after the other
+	shapes  []byte // all shapes, concatenated
 }
 
-// maxShapeBytes limits the shapes of a stream together. Each command copies them.
+// maxShapeBytes limits the total size of a stream's shapes. It is small because every command
+// copies the shapes when it opens the stream.
 const maxShapeBytes = 512
 
-// entryKey returns the key of an entry, which is valid until the next call of key or entryKey.
+// entryKey returns the collection key for an entry ID. The result is valid until the next call to
+// key or entryKey.
 func (s *stream) entryKey(id streamID) []byte {
 	if id.Ms <= s.base {
 		return id.append(append(s.scratch[:0], 0))
@@ -40,7 +49,7 @@ func (s *stream) entryKey(id streamID) []byte {
 	return appendOrdered(appendOrdered(s.scratch[:0], id.Ms-s.base), id.Seq)
 }
 
-// idOf returns the ID of the entry with this key.
+// idOf is the inverse of entryKey.
 func (f *entryFormat) idOf(key []byte) streamID {
 	if key[0] == 0 {
 		return streamIDOf(key[len(key)-16:])
@@ -50,8 +59,9 @@ func (f *entryFormat) idOf(key []byte) streamID {
 	return streamID{f.base + ms, seq}
 }
 
-// appendOrdered appends a number in 1 to 9 bytes that have the order of the numbers. It is
-// big-endian, and begins with a one bit for each byte after the first.
+// appendOrdered appends n in a variable-length encoding of 1 to 9 bytes that sorts in numeric
+// order. The encoding is big-endian, and the number of leading one bits gives the number of bytes
+// that follow the first.
 func appendOrdered(dst []byte, n uint64) []byte {
 	more := min((bits.Len64(n|1)-1)/7, 8)
 	dst = append(dst, ^(byte(0xff)>>more)|byte(n>>(8*more)))
@@ -61,6 +71,7 @@ func appendOrdered(dst []byte, n uint64) []byte {
 	return dst
 }
 
+// cutOrdered decodes a number written by appendOrdered and returns the remaining bytes.
 func cutOrdered(b []byte) (n uint64, rest []byte) {
 	more := bits.LeadingZeros8(^b[0])
 	n = uint64(b[0] & (0xff >> more))
@@ -70,7 +81,8 @@ func cutOrdered(b []byte) (n uint64, rest []byte) {
 	return n, b[1+more:]
 }
 
-// appendEntry writes the value of an entry to an empty buffer. fields are alternating names and values.
+// appendEntry appends the encoded value of an entry to dst, which must be empty. fields holds
+// alternating names and values.
 func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 	at, ok := f.shapeOf(dst, fields)
 	if !ok {
@@ -82,7 +94,9 @@ func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(2*at+1))
 	for i := 1; i < len(fields); i += 2 {
-		if n, ok := resp.ParseInt(fields[i]); ok && n >= 0 { // it accepts only the shortest form of a number
+		// ParseInt accepts only the canonical form of a number, so decoding restores the same
+		// bytes.
+		if n, ok := resp.ParseInt(fields[i]); ok && n >= 0 {
 			dst = binary.AppendUvarint(dst, 2*uint64(n)+1)
 		} else {
 			dst = append(binary.AppendUvarint(dst, 2*uint64(len(fields[i]))), fields[i]...)
@@ -91,8 +105,9 @@ func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 	return dst
 }
 
-// shapeOf returns the offset of an entry's shape. It adds a new shape if there is room. scratch is
-// an empty buffer.
+// shapeOf returns the offset of the shape that matches the entry's field names, adding the shape if
+// it is new. ok is false if a new shape would exceed maxShapeBytes. scratch must be an empty
+// buffer.
 func (f *entryFormat) shapeOf(scratch []byte, fields [][]byte) (at int, ok bool) {
 	shape := binary.AppendUvarint(scratch, uint64(len(fields)/2))
 	for i := 0; i < len(fields); i += 2 {
@@ -115,7 +130,7 @@ func (f *entryFormat) shapeOf(scratch []byte, fields [][]byte) (at int, ok bool)
 	return at, true
 }
 
-// entryReader returns the names and values of an entry in turns.
+// entryReader iterates over an encoded entry, returning field names and values alternately.
 type entryReader struct {
 	left          int
 	shaped        bool
@@ -132,7 +147,8 @@ func (f *entryFormat) readEntry(value []byte) entryReader {
 	return entryReader{left: 2 * int(fields), shaped: true, names: shape[at:], values: value[size:]}
 }
 
-// next returns a view of the next string, or appends it to digits if it is an integer.
+// next returns the next name or value. The result aliases the stored data, except that a value
+// stored as an integer is formatted and appended to digits.
 func (r *entryReader) next(digits []byte) (b []byte) {
 	r.left--
 	switch {
@@ -157,8 +173,8 @@ func (f *entryFormat) writeEntry(w *resp.Writer, e store.Element) {
 	f.writeContent(w, e)
 }
 
-// writeClaimed writes an entry for XREADGROUP with CLAIM: also the milliseconds since its last
-// delivery, and the number of deliveries before this one.
+// writeClaimed writes an entry in the format of XREADGROUP with CLAIM, which adds the milliseconds
+// since the entry's last delivery and the number of previous deliveries.
 func (f *entryFormat) writeClaimed(w *resp.Writer, e store.Element, idle, times int64) {
 	w.Array(4)
 	f.writeContent(w, e)
@@ -166,7 +182,7 @@ func (f *entryFormat) writeClaimed(w *resp.Writer, e store.Element, idle, times 
 	w.Int(times)
 }
 
-// writeContent writes the ID and the fields of an entry.
+// writeContent writes an entry's ID and fields.
 func (f *entryFormat) writeContent(w *resp.Writer, e store.Element) {
 	writeStreamID(w, f.idOf(e.Key))
 	var digits [20]byte

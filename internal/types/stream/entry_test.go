@@ -53,7 +53,8 @@ func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 	})
 }
 
-// The stream has the entry 5-1 with the field a and the value 7.
+// The test guards the stored format. It loads a hand-encoded stream whose only entry is 5-1, with
+// the field a and the value 7, and then appends to the stream and reads it back.
 func TestStreamEntry_StoredFormatCanBeReadAndContinued(t *testing.T) {
 	id := string(streamID{5, 1}.append(nil))
 	numbers := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"

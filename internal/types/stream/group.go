@@ -5,41 +5,42 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// group is a consumer group of a stream.
+// group is a decoded consumer group. Changes to its fields are not stored until save is called.
 type group struct {
 	*stream
 	name   []byte
 	number uint32
 	last   streamID // ID of the last delivered entry
-	read   int64    // entries read, counted from the first one ever added; or unknownRead
-	newest uint32   // number of the newest consumer
-	// indexed means that the pending entries can be found by their times: see release.go.
+	read   int64    // entries read since the stream was created, or unknownRead
+	newest uint32   // number of the most recently created consumer
+	// indexed is true if the group's pending entries are indexed by delivery time; see release.go.
 	indexed  bool
-	releases int64 // entries that XNACK has ever released
+	releases int64 // total number of entries released by XNACK
 }
 
-// unknownRead is group.read when entries before the last delivered one were deleted, so that they
-// cannot be counted.
+// unknownRead is the value of group.read when the number of entries read cannot be determined,
+// because entries before the last delivered one were deleted.
 const unknownRead = -1
 
-// consumer is a consumer of a group.
+// consumer is a decoded member of a consumer group. Changes to its fields are not stored until save
+// is called.
 type consumer struct {
 	group  *group
 	name   []byte
 	number uint32
-	seen   int64 // last attempt to read or claim, unix ms
-	active int64 // last successful read or claim, unix ms; -1: never
+	seen   int64 // last attempt to read or claim, in Unix ms
+	active int64 // last successful read or claim, in Unix ms, or -1 if none
 }
 
-// pending is an entry that a group has delivered and that was not acknowledged yet.
+// pending describes an entry that a group has delivered but that has not been acknowledged yet.
 type pending struct {
 	id       streamID
-	consumer uint32 // or noConsumer
-	at       int64  // time of the last delivery, unix ms; without a consumer: see firstRelease
+	consumer uint32 // the owner's number, or noConsumer
+	at       int64  // last delivery, in Unix ms; for released entries, see firstRelease
 	times    int64  // number of deliveries
 }
 
-// groupOf decodes a group's record. stream.go shows the layout of all records.
+// decodeGroup decodes a group's record. See stream.go for the layout of all records.
 func groupOf(s *stream, name, v []byte) *group {
 	g := &group{
 		stream: s, name: name, number: be.Uint32(v), last: streamIDOf(v[4:]),
@@ -52,7 +53,7 @@ func groupOf(s *stream, name, v []byte) *group {
 	return g
 }
 
-// group finds a group by its name. It returns nil if there is none.
+// group returns the group with the given name, or nil if it does not exist.
 func (s *stream) group(name []byte) *group {
 	e, ok := s.side.Get(append(s.key(sideGroup), name...))
 	if !ok {
@@ -61,7 +62,7 @@ func (s *stream) group(name []byte) *group {
 	return groupOf(s, name, e.Value)
 }
 
-// groups returns all groups in the order of their names.
+// groups returns all groups, sorted by name.
 func (s *stream) groups() (all []*group) {
 	from, to := s.span([]byte{sideGroup})
 	s.addWork(to - from)
@@ -71,7 +72,7 @@ func (s *stream) groups() (all []*group) {
 	return all
 }
 
-// create adds a group, which must not exist, and saves the stream.
+// create adds a new group and saves the stream. The name must not be in use.
 func (s *stream) create(name []byte, last streamID, read int64) *group {
 	s.newest = s.newNumber(s.newest)
 	s.save()
@@ -93,7 +94,7 @@ func (g *group) save() {
 	g.put(append(g.key(sideGroup), g.name...), v)
 }
 
-// destroy removes a group with its consumers and pending entries.
+// destroy removes the group along with its consumers and pending entries.
 func (g *group) destroy() {
 	g.side.Delete(append(g.key(sideGroup), g.name...))
 	for _, kind := range []byte{sideConsumer, sideName, sidePending, sideOwned, sideDelivered} {
@@ -101,7 +102,7 @@ func (g *group) destroy() {
 	}
 }
 
-// consumerOf decodes a consumer's record.
+// decodeConsumer decodes a consumer's record.
 func consumerOf(g *group, name, v []byte) *consumer {
 	return &consumer{
 		group: g, name: name, number: be.Uint32(v),
@@ -109,7 +110,7 @@ func consumerOf(g *group, name, v []byte) *consumer {
 	}
 }
 
-// consumer finds a consumer by its name. It returns nil if there is none.
+// consumer returns the consumer with the given name, or nil if it does not exist.
 func (g *group) consumer(name []byte) *consumer {
 	e, ok := g.side.Get(append(g.groupKey(sideConsumer), name...))
 	if !ok {
@@ -118,18 +119,18 @@ func (g *group) consumer(name []byte) *consumer {
 	return consumerOf(g, name, e.Value)
 }
 
-// consumers returns all consumers in the order of their names.
+// consumers returns the group's consumers, sorted by name.
 func (g *group) consumers() (all []*consumer) {
 	from, to := g.span(g.groupKey(sideConsumer))
 	g.addWork(to - from)
 	for e := range collection.Range(g.side, from, to, false) {
-		all = append(all, consumerOf(g, e.Key[5:], e.Value)) // the name follows the kind and the group
+		all = append(all, consumerOf(g, e.Key[5:], e.Value)) // skip the kind and group number
 	}
 	return all
 }
 
-// touchConsumer returns the consumer with this name, which it creates if there is none, and records
-// when it was seen.
+// touchConsumer returns the named consumer, creating it if necessary, and sets its last-seen time
+// to now.
 func (g *group) touchConsumer(name []byte, now int64) *consumer {
 	c := g.consumer(name)
 	if c == nil {
@@ -140,8 +141,8 @@ func (g *group) touchConsumer(name []byte, now int64) *consumer {
 	return c
 }
 
-// readingConsumer is touchConsumer for commands that create a consumer implicitly, such as XREADGROUP. If
-// the consumer is new, it adds a keyspace event for key, the key of the stream.
+// readingConsumer calls touchConsumer on behalf of a command that creates consumers implicitly,
+// such as XREADGROUP. If the consumer is new, it also adds a keyspace event for the stream's key.
 func readingConsumer(c *command.Call, key []byte, g *group, name []byte) *consumer {
 	before := g.newest
 	r := g.touchConsumer(name, c.Now)
@@ -151,7 +152,7 @@ func readingConsumer(c *command.Call, key []byte, g *group, name []byte) *consum
 	return r
 }
 
-// addConsumer creates a consumer.
+// addConsumer assigns a number to a new consumer and returns the consumer. The caller must save it.
 func (g *group) addConsumer(name []byte) *consumer {
 	g.newest = g.newNumber(g.newest, g.number)
 	g.save()
@@ -168,18 +169,18 @@ func (r *consumer) save() {
 	g.put(append(g.groupKey(sideConsumer), r.name...), v)
 }
 
-// pending returns the number of the consumer's pending entries.
+// pending returns the number of pending entries that the consumer owns.
 func (r *consumer) pending() int64 {
 	return r.group.count(r.group.groupKey(sideOwned, r.number))
 }
 
-// remove removes a consumer with its pending entries.
+// remove deletes the consumer and its pending entries.
 func (r *consumer) remove() {
 	g := r.group
 	from, to := g.span(g.groupKey(sideOwned, r.number))
 	ids := make([]streamID, 0, to-from)
 	for e := range collection.Range(g.side, from, to, false) {
-		ids = append(ids, streamIDOf(e.Key[9:])) // the ID follows the kind, the group and the consumer
+		ids = append(ids, streamIDOf(e.Key[9:])) // skip the kind, group number and consumer number
 	}
 	g.side.Cut(from, to)
 	for _, id := range ids {
@@ -190,19 +191,20 @@ func (r *consumer) remove() {
 	g.side.Delete(append(g.groupKey(sideConsumer), r.name...))
 }
 
-// nameOf returns the name of a consumer by its number; nil for noConsumer.
+// nameOf returns the name of the consumer with the given number, or nil for noConsumer.
 func (g *group) nameOf(number uint32) []byte {
 	e, _ := g.side.Get(g.groupKey(sideName, number))
 	return e.Value
 }
 
-// pendingOf decodes the record of a pending entry.
+// decodePending decodes a pending entry's record.
 func pendingOf(id streamID, v []byte) pending {
 	return pending{id, be.Uint32(v), int64(be.Uint64(v[4:])), int64(be.Uint64(v[12:]))}
 }
 
-// places returns the range [from, to) of positions in the Side that hold the pending entries with IDs from
-// first to last. The range covers the entries of owner, or of the whole group if owner is nil.
+// positions returns the range [from, to) of side collection records for the pending entries with
+// IDs from first through last. It covers only the entries of owner, or the entries of the whole
+// group if owner is nil.
 func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
 	if last.less(first) {
 		return 0, 0
@@ -217,7 +219,8 @@ func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
 	return from, g.side.BelowKey(last.append(prefix()), true)
 }
 
-// pendingAt returns the pending entry at a position in a range that places has returned.
+// pendingAt returns the pending entry at position i, which must be in a range returned by
+// positions.
 func (g *group) pendingAt(i int) pending {
 	e := g.side.At(i)
 	id := streamIDOf(e.Key[len(e.Key)-16:])
@@ -228,7 +231,7 @@ func (g *group) pendingAt(i int) pending {
 	return pendingOf(id, e.Value)
 }
 
-// pending finds a pending entry.
+// pending looks up a pending entry by ID.
 func (g *group) pending(id streamID) (p pending, ok bool) {
 	e, ok := g.side.Get(id.append(g.groupKey(sidePending)))
 	if !ok {
@@ -237,7 +240,8 @@ func (g *group) pending(id streamID) (p pending, ok bool) {
 	return pendingOf(id, e.Value), true
 }
 
-// assign makes p a pending entry of its consumer. before is its previous consumer, or 0 if it was not pending.
+// assign stores p as a pending entry owned by p.consumer, and updates the indexes. before is the
+// number of the previous owner, or 0 if the entry was not pending.
 func (g *group) assign(p pending, before uint32) {
 	var scratch [20]byte
 	v := be.AppendUint32(scratch[:0], p.consumer)
@@ -256,7 +260,7 @@ func (g *group) assign(p pending, before uint32) {
 	g.put(p.id.append(g.groupKey(sideOwned, p.consumer)), nil)
 }
 
-// acknowledge removes a pending entry, and reports whether it existed.
+// acknowledge removes an entry from the group's pending entries and reports whether it was pending.
 func (g *group) acknowledge(id streamID) bool {
 	p, ok := g.pending(id)
 	if ok {
@@ -267,7 +271,8 @@ func (g *group) acknowledge(id streamID) bool {
 	return ok
 }
 
-// advance records that the group has read id, the entry after g.last. first is the stream's first ID.
+// advance records that the group has read the entry id, which must be the next entry after g.last,
+// and updates the count of entries read. first is the ID of the stream's first entry.
 func (g *group) advance(id, first streamID) {
 	switch {
 	case g.read != unknownRead && !g.last.less(first) && !g.hasGapAfter(g.last):
@@ -283,8 +288,9 @@ func (s *stream) hasGapAfter(id streamID) bool {
 	return s.Len() > 0 && !s.deleted.isZero() && !s.deleted.less(id)
 }
 
-// distance returns how many entries were added up to id, or unknownRead if deletions make that
-// uncertain. first is s.first().
+// distance returns the number of entries that have ever been added to the stream up to and
+// including id, or unknownRead if it cannot be determined, for example because of deletions. first
+// must be s.first().
 func (s *stream) distance(id, first streamID) int64 {
 	length := int64(s.Len())
 	switch {
@@ -292,11 +298,11 @@ func (s *stream) distance(id, first streamID) int64 {
 		return 0
 	case length == 0 && !s.last.less(id), id == s.last: // no entry follows id
 		return s.added
-	case !id.isZero() && id.less(s.deleted), s.last.less(id): // before a deleted entry, or in the future
+	case !id.isZero() && id.less(s.deleted), s.last.less(id): // id precedes a deletion or is in the future
 		return unknownRead
-	case !s.deleted.isZero() && !s.deleted.less(first): // a gap may follow
+	case !s.deleted.isZero() && !s.deleted.less(first): // the remaining entries may have gaps
 		return unknownRead
-	case id.less(first): // all missing entries were trimmed from the start
+	case id.less(first): // all removed entries were trimmed from the front
 		return s.added - length
 	case id == first:
 		return s.added - length + 1
@@ -304,13 +310,14 @@ func (s *stream) distance(id, first streamID) int64 {
 	return unknownRead
 }
 
-// lag returns how many entries the group has not read yet, for a reply: nil if that is unknown.
+// lag returns the number of entries that the group has not read yet, as a reply value. It returns
+// nil if the number cannot be determined.
 func (g *group) lag() any {
 	first := g.first()
 	length := int64(g.Len())
 	switch {
 	case length == 0 || (g.last.less(first) && g.deleted.less(first)):
-		return length // the stream is empty, or the group has read none of it and it has no gaps
+		return length // the stream is empty, or is entirely unread and has no gaps
 	case g.read != unknownRead && !g.hasGapAfter(g.last):
 		return g.added - g.read
 	}
@@ -320,7 +327,8 @@ func (g *group) lag() any {
 	return nil
 }
 
-// groupKey returns the key of a record of this group. Like key, it reuses the scratch buffer.
+// groupKey returns the side collection key, or key prefix, for one of this group's records. As with
+// key, the result is valid only until the next key is built.
 func (g *group) groupKey(kind byte, consumer ...uint32) []byte {
 	key := g.key(kind, g.number)
 	for _, n := range consumer {

@@ -11,14 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// refuseArguments replies with the error for arguments that a subcommand does not have.
+// rejectArguments replies with the error that Redis returns when a subcommand has invalid
+// arguments.
 func refuseArguments(c *command.Call) {
 	c.W.Errf("unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
 		command.Quoted(c.Args[1]), bytes.ToUpper(c.Args[0]))
 }
 
-// namedGroup finds the group that an XINFO or XGROUP names. If there is none, it replies with an
-// error and returns nil. s is nil if the command has failed already.
+// namedGroup returns the group named in an XINFO or XGROUP request. If the group does not exist, it
+// replies with an error and returns nil. It also returns nil if s is nil, which means that opening
+// the stream has already failed.
 func namedGroup(c *command.Call, s *stream) *group {
 	if s == nil {
 		return nil
@@ -31,13 +33,14 @@ func namedGroup(c *command.Call, s *stream) *group {
 	return g
 }
 
-// groupOptions are the arguments of XGROUP CREATE and SETID after the ID.
+// groupOptions holds the options that follow the ID in XGROUP CREATE and XGROUP SETID.
 type groupOptions struct {
 	create bool  // MKSTREAM
-	read   int64 // ENTRIESREAD. A group cannot have read more entries than were added
+	read   int64 // ENTRIESREAD, which callers cap at the number of entries ever added
 }
 
-// parseGroupOptions parses them. If something is wrong, it replies with an error and returns false.
+// parseGroupOptions parses the options of XGROUP CREATE or, if mayCreate is false, XGROUP SETID. If
+// they are invalid, it replies with an error and returns false.
 func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool) {
 	o.read = unknownRead
 	for i := 5; i < len(c.Args); i++ {
@@ -62,8 +65,8 @@ func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool
 	return o, true
 }
 
-// openForXGroup opens the stream of an XGROUP. If it does not exist, or has another type, openForXGroup
-// replies with an error and returns nil.
+// openForXGroup opens the stream for an XGROUP subcommand. It replies with an error and returns nil
+// if the key holds another type, or if the stream does not exist and create is false.
 func openForXGroup(c *command.Call, create bool) *stream {
 	s := openStream(c, c.Args[2])
 	if s != nil && !s.exists && !create {
@@ -84,7 +87,7 @@ func doXGroupCreate(c *command.Call) {
 	if s == nil {
 		return
 	}
-	if len(c.Args) > 8 { // an option is repeated
+	if len(c.Args) > 8 { // an option was given twice
 		refuseArguments(c)
 		return
 	}
@@ -113,7 +116,7 @@ func doXGroupSetID(c *command.Call) {
 	if g == nil {
 		return
 	}
-	if len(c.Args) > 7 { // an option is repeated
+	if len(c.Args) > 7 { // an option was given twice
 		refuseArguments(c)
 		return
 	}
@@ -166,8 +169,8 @@ func doXGroupDelConsumer(c *command.Call) {
 	}
 }
 
-// openExisting opens a stream. If it does not exist, or has another type, openExisting replies with
-// an error and returns nil.
+// openExisting opens a stream that must already exist. If the key is missing or holds another type,
+// it replies with an error and returns nil.
 func openExisting(c *command.Call, key []byte) *stream {
 	s := openStream(c, key)
 	if s != nil && !s.exists {
@@ -214,7 +217,7 @@ func doXInfoGroups(c *command.Call) {
 	}
 }
 
-// knownOrNull returns a number of entries for a reply: nil for unknownRead.
+// knownOrNull converts a count of entries read to a reply value, which is nil for unknownRead.
 func knownOrNull(read int64) any {
 	if read == unknownRead {
 		return nil
@@ -262,8 +265,9 @@ func doXInfoStream(c *command.Call) {
 	c.W.Pairs(slices.Concat(s.info(), s.producers(c.Now).info(c), more)...)
 }
 
-// info returns the pairs that all forms of XINFO STREAM begin with. The numbers about the radix tree
-// are those of a Redis that has just added the entries.
+// info returns the name-value pairs that begin the reply to XINFO STREAM, with or without FULL.
+// VegaDB does not use a radix tree, so the radix tree statistics are the values that Redis would
+// report if it had just added the entries.
 func (s *stream) info() []any {
 	nodes := (s.Len() + entriesPerNode - 1) / entriesPerNode
 	return []any{
@@ -277,7 +281,7 @@ func (s *stream) info() []any {
 	}
 }
 
-// writeEntryAt writes the entry at a place, or null if the stream is empty.
+// writeEntryAt writes the entry at the given position, or null if the stream is empty.
 func (s *stream) writeEntryAt(w *resp.Writer, place int) {
 	if s.Len() == 0 {
 		w.Null()
@@ -286,7 +290,8 @@ func (s *stream) writeEntryAt(w *resp.Writer, place int) {
 	s.writeEntry(w, s.At(place))
 }
 
-// writeGroups writes the groups of XINFO STREAM FULL, with at most count pending entries each; -1: all.
+// writeGroups writes the groups for XINFO STREAM FULL. It lists at most count pending entries per
+// group, or all of them if count is -1.
 func (s *stream) writeGroups(c *command.Call, count int64) {
 	w := c.W
 	all := s.groups()
@@ -305,7 +310,8 @@ func (s *stream) writeGroups(c *command.Call, count int64) {
 	}
 }
 
-// writeConsumers is writeGroups for the consumers of a group.
+// writeConsumers writes a group's consumers for XINFO STREAM FULL. It lists at most count pending
+// entries per consumer, or all of them if count is -1.
 func (g *group) writeConsumers(c *command.Call, count int64) {
 	w := c.W
 	all := g.consumers()
@@ -321,7 +327,8 @@ func (g *group) writeConsumers(c *command.Call, count int64) {
 	}
 }
 
-// writePending writes the first pending entries of a consumer, or of all if owner is nil.
+// writePending writes the first count pending entries of owner, or of the whole group if owner is
+// nil.
 func (g *group) writePending(w *resp.Writer, owner *consumer, count int64) {
 	from, to := g.places(owner, streamID{}, maxStreamID)
 	to = endOf(from, to, count)

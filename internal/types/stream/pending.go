@@ -30,7 +30,8 @@ func doXAck(c *command.Call) {
 	c.W.Int(n)
 }
 
-// openGroup finds a group. If there is none, it replies with an error and returns nil.
+// openGroup returns the group identified by the command's key and group arguments. If the group
+// does not exist, it replies with an error and returns nil.
 func openGroup(c *command.Call) *group {
 	key := c.Args[1]
 	name := c.Args[2]
@@ -106,7 +107,8 @@ func doXPending(c *command.Call) {
 	})
 }
 
-// summary writes the short reply of XPENDING.
+// summary writes the reply for the summary form of XPENDING, which consists of the number of
+// pending entries, their lowest and highest IDs, and a count for each consumer.
 func (g *group) summary(w *resp.Writer) {
 	from, to := g.span(g.groupKey(sidePending))
 	w.Array(4)
@@ -132,17 +134,19 @@ func (g *group) summary(w *resp.Writer) {
 	})
 }
 
-// claim are the arguments that XCLAIM and XAUTOCLAIM have in common.
+// claim holds the arguments that XCLAIM and XAUTOCLAIM have in common. Both commands transfer idle
+// pending entries to a consumer, typically after the previous owner has failed.
 type claim struct {
 	group    *group
 	consumer *consumer
-	idle     int64 // the least time since the last delivery, in ms
-	at       int64 // the new time of delivery
-	times    int64 // the new number of deliveries; -1: one more
+	idle     int64 // minimum time since the last delivery, in ms
+	at       int64 // delivery time to set, in Unix ms
+	times    int64 // delivery count to set, or -1 to increment it
 	justID   bool
 }
 
-// newClaim reads the least idle time of the named command. After an error, to which it has replied, ok is false.
+// newClaim parses the min-idle-time argument of the named command. If the argument is invalid, it
+// replies with an error and returns false.
 func newClaim(c *command.Call, name string) (t claim, ok bool) {
 	idle, ok := resp.ParseInt(c.Args[4])
 	if !ok {
@@ -151,7 +155,8 @@ func newClaim(c *command.Call, name string) (t claim, ok bool) {
 	return claim{idle: idle, at: c.Now, times: -1}, ok
 }
 
-// mayClaim is MayReply for an entry that may be claimed.
+// mayClaim charges an entry that might be claimed against the command's limits, and reports whether
+// the command may continue.
 func (t *claim) mayClaim(c *command.Call, id streamID) bool {
 	c.AddWork(recordSteps)
 	if t.justID || c.Limits.Reply == 0 {
@@ -160,7 +165,8 @@ func (t *claim) mayClaim(c *command.Call, id streamID) bool {
 	return c.MayReply(t.group.replyBytesOf(id))
 }
 
-// mayClaimFrom is mayClaim for all entries that claimFrom will find.
+// mayClaimFrom calls mayClaim for each entry that claimFrom would return. It does not modify the
+// group, so the command can still be rejected without any effect.
 func (t *claim) mayClaimFrom(c *command.Call, first streamID, count int64) bool {
 	if c.Limits.Reply == 0 {
 		return true
@@ -182,7 +188,7 @@ func (t *claim) mayClaimFrom(c *command.Call, first streamID, count int64) bool 
 	return true
 }
 
-// claimEntry gives a pending entry to the consumer, and writes its part of the reply.
+// claimEntry transfers a pending entry to the claiming consumer and writes it to the reply.
 func (t *claim) claimEntry(w *resp.Writer, p pending, now int64) {
 	before := p.consumer
 	p.consumer = t.consumer.number
@@ -257,7 +263,7 @@ func doXClaim(c *command.Call) {
 	t.consumer.save()
 }
 
-// parse parses the options of XCLAIM after the IDs.
+// parse parses the options that follow the IDs in XCLAIM.
 func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, err *resp.Error) {
 	number := func(i int, name string) (v int64) {
 		v, ok := resp.ParseInt(options[i])
@@ -289,13 +295,14 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 			err = resp.Errf("Unrecognized XCLAIM option '%s'", command.Quoted(options[i]))
 		}
 	}
-	if t.at < 0 || t.at > now { // clients calculate with their own clocks
+	if t.at < 0 || t.at > now { // not an error, because the client's clock may differ from ours
 		t.at = now
 	}
 	return force, last, err
 }
 
-// claimAttempts is how many pending entries XAUTOCLAIM looks at for each one that it may return.
+// claimAttempts bounds the work of XAUTOCLAIM, which examines at most claimAttempts × COUNT pending
+// entries.
 const claimAttempts = 10
 
 func doXAutoClaim(c *command.Call) {
@@ -336,13 +343,14 @@ func doXAutoClaim(c *command.Call) {
 	t.consumer.save()
 }
 
-// claimFrom writes the reply of XAUTOCLAIM: the ID from which the next call continues, what was
-// claimed, and the IDs of entries that do not exist any more.
+// claimFrom claims up to count idle entries, starting at the ID first, and writes the XAUTOCLAIM
+// reply. The reply consists of the cursor for the next call, the claimed entries, and the IDs of
+// pending entries that were found to be deleted from the stream.
 func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 	g := t.group
 	i, _ := g.places(nil, first, maxStreamID)
 	_, end := g.span(g.groupKey(sidePending))
-	var next streamID // 0-0: everything was looked at
+	var next streamID // stays 0-0 if the scan reaches the end
 	var gone []streamID
 	c.W.Array(3)
 	collection.ReplyCounted(c.W, func(int) { writeStreamID(c.W, next) }, func() int {

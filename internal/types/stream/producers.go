@@ -14,42 +14,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// XADD with IDMP names a producer and a request. If the stream remembers that request, it adds
-// nothing and returns the ID of the first time. The Side has these elements for it. A name is
-// the producer after its length, and then the request's idempotency key:
+// This file implements idempotent producers. With the IDMP option, XADD names a producer and an
+// idempotency key, which together identify a request. If the stream has already recorded that
+// request, XADD adds nothing and returns the ID of the original entry.
 //
-//	key                             value
-//	7                               seconds 8, most requests 8, requests added 8, duplicates 8
-//	8 | name                        the ID of the request's entry, 16
-//	9 | producer | ID 16 | key      nothing: the requests of a producer, the oldest first
-//	10 | ID 16 | name               nothing: all requests, the oldest first
+// Requests are tracked in the following side collection records. Sizes are in bytes, and "name" is
+// the length-prefixed producer followed by the idempotency key:
 //
-// A request expires by the time in its ID. Reads skip it from then on, and later requests remove it.
+//	key                           value
+//	7                             retention in seconds (8), maximum requests per producer (8),
+//	                              requests added (8), duplicates (8)
+//	8 | name                      ID of the request's entry (16)
+//	9 | producer | ID (16) | key  empty; orders a producer's requests from oldest to newest
+//	10 | ID (16) | name           empty; orders all requests from oldest to newest
+//
+// A request's age is determined by the timestamp in its entry's ID. Lookups ignore expired
+// requests, and later requests gradually remove them.
 
-// expiredAtOnce is how many expired requests a new one removes.
+// maxExpiredPerAdd is the maximum number of expired requests that are removed each time a new
+// request is recorded.
 const expiredAtOnce = 16
 
-// request is the name of an XADD.
+// request identifies an idempotent XADD by its producer and idempotency key.
 type request struct{ producer, key []byte }
 
 func (r request) append(dst []byte) []byte {
 	return append(command.AppendBytes(dst, r.producer), r.key...)
 }
 
-// requestOf returns a copy of the request in a name.
+// requestOf decodes a name written by request.append. The result does not alias name.
 func requestOf(name []byte) (r request) {
 	r.producer, r.key, _ = command.CutBytes(bytes.Clone(name))
 	return r
 }
 
-// producers has the settings and counters of a stream's producers. Its List stays empty.
+// producers provides access to a stream's idempotent requests, and holds the related settings and
+// counters. The embedded List field is used only by dump.
 type producers struct {
 	*stream
 	rdb.Producers
-	oldest streamID // the requests of entries before it have expired
+	oldest streamID // requests with a lower entry ID have expired
 }
 
-// producers returns the state as of now, in unix ms.
+// producers loads the stream's producer state. now, in Unix milliseconds, determines which requests
+// have expired.
 func (s *stream) producers(now int64) *producers {
 	p := &producers{stream: s, Producers: *rdb.NewProducers()}
 	if e, ok := s.side.Get(s.key(sideProducers)); ok {
@@ -77,7 +85,7 @@ func (p *producers) producerKey(producer []byte) []byte {
 	return command.AppendBytes(p.key(sideProduced), producer)
 }
 
-// stored returns the entry of a request, which may have expired.
+// stored returns the entry ID recorded for a request, even if the request has expired.
 func (p *producers) stored(r request) (id streamID, ok bool) {
 	e, ok := p.side.Get(r.append(p.key(sideRequest)))
 	if !ok {
@@ -86,13 +94,15 @@ func (p *producers) stored(r request) (id streamID, ok bool) {
 	return streamIDOf(e.Value), true
 }
 
-// find returns the entry of a request that has not expired.
+// find returns the entry ID recorded for a request. ok is false if the request is unknown or has
+// expired.
 func (p *producers) find(r request) (id streamID, ok bool) {
 	id, ok = p.stored(r)
 	return id, ok && !id.less(p.oldest)
 }
 
-// remember records the entry of a request. The caller calls save.
+// insert records the entry ID for a request. If the producer then has more than MaxRequests
+// requests, its oldest request is evicted. The caller must call save.
 func (p *producers) remember(r request, id streamID) {
 	p.forget(r)
 	var scratch [16]byte
@@ -115,13 +125,15 @@ func (p *producers) forget(r request) {
 	p.side.Delete(r.append(id.append(p.key(sideExpiring))))
 }
 
-// live returns the places from … to-1 of the requests that have not expired, the oldest first.
+// live returns the range [from, to) of sideExpiring records for the requests that have not expired,
+// oldest first.
 func (p *producers) live() (from, to int) {
 	_, to = p.span(p.key(sideExpiring))
 	return p.side.BelowKey(p.oldest.append(p.key(sideExpiring)), false), to
 }
 
-// record remembers a new request, and removes some that have expired.
+// record removes up to maxExpiredPerAdd expired requests, inserts a new request, and saves the
+// counters.
 func (p *producers) record(r request, id streamID) {
 	for range expiredAtOnce {
 		first := p.side.BelowKey(p.key(sideExpiring), false)
@@ -135,7 +147,7 @@ func (p *producers) record(r request, id streamID) {
 	p.save()
 }
 
-// count returns the number of producers that have a request which has not expired.
+// count returns the number of producers that have at least one unexpired request.
 func (p *producers) count(c *command.Call) (n int) {
 	for at, end := p.span(p.key(sideProduced)); at < end; {
 		c.AddWork(1)
@@ -150,7 +162,7 @@ func (p *producers) count(c *command.Call) (n int) {
 	return n
 }
 
-// info returns the pairs for XINFO STREAM.
+// info returns the name-value pairs that describe idempotent producers in XINFO STREAM.
 func (p *producers) info(c *command.Call) []any {
 	from, to := p.live()
 	return []any{
@@ -163,7 +175,8 @@ func (p *producers) info(c *command.Call) []any {
 	}
 }
 
-// writeRequests writes the reply of XINFO STREAM REQUESTS: producer, key and ID of each request.
+// writeRequests writes the reply to XINFO STREAM REQUESTS, which lists the producer, idempotency
+// key and entry ID of each unexpired request.
 func (p *producers) writeRequests(c *command.Call) {
 	from, to := p.live()
 	c.AddWork(to - from)
@@ -175,8 +188,9 @@ func (p *producers) writeRequests(c *command.Call) {
 	}
 }
 
-// contentKey returns the idempotency key of IDMPAUTO: a hash of the fields that does not depend on
-// their order. It has the bits of Redis 8.8, so a request is also recognized after a move from there.
+// contentKey returns the idempotency key for IDMPAUTO, which is a hash of the entry's fields that
+// does not depend on their order. The hash is identical to the one in Redis 8.8, so retries are
+// still recognized after a stream has been migrated from Redis.
 func contentKey(fields [][]byte) []byte {
 	var sum, xor xxh3.Uint128
 	var length [8]byte
@@ -185,7 +199,7 @@ func contentKey(fields [][]byte) []byte {
 		binary.LittleEndian.PutUint64(length[:], uint64(len(fields[i])))
 		hasher.Reset()
 		for _, part := range [...][]byte{fields[i], length[:], fields[i+1]} {
-			_, _ = hasher.Write(part) // it never fails
+			_, _ = hasher.Write(part) // never fails
 		}
 		h := hasher.Sum128()
 		sum.Lo += h.Lo
@@ -197,18 +211,18 @@ func contentKey(fields [][]byte) []byte {
 	return binary.LittleEndian.AppendUint64(key, sum.Hi^bits.RotateLeft64(xor.Lo, 1))
 }
 
-// idempotence is the option IDMP or IDMPAUTO of XADD.
+// idempotence holds the IDMP or IDMPAUTO option of XADD.
 type idempotence struct {
-	request // the key is nil for IDMPAUTO
+	request // the key is nil for IDMPAUTO until it is computed
 	given   bool
-	args    [][]byte // IDMP or IDMPAUTO with its arguments
-	// force is for tools that repeat the log of another server: the entry may have any ID, and is
-	// added even if the request is known.
+	args    [][]byte // the option and its arguments, as given in the request
+	// force is true if FORCE was given, which allows an explicit ID and adds the entry even if the
+	// request is already recorded. It is meant for tools that replay another server's log.
 	force bool
 }
 
-// parse reads the option at the beginning of args, and returns the number of its arguments; 0 if it
-// is another one.
+// parse parses an IDMP, IDMPAUTO or FORCE option at the start of args and returns the number of
+// arguments consumed. It returns 0 if args starts with anything else.
 func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 	name := "IDMP"
 	switch {
@@ -282,7 +296,8 @@ func doXCfgSet(c *command.Call) {
 	p := s.producers(c.Now)
 	seconds = cmp.Or(seconds, p.Seconds)
 	most = cmp.Or(most, p.MaxRequests)
-	if seconds != p.Seconds || most != p.MaxRequests { // as Redis documents, all requests are forgotten
+	// As documented by Redis, changing either setting discards all recorded requests.
+	if seconds != p.Seconds || most != p.MaxRequests {
 		p.Seconds = seconds
 		p.MaxRequests = most
 		p.save()
@@ -293,7 +308,7 @@ func doXCfgSet(c *command.Call) {
 	c.W.OK()
 }
 
-// parseSettings reads the options of XCFGSET. A number is 0 if its option is absent.
+// parseSettings parses the options of XCFGSET. It returns 0 for an option that was not given.
 func parseSettings(args [][]byte) (seconds, most uint64, err *resp.Error) {
 	if len(args) == 0 {
 		return 0, 0, resp.Err("At least one parameter must be specified")

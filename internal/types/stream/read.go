@@ -44,20 +44,21 @@ func xrange(c *command.Call, first, last []byte, backwards bool) {
 	}
 }
 
-// streamRead is an XREAD or XREADGROUP. Example: XREAD COUNT 10 BLOCK 5000 STREAMS a b 5-1 $.
+// streamRead is a parsed XREAD or XREADGROUP request, such as XREAD COUNT 10 BLOCK 5000 STREAMS a b
+// 5-1 $.
 type streamRead struct {
-	group, consumer []byte // XREADGROUP
+	group, consumer []byte // nil for XREAD
 	noAck           bool
-	count           int64  // entries of each stream; -1: all
-	block           []byte // the number after BLOCK: ms to wait for new entries; nil: do not wait
+	count           int64  // maximum entries per stream, or -1 for no limit
+	block           []byte // BLOCK timeout in ms, or nil if the request does not block
 	keys, ids       [][]byte
 
-	claims bool  // CLAIM: pending entries come before the new ones
-	idle   int64 // if they were delivered so many ms ago
+	claims bool  // CLAIM was given, so idle pending entries are delivered first
+	idle   int64 // minimum idle time for CLAIM, in ms
 	quota  quota
 }
 
-// parse parses a request. It does not check the IDs.
+// parse parses the request. The IDs are validated later, by open.
 func (r *streamRead) parse(args [][]byte) *resp.Error {
 	isGroup := len(args[0]) == len("xreadgroup")
 	r.count = -1
@@ -80,7 +81,7 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 	return nil
 }
 
-// option parses the option at the start of args, and returns the number of its arguments.
+// option parses the option at the start of args and returns the number of arguments consumed.
 func (r *streamRead) option(args [][]byte, isGroup bool) (used int, err *resp.Error) {
 	word := parse.Keyword(args[0])
 	switch {
@@ -97,7 +98,7 @@ func (r *streamRead) option(args [][]byte, isGroup bool) (used int, err *resp.Er
 		return 3, requireGroup(isGroup, "GROUP")
 	}
 
-	// All other options have one number.
+	// All remaining options take a single integer.
 	n, err := parse.Integer(args[1])
 	switch word {
 	case "block":
@@ -137,7 +138,8 @@ func (r *streamRead) option(args [][]byte, isGroup bool) (used int, err *resp.Er
 	return 2, err
 }
 
-// requireGroup returns the error for an option of XREADGROUP, if the request is an XREAD.
+// requireGroup returns an error if the named option, which only XREADGROUP supports, is used with
+// XREAD.
 func requireGroup(isGroup bool, option string) *resp.Error {
 	if isGroup {
 		return nil
@@ -145,7 +147,8 @@ func requireGroup(isGroup bool, option string) *resp.Error {
 	return resp.Errf("The %s option is only supported by XREADGROUP. You called XREAD instead.", option)
 }
 
-// parseStreams parses the arguments after STREAMS: the keys, and then an ID for each.
+// parseStreams parses the arguments after STREAMS, which are a list of keys followed by one ID per
+// key.
 func (r *streamRead) parseStreams(args [][]byte, isGroup bool) *resp.Error {
 	switch {
 	case len(args)%2 == 0:
@@ -158,8 +161,9 @@ func (r *streamRead) parseStreams(args [][]byte, isGroup bool) *resp.Error {
 	return resp.Err("Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified.")
 }
 
-// streamReadKeys finds the keys of XREAD and XREADGROUP. If it finds none, the last argument counts
-// as one: the request is an error.
+// streamReadKeys returns the positions of the keys in an XREAD or XREADGROUP request. A request
+// without keys is invalid and fails when it is executed; until then, its last argument is treated
+// as its key.
 func streamReadKeys(args [][]byte) []int {
 	for i := 1; i < len(args); i++ {
 		switch parse.Keyword(args[i]) {
@@ -176,20 +180,21 @@ func streamReadKeys(args [][]byte) []int {
 	return []int{len(args) - 1}
 }
 
-// streamSource is one of the streams of a request.
+// streamSource is one of the streams that a request reads from.
 type streamSource struct {
 	key    []byte
 	stream *stream
 	group  *group
-	after  streamID // read the entries after it
-	new    bool     // XREADGROUP with the ID >
-	// claims means that CLAIM applies. If a request names a stream twice, it applies only the first
-	// time, so that no entry is in the reply twice.
+	after  streamID // read entries with IDs greater than this
+	new    bool     // the ID was >, which asks XREADGROUP for new entries
+	// claims is true if the CLAIM option applies to this source. If a request names the same stream
+	// twice, CLAIM applies only to the first occurrence, so that no entry appears in the reply
+	// twice.
 	claims bool
 }
 
-// open finds the streams and groups of a request, and checks the IDs. If something is wrong, it
-// replies with an error and returns false.
+// open opens the request's streams and groups, and parses its IDs. On failure, it replies with an
+// error and returns false.
 func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 	sources = make([]streamSource, len(r.keys))
 	var seen map[*stream]bool
@@ -224,7 +229,7 @@ func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 
 func (x *streamSource) parse(id []byte) (err *resp.Error) {
 	switch string(id) {
-	case "$", "+": // after the last entry; the last entry, since Redis 7.4
+	case "$", "+": // $ starts after the last entry, and + (Redis 7.4) starts at it
 		if x.group != nil {
 			return resp.Errf(
 				"The %s ID is meaningless in the context of XREADGROUP: "+
@@ -248,12 +253,13 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 	return err
 }
 
-// ready reports whether the stream has something for the request. A consumer always gets its
-// history, even if it is empty.
+// ready reports whether the stream has a result for the request. A read of a consumer's history
+// (its pending entries) always has a result, even if the history is empty.
 func (x *streamSource) ready() bool {
 	return (x.group != nil && !x.new) || x.after.less(x.stream.lastPresent())
 }
 
+// doXRead executes XREAD and XREADGROUP. It never blocks; the BLOCK option is handled in wait.go.
 func doXRead(c *command.Call) {
 	var r streamRead
 	if c.ReplyIfError(r.parse(c.Args)) {

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// script runs commands on an executor whose clock stands at 1700000000000.
+// script runs commands and checks their replies. Its executor has a fake clock that starts at
+// 1700000000000 ms.
 type script struct {
 	*commandtest.Executor
 	t *testing.T
@@ -20,7 +21,7 @@ type script struct {
 
 func newScript(t *testing.T) script { return script{commandtest.New(t, types.Table(), 2), t} }
 
-// values returns the strings and numbers of a reply, separated by spaces.
+// values runs a command and returns the strings and integers in its reply, separated by spaces.
 func (s script) values(line string) string {
 	var all []string
 	for r, rest, ok := resp.CutReply([]byte(s.Line(line))); ok; r, rest, ok = resp.CutReply(rest) {
@@ -56,7 +57,8 @@ func (s script) restore(key, payload string) {
 	}
 }
 
-// newGroupScript has the entries 1-1 to 5-1, of which consumer a has read the first four.
+// newGroupScript creates a stream s with the entries 1-1 through 5-1, and a group g whose consumer
+// a has read the first four.
 func newGroupScript(t *testing.T) script {
 	s := newScript(t)
 	for i := 1; i <= 5; i++ {
@@ -85,6 +87,8 @@ func TestXReadGroup_ClaimTakesReleasedThenLongestIdleThenNewEntries(t *testing.T
 	}
 }
 
+// The delivery-time index that CLAIM uses must stay correct when entries are acknowledged, deleted
+// or redelivered, and when a consumer or the whole group is removed.
 func TestXReadGroup_ClaimFollowsEveryChangeOfThePendingEntries(t *testing.T) {
 	s := newGroupScript(t)
 	s.want("XREADGROUP GROUP g b CLAIM 1000 STREAMS s >", "s 5-1 f v 0 0")
@@ -101,7 +105,8 @@ func TestXReadGroup_ClaimFollowsEveryChangeOfThePendingEntries(t *testing.T) {
 	s.want("XREADGROUP GROUP g c CLAIM 0 STREAMS s >", "")
 }
 
-// Redis 8.8.0 returns the pending entries once for each time that the stream is named.
+// If a request names a stream twice, its pending entries must be claimed only once. This differs
+// from Redis 8.8.0, which returns them once per occurrence.
 func TestXReadGroup_ClaimDeliversAnEntryOnce(t *testing.T) {
 	s := newGroupScript(t)
 	s.Line("XACK s g 1-1 2-1 3-1")
@@ -116,6 +121,8 @@ func TestXReadGroup_QuotaCountsClaimedEntries(t *testing.T) {
 	s.want("XREADGROUP GROUP g b MAXCOUNT 2 CLAIM 0 STREAMS s >", "s 4-1 f v 0 1 5-1 f v 0 0")
 }
 
+// A retry must be detected until the default retention of 100 seconds has passed, and not after
+// that. The same must hold for a copy of the stream made with DUMP and RESTORE.
 func TestXAdd_RequestIsRememberedForTheDurationAlsoInACopy(t *testing.T) {
 	s := newScript(t)
 	s.want("XADD s IDMP p i * f v", "1700000000000-0")
@@ -156,7 +163,7 @@ func TestXAdd_ForceRecordsAnEntryOfAnotherServer(t *testing.T) {
 }
 
 func TestXAdd_RecognizesTheContentThatRedisHasRecorded(t *testing.T) {
-	// DUMP of Redis 8.8.0 after XADD t IDMPAUTO p * a b cc ddd.
+	// The payload is the output of DUMP in Redis 8.8.0 after XADD t IDMPAUTO p * a b cc ddd.
 	payload, _ := hex.DecodeString("1b0110000001a2b3ac6dcd000000000000000026260000000c0001010001020181610282636303" +
 		"000102010001000181620283646464040501ff0181000001a2b3ac6dcd0081000001a2b3ac6dcd000000010040644064010170" +
 		"0110ab1ad61cb15d0e87bd0d78f30fa96d2181000001a2b3ac6dcd0001000e00c3447d2222a8039e")

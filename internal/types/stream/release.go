@@ -12,18 +12,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// XREADGROUP with CLAIM takes the pending entries that have waited longest, and XNACK puts entries
-// before all others. So they need an index by the time of delivery. It costs every delivery and
-// acknowledgement one more change, so a group gets it only when one of these commands first uses it.
+// This file implements XNACK and the index that orders a group's pending entries by delivery time.
+//
+// XREADGROUP with CLAIM uses the index to find the entries that have been idle longest, and XNACK
+// moves the entries that it releases to the front of the index. Maintaining the index adds a write
+// to every delivery and acknowledgment, so a group builds it only when one of these commands first
+// needs it.
 
-// noConsumer is the consumer of an entry that XNACK has released.
+// noConsumer is the owner of a pending entry that XNACK has released.
 const noConsumer = math.MaxUint32
 
-// firstRelease plus group.releases is the time of a released entry. So these entries are idle
-// longer than all others, and keep the order of their release.
+// firstRelease is the base for the artificial delivery times of released entries. Each entry's time
+// is firstRelease + group.releases, so released entries sort before all other entries, in the order
+// in which they were released.
 const firstRelease = math.MinInt64 / 2
 
-// delivered returns when the entry was delivered last, in unix ms; 0 if it is released.
+// delivered returns the time of the entry's last delivery in Unix milliseconds, or 0 if the entry
+// has been released.
 func (p pending) delivered() int64 {
 	if p.consumer == noConsumer {
 		return 0
@@ -31,7 +36,8 @@ func (p pending) delivered() int64 {
 	return p.at
 }
 
-// idle returns the milliseconds since the last delivery; -1 if the entry is released.
+// idle returns the number of milliseconds since the entry's last delivery, or -1 if the entry has
+// been released.
 func (p pending) idle(now int64) int64 {
 	if p.consumer == noConsumer {
 		return -1
@@ -39,13 +45,14 @@ func (p pending) idle(now int64) int64 {
 	return max(now-p.at, 0)
 }
 
-// idleFor reports whether the entry may be claimed by a request with this least idle time in ms.
+// idleFor reports whether the entry has been idle for at least minIdle milliseconds, and may
+// therefore be claimed. A released entry can always be claimed.
 func (p pending) idleFor(least, now int64) bool {
 	return least <= 0 || p.consumer == noConsumer || now-p.at >= least
 }
 
-// oneMore returns the number of deliveries after another one. The largest number, which XNACK FATAL
-// sets, stays.
+// oneMore increments a delivery count. It saturates at math.MaxInt64, which is the count that XNACK
+// FATAL sets.
 func oneMore(times int64) int64 {
 	if times == math.MaxInt64 {
 		return times
@@ -53,13 +60,15 @@ func oneMore(times int64) int64 {
 	return times + 1
 }
 
-// deliveredKey returns the key of an entry in the index, which is valid as that of key is.
+// deliveredKey returns the entry's key in the delivery-time index. The result is valid only until
+// the next key is built.
 func (g *group) deliveredKey(p pending) []byte {
-	ordered := uint64(p.at) ^ 1<<63 // negative times come first
+	ordered := uint64(p.at) ^ 1<<63 // flip the sign bit so that negative times sort first
 	return p.id.append(be.AppendUint64(g.groupKey(sideDelivered), ordered))
 }
 
-// unindex removes a pending entry from the index, if there are both.
+// unindex removes a pending entry from the delivery-time index. It does nothing if the group has no
+// index or the entry is not pending.
 func (g *group) unindex(id streamID) {
 	if !g.indexed {
 		return
@@ -69,7 +78,8 @@ func (g *group) unindex(id streamID) {
 	}
 }
 
-// index builds the index, unless the group has it. It returns the steps that this has taken.
+// index builds the delivery-time index if the group does not have one yet. It returns the number of
+// entries indexed, which the caller can count as work.
 func (g *group) index() (steps int) {
 	if g.indexed {
 		return 0
@@ -83,7 +93,7 @@ func (g *group) index() (steps int) {
 	return len(all)
 }
 
-// allPending returns the pending entries in the order of the index.
+// allPending returns all of the group's pending entries, sorted by delivery time as in the index.
 func (g *group) allPending() (all []pending) {
 	from, to := g.span(g.groupKey(sidePending))
 	for e := range collection.Range(g.side, from, to, false) {
@@ -95,7 +105,8 @@ func (g *group) allPending() (all []pending) {
 
 func byTime(a, b pending) int { return cmp.Compare(a.at, b.at) }
 
-// longestIdle returns the pending entries, the longest idle one first. The group must not change meanwhile.
+// longestIdle iterates over the pending entries, starting with the one that has been idle longest.
+// The group must not be modified during the iteration.
 func (g *group) longestIdle(c *command.Call) iter.Seq[pending] {
 	if !g.indexed {
 		all := g.allPending()
@@ -114,7 +125,8 @@ func (g *group) longestIdle(c *command.Call) iter.Seq[pending] {
 	}
 }
 
-// release takes a pending entry from its consumer, which is 0 if the entry was not pending.
+// release marks a pending entry as released, so that it has no owner. p.consumer is the current
+// owner, or 0 if the entry was not pending.
 func (g *group) release(p pending) {
 	before := p.consumer
 	p.consumer = noConsumer
@@ -123,12 +135,12 @@ func (g *group) release(p pending) {
 	g.assign(p, before)
 }
 
-// refusal is an XNACK.
+// nackRequest is a parsed XNACK request.
 type refusal struct {
 	silent, fatal bool
 	ids           [][]byte
-	times         int64 // RETRYCOUNT; -1: by the mode
-	force         bool  // entries that are not pending become so
+	times         int64 // RETRYCOUNT, or -1 to derive the delivery count from the mode
+	force         bool  // also release entries that are not pending
 }
 
 func (r *refusal) parse(args [][]byte) (err *resp.Error) {
@@ -171,7 +183,9 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 	return nil
 }
 
-// deliveries returns the number of deliveries of a released entry.
+// deliveries returns the delivery count to store for a released entry, given its current count.
+// Unless RETRYCOUNT overrides it, SILENT decrements the count, FAIL leaves it unchanged, and FATAL
+// sets it to the maximum.
 func (r *refusal) deliveries(before int64) int64 {
 	switch {
 	case r.times >= 0:

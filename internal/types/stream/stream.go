@@ -9,26 +9,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// A stream is a store.Collection with the entries by ID, and a Side with everything else. The first
-// byte of a key in the Side is its kind. Numbers are big-endian:
+// A stream is stored as a store.Collection that holds the entries, ordered by ID (see entry.go).
+// All other state is stored as records in the collection's side collection. The first byte of a
+// record's key is one of the constants below, and identifies the kind of record. Groups and
+// consumers are assigned numbers, which represent them in keys.
 //
-//	key                               value
-//	0                                 the stream: last ID 16, greatest deleted ID 16, entries ever
-//	                                  added 8, newest group 4; if it is compact: base 8, shapes
-//	1 | name                          a group: number 4, last delivered ID 16, entries read 8
-//	                                  (-1: unknown), newest consumer 4; if it is indexed: releases 8
-//	2 | group 4 | name                a consumer: number 4, last seen at 8, last active at 8 (-1: never)
-//	3 | group 4                       the group's name
-//	3 | group 4 | consumer 4          the consumer's name
-//	4 | group 4 | ID 16               a pending entry: consumer 4, delivered at 8, deliveries 8
-//	5 | group 4 | consumer 4 | ID 16  nothing: the same entry, found by its consumer
-//	6 | group 4 | at 8 | ID 16        nothing: the same entry, found by its time (release.go)
-//	7 …, 8 …, 9 …, 10 …               the requests of idempotent producers (producers.go)
+// In this table, sizes are in bytes, integers are big-endian, and times are in Unix milliseconds:
 //
-// Because the Side can count keys below another, there are no counters for groups, consumers and
-// pending entries. So each operation on an entry takes logarithmic time. Times are in unix ms.
+//	key                                     value
+//	0                                       stream: last ID (16), highest deleted ID (16), entries
+//	                                        ever added (8), newest group (4); then, once it has had
+//	                                        an entry: base (8), shapes
+//	1 | name                                group: number (4), last delivered ID (16), entries read
+//	                                        (8, -1 if unknown), newest consumer (4); then, if it is
+//	                                        indexed: releases (8)
+//	2 | group (4) | name                    consumer: number (4), last seen (8), last active (8, -1
+//	                                        if never)
+//	3 | group (4)                           the group's name
+//	3 | group (4) | consumer (4)            the consumer's name
+//	4 | group (4) | ID (16)                 pending entry: consumer (4), delivery time (8),
+//	                                        delivery count (8)
+//	5 | group (4) | consumer (4) | ID (16)  empty; indexes pending entries by consumer
+//	6 | group (4) | time (8) | ID (16)      empty; indexes pending entries by time (see release.go)
+//	7 to 10                                 idempotent requests (see producers.go)
 //
-// entry.go describes the entries.
+// The side collection can efficiently count the keys in a range, so there is no need to store the
+// number of groups, consumers or pending entries. Every operation on a single entry takes
+// logarithmic time.
 const (
 	sideStream = iota
 	sideGroup
@@ -43,34 +50,39 @@ const (
 	sideExpiring
 )
 
-// be is the byte order of the records next to the entries: their keys sort like the numbers in them.
+// be is the byte order of the side collection's records. Big-endian keys sort in numeric order.
 var be = binary.BigEndian
 
-// streamBytes is the size of the value of sideStream, if the stream is not compact.
+// streamBytes is the size of the fixed part of the sideStream record, which excludes the base and
+// the shapes.
 const streamBytes = 44
 
+// stream is an open stream. It wraps the collection of entries and caches the decoded sideStream
+// record. Changes to the cached fields are not stored until save is called.
 type stream struct {
 	*store.Collection
 	side         *store.Collection
-	call         *command.Call // nil outside of a command
+	call         *command.Call // nil if not opened by a command
 	exists       bool
-	last         streamID              // generated or set last
-	deleted      streamID              // the greatest one that XDEL has deleted
-	added        int64                 // entries ever added
-	newest       uint32                // number of the newest group
-	scratch      []byte                // for keys; at first keyScratch
-	restored     *store.StreamElements // collects all elements of a new stream; nil: they are stored immediately
+	last         streamID              // last ID generated or set
+	deleted      streamID              // highest ID deleted by XDEL
+	added        int64                 // total number of entries ever added
+	newest       uint32                // number of the most recently created group
+	scratch      []byte                // buffer for keys, initially backed by keyScratch
+	restored     *store.StreamElements // if not nil, buffers writes during a restore
 	keyScratch   [32]byte
 	valueScratch [streamBytes + 8 + maxShapeBytes]byte
 	entryFormat
 
-	// counter only counts the bytes of a reply, because its limit is 0.
+	// counter measures the size of replies. Its limit is 0, so it counts bytes without storing
+	// them.
 	counter      resp.Writer
 	counterLimit resp.Limit
 }
 
-// openStream opens the stream at key. If the key holds another type, it replies with that error and
-// returns nil.
+// openStream opens the stream at key, which does not have to exist. If the key holds another type,
+// it replies with an error and returns nil. Within a command, opening the same key again returns
+// the same *stream.
 func openStream(c *command.Call, key []byte) *stream {
 	col := c.Open(key, store.KindStream)
 	if col == nil {
@@ -87,17 +99,18 @@ func openStream(c *command.Call, key []byte) *stream {
 	return s
 }
 
-// recordSteps is the work on one group, consumer or pending entry, which takes several lookups.
+// recordSteps is the work charged for processing one group, consumer or pending entry, which takes
+// several lookups.
 const recordSteps = 8
 
-// addWork counts the work on so many of them.
+// addWork charges the command for processing the given number of records.
 func (s *stream) addWork(records int) {
 	if s.call != nil {
 		s.call.AddWork(recordSteps * records)
 	}
 }
 
-// streamOf returns the stream in a collection.
+// streamOf opens the stream stored in col, for use outside of a command.
 func streamOf(col *store.Collection) *stream { return new(stream).open(col) }
 
 func (s *stream) open(col *store.Collection) *stream {
@@ -123,7 +136,7 @@ func (s *stream) open(col *store.Collection) *stream {
 	return s
 }
 
-// save stores the stream's own numbers. It creates the stream if it is absent.
+// save writes the sideStream record, which creates the stream if it does not exist yet.
 func (s *stream) save() {
 	v := s.deleted.append(s.last.append(s.valueScratch[:0]))
 	v = be.AppendUint64(v, uint64(s.added))
@@ -134,7 +147,7 @@ func (s *stream) save() {
 	s.exists = true
 }
 
-// put stores an element of the Side.
+// put writes a record to the side collection.
 func (s *stream) put(key, value []byte) {
 	if s.restored != nil {
 		s.restored.Add(true, key, value)
@@ -143,7 +156,7 @@ func (s *stream) put(key, value []byte) {
 	}
 }
 
-// key returns a key of the Side, which is valid until the next call.
+// key builds a side collection key. The result is valid until the next key is built.
 func (s *stream) key(kind byte, numbers ...uint32) []byte {
 	s.scratch = append(s.scratch[:0], kind)
 	for _, n := range numbers {
@@ -152,7 +165,8 @@ func (s *stream) key(kind byte, numbers ...uint32) []byte {
 	return s.scratch
 }
 
-// newNumber returns the number after newest that no group, or no consumer of a group, has.
+// newNumber returns the first unused number after newest. The number is for a new group or, if a
+// group number is given, for a new consumer in that group.
 func (s *stream) newNumber(newest uint32, group ...uint32) uint32 {
 	for {
 		newest++
@@ -162,7 +176,7 @@ func (s *stream) newNumber(newest uint32, group ...uint32) uint32 {
 	}
 }
 
-// span returns the places from … to-1 of the keys in the Side that begin with prefix.
+// span returns the range [from, to) of side collection records whose keys start with prefix.
 func (s *stream) span(prefix []byte) (from, to int) {
 	from = s.side.BelowKey(prefix, false)
 	after := append([]byte(nil), prefix...)
@@ -175,13 +189,13 @@ func (s *stream) span(prefix []byte) (from, to int) {
 	return from, s.side.BelowKey(after, false)
 }
 
-// count returns how many keys in the Side begin with prefix.
+// count returns the number of side collection records whose keys start with prefix.
 func (s *stream) count(prefix []byte) int64 {
 	from, to := s.span(prefix)
 	return int64(to - from)
 }
 
-// first returns the lowest ID of the existing entries, or 0-0.
+// first returns the ID of the first entry, or 0-0 if the stream is empty.
 func (s *stream) first() streamID {
 	if s.Len() == 0 {
 		return streamID{}
@@ -189,7 +203,8 @@ func (s *stream) first() streamID {
 	return s.idOf(s.At(0).Key)
 }
 
-// lastPresent returns the highest ID of the existing entries, or 0-0.
+// lastPresent returns the ID of the last entry, or 0-0 if the stream is empty. Unlike s.last, it is
+// never the ID of a deleted entry.
 func (s *stream) lastPresent() streamID {
 	if s.Len() == 0 {
 		return streamID{}
@@ -197,13 +212,13 @@ func (s *stream) lastPresent() streamID {
 	return s.idOf(s.At(s.Len() - 1).Key)
 }
 
-// has reports whether an entry exists.
+// has reports whether the stream contains an entry with the given ID.
 func (s *stream) has(id streamID) bool {
 	_, ok := s.Get(s.entryKey(id))
 	return ok
 }
 
-// add appends an entry, whose ID must be above s.last. The caller calls save.
+// add appends an entry, whose ID must be greater than s.last. The caller must call save.
 func (s *stream) add(id streamID, fields [][]byte) {
 	if !s.hasBase {
 		s.hasBase = true
@@ -219,7 +234,7 @@ func (s *stream) add(id streamID, fields [][]byte) {
 	s.added++
 }
 
-// remove deletes an entry as XDEL does. The caller calls save.
+// remove deletes an entry as XDEL does, and reports whether it existed. The caller must call save.
 func (s *stream) remove(id streamID) bool {
 	if !s.Delete(s.entryKey(id)) {
 		return false
@@ -230,7 +245,7 @@ func (s *stream) remove(id streamID) bool {
 	return true
 }
 
-// between returns the places from … to-1 of the entries with IDs from first to last.
+// between returns the range [from, to) of the entries with IDs from first through last.
 func (s *stream) between(first, last streamID) (from, to int) {
 	if last.less(first) {
 		return 0, 0
@@ -238,7 +253,8 @@ func (s *stream) between(first, last streamID) (from, to int) {
 	return s.BelowKey(s.entryKey(first), false), s.BelowKey(s.entryKey(last), true)
 }
 
-// writeEntries writes an array of entries. limit is the greatest number; -1: all.
+// writeEntries writes the entries with IDs from first through last as an array. It writes at most
+// limit entries, or all of them if limit is -1.
 func writeEntries(c *command.Call, s *stream, first, last streamID, limit int64, backwards bool) {
 	from, to := s.between(first, last)
 	if n := endOf(from, to, limit) - from; backwards {

@@ -16,7 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/keys"
 )
 
-// Whatever happens to a stream, its Side stays consistent: see checkSide. Large streams are trees, small ones packed values.
+// The test runs random commands against a stream and periodically uses checkSide to verify that its
+// side collection is consistent. This exercises both representations of a collection: packed values
+// for small streams, and trees for large ones.
 func TestXGroup_GroupsStayConsistent(t *testing.T) {
 	for seed := range uint64(6) {
 		x := commandtest.New(t, testTable(t), 2)
@@ -84,7 +86,8 @@ func withStream(x *commandtest.Executor, fn func(s *stream)) {
 	}
 }
 
-// checkSide checks that every key in the Side of a stream has its counterparts.
+// checkSide checks that the records in the stream's side collection are consistent with each other.
+// For example, every pending entry must have a matching record in the index by consumer.
 func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 	withStream(x, func(s *stream) {
 		groups := map[uint32]*group{}
@@ -120,7 +123,7 @@ func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 	})
 }
 
-// The replies are those of Redis, whose nodes have 100 entries.
+// The expected replies come from Redis, whose nodes hold 100 entries each.
 func TestXTrim_ApproximateTrimmingRemovesWholeNodes(t *testing.T) {
 	x := commandtest.New(t, testTable(t), 2)
 	for range 330 {
@@ -137,7 +140,8 @@ func TestXTrim_ApproximateTrimmingRemovesWholeNodes(t *testing.T) {
 	}
 }
 
-// The lengths at version 4 are those of Redis 8.8.
+// With large entries, Redis fills a node before it has 100 entries, so approximate trimming keeps
+// the stream shorter. The expected lengths for cluster version 4 come from Redis 8.8.
 func TestXAdd_ApproximateTrimmingConsidersTheSizeOfEntries(t *testing.T) {
 	for _, test := range []struct {
 		version     clusterversion.Version
@@ -161,7 +165,8 @@ func TestXAdd_ApproximateTrimmingConsidersTheSizeOfEntries(t *testing.T) {
 	}
 }
 
-// The time of the commands that queues use does not depend on the size of the stream.
+// BenchmarkStreamQueue measures the commands that a job queue uses. Their cost should not depend on
+// the size of the stream.
 func BenchmarkStreamQueue(b *testing.B) {
 	for _, size := range []int{100, 100_000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -181,7 +186,7 @@ func BenchmarkStreamQueue(b *testing.B) {
 	}
 }
 
-// testTable returns a table with the commands of streams, and those for all keys.
+// testTable returns a command table with the stream commands and the generic commands.
 func testTable(t testing.TB) *command.Table {
 	table, err := command.NewTable([]*command.Type{Type()}, keys.Commands(), catalog.Commands())
 	if err != nil {

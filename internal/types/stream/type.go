@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Type returns the type of streams.
+// Type returns the definition of the stream data type, including its commands.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindStream,
@@ -38,7 +38,7 @@ func dump(e *store.Entry) rdb.Value {
 func restore(to *store.Collection, v *rdb.Value, now int64, scratch *store.StreamElements) {
 	s := streamOf(to)
 	s.restore(v.Stream, scratch)
-	if v.Stream.Producers != nil { // the payload has a recent format
+	if v.Stream.Producers != nil { // the payload uses a format from Redis 8.6 or later
 		s.restoreRecent(v.Stream, now)
 	}
 }

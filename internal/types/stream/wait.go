@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// waitForStreams is for XREAD with BLOCK, and waitInGroup for XREADGROUP.
+// waitForStreams and waitInGroup define how XREAD and XREADGROUP, respectively, block when they are
+// given the BLOCK option.
 var (
 	waitForStreams = &command.Wait{Kind: store.KindStream, Limit: streamLimit, Ready: readyStreams}
 	waitInGroup    = &command.Wait{
@@ -19,8 +20,9 @@ var (
 	}
 )
 
-// competingConsumers is Wait.Consumers. Its result includes the argument of CLAIM, because a consumer that finds
-// nothing proves nothing for a consumer that may claim more.
+// competingConsumers implements Wait.Consumers. The result includes the CLAIM argument as well as
+// the group, because a request with a lower minimum idle time may be able to claim entries when
+// another request cannot.
 func competingConsumers(args [][]byte) string {
 	r := streamRead{idle: -1}
 	_ = r.parse(args) // an invalid request never waits
@@ -36,17 +38,17 @@ func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Erro
 	return parse.Milliseconds(float64(ms)), true, nil
 }
 
-// readyStreams is Wait.Ready.
+// readyStreams implements Wait.Ready for XREAD and XREADGROUP.
 func readyStreams(c *command.Call, again bool) command.Found {
 	var r streamRead
 	if r.parse(c.Args) != nil {
-		return command.Found{Args: c.Args} // the reply is the error
+		return command.Found{Args: c.Args} // run the command so that it replies with the error
 	}
 	sources, ok := r.open(c)
 	switch {
 	case r.group == nil && !ok:
 		return command.Found{}
-	case !ok: // the group is gone, so all its consumers get an error
+	case !ok: // the group no longer exists, so all of its consumers receive an error
 		return command.Found{Args: c.Args, Key: r.keys[0], N: math.MaxInt}
 	case r.group != nil:
 		return r.readyInGroup(c, sources, again)
@@ -57,12 +59,14 @@ func readyStreams(c *command.Call, again bool) command.Found {
 		if x.ready() {
 			return command.Found{Args: c.Args, Key: x.key, N: math.MaxInt}
 		}
-		ids[i] = x.after.text(nil) // $ means the end of the stream at this moment
+		ids[i] = x.after.text(nil) // pin $ to the current end of the stream
 	}
 	return command.Found{IDs: ids}
 }
 
-// readyInGroup is Wait.Ready for a valid XREADGROUP. A new request that finds nothing counts as a poll.
+// readyInGroup implements Wait.Ready for a valid XREADGROUP request. If there are no entries for a
+// new request, the request is recorded as a poll, which marks the consumer as active without
+// writing to the log; see command.Polls.
 func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, again bool) command.Found {
 	for i := range sources {
 		x := &sources[i]
@@ -91,7 +95,8 @@ func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, again
 	return command.Found{}
 }
 
-// consumersNeeded returns how many requests with this COUNT it takes to deliver the new entries, but at least 1.
+// consumersNeeded returns the number of requests with the given COUNT that are needed to deliver
+// all unread entries. The result is at least 1.
 func (g *group) consumersNeeded(count int64) int {
 	entries := int64(g.Len() - g.BelowKey(g.entryKey(g.last), true))
 	if count < 0 || entries == 0 {
@@ -100,14 +105,15 @@ func (g *group) consumersNeeded(count int64) int {
 	return int((entries-1)/count + 1)
 }
 
-// mustLogPoll reports whether a poll is a write even if it finds nothing, because it creates its consumer or
-// refreshes the consumer's stored time.
+// mustLogPoll reports whether a poll must be written to the log even if there is nothing to read,
+// either to create the consumer or to refresh its stored last-seen time.
 func (g *group) mustLogPoll(name []byte, now int64) bool {
 	x := g.consumer(name)
 	return x == nil || now-x.seen >= command.MaxUnloggedPolling.Milliseconds()
 }
 
-// lastSeen returns the time of the consumer's latest known attempt to read or claim. key names its stream.
+// lastSeen returns the time of the consumer's latest known attempt to read or claim, including
+// polls that were not logged. key is the stream's key.
 func (r *consumer) lastSeen(c *command.Call, key []byte) int64 {
 	if c.Polls == nil {
 		return r.seen
@@ -115,8 +121,11 @@ func (r *consumer) lastSeen(c *command.Call, key []byte) int64 {
 	return max(r.seen, c.Polls.Latest(key, r.group.name, r.name))
 }
 
-// idle returns a lower bound for the ms since the consumer's latest attempt. Programs delete idle consumers together
-// with their pending entries, so the result allows for the polls that only an earlier leader has seen.
+// idle returns a lower bound on the number of milliseconds since the consumer last tried to read or
+// claim.
+//
+// Overestimating would be dangerous, because applications delete idle consumers along with their
+// pending entries. The result therefore allows for unlogged polls that only a previous leader saw.
 func (r *consumer) idle(c *command.Call, key []byte) int64 {
 	seen := r.lastSeen(c, key)
 	if c.Polls != nil {
@@ -126,8 +135,8 @@ func (r *consumer) idle(c *command.Call, key []byte) int64 {
 	return max(c.Now-seen, 0)
 }
 
-// nextIdle returns when the first pending entry has been idle for so many ms, in unix ms;
-// math.MaxInt64: never.
+// nextIdle returns the earliest time, in Unix milliseconds, at which a pending entry will have been
+// idle for idle milliseconds. It returns math.MaxInt64 if that will never happen.
 func (g *group) nextIdle(c *command.Call, idle int64) int64 {
 	for p := range g.longestIdle(c) {
 		switch {

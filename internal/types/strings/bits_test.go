@@ -15,7 +15,8 @@ func set(x *commandtest.Executor, key string, value []byte) {
 	x.Run([][]byte{[]byte("SET"), []byte(key), value})
 }
 
-// The commands work on words of eight bytes, so the lengths include all remainders.
+// BITOP and BITCOUNT process eight bytes at a time, so the test uses random lengths that cover
+// every remainder, and compares the results with a simple byte-by-byte computation.
 func TestBitOp_AgreesWithALoopOverBytes(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	random := rand.New(rand.NewPCG(1, 2))

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// This file has the commands that compare the old value before they write.
+// This file implements conditional writes, which compare a key's current value or its digest with
+// an argument: DELEX, DELIFEQ, and SET with IFEQ, IFNE, IFDEQ or IFDNE.
 
 const testSyntax = "IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest"
 
@@ -44,7 +45,7 @@ func comparingCommands() []*command.Spec {
 	}
 }
 
-// test is one of the options IFEQ, IFNE, IFDEQ and IFDNE.
+// test is the kind of comparison that a request asks for: IFEQ, IFNE, IFDEQ or IFDNE.
 type test uint8
 
 const (
@@ -56,18 +57,19 @@ const (
 )
 
 func testOf(word []byte) test {
-	if len(word) < len("ifeq") { // most options of SET
+	if len(word) < len("ifeq") { // fast path for most SET options
 		return noTest
 	}
-	return test(parse.Choice(word, "ifeq", "ifne", "ifdeq", "ifdne")) // in the order of the constants
+	return test(parse.Choice(word, "ifeq", "ifne", "ifdeq", "ifdne")) // same order as the constants
 }
 
 func (t test) hasDigest() bool { return t == ifDigestEqual || t == ifDigestNotEqual }
 
-// wantsEqual reports whether the test fails for another value, and for an absent key.
+// wantsEqual reports whether the test passes only if the value matches. Such a test also fails if
+// the key does not exist.
 func (t test) wantsEqual() bool { return t == ifEqual || t == ifDigestEqual }
 
-// comparison is a test with its argument.
+// comparison is a test together with the value or digest to compare against.
 type comparison struct {
 	test test
 	with []byte
@@ -77,7 +79,8 @@ const digestBytes = 16
 
 var errDigest = resp.Err("must be exactly 16 hexadecimal characters")
 
-// digestOf returns the 64 bits of XXH3 in hexadecimal, or nil if the command is refused.
+// digestOf returns the 64-bit XXH3 hash of value in hexadecimal. It returns nil if hashing would
+// exceed the command's work limit.
 func digestOf(c *command.Call, value []byte) []byte {
 	if !c.MayWork(command.StepsOf(len(value))) {
 		return nil
@@ -85,7 +88,8 @@ func digestOf(c *command.Call, value []byte) []byte {
 	return fmt.Appendf(nil, "%016x", xxh3.Hash(value))
 }
 
-// holds tests the value of an existing key. ok is false if the command has failed.
+// holds reports whether an existing key's value passes the comparison. ok is false if the command
+// has failed.
 func (x comparison) holds(c *command.Call, value []byte) (holds, ok bool) {
 	if !x.test.hasDigest() {
 		return bytes.Equal(value, x.with) == x.test.wantsEqual(), true
@@ -147,7 +151,8 @@ func doDelIfEqual(c *command.Call) {
 	}
 }
 
-// deleteIf removes the command's key if its value passes a test.
+// deleteIf deletes the command's key if its value passes the comparison, and replies with the
+// number of keys deleted.
 func deleteIf(c *command.Call, x comparison, value []byte) {
 	switch holds, ok := x.holds(c, value); {
 	case !ok:
@@ -159,6 +164,7 @@ func deleteIf(c *command.Call, x comparison, value []byte) {
 	}
 }
 
+// hasTest reports whether a SET request may contain a comparison option.
 func hasTest(args [][]byte) bool {
 	for _, word := range args[3:] {
 		if testOf(word) != noTest {
@@ -168,6 +174,7 @@ func hasTest(args [][]byte) bool {
 	return false
 }
 
+// doSetCompared executes a SET request that has a comparison option.
 func doSetCompared(c *command.Call) {
 	key := c.Args[1]
 	o, err := parseStringOptions(c.Args[0], c.Args[3:], allowedSet, c.Now)
@@ -204,8 +211,8 @@ func doSetCompared(c *command.Call) {
 	}
 }
 
-// allows reports whether SET with a test may replace e, which is nil for an absent key. ok is false
-// if the command has failed.
+// allows reports whether a conditional SET may write the key. e is the key's current entry, or nil
+// if the key does not exist. ok is false if the command has failed.
 func (o *stringOptions) allows(c *command.Call, e *store.Entry) (sets, ok bool) {
 	onlyNew := o.flags&command.IfAbsent != 0
 	switch {

@@ -1,5 +1,7 @@
-// Package strings has the commands on strings, and on the bitmaps and HyperLogLogs in them.
+// Package strings implements the Redis string commands, along with the bitmap and HyperLogLog
+// commands, which operate on string values.
 //
-// The most frequent writes, such as SET and INCR, have compact ops of their own in the log
-// (encode.go). The others are functions Do, as in all other types.
+// The most frequent writes, such as SET and INCR, are encoded as dedicated, compact ops in the log
+// (see encode.go). All other commands are implemented as Spec.Do functions, like the commands of
+// the other data types.
 package strings

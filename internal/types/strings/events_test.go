@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// The events are those that Redis 8.8 has sent, but it also reports a replaced key of COPY or RENAME as new.
+// The expected keyspace events were recorded from Redis 8.8. For COPY and RENAME, Redis publishes a
+// "new" event even if the destination key already existed.
 func TestEvents_OfStringsAreThoseOfRedis(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("SET s v EX 1000")

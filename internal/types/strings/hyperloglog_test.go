@@ -23,8 +23,8 @@ func pfadd(x *commandtest.Executor, elements [][]byte) string {
 	return x.Run(append(bytes.Fields([]byte("PFADD sketch")), elements...))
 }
 
-// withDenseSketch returns an Executor whose key "sketch" is dense and has a stored estimate, as one from
-// Redis may have. It also returns the key's value.
+// withDenseSketch returns an Executor in which the key "sketch" holds a dense HyperLogLog with a
+// cached estimate, as a value imported from Redis might. It also returns the key's value.
 func withDenseSketch(t *testing.T) (*commandtest.Executor, []byte) {
 	value, _, err := hyperloglog.Add(hyperloglog.New(), visitors(0, 2000)...)
 	if err != nil || !hyperloglog.IsDense(value) {
@@ -36,10 +36,11 @@ func withDenseSketch(t *testing.T) (*commandtest.Executor, []byte) {
 	return x, value
 }
 
-// Version 0.1.0 stores the result of hyperloglog.Add, and its replicas must get the same bytes.
+// Release 0.1.0 executes PFADD by storing the result of hyperloglog.Add. Updating the value in
+// place must produce identical bytes, or replicas running different releases would diverge.
 func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
 	x, value := withDenseSketch(t)
-	for from := 1990; from < 6000; from += 5 { // the first elements are there already
+	for from := 1990; from < 6000; from += 5 { // the first few elements were already added
 		elements := visitors(from, from+5)
 		next, changed, _ := hyperloglog.Add(value, elements...)
 		value = next

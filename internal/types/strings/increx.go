@@ -10,19 +10,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// boundedIncrement is an INCREX. Example: INCREX hits BYINT 1 UBOUND 100 EX 60 ENX counts up to 100
-// within the minute after the first hit.
+// boundedIncrement is a parsed INCREX request. For example, INCREX hits BYINT 1 UBOUND 100 EX 60
+// ENX implements a rate limiter that counts up to 100 hits in the minute after the first one.
 type boundedIncrement struct {
 	float        bool   // BYFLOAT
-	by           []byte // nil: 1
-	lower, upper []byte // nil: that of the type
-	saturate     bool   // a result beyond a bound becomes the bound; otherwise nothing changes
+	by           []byte // the increment, or nil for 1
+	lower, upper []byte // the bounds, or nil for the limits of the number type
+	saturate     bool   // clamp an out-of-bounds result instead of changing nothing
 
 	unit      parse.ExpiryUnit
-	expiry    []byte // the number after that unit
-	expireAt  int64  // unix ms; 0: none. It is set by checkExpiry
+	expiry    []byte // the argument of EX, PX, EXAT or PXAT
+	expireAt  int64  // in Unix ms, or 0 for no expiry; set by checkExpiry
 	persist   bool
-	onlyFirst bool // ENX: an expiry that the key has stays
+	onlyFirst bool // ENX: set the expiry only if the key has none
 }
 
 var (
@@ -31,7 +31,7 @@ var (
 	errAppliedFloat = resp.Err("applied increment would be Infinity")
 )
 
-// parse reads the options. Each may be given once.
+// parse parses the options. Each option may be given only once.
 func (x *boundedIncrement) parse(args [][]byte) *resp.Error {
 	for ; len(args) > 0; args = args[1:] {
 		word := parse.Keyword(args[0])
@@ -55,7 +55,8 @@ func (x *boundedIncrement) parse(args [][]byte) *resp.Error {
 	return nil
 }
 
-// parseValue reads an option that has a value.
+// parseValue parses an option that takes an argument. timed is true if an expiry option or PERSIST
+// has already been seen.
 func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Error {
 	if value == nil {
 		value = []byte{}
@@ -89,8 +90,9 @@ func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Er
 	return nil
 }
 
-// number reads a number of the request's type; nil means otherwise. Both types fit into the 64 bits
-// of parse.LongFloat.
+// number parses text as an integer or, with BYFLOAT, as a float. If text is nil, it returns
+// otherwise. Both types are represented exactly by a big.Float with the 64-bit precision that
+// parse.LongFloat uses.
 func (x *boundedIncrement) number(text []byte, otherwise *big.Float) (*big.Float, bool) {
 	switch {
 	case text == nil:
@@ -104,7 +106,7 @@ func (x *boundedIncrement) number(text []byte, otherwise *big.Float) (*big.Float
 
 func integer(n int64) *big.Float { return new(big.Float).SetInt64(n) }
 
-// bounds returns LBOUND and UBOUND.
+// bounds parses and validates LBOUND and UBOUND, which default to the limits of the number type.
 func (x *boundedIncrement) bounds() (lower, upper *big.Float, err *resp.Error) {
 	lower = integer(math.MinInt64)
 	upper = integer(math.MaxInt64)
@@ -163,7 +165,7 @@ func doIncrEX(c *command.Call) {
 		c.W.Error(errAppliedFloat)
 	case delta == nil:
 		c.W.Error(errAppliedInt)
-	case c.MayReply(len(value) + len(delta)): // they can have thousands of digits
+	case c.MayReply(len(value) + len(delta)): // floats can have thousands of digits
 		c.W.Array(2)
 		x.write(c.W, value)
 		x.write(c.W, delta)
@@ -173,7 +175,8 @@ func doIncrEX(c *command.Call) {
 	}
 }
 
-// oldValue returns the number at the key; 0 if the key is absent. ok is false if the command has failed.
+// oldValue returns the key's current value, or 0 if the key does not exist. ok is false if the
+// command has failed.
 func (x *boundedIncrement) oldValue(c *command.Call) (old *big.Float, ok bool) {
 	text, exists, ok := c.String(c.Args[1])
 	if !ok || !exists {
@@ -195,7 +198,8 @@ func (x *boundedIncrement) oldValue(c *command.Call) (old *big.Float, ok bool) {
 	return nil, false
 }
 
-// add returns the new value. changes is false if it is beyond a bound, so that the old one stays.
+// add applies the increment to old. If the sum is out of bounds, add returns the nearest bound when
+// SATURATE was given. Otherwise, it returns old, and changes is false.
 func (x *boundedIncrement) add(old, lower, upper *big.Float) (result *big.Float, changes bool) {
 	by, _ := x.number(x.by, integer(1))
 	sum := new(big.Float).Add(old, by)
@@ -210,7 +214,7 @@ func (x *boundedIncrement) add(old, lower, upper *big.Float) (result *big.Float,
 	return lower, true
 }
 
-// text returns the digits of a number, or nil if it does not fit into the request's type.
+// text formats a number, or returns nil if the number overflows the request's type.
 func (x *boundedIncrement) text(number *big.Float) []byte {
 	if x.float {
 		if parse.Overflows(number) {
@@ -234,7 +238,7 @@ func (x *boundedIncrement) write(w *resp.Writer, digits []byte) {
 	w.Int(n)
 }
 
-// store writes the new value with its expiry.
+// store writes the new value and updates the key's expiry as requested.
 func (x *boundedIncrement) store(c *command.Call, value []byte) {
 	key := c.Args[1]
 	at := c.ExpiryOf(key)
@@ -253,7 +257,7 @@ func (x *boundedIncrement) store(c *command.Call, value []byte) {
 	}
 }
 
-// incrEXEvent is Spec.EventOf.
+// incrEXEvent is the Spec.EventOf function of INCREX.
 func incrEXEvent(args [][]byte, _ *command.KeyList, _ int) string {
 	if parse.Contains(args[2:], "byfloat") {
 		return "incrbyfloat"

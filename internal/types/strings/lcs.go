@@ -8,10 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// lcsOptions are the options of LCS.
+// lcsOptions holds the options of LCS, which finds the longest common subsequence of two strings.
 type lcsOptions struct {
 	length, ranges, rangeLengths bool
-	shortest                     int64 // of the ranges in the reply
+	shortest                     int64 // MINMATCHLEN: minimum length of a range in the reply
 }
 
 func (o *lcsOptions) parse(args [][]byte) (err *resp.Error) {
@@ -56,7 +56,8 @@ func doLCS(c *command.Call) {
 	}
 	a := texts[0]
 	b := texts[1]
-	if int64(len(a)+1)*int64(len(b)+1) > command.MaxValueBytes/4 { // Redis's limit; here it bounds the time
+	// Redis imposes this limit to bound its memory usage. Here, it bounds the running time.
+	if int64(len(a)+1)*int64(len(b)+1) > command.MaxValueBytes/4 {
 		c.W.Errf("Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}
@@ -95,8 +96,10 @@ func (o *lcsOptions) write(w *resp.Writer, ranges []lcsRange, length int) {
 	}, "len", length)
 }
 
-// lcsTable is the result of the usual dynamic programming (Wagner and Fischer, 1974). To find the
-// way back through the table, one bit for each pair of prefixes is enough: shorten a, or shorten b.
+// lcsTable is the result of the standard dynamic programming algorithm (Wagner and Fischer, 1974).
+// To save memory, it does not store the LCS length for every pair of prefixes of a and b.
+// Backtracking needs only one bit per pair, which tells it whether to shorten a or b when their
+// last bytes differ.
 type lcsTable struct {
 	a, b     []byte
 	length   int
@@ -105,7 +108,7 @@ type lcsTable struct {
 
 func newLCSTable(a, b []byte) *lcsTable {
 	t := &lcsTable{a: a, b: b, shortenA: make([]uint64, (len(a)*len(b)+63)/64)}
-	row := make([]uint32, len(b)+1) // the lengths for the current prefix of a
+	row := make([]uint32, len(b)+1) // LCS lengths for the current prefix of a
 	bit := 0
 	for _, x := range a {
 		diagonal := uint32(0)
@@ -127,12 +130,14 @@ func newLCSTable(a, b []byte) *lcsTable {
 	return t
 }
 
-// lcsRange is a common part: n bytes from a and b on.
+// lcsRange is a run of n matching bytes that starts at offset a in the first string and at offset b
+// in the second.
 type lcsRange struct{ a, b, n int }
 
-// ranges returns the parts of the longest common subsequence, the last one first.
+// ranges returns the contiguous runs that make up the longest common subsequence, from last to
+// first.
 func (t *lcsTable) ranges() (all []lcsRange) {
-	open := false // the last range may grow
+	open := false // whether the latest range can still be extended
 	for i, j := len(t.a), len(t.b); i > 0 && j > 0; {
 		if t.a[i-1] == t.b[j-1] {
 			i, j = i-1, j-1

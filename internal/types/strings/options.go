@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// expiryFromNow reads the expiry of SET and similar commands, which must be positive. It returns
-// unix ms. name is that of the command.
+// expiryFromNow parses the expiry argument of SET or a similar command, which must be positive, and
+// converts it to Unix milliseconds. name is the command's name, for use in the error message.
 func expiryFromNow(name, number []byte, u parse.ExpiryUnit, now int64) (at int64, err *resp.Error) {
 	v, ok := resp.ParseInt(number)
 	if !ok {
@@ -19,30 +19,30 @@ func expiryFromNow(name, number []byte, u parse.ExpiryUnit, now int64) (at int64
 	return at, nil
 }
 
-// stringOptions are the options after key and value in SET, after the key in GETEX, and after the
-// last value in MSETEX.
+// stringOptions holds the parsed options of SET, GETEX or MSETEX.
 type stringOptions struct {
 	flags    command.OpFlags
 	persist  bool
-	expireAt int64 // unix ms; 0: none
+	expireAt int64 // in Unix ms, or 0 for no expiry
 	compare  comparison
 }
 
-// existence has the flags of NX and XX.
+// existence is the mask of the NX and XX flags.
 const existence = command.IfAbsent | command.IfPresent
 
-// The commands have different options.
+// These constants tell parseStringOptions which command's options to accept.
 const (
 	allowedSet = iota
 	allowedGetEX
 	allowedMSetEX
 )
 
-// parseStringOptions accepts and refuses the same combinations as Redis: an option may be repeated, but two
-// different expiry or condition options are an error.
+// parseStringOptions parses the options of SET, GETEX or MSETEX. It accepts the same combinations
+// as Redis: the same option may be given more than once, but two different expiry options or two
+// different conditions are an error.
 func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o stringOptions, err *resp.Error) {
 	var chosen parse.ExpiryUnit
-	var expiry []byte // the number after that unit
+	var expiry []byte // the argument of the chosen expiry option
 	writes := allowed != allowedGetEX
 	for i := 0; i < len(args); i++ {
 		word := args[i]
@@ -82,8 +82,8 @@ func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o s
 	return o, err
 }
 
-// accepts reports whether a test may follow the options so far. As in Redis, NX and XX may stand
-// after a test, but not before it.
+// accepts reports whether the comparison option t may follow the options parsed so far. As in
+// Redis, NX and XX may come after a comparison option, but not before it.
 func (o *stringOptions) accepts(t test) bool {
 	return t != noTest && o.flags&existence == 0 && (o.compare.test == noTest || o.compare.test == t)
 }

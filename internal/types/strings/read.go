@@ -24,12 +24,14 @@ func doGetRange(c *command.Call) {
 	}
 }
 
-// isReversed reports whether a range of GETRANGE or BITCOUNT is empty in any string. In Redis, nothing is between
-// -2 and -3, even if both mean the first byte.
+// isReversed reports whether a GETRANGE or BITCOUNT range is empty regardless of the string's
+// length. For example, Redis treats the range from -2 to -3 as empty, even in a string so short
+// that both offsets are clamped to the first byte.
 func isReversed(first, last int64) bool { return last < first && first < 0 }
 
-// clampRange converts the first and the last place of a range to the places from … to-1 of n bytes or bits. Negative
-// places count from the end, and places before the string mean its start.
+// clampRange converts an inclusive range to the half-open range [from, to) in a string of n bytes
+// or bits. Negative offsets count from the end, and offsets before the start of the string are
+// clamped to the start.
 func clampRange(first, last, n int64) (from, to int64) {
 	return collection.Places(first, max(last, -n), n)
 }
@@ -45,7 +47,7 @@ func doGet(c *command.Call) {
 	}
 }
 
-// doMGet executes MGET, for which a value of another type counts as absent.
+// doMGet executes MGET, which returns null rather than an error for a key that holds another type.
 func doMGet(c *command.Call) {
 	c.W.Array(len(c.Args) - 1)
 	for _, key := range c.Args[1:] {
@@ -63,8 +65,8 @@ func doStrLen(c *command.Call) {
 	}
 }
 
-// stringLength returns the length of the string at key without decompressing it, or 0 if the key is absent. If the key
-// holds another type, it replies with that error, and ok is false.
+// stringLength returns the length of the string at key without decompressing it, or 0 if the key
+// does not exist. If the key holds another type, it replies with an error and returns false.
 func stringLength(c *command.Call, key []byte) (length int, ok bool) {
 	switch e := c.Peek(key); {
 	case e == nil:

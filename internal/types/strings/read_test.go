@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// account has room for so many bytes.
+// account is a fake memory account with a fixed number of bytes available.
 type account struct{ remaining int }
 
 func (a *account) Take(n int) bool {
@@ -22,6 +22,8 @@ func (a *account) Take(n int) bool {
 
 func (a *account) Give(n int) { a.remaining += n }
 
+// GET must fail if its reply exceeds the reply limit or the memory available in the account.
+// Whether or not it succeeds, it must return all the memory that it took from the account.
 func TestGet_StaysWithinTheLimitsOfItsReply(t *testing.T) {
 	const large = 1 << 20
 	for _, c := range []struct {

@@ -59,7 +59,8 @@ func moreStringCommands() []*command.Spec {
 	}
 }
 
-// setRangeExceedsRedis is Spec.ExceedsRedis for SETRANGE.
+// setRangeExceedsRedis is the Spec.ExceedsRedis function of SETRANGE. It reports whether the
+// resulting string would be too long for Redis too.
 func setRangeExceedsRedis(args [][]byte) bool {
 	offset, _ := resp.ParseInt(args[2])
 	return offset > redisStringBytes-int64(len(args[3]))
@@ -119,7 +120,7 @@ func doMSetNX(c *command.Call) {
 		}
 	}
 	for i := 1; i < len(c.Args); i += 2 {
-		c.NotifyOverwrite(c.Args[i], 0) // a key may be named twice
+		c.NotifyOverwrite(c.Args[i], 0) // the same key may appear twice
 		c.Put(c.Args[i], c.Args[i+1], 0)
 	}
 	c.W.Int(1)
@@ -156,11 +157,11 @@ func doMSetEX(c *command.Call) {
 			at = c.ExpiryOf(c.Args[i])
 		}
 		c.NotifyOverwrite(c.Args[i], at)
-		if o.expireAt <= c.Now { // no new expiry, or the key is removed
+		if o.expireAt <= c.Now { // there is no new expiry, or it is in the past
 			c.Put(c.Args[i], c.Args[i+1], at)
 			continue
 		}
-		c.PutWithEvent(c.Args[i], command.KindString, c.Args[i+1], at, "expire") // Redis's order
+		c.PutWithEvent(c.Args[i], command.KindString, c.Args[i+1], at, "expire") // same event order as Redis
 		c.Notify(c.Args[i], command.KindString, "", false)
 	}
 	c.W.Int(1)

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Type returns the type of strings, which also hold bitmaps and HyperLogLogs.
+// Type returns the definition of the string data type, including the bitmap and HyperLogLog
+// commands.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindString,
@@ -33,9 +34,10 @@ func Type() *command.Type {
 	}
 }
 
-// embeddedBytes is the length up to which Redis uses the encoding embstr.
+// embeddedBytes is the maximum length of a string that Redis stores with the embstr encoding.
 const embeddedBytes = 44
 
+// encoding returns the encoding that Redis would use for the string, for OBJECT ENCODING.
 func encoding(e *store.Entry) string {
 	if _, ok := resp.ParseInt(e.Value); ok {
 		return "int"

@@ -68,7 +68,7 @@ func sortedCombinations() []*command.Spec {
 	}
 }
 
-// setOperation says which members of several sorted sets are in the result.
+// setOperation specifies how sorted sets are combined: by union, intersection or difference.
 type setOperation uint8
 
 const (
@@ -77,10 +77,11 @@ const (
 	onlyFirst
 )
 
-// source is a sorted set, or a set: its members have the score 1.
+// source is one input of a set operation. It is either a sorted set or a plain set, whose members
+// are treated as having a score of 1.
 type source struct {
 	*store.Collection
-	plain  bool // each member counts as 1
+	plain  bool // treat every score as 1
 	weight float64
 }
 
@@ -91,7 +92,8 @@ func (s *source) score(e store.Element) float64 {
 	return s.weight * e.Score
 }
 
-// aggregate is the option AGGREGATE, which combines the scores that a member has in several sources.
+// aggregate is the value of the AGGREGATE option, which determines how a member's scores from
+// different sources are combined.
 type aggregate int
 
 const (
@@ -101,7 +103,7 @@ const (
 	byCount // the sum of the weights
 )
 
-// of combines two scores. Only b can be NaN, and MIN and MAX then ignore it.
+// of combines two scores. a is never NaN. If b is NaN, MIN and MAX ignore it.
 func (by aggregate) of(a, b float64) float64 {
 	switch {
 	case by == bySum, by == byCount:
@@ -112,16 +114,17 @@ func (by aggregate) of(a, b float64) float64 {
 	return a
 }
 
-// sortedMerge is a request of ZUNION and its relatives.
+// sortedMerge is a parsed request for a set operation, such as ZUNION or ZINTERSTORE.
 type sortedMerge struct {
 	op         setOperation
 	sources    []source
 	aggregate  aggregate
 	withScores bool
-	limit      int64 // the most members; 0: all
+	limit      int64 // maximum number of members to count, or 0 for no limit
 }
 
-// mergeOptions are the options that a command has besides weights.
+// mergeOptions specifies whether a command returns, stores or counts its result, which determines
+// the options that it accepts.
 type mergeOptions uint8
 
 const (
@@ -130,7 +133,8 @@ const (
 	mergeCounts
 )
 
-// read reads the request from the number of keys on. After an error, to which it has replied, it returns false.
+// read parses the request, starting at the numkeys argument at position at, and opens the sources.
+// On failure, it replies with an error and returns false.
 func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 	number, ok := parse.Int(c, c.Args[at])
 	rest := c.Args[at+1:]
@@ -159,7 +163,9 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 	for i, s := range m.sources {
 		m.sources[i].plain = s.Kind() == store.KindSet || m.aggregate == byCount
 	}
-	if m.op != onlyFirst { // sums depend on the order
+	// Process the smallest source first. The order is visible to clients, because floating-point
+	// sums depend on it.
+	if m.op != onlyFirst {
 		slices.SortStableFunc(m.sources, func(a, b source) int { return cmp.Compare(a.Len(), b.Len()) })
 	}
 	return true
@@ -203,7 +209,8 @@ func (m *sortedMerge) options(args [][]byte, options mergeOptions) *resp.Error {
 	return nil
 }
 
-// orZero returns 0 for what is not a number: infinity minus infinity, and 0 times infinity.
+// orZero replaces NaN with 0. NaN results from adding infinities of opposite sign, or from
+// multiplying infinity by 0.
 func orZero(v float64) float64 {
 	if math.IsNaN(v) {
 		return 0
@@ -211,14 +218,14 @@ func orZero(v float64) float64 {
 	return v
 }
 
-// scored is a member of a result. member is a view into a source.
+// scored is a member of the result and its score. member aliases the memory of a source.
 type scored struct {
 	member []byte
 	score  float64
 }
 
-// result returns the members of the result with their scores, in the order of a sorted set. It
-// returns nil if the command has exceeded its limits.
+// result computes the result, sorted by score and then by member. It returns nil if the command has
+// exceeded its limits.
 func (m *sortedMerge) result(c *command.Call) (found []scored) {
 	if m.op == inAny {
 		found = m.union(c)
@@ -228,7 +235,7 @@ func (m *sortedMerge) result(c *command.Call) (found []scored) {
 			return c.MayBorrow(command.MergedBytes)
 		})
 	}
-	const sortSteps = 2 // for each member
+	const sortSteps = 2 // work per member
 	if !c.MayWork(sortSteps * len(found)) {
 		return nil
 	}
@@ -261,8 +268,8 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 	return found
 }
 
-// filter executes an intersection or a difference, whose members are all in the first source. It calls each for
-// them until each returns false.
+// filter computes an intersection or a difference, both of which are subsets of the first source.
+// It calls each for every member of the result, and stops early if each returns false.
 func (m *sortedMerge) filter(c *command.Call, each func(member []byte, score float64) bool) {
 	first := &m.sources[0]
 	for _, e := range first.From(0) {
@@ -274,8 +281,8 @@ func (m *sortedMerge) filter(c *command.Call, each func(member []byte, score flo
 	}
 }
 
-// lookUp looks for a member of the first source in the other ones. It returns whether the member belongs to the
-// result, and its score there.
+// lookUp looks up a member of the first source in the other sources. It returns the member's
+// aggregated score and whether the member belongs in the result.
 func (m *sortedMerge) lookUp(c *command.Call, member []byte, score float64) (_ float64, kept bool) {
 	for _, other := range m.sources[1:] {
 		if !c.MayWork(command.StepsOf(len(member))) {
@@ -322,9 +329,10 @@ func (op setOperation) store(c *command.Call) {
 	c.W.Count(len(found))
 }
 
-// storeMember adds a member to a sorted set of Replace. It returns false if the command is refused.
+// storeMember adds a member to a sorted set that was returned by Call.Replace. It returns false if
+// the command has exceeded its limits.
 func storeMember(c *command.Call, z *store.Collection, member []byte, score float64) bool {
-	if !c.MayGrow(2*len(member) + command.ElementOverhead) { // a member is in two trees
+	if !c.MayGrow(2*len(member) + command.ElementOverhead) { // each member is stored in two trees
 		return false
 	}
 	z.SetScore(member, score)

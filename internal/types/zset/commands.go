@@ -71,16 +71,17 @@ func sortedMembers() []*command.Spec {
 	}
 }
 
-// scoreForm is the form in which replies have the scores of members.
+// scoreForm specifies whether and how a reply includes the members' scores.
 type scoreForm uint8
 
 const (
 	noScores    scoreForm = iota
-	flatScores            // after each member
-	pairedScore           // an array with each member and its score
+	flatScores            // members and scores alternate in one array
+	pairedScore           // each member and its score form a nested array
 )
 
-// scoresFor returns the form of WITHSCORES, which depends on the protocol.
+// scoresFor returns the form to use for a reply, given whether WITHSCORES was requested. Scores are
+// flat in RESP2 and paired in RESP3.
 func scoresFor(w *resp.Writer, wanted bool) scoreForm {
 	switch {
 	case !wanted:
@@ -91,7 +92,7 @@ func scoresFor(w *resp.Writer, wanted bool) scoreForm {
 	return pairedScore
 }
 
-// width returns how many values the array of a reply has for each member.
+// width returns the number of elements that each member adds to the reply's top-level array.
 func (f scoreForm) width() int {
 	if f == flatScores {
 		return 2
@@ -109,8 +110,8 @@ func (f scoreForm) write(w *resp.Writer, e store.Element) {
 	}
 }
 
-// writeRange writes an array with the members at the places from … to-1, the last one first if
-// backwards is set.
+// writeRange writes the members at the positions [from, to) as an array, in reverse order if
+// backwards is true.
 func (f scoreForm) writeRange(w *resp.Writer, z *store.Collection, from, to int, backwards bool) {
 	w.Array((to - from) * f.width())
 	for e := range collection.Range(z, from, to, backwards) {
@@ -182,5 +183,5 @@ func doZRandMember(c *command.Call) {
 	collection.Random(c, store.KindSorted, "withscores", func(e store.Element) { c.W.Double(e.Score) })
 }
 
-// openSorted is Open for the sorted set that the first argument names.
+// openSorted opens the sorted set named by the command's first argument; see Call.Open.
 func openSorted(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindSorted) }

@@ -47,7 +47,7 @@ func geoCommands() []*command.Spec {
 
 var errUnit = resp.Err("unsupported unit provided. please use M, KM, FT, MI")
 
-// parseUnit returns the length of a unit in metres.
+// parseUnit parses a distance unit and returns its length in meters.
 func parseUnit(word []byte) (metres float64, err *resp.Error) {
 	switch parse.Keyword(word) {
 	case "m":
@@ -62,7 +62,7 @@ func parseUnit(word []byte) (metres float64, err *resp.Error) {
 	return 0, errUnit
 }
 
-// parsePlace reads a longitude and a latitude.
+// parseCoords parses and validates a longitude and a latitude.
 func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
 	lon, ok1 := resp.ParseDouble(args[0])
 	lat, ok2 := resp.ParseDouble(args[1])
@@ -71,7 +71,7 @@ func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
 		return 0, 0, parse.ErrNotFloat
 	case math.Abs(lon) > geohash.MaxLon || math.Abs(lat) > geohash.MaxLat:
 		text := strings.ToLower(fmt.Sprintf("invalid longitude,latitude pair %f,%f", lon, lat))
-		return 0, 0, resp.Err(strings.ReplaceAll(text, "+", "")) // C has no sign for infinity
+		return 0, 0, resp.Err(strings.ReplaceAll(text, "+", "")) // Redis prints +Inf as "inf"
 	}
 	return lon, lat, nil
 }
@@ -124,10 +124,11 @@ func doGeoDist(c *command.Call) {
 	writeDistance(c.W, geohash.Distance(lon1, lat1, lon2, lat2)/unit)
 }
 
-// writeDistance writes a distance with four decimals: a string, also in RESP3.
+// writeDistance writes a distance with four decimal places. It is written as a string even in
+// RESP3.
 func writeDistance(w *resp.Writer, d float64) {
 	const decimals = 4
-	if scaled := d * 1e4; scaled < 1<<53 { // Redis rounds the product
+	if scaled := d * 1e4; scaled < 1<<53 { // round the same way as Redis
 		d = math.RoundToEven(scaled) / 1e4
 	}
 	w.Bulk(strconv.AppendFloat(nil, d, 'f', decimals, 64))
@@ -141,7 +142,9 @@ func doGeoPos(c *command.Call) {
 	eachPlace(c, c.W.NullArray, func(lon, lat float64) { writePlace(c.W, lon, lat) })
 }
 
-// eachPlace writes an array with what write or, for absent members, missing writes.
+// writeLocations replies with an array that has one element for each member in the request. It
+// calls write with the coordinates of each member that exists, and calls missing for each member
+// that does not.
 func eachPlace(c *command.Call, missing func(), write func(lon, lat float64)) {
 	z := openSorted(c)
 	if z == nil {

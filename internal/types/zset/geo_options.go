@@ -18,7 +18,8 @@ var (
 	errGeoRadius = resp.Err("radius cannot be negative")
 )
 
-// readCircle reads the circle of GEORADIUS and GEORADIUSBYMEMBER, which comes before the options.
+// readCircle parses the center and radius of GEORADIUS and GEORADIUSBYMEMBER, which precede the
+// options. It does nothing for GEOSEARCH, which specifies its area in options.
 func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Error) {
 	switch {
 	case g.modern, g.member && z.Len() == 0:
@@ -34,10 +35,11 @@ func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Er
 	return g.readRadius(args[g.options-2:])
 }
 
+// centerOn centers the search on a member of z.
 func (g *geoSearch) centreOn(z *store.Collection, member []byte) *resp.Error {
 	g.centre = centreMember
 	if z.Len() == 0 {
-		return nil // nothing will be found
+		return nil // the result will be empty anyway
 	}
 	e, ok := z.Get(member)
 	if !ok {
@@ -47,13 +49,14 @@ func (g *geoSearch) centreOn(z *store.Collection, member []byte) *resp.Error {
 	return nil
 }
 
+// centerAt centers the search on the longitude and latitude in args.
 func (g *geoSearch) centreAt(args [][]byte) (err *resp.Error) {
 	g.centre = centrePlace
 	g.area.Lon, g.area.Lat, err = parsePlace(args)
 	return err
 }
 
-// readRadius reads a radius and its unit.
+// readRadius parses a radius and its unit.
 func (g *geoSearch) readRadius(args [][]byte) (err *resp.Error) {
 	radius, ok := resp.ParseDouble(args[0])
 	switch {
@@ -68,7 +71,7 @@ func (g *geoSearch) readRadius(args [][]byte) (err *resp.Error) {
 	return err
 }
 
-// readBox reads a width, a height and their unit.
+// readBox parses a width, a height and their unit.
 func (g *geoSearch) readBox(args [][]byte) (err *resp.Error) {
 	width, ok1 := resp.ParseDouble(args[0])
 	height, ok2 := resp.ParseDouble(args[1])
@@ -88,7 +91,8 @@ func (g *geoSearch) readBox(args [][]byte) (err *resp.Error) {
 	return err
 }
 
-// readPolygon reads the number of vertices and their coordinates. It returns the number of its arguments.
+// readPolygon parses a vertex count followed by the vertices' coordinates. It returns the number of
+// arguments consumed.
 func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	n, ok := resp.ParseInt(args[0])
 	switch {
@@ -128,8 +132,8 @@ func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error 
 	return nil
 }
 
-// option reads an option that all commands have, or one for storing. It returns how many arguments
-// it has, 0 if it is another one.
+// option parses an option that is common to all search commands, or a STORE or STOREDIST option. It
+// returns the number of arguments consumed, or 0 if args starts with any other option.
 func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 	takesKey := g.stores && !g.modern && len(args) > 1
 	switch word := parse.Keyword(args[0]); {
@@ -163,7 +167,8 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 	return 1, nil
 }
 
-// areaOption reads the centre or the size of GEOSEARCH.
+// areaOption is like option, but parses the options that specify the center or the shape of a
+// GEOSEARCH area.
 func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
 	mayBePolygon := g.centre == centrePolygon || (g.centre == 0 && !g.shaped)
 	switch word := parse.Keyword(args[0]); {
@@ -183,7 +188,8 @@ func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *
 	return 0, nil
 }
 
-// check refuses options that do not go together, or are missing.
+// check returns an error if the options conflict or a required option is missing. name is the
+// command's name.
 func (g *geoSearch) check(name []byte) *resp.Error {
 	switch {
 	case g.store != nil && (g.withDist || g.withHash || g.withCoord):

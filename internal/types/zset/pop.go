@@ -40,7 +40,7 @@ func sortedPops() []*command.Spec {
 	}
 }
 
-// sortedEnd is the end of a sorted set from which members are removed.
+// sortedEnd identifies the end of a sorted set from which members are popped.
 type sortedEnd bool
 
 const (
@@ -58,7 +58,8 @@ func parseSortedEnd(word []byte) (end sortedEnd, err *resp.Error) {
 	return lowest, command.ErrSyntax
 }
 
-// pop writes an array with up to count members from this end of z, the outermost first, and removes them.
+// pop removes up to count members from this end of z and writes them as an array, starting with the
+// outermost.
 func (end sortedEnd) pop(c *command.Call, z *store.Collection, count int64, form scoreForm) {
 	n := int(min(count, int64(z.Len())))
 	from := 0
@@ -96,7 +97,7 @@ func doZMPop(c *command.Call) {
 	})
 }
 
-// popCommand returns the name of the command that removes members at this end.
+// popCommand returns the name of the command that pops from this end.
 func (end sortedEnd) popCommand() string {
 	if end == lowest {
 		return "zpopmin"
@@ -104,7 +105,8 @@ func (end sortedEnd) popCommand() string {
 	return "zpopmax"
 }
 
-// multiPopEvent is Spec.EventOf for ZMPOP and BZMPOP, in which MIN or MAX follows the keys.
+// multiPopEvent is the Spec.EventOf function of ZMPOP and BZMPOP, whose MIN or MAX argument comes
+// directly after the keys.
 func multiPopEvent(args [][]byte, keys *command.KeyList, _ int) string {
 	end, _ := parseSortedEnd(args[keys.Place(keys.Len()-1)+1])
 	return end.popCommand()

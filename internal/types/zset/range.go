@@ -13,32 +13,33 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// rangeUnit is the meaning of the first and last argument of a range in a sorted set.
+// rangeUnit specifies whether the bounds of a range are ranks, scores or members.
 type rangeUnit uint8
 
 const (
 	byRank rangeUnit = iota
 	byScore
-	byMember // in a sorted set in which all scores are equal
+	byMember // lexicographical; meant for sets whose scores are all equal
 )
 
-// sortedRange is a range of a sorted set with the options of ZRANGE and its relatives.
+// sortedRange is a parsed range of a sorted set, along with the options of ZRANGE and its variants.
+// A range by rank uses first and last, and other ranges use low and high.
 type sortedRange struct {
 	unit          rangeUnit
-	reverse       bool // ranks count from the highest score, and the reply begins with it
+	reverse       bool // rank and return members starting from the highest score
 	first, last   int64
 	low, high     border
-	offset, limit int64 // LIMIT: how many members are skipped, and the most after them; negative: all
+	offset, limit int64 // the LIMIT option; a negative limit means no limit
 	withScores    bool
-	chooses       bool // options can set unit and reverse, as in ZRANGE and ZRANGESTORE
+	chooses       bool // options may set unit and reverse, as in ZRANGE
 }
 
-// border is an end of a range by score or by member.
+// bound is one end of a range by score or by member.
 type border struct {
 	score    float64
 	member   []byte
-	infinite int8 // -1: before all members; 1: after them
-	open     bool // without score or member itself
+	infinite int8 // -1 is below all members, and 1 is above all members
+	open     bool // the bound itself is excluded
 }
 
 var (
@@ -49,7 +50,8 @@ var (
 	errLexScores = resp.Err("syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
-// parse reads the two ends of a range and the options after them. scores allows WITHSCORES.
+// parse parses the two bounds of a range and the options that follow them. WITHSCORES is accepted
+// only if scores is true.
 func (r *sortedRange) parse(request [][]byte, scores bool) (err *resp.Error) {
 	r.limit = -1
 	for args := request[2:]; len(args) > 0; args = args[1:] {
@@ -81,8 +83,8 @@ func (r *sortedRange) parse(request [][]byte, scores bool) (err *resp.Error) {
 	return r.borders(request[0], request[1])
 }
 
-// borders reads the first and the last argument of the range. In the reverse direction, ranges by
-// score and by member begin with the higher one.
+// parseBounds parses the two bounds of the range. In a reversed range by score or by member, the
+// upper bound comes first.
 func (r *sortedRange) borders(first, last []byte) (err *resp.Error) {
 	if r.unit == byRank {
 		r.first, r.last, err = parse.Integers(first, last)
@@ -106,8 +108,9 @@ func (r *sortedRange) borders(first, last []byte) (err *resp.Error) {
 	return nil
 }
 
-// parseScoreBorder is more tolerant than resp.ParseDouble, as in Redis: white space may come first,
-// and nothing is 0.
+// parseScoreBound parses a score, which may be prefixed with "(" to exclude it. To match Redis, it
+// is more lenient than resp.ParseDouble: it allows leading white space and treats an empty string
+// as 0.
 func parseScoreBorder(arg []byte) (b border, ok bool) {
 	text := string(command.CString(arg, len(arg)))
 	text, b.open = strings.CutPrefix(text, "(")
@@ -120,6 +123,8 @@ func parseScoreBorder(arg []byte) (b border, ok bool) {
 	return b, n > 0 && n == len(text) && !math.IsNaN(score)
 }
 
+// parseMemberBound parses a lexicographical bound: "-", "+", or a member prefixed with "["
+// (inclusive) or "(" (exclusive).
 func parseMemberBorder(arg []byte) (b border, ok bool) {
 	switch {
 	case len(arg) == 0:
@@ -132,8 +137,9 @@ func parseMemberBorder(arg []byte) (b border, ok bool) {
 	return border{member: arg[1:], open: arg[0] == '('}, arg[0] == '(' || arg[0] == '['
 }
 
-// below returns the number of members before the border: those of the range are before its upper
-// border, but not before its lower one.
+// below returns the number of members that come before the bound. A member that equals the bound is
+// counted if the bound is an inclusive upper bound or an exclusive lower bound, so the results for
+// the two bounds delimit the range.
 func (b border) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	switch {
 	case b.infinite < 0:
@@ -145,15 +151,16 @@ func (b border) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	case z.Len() == 0 || z.At(0).Score == z.At(z.Len()-1).Score:
 		return z.BelowKey(b.member, b.open != upper)
 	}
-	// Redis defines no result for different scores. But it finds the members if both orders agree,
-	// and programs rely on that.
+	// Redis leaves the result unspecified if the scores differ. In practice, it returns the
+	// expected members as long as score order and lexicographical order agree, and applications
+	// rely on this.
 	return sort.Search(z.Len(), func(i int) bool {
 		order := bytes.Compare(z.At(i).Key, b.member)
 		return order > 0 || (order == 0 && b.open == upper)
 	})
 }
 
-// in returns the places from … to-1 of the range in a sorted set.
+// in returns the positions [from, to) that the range selects in z, after applying LIMIT.
 func (r *sortedRange) in(z *store.Collection) (from, to int) {
 	if r.unit == byRank {
 		from, to = collection.Places(r.first, r.last, z.Len())
@@ -166,7 +173,7 @@ func (r *sortedRange) in(z *store.Collection) (from, to int) {
 	to = max(from, r.high.below(z, r.unit, true))
 	skip := to - from
 	count := 0
-	if r.offset >= 0 && r.offset < int64(skip) { // Redis skips all for a negative offset
+	if r.offset >= 0 && r.offset < int64(skip) { // as in Redis, a negative offset selects nothing
 		count = skip - int(r.offset)
 		skip = int(r.offset)
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Type returns the type of sorted sets, which also hold geospatial indexes.
+// Type returns the definition of the sorted set data type, including the geospatial commands.
 func Type() *command.Type {
 	return &command.Type{
 		Kind:       store.KindSorted,
@@ -37,13 +37,15 @@ func encoding(e *store.Entry) string {
 	return collection.Encoding(e, collection.ListpackElements, "skiplist")
 }
 
+// elementBytes estimates the memory that one member uses. large is true if the set is stored as two
+// trees, one ordered by member and one by score, rather than as a packed value.
 func elementBytes(e *store.Element, large bool) int {
 	const score = 8
-	if large && len(e.Key) > store.LongMemberBytes { // the second tree has only a stub
+	if large && len(e.Key) > store.LongMemberBytes { // one tree stores only a stub of a long member
 		const stub = 22
 		return len(e.Key) + score + 4 + stub
 	}
-	if large { // the member is in two trees
+	if large { // both trees store the member
 		return 2 * (len(e.Key) + score + 4)
 	}
 	return len(e.Key) + score + 2

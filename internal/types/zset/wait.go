@@ -6,7 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// Commands that wait for a member of a sorted set. See Wait.
+// This file defines the blocking sorted set commands. Their Do functions never block; see
+// command.Wait for how the waiting works.
 
 func waitingSortedCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
@@ -46,7 +47,8 @@ func waitingSortedCommands() []*command.Spec {
 	}
 }
 
-// doBlockingPop executes BZPOPMIN and BZPOPMAX, but does not wait.
+// doBlockingPop executes BZPOPMIN and BZPOPMAX. It does not block, and replies with null if all of
+// the sorted sets are empty.
 func (end sortedEnd) doBlockingPop(c *command.Call) {
 	key, z := collection.FirstNonEmpty(c, c.Args[1:len(c.Args)-1], store.KindSorted)
 	if z == nil {

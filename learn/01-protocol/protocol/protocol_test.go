@@ -116,7 +116,8 @@ func TestRequest_SurvivesItsEncoding(t *testing.T) {
 	}
 }
 
-// Whatever the bytes are, a decoder returns an error, or a message that has exactly these bytes.
+// For any input, a decoder must return either an error or a message that encodes to exactly that
+// input.
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{"", "\x01", "\x00\x00\x00", "\x02\x00\x01kv", "\x02\x00\x09k", "\x06"} {
 		f.Add([]byte(seed))

@@ -7,35 +7,37 @@ import (
 
 // Status is the outcome of a request.
 //
-// A function call has two outcomes: it has worked, or it has failed. A request over a network has a third one:
-// the caller does not know. Much of a distributed store's code keeps Refused and Unknown apart.
+// A local function call either succeeds or fails. A request over a network has a third possible
+// outcome, which is that the caller does not know what happened. Much of the code in a distributed
+// store exists to distinguish Refused from Unknown.
 type Status byte
 
 const (
 	OK       Status = 1 // executed
-	NotFound Status = 2 // executed, and the key had no value
-	Invalid  Status = 3 // not executed, and another attempt would fail too
-	Refused  Status = 4 // not executed, but another attempt may work, later or at another node
-	Unknown  Status = 5 // perhaps executed, perhaps not, perhaps later
+	NotFound Status = 2 // executed, but the key does not exist
+	Invalid  Status = 3 // not executed, and a retry would fail too
+	Refused  Status = 4 // not executed, but a retry may succeed later or on another node
+	Unknown  Status = 5 // may or may not have been executed, and may still be
 )
 
-// Reply is the answer to a request.
+// Reply is the response to a request.
 type Reply struct {
 	Status Status
-	Value  string // the value that a Get has found, or the reason of a failure
+	Value  string // the value that a Get found, or the reason for a failure
 }
 
-// Failure returns a reply with the status Invalid, Refused or Unknown, and with its reason.
+// Failure returns a reply that carries the reason for a failure. The status must be Invalid,
+// Refused or Unknown.
 func Failure(status Status, reason error) Reply {
 	return Reply{Status: status, Value: reason.Error()}
 }
 
-// Executed reports whether the request has certainly been executed.
+// Executed reports whether the request is known to have been executed.
 func (r Reply) Executed() bool {
 	return r.Status == OK || r.Status == NotFound
 }
 
-// Encode returns the bytes of a reply.
+// Encode returns the reply in its wire format.
 func (r Reply) Encode() []byte {
 	return append([]byte{byte(r.Status)}, r.Value...)
 }
@@ -48,7 +50,7 @@ func DecodeReply(b []byte) (Reply, error) {
 	return Reply{Status: Status(b[0]), Value: string(b[1:])}, nil
 }
 
-// String returns the reply for people.
+// String formats the reply for display.
 func (r Reply) String() string {
 	switch r.Status {
 	case OK:

@@ -6,36 +6,38 @@ import (
 	"fmt"
 )
 
-// Store executes requests, and is safe for concurrent use.
+// A Store executes requests. It must be safe for concurrent use.
 //
-// A table is a Store. So are a client, a table with a log, a router, and a node of a cluster. Most steps take
-// a Store, add one ability, and return a Store again. That is why they fit together.
+// A table is a Store, and so are a client, a table with a log, a router and a cluster node. Most
+// steps wrap an existing Store to add one capability, and the result is again a Store. This is what
+// lets the steps fit together.
 type Store interface {
 	Do(Request) Reply
 }
 
-// Op is the operation of a request.
+// Op identifies the operation that a request performs.
 type Op byte
 
-// The operations. Zero is left out, so that a buffer of zeros is never a valid request.
+// The operations start at 1, so that a zeroed buffer is never a valid request.
 const (
 	Get    Op = 1
 	Put    Op = 2
 	Delete Op = 3
 )
 
-// Request is one operation on one key. Keys and values may contain any bytes. They are strings because a
-// string never changes, so goroutines can share it without a copy.
+// Request is a single operation on a single key. Keys and values may contain arbitrary bytes. They
+// are stored as strings because strings are immutable, so goroutines can share them without
+// copying.
 type Request struct {
 	Op    Op
 	Key   string
-	Value string // only for Put
+	Value string // used only by Put
 }
 
-// requestHeaderBytes is the size of the op and of the key's length.
+// requestHeaderBytes is the combined size of the op and key length fields.
 const requestHeaderBytes = 3
 
-// Check returns an error if the request has an unknown operation, or does not fit into a frame.
+// Check returns an error if the request has an unknown operation or is too large for a frame.
 func (r Request) Check() error {
 	if r.Op != Get && r.Op != Put && r.Op != Delete {
 		return fmt.Errorf("unknown operation %d", r.Op)
@@ -46,7 +48,7 @@ func (r Request) Check() error {
 	return nil
 }
 
-// Encode returns the bytes of a request that has passed Check.
+// Encode returns the request in its wire format. The request must have passed Check.
 func (r Request) Encode() []byte {
 	b := []byte{byte(r.Op)}
 	b = binary.BigEndian.AppendUint16(b, uint16(len(r.Key)))
@@ -54,7 +56,8 @@ func (r Request) Encode() []byte {
 	return append(b, r.Value...)
 }
 
-// DecodeRequest is the inverse of Encode. The bytes come from outside, so it trusts none of them.
+// DecodeRequest is the inverse of Encode. Its input comes from the network, so it validates every
+// field.
 func DecodeRequest(b []byte) (Request, error) {
 	if len(b) < requestHeaderBytes {
 		return Request{}, errors.New("the request is shorter than its header")
@@ -68,7 +71,7 @@ func DecodeRequest(b []byte) (Request, error) {
 	return r, r.Check()
 }
 
-// ParseRequest makes a request from the words of a command line, such as "put", "colour" and "blue".
+// ParseRequest builds a request from command-line arguments, such as "put", "color" and "blue".
 func ParseRequest(words []string) (Request, error) {
 	switch {
 	case len(words) == 2 && words[0] == "get":
@@ -81,7 +84,7 @@ func ParseRequest(words []string) (Request, error) {
 	return Request{}, errors.New("give one of: get KEY, put KEY VALUE, delete KEY")
 }
 
-// String returns the request for people.
+// String formats the request for display.
 func (r Request) String() string {
 	switch r.Op {
 	case Get:

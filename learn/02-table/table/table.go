@@ -1,8 +1,8 @@
-// Package table is step 2: the keys and their values, in memory.
+// Package table is step 2 of the course. It stores keys and values in memory.
 //
-// The table is a state machine: its content depends only on the requests and on their order. It reads no
-// clock, draws no random number, and does no I/O. So the same requests build the same table again, after a
-// crash (step 5) or on another node (step 9).
+// The table is a state machine, which means that its contents depend only on the requests and their
+// order. It does not read the clock, use random numbers or perform I/O. Replaying the same requests
+// therefore rebuilds the same table, whether after a crash (step 5) or on another node (step 9).
 package table
 
 import (
@@ -13,9 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
-// Table is a map that many goroutines can use at the same time.
+// Table is a map that is safe for concurrent use.
 type Table struct {
-	// A Go map allows many readers or one writer, and an RWMutex enforces exactly that rule.
+	// A Go map supports either many readers or a single writer, which is exactly what an RWMutex
+	// enforces.
 	mu     sync.RWMutex
 	values map[string]string // guarded by mu
 }
@@ -25,14 +26,14 @@ func New() *Table {
 	return &Table{values: map[string]string{}}
 }
 
-// Do executes a request. The request takes effect at one instant, while Do holds the lock.
+// Do executes a request. The request takes effect atomically, while Do holds the lock.
 func (t *Table) Do(request protocol.Request) protocol.Reply {
 	switch request.Op {
 	case protocol.Get:
 		t.mu.RLock()
 		defer t.mu.RUnlock()
 		value, found := t.values[request.Key]
-		if !found { // An empty value is a value, so only found can tell.
+		if !found { // A stored value may be empty, so check found.
 			return protocol.Reply{Status: protocol.NotFound}
 		}
 		return protocol.Reply{Status: protocol.OK, Value: value}
@@ -44,8 +45,8 @@ func (t *Table) Do(request protocol.Request) protocol.Reply {
 		return protocol.Reply{Status: protocol.OK}
 
 	case protocol.Delete:
-		// One lock covers the lookup and the removal. Otherwise two clients could both find the key, and both
-		// be told that they have deleted it.
+		// Hold the lock across both the lookup and the removal. Otherwise, two clients could both
+		// find the key, and both would be told that they deleted it.
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if _, found := t.values[request.Key]; !found {
@@ -57,7 +58,7 @@ func (t *Table) Do(request protocol.Request) protocol.Reply {
 	return protocol.Failure(protocol.Invalid, fmt.Errorf("unknown operation %d", request.Op))
 }
 
-// Copy returns all keys and values of one instant. Later requests do not change the result.
+// Copy returns a point-in-time copy of all keys and values. Later requests do not affect the copy.
 func (t *Table) Copy() map[string]string {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

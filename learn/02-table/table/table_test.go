@@ -13,7 +13,8 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-// do executes a request. A lock that is still held afterwards would make the next request wait forever.
+// do executes a request, and checks that the lock was released. A leaked lock would block the next
+// request forever.
 func do(t *testing.T, table *Table, request protocol.Request) protocol.Reply {
 	t.Helper()
 	reply := table.Do(request)
@@ -57,8 +58,8 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 	}
 }
 
-// whileLocked starts a request on several goroutines while the test holds lock, and then releases it. It returns
-// how many requests have ended before the release, and how many have returned OK.
+// whileLocked acquires lock, starts the request on several goroutines, and then releases the lock.
+// It returns how many requests finished before the release, and how many returned OK.
 func whileLocked(lock sync.Locker, table *Table, request protocol.Request, clients int) (early, ok int64) {
 	var ended, succeeded atomic.Int64
 	var started, running sync.WaitGroup
@@ -81,7 +82,8 @@ func whileLocked(lock sync.Locker, table *Table, request protocol.Request, clien
 	return early, succeeded.Load()
 }
 
-// A mistake with the lock shows only if requests meet at the wrong moment. This test arranges that moment.
+// A locking bug shows up only when requests overlap at just the wrong moment, so this test forces
+// them to overlap.
 func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
 	get := protocol.Request{Op: protocol.Get, Key: "sky"}
 	put := protocol.Request{Op: protocol.Put, Key: "sky", Value: "blue"}
@@ -107,7 +109,8 @@ func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
 	}
 }
 
-// Without the lock, Go usually ends this test with "fatal error: concurrent map writes".
+// If the lock is missing, the Go runtime usually aborts this test with "fatal error: concurrent map
+// writes".
 func TestTable_LetsOnlyOneOfManyClientsDeleteAKey(t *testing.T) {
 	const keys = 10_000
 	table := New()

@@ -1,7 +1,8 @@
-// Package server is step 3: it offers a Store on a TCP port.
+// Package server is step 3 of the course. It serves a Store over TCP.
 //
-// Each connection gets a goroutine, which reads a request, executes it, and writes the reply. A goroutine
-// that waits costs a few kilobytes and no processor time, so a slow client delays nobody else.
+// Each connection is handled by its own goroutine, which reads a request, executes it and writes
+// the reply. A blocked goroutine uses only a few kilobytes of memory and no CPU time, so a slow
+// client does not delay the others.
 package server
 
 import (
@@ -17,15 +18,15 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
-// A client must not be able to use up the server. These limits and protocol.MaxFrameBytes bound the memory
-// that connections can occupy.
+// Clients must not be able to exhaust the server's resources. Together with protocol.MaxFrameBytes,
+// these limits bound the memory that connections can use.
 const (
 	maxConnections = 200
-	idleTimeout    = 5 * time.Minute // for the next request and its reply
+	idleTimeout    = 5 * time.Minute // time allowed for the next request and its reply
 )
 
-// ListenAndServe serves store at an address such as "127.0.0.1:7101", and prints each request with its reply.
-// It returns only after an error.
+// ListenAndServe serves store on an address such as "127.0.0.1:7101", and logs each request and its
+// reply. It returns only if an error occurs.
 func ListenAndServe(address string, store protocol.Store) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -35,7 +36,7 @@ func ListenAndServe(address string, store protocol.Store) error {
 	return Serve(listener, printingStore{store})
 }
 
-// printingStore is the smallest example of a Store around a Store.
+// printingStore logs every request. It is the simplest example of a Store that wraps another Store.
 type printingStore struct{ inner protocol.Store }
 
 func (s printingStore) Do(request protocol.Request) protocol.Reply {
@@ -44,20 +45,21 @@ func (s printingStore) Do(request protocol.Request) protocol.Reply {
 	return reply
 }
 
-// Serve answers requests from store until the listener fails or is closed.
+// Serve executes clients' requests on store until the listener fails or is closed.
 func Serve(listener net.Listener, store protocol.Store) error {
 	return Accept(listener, store, serveConn)
 }
 
-// Accept calls serveConn for each connection, until the listener fails or is closed. It then closes all
-// connections, and waits for their goroutines. Step 10 passes a function that speaks another protocol.
+// Accept calls serveConn for each new connection until the listener fails or is closed. It then
+// closes all connections and waits for their goroutines to exit. Step 10 reuses Accept with a
+// function that speaks a different protocol.
 func Accept(listener net.Listener, store protocol.Store, serveConn func(net.Conn, protocol.Store) error) error {
 	var goroutines sync.WaitGroup
 	defer goroutines.Wait()
 	serving, stop := context.WithCancel(context.Background())
-	defer stop() // Deferred calls run in reverse order: first stop, then Wait.
+	defer stop() // Deferred calls run in reverse order, so stop runs before Wait.
 
-	slots := make(chan struct{}, maxConnections) // a semaphore: one element for each open connection
+	slots := make(chan struct{}, maxConnections) // a semaphore, with one element per open connection
 	for {
 		conn, err := listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -76,7 +78,7 @@ func Accept(listener net.Listener, store protocol.Store, serveConn func(net.Conn
 		goroutines.Go(func() {
 			defer func() { <-slots }()
 			defer conn.Close()
-			// Closing a connection wakes the goroutine that waits for it in Read or Write.
+			// Closing the connection unblocks any Read or Write that is waiting on it.
 			unregister := context.AfterFunc(serving, func() { conn.Close() })
 			defer unregister()
 			if err := serveConn(conn, store); err != nil && serving.Err() == nil {
@@ -86,14 +88,15 @@ func Accept(listener net.Listener, store protocol.Store, serveConn func(net.Conn
 	}
 }
 
-// serveConn answers the requests of one connection, in their order. It returns nil when the client has closed
-// the connection between two requests. The caller closes conn.
+// serveConn handles the requests on one connection, in order. It returns nil if the client closes
+// the connection between requests. The caller closes conn.
 func serveConn(conn net.Conn, store protocol.Store) error {
-	// With a buffer, one system call fetches header and payload. The buffer may also hold the start of the
-	// next request, so it must live as long as the connection.
+	// Buffering lets one system call read both the header and the payload. The buffer may also
+	// contain the start of the next request, so it must last as long as the connection.
 	reader := bufio.NewReader(conn)
 	for {
-		// A client that hangs neither sends anything nor closes its connection. Only a deadline ends the wait.
+		// A hung client neither sends anything nor closes its connection. Without a deadline, we
+		// would wait for it forever.
 		if err := conn.SetDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return err
 		}
@@ -102,12 +105,12 @@ func serveConn(conn net.Conn, store protocol.Store) error {
 			return nil
 		}
 		if err != nil {
-			return err // We no longer know where the next frame begins, so the connection is useless.
+			return err // We no longer know where the next frame starts, so the connection is unusable.
 		}
 
 		var reply protocol.Reply
 		if request, err := protocol.DecodeRequest(payload); err != nil {
-			reply = protocol.Failure(protocol.Invalid, err) // The frame was intact, so we can go on.
+			reply = protocol.Failure(protocol.Invalid, err) // The frame was intact, so we can continue.
 		} else {
 			reply = store.Do(request)
 		}

@@ -23,8 +23,8 @@ var (
 	get = protocol.Request{Op: protocol.Get, Key: "sky"}.Encode()
 )
 
-// withConn runs a test against serveConn. The connection and the clock are simulated, so waiting takes no time.
-// result waits for the end of serveConn.
+// withConn runs a test against serveConn. The connection and the clock are simulated, so timeouts
+// take no real time. The result function waits for serveConn to return, and returns its error.
 func withConn(t *testing.T, test func(t *testing.T, conn net.Conn, result func() error)) {
 	synctest.Test(t, func(t *testing.T) {
 		clientSide, serverSide := net.Pipe()
@@ -45,7 +45,8 @@ func withConn(t *testing.T, test func(t *testing.T, conn net.Conn, result func()
 	})
 }
 
-// send writes the frames of all payloads in one piece, and does not wait for the server.
+// send frames the payloads and sends them in a single write, without waiting for the server to read
+// them.
 func send(conn net.Conn, payloads ...[]byte) {
 	var frames bytes.Buffer
 	for _, payload := range payloads {
@@ -98,7 +99,7 @@ func TestServeConn_DropsOnlyASilentClient(t *testing.T) {
 		for range 3 {
 			send(conn, put)
 			expect(t, conn, protocol.OK, "A client that keeps sending may stay. Set a new deadline for each request.")
-			time.Sleep(idleTimeout - time.Second) // of the simulated clock
+			time.Sleep(idleTimeout - time.Second) // simulated time
 		}
 		if err := result(); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Fatalf("the client is silent, and the result is: %v.\nCall conn.SetDeadline before each request.", err)
@@ -128,12 +129,12 @@ func TestServeConn_ReportsARequestThatIsCutOff(t *testing.T) {
 	})
 }
 
-// slowPuts is a table that needs a second for each Put.
+// slowPuts is a table on which each Put takes a second.
 type slowPuts struct{ *table.Table }
 
 func (s slowPuts) Do(request protocol.Request) protocol.Reply {
 	if request.Op == protocol.Put {
-		time.Sleep(time.Second) // of the simulated clock
+		time.Sleep(time.Second) // simulated time
 	}
 	return s.Table.Do(request)
 }
@@ -141,7 +142,7 @@ func (s slowPuts) Do(request protocol.Request) protocol.Reply {
 func TestServeConn_LetsNoRequestOvertakeASlowOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn, serverSide := net.Pipe()
-		defer time.Sleep(time.Minute) // of the simulated clock: lets the Put end
+		defer time.Sleep(time.Minute) // simulated time; lets the Put finish
 		defer conn.Close()
 		go func() {
 			defer serverSide.Close()
@@ -155,7 +156,9 @@ func TestServeConn_LetsNoRequestOvertakeASlowOne(t *testing.T) {
 }
 
 func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
-	log.SetOutput(io.Discard) // The server's "too many connections" would look like a mistake of yours.
+	// Hide the server's "too many connections" message, which is expected here but looks like an
+	// error.
+	log.SetOutput(io.Discard)
 	defer log.SetOutput(os.Stderr)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,11 +1,13 @@
-// Package client is step 4: a Store that sends each request to a server.
+// Package client is step 4 of the course. It implements a Store that sends each request to a
+// server.
 //
-// Sending is the easy part. The client's real job is to report honestly what it knows after a failure:
+// Sending is the easy part. The client's real job is to report accurately what it knows after a
+// failure:
 //
-//	no connection could be opened       Refused   the server has not seen the request
-//	anything fails after that           Unknown   the request may have arrived, and only the reply is lost
+//	the connection cannot be opened   Refused   the server has not seen the request
+//	anything fails after that         Unknown   the request may have arrived, and only the reply was lost
 //
-// The client never repeats a request. Step 8 decides when that is safe.
+// The client never retries a request. Step 8 decides when a retry is safe.
 package client
 
 import (
@@ -16,23 +18,24 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
-// Client talks to one server, over one connection.
+// Client talks to a single server over a single connection.
 type Client struct {
 	address string
 	timeout time.Duration
 
-	// A reply does not name its request: it belongs to the last one. So mu is held from a request to its reply.
+	// Replies do not identify their request, so only one request can be in flight at a time. mu is
+	// held from sending a request until its reply arrives.
 	mu   sync.Mutex
-	conn net.Conn // guarded by mu; nil before the first request, and after a failure
+	conn net.Conn // guarded by mu; nil before the first request and after a failure
 }
 
-// New returns a client, which connects at its first request. It waits at most timeout for a connection, and
-// as long for a reply.
+// New returns a client that connects on its first request. The timeout applies separately to
+// connecting and to waiting for each reply.
 func New(address string, timeout time.Duration) *Client {
 	return &Client{address: address, timeout: timeout}
 }
 
-// Do sends a request, and waits for its reply.
+// Do sends a request and waits for the reply.
 func (c *Client) Do(request protocol.Request) protocol.Reply {
 	if err := request.Check(); err != nil {
 		return protocol.Failure(protocol.Invalid, err)
@@ -49,16 +52,17 @@ func (c *Client) Do(request protocol.Request) protocol.Reply {
 	}
 	reply, err := c.exchange(request)
 	if err != nil {
-		// The reply may still arrive. On this connection, the next request would take it for its own.
+		// The reply may still arrive. If we kept this connection, the next request would mistake
+		// that reply for its own.
 		c.disconnect()
 		return protocol.Failure(protocol.Unknown, err)
 	}
 	return reply
 }
 
-// exchange writes a request to c.conn, and reads the reply. The caller holds mu.
+// exchange writes a request to c.conn and reads the reply. The caller must hold mu.
 func (c *Client) exchange(request protocol.Request) (protocol.Reply, error) {
-	// From here, a dead server and a slow server look the same. We can only decide how long to wait.
+	// A client cannot tell a dead server from a slow one. All it can do is decide how long to wait.
 	if err := c.conn.SetDeadline(time.Now().Add(c.timeout)); err != nil {
 		return protocol.Reply{}, err
 	}
@@ -72,7 +76,7 @@ func (c *Client) exchange(request protocol.Request) (protocol.Reply, error) {
 	return protocol.DecodeReply(payload)
 }
 
-// disconnect closes and forgets the connection, if there is one. The caller holds mu.
+// disconnect closes and discards the connection, if there is one. The caller must hold mu.
 func (c *Client) disconnect() {
 	if c.conn != nil {
 		c.conn.Close()

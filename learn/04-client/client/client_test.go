@@ -15,7 +15,8 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-// echo replies with the key. For the key "slow", it first waits until release is closed.
+// echo is a server that replies with the request's key. For the key "slow", it first waits until
+// release is closed.
 type echo struct {
 	net.Listener
 	release     chan struct{}
@@ -35,7 +36,7 @@ func (e *echo) Accept() (net.Conn, error) {
 	return conn, err
 }
 
-// start returns a server, and a client that has made its first request.
+// start returns a running server, and a client that has already completed one request.
 func start(t *testing.T) (*echo, *Client) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -52,7 +53,8 @@ func start(t *testing.T) (*echo, *Client) {
 	return e, c
 }
 
-// do sends a request. A lock that is still held afterwards would make the next request wait forever.
+// do sends a request, and checks that the lock was released. A leaked lock would block the next
+// request forever.
 func do(t *testing.T, c *Client, request protocol.Request) protocol.Reply {
 	t.Helper()
 	reply := c.Do(request)
@@ -83,7 +85,7 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 			for i := 0; i < 100 && wrong.Load() == 0; i++ {
 				if c.Do(put(key)).Value != key {
 					wrong.Add(1)
-					c.Close() // wakes the others, which may wait for a reply that is gone
+					c.Close() // unblocks the others, whose replies may have been consumed
 				}
 			}
 		})
@@ -96,7 +98,7 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 }
 
 func TestClient_KnowsWhenNothingWasSent(t *testing.T) {
-	c := New("127.0.0.1:1", time.Minute) // Nobody listens there.
+	c := New("127.0.0.1:1", time.Minute) // Nothing listens on this port.
 	if reply := do(t, c, put("a")); reply.Status != protocol.Refused {
 		t.Fatalf("without a server, Do returned: %v.\nIf the dial fails, nothing was sent: that is Refused.", reply)
 	}
@@ -121,7 +123,7 @@ func TestClient_NeverTakesALateReplyForTheNextOne(t *testing.T) {
 
 func TestClient_LimitsTheTimeForADial(t *testing.T) {
 	e, _ := start(t)
-	c := New(e.Addr().String(), -time.Second) // The time is up from the start.
+	c := New(e.Addr().String(), -time.Second) // The timeout has already expired.
 	if reply := do(t, c, put("a")); reply.Status != protocol.Refused {
 		t.Fatalf("with no time for a dial, Do returned: %v; want Refused.\nDial with c.timeout.", reply)
 	}
@@ -130,7 +132,8 @@ func TestClient_LimitsTheTimeForADial(t *testing.T) {
 func TestClient_NeverRepeatsARequestWhoseReplyIsLost(t *testing.T) {
 	_, c := start(t)
 	c.Close()
-	// The next request goes to a server that reads it and dies. A second attempt would reach the healthy server.
+	// The next request goes to a server that reads it and then dies. If the client retried, it
+	// would reach the healthy server and succeed.
 	clientSide, serverSide := net.Pipe()
 	watched := &watchedConn{Conn: clientSide}
 	c.conn = watched

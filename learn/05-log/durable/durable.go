@@ -1,11 +1,12 @@
-// Package durable is step 5: a table that survives a crash.
+// Package durable is step 5 of the course. It implements a table that survives a crash.
 //
-// Every write is appended to a write-ahead log before it changes the table. After a crash, the log's records
-// are executed again, in their order. A record is a request in the encoding of step 1, with an index: 1 for
-// the first write, 2 for the second, and so on.
+// Every write is appended to a write-ahead log before it is applied to the table. After a crash,
+// the log's records are replayed in order. Each record holds a request, encoded as in step 1, and
+// an index, which is 1 for the first write, 2 for the second, and so on.
 //
-// The files are those of the product's package wal. It adds checksums, and removes a last record that a crash
-// has left incomplete. All files are reached through vfs.FS, so that a test can cut the power.
+// The log files are managed by VegaDB's wal package, which adds checksums and discards a final
+// record that a crash left incomplete. All file access goes through vfs.FS, so that tests can
+// simulate a power failure.
 package durable
 
 import (
@@ -24,31 +25,35 @@ import (
 )
 
 const (
-	// The log is a row of files of this size, called segments. Step 6 removes the old ones.
+	// The log is a sequence of files of this size, called segments. Step 6 removes old segments.
 	segmentBytes = 256 << 10
-	// The product keeps records of many types, and of many tables (groups), in one log. We have one of each.
+	// VegaDB stores many types of records, for many tables (groups), in a single log. We need only
+	// one type and one group.
 	recordType = 1
 	group      = 0
 )
 
-// Store is a table with a log.
+// Store is a table backed by a log.
 type Store struct {
 	table   *table.Table
 	log     *wal.Log
 	dirLock io.Closer
 
-	// mu is held during a whole write, so that the log and the table get the writes in the same order.
+	// mu is held for the duration of a write, so that writes reach the log and the table in the
+	// same order.
 	mu    sync.Mutex
-	index uint64 // guarded by mu; of the last record in the log
+	index uint64 // guarded by mu; index of the last record in the log
 }
 
-// Open opens or creates the log in dir, and replays it into t. The table already contains the writes up to
-// index. Until step 6, the table is empty and index is 0.
+// Open opens or creates the log in dir, and replays it into t. It skips the writes up to and
+// including index, which t must already contain. Until step 6, the table is always empty and index
+// is 0.
 func Open(fs vfs.FS, dir string, t *table.Table, index uint64) (*Store, error) {
 	if err := vfs.MkdirAllSync(fs, dir); err != nil {
 		return nil, err
 	}
-	// Two processes would overwrite each other's records. The lock ends with the process, even after a crash.
+	// Two processes in one directory would overwrite each other's records. The operating system
+	// releases the lock when the process exits, even if it crashes.
 	dirLock, err := fs.Lock(filepath.Join(dir, "lock"))
 	if err != nil {
 		return nil, err
@@ -62,13 +67,14 @@ func Open(fs vfs.FS, dir string, t *table.Table, index uint64) (*Store, error) {
 	return s, nil
 }
 
-// replay executes a record that Open has found in the log.
+// replay applies a record that Open found in the log.
 func (s *Store) replay(record wal.Record) error {
 	if record.Index <= s.index {
-		return nil // The table has this write already.
+		return nil // The table already contains this write.
 	}
 	if record.Index != s.index+1 {
-		// A store that starts without some of its data would give wrong answers. It is better not to start.
+		// A store that is missing some of its data would return wrong results, so it is safer not
+		// to start at all.
 		return fmt.Errorf("the writes %d to %d are missing", s.index+1, record.Index-1)
 	}
 	request, err := protocol.DecodeRequest(record.Payload)
@@ -80,10 +86,11 @@ func (s *Store) replay(record wal.Record) error {
 	return nil
 }
 
-// Do executes a request. A read needs no disk, and does not wait for the fsync of a write.
+// Do executes a request. Reads do not touch the disk, and do not wait for a concurrent write's
+// fsync.
 func (s *Store) Do(request protocol.Request) protocol.Reply {
 	if err := request.Check(); err != nil {
-		return protocol.Failure(protocol.Invalid, err) // In the log, it would stop every later start.
+		return protocol.Failure(protocol.Invalid, err) // If logged, it would make every recovery fail.
 	}
 	if request.Op == protocol.Get {
 		return s.table.Do(request)
@@ -93,22 +100,26 @@ func (s *Store) Do(request protocol.Request) protocol.Reply {
 	return s.write(request)
 }
 
-// write executes a Put or a Delete. If the reply is OK, the write survives a power cut. The caller holds mu.
+// write executes a Put or a Delete. If the reply is OK, the write will survive a power failure. The
+// caller must hold mu.
 func (s *Store) write(request protocol.Request) protocol.Reply {
 	if err := s.appendRecord(request); err != nil {
-		return protocol.Failure(protocol.Refused, err) // For example, the disk is full. The log is unchanged.
+		return protocol.Failure(protocol.Refused, err) // The log is unchanged. The disk may be full.
 	}
-	// So far, the record is only in memory. Sync writes it, and waits until the disk has stored it (fsync).
+	// So far, the record is only in memory. Sync writes it out and waits until it is on disk
+	// (fsync).
 	if err := s.log.Sync(context.Background()); err != nil {
-		// The record may be on the disk or not: the next start will show. The log refuses all further records.
+		// The record may or may not be on disk, and only a restart will tell. From now on, the log
+		// rejects all records.
 		return protocol.Failure(protocol.Unknown, err)
 	}
-	// The table comes last. Otherwise a reader could see a value that a power cut then takes back.
+	// Update the table last. Otherwise, a reader could see a value that a power failure then rolls
+	// back.
 	return s.table.Do(request)
 }
 
-// appendRecord adds a request to the log's queue, with the next index. After an error, nothing was added.
-// The caller holds mu.
+// appendRecord assigns the next index to a request and adds it to the log's in-memory queue. If it
+// returns an error, nothing was added. The caller must hold mu.
 func (s *Store) appendRecord(request protocol.Request) error {
 	record := wal.Record{Group: group, Type: recordType, Index: s.index + 1, Payload: request.Encode()}
 	_, err := s.log.Append(&record)
@@ -130,14 +141,15 @@ func (s *Store) Index() uint64 {
 	return s.index
 }
 
-// Truncate removes the full segments that have no write after index, and returns their number. These writes
-// must be durable somewhere else: see step 6.
+// Truncate removes the full segments that contain no writes after index, and returns how many it
+// removed. The caller must have made those writes durable elsewhere, as step 6 does.
 func (s *Store) Truncate(index uint64) (removed int, err error) {
 	s.log.SetLowWatermark(group, index)
 	return s.log.Truncate()
 }
 
-// Close closes the log. No write depends on it: a crash would lose nothing either.
+// Close closes the log. Durability does not depend on it, since a crash would not lose any
+// acknowledged writes either.
 func (s *Store) Close() error {
 	return errors.Join(s.log.Close(), s.dirLock.Close())
 }

@@ -51,7 +51,7 @@ func TestStore_KeepsEachAcknowledgedWriteInAPowerCut(t *testing.T) {
 		{protocol.Request{Op: protocol.Delete, Key: "sky"}, map[string]string{"sea": "green"}},
 	} {
 		mustWrite(t, s, c.request)
-		afterPowerCut := disk.CrashClone(nil) // has only what an fsync has covered
+		afterPowerCut := disk.CrashClone(nil) // contains only data that was synced
 		if got := s.table.Copy(); !maps.Equal(got, c.want) {
 			t.Fatalf("after %v, the table has %v; want %v.\nExecute the request on s.table, too.", c.request, got, c.want)
 		}
@@ -66,7 +66,7 @@ func TestStore_KeepsEachAcknowledgedWriteInAPowerCut(t *testing.T) {
 
 func TestStore_RefusesAWriteThatTheLogDoesNotTake(t *testing.T) {
 	s := open(t, vfs.NewMem())
-	s.log.Close() // A closed log refuses records, as a full one does.
+	s.log.Close() // A closed log rejects records, just as a full one does.
 	if reply := s.Do(put("sky", "red")); reply.Status != protocol.Refused || len(s.table.Copy()) > 0 {
 		t.Fatalf("appendRecord failed; the reply is: %v, and the table has %v.\n"+
 			"Leave the table unchanged, and return Refused.", reply, s.table.Copy())
@@ -75,7 +75,7 @@ func TestStore_RefusesAWriteThatTheLogDoesNotTake(t *testing.T) {
 
 func TestStore_ShowsNoWriteWhoseSyncHasFailed(t *testing.T) {
 	var opened atomic.Pointer[Store]
-	var lastGood atomic.Uint64 // the disk breaks once the log has a record after this position
+	var lastGood atomic.Uint64 // syncs fail once the log grows past this position
 	s := open(t, vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
 		if s := opened.Load(); s != nil && op.Kind == vfs.OpSync && s.log.AppendedPos() > lastGood.Load() {
 			return errors.New("the disk is broken")

@@ -18,7 +18,8 @@ const (
 	checksumBytes = 4
 )
 
-// encode returns the snapshot of values, which are the result of the writes up to index.
+// encode returns the contents of a snapshot file for values, which must reflect exactly the writes
+// up to and including index.
 func encode(values map[string]string, index uint64) ([]byte, error) {
 	content := bytes.NewBuffer(binary.BigEndian.AppendUint64(nil, index))
 	for key, value := range values {
@@ -31,9 +32,9 @@ func encode(values map[string]string, index uint64) ([]byte, error) {
 	return binary.BigEndian.AppendUint32(content.Bytes(), checksum), nil
 }
 
-// decode puts the values of a snapshot into t, and returns the snapshot's index.
+// decode loads a snapshot's values into t, and returns the snapshot's index.
 func decode(content []byte, t *table.Table) (index uint64, err error) {
-	// A disk can return other bytes than it was given, without an error. Only a checksum shows that.
+	// A disk can return corrupt data without reporting an error. Only a checksum can detect this.
 	end := len(content) - checksumBytes
 	if end < indexBytes || crc32.ChecksumIEEE(content[:end]) != binary.BigEndian.Uint32(content[end:]) {
 		return 0, errors.New("the file is damaged: its checksum is wrong")
@@ -67,10 +68,11 @@ func load(fs vfs.FS, path string, t *table.Table) (index uint64, err error) {
 	return decode(content, t)
 }
 
-// replaceFile gives the file at path a new content. Whenever the power fails, the file has all of the old
-// content or all of the new one. If the result is nil, it has the new one.
+// replaceFile atomically replaces the contents of the file at path. No matter when the power fails,
+// the file holds either the complete old contents or the complete new contents. If replaceFile
+// returns nil, the new contents are durable.
 func replaceFile(fs vfs.FS, path string, content []byte) error {
-	// Writing takes many operations, so it happens under another name. Recovery never reads that file.
+	// Writing a file is not atomic, so write to a temporary file, which recovery never reads.
 	temporary := path + ".tmp"
 	file, err := fs.Create(temporary)
 	if err != nil {
@@ -79,17 +81,20 @@ func replaceFile(fs vfs.FS, path string, content []byte) error {
 	if _, err := file.Write(content); err != nil {
 		return errors.Join(err, file.Close())
 	}
-	// The disk may store changes in any order. Without this fsync, it could keep the new name and lose the bytes.
+	// The disk may persist changes in any order. Without this fsync, the rename could survive a
+	// power failure while the data does not.
 	if err := file.Sync(); err != nil {
 		return errors.Join(err, file.Close())
 	}
 	if err := file.Close(); err != nil {
 		return err
 	}
-	// A rename is atomic: the name belongs to the old file or to the new file, and never to a mixture.
+	// A rename is atomic. The name refers to either the old file or the new one, never to a mix of
+	// both.
 	if err := fs.Rename(temporary, path); err != nil {
 		return err
 	}
-	// A name is a part of its directory, so the rename needs an fsync of its own.
+	// File names are stored in the directory, so the rename is durable only once the directory is
+	// synced.
 	return fs.SyncDir(filepath.Dir(path))
 }

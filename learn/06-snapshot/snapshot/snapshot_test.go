@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	hang.Main(m)
 }
 
-// contentOf returns the content of the file "snapshot", or an error's text.
+// contentOf returns the contents of the file "snapshot", or the error text if it cannot be read.
 func contentOf(disk vfs.FS) string {
 	file, err := disk.Open("snapshot")
 	if err != nil {
@@ -36,7 +36,7 @@ func contentOf(disk vfs.FS) string {
 	return string(content)
 }
 
-// diskWith returns a disk on which the file "snapshot" is durable.
+// diskWith returns a disk that holds a durable file named "snapshot" with the given content.
 func diskWith(t *testing.T, content string) *vfs.Mem {
 	disk := vfs.NewMem()
 	if err := vfs.ReplaceFile(disk, "snapshot", content); err != nil {
@@ -49,7 +49,7 @@ func TestReplaceFile_LeavesTheOldOrTheNewFileInAPowerCut(t *testing.T) {
 	disk := diskWith(t, "old")
 	var problem string
 	cutPower := func(when string) {
-		for seed := range int64(50) { // Each seed keeps other changes that no fsync has covered.
+		for seed := range int64(50) { // Each seed keeps a different subset of the unsynced changes.
 			got := contentOf(disk.CrashClone(rand.New(rand.NewSource(seed))))
 			if got != "old" && got != "new" && problem == "" {
 				problem = fmt.Sprintf("a power cut %s leaves %q", when, got)
@@ -106,7 +106,7 @@ func TestReplaceFile_SyncsTheDirectoryOfTheFile(t *testing.T) {
 	}
 }
 
-// closeCounter counts the files that are open.
+// closeCounter is a file system that counts its open files.
 type closeCounter struct {
 	vfs.FS
 	open int
@@ -155,7 +155,8 @@ func TestStore_TruncatesItsLogAndLosesNothingInAPowerCut(t *testing.T) {
 		disk         *vfs.Mem
 		acknowledged int
 	}
-	var mu sync.Mutex // guards the next two, because the log has goroutines of its own
+	// mu guards crashes and acknowledged, because the log runs its own goroutines.
+	var mu sync.Mutex
 	var crashes []crash
 	acknowledged := 0
 
@@ -171,7 +172,7 @@ func TestStore_TruncatesItsLogAndLosesNothingInAPowerCut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	value := strings.Repeat("x", 50_000) // Five of them fill a segment of the log.
+	value := strings.Repeat("x", 50_000) // Five of these fill a log segment.
 	for i := range 15 {
 		if reply := s.Do(protocol.Request{Op: protocol.Put, Key: fmt.Sprint(i), Value: value}); !reply.Executed() {
 			t.Fatal(reply)

@@ -14,26 +14,28 @@ import (
 	"github.com/prakashpandey/vegadb/learn/05-log/durable"
 )
 
-// Store is the store of step 5, with snapshots.
+// Store adds snapshots to the store from step 5.
 type Store struct {
 	fs      vfs.FS
-	path    string // of the snapshot
-	every   uint64 // writes between two snapshots
+	path    string // path of the snapshot file
+	every   uint64 // number of writes between snapshots
 	table   *table.Table
 	durable *durable.Store
 
-	// mu stops writes during a snapshot, so that the table and the index belong to the same instant.
+	// mu blocks writes during a snapshot, so that the table's contents and the index are consistent
+	// with each other.
 	mu sync.Mutex
 }
 
-// Open recovers the store in dir, or creates it. The store saves a snapshot after every so many writes.
+// Open recovers or creates the store in dir. The every parameter sets the number of writes between
+// snapshots.
 func Open(fs vfs.FS, dir string, every uint64) (*Store, error) {
 	if every == 0 {
 		return nil, errors.New("there must be at least one write between two snapshots")
 	}
 	s := &Store{fs: fs, path: filepath.Join(dir, "snapshot"), every: every, table: table.New()}
 
-	// Recovery: first the snapshot, if there is one. Then the writes after it.
+	// To recover, load the snapshot if there is one, and then replay the writes that follow it.
 	index, err := load(fs, s.path, s.table)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", s.path, err)
@@ -46,7 +48,8 @@ func Open(fs vfs.FS, dir string, every uint64) (*Store, error) {
 	return s, nil
 }
 
-// Do executes a request. Now and then, a write also waits for a snapshot. Reads go on meanwhile.
+// Do executes a request. A write that triggers a snapshot waits for the snapshot to finish. Reads
+// are never blocked by a snapshot.
 func (s *Store) Do(request protocol.Request) protocol.Reply {
 	if request.Op == protocol.Get {
 		return s.durable.Do(request)
@@ -56,14 +59,16 @@ func (s *Store) Do(request protocol.Request) protocol.Reply {
 	reply := s.durable.Do(request)
 	if index := s.durable.Index(); reply.Executed() && index%s.every == 0 {
 		if err := s.save(index); err != nil {
-			// The write is safe in the log, so its reply stays true. The log only gets longer.
+			// The write is already safe in the log, so the reply is still correct. A failed
+			// snapshot only means that the log keeps growing.
 			log.Printf("snapshot after write %d: %v", index, err)
 		}
 	}
 	return reply
 }
 
-// save writes a snapshot, and only then truncates the log. The caller holds mu.
+// save writes a snapshot, and truncates the log only after that has succeeded. The caller must hold
+// mu.
 func (s *Store) save(index uint64) error {
 	content, err := encode(s.table.Copy(), index)
 	if err != nil {

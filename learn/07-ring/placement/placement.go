@@ -1,14 +1,15 @@
-// Package placement is step 7: it decides which nodes store a key.
+// Package placement is step 7 of the course. It decides which nodes store a key.
 //
 //	key ──▶ partition ──▶ nodes
 //
-// The keys are divided into a fixed number of partitions (also called shards), by the product's package ring.
-// A key never changes its partition. Partitions are given to nodes by consistent hashing (Karger and others,
-// 1997): nodes and partitions have positions on a ring, and a partition belongs to the next nodes clockwise.
-// A new node takes only the partitions just before its positions. All others stay where they are.
+// VegaDB's ring package divides the keys into a fixed number of partitions, also called shards. A
+// key never moves to another partition. Partitions are assigned to nodes by consistent hashing
+// (Karger et al., 1997). Both nodes and partitions have positions on a ring, and a partition
+// belongs to the nodes that follow it clockwise. A new node takes over only the partitions just
+// before its own positions, and all other partitions stay where they are.
 //
-// The result depends only on the arguments of New. So every client and every node computes the same
-// placement, and nobody has to be asked.
+// The placement depends only on the arguments to New, so every client and every node can compute it
+// independently and get the same result.
 package placement
 
 import (
@@ -23,27 +24,29 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// virtualNodes is the number of positions of each node. With one position, chance would give some nodes a
-// long arc and others a short one. Many short arcs add up to nearly equal shares.
+// virtualNodes is the number of ring positions per node. With a single random position each, some
+// nodes would own a long arc of the ring and others a short one. Many short arcs add up to nearly
+// equal shares.
 const virtualNodes = 100
 
-// point is one position of a node.
+// point is one of a node's positions on the ring.
 type point struct {
 	position uint64
 	node     string
 }
 
-// Map is the placement of all keys. It never changes, so it needs no lock.
+// Map describes the placement of all keys. It is immutable, so it is safe to use without a lock.
 type Map struct {
-	slots      *ring.Table // from a key to its partition
+	slots      *ring.Table // maps keys to partitions
 	partitions int
-	replicas   int     // nodes for each partition; never more than there are nodes
-	points     []point // the ring, sorted by position. After the last point comes the first.
+	replicas   int     // nodes per partition; at most the total number of nodes
+	points     []point // the ring, sorted by position; wraps around after the last point
 }
 
-// New places so many partitions on nodes. Each partition gets replicas different nodes.
+// New places the given number of partitions on nodes. Each partition is assigned to replicas
+// distinct nodes.
 func New(nodes []string, partitions, replicas int) (*Map, error) {
-	nodes = slices.Compact(slices.Sorted(slices.Values(nodes))) // Order and repetitions must not matter.
+	nodes = slices.Compact(slices.Sorted(slices.Values(nodes))) // Ignore order and duplicates.
 	if replicas < 1 || replicas > len(nodes) {
 		return nil, fmt.Errorf("cannot place %d replicas on %d nodes", replicas, len(nodes))
 	}
@@ -60,8 +63,9 @@ func New(nodes []string, partitions, replicas int) (*Map, error) {
 	return m, nil
 }
 
-// hash returns a position on the ring. Similar names get unrelated positions, and every process gets the
-// same ones. Package maphash would not do: its seed differs in each process.
+// hash maps a name to a position on the ring. Similar names get unrelated positions, and every
+// process computes the same positions. Package maphash is not suitable, because its seed differs
+// between processes.
 func hash(name string) uint64 {
 	sum := sha256.Sum256([]byte(name))
 	return binary.BigEndian.Uint64(sum[:])
@@ -77,21 +81,23 @@ func (m *Map) Partitions() int {
 	return m.partitions
 }
 
-// Partition returns the partition of a key. As in Redis Cluster, a hash of the key selects one of 16384
-// slots, and each partition is a range of slots.
+// Partition returns the partition that a key belongs to. As in Redis Cluster, a hash of the key
+// selects one of 16384 slots, and each partition covers a range of slots.
 func (m *Map) Partition(key string) int {
 	return m.slots.OfSlot(ring.Slot([]byte(key)))
 }
 
-// Nodes returns the nodes that store a partition: the first different ones, clockwise from its position.
+// Nodes returns the nodes that store a partition. These are the first m.replicas distinct nodes
+// clockwise from the partition's position.
 func (m *Map) Nodes(partition int) []string {
 	position := positionOf(partition)
 	start := sort.Search(len(m.points), func(i int) bool { return m.points[i].position >= position })
 
 	var nodes []string
 	for i := start; len(nodes) < m.replicas; i++ {
-		node := m.points[i%len(m.points)].node // The remainder closes the ring.
-		// Neighbouring points may belong to the same node, and two replicas there would fail together.
+		node := m.points[i%len(m.points)].node // The modulo wraps around the ring.
+		// Skip nodes that we have already chosen, because two replicas on one node would fail
+		// together.
 		if !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
 		}

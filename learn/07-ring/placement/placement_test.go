@@ -18,7 +18,7 @@ func mustPlace(t *testing.T, replicas int, nodes ...string) *Map {
 	return m
 }
 
-// nodesOf calls m.Nodes, and turns a panic into a failure with advice.
+// nodesOf calls m.Nodes, and turns a panic into a test failure that includes advice.
 func nodesOf(t *testing.T, m *Map, partition int, advice string) []string {
 	defer func() {
 		if failure := recover(); failure != nil {

@@ -1,14 +1,16 @@
-// Package router is step 8: a Store that sends each request to a node that has the key.
+// Package router is step 8 of the course. It implements a Store that sends each request to a node
+// that stores the key.
 //
-// The router is a part of the client, so a request needs only one hop. It also decides when a failed request
-// is sent again:
+// The router runs inside the client, so a request takes only one network hop. The router also
+// decides whether to retry a failed request:
 //
 //	             Get      Put, Delete
-//	Refused      again    again
-//	Unknown      again    never
+//	Refused      retry    retry
+//	Unknown      retry    never retry
 //
-// Why not repeat a Put? Ann puts x=1, and her reply is lost. Ben reads 1, and puts x=2. Ann's router repeats
-// x=1. Now her single write has happened twice, and has destroyed Ben's later one.
+// To see why retrying a Put is unsafe, suppose that Ann puts x=1 and her reply is lost. Ben reads 1
+// and puts x=2. If Ann's router now retries x=1, her single write takes effect twice, and
+// overwrites Ben's later write.
 package router
 
 import (
@@ -19,26 +21,28 @@ import (
 	"github.com/prakashpandey/vegadb/learn/07-ring/placement"
 )
 
-// retryPause is the time between two attempts. Without it, clients would flood a node that is in trouble.
+// retryPause is the delay between attempts. Without it, clients would flood a node that is already
+// struggling.
 const retryPause = 20 * time.Millisecond
 
-// Router knows the nodes of each partition.
+// Router sends each request to the nodes of its key's partition.
 type Router struct {
 	placement *placement.Map
-	routes    []route // by partition
+	routes    []route // indexed by partition
 	timeout   time.Duration
 }
 
-// route is the way to one partition.
+// route holds the nodes that serve one partition.
 type route struct {
 	nodes []protocol.Store // one node in this step, and three in step 9
-	// preferred is the index of the node that has last executed a request. In step 9, it finds the leader.
-	// It is only a hint: if it is wrong, a request needs more attempts.
+	// preferred is the index of the node to try first, which is normally the last one that executed
+	// a request. In step 9, this is how the router remembers the leader. It is only a hint, and a
+	// wrong value just costs extra attempts.
 	preferred atomic.Int64
 }
 
-// New returns a router. It calls connect once for each node, which usually returns a client of step 4.
-// A request that is older than timeout gets no further attempt.
+// New returns a router. It calls connect once per node, and connect usually returns a client from
+// step 4. The router stops retrying a request once timeout has elapsed.
 func New(m *placement.Map, connect func(node string) protocol.Store, timeout time.Duration) *Router {
 	r := &Router{placement: m, routes: make([]route, m.Partitions()), timeout: timeout}
 	stores := map[string]protocol.Store{}
@@ -53,8 +57,8 @@ func New(m *placement.Map, connect func(node string) protocol.Store, timeout tim
 	return r
 }
 
-// Do tries the nodes of the key's partition in turn. It stops when another attempt is needless or unsafe, or
-// when the time is up, and returns the last reply.
+// Do tries the nodes of the key's partition in turn, and returns the last reply. It stops when a
+// retry is unnecessary or unsafe, or when the timeout expires.
 func (r *Router) Do(request protocol.Request) protocol.Reply {
 	route := &r.routes[r.placement.Partition(request.Key)]
 	deadline := time.Now().Add(r.timeout)
@@ -64,10 +68,12 @@ func (r *Router) Do(request protocol.Request) protocol.Reply {
 			route.preferred.Store(int64(i))
 			return reply
 		}
-		// A refused request has had no effect, and a read never has one.
+		// A retry is safe after Refused, because the request had no effect. Reads never have an
+		// effect, so they can also be retried after Unknown.
 		safe := reply.Status == protocol.Refused || (reply.Status == protocol.Unknown && request.Op == protocol.Get)
 		if !safe || time.Now().After(deadline) {
-			// This node may hang. The next request begins elsewhere, or no write would ever get past it.
+			// This node may be hung. Start the next request on another node, or every write would
+			// get stuck on this one.
 			route.preferred.Store(int64((i + 1) % len(route.nodes)))
 			return reply
 		}

@@ -23,7 +23,8 @@ func name(status protocol.Status) string {
 	return strings.TrimSuffix(protocol.Reply{Status: status}.String(), ": ")
 }
 
-// newRouter returns a router for three nodes. answer gives their replies. Its timeout is one second.
+// newRouter returns a router for three fake nodes, with a one-second timeout. The answer function
+// determines the status of each node's replies.
 func newRouter(t *testing.T, replicas int, answer func(node string) protocol.Status) *Router {
 	m, err := placement.New([]string{"A", "B", "C"}, 16, replicas)
 	if err != nil {
@@ -54,13 +55,14 @@ func TestRouter_SendsEachKeyToItsNode(t *testing.T) {
 	}
 }
 
-// In these tests, the nodes of the key "sky" are called 0, 1 and 2. The clock is simulated.
+// In these tests, the nodes that store the key "sky" are numbered 0, 1 and 2. The clock is
+// simulated.
 func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 	const ok, notFound, refused, unknown = protocol.OK, protocol.NotFound, protocol.Refused, protocol.Unknown
 	for _, c := range []struct {
 		op      protocol.Op
 		answers [3]protocol.Status
-		want    string // the nodes that two requests reach
+		want    string // the nodes that two consecutive requests should try
 		advice  string
 	}{
 		{protocol.Get, [3]protocol.Status{notFound, ok, ok}, "0 | 0", "NotFound is an answer: use reply.Executed."},
@@ -131,7 +133,7 @@ func TestRouter_KeepsTryingUntilItsTimeout(t *testing.T) {
 	for _, c := range []struct {
 		op     protocol.Op
 		answer protocol.Status
-		delay  time.Duration // of each answer, on the simulated clock
+		delay  time.Duration // simulated time that each reply takes
 	}{
 		{protocol.Put, protocol.Refused, 0},
 		{protocol.Get, protocol.Unknown, 0},

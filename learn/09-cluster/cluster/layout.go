@@ -12,14 +12,16 @@ import (
 )
 
 const (
-	// Each partition has a leader of its own, so the nodes can share the work. A partition's number must fit
-	// into one byte: see Node.receive.
+	// Each partition has its own leader, which lets the nodes share the work. A partition number
+	// must fit in one byte; see Node.receive.
 	partitions = 4
-	// Two of three are a majority. So one replica may fail, and any two majorities have a replica in common.
+	// Two of three replicas form a majority. The group therefore tolerates one failure, and any two
+	// majorities have a replica in common.
 	replicas = 3
 )
 
-// Layout is what all nodes and clients of a cluster must agree on. It follows from the list of nodes.
+// Layout is the configuration that all nodes and clients of a cluster must agree on. It is derived
+// entirely from the list of nodes.
 type Layout struct {
 	Placement *placement.Map
 
@@ -27,8 +29,8 @@ type Layout struct {
 	peerAddresses map[ring.NodeID]string
 }
 
-// NewLayout returns the layout of three or more nodes. A node is named by its address for clients, such as
-// "127.0.0.1:7101". It listens for the other nodes on the next port, 7102.
+// NewLayout returns the layout for three or more nodes. Each node is identified by its client
+// address, such as "127.0.0.1:7101". It listens for other nodes on the next port, which would be 7102.
 func NewLayout(nodes []string) (*Layout, error) {
 	m, err := placement.New(nodes, partitions, replicas)
 	if err != nil {
@@ -59,7 +61,7 @@ func (l *Layout) peerAddress(id ring.NodeID) (address string, ok bool) {
 	return address, ok
 }
 
-// idOf turns a name into the 16 bytes by which the product's packages know nodes and clusters.
+// idOf converts a name to the 16-byte ID that VegaDB's packages use to identify nodes and clusters.
 func idOf(name string) ring.NodeID {
 	sum := sha256.Sum256([]byte(name))
 	return ring.NodeID(sum[:16])

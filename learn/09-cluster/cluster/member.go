@@ -5,8 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Member is one node's part of a Raft group. In this step it is a raftgroup.Member, which documents the methods.
-// In step 13 it is your own Raft.
+// Member is one node's membership in a Raft group. In this step, it is implemented by
+// raftgroup.Member, where the methods are documented. In step 13, your own Raft implements it.
 type Member interface {
 	Propose(entry []byte) (result any, err error)
 	Read(read func()) error
@@ -18,7 +18,7 @@ type Member interface {
 // OpenMember starts a Member.
 type OpenMember func(raftgroup.MemberConfig) (Member, error)
 
-// ProductRaft starts a member that runs on the product's Raft.
+// ProductRaft starts a member that uses VegaDB's Raft implementation.
 func ProductRaft(config raftgroup.MemberConfig) (Member, error) {
 	return raftgroup.Open(config)
 }

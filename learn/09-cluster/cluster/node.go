@@ -18,23 +18,24 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
-// Node has the replicas that the placement gives to one process.
+// Node runs the replicas that the placement assigns to one process.
 type Node struct {
 	layout    *Layout
 	dirLock   io.Closer
 	transport *transport.Transport // shared by all replicas
 
-	// Messages from other nodes may arrive while Open still adds replicas.
+	// The lock is needed because messages from other nodes can arrive while Open is still adding
+	// replicas.
 	mu       sync.RWMutex
-	replicas map[int]*replica // guarded by mu; by partition
+	replicas map[int]*replica // guarded by mu; keyed by partition
 }
 
-// Open starts the node that has the address self in the layout, with its data in dir.
+// Open starts the node whose address in the layout is self, and stores its data in dir.
 func Open(layout *Layout, self, dir string) (*Node, error) {
 	return OpenWith(layout, self, dir, ProductRaft)
 }
 
-// OpenWith is like Open, with a Raft of the caller's choice.
+// OpenWith is like Open, but lets the caller choose the Raft implementation.
 func OpenWith(layout *Layout, self, dir string, open OpenMember) (*Node, error) {
 	if _, ok := layout.peerAddress(idOf(self)); !ok {
 		return nil, fmt.Errorf("%s is not one of the nodes %s", self, layout.name)
@@ -45,9 +46,9 @@ func OpenWith(layout *Layout, self, dir string, open OpenMember) (*Node, error) 
 	}
 	n := &Node{layout: layout, dirLock: dirLock, replicas: map[int]*replica{}}
 	n.transport, err = transport.New(transport.Options{
-		Cluster: idOf(layout.name), // Nodes with different layouts refuse each other.
+		Cluster: idOf(layout.name), // Nodes with different layouts reject each other.
 		Node:    idOf(self),
-		Boot:    rand.Uint64() | 1, // tells this process from earlier ones; never 0
+		Boot:    rand.Uint64() | 1, // distinguishes this process from earlier ones; never 0
 		Listen:  layout.peerAddresses[idOf(self)],
 		Resolve: layout.peerAddress,
 		Handler: transport.FrameFunc(n.receive),
@@ -66,8 +67,9 @@ func OpenWith(layout *Layout, self, dir string, open OpenMember) (*Node, error) 
 	return n, nil
 }
 
-// claimDir locks dir, and ensures that it has always had the same owner. Raft relies on a node's memory of
-// its votes and entries. With another node's log, or in another group, it could lose acknowledged writes.
+// claimDir locks dir, and verifies that it has always belonged to the same owner. Raft relies on
+// each node remembering its own votes and entries. A node that used another node's log, or took its
+// log to a different group, could lose acknowledged writes.
 func claimDir(dir, owner string) (io.Closer, error) {
 	fs := vfs.OS()
 	if err := vfs.MkdirAllSync(fs, dir); err != nil {
@@ -101,10 +103,11 @@ func (n *Node) addReplica(partition int, self, dir string, open OpenMember) erro
 		Self:        idOf(self),
 		Members:     members,
 		Transport:   n.transport,
-		FramePrefix: []byte{byte(partition)}, // for receive, at the other node
+		FramePrefix: []byte{byte(partition)}, // read by receive on the other node
 		Options: raftgroup.Options{
 			SegmentBytes: 1 << 20,
-			// For example, the disk has failed. The replica then refuses all requests, and the others go on.
+			// Fatal is called if, for example, the disk fails. This replica then rejects all
+			// requests, and the other replicas continue without it.
 			Fatal: func(err error) { log.Printf("partition %d has stopped here: %v", partition, err) },
 		},
 	}, open)
@@ -124,15 +127,16 @@ func (n *Node) replica(partition int) *replica {
 	return n.replicas[partition]
 }
 
-// receive passes a frame from another node to the replica that its first byte names. Frames are never empty.
-// Dropping one is harmless: a network loses messages too, so Raft repeats them.
+// receive forwards a frame from another node to the right replica. Frames are never empty, and
+// their first byte is the partition number. Dropping a frame is harmless, because Raft expects the
+// network to lose messages and resends them.
 func (n *Node) receive(from ring.NodeID, frame []byte) {
 	if r := n.replica(int(frame[0])); r != nil {
 		r.member.Receive(from, frame[1:])
 	}
 }
 
-// Do passes a request to the replica of its key.
+// Do forwards a request to the replica that stores its key.
 func (n *Node) Do(request protocol.Request) protocol.Reply {
 	if err := request.Check(); err != nil {
 		return protocol.Failure(protocol.Invalid, err)
@@ -145,7 +149,7 @@ func (n *Node) Do(request protocol.Request) protocol.Reply {
 	return r.Do(request)
 }
 
-// Close stops the node. Call it once.
+// Close stops the node. It must be called only once.
 func (n *Node) Close() error {
 	err := n.transport.Close()
 	n.mu.RLock()

@@ -14,7 +14,8 @@ type replica struct {
 	member Member
 }
 
-// openReplica starts a replica with an empty table. Raft fills it from the log, through apply.
+// openReplica starts a replica with an empty table. Raft rebuilds the table by calling apply for
+// each entry in the log.
 func openReplica(config raftgroup.MemberConfig, open OpenMember) (*replica, error) {
 	r := &replica{table: table.New()}
 	config.Apply = r.apply
@@ -26,13 +27,13 @@ func openReplica(config raftgroup.MemberConfig, open OpenMember) (*replica, erro
 	return r, nil
 }
 
-// apply executes an entry of the group's log, and returns a protocol.Reply. Raft calls it on every replica,
-// in the same order, once a majority has the entry on disk (the entry is committed). Nothing else may change
-// the table.
+// apply executes an entry from the group's log, and returns a protocol.Reply. Raft calls it once
+// the entry is committed, meaning that a majority has it on disk. Every replica applies the same
+// entries in the same order. Nothing else may modify the table.
 func (r *replica) apply(entry []byte) any {
 	request, err := protocol.DecodeRequest(entry)
 	if err != nil {
-		return protocol.Failure(protocol.Invalid, err) // All replicas skip the same entry, so they stay equal.
+		return protocol.Failure(protocol.Invalid, err) // Every replica skips it, so they stay identical.
 	}
 	return r.table.Do(request)
 }
@@ -40,8 +41,9 @@ func (r *replica) apply(entry []byte) any {
 // Do executes a request that has passed Check.
 func (r *replica) Do(request protocol.Request) protocol.Reply {
 	if request.Op == protocol.Get {
-		// Our table may be old, even if we believe that we lead: the others may have elected a new leader.
-		// Read first has a majority confirm the leader, and waits until we have applied all that it has committed.
+		// Our table may be stale even if we believe that we are the leader, because the others may
+		// have elected a new one. Read first confirms the leader with a majority, and then waits
+		// until we have applied everything that the leader has committed.
 		var reply protocol.Reply
 		if err := r.member.Read(func() { reply = r.table.Do(request) }); err != nil {
 			return protocol.Failure(protocol.Refused, err)
@@ -49,14 +51,17 @@ func (r *replica) Do(request protocol.Request) protocol.Reply {
 		return reply
 	}
 
-	// This is step 5 again: log first, table afterwards. But now "durable" means "on a majority of the disks".
+	// As in step 5, a write goes to the log before the table. The difference is that "durable" now
+	// means "on a majority of the disks".
 	result, err := r.member.Propose(request.Encode())
 	if errors.Is(err, raftgroup.ErrUnknown) {
-		// We have lost the leadership with the entry in our log. The next leader may commit it, or overwrite it.
+		// We lost leadership while the entry was in our log. The next leader may either commit it
+		// or overwrite it.
 		return protocol.Failure(protocol.Unknown, err)
 	}
 	if err != nil {
-		return protocol.Failure(protocol.Refused, err) // Usually we are not the leader. The router goes on.
+		// This usually means that we are not the leader. The router will try another node.
+		return protocol.Failure(protocol.Refused, err)
 	}
 	return result.(protocol.Reply)
 }

@@ -17,11 +17,11 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-// testReplica is a replica with a simulated disk, and a network cable that the test can pull.
+// testReplica is a replica with a simulated disk and a network connection that the test can cut.
 type testReplica struct {
 	*replica
 	id     ring.NodeID
-	group  *sync.Map // the *testReplica of each id
+	group  *sync.Map // maps each node ID to its *testReplica
 	cutOff atomic.Bool
 }
 
@@ -40,7 +40,7 @@ func (r *testReplica) SendLarge(to ring.NodeID, head []byte, data ...[]byte) boo
 	return r.SendParts(to, append([][]byte{head}, data...)...)
 }
 
-// startGroup starts three replicas, and writes sky=blue.
+// startGroup starts three replicas and writes sky=blue.
 func startGroup(t *testing.T) (all []*testReplica) {
 	t.Helper()
 	ids := []ring.NodeID{{1}, {2}, {3}}
@@ -67,7 +67,7 @@ func startGroup(t *testing.T) (all []*testReplica) {
 }
 
 func leaderOf(all []*testReplica) *testReplica {
-	time.Sleep(10 * time.Second) // of the simulated clock: time for an election
+	time.Sleep(10 * time.Second) // simulated time, long enough for an election
 	return all[slices.IndexFunc(all, func(r *testReplica) bool { return r.member.Leader() == r.id })]
 }
 

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// ReadCommand reads exactly one command, and returns its words. If the stream ends between two commands, the
-// error is io.EOF. If it ends inside a command, the error is io.ErrUnexpectedEOF. For invalid bytes, and for
-// a command above the limits, the error is or wraps ErrProtocol.
+// ReadCommand reads exactly one command and returns its words. It returns io.EOF if the stream ends
+// between commands, and io.ErrUnexpectedEOF if it ends in the middle of one. If the input is
+// malformed or exceeds the limits, the error is or wraps ErrProtocol.
 func ReadCommand(r *bufio.Reader) ([]string, error) {
 	if _, err := r.Peek(1); err != nil {
-		return nil, err // This is the only place where the stream may end.
+		return nil, err // This is the only place where the stream may end cleanly.
 	}
 	words, err := readWords(r)
 	if errors.Is(err, io.EOF) {
@@ -34,7 +34,7 @@ func readWords(r *bufio.Reader) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		// A word may contain line breaks, so only its length tells where it ends.
+		// A word may contain line breaks, so we must rely on its length to find its end.
 		buffer := make([]byte, length+2)
 		if _, err := io.ReadFull(r, buffer); err != nil {
 			return nil, err
@@ -47,9 +47,9 @@ func readWords(r *bufio.Reader) ([]string, error) {
 	return words, nil
 }
 
-// readLength reads a line such as "$5\r\n", and returns its number.
+// readLength reads a line such as "$5\r\n", and returns the number in it.
 func readLength(r *bufio.Reader, prefix string, limit int) (int, error) {
-	// ReadSlice gives up when the buffer is full. ReadString would collect an endless line.
+	// ReadSlice stops when the buffer is full, whereas ReadString would buffer an endless line.
 	line, err := r.ReadSlice('\n')
 	if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 		return 0, err
@@ -63,7 +63,7 @@ func readLength(r *bufio.Reader, prefix string, limit int) (int, error) {
 	return length, nil
 }
 
-// Encode returns the bytes of a reply.
+// Encode returns the reply in its wire format.
 func Encode(reply Reply) []byte {
 	switch reply.Kind {
 	case Simple:
@@ -78,7 +78,8 @@ func Encode(reply Reply) []byte {
 	return []byte("$-1\r\n")
 }
 
-// oneLine replaces line breaks. An error may quote a client's input, which must not end the reply early.
+// oneLine replaces line breaks with spaces. An error may quote a client's input, and a line break
+// in that input would terminate the reply early.
 func oneLine(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\r", " "), "\n", " ")
 }

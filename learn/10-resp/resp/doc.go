@@ -1,5 +1,6 @@
-// Package resp is step 10: it offers a Store to Redis clients, in version 2 of the Redis protocol (RESP).
+// Package resp is step 10 of the course. It serves a Store to Redis clients, using version 2 of the
+// Redis protocol (RESP).
 //
-// server.go has the connection's loop and the commands PING, GET, SET and DEL. The exercise is codec.go,
-// which turns bytes into commands and replies into bytes.
+// The connection loop and the PING, GET, SET and DEL commands are in server.go. The exercise is
+// codec.go, which parses commands and encodes replies.
 package resp

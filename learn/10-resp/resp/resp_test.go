@@ -27,7 +27,7 @@ func command(words ...string) string {
 	return text
 }
 
-// read calls ReadCommand, and turns a crash into an error.
+// read calls ReadCommand, and turns a panic into an error.
 func read(r io.Reader) (words []string, err error) {
 	defer func() {
 		if failure := recover(); failure != nil {

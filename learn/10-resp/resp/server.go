@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/learn/03-server/server"
 )
 
-// The limits of one command. Together they bound the memory that a client can make the server allocate.
+// These limits apply to each command. Together, they bound the memory that a client can make the
+// server allocate.
 const (
 	MaxWords     = 16
 	MaxWordBytes = protocol.MaxFrameBytes
@@ -21,7 +22,7 @@ const (
 
 const idleTimeout = 5 * time.Minute
 
-// ErrProtocol is the error for bytes that are not a valid command, or that exceed a limit.
+// ErrProtocol is returned for input that is not a valid command or that exceeds a limit.
 var ErrProtocol = errors.New("protocol error")
 
 // Kind is the type of a reply.
@@ -31,24 +32,25 @@ const (
 	Simple  Kind = iota // a short status, such as OK
 	Error               // a failure, such as "ERR unknown command"
 	Integer             // a number
-	Bulk                // a value, which may contain any bytes
-	Null                // no value
+	Bulk                // a value, which may contain arbitrary bytes
+	Null                // a missing value
 )
 
-// Reply is the answer to a command.
+// Reply is the response to a command.
 type Reply struct {
 	Kind   Kind
 	Text   string // for Simple, Error and Bulk
 	Number int    // for Integer
 }
 
-// Serve answers commands from store until the listener fails or is closed.
+// Serve executes clients' commands on store until the listener fails or is closed.
 func Serve(listener net.Listener, store protocol.Store) error {
 	return server.Accept(listener, store, serveConn)
 }
 
-// flushingReader sends the buffered replies just before the server waits for more input. So a pipeline of
-// many commands is answered with one system call, and no reply is ever held back.
+// flushingReader flushes the buffered replies just before the server waits for more input. This
+// lets the server reply to a whole pipeline of commands with one system call, without ever delaying
+// a reply.
 type flushingReader struct {
 	conn    net.Conn
 	replies *bufio.Writer
@@ -74,7 +76,8 @@ func serveConn(conn net.Conn, store protocol.Store) error {
 			return nil
 		}
 		if errors.Is(err, ErrProtocol) {
-			// We no longer know where the next command starts. Tell the client why its connection ends.
+			// We no longer know where the next command starts. Tell the client why we are closing
+			// the connection.
 			replies.Write(Encode(failure("%v", err)))
 		}
 		if err != nil {
@@ -89,7 +92,8 @@ func serveConn(conn net.Conn, store protocol.Store) error {
 	}
 }
 
-// execute translates a command into a request of step 1, and translates the store's reply back.
+// execute translates a command into a request from step 1, runs it, and translates the store's
+// reply back.
 func execute(store protocol.Store, words []string) Reply {
 	var request protocol.Request
 	switch name := strings.ToUpper(words[0]); {

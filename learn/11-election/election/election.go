@@ -1,29 +1,31 @@
-// Package election is step 11: the nodes choose a leader, at most one in each term. This is teaching code.
+// Package election is step 11 of the course. The nodes elect a leader, with at most one leader per
+// term. This is teaching code.
 package election
 
 import "github.com/prakashpandey/vegadb/learn/raft"
 
-// Election is the part of a node that owns Term, Vote, Role and Leader.
+// Election is the part of a node that manages Term, Vote, Role and Leader.
 type Election struct {
 	*raft.Core
-	remaining int          // ticks until the next election or, on a leader, the next heartbeat
-	voters    map[int]bool // a set, because a reply can arrive twice
+	remaining int          // ticks until the next election, or the next heartbeat on a leader
+	voters    map[int]bool // a set, because a reply may be duplicated
 }
 
-// New is called whenever the node starts. The node is a follower, with the Term, Vote and Log that it had before.
+// New is called whenever the node starts. The node starts as a follower, with the Term, Vote and
+// Log that it had before.
 func New(core *raft.Core) raft.Election {
 	e := &Election{Core: core}
 	e.resetTimer()
 	return e
 }
 
-// resetTimer draws a new timeout every time. Two nodes whose timeouts were equal once would otherwise split
-// the vote again and again.
+// resetTimer picks a new random timeout on every call. Otherwise, two nodes that happened to pick
+// the same timeout would keep splitting the vote.
 func (e *Election) resetTimer() {
 	e.remaining = raft.ElectionTicks + e.Rand.IntN(raft.ElectionTicks)
 }
 
-// Tick is called once in each tick.
+// Tick is called once per tick.
 func (e *Election) Tick() {
 	e.remaining--
 	if e.remaining > 0 {
@@ -56,10 +58,10 @@ func (e *Election) campaign() {
 	}
 }
 
-// Step is called for every message, including those of later steps.
+// Step is called for every message, including the kinds that later steps introduce.
 func (e *Election) Step(m raft.Message) {
 	if m.Term < e.Term {
-		return // The sender learns the new term from the next heartbeat or election.
+		return // The sender will learn the new term from the next heartbeat or election.
 	}
 	if m.Term > e.Term {
 		e.enterTerm(m.Term)
@@ -70,7 +72,7 @@ func (e *Election) Step(m raft.Message) {
 	case raft.VoteReply:
 		e.countVote(m)
 	case raft.Heartbeat:
-		// A candidate gives up, but keeps its Vote: it is still the same term.
+		// A candidate gives up here, but keeps its Vote, because the term has not changed.
 		e.Role = raft.Follower
 		e.Leader = m.From
 		e.resetTimer()
@@ -78,7 +80,8 @@ func (e *Election) Step(m raft.Message) {
 }
 
 func (e *Election) enterTerm(term int) {
-	// Other nodes keep their timers running. Otherwise a candidate that cannot win could delay one that can.
+	// Only a leader resets its timer here. If every node did, a candidate that cannot win could
+	// keep delaying one that can.
 	if e.Role == raft.Leader {
 		e.resetTimer()
 	}

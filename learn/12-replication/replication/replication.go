@@ -1,16 +1,17 @@
-// Package replication is step 12: the leader copies its log to the followers, and decides which entries are
-// committed. This is teaching code.
+// Package replication is step 12 of the course. The leader replicates its log to the followers, and
+// decides which entries are committed. This is teaching code.
 package replication
 
 import "github.com/prakashpandey/vegadb/learn/raft"
 
-// Replication is the part of a node that owns Log and Commit.
+// Replication is the part of a node that manages Log and Commit.
 type Replication struct {
 	*raft.Core
 	ticks int
-	// On a leader, by follower:
-	next  map[int]int // the first index to send. It is a guess.
-	match map[int]int // the last index that the follower has confirmed. It is a fact.
+	// The leader tracks two indexes for each follower. The first is a guess, and the second is
+	// known to be true.
+	next  map[int]int // the next index to send
+	match map[int]int // the last index that the follower has acknowledged
 }
 
 // New is called whenever the node starts.
@@ -20,7 +21,8 @@ func New(core *raft.Core) raft.Replication {
 
 // Lead is called when the node has just become the leader.
 func (r *Replication) Lead() {
-	// What we knew in an earlier term is worthless: other leaders may have changed the logs since.
+	// Discard what we knew in earlier terms, because other leaders may have changed the followers'
+	// logs since then.
 	r.next = map[int]int{}
 	r.match = map[int]int{}
 	for _, peer := range r.Peers() {
@@ -28,17 +30,17 @@ func (r *Replication) Lead() {
 	}
 }
 
-// Propose is called on the leader, with a new command for the log.
+// Propose is called on the leader to add a new command to the log.
 func (r *Replication) Propose(command raft.Command) {
 	r.Log = append(r.Log, raft.Entry{Term: r.Term, Command: command})
 	r.sendToAll()
 }
 
-// Tick is called once in each tick, in every role.
+// Tick is called once per tick, regardless of the node's role.
 func (r *Replication) Tick() {
 	r.ticks++
 	if r.Role == raft.Leader && r.ticks%raft.HeartbeatTicks == 0 {
-		r.sendToAll() // This repeats lost messages, and spreads the commit index.
+		r.sendToAll() // This resends lost messages and propagates the commit index.
 	}
 }
 
@@ -57,7 +59,8 @@ func (r *Replication) sendTo(peer int) {
 	})
 }
 
-// Step is called for every message, after the election has seen it. So m.Term is never above r.Term.
+// Step is called for every message, after the election code has handled it. As a result, m.Term is
+// never greater than r.Term.
 func (r *Replication) Step(m raft.Message) {
 	switch {
 	case m.Term < r.Term:
@@ -70,24 +73,28 @@ func (r *Replication) Step(m raft.Message) {
 
 func (r *Replication) acceptEntries(m raft.Message) {
 	if m.PrevIndex > r.LastIndex() || r.Log[m.PrevIndex].Term != m.PrevTerm {
-		// The hint is the highest index at which the logs can still match.
+		// Reject the entries, and include a hint: the highest index at which the logs could still
+		// match.
 		r.Send(raft.Message{Kind: raft.AppendReply, To: m.From, Index: min(m.PrevIndex-1, r.LastIndex())})
 		return
 	}
 	for i, entry := range m.Entries {
-		// Only a conflict removes entries. This message may have been overtaken by a longer one.
+		// Truncate the log only on a conflict. This message may have been delayed, and we may
+		// already have accepted later entries.
 		index := m.PrevIndex + 1 + i
 		if index > r.LastIndex() || r.Log[index].Term != entry.Term {
 			r.Log = append(r.Log[:index], entry)
 		}
 	}
-	// The message proves nothing about our entries after this index. They may be left over from an old leader.
+	// The message tells us nothing about our entries beyond this index, which may be left over from
+	// an old leader.
 	matched := m.PrevIndex + len(m.Entries)
 	r.Commit = max(r.Commit, min(m.Commit, matched))
 	r.Send(raft.Message{Kind: raft.AppendReply, To: m.From, OK: true, Index: matched})
 }
 
-// handleReply ignores a reply that brings no news. So duplicates cause no further messages.
+// handleReply updates a follower's progress. It ignores replies that carry no new information, so
+// that duplicates do not trigger more messages.
 func (r *Replication) handleReply(m raft.Message) {
 	peer := m.From
 	if !m.OK {
@@ -108,8 +115,9 @@ func (r *Replication) handleReply(m raft.Message) {
 	}
 }
 
-// advanceCommit counts copies only for entries of the current term. An older entry can be on a majority and
-// still be overwritten (figure 8 of the paper). It is committed together with a later entry.
+// advanceCommit commits entries that a majority has stored. It counts replicas only for entries
+// from the current term, because an older entry can be on a majority and still be overwritten
+// (figure 8 of the Raft paper). An older entry is committed indirectly, when a later entry is.
 func (r *Replication) advanceCommit() {
 	for index := r.LastIndex(); index > r.Commit && r.Log[index].Term == r.Term; index-- {
 		if r.Quorum(func(id int) bool { return id == r.ID || r.match[id] >= index }) {

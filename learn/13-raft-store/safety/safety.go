@@ -1,5 +1,6 @@
-// Package safety is step 13: what a store needs from Raft besides a log. It survives restarts, answers reads
-// safely, and executes a repeated write only once. This is teaching code.
+// Package safety is step 13 of the course. It adds what a store needs from Raft beyond a replicated
+// log: surviving restarts, serving reads safely, and executing a retried write only once. This is
+// teaching code.
 package safety
 
 import (
@@ -9,9 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// Storage decides what a node writes to its disk.
+// Storage decides what a node writes to disk.
 type Storage struct {
-	saved raft.State // what Recover would return now. Its log shares no memory with the node's.
+	// saved is the state that Recover would return now. Its log does not share memory with the
+	// node's log.
+	saved raft.State
 }
 
 // NewStorage is called whenever the node starts.
@@ -19,7 +22,8 @@ func NewStorage() raft.Storage {
 	return &Storage{saved: raft.State{Log: []raft.Entry{{}}}}
 }
 
-// Recover is called once, first. It gets all records that were ever saved, oldest first.
+// Recover is called once, before any other method. It receives every record that was ever saved,
+// oldest first.
 func (s *Storage) Recover(records []raft.Record) raft.State {
 	for _, record := range records {
 		s.replay(record)
@@ -35,9 +39,10 @@ func (s *Storage) replay(record raft.Record) {
 	s.saved.Log = append(s.saved.Log[:record.First], record.Entries...)
 }
 
-// Changes returns the record to save, or false if the disk has this state already.
+// Changes returns the record to save, or false if this state is already on disk.
 func (s *Storage) Changes(state raft.State) (raft.Record, bool) {
-	// Two logs with the same term at an index are equal up to there, so we can search from the end.
+	// If two logs have the same term at some index, they are identical up to that index. We can
+	// therefore search backward from the end for the point where they diverge.
 	first := min(len(state.Log), len(s.saved.Log))
 	for state.Log[first-1].Term != s.saved.Log[first-1].Term {
 		first--
@@ -51,24 +56,25 @@ func (s *Storage) Changes(state raft.State) (raft.Record, bool) {
 	return record, true
 }
 
-// Reads decides when a leader may answer a read from its own table.
+// Reads decides when a leader may serve a read from its own table.
 type Reads struct {
 	*raft.Core
 	propose   func(raft.Command)
 	ticks     int
-	round     int         // the last round that was started
-	confirmed map[int]int // by follower: the last round that it has answered
-	waiting   []read      // in the order of their rounds
+	round     int         // the most recently started round
+	confirmed map[int]int // the last round that each follower has confirmed
+	waiting   []read      // ordered by round
 }
 
 type read struct{ id, round int }
 
-// NewReads is called whenever the node starts. propose is the Propose of step 12.
+// NewReads is called whenever the node starts. propose is the Propose method from step 12.
 func NewReads(core *raft.Core, propose func(raft.Command)) raft.Reads {
 	return &Reads{Core: core, propose: propose}
 }
 
-// Lead is called when the node has just become the leader. The reads of earlier terms have been refused.
+// Lead is called when the node has just become the leader. Any reads from earlier terms have
+// already been rejected.
 func (r *Reads) Lead() {
 	r.confirmed = map[int]int{}
 	r.waiting = nil
@@ -77,9 +83,13 @@ func (r *Reads) Lead() {
 // Start is called on the leader when a read arrives.
 func (r *Reads) Start(id int) {
 	if r.Log[r.LastIndex()].Term != r.Term {
-		r.propose(raft.Command{}) // Without any write, we would never commit an entry of our term.
+		// Ready waits for a committed entry from our term. Propose an empty one, in case no client
+		// writes.
+		r.propose(raft.Command{})
 	}
-	r.round++ // An answer to an earlier round may have been sent before this read arrived.
+	// Start a new round, because a reply to an earlier round may have been sent before this read
+	// arrived.
+	r.round++
 	r.waiting = append(r.waiting, read{id, r.round})
 	r.askFollowers()
 }
@@ -90,7 +100,7 @@ func (r *Reads) askFollowers() {
 	}
 }
 
-// Tick is called once in each tick, in every role.
+// Tick is called once per tick, regardless of the node's role.
 func (r *Reads) Tick() {
 	r.ticks++
 	if r.Role == raft.Leader && len(r.waiting) > 0 && r.ticks%raft.HeartbeatTicks == 0 {
@@ -98,7 +108,7 @@ func (r *Reads) Tick() {
 	}
 }
 
-// Step is called for every message, after the election and the replication have seen it.
+// Step is called for every message, after the election and replication code have handled it.
 func (r *Reads) Step(m raft.Message) {
 	switch {
 	case m.Term < r.Term:
@@ -109,10 +119,11 @@ func (r *Reads) Step(m raft.Message) {
 	}
 }
 
-// Ready returns the reads that may now be answered, each of them once. It is called only on the leader.
+// Ready returns the IDs of the reads that can now be served. It returns each ID only once, and is
+// called only on the leader.
 func (r *Reads) Ready() (ids []int) {
 	if r.Log[r.Commit].Term != r.Term {
-		return nil // We have every committed entry, but do not know yet which ones they are.
+		return nil // Our log has every committed entry, but we do not yet know which ones they are.
 	}
 	for len(r.waiting) > 0 && r.hasMajority(r.waiting[0].round) {
 		ids = append(ids, r.waiting[0].id)
@@ -125,9 +136,9 @@ func (r *Reads) hasMajority(round int) bool {
 	return r.Quorum(func(id int) bool { return id == r.ID || r.confirmed[id] >= round })
 }
 
-// Sessions executes each write at most once.
+// Sessions ensures that each write is executed at most once.
 type Sessions struct {
-	last map[uint64]lastWrite // by client
+	last map[uint64]lastWrite // keyed by client
 }
 
 type lastWrite struct {
@@ -135,15 +146,18 @@ type lastWrite struct {
 	reply protocol.Reply
 }
 
-// NewSessions is called whenever the node starts. The node then applies its log again, from the first entry.
+// NewSessions is called whenever the node starts. The node then reapplies its log from the first
+// entry.
 func NewSessions() raft.Sessions {
 	return &Sessions{last: map[uint64]lastWrite{}}
 }
 
-// Apply is called for each committed write, and returns its reply. execute changes the table.
+// Apply is called for each committed write, and returns its reply. Calling execute applies the
+// write to the table.
 func (s *Sessions) Apply(command raft.Command, execute func() protocol.Reply) protocol.Reply {
 	if command.Seq > s.last[command.Client].seq {
 		s.last[command.Client] = lastWrite{command.Seq, execute()}
 	}
-	return s.last[command.Client].reply // If the command is an older one, its client no longer waits.
+	// For an older command, this is the wrong reply, but its client is no longer waiting for it.
+	return s.last[command.Client].reply
 }

@@ -1,8 +1,9 @@
-// Package store puts the Raft of steps 11 to 13 under the store of step 9, in place of package raftgroup.
-// This is teaching code.
+// Package store connects the Raft implementation from steps 11 to 13 to the store from step 9,
+// replacing package raftgroup. This is teaching code.
 //
-// It supplies what the simulator supplied before: a clock, a network and a disk. One mutex guards the node, and
-// is held during each fsync. That is simple and slow: see real-raft.md for what the product does instead.
+// It provides the clock, network and disk that the simulator provided until now. A single mutex
+// guards the node, and is held during each fsync. This is simple but slow. See real-raft.md for
+// what VegaDB does instead.
 package store
 
 import (
@@ -29,12 +30,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// tick makes an election timeout last from 250 to 500 ms.
+// tick is chosen so that the election timeout is between 250 and 500 ms.
 const tick = 25 * time.Millisecond
 
 var errClosed = errors.New("the node has been closed")
 
-// Parts returns the solutions of steps 11 to 13.
+// Parts returns the solutions to steps 11 to 13.
 func Parts() raft.Parts {
 	return raft.Parts{
 		Election:    election.New,
@@ -53,10 +54,10 @@ type member struct {
 	mu      sync.Mutex
 	node    *raft.Node // guarded by mu; nil after Close
 	log     *wal.Log   // guarded by mu
-	records uint64     // guarded by mu; how many the log has
+	records uint64     // guarded by mu; number of records in the log
 }
 
-// Open recovers a member from its directory, or creates it there, and starts it.
+// Open recovers or creates a member in its directory, and starts it.
 func Open(config raftgroup.MemberConfig) (cluster.Member, error) {
 	m := &member{config: config, closed: make(chan struct{})}
 	var records []raft.Record
@@ -85,7 +86,7 @@ func Open(config raftgroup.MemberConfig) (cluster.Member, error) {
 	return m, nil
 }
 
-// withNode calls f under the lock, unless the member is closed.
+// withNode calls f while holding the lock. It does nothing if the member is closed.
 func (m *member) withNode(f func(*raft.Node)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -94,7 +95,7 @@ func (m *member) withNode(f func(*raft.Node)) {
 	}
 }
 
-// runClock runs until Close.
+// runClock ticks the node until Close is called.
 func (m *member) runClock() {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -108,8 +109,8 @@ func (m *member) runClock() {
 	}
 }
 
-// save ends the process if the disk fails. A node that cannot remember its promises must not make any, and Raft
-// tolerates a crash.
+// save makes a record durable, and exits the process if the disk fails. A node must not vote or
+// acknowledge entries if it cannot persist them, whereas a crash is something that Raft tolerates.
 func (m *member) save(record raft.Record) {
 	m.records++
 	stored := wal.Record{Type: 1, Index: m.records, Payload: encode(record)}
@@ -130,7 +131,8 @@ func (m *member) send(message raft.Message) {
 	m.config.Transport.SendParts(m.config.Members[message.To-1], m.config.FramePrefix, encode(message))
 }
 
-// Receive handles a frame from another member. It drops a frame that it cannot decode, as a network might.
+// Receive handles a frame from another member. A frame that cannot be decoded is dropped, just as
+// if the network had lost it.
 func (m *member) Receive(from ring.NodeID, frame []byte) {
 	message, err := decode[raft.Message](frame)
 	if err == nil && message.From > 0 && message.From == slices.Index(m.config.Members, from)+1 {
@@ -138,7 +140,8 @@ func (m *member) Receive(from ring.NodeID, frame []byte) {
 	}
 }
 
-// Propose replicates a write, and returns its protocol.Reply. That may be Refused or Unknown.
+// Propose replicates a write and returns its protocol.Reply, whose status may be Refused or
+// Unknown.
 func (m *member) Propose(entry []byte) (any, error) {
 	replies := make(chan protocol.Reply, 1)
 	m.withNode(func(n *raft.Node) {
@@ -152,7 +155,7 @@ func (m *member) Propose(entry []byte) (any, error) {
 	}
 }
 
-// Read calls read when the table contains every acknowledged write.
+// Read calls read once the table reflects every acknowledged write.
 func (m *member) Read(read func()) error {
 	outcome := make(chan error, 1)
 	m.withNode(func(n *raft.Node) {
@@ -171,7 +174,8 @@ func (m *member) Read(read func()) error {
 	}
 }
 
-// Leader returns the leader that this member knows, or zero.
+// Leader returns the current leader as far as this member knows, or the zero ID if it knows of
+// none.
 func (m *member) Leader() (leader ring.NodeID) {
 	m.withNode(func(n *raft.Node) {
 		if n.Leader != 0 {
@@ -181,7 +185,7 @@ func (m *member) Leader() (leader ring.NodeID) {
 	return leader
 }
 
-// Close stops the member. Call it once.
+// Close stops the member. It must be called only once.
 func (m *member) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -193,7 +197,7 @@ func (m *member) Close() error {
 func encode[T raft.Record | raft.Message](value T) []byte {
 	var b bytes.Buffer
 	if err := gob.NewEncoder(&b).Encode(value); err != nil {
-		panic(err) // Both types consist of numbers and strings.
+		panic(err) // This cannot happen, because both types contain only numbers and strings.
 	}
 	return b.Bytes()
 }

@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Union is how the programs of steps 14 and 15 combine siblings. Their values are shopping carts, with spaces
-// between the items, and the result has the items of all the carts.
+// Union merges shopping carts, each of which is a space-separated list of items, into one cart that
+// contains all their items. The programs in steps 14 and 15 use it to combine siblings, which are
+// concurrent versions of a key.
 func Union(carts ...string) string {
 	items := strings.Fields(strings.Join(carts, " "))
 	slices.Sort(items)

@@ -31,7 +31,8 @@ const (
 	ruleInvention = "A node must return only values that a client wrote to that key."
 )
 
-// This test grades the four parts in the order of the page, and stops at the first failure.
+// This test grades the four parts in the order in which the page presents them, and stops at the
+// first failure.
 func TestReplica_FollowsTheRules(t *testing.T) {
 	for _, p := range parts {
 		passed := t.Run(p.name, func(t *testing.T) {
@@ -43,7 +44,7 @@ func TestReplica_FollowsTheRules(t *testing.T) {
 	}
 }
 
-// replica is what the student writes.
+// replica is the set of methods that the student writes.
 type replica interface {
 	Tick()
 	Receive(Message)
@@ -54,7 +55,8 @@ type replica interface {
 	Count(key string) int
 }
 
-// A part is one kind of value, with its requests and its check.
+// A part is one section of the exercise. It defines the requests to generate and how to check their
+// results.
 type part struct {
 	name    string
 	request func(random *rand.Rand, number int) request
@@ -64,7 +66,8 @@ type part struct {
 var parts = []part{
 	{name: "1_gossip"},
 	{"2_last_write_wins", func(random *rand.Rand, number int) request {
-		// Clocks are coarse and disagree, so timestamps repeat and run backwards.
+		// Clocks are coarse and disagree with each other, so timestamps can repeat and run
+		// backward.
 		return request{verb: "Set", amount: 1 + number/4 + random.IntN(3)}
 	}, (*grader).checkLast},
 	{"3_versions", func(random *rand.Rand, _ int) request {
@@ -78,23 +81,26 @@ var parts = []part{
 
 var keys = []string{"x", "y"}
 
-// find returns the first failure in the part's runs, or nil.
+// find runs the part under a series of random plans, and returns the first failure, or nil if all
+// runs pass.
 func (p part) find(wrap func(*Node) replica) *simulator.Result {
 	var plans []simulator.Plan
 	for seed := range 18 {
 		nodes := 3 + seed%3
 		plan := simulator.RandomPlan(uint64(seed+1), nodes, 120, func(random *rand.Rand, number int) simulator.Event {
 			if p.request == nil {
-				return simulator.Event{} // for no node
+				return simulator.Event{} // addressed to no node, so it does nothing
 			}
 			r := p.request(random, number)
-			r.key = keys[random.IntN(5)/4] // Most requests meet at the first key.
+			r.key = keys[random.IntN(5)/4] // Most requests contend for the first key.
 			r.value = fmt.Sprint("v", number)
 			return simulator.Event{Nodes: []int{1 + random.IntN(nodes)}, Request: r}
 		})
 		plan.Calm = 8
 		if p.request == nil {
-			plan.Calm = 100 // A random choice misses one of four peers with a probability below 1e-12.
+			// With this many ticks, the chance that a random choice never picks one of four peers
+			// is below 1e-12.
+			plan.Calm = 100
 		}
 		plans = append(plans, plan)
 	}
@@ -120,7 +126,7 @@ func (r request) String() string {
 	return fmt.Sprintf("%s: Get %s", r.client, r.key)
 }
 
-// writeSet has one bit for each element of grader.writes.
+// writeSet is a bit set of indexes into grader.writes.
 type writeSet uint64
 
 func (s writeSet) has(i int) bool { return s>>i&1 == 1 }
@@ -128,16 +134,16 @@ func (s writeSet) has(i int) bool { return s>>i&1 == 1 }
 type write struct {
 	request
 	node     int
-	replaced writeSet // the writes that the client of a Put knew of
+	replaced writeSet // for a Put, the writes that its client had seen
 }
 
-// reading is what a client remembers of its last Get of a key.
+// reading is what a client remembers from its last Get of a key.
 type reading struct {
 	seen  Vector
 	known writeSet
 }
 
-// envelope is a message with the writes that its sender had heard of.
+// envelope wraps a message with the set of writes that its sender knew about.
 type envelope struct {
 	Message
 	known writeSet
@@ -146,26 +152,27 @@ type envelope struct {
 type watched struct {
 	*Node
 	replica replica
-	known   writeSet // the writes that the node has accepted, or that messages have brought to it
+	known   writeSet // the writes that the node has accepted or received through gossip
 	peers   map[int]bool
-	shown   [2]string // the keys, for the diagram
+	shown   [2]string // the text that the diagram shows for each key
 }
 
-// grader follows which writes each node has heard of. These alone determine what the node must answer, so the
-// grader needs no merge of its own, and checks every node after every step.
+// grader tracks which writes have reached each node. That set alone determines what the node must
+// return, so the grader can check every node after every step without implementing a merge itself.
 type grader struct {
 	world  *simulator.World
 	part   part
 	wrap   func(*Node) replica
 	nodes  map[int]*watched
 	writes []write
-	reads  map[[2]string]reading // by client and key
-	sent   []Message             // in the current step
+	reads  map[[2]string]reading // keyed by client and key
+	sent   []Message             // messages sent in the current step
 
-	requested bool // the last step was a request, not a message
+	requested bool // whether the last step was a request rather than a message
 }
 
-// Start keeps the state of a node that has crashed, as if it were on a disk.
+// Start creates a node on its first start. After a crash, the node keeps its state, as if that
+// state were on disk.
 func (g *grader) Start(id int) {
 	if g.nodes[id] != nil {
 		return
@@ -244,7 +251,8 @@ func (g *grader) State(id int) simulator.State {
 	return simulator.State{Text: g.nodes[id].shown[0], Detail: g.nodes[id].shown[1]}
 }
 
-// Finish checks the choice of peers. With the checks of each step, that ensures that all nodes converge.
+// Finish checks that each node has gossiped with all its peers. Together with the checks after each
+// step, this ensures that the nodes converge.
 func (g *grader) Finish() {
 	for id := 1; g.part.request == nil && id <= g.world.Nodes(); id++ {
 		if peers := g.nodes[id].peers; len(peers) < g.world.Nodes()-1 {
@@ -265,7 +273,7 @@ func (g *grader) check(id int) {
 	}
 }
 
-// heard returns the indexes of the writes of a key that have reached a node.
+// heard returns the indexes of the writes to key that have reached node id.
 func (g *grader) heard(id int, key string) (indexes []int) {
 	for i, w := range g.writes {
 		if w.key == key && g.nodes[id].known.has(i) {
@@ -275,7 +283,7 @@ func (g *grader) heard(id int, key string) (indexes []int) {
 	return indexes
 }
 
-// history returns the known writes of a key, and those that they have replaced.
+// history returns the writes to key that are in known, along with the writes that they replaced.
 func (g *grader) history(known writeSet, key string) (all writeSet) {
 	for i, w := range g.writes {
 		if w.key == key && known.has(i) {
@@ -285,7 +293,7 @@ func (g *grader) history(known writeSet, key string) (all writeSet) {
 	return all
 }
 
-// writeOf returns the index of the write with a key and a value, or -1.
+// writeOf returns the index of the write with the given key and value, or -1 if there is none.
 func (g *grader) writeOf(key, value string) int {
 	return slices.IndexFunc(g.writes, func(w write) bool { return w.key == key && w.value == value })
 }
@@ -358,7 +366,8 @@ func (g *grader) checkVersions(id int, key string) string {
 	return strings.Join(got, " ")
 }
 
-// lossHint returns the likely reason why a write was lost.
+// lossHint suggests the most likely reason why a write was lost. It returns "" if it has no
+// suggestion.
 func (g *grader) lossHint(id int, key string, lost write) string {
 	if newest := g.writes[len(g.writes)-1]; newest == lost && lost.node == id && len(g.heard(id, key)) > 1 {
 		return " Did it get a number that this node had used before?"

@@ -7,7 +7,7 @@ import (
 
 // Tick starts one round of gossip.
 func (n *Node) Tick() {
-	// Draw from the other nodes only, by skipping our own number.
+	// Pick a random peer, skipping over our own ID.
 	peer := 1 + n.Rand.IntN(n.Nodes-1)
 	if peer >= n.ID {
 		peer++
@@ -26,7 +26,7 @@ func (n *Node) Receive(m Message) {
 		}
 	}
 	for key, theirs := range m.State.Counters {
-		// Only one node raises each total, so the larger of two copies is the newer one.
+		// Each total is increased by only one node, so the larger of two copies is the newer one.
 		ours := n.State.Counters[key]
 		n.State.Counters[key] = Counter{join(ours.Added, theirs.Added), join(ours.Subtracted, theirs.Subtracted)}
 	}
@@ -35,9 +35,10 @@ func (n *Node) Receive(m Message) {
 	}
 }
 
-// Set writes a value for which the last write wins. now is the time on this node's clock.
+// Set writes a last-write-wins value. now is the current time on this node's clock.
 func (n *Node) Set(key, value string, now int) {
-	// Our own write can lose immediately, if our clock is behind. The other nodes would not accept it either.
+	// If our clock is behind, our own write can lose immediately. That is correct, because the
+	// other nodes would discard it too.
 	n.keepLater(key, Timestamped{Value: value, Time: now, Node: n.ID})
 }
 
@@ -48,7 +49,8 @@ func (n *Node) keepLater(key string, write Timestamped) {
 	}
 }
 
-// Get returns the current values of a key, in any order, and the version vector for a later Put.
+// Get returns a key's current values, in any order, along with the version vector to pass to a
+// later Put.
 func (n *Node) Get(key string) (values []string, seen Vector) {
 	for _, version := range n.State.Versions[key] {
 		values = append(values, version.Value)
@@ -58,15 +60,17 @@ func (n *Node) Get(key string) (values []string, seen Vector) {
 	return values, seen
 }
 
-// Put writes a value that replaces the writes in seen. The client got seen from a Get of this key, at any
-// node and at any earlier time. It is nil if the client has not read the key.
+// Put writes a value that replaces the writes in seen. The client obtained seen from an earlier Get
+// of this key, on any node. If the client has not read the key, seen is nil.
 func (n *Node) Put(key, value string, seen Vector) {
-	// The number comes from what this node knows. The client's vector may be old, and would repeat a number.
+	// Derive the number from this node's own state. The client's vector may be stale, and could
+	// make us reuse a number.
 	_, known := n.Get(key)
 	n.addVersion(key, Version{Value: value, Node: n.ID, Number: known[n.ID] + 1, Seen: seen})
 }
 
-// addVersion is the merge of one version, whether it comes from a client or from another node.
+// addVersion merges one version into the node's state. The version may come from a client or from
+// another node.
 func (n *Node) addVersion(key string, version Version) {
 	versions := n.State.Versions[key]
 	for _, ours := range versions {
@@ -79,7 +83,7 @@ func (n *Node) addVersion(key string, version Version) {
 	n.State.Versions[key] = append(versions, version)
 }
 
-// replaces reports whether the client that wrote a knew of b.
+// replaces reports whether the client that wrote a had already seen b.
 func replaces(a, b Version) bool {
 	return a.Seen[b.Node] >= b.Number
 }
@@ -87,7 +91,8 @@ func replaces(a, b Version) bool {
 // Add changes a counter by delta, which may be negative.
 func (n *Node) Add(key string, delta int) {
 	counter := n.State.Counters[key]
-	// Both totals only ever grow. A total that could shrink would lose against its own older copies.
+	// Both totals must only ever increase. If a total could decrease, merging would replace it with
+	// one of its own older, larger copies.
 	if delta >= 0 {
 		counter.Added = join(counter.Added, Vector{n.ID: counter.Added[n.ID] + delta})
 	} else {
@@ -106,7 +111,7 @@ func (n *Node) Count(key string) int {
 	return total
 }
 
-// join returns a new vector with the larger number for each node.
+// join returns a new vector that holds, for each node, the maximum of its numbers in a and b.
 func join(a, b Vector) Vector {
 	joined := Vector{}
 	for _, vector := range []Vector{a, b} {

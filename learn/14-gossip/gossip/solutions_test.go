@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// Each mistake is a switch in the second solution below. The grader of its part must name the broken rule.
+// mistakes lists the bugs that can be switched on in the alternative solution below. For each one,
+// the grader must report the rule that it breaks.
 var mistakes = []struct {
 	part       int
-	number     int // of the rule on the page
+	number     int // the rule's number on the page
 	name, rule string
 }{
 	{1, 1, "gossips with itself", ruleTick},
@@ -84,7 +85,8 @@ func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
 	}
 }
 
-// other is a second solution. It takes its peers in turn, replies before it merges, and filters whole sets.
+// other is an alternative solution with a different design. It picks its peers round-robin, replies
+// before it merges, and merges whole sets of versions rather than one version at a time.
 type other struct {
 	node    *Node
 	mistake string

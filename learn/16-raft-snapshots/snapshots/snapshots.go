@@ -1,5 +1,6 @@
-// Package snapshots is step 16: each node replaces the start of its log with a snapshot, and the leader sends its
-// snapshot to a follower that needs the discarded entries. This is teaching code.
+// Package snapshots is step 16 of the course. Each node replaces the start of its log with a
+// snapshot, and the leader sends its snapshot to any follower that needs the discarded entries.
+// This is teaching code.
 package snapshots
 
 import (
@@ -9,10 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// Snapshots is the part of a node that owns Snapshot and the client sessions.
+// Snapshots is the part of a node that manages Snapshot and the client sessions.
 type Snapshots struct {
 	*raft.Core
-	sessions map[uint64]session // by client
+	sessions map[uint64]session // keyed by client
 }
 
 // session is a client's most recent write. Its fields are exported so that package json encodes them.
@@ -21,13 +22,13 @@ type session struct {
 	Reply protocol.Reply
 }
 
-// New is called whenever the node starts. If the node has a snapshot, a call of Restore follows.
+// New is called whenever the node starts. If the node has a snapshot, Restore is called next.
 func New(core *raft.Core) raft.Snapshots {
 	return &Snapshots{Core: core, sessions: map[uint64]session{}}
 }
 
-// Apply is called for each committed write, and returns its reply. It follows the same rules as Sessions.Apply
-// in step 13, which it replaces. execute changes the table.
+// Apply is called for each committed write, and returns its reply. It replaces Sessions.Apply from
+// step 13, and follows the same rules. Calling execute applies the write to the table.
 func (s *Snapshots) Apply(command raft.Command, execute func() protocol.Reply) protocol.Reply {
 	if command.Seq > s.sessions[command.Client].Seq {
 		s.sessions[command.Client] = session{Seq: command.Seq, Reply: execute()}
@@ -35,8 +36,8 @@ func (s *Snapshots) Apply(command raft.Command, execute func() protocol.Reply) p
 	return s.sessions[command.Client].Reply
 }
 
-// Restore replaces the sessions with those of a snapshot. Its argument is the Sessions field of a snapshot that
-// Compact has returned, on this node or on another one.
+// Restore replaces the current sessions with the sessions from a snapshot. Its argument is the
+// Sessions field of a snapshot that Compact returned, either on this node or on another one.
 func (s *Snapshots) Restore(sessions string) {
 	clear(s.sessions)
 	if err := json.Unmarshal([]byte(sessions), &s.sessions); err != nil {
@@ -44,14 +45,15 @@ func (s *Snapshots) Restore(sessions string) {
 	}
 }
 
-// Compact is called at the start of every tick, in every role. The node has applied its log up to the index
-// applied, and table returns the encoded table at that index. To take a snapshot, return it with true. The node
-// then stores it in s.Snapshot, saves it, and discards the entries that it covers.
+// Compact is called at the start of every tick, regardless of the node's role. applied is the last
+// log index that the node has applied, and table returns the encoded table as of that index. To
+// take a snapshot, return the snapshot and true. The node then stores it in s.Snapshot, saves it,
+// and discards the entries that it covers.
 func (s *Snapshots) Compact(applied int, table func() string) (raft.Snapshot, bool) {
 	if applied-s.Snapshot.Index <= raft.MaxApplied {
 		return raft.Snapshot{}, false
 	}
-	encoded, _ := json.Marshal(s.sessions) // Numbers and strings always have an encoding.
+	encoded, _ := json.Marshal(s.sessions) // Encoding numbers and strings cannot fail.
 	return raft.Snapshot{Index: applied, Term: s.Log[applied].Term, Table: table(), Sessions: string(encoded)}, true
 }
 
@@ -65,8 +67,9 @@ func (s *Snapshots) Outgoing(m raft.Message) raft.Message {
 	return m
 }
 
-// Incoming is called for every message after the election has seen it, so m.Term is never above s.Term. It
-// returns the message that the other parts get, or raft.Message{} if they should get none.
+// Incoming is called for every message after the election code has handled it, so m.Term is never
+// greater than s.Term. It returns the message to pass to the node's other parts, or raft.Message{}
+// to pass nothing.
 func (s *Snapshots) Incoming(m raft.Message) raft.Message {
 	startsInSnapshot := m.Kind == raft.Append && m.PrevIndex < s.Snapshot.Index
 	if m.Kind != raft.InstallSnapshot && !startsInSnapshot {
@@ -85,7 +88,8 @@ func (s *Snapshots) Incoming(m raft.Message) raft.Message {
 
 // install adopts a snapshot that is ahead of the commit index.
 func (s *Snapshots) install(snapshot raft.Snapshot) {
-	// If we have the snapshot's last entry, we may have confirmed the entries after it, and must keep them.
+	// If we have the snapshot's last entry, we may have acknowledged the entries after it, so we
+	// must keep them.
 	hasLastEntry := snapshot.Index <= s.LastIndex() && s.Log[snapshot.Index].Term == snapshot.Term
 	if !hasLastEntry {
 		s.Log = s.Log[:1]

@@ -1,25 +1,27 @@
-// Package membership is step 17: the cluster replaces its voters while it keeps running, by way of a joint
-// configuration. This is teaching code.
+// Package membership is step 17 of the course. It uses a joint configuration to replace the
+// cluster's voters while the cluster keeps running. This is teaching code.
 package membership
 
 import "github.com/prakashpandey/vegadb/learn/raft"
 
-// Membership is the part of a node that knows the configuration and changes it.
+// Membership is the part of a node that tracks and changes the configuration.
 type Membership struct {
 	*raft.Core
 	propose   func(raft.Command)
-	confirmed map[int]int // on a leader, by peer: the highest index that the peer has confirmed in this term
+	confirmed map[int]int // on a leader, the highest index that each peer acknowledged in this term
 }
 
-// New is called whenever the node starts, after its log and its snapshot have been recovered. propose is the
-// Propose of step 12: it appends a command to the log before it returns, and may be called only on the leader.
+// New is called whenever the node starts, after its log and snapshot have been recovered. propose
+// is the Propose method from step 12. It appends a command to the log before it returns, and may be
+// called only on the leader.
 func New(core *raft.Core, propose func(raft.Command)) raft.Membership {
 	return &Membership{Core: core, propose: propose}
 }
 
-// find returns the configuration at an index, and the index at which it took effect. For a configuration from the
-// snapshot, that is the snapshot's index. Searching every time is cheap because the log is short, and it leaves
-// no copy that could become stale when entries are removed.
+// find returns the configuration in effect at index, and the index at which it took effect. If the
+// configuration comes from the snapshot, that is the snapshot's index. Searching on every call is
+// cheap because the log is short, and it avoids a cached copy that could become stale when entries
+// are removed.
 func (m *Membership) find(index int) (config raft.Configuration, since int) {
 	for ; index > m.Snapshot.Index; index-- {
 		if found := m.Log[index].Command.Config; found.Voters != 0 {
@@ -29,7 +31,8 @@ func (m *Membership) find(index int) (config raft.Configuration, since int) {
 	return m.Snapshot.Config, m.Snapshot.Index
 }
 
-// At returns the configuration that is in effect at an index from m.Snapshot.Index to m.LastIndex().
+// At returns the configuration in effect at index, which must be between m.Snapshot.Index and
+// m.LastIndex().
 func (m *Membership) At(index int) raft.Configuration {
 	config, _ := m.find(index)
 	return config
@@ -43,9 +46,9 @@ func (m *Membership) Peers() []int {
 	return (members &^ raft.NewSet(m.ID)).IDs()
 }
 
-// Quorum reports whether the nodes for which agrees returns true may decide in the current configuration. This
-// node is not special: it agrees only if agrees says so. Do not call m.Core.Quorum here, because it
-// calls this method.
+// Quorum reports whether the nodes for which agrees returns true form a quorum in the current
+// configuration. This node gets no special treatment, and counts only if agrees returns true for
+// it. Do not call m.Core.Quorum here, because it calls this method.
 func (m *Membership) Quorum(agrees func(id int) bool) bool {
 	config := m.At(m.LastIndex())
 	if config.Joint && !hasMajority(config.Next, agrees) {
@@ -68,7 +71,8 @@ func (m *Membership) isVoter(config raft.Configuration) bool {
 	return config.Voters.Has(m.ID) || (config.Joint && config.Next.Has(m.ID))
 }
 
-// MayCampaign reports whether the node may start elections. While it may not, its election timer stands still.
+// MayCampaign reports whether the node may start elections. While it returns false, the node's
+// election timer is paused.
 func (m *Membership) MayCampaign() bool {
 	config, since := m.find(m.LastIndex())
 	// Until our removal is committed, we may be the only node whose log is recent enough to win.
@@ -81,7 +85,8 @@ func (m *Membership) Lead() {
 	m.confirmed = map[int]int{}
 }
 
-// Step is called in every role for the messages that step 12 gets, after step 12 has seen them.
+// Step is called, regardless of the node's role, for each message that step 12 receives, after step
+// 12 has handled it.
 func (m *Membership) Step(message raft.Message) {
 	isConfirmation := message.Kind == raft.AppendReply && message.OK
 	if isConfirmation && message.Term == m.Term && m.Role == raft.Leader {
@@ -89,8 +94,8 @@ func (m *Membership) Step(message raft.Message) {
 	}
 }
 
-// Change begins a change to the given voters, or returns raft.ErrChangeInProgress. It is called only on the
-// leader, with at least two nodes.
+// Change starts a change to the given set of voters, or returns raft.ErrChangeInProgress. It is
+// called only on the leader, and voters always contains at least two nodes.
 func (m *Membership) Change(voters raft.Set) error {
 	config, since := m.find(m.LastIndex())
 	if config.Next != 0 || since > m.Commit {
@@ -101,14 +106,15 @@ func (m *Membership) Change(voters raft.Set) error {
 	return nil
 }
 
-// Advance is called at the start of every tick of a leader. It takes the next step of a change, if one is due.
+// Advance is called on the leader at the start of every tick. It takes the next step of a change,
+// if one is due.
 func (m *Membership) Advance() {
-	// Everything follows from the log, so it does not matter which leader began the change.
+	// The next step is derived from the log, so it does not matter which leader started the change.
 	config, since := m.find(m.LastIndex())
 	switch {
 	case since > m.Commit:
 		if m.Log[m.LastIndex()].Term != m.Term {
-			m.propose(raft.Command{}) // An entry of an older term is committed only with one of ours.
+			m.propose(raft.Command{}) // An older term's entry commits only with one from our term.
 		}
 	case config.Joint:
 		m.propose(raft.Command{Config: raft.Configuration{Voters: config.Next}})

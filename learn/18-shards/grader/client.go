@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
 )
 
-// ClientRequest asks a client to append a text that is unique in the run, or to get a key if Text is empty.
-// A client that is busy begins the request after its earlier ones.
+// ClientRequest asks a client to append Text to a key, or to get the key if Text is empty. Each
+// text must be unique within a run. If the client is busy, the request is queued behind its earlier
+// ones.
 type ClientRequest struct{ Key, Text string }
 
 func (r ClientRequest) kind() shards.Kind {
@@ -25,12 +26,13 @@ func (r ClientRequest) String() string {
 	return fmt.Sprintf("Append %s to %s", r.Text, r.Key)
 }
 
-// deadline is the moment by which a client must have finished its requests.
+// deadline is a plan event that marks when a client must have finished its requests.
 type deadline struct{}
 
 func (deadline) String() string { return "the request should have finished by now" }
 
-// watchedClient gives a client its requests, and checks its operations and results.
+// watchedClient wraps a solution's client. It passes requests to the client, and checks the
+// operations that the client sends and the results that it returns.
 type watchedClient struct {
 	Client
 	judge    *Judge
@@ -38,8 +40,8 @@ type watchedClient struct {
 	queue    []ClientRequest // the first one is in progress
 
 	// These fields describe the request in progress.
-	before  string // the key's value when it began
-	seq     int    // of its attempts, or 0 before the first one
+	before  string // the key's value when the request began
+	seq     int    // sequence number of its attempts, or 0 before the first
 	replied bool   // whether any OK has arrived since it began
 	floor   int    // the sequence number of the previous Append
 }
@@ -51,7 +53,8 @@ func (w *watchedClient) enqueue(r ClientRequest) {
 	}
 }
 
-// checkDeadline fails if the client is still waiting, although the owner of its shard is available.
+// checkDeadline fails the run if the client is still waiting even though its shard's owner is
+// available.
 func (w *watchedClient) checkDeadline() {
 	if len(w.queue) == 0 {
 		return
@@ -95,7 +98,7 @@ func (w *watchedClient) checkSend(op shards.Op) {
 	switch r := w.queue[0]; {
 	case op.Kind != r.kind() || op.Key != r.Key || op.Value != r.Text || op.Client != w.id:
 		world.Fail(RuleRetry, "Client %d sent \"%v\" for the request \"%v\".", w.id, op, r)
-	case op.Kind == shards.Get: // Executing a Get twice does no harm.
+	case op.Kind == shards.Get: // Executing a Get twice is harmless.
 	case w.seq != 0 && op.Seq != w.seq:
 		world.Fail(RuleRetry, "The client sent \"%v\", but an earlier attempt had the sequence number %d. If that "+
 			"attempt was executed, or is still on its way, the text is appended twice.", op, w.seq)
@@ -112,10 +115,12 @@ func (w *watchedClient) Receive(group int, op shards.Op, reply shards.Reply) {
 	w.collect()
 }
 
-// collect checks the result of the request in progress if there is one, and then begins the next request.
+// collect checks the result of the current request if that request is done, and then begins the
+// next one.
 //
-// The judge knows the order in which the Appends took effect, and values only grow. So it does not have to search
-// for a linearization: a Get must return a value that the key had at some moment during the request.
+// The judge knows the order in which the Appends took effect, and values only grow, so it does not
+// have to search for a linearization. It only has to check that a Get returns a value that the key
+// had at some point during the request.
 func (w *watchedClient) collect() {
 	if len(w.queue) == 0 {
 		return

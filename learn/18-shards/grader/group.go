@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
 )
 
-// applyScripted applies an operation of the first part. It skips operations that no correct mover or client could
-// have sent, which appear when shrinking removes their predecessors.
+// applyScripted applies an operation that a plan sends directly to a group. It skips operations
+// that no correct mover or client could have sent. These appear when the simulator shrinks a
+// failing plan and removes the operations that preceded them.
 func (j *Judge) applyScripted(group int, op shards.Op) {
 	m := j.moves[op.Move]
 	if op.Kind == shards.Freeze && j.server[op.Shard] == group &&
@@ -58,7 +59,8 @@ func (j *Judge) executionOf(op shards.Op) *execution {
 	return &j.executed[i]
 }
 
-// Applied checks a group's reply, and then the state that the operation has left behind.
+// Applied checks a group's reply to op, and then probes replica, a copy of the group, to check the
+// resulting state.
 func (j *Judge) Applied(group int, op shards.Op, reply shards.Reply, replica Group) {
 	c := check{Judge: j, group: group, op: op, replica: replica}
 	if op.Kind == shards.Get || op.Kind == shards.Append {
@@ -81,7 +83,8 @@ type check struct {
 	group   int
 	op      shards.Op
 	replica Group
-	// harmless is the rule according to which op must not change anything, or "" if op has an effect.
+	// harmless is the rule that forbids op from changing anything, or "" if op is allowed to have
+	// an effect.
 	harmless string
 }
 
@@ -143,7 +146,8 @@ func (c *check) moveOp(reply shards.Reply) {
 
 	if op.Kind == shards.Freeze && m.applied == shards.Drop {
 		if c.server[op.Shard] == c.group {
-			// Freezing the shard again would be worse than a wrong reply.
+			// Check first that the shard was not frozen again, which would be worse than a wrong
+			// reply.
 			c.probeValues(RuleServe, op.Shard, "would reply")
 		}
 		c.expect(RuleDelete, reply, shards.Reply{Status: shards.Dropped})
@@ -169,7 +173,9 @@ func (c *check) ruleAgainstServing(shard int) string {
 	return RuleOneOwner
 }
 
-// fail reports that a shard is in the wrong state. rule applies unless op should not have touched the shard at all.
+// fail reports that a shard is in the wrong state. It blames rule, unless the operation that was
+// just applied points to a more specific one, for example because it should not have touched the
+// shard at all.
 func (c *check) fail(rule string, shard int, format string, args ...any) {
 	isMove := c.op.Kind >= shards.Freeze
 	switch {
@@ -187,10 +193,10 @@ func (c *check) fail(rule string, shard int, format string, args ...any) {
 	c.world.Fail(rule, "%s \"%v\", group %d %s.", after, c.op, c.group, fmt.Sprintf(format, args...))
 }
 
-// probeServed tests the values and the sessions of a shard that the group must serve. It changes them, so it
-// can be called only once for each shard of a replica.
+// probeServed checks the values and sessions of a shard that the group must serve. Probing modifies
+// them, so it can be called only once per shard on each replica.
 func (c *check) probeServed(shard int) {
-	const gap = 100 // keeps new sequence numbers away from those of the scripts
+	const gap = 100 // keeps the probes' sequence numbers apart from the scripts'
 	c.probeValues(RuleServe, shard, "would reply")
 	executed := slices.DeleteFunc(slices.Clone(c.executed), func(e execution) bool {
 		return shards.ShardOf(e.op.Key) != shard
@@ -221,7 +227,7 @@ func (c *check) probeServed(shard int) {
 	}
 }
 
-// probeRetry tests that a client's latest Append still gets its original reply.
+// probeRetry checks that retrying a client's latest Append still returns the original reply.
 func (c *check) probeRetry(e execution, circumstances string) {
 	if reply := c.replica.Apply(e.op); reply.Status != shards.OK || reply.Value != e.value {
 		c.fail(RuleOnce, shards.ShardOf(e.op.Key), "would reply \"%v\" to a retry of \"%v\"%s. The original reply "+
@@ -242,7 +248,7 @@ func (c *check) probeValues(rule string, shard int, verb string) {
 	}
 }
 
-// probe returns an operation from a client that takes no other part in the run.
+// probe returns an operation from a client ID that is not otherwise used in the run.
 func probe(kind shards.Kind, key string) shards.Op {
 	op := shards.Op{Kind: kind, Key: key, Client: 1000 + 2*int(key[0]) + int(kind), Seq: 1}
 	if kind == shards.Append {
@@ -251,7 +257,8 @@ func probe(kind shards.Kind, key string) shards.Op {
 	return op
 }
 
-// probeNotServed tests a shard that the group must have frozen, or must not have at all.
+// probeNotServed checks a shard that the group must not serve, because the shard is either frozen
+// or owned by another group.
 func (c *check) probeNotServed(shard int) {
 	if m := c.latest; c.isFrozen(c.group, shard) {
 		freeze := shards.Op{Kind: shards.Freeze, Shard: shard, Move: m.Number}

@@ -12,7 +12,7 @@ import (
 type (
 	// Group is the state machine that a solution provides.
 	Group = groups.Group[shards.Op, shards.Reply]
-	// Driver is what movers and clients have in common.
+	// Driver is the interface that movers and clients share.
 	Driver = groups.Driver[shards.Op, shards.Reply]
 )
 
@@ -29,7 +29,7 @@ type Client interface {
 	Result() (value string, done bool)
 }
 
-// Solution has the constructors of the code under test.
+// Solution holds the constructors for the code under test.
 type Solution struct {
 	NewGroup  func(owned []int) Group
 	NewMover  func(shards.Register) Mover
@@ -45,7 +45,8 @@ func Student() Solution {
 	}
 }
 
-// The nodes after the groups. A plan with fewer nodes leaves out the last ones.
+// These are the simulator's node numbers for the movers and clients, which come after the groups. A
+// plan with fewer nodes omits the last ones.
 const (
 	Mover1 = groups.Count + 1 + iota
 	Ana
@@ -58,7 +59,7 @@ var (
 	firstOwners = [shards.Count]int{1, 1, 2}
 )
 
-// move is the progress of a move, according to the logs of the groups.
+// move tracks the progress of a move, according to the groups' logs.
 type move struct {
 	shards.Move
 	applied shards.Kind // the latest of Freeze, Install and Drop that has been applied, or 0
@@ -71,9 +72,11 @@ type execution struct {
 	value string
 }
 
-// Judge checks one run.
+// Judge checks one run. It maintains a model of what each group must serve and contain, and
+// compares the solution's behavior with that model.
 type Judge struct {
-	// Events describes the changes of the configuration and the results of the clients, in a recorded run.
+	// Events lists the configuration changes and the clients' results. It is filled in only when
+	// the run is being traced.
 	Events []string
 
 	world    *simulator.World
@@ -81,15 +84,15 @@ type Judge struct {
 	solution Solution
 
 	config   shards.Config
-	starting shards.Move // the move that the running call of Start must record
+	starting shards.Move // the move that the current call to Start must record
 	moves    map[int]*move
 	latest   *move // never nil
 
 	server   [shards.Count]int // the group that must serve each shard, or 0
 	values   map[string]string
 	executed []execution
-	lastSeq  map[int]int     // of each client's executed Appends
-	rejected map[string]bool // the Appends that have received WrongGroup, by their unique text
+	lastSeq  map[int]int     // each client's highest executed sequence number
+	rejected map[string]bool // Appends that received WrongGroup, keyed by their unique text
 
 	movers  map[int]Mover
 	clients map[int]*watchedClient
@@ -145,7 +148,7 @@ func (j *Judge) NewDriver(node int) Driver {
 	return j.clients[node]
 }
 
-// Request handles an event of a plan.
+// Request handles a request event from the plan.
 func (j *Judge) Request(node int, request any) {
 	switch r := request.(type) {
 	case shards.Op:
@@ -159,7 +162,8 @@ func (j *Judge) Request(node int, request any) {
 	}
 }
 
-// State shows the keys that a group must serve, and the request that a client is waiting for.
+// State returns what the diagram shows for a node. For a group, that is the shards and values that
+// it must serve. For a client, it is the pending request.
 func (j *Judge) State(node int) simulator.State {
 	if c := j.clients[node]; c != nil && len(c.queue) > 0 {
 		return simulator.State{Text: c.queue[0].String()}
@@ -185,7 +189,7 @@ func (j *Judge) State(node int) simulator.State {
 	return state
 }
 
-// Idle reports whether no move and no request is in progress.
+// Idle reports whether all moves and requests have finished.
 func (j *Judge) Idle() bool {
 	for _, c := range j.clients {
 		if len(c.queue) > 0 {
@@ -195,7 +199,7 @@ func (j *Judge) Idle() bool {
 	return !j.config.Moving()
 }
 
-// Finish checks that the calm at the end of the run has let all work finish.
+// Finish checks that all work completed during the fault-free period at the end of the run.
 func (j *Judge) Finish() {
 	if m := j.config.Move; j.config.Moving() {
 		missing := [...]string{

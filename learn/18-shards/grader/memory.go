@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// holds reports whether text occurs anywhere in the memory that is reachable from root. No reply can show that a
-// group has really deleted a shard, and this test works for any choice of data structures.
+// holds reports whether text occurs anywhere in the memory reachable from root. Replies alone
+// cannot prove that a group has really deleted a shard, so the grader searches the group's memory.
+// Reflection makes this work for any choice of data structures.
 func holds(root any, text string) bool {
 	s := search{text: text, visited: map[reference]bool{}}
 	return s.finds(reflect.ValueOf(root))
@@ -18,7 +19,8 @@ type search struct {
 	visited map[reference]bool
 }
 
-// reference includes the type, because a struct and its first field have the same address.
+// reference identifies a visited pointer or map. It includes the type, because a struct and its
+// first field have the same address.
 type reference struct {
 	address uintptr
 	of      reflect.Type

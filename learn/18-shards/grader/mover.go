@@ -49,7 +49,7 @@ func (r register) CompareAndSwap(number int, next shards.Config) bool {
 	return true
 }
 
-// checkRecord checks a change of the register while no move is in progress.
+// checkRecord checks a change to the register that is made while no move is in progress.
 func (j *Judge) checkRecord(next shards.Config) {
 	switch {
 	case next.Move != j.starting && j.starting == (shards.Move{}):
@@ -65,7 +65,7 @@ func (j *Judge) checkRecord(next shards.Config) {
 	}
 }
 
-// checkProgress checks a change of the register during a move.
+// checkProgress checks a change to the register that is made during a move.
 func (j *Judge) checkProgress(next shards.Config) {
 	m := j.latest
 	moved := j.config.Owners
@@ -87,12 +87,13 @@ func (j *Judge) checkProgress(next shards.Config) {
 	}
 }
 
-// watchedMover checks that a mover acts only on what it has learned since its start.
+// watchedMover wraps a solution's mover, and checks that it acts only on information that it has
+// received since it last started.
 type watchedMover struct {
 	Mover
 	judge     *Judge
 	hasData   map[int]bool // the moves for which it has received the frozen data
-	installed map[int]bool // the moves for which a reply has told it that Install has committed
+	installed map[int]bool // the moves whose Install it knows, from a reply, to be committed
 }
 
 func (w *watchedMover) Tick(send func(int, shards.Op)) {

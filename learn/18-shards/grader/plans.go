@@ -10,12 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// calm is the number of ticks in which all work must finish after the faults. It leaves enough time for drivers
-// that send only on every third Tick.
+// calm is the number of fault-free ticks at the end of a run, within which all work must finish. It
+// leaves enough time for drivers that send only on every third Tick.
 const calm = 150 * groups.Period
 
-// Grade returns the first run in which a solution breaks a rule, or nil. Each of the three parts has scripted runs,
-// followed by the given number of random ones.
+// Grade returns the first run in which the solution breaks a rule, or nil if there is none. Each of
+// the three parts consists of scripted runs, followed by the given number of random runs.
 func Grade(s Solution, seeds int) *simulator.Result {
 	return simulator.Find(slices.Concat(groupPlans(seeds), moverPlans(seeds), clientPlans(seeds)), s.Build)
 }
@@ -47,7 +47,8 @@ func groupPlans(seeds int) []simulator.Plan {
 	return plans
 }
 
-// randomScript mixes moves, the operations of two clients, and copies of earlier operations.
+// randomScript returns a plan that mixes moves, operations from two clients, and duplicates of
+// earlier operations.
 func randomScript(seed uint64) simulator.Plan {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var events, moving []simulator.Event
@@ -87,7 +88,8 @@ func moverPlans(seeds int) []simulator.Plan {
 	write := func(tick, group, seq int) simulator.Event {
 		return groups.At(tick, group, shards.Op{Kind: shards.Append, Key: "a", Value: text(seq), Client: 9, Seq: seq})
 	}
-	// Shard 0 moves there and back, and then the empty shard 2 moves. Two of the requests must be ignored.
+	// Shard 0 moves to group 2 and back, and then the empty shard 2 moves. The mover must ignore
+	// two of the requests.
 	alone := simulator.Plan{Nodes: Mover1, Ticks: 60, Calm: calm, Events: []simulator.Event{
 		write(1, 1, 1),
 		groups.At(1, Mover1, MoveRequest{0, 1}),
@@ -108,8 +110,9 @@ func moverPlans(seeds int) []simulator.Plan {
 	)
 }
 
-// overtakingPlans let one mover complete a move and start the next one, just before the other mover receives a late
-// reply. That mover has had no Tick in between, so it still believes in the first move.
+// overtakingPlans returns plans in which one mover completes a move and starts the next one just
+// before the other mover receives a late reply. The other mover has not had a Tick in between, so
+// it still thinks that the first move is in progress.
 func overtakingPlans() (plans []simulator.Plan) {
 	for _, next := range []MoveRequest{{0, 1}, {1, 2}} {
 		for message := 1; message <= 12; message++ {
@@ -135,7 +138,8 @@ func clientPlans(seeds int) []simulator.Plan {
 		groups.At(13, Ben, ClientRequest{Key: "a"}),
 		groups.At(25, Ana, ClientRequest{"c", text(4)}),
 	}}
-	// A move is stuck because its destination is down. The other shard of the source must stay available.
+	// A move is stuck because its destination is down. The source's other shard must stay
+	// available.
 	stuck := simulator.Plan{Nodes: Ana, Ticks: 60, Calm: calm, Fixed: true, Events: []simulator.Event{
 		{At: 1, Kind: simulator.Crash, Nodes: []int{3}},
 		groups.At(2, Mover1, MoveRequest{0, 3}),

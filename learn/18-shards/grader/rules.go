@@ -1,6 +1,6 @@
 package grader
 
-// The rules for a group. They are numbered as on the page.
+// The rules for a group. Rule numbers match the step's page.
 const (
 	RuleServe    = "1. A group must execute Get and Append for the shards that it serves."
 	RuleOneOwner = "2. At most one group may serve a shard, and every other group must reply WrongGroup."

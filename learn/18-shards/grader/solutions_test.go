@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// mistakes maps each bug that the second solution can have to the rule that the verdict must name.
+// mistakes maps each bug that can be switched on in the alternative solution to the rule that the
+// grader must report for it.
 var mistakes = map[bug]string{
 	"keeps data in a global variable":      groups.RuleReplay,
 	"is not deterministic":                 groups.RuleReplay,
@@ -83,7 +84,8 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 	}
 }
 
-// plansFor leaves out the parts before the one that teaches a rule, except in the long form of the tests.
+// plansFor returns the plans that should catch a violation of rule. To save time, it skips the
+// parts before the one that introduces the rule, except in the long test suite.
 func plansFor(rule string) []simulator.Plan {
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
 	parts := [][]simulator.Plan{groupPlans(5), moverPlans(5), clientPlans(5)}
@@ -124,15 +126,16 @@ func TestPage_HasAMistakeForEachRule(t *testing.T) {
 	}
 }
 
-// bug selects a mistake of the second solution, which is correct if the bug is empty.
+// bug selects a mistake in the alternative solution. The empty string selects the correct version.
 //
-// Unlike the reference solution, its group keeps all keys in one map, takes a frozen shard out of that map, and
-// remembers every step of every move. Its mover publishes the new owner before Drop, and its client caches the
-// configuration. Both drivers send only on every third Tick.
+// The alternative solution deliberately differs from the reference solution. Its group keeps all
+// keys in one map, removes a frozen shard from that map, and records every step of every move. Its
+// mover publishes the new owner before Drop, and its client caches the configuration. Both drivers
+// send only on every third Tick.
 type bug string
 
 func (b bug) solution() Solution {
-	// These variables stand for global ones.
+	// These variables simulate the global variables of a buggy solution.
 	values := map[string]string{}
 	frozen := map[int]shards.Data{}
 	calls := 0

@@ -5,7 +5,7 @@ type Group struct {
 	shards [Count]shard
 }
 
-// phase is what a group is currently doing with a shard.
+// phase describes what a group is currently doing with a shard.
 type phase int
 
 const (
@@ -14,11 +14,13 @@ const (
 	frozen
 )
 
+// shard is one group's state for one shard.
 type shard struct {
 	phase phase
 	data  Data
-	// move is the number of the latest move that has taken the shard to or from this group. It outlives the data,
-	// because it is the only way to recognize an operation that arrives late.
+	// move is the number of the latest move that transferred the shard to or from this group. It is
+	// retained after the data is dropped, because it is the only way to recognize an operation that
+	// arrives late.
 	move int
 }
 
@@ -44,6 +46,7 @@ func (g *Group) Apply(op Op) Reply {
 	return g.shards[ShardOf(op.Key)].serve(op)
 }
 
+// serve executes a Get or an Append. It uses the client's session to execute each Append only once.
 func (s *shard) serve(op Op) Reply {
 	if s.phase != serving {
 		return Reply{Status: WrongGroup}
@@ -55,10 +58,13 @@ func (s *shard) serve(op Op) Reply {
 		s.data.Values[op.Key] += op.Value
 		s.data.Sessions[op.Client] = Session{Seq: op.Seq, Value: s.data.Values[op.Key]}
 	}
-	// If the Append is older than the session, this value is wrong, but nobody is waiting for it any more.
+	// If the Append is older than the latest one in the session, this value is wrong. That is
+	// harmless, because the client is no longer waiting for it.
 	return Reply{Status: OK, Value: s.data.Sessions[op.Client].Value}
 }
 
+// freeze stops serving the shard and returns its data. A retry returns the same data until the
+// shard is dropped.
 func (s *shard) freeze(move int) Reply {
 	if move > s.move {
 		s.move = move
@@ -70,6 +76,8 @@ func (s *shard) freeze(move int) Reply {
 	return Reply{Status: Dropped}
 }
 
+// install starts serving the shard with the given data. It ignores a duplicate or late Install,
+// which would overwrite newer writes.
 func (s *shard) install(move int, data Data) Reply {
 	if move > s.move {
 		*s = shard{phase: serving, data: data.Copy(), move: move}
@@ -77,6 +85,7 @@ func (s *shard) install(move int, data Data) Reply {
 	return Reply{Status: OK}
 }
 
+// drop deletes the frozen data, unless the Drop belongs to a different move.
 func (s *shard) drop(move int) Reply {
 	if move == s.move {
 		*s = shard{phase: absent, move: move}
@@ -88,17 +97,17 @@ func (s *shard) drop(move int) Reply {
 type Mover struct {
 	register Register
 	move     Move // the move that the following fields belong to
-	next     Kind // the operation that needs a reply
+	next     Kind // the operation that is waiting for a reply
 	data     Data // from the reply to Freeze
 }
 
-// NewMover returns a mover that knows nothing about earlier movers.
+// NewMover returns a mover that has no knowledge of earlier movers.
 func NewMover(register Register) *Mover {
 	return &Mover{register: register}
 }
 
-// Start records a move of a shard to a group in the register. It does nothing if another move is in progress, or
-// if that group already owns the shard.
+// Start records in the register that a shard is moving to the given group. It does nothing if
+// another move is in progress or if that group already owns the shard.
 func (m *Mover) Start(shard, to int) {
 	config := m.register.Load()
 	if config.Moving() || config.Owners[shard] == to {
@@ -115,7 +124,8 @@ func (m *Mover) Tick(send func(group int, op Op)) {
 		return
 	}
 	if config.Move != m.move {
-		// We cannot tell how far another mover has come. Starting over is safe, since every step may be retried.
+		// Another mover may have completed some of the steps, but we cannot tell which. Starting
+		// over is safe, because every step can be retried.
 		m.move = config.Move
 		m.next = Freeze
 	}
@@ -128,7 +138,7 @@ func (m *Mover) Tick(send func(group int, op Op)) {
 	}
 }
 
-// Receive handles a group's reply to op, which this mover sent at any earlier time.
+// Receive handles a group's reply to op, which this mover may have sent at any earlier time.
 func (m *Mover) Receive(group int, op Op, reply Reply) {
 	if op.Move != m.move.Number || op.Kind != m.next {
 		return
@@ -164,7 +174,7 @@ type Client struct {
 	result   string
 }
 
-// NewClient returns a client with an ID that no other client has ever had.
+// NewClient returns a client with the given ID, which no other client has ever used.
 func NewClient(id int, register Register) *Client {
 	return &Client{id: id, register: register}
 }
@@ -175,7 +185,7 @@ func (c *Client) Begin(kind Kind, key, value string) {
 	c.waiting = true
 }
 
-// Tick sends the current request, if it is not done yet.
+// Tick sends the current request if it is not done yet.
 func (c *Client) Tick(send func(group int, op Op)) {
 	if c.waiting {
 		// A real client would cache the configuration, and reload it after WrongGroup or a timeout.
@@ -183,7 +193,7 @@ func (c *Client) Tick(send func(group int, op Op)) {
 	}
 }
 
-// Receive handles a group's reply to op, which this client sent at any earlier time.
+// Receive handles a group's reply to op, which this client may have sent at any earlier time.
 func (c *Client) Receive(group int, op Op, reply Reply) {
 	if op.Seq == c.request.Seq && reply.Status == OK {
 		c.result = reply.Value

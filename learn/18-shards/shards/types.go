@@ -8,13 +8,13 @@ import (
 // Count is the number of shards. Shards are numbered from 0, and groups from 1.
 const Count = 3
 
-// ShardOf returns the shard of a key, which must not be empty. The keys "a" and "d" are in shard 0, "b" is in
-// shard 1, and "c" is in shard 2.
+// ShardOf returns the shard that contains key, which must not be empty. The keys "a" and "d" are in
+// shard 0, "b" is in shard 1, and "c" is in shard 2.
 func ShardOf(key string) int { return int(key[0]-'a') % Count }
 
-// Config is a configuration of the cluster.
+// Config is a cluster configuration. It assigns each shard to a group.
 type Config struct {
-	Number int        // grows by one with each change
+	Number int        // increases by one with each change
 	Owners [Count]int // for each shard, the group to which clients send their operations
 	Move   Move       // the move in progress, or the zero Move if there is none
 }
@@ -38,15 +38,15 @@ type Register interface {
 	CompareAndSwap(number int, next Config) bool
 }
 
-// Kind is the kind of an operation.
+// Kind identifies the type of an operation.
 type Kind int
 
-// The kinds of operations. Clients send the first two, and movers send the others.
+// The operation kinds. Clients send Get and Append, and movers send the others.
 const (
 	Get     Kind = iota + 1 // returns the value of a key, which is "" until the first Append
-	Append                  // adds text to the end of a key's value, and returns the new value
+	Append                  // appends text to a key's value and returns the new value
 	Freeze                  // makes the source stop serving a shard, and returns the shard's data
-	Install                 // gives the data to the destination, which starts to serve the shard
+	Install                 // transfers the data to the destination, which starts serving the shard
 	Drop                    // makes the source delete its frozen copy
 )
 
@@ -58,7 +58,7 @@ type Op struct {
 	Key    string
 	Value  string // the text to append
 	Client int    // the client's ID
-	Seq    int    // the sequence number of the client's request, from 1
+	Seq    int    // the sequence number of the client's request, starting at 1
 
 	// These fields are for Freeze, Install and Drop.
 	Shard int
@@ -66,13 +66,13 @@ type Op struct {
 	Data  Data // only for Install
 }
 
-// Status says how a group has handled an operation.
+// Status describes how a group handled an operation.
 type Status int
 
-// The statuses of replies.
+// The reply statuses.
 const (
 	OK         Status = iota + 1
-	WrongGroup        // for Get and Append: the group does not serve the key's shard, and has done nothing
+	WrongGroup        // for Get and Append: the group does not serve the key's shard and did nothing
 	Dropped           // for Freeze: the group has already applied the Drop of this move
 )
 
@@ -83,7 +83,7 @@ type Reply struct {
 	Data   Data   // for Freeze
 }
 
-// Data is everything that moves with a shard.
+// Data holds all the state that moves with a shard.
 type Data struct {
 	Values   map[string]string // by key
 	Sessions map[int]Session   // by client ID
@@ -95,7 +95,8 @@ type Session struct {
 	Value string // the value in the reply
 }
 
-// Copy returns a copy with new maps, which are never nil. So Data{}.Copy() is an empty shard that is ready for use.
+// Copy returns a copy of d with newly allocated maps. The maps are never nil, so Data{}.Copy() is
+// an empty shard that is ready for use.
 func (d Data) Copy() Data {
 	c := Data{Values: map[string]string{}, Sessions: map[int]Session{}}
 	maps.Copy(c.Values, d.Values)
@@ -103,7 +104,7 @@ func (d Data) Copy() Data {
 	return c
 }
 
-// The rest of this file serves the simulator.
+// The remaining methods are used by the simulator.
 
 // Clone returns an exact copy that shares no memory with the original.
 func (op Op) Clone() Op {

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/learn/groups"
 )
 
-// watched checks that a coordinator or a recovery acts only on the replies that it has received.
+// watched wraps a coordinator or a recovery, and checks that it acts only on replies that it has
+// received.
 type watched struct {
 	Driver
 	judge        *Judge
@@ -16,15 +17,17 @@ type watched struct {
 	id           int
 	participants []int
 
-	yes       map[int]bool // the groups from which it has received a Yes
-	confirmed map[int]bool // the groups from which it has received a reply to Finish
+	yes       map[int]bool // the groups that have replied Yes to the driver
+	confirmed map[int]bool // the groups that have replied to the driver's Finish
 	decision  txn.Outcome  // from a reply to Decide
 	mayCommit bool         // whether a proposal of Committed may exist, as far as the driver can tell
-	gaveUp    bool         // whether it has acted on an abort
+	gaveUp    bool         // whether the driver has treated the transaction as aborted
 }
 
-// knows reports whether the driver can be sure of an outcome. Only a coordinator can propose Committed, so one
-// that has not done so, and never will, does not need Decide to know that its transaction aborts.
+// knows reports whether the driver can be sure of the given outcome, and records that the driver
+// has acted on it. Normally the driver needs a reply to Decide. However, only a coordinator can
+// propose Committed, so a coordinator that has not done so, and never will, knows that its
+// transaction aborts without sending Decide.
 func (w *watched) knows(outcome txn.Outcome) bool {
 	w.gaveUp = w.gaveUp || outcome == txn.Aborted
 	return outcome == w.decision || (outcome == txn.Aborted && !w.mayCommit)
@@ -41,6 +44,8 @@ func (w *watched) knowledge() string {
 	return "no decision has been stored yet"
 }
 
+// checkSend fails the run unless the replies that the driver has received justify sending op to
+// group.
 func (w *watched) checkSend(group int, op txn.Op) {
 	fail := func(rule, reason string, args ...any) {
 		w.judge.fail(rule, "The %s of T%d sent \"%v\" to group %d, but "+reason+".",
@@ -90,14 +95,16 @@ func (w *watched) Receive(group int, op txn.Op, reply txn.Reply) {
 	w.Driver.Receive(group, op, reply)
 }
 
-// Timeout is a request that sets how many ticks a transaction may hold its locks before recovery starts.
+// Timeout is a plan request that sets how many ticks a transaction may hold its locks before
+// recovery starts.
 type Timeout int
 
-// Routine keeps the request out of diagrams.
+// Routine returns true so that diagrams omit the request.
 func (Timeout) Routine() bool { return true }
 
-// watchdog stands for the timers of the participants. It sends Timeout, and runs a recovery for each transaction
-// that turns out to be in doubt.
+// watchdog simulates the participants' timers. It sends a Timeout operation when a transaction has
+// held its locks for too long, and runs a recovery for each transaction that turns out to be in
+// doubt.
 type watchdog struct {
 	judge      *Judge
 	recoveries map[int]*watched // by transaction
@@ -149,7 +156,7 @@ type Request struct {
 
 func (r Request) String() string { return r.Text }
 
-// client runs the coordinators that a node has started since its last crash.
+// client runs the coordinators that a node has started since it last crashed.
 type client struct {
 	judge        *Judge
 	node         int
@@ -159,7 +166,9 @@ type client struct {
 func (c *client) begin(r Request) {
 	j := c.judge
 	if r.mustCommit {
-		j.Finish() // If an earlier transaction has left locks behind, it is the one to blame.
+		// Check first for locks left by an earlier transaction, so that this one is not blamed for
+		// them.
+		j.Finish()
 	}
 	w := &watchedCoordinator{client: c, request: r, began: j.world.Now(), replies: map[string]map[int]string{}}
 	t := txn.Transaction{ID: r.ID, Keys: slices.Clone(r.Keys), Compute: w.compute}
@@ -197,17 +206,18 @@ func (c *client) Receive(group int, op txn.Op, reply txn.Reply) {
 	w.checkOutcome()
 }
 
-// watchedCoordinator also checks the first phase, and the outcome that the client is told.
+// watchedCoordinator extends watched with the checks that apply only to coordinators: the Read and
+// Prepare operations, and the outcome that is reported to the client.
 type watchedCoordinator struct {
 	watched
 	coordinator  Coordinator
 	client       *client
 	request      Request
-	began, ended int // ticks
+	began, ended int // in ticks
 
-	replies        map[string]map[int]string // the values that it has read, by key and version
-	values, writes map[string]string         // of the latest call of Compute
-	prepared       []int                     // the groups to which it has sent Prepare
+	replies        map[string]map[int]string // the values read so far, by key and version
+	values, writes map[string]string         // the input and output of the latest call to Compute
+	prepared       []int                     // the groups that have been sent a Prepare
 	reported       txn.Outcome
 }
 
@@ -279,6 +289,7 @@ func (w *watchedCoordinator) checkPrepare(group int, op txn.Op) {
 	}
 }
 
+// checkOutcome polls the coordinator's Outcome method and checks the result whenever it changes.
 func (w *watchedCoordinator) checkOutcome() {
 	j := w.judge
 	outcome := w.coordinator.Outcome()

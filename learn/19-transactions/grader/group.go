@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
 )
 
-// applyScripted applies an operation of the first part, after filling in what depends on earlier replies. It skips
-// operations that no correct driver could have sent.
+// applyScripted applies a scripted operation from the first part of grading, after filling in the
+// versions and values that depend on earlier replies. It skips operations that no correct driver
+// could have sent.
 func (j *Judge) applyScripted(group int, op txn.Op) {
 	op = op.Clone()
 	r := j.record(op.Txn)
@@ -43,7 +44,8 @@ func (j *Judge) applyScripted(group int, op txn.Op) {
 	}
 }
 
-// Applied checks a group's reply, and then the state that the operation has left behind.
+// Applied checks a group's reply to op. It then probes replica, a disposable copy of the group, to
+// check the values and locks that the operation left behind.
 func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
 	c := check{Judge: j, group: group, op: op, txn: j.record(op.Txn)}
 	switch op.Kind {
@@ -77,7 +79,8 @@ func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
 	}
 }
 
-// probeID is the first ID of the transactions that test a copy of a group.
+// probeID is the lowest ID used for probes, which are the transactions that the grader runs on a
+// copy of a group to examine its state.
 const probeID = 1000
 
 // check examines a group that has just applied op.
@@ -86,13 +89,18 @@ type check struct {
 	group   int
 	op      txn.Op
 	txn     *record
-	probing bool   // whether the replies come from the copy of the group
-	culprit string // the rule that op has broken if the state is wrong afterwards, or "" if the symptom tells
+	probing bool // whether the replies come from the copy of the group
+	// culprit is the rule that op broke if a probe finds the state to be wrong. If it is empty, the
+	// probe's symptom determines the rule.
+	culprit string
 
-	alsoLocked string // mentions the latest probe that the copy has prepared
+	// alsoLocked is appended to a failure message to mention the latest probe that the copy
+	// prepared.
+	alsoLocked string
 }
 
-// wrong reports a wrong reply to an operation, which is either op or a probe.
+// wrong fails the run because of an incorrect reply to the operation to, which is either c.op or a
+// probe.
 func (c *check) wrong(rule string, to txn.Op, reply txn.Reply, format string, args ...any) {
 	reason := fmt.Sprintf(format, args...)
 	if c.probing {
@@ -103,6 +111,8 @@ func (c *check) wrong(rule string, to txn.Op, reply txn.Reply, format string, ar
 	}
 }
 
+// read checks the reply to a Read of key. Solutions may choose their own version numbers, so it
+// requires only that the version changes exactly when the key is written.
 func (c *check) read(key string, reply txn.Reply) {
 	read := txn.Op{Kind: txn.Read, Txn: c.op.Txn, Key: key}
 	if c.probing {
@@ -161,7 +171,7 @@ func (c *check) prepare(reply txn.Reply) {
 	}
 }
 
-// checkYes checks that a Prepare which got a Yes has no conflict.
+// checkYes checks that a Prepare that received a Yes has no conflict.
 func (c *check) checkYes(op txn.Op, reply txn.Reply) {
 	for _, key := range slices.Sorted(maps.Keys(op.Versions)) {
 		holder, holderWrites := c.holder(key)
@@ -176,7 +186,8 @@ func (c *check) checkYes(op txn.Op, reply txn.Reply) {
 	}
 }
 
-// checkNo checks that there is a reason for a No. A group may also remember an earlier No, or know of an abort.
+// checkNo checks that a No is justified. Besides a current conflict, it accepts an earlier No for
+// the same transaction or a stored decision to abort.
 func (c *check) checkNo(reply txn.Reply) {
 	for key, version := range c.op.Versions {
 		if holder, _ := c.holder(key); holder != 0 || version != c.items[key].version {
@@ -237,7 +248,8 @@ func (c *check) checkTimeout(reply txn.Reply) {
 	}
 }
 
-// probeLock tests whether a key is locked, by preparing new transactions with the IDs id and id+1.
+// probeLock checks whether key is locked as expected by preparing new transactions with the IDs id
+// and id+1.
 func (c *check) probeLock(replica Group, key string, id int) {
 	reader := txn.Op{
 		Kind: txn.Prepare, Txn: id, Participants: []int{c.group}, Versions: map[string]int{key: c.items[key].version},

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
 )
 
-// listRequest returns a transaction that appends its ID to some keys, and only reads others. Each letter of the two
-// strings is a key. Because every value lists its writers, it shows the order in which they committed.
+// listRequest returns a transaction that appends its ID to the keys in written and only reads the
+// keys in read. Each letter in the two strings is a key. Every value is thus a list of its writers,
+// which reveals the order in which they committed.
 func listRequest(id int, written, read string) Request {
 	compute := func(values map[string]string) map[string]string {
 		if written == "" {
@@ -38,8 +39,8 @@ func listRequest(id int, written, read string) Request {
 	}
 }
 
-// setRequest returns a transaction that overwrites a key. Unlike a list, such a value can be empty, or can be one
-// that the key has had before.
+// setRequest returns a transaction that overwrites a key. Unlike an append, it can write an empty
+// value or restore one of the key's earlier values.
 func setRequest(id int, key, value string) Request {
 	compute := func(map[string]string) map[string]string { return map[string]string{key: value} }
 	return Request{
@@ -53,14 +54,17 @@ func appendID(list string, id int) string { return strings.TrimSpace(fmt.Sprint(
 func readOf(key, list string) listappend.Op {
 	op := listappend.Op{Key: key}
 	for _, field := range strings.Fields(list) {
-		id, _ := strconv.Atoi(field) // The checker reports a 0 as an invented value.
+		// If field is not a number, id is 0, which the checker reports as a value that nobody
+		// wrote.
+		id, _ := strconv.Atoi(field)
 		op.List = append(op.List, id)
 	}
 	return op
 }
 
-// checkHistory gives the history to the checker that also tests the real VegaDB. The other rules imply this one,
-// so it is an independent test of the protocol and of the grader.
+// checkHistory passes the history to the same checker that tests VegaDB itself. The other rules
+// already imply serializability, so this is an independent check of both the protocol and the
+// grader.
 func (j *Judge) checkHistory() {
 	isOther := func(w *watchedCoordinator) bool { return !w.request.onLists }
 	if len(j.attempts) == 0 || slices.ContainsFunc(j.attempts, isOther) {

@@ -14,7 +14,7 @@ import (
 type (
 	// Group is the state machine that a solution provides.
 	Group = groups.Group[txn.Op, txn.Reply]
-	// Driver is what coordinators and recoveries have in common.
+	// Driver is the interface shared by coordinators and recoveries.
 	Driver = groups.Driver[txn.Op, txn.Reply]
 )
 
@@ -24,7 +24,7 @@ type Coordinator interface {
 	Outcome() txn.Outcome
 }
 
-// Solution has the constructors of the code under test.
+// Solution holds the constructors of the code under test.
 type Solution struct {
 	NewGroup       func() Group
 	NewCoordinator func(txn.Transaction) Coordinator
@@ -40,8 +40,8 @@ func Student() Solution {
 	}
 }
 
-// The nodes after the groups. Ana and Ben run the coordinators of their own transactions. A plan with fewer nodes
-// has no recovery.
+// The IDs of the nodes that are not groups. Ana and Ben are clients that coordinate their own
+// transactions. Recovery runs only in plans that have enough nodes to include it.
 const (
 	Ana = groups.Count + 1 + iota
 	Ben
@@ -50,15 +50,15 @@ const (
 
 var keys = []string{"a", "b", "c", "d"}
 
-// item is what the logs say about a key.
+// item is the expected state of a key, derived from the groups' logs.
 type item struct {
 	value    string
-	writes   int         // how often it has been written
-	version  int         // the group's current version
+	writes   int         // how many times the key has been written
+	version  int         // the version that the group currently reports
 	versions map[int]int // the value of writes for each version that the group has returned
 }
 
-// record is what the logs say about a transaction.
+// record is the expected state of a transaction, derived from the groups' logs.
 type record struct {
 	id       int
 	decision txn.Outcome
@@ -66,20 +66,22 @@ type record struct {
 	votedNo  map[int]bool        // by group
 	finished map[int]txn.Outcome // by group
 
-	// These fields are only for the first part.
+	// These fields are used only in the first part of grading.
 	reads     map[string]txn.Reply
-	abandoned bool // some group has received Finish with Aborted
+	abandoned bool // whether any group has received Finish with Aborted
 }
 
-// hold is a transaction that is prepared at a group.
+// hold is a transaction that is prepared at a group, and therefore holds locks there.
 type hold struct {
 	prepare txn.Op
-	since   int // the tick
+	since   int // the tick in which it was prepared
 }
 
-// Judge checks one run.
+// Judge checks one simulated run of a solution. It maintains a model of the values, locks and
+// decisions, and compares the solution's behavior with that model.
 type Judge struct {
-	// Events describes the decisions, the writes and the outcomes, in a recorded run.
+	// Events describes the decisions, writes and outcomes. It is filled in only if the run is being
+	// traced.
 	Events []string
 
 	world    *simulator.World
@@ -93,7 +95,7 @@ type Judge struct {
 
 	timeout  Timeout
 	clients  map[int]*client
-	attempts []*watchedCoordinator // including those that have crashed
+	attempts []*watchedCoordinator // including coordinators that have crashed
 }
 
 // Build is a [simulator.Build] that runs the solution under a new judge.
@@ -112,7 +114,7 @@ func (s Solution) NewJudge(w *simulator.World) *Judge {
 	return j
 }
 
-// System returns the nodes that the judge watches.
+// System returns the simulated cluster that the judge watches.
 func (j *Judge) System() simulator.System { return j.cluster }
 
 // Name returns the name of a node.
@@ -147,7 +149,7 @@ func (j *Judge) Request(node int, request any) {
 	}
 }
 
-// State shows the values and the locks that a group must have.
+// State describes the values and locks that a group is expected to have, for the diagram.
 func (j *Judge) State(node int) simulator.State {
 	if node > groups.Count {
 		return simulator.State{}
@@ -165,7 +167,7 @@ func (j *Judge) State(node int) simulator.State {
 	return simulator.State{Text: strings.Join(values, " "), Detail: strings.Join(locks, ", ")}
 }
 
-// Idle reports whether no transaction holds a lock, and all running coordinators are done.
+// Idle reports whether no transaction holds a lock and all running coordinators are done.
 func (j *Judge) Idle() bool {
 	hasLocks := slices.ContainsFunc(j.holds[:], func(holds []hold) bool { return len(holds) > 0 })
 	isBusy := func(c *watchedCoordinator) bool { return j.isRunning(c) && !c.isDone() }
@@ -174,7 +176,8 @@ func (j *Judge) Idle() bool {
 
 func (j *Judge) isRunning(c *watchedCoordinator) bool { return c.client == j.clients[c.client.node] }
 
-// Finish checks that the calm at the end of the run has let all transactions end, and then checks the history.
+// Finish checks that all transactions completed during the fault-free period at the end of the run,
+// and then checks the history.
 func (j *Judge) Finish() {
 	for _, c := range j.attempts {
 		rule := RuleRecover
@@ -207,14 +210,15 @@ func (j *Judge) record(id int) *record {
 	return j.records[id]
 }
 
-// holdOf returns the index of a transaction in the holds of a group, or -1.
+// holdOf returns the index of a transaction in j.holds[group], or -1 if it is not prepared there.
 func (j *Judge) holdOf(group, id int) int {
 	return slices.IndexFunc(j.holds[group], func(h hold) bool { return h.prepare.Txn == id })
 }
 
 func (j *Judge) isPrepared(group, id int) bool { return j.holdOf(group, id) >= 0 }
 
-// holder returns a transaction that has locked a key, or 0, and whether that transaction writes the key.
+// holder returns the ID of a transaction that has locked key, and whether that transaction writes
+// the key. The ID is 0 if the key is not locked.
 func (j *Judge) holder(key string) (id int, writes bool) {
 	for _, h := range j.holds[txn.GroupOf(key)] {
 		if _, ok := h.prepare.Versions[key]; ok {

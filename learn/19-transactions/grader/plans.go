@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// calm is the number of ticks in which all work must finish after the faults. It leaves enough time for drivers
-// that send only on every third Tick.
+// calm is the length, in ticks, of the fault-free period in which all work must finish. It is long
+// enough for drivers that send only on every third Tick.
 const calm = 100 * groups.Period
 
 // Grade returns the first run in which a solution breaks a rule, or nil. Each of the three parts has scripted runs,
@@ -19,13 +19,15 @@ func Grade(s Solution, seeds int) *simulator.Result {
 	return simulator.Find(slices.Concat(groupPlans(seeds), coordinatorPlans(seeds), recoveryPlans(seeds)), s.Build)
 }
 
-// script has the operations of one transaction for the first part. The judge fills in versions and values.
+// script holds the operations of one transaction for the first part of grading. The judge fills in
+// the versions and values during the run.
 type script struct {
 	reads, prepares, timeouts []simulator.Event
 	commit, abort             []simulator.Event // Decide, followed by each Finish
 }
 
-// extendedList stands for a value that is not known in advance: the list that was read, plus the transaction's ID.
+// extendedList is a placeholder for a value that is not known in advance: the list that was read,
+// followed by the transaction's ID.
 const extendedList = "+"
 
 func newScript(r Request) (s script) {
@@ -67,6 +69,8 @@ func newScript(r Request) (s script) {
 	return s
 }
 
+// groupPlans returns the plans of the first part, which send scripted operations directly to the
+// groups.
 func groupPlans(seeds int) (plans []simulator.Plan) {
 	t1 := newScript(listRequest(1, "ab", ""))
 	t2 := newScript(listRequest(2, "a", "d"))
@@ -105,7 +109,8 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 		overwrites = slices.Concat(overwrites, s.reads, s.prepares, s.commit)
 	}
 	plans = append(plans, groups.Script(0, overwrites...))
-	// A participant must keep its promise, however long it waits and however many others want its keys.
+	// A participant must honor its Yes, no matter how long it waits or how many other transactions
+	// want its keys.
 	pressure := slices.Repeat(slices.Concat(t2.timeouts, t3.reads, t3.prepares), 12)
 	plans = append(plans, groups.Script(0, slices.Concat(t2.reads, t3.reads, t2.prepares, pressure, t2.commit)...))
 	for seed := range uint64(seeds) {
@@ -114,7 +119,8 @@ func groupPlans(seeds int) (plans []simulator.Plan) {
 	return plans
 }
 
-// randomScript interleaves the operations of three transactions at a time with copies of earlier operations.
+// randomScript returns a plan that interleaves the operations of three transactions at a time,
+// mixed with duplicates of earlier operations.
 func randomScript(seed uint64) simulator.Plan {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var events []simulator.Event
@@ -149,7 +155,8 @@ func randomRequest(random *rand.Rand, id int) Request {
 	return listRequest(id, chosen[:written], chosen[written:])
 }
 
-// coordinatorPlans have no recovery, so each coordinator must clean up after itself.
+// coordinatorPlans returns the plans of the second part. They run without recovery, so each
+// coordinator must release its own locks.
 func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 	pairs := [][2]Request{
 		{listRequest(1, "a", ""), listRequest(2, "a", "")},
@@ -159,7 +166,7 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 		{setRequest(1, "a", "x"), setRequest(2, "a", "")},
 	}
 	for _, pair := range pairs {
-		// The second transaction finds values and versions that are not zero.
+		// The second transaction reads values and versions that are not zero.
 		plan := simulator.Plan{Nodes: Ana, Ticks: calm, Calm: calm, Fixed: true}
 		for i, tick := range []int{1, calm} {
 			r := pair[i]
@@ -171,7 +178,7 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 	alone := simulator.Plan{Nodes: Ana, Ticks: 40, Calm: calm, Events: []simulator.Event{
 		groups.At(1, Ana, listRequest(1, "ab", "c")),
 	}}
-	// If one Prepare is delayed, each transaction gets one of the two locks.
+	// If one Prepare is delayed, each transaction acquires one of the two locks.
 	rivals := simulator.Plan{Nodes: Ben, Ticks: 40, Calm: calm, Events: []simulator.Event{
 		groups.At(1, Ana, listRequest(1, "ab", "")),
 		groups.At(1, Ben, listRequest(2, "b", "a")),
@@ -180,7 +187,8 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 		groups.Sweep(alone, 20, 9, groups.Lose, groups.Delay, groups.Duplicate),
 		groups.Sweep(rivals, 24, 12, groups.Lose, groups.Delay, groups.Duplicate))
 
-	// Ben changes both keys while Ana is isolated. A late copy of her first Read then brings her a newer value.
+	// Ben changes both keys while Ana is isolated. A late duplicate of her first Read then returns
+	// a newer value.
 	for cut := 2 * groups.Period; cut <= 5*groups.Period; cut += groups.Period {
 		plans = append(plans, simulator.Plan{Nodes: Ben, Ticks: 60, Calm: calm, Events: []simulator.Event{
 			groups.At(1, 1, groups.Fault{Message: 1, Effect: groups.Duplicate, Ticks: 40 - groups.Period}),
@@ -202,6 +210,8 @@ func coordinatorPlans(seeds int) (plans []simulator.Plan) {
 	return plans
 }
 
+// recoveryPlans returns the plans of the third part, in which coordinators can crash and recovery
+// is running.
 func recoveryPlans(seeds int) (plans []simulator.Plan) {
 	// The coordinator, or a group, crashes after each message in turn.
 	alone := simulator.Plan{Nodes: Recovery, Ticks: 40, Calm: calm, Events: []simulator.Event{
@@ -209,7 +219,8 @@ func recoveryPlans(seeds int) (plans []simulator.Plan) {
 	}}
 	plans = groups.Sweep(alone, 14, 0, groups.Crash)
 
-	// The coordinator has crashed before or after its decision, and recovery meets a fault too.
+	// The coordinator crashes before or after its decision, and a second fault then hits the
+	// recovery.
 	for _, tick := range []int{8, 11} {
 		orphan := simulator.Plan{Nodes: Recovery, Ticks: 70, Calm: calm, Events: []simulator.Event{
 			groups.At(1, Ana, listRequest(1, "ab", "c")),
@@ -218,7 +229,8 @@ func recoveryPlans(seeds int) (plans []simulator.Plan) {
 		plans = append(plans, groups.Sweep(orphan, 28, 0, groups.Lose, groups.Crash)...)
 	}
 
-	// The coordinator is isolated in each phase in turn, and comes back when recovery has finished.
+	// The coordinator is isolated in each phase in turn, and reconnects after recovery has
+	// finished.
 	for cut := groups.Period; cut <= 8*groups.Period; cut += groups.Period {
 		plans = append(plans, simulator.Plan{Nodes: Recovery, Ticks: 50, Calm: calm, Events: []simulator.Event{
 			groups.At(1, Recovery, Timeout(5*groups.Period)),

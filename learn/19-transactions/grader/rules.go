@@ -1,6 +1,6 @@
 package grader
 
-// The rules for a group. They are numbered as on the page.
+// The rules for a group. They have the same numbers as in the step's README.
 const (
 	RuleRead        = "1. Read must return the committed value, with a version that changes exactly when it is written."
 	RuleReadLock    = "2. Read must reply Locked while a prepared transaction is going to write the key."

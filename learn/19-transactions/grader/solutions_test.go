@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// mistakes maps each bug that the second solution can have to the rule that the verdict must name.
+// mistakes maps each bug that can be injected into the second solution to the rule that the grader
+// must report.
 var mistakes = map[bug]string{
 	"keeps locks in a global variable":          groups.RuleReplay,
 	"takes versions from a clock":               RuleRead,
@@ -85,7 +86,8 @@ func TestGrade_NamesTheRuleThatEachMistakeBreaks(t *testing.T) {
 	}
 }
 
-// plansFor leaves out the parts before the one that finds a mistake, except in the long form of the tests.
+// plansFor returns the plans to run for a mistake. To save time, it skips the parts of grading that
+// come before the one that detects the mistake, except in long test runs.
 func plansFor(mistake bug, rule string) []simulator.Plan {
 	number, _ := strconv.Atoi(strings.Split(rule, ".")[0])
 	parts := [][]simulator.Plan{groupPlans(5), coordinatorPlans(5), recoveryPlans(5)}
@@ -110,7 +112,7 @@ func TestPage_HasAMistakeForEachRule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	caught := map[string]bool{"18": true} // by TestHistory_RevealsMistakesWithoutTheOtherRules
+	caught := map[string]bool{"18": true} // covered by TestHistory_RevealsMistakesWithoutTheOtherRules
 	for _, rule := range mistakes {
 		number, _, _ := strings.Cut(rule, ".")
 		caught[number] = true
@@ -126,7 +128,8 @@ func TestPage_HasAMistakeForEachRule(t *testing.T) {
 	}
 }
 
-// The other rules catch each mistake before it damages the history, so this test switches them off.
+// The other rules catch every mistake before it can affect the history, so this test disables them
+// to exercise the serializability check.
 func TestHistory_RevealsMistakesWithoutTheOtherRules(t *testing.T) {
 	skew := simulator.Plan{Nodes: Recovery, Ticks: 40, Calm: calm, Events: []simulator.Event{
 		groups.At(1, Ana, listRequest(1, "b", "a")),
@@ -153,15 +156,17 @@ func TestHistory_RevealsMistakesWithoutTheOtherRules(t *testing.T) {
 	}
 }
 
-// bug selects a mistake of the second solution, which is correct if the bug is empty.
+// bug selects a mistake to inject into a second solution to this step. The empty bug selects the
+// correct version.
 //
-// Unlike the reference solution, its group has no lock table, lets readers share a key, remembers a No, and uses the
-// ID of the last writer as the version. Its coordinator talks to one group at a time, gives up after a while, and
-// aborts without storing a decision.
+// The second solution deliberately differs from the reference solution. Its group has no lock
+// table, lets readers share a key, remembers its No votes, and uses the last writer's ID as the
+// version. Its coordinator contacts one group at a time, gives up after a while, and aborts without
+// storing a decision.
 type bug string
 
 func (b bug) solution() Solution {
-	// These variables stand for global ones.
+	// These variables play the role of global variables for the bugs that need them.
 	pending := map[int]txn.Op{}
 	outcomes := map[int]txn.Outcome{}
 	clock := 0
@@ -201,6 +206,7 @@ func (b bug) solution() Solution {
 	}
 }
 
+// sharingGroup is the group of the second solution.
 type sharingGroup struct {
 	bug       bug
 	clock     *int
@@ -324,7 +330,7 @@ func (g *sharingGroup) finish(op txn.Op) {
 	delete(g.pending, op.Txn)
 }
 
-// serialDriver is both the coordinator and the recovery.
+// serialDriver implements both the coordinator and the recovery of the second solution.
 type serialDriver struct {
 	bug               bug
 	txn               txn.Transaction

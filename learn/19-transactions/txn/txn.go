@@ -6,8 +6,8 @@ type Group struct {
 	versions  map[string]int
 	locks     map[string]int  // the transaction that holds each locked key
 	prepared  map[int]Op      // the Prepare of each transaction that is in doubt
-	finished  map[int]bool    // remembered so that a late Prepare cannot lock anything
-	decisions map[int]Outcome // of the transactions whose first participant is this group
+	finished  map[int]bool    // retained so that a late Prepare cannot lock anything
+	decisions map[int]Outcome // for transactions whose first participant is this group
 }
 
 // NewGroup returns a group in which no key has been written.
@@ -40,7 +40,8 @@ func (g *Group) Apply(op Op) Reply {
 	case Finish:
 		g.finish(op.Txn, op.Outcome)
 	case Timeout:
-		// The transaction may have committed elsewhere, so all that we can do is to ask for help.
+		// The transaction may have committed elsewhere, so the group cannot abort it and must wait
+		// for recovery.
 		if prepare, ok := g.prepared[op.Txn]; ok {
 			return Reply{Status: InDoubt, Participants: prepare.Participants}
 		}
@@ -48,6 +49,8 @@ func (g *Group) Apply(op Op) Reply {
 	return Reply{Status: OK}
 }
 
+// vote handles a Prepare. If every key is unlocked and unchanged since the transaction read it,
+// vote locks the keys and returns Yes. A retried Prepare receives the same Yes.
 func (g *Group) vote(op Op) Status {
 	if _, ok := g.prepared[op.Txn]; ok {
 		return Yes
@@ -55,7 +58,7 @@ func (g *Group) vote(op Op) Status {
 	if g.finished[op.Txn] {
 		return No
 	}
-	// Check every key before locking any, so that a No leaves nothing behind.
+	// Check every key before locking any of them, so that a No vote does not leak locks.
 	for key, version := range op.Versions {
 		if g.locks[key] != 0 || g.versions[key] != version {
 			return No
@@ -68,6 +71,7 @@ func (g *Group) vote(op Op) Status {
 	return Yes
 }
 
+// finish applies the writes of a prepared transaction if it committed, and releases its locks.
 func (g *Group) finish(id int, outcome Outcome) {
 	prepare := g.prepared[id] // empty unless the transaction is in doubt
 	if outcome == Committed {
@@ -103,7 +107,7 @@ func NewCoordinator(t Transaction) *Coordinator {
 	}
 }
 
-// Tick sends the operations of the current phase that have no reply yet.
+// Tick sends the operations of the current phase that have not received a reply yet.
 func (c *Coordinator) Tick(send func(group int, op Op)) {
 	switch {
 	case c.ending.proposal != Undecided:
@@ -141,13 +145,13 @@ func (c *Coordinator) prepareFor(group int) Op {
 	return op
 }
 
-// Receive handles a group's reply to op, which this coordinator sent at any earlier time.
+// Receive handles a group's reply to op, which this coordinator may have sent at any earlier time.
 func (c *Coordinator) Receive(group int, op Op, reply Reply) {
 	switch {
 	case c.ending.proposal != Undecided:
 		c.ending.receive(group, op, reply)
 	case op.Kind == Read && reply.Status == OK:
-		// Keep the first value. A Prepare that depends on it may already be on its way.
+		// Keep the first value, because a Prepare that depends on it may already be in flight.
 		if _, ok := c.values[op.Key]; !ok {
 			c.values[op.Key] = reply.Value
 			c.versions[op.Key] = reply.Version
@@ -162,29 +166,30 @@ func (c *Coordinator) Receive(group int, op Op, reply Reply) {
 	}
 }
 
-// Outcome returns what the client may be told: Undecided at first, and later Committed or Aborted.
+// Outcome returns the outcome that may be reported to the client: Undecided at first, and later
+// Committed or Aborted.
 func (c *Coordinator) Outcome() Outcome { return c.ending.decision }
 
-// Recovery ends a transaction whose coordinator has crashed, or is merely slow.
+// Recovery completes a transaction whose coordinator has crashed or is merely slow.
 type Recovery struct {
 	ending ending
 }
 
-// NewRecovery returns the recovery of a transaction that is in doubt at one of its participants.
+// NewRecovery returns the recovery for a transaction that is in doubt at one of its participants.
 func NewRecovery(id int, participants []int) *Recovery {
 	r := &Recovery{newEnding(id, participants)}
 	r.ending.proposal = Aborted
 	return r
 }
 
-// Tick sends the operations of the current phase that have no reply yet.
+// Tick sends the operations of the current phase that have not received a reply yet.
 func (r *Recovery) Tick(send func(group int, op Op)) { r.ending.tick(send) }
 
-// Receive handles a group's reply to op, which this recovery sent at any earlier time.
+// Receive handles a group's reply to op, which this recovery may have sent at any earlier time.
 func (r *Recovery) Receive(group int, op Op, reply Reply) { r.ending.receive(group, op, reply) }
 
-// ending is the second phase of two-phase commit. It proposes an outcome, learns which outcome has won, and tells
-// all participants.
+// ending runs the second phase of two-phase commit, for both coordinators and recoveries. It
+// proposes an outcome, learns which outcome was stored, and sends that outcome to all participants.
 type ending struct {
 	id           int
 	participants []int

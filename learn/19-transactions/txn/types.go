@@ -11,10 +11,10 @@ import (
 // "b" is in group 2, and "c" is in group 3.
 func GroupOf(key string) int { return 1 + int(key[0]-'a')%3 }
 
-// Transaction is the work that a client wants to have done atomically.
+// Transaction describes work that a client wants to execute atomically.
 type Transaction struct {
-	ID   int      // positive, and never used for another transaction
-	Keys []string // the keys to read: at least one, and all different
+	ID   int      // positive and never reused
+	Keys []string // the keys to read: at least one, without duplicates
 
 	// Compute takes the values of all Keys, and returns the new values of those that the transaction writes.
 	// It may write any subset of Keys, but no other key. If it writes none, the result may be nil. A new value may
@@ -32,26 +32,26 @@ func (t Transaction) Participants() []int {
 	return slices.Compact(groups)
 }
 
-// Outcome is the fate of a transaction.
+// Outcome is the result of a transaction.
 type Outcome int
 
-// The outcomes.
+// The possible outcomes.
 const (
 	Undecided Outcome = iota
 	Committed
 	Aborted
 )
 
-// Kind is the kind of an operation.
+// Kind identifies the type of an operation.
 type Kind int
 
-// The kinds of operations. The simulator sends Timeout, and your drivers send the others.
+// The operation kinds. The simulator sends Timeout, and your drivers send the others.
 const (
 	Read    Kind = iota + 1 // returns a key's value and version
 	Prepare                 // asks a participant to validate and lock its keys, and to vote
-	Decide                  // proposes an outcome to the first participant, and returns the outcome that it has stored
+	Decide                  // proposes an outcome to the first participant and returns the stored outcome
 	Finish                  // makes a participant apply or discard its writes, and release its locks
-	Timeout                 // tells a participant that a transaction has held its locks for a long time
+	Timeout                 // notifies a participant that a transaction has held its locks for a long time
 )
 
 // Op is an operation in the log of a group.
@@ -69,10 +69,10 @@ type Op struct {
 	Outcome Outcome // for Decide and Finish: Committed or Aborted
 }
 
-// Status says how a group has handled an operation.
+// Status describes how a group handled an operation.
 type Status int
 
-// The statuses of replies.
+// The reply statuses.
 const (
 	OK      Status = iota + 1
 	Locked         // for Read: the key is locked, so the reply has no value
@@ -87,10 +87,10 @@ type Reply struct {
 	Value        string  // for Read; "" if the key has never been written
 	Version      int     // for Read
 	Outcome      Outcome // for Decide
-	Participants []int   // for InDoubt, as they were given in Prepare
+	Participants []int   // for InDoubt; copied from the Prepare
 }
 
-// The rest of this file serves the simulator.
+// The remaining methods are used by the simulator.
 
 // Clone returns an exact copy that shares no memory with the original.
 func (op Op) Clone() Op {

@@ -6,24 +6,27 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// membership is a second solution of step 17. It keeps a list of the log's configurations and repairs it when the
-// log changes. It skips the first phase if no node is new, waits for each learner to reach a target index, and
-// proposes an empty command whenever it is elected.
+// membership is a second solution to step 17. It caches a list of the configurations in the log and
+// repairs the list when the log changes. It skips the first phase of a change that adds no nodes,
+// waits for each learner to reach a target index, and proposes an empty command whenever it is
+// elected.
 type membership struct {
 	*raft.Core
 	is      variant
 	propose func(raft.Command)
-	history []phase // oldest first; the first is the snapshot's
-	target  int     // the index that the learners must reach, or 0 if it is not chosen yet
+	history []phase // oldest first, starting with the snapshot's configuration
+	target  int     // the index that the learners must reach, or 0 if not yet chosen
 	reached map[int]int
-	began   bool // whether this leader has begun the current change
+	began   bool // whether this leader began the current change
 }
 
+// phase is a configuration, together with the index and term of its log entry.
 type phase struct {
 	raft.Configuration
 	index, term int
 }
 
+// phases brings m.history up to date with the log and the snapshot, and returns it.
 func (m *membership) phases() []phase {
 	base := phase{m.Snapshot.Config, m.Snapshot.Index, m.Snapshot.Term}
 	if m.is == "loses its configuration in a snapshot" {

@@ -12,6 +12,8 @@ import (
 	grader "github.com/prakashpandey/vegadb/learn/raftgrader"
 )
 
+// The rules for the earlier steps leave some choices open. The graders for steps 16 and 17 must
+// accept each of those choices too.
 func TestGrade_AcceptsOtherChoicesOfEarlierStepsInLaterSteps(t *testing.T) {
 	for _, is := range []variant{
 		"asks for votes again", "has only three different timeouts", "restarts its timer at any message of its leader",
@@ -25,7 +27,9 @@ func TestGrade_AcceptsOtherChoicesOfEarlierStepsInLaterSteps(t *testing.T) {
 	}
 }
 
-// A failure here is a bug in the frame or a false alarm of the grader, which some student would meet.
+// This test combines the parts of both correct solutions in every way. A failure indicates either a
+// bug in the framework or a false positive in the grader, which a student would eventually run
+// into.
 func TestSearch_AcceptsEveryMixtureOfCorrectSolutions(t *testing.T) {
 	second := variant("correct").parts(17)
 	first := store.Parts()

@@ -10,9 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// snapshots is a second solution of step 16. It prepares snapshots in advance, and adopts one only later, so that
-// recent entries stay in the log. It never replies itself, but rewrites messages into Appends for step 12. And like
-// etcd, it does not install a snapshot whose entries it already has.
+// snapshots is a second solution to step 16. It prepares snapshots in advance and adopts them only
+// later, so that recent entries stay in the log. Instead of replying to messages itself, it
+// rewrites them into Appends for the replication part. Like etcd, it does not install a snapshot
+// whose entries it already has.
 type snapshots struct {
 	*raft.Core
 	is       variant
@@ -25,7 +26,8 @@ type attempt struct {
 	seq    int
 }
 
-// newSnapshots returns the constructor for one call of Grade.
+// newSnapshots returns a constructor for the snapshot part. The constructor retains state between
+// calls, so use it for only one call to Grade.
 func (v variant) newSnapshots() func(*raft.Core) raft.Snapshots {
 	survivors := map[int]map[attempt]protocol.Reply{} // by node
 	return func(core *raft.Core) raft.Snapshots {
@@ -158,7 +160,8 @@ func (s *snapshots) Incoming(m raft.Message) raft.Message {
 	return m
 }
 
-// receive returns an Append without entries, which makes step 12 raise the commit index and send the reply.
+// receive handles an InstallSnapshot message. It returns an empty Append, which makes the
+// replication part raise the commit index and send the reply.
 func (s *snapshots) receive(m raft.Message) raft.Message {
 	snapshot := m.Snapshot
 	isLongEnough := snapshot.Index < len(s.Log)

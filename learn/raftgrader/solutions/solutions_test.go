@@ -11,9 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// mistakes lists the incorrect variants of the second solution, each with the rule that the grader
+// must report for it.
 var mistakes = []struct {
 	step   int
-	number int // of the rule on the step's page
+	number int // the number of the broken rule in the step's README
 	is     variant
 	rule   string
 }{

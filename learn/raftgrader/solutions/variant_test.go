@@ -9,13 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// variant is a second solution of steps 11 to 13, which differs from the first wherever the rules allow it.
-// Its timers count up, it answers stale messages, it goes back one entry at a time, it sends only on a
-// timer, and it saves the whole log. Its value names one mistake, or a further choice that is correct.
+// variant selects a version of the second solution to steps 11 to 13. Its value names either one
+// mistake to inject or an alternative design choice that is also correct.
+//
+// The second solution differs from the reference solution wherever the rules allow. Its timers
+// count up, it replies to stale messages, it moves back one entry at a time after a rejection, it
+// sends entries only on a timer, and it saves the whole log in each record.
 type variant string
 
+// parts returns the variant's parts for all steps up to and including the given one.
 func (v variant) parts(step int) raft.Parts {
-	// Until step 17, the parts count majorities themselves, so Core.Quorum must remain optional.
+	// Before step 17, the parts count majorities themselves, which verifies that using Core.Quorum
+	// is optional.
 	usesQuorum := func(part int) bool { return step == 17 && string(v) != fmt.Sprint("counts all nodes in step ", part) }
 	parts := raft.Parts{Election: func(core *raft.Core) raft.Election {
 		e := &election{Core: core, is: v, usesQuorum: usesQuorum(11)}
@@ -83,7 +88,8 @@ func (e *election) reset() {
 	}
 }
 
-// restartsAt reports whether the variant has a further reason to restart its timer.
+// restartsAt reports whether this variant resets its election timer on receiving m, in addition to
+// the usual cases.
 func (e *election) restartsAt(m raft.Message) bool {
 	switch e.is {
 	case "restarts its timer when it refuses a vote":
@@ -182,7 +188,7 @@ func (e *election) Step(m raft.Message) {
 			e.Vote = 0
 		}
 		if led && e.is == "keeps its timer when it steps down" {
-			e.timeout = raft.HeartbeatTicks // as if one countdown served both purposes
+			e.timeout = raft.HeartbeatTicks // as if heartbeats and elections shared one timer
 		} else if led {
 			e.reset()
 		}
@@ -460,13 +466,13 @@ func (s *storage) Changes(state raft.State) (raft.Record, bool) {
 	return record, newTerm || newVote || newLog || s.is == "saves after every step"
 }
 
-// reads uses the ID of a read as its round.
+// reads implements raft.Reads. It uses each read's ID as the round number.
 type reads struct {
 	*raft.Core
 	is         variant
 	usesQuorum bool
 	propose    func(raft.Command)
-	answers    map[int][]int // by read: the followers
+	answers    map[int][]int // the followers that have confirmed each read
 	ticks      int
 }
 
@@ -533,7 +539,7 @@ func (r *reads) Ready() (ids []int) {
 	return ids
 }
 
-// sessions keeps every reply.
+// sessions implements raft.Sessions by retaining every reply forever.
 type sessions struct {
 	is      variant
 	replies map[uint64]map[int]protocol.Reply

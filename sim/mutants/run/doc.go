@@ -1,13 +1,18 @@
-// Command run proves that the tests find the known bugs of package mutants. Start it in the module's root.
+// Command run verifies that the tests detect the known bugs in package mutants. Run it from the
+// module root.
 //
-//	go run ./sim/mutants/run                       # all mutants; make mutants
-//	go run ./sim/mutants/run -v early-ack          # one, with its patch and the message of its test
+//	go run ./sim/mutants/run                       # check all mutants (same as make mutants)
+//	go run ./sim/mutants/run -v early-ack          # check one, and print its patch and test output
 //	go run ./sim/mutants/run -seeds 50 early-ack   # also search for it in 50 simulated clusters
-//	go run ./sim/mutants/run -update-docs          # search, and write the results into docs/reliability.md
+//	go run ./sim/mutants/run -update-docs          # search, and record the results in docs/reliability.md
 //
-// The compiler gets patched copies of the files (go build -overlay), so the source does not change.
-// A failure proves something only if the bug has caused it. So each test, and each seed that fails, also runs
-// without the patch. A patch that does not compile and a test that hangs do not count as caught.
+// The command passes patched copies of the files to the compiler with go build -overlay, so it
+// never modifies the source tree.
 //
-// The exit code is 0 if each mutant is caught by its test, 1 if one is not, and 2 after a wrong argument.
+// A failure is meaningful only if the bug caused it, so each test and each failing seed is also run
+// without the patch. A mutant does not count as caught if its patch does not compile or if its test
+// hangs.
+//
+// The exit code is 0 if every mutant is caught by its test, 1 if any mutant is missed, and 2 if the
+// arguments are invalid.
 package main

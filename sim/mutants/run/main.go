@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/mutants"
 )
 
-// docsSeeds is the default of -seeds with -update-docs.
+// docsSeeds is the default value of -seeds when -update-docs is set.
 const docsSeeds = 50
 
 type options struct {
@@ -36,7 +36,8 @@ func main() {
 	}
 }
 
-// run tries the mutants with these names, or all. It returns how many were not caught.
+// run checks the named mutants, or all mutants if names is empty. It returns the number that were
+// not caught.
 func run(o options, names []string) (missed int, err error) {
 	chosen, err := choose(names)
 	if err != nil {
@@ -73,7 +74,8 @@ func choose(names []string) (chosen []*mutants.Mutant, err error) {
 	return chosen, nil
 }
 
-// try runs a mutant's test, and the search if the options ask for it. It prints the results.
+// try runs a mutant's test and, if the options request it, searches for the bug with the simulator.
+// It prints the results.
 func try(o options, t *trials, m *mutants.Mutant) error {
 	if o.verbose {
 		fmt.Println(m.Text)

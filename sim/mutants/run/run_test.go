@@ -16,7 +16,8 @@ import (
 
 const root = "../../.."
 
-// The trials run in a module with one constant and one test.
+// This test runs the trials on a tiny module with a single constant. A mutant must count as caught
+// only if its patch compiles and turns a passing test into a failing one.
 func TestTrial_CountsOnlyAFailureThatThePatchCauses(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write := func(name, text string) {

@@ -4,6 +4,8 @@ package main
 
 import "testing"
 
+// Each of these mutants reintroduces a bug that VegaDB once had. The simulator must find each one
+// within 200 seeds.
 func TestSimulator_FindsReintroducedRealBugs(t *testing.T) {
 	t.Chdir(root)
 	chosen, err := choose([]string{

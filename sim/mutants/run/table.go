@@ -11,17 +11,18 @@ import (
 	"time"
 )
 
-// page has the table with the results of the searches.
+// page is the document that contains the table of simulator search results.
 const page = "docs/reliability.md"
 
 var (
-	// table matches the head of the table, and its rows.
+	// table matches the results table. It captures the header and the rows.
 	table = regexp.MustCompile(`(\| searched on \| first failing seed \| mutants \|\n.*\n)((?:\|.*\n)*)`)
-	// row matches the result of a search (the first two cells), and the names of the mutants with that result.
+	// row matches one table row. It captures the search result (the first two cells) and the names
+	// of the mutants with that result.
 	row = regexp.MustCompile(`\| (.+ \| .+) \| (.+) \|`)
 )
 
-// writeDocs records the result of today's search for a mutant.
+// writeDocs records the first failing seed for a mutant in the results table, with today's date.
 func writeDocs(name, seed string) error {
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -34,9 +35,10 @@ func writeDocs(name, seed string) error {
 	return os.WriteFile(page, []byte(changed), 0o644)
 }
 
-// updateTable moves a mutant to the row of a result. The other mutants keep their results and dates.
+// updateTable returns text with the named mutant moved to the table row for result. All other
+// mutants keep their results and dates.
 func updateTable(text, name, result string) (string, error) {
-	match := table.FindStringSubmatch(text) // the whole table, its header, its rows
+	match := table.FindStringSubmatch(text) // the whole table, the header, and the rows
 	if match == nil {
 		return "", fmt.Errorf("%s has no table of searches", page)
 	}
@@ -56,8 +58,8 @@ func updateTable(text, name, result string) (string, error) {
 	return strings.Replace(text, match[0], changed, 1), nil
 }
 
-// byDateAndSeed orders results such as "2026-01-31 | 9". It puts the newest date first, and seed 9
-// before seed 10.
+// byDateAndSeed compares results of the form "2026-01-31 | 9". It sorts the newest date first, and
+// orders seeds numerically within a date.
 func byDateAndSeed(a, b string) int {
 	const dateLen = len(time.DateOnly)
 	return cmp.Or(cmp.Compare(b[:dateLen], a[:dateLen]), len(a)-len(b), cmp.Compare(a, b))

@@ -14,20 +14,22 @@ import (
 	"github.com/prakashpandey/vegadb/sim/runner"
 )
 
-// trials builds and runs tests and simulators, with and without patches.
+// trials builds and runs tests and simulator binaries, both with and without a mutant's patch.
 type trials struct {
-	dir    string          // for patched files and programs
-	passed map[string]bool // the tests that have passed without a patch, by package and name
+	dir    string          // holds the patched files and the binaries
+	passed map[string]bool // the tests that passed without a patch, keyed by package and name
 }
 
 func newTrials(dir string) *trials { return &trials{dir: dir, passed: map[string]bool{}} }
 
-// path returns a path in the folder of t. name may be a path itself.
+// path returns the path of a file in t.dir. If name is itself a path, its slashes are replaced with
+// underscores.
 func (t *trials) path(name string) string {
 	return filepath.Join(t.dir, strings.ReplaceAll(name, "/", "_"))
 }
 
-// patch writes patched copies of a mutant's files. It returns their paths by the paths of the originals.
+// patch writes patched copies of the files that a mutant changes. It returns a map from each
+// original path to the path of its copy.
 func (t *trials) patch(m *mutants.Mutant) (replace map[string]string, err error) {
 	files, err := m.Apply()
 	replace = map[string]string{}
@@ -38,15 +40,16 @@ func (t *trials) patch(m *mutants.Mutant) (replace map[string]string, err error)
 	return replace, err
 }
 
-// test returns no error if a mutant's test passes without the patch and fails with it. output is that of the
-// last command.
+// test checks that a mutant's test passes without the patch and fails with it, and returns an error
+// otherwise. It also returns the output of the last command that it ran.
 func (t *trials) test(m *mutants.Mutant) (output string, err error) {
 	replace, err := t.patch(m)
 	if err != nil {
 		return "", fmt.Errorf("the patch does not apply: %w", err)
 	}
 	if !t.passed[m.Package+m.Test] {
-		// Each package has its own program, which go links only once.
+		// Use a separate binary path for each package, so that go links each unpatched test binary
+		// only once.
 		output, err = t.runTest(m, t.path(m.Package+".test"), nil)
 		if err != nil || !strings.Contains(output, "--- PASS: "+m.Test+" ") {
 			return output, errors.New("the test does not pass without the patch")
@@ -65,7 +68,8 @@ func (t *trials) test(m *mutants.Mutant) (output string, err error) {
 	return output, err
 }
 
-// runTest builds the program of a mutant's test with some files replaced, and runs the test.
+// runTest builds the test binary for a mutant's package at the path program, using the file
+// replacements in replace, and runs the mutant's test.
 func (t *trials) runTest(m *mutants.Mutant, program string, replace map[string]string) (string, error) {
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
@@ -74,7 +78,7 @@ func (t *trials) runTest(m *mutants.Mutant, program string, replace map[string]s
 	if err := os.WriteFile(t.path("overlay.json"), overlay, 0o600); err != nil {
 		return "", err
 	}
-	// Neither vet nor debug information is worth its time here.
+	// Skip vet and debug information to speed up the build.
 	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", t.path("overlay.json"),
 		"-tags", m.Tag, "-o", program, m.Package)
 	if output, err := build.CombinedOutput(); err != nil {
@@ -86,7 +90,9 @@ func (t *trials) runTest(m *mutants.Mutant, program string, replace map[string]s
 	return string(output), err
 }
 
-// search runs simulated clusters with a mutant, from seed 1 on. It returns the first run that fails, or nil.
+// search runs the simulator with the mutant's patch, trying the given number of seeds starting at 1.
+// It returns the first run that fails, or nil if all pass. It returns an error if that seed also
+// fails without the patch.
 func (t *trials) search(m *mutants.Mutant, seeds int) (*runner.Run, error) {
 	replace, err := t.patch(m)
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package maps has one file that package seeded adds to Go's own package internal/runtime/maps. The
-// replacements in edits.go call it.
+// Package maps contains a file that package seeded adds to Go's internal/runtime/maps package. The
+// replacements in edits.go insert the calls to it.
 package maps

@@ -7,9 +7,10 @@ import (
 	"unsafe"
 )
 
-// seededHash gives all pointers the same hash. Their order in a map then follows from the order of
-// insertions and not from their addresses, which change when a program allocates more. A context
-// keeps its children in such a map, for example.
+// seededHash hashes a map key, and returns the same hash for all pointers. The iteration order of
+// pointer keys then depends on the order of insertion rather than on their addresses, which change
+// whenever the program allocates more memory. Such maps are common: for example, a context stores
+// its children in one.
 func seededHash(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	t := typ.Key
 	if i := t.InterfaceType(); i != nil && *(*unsafe.Pointer)(key) != nil {

@@ -1,3 +1,3 @@
-// Package runtime has one file that package seeded adds to Go's own package runtime. The statements
-// in edits.go call it.
+// Package runtime contains a file that package seeded adds to Go's runtime package. The edits in
+// edits.go insert the calls to it.
 package runtime

@@ -4,32 +4,33 @@ package runtime
 
 import "unsafe"
 
-// seeded is the state of the seeded runtime. Only one thread exists, so nothing guards it.
+// seeded is the state of the seeded runtime. It needs no locking because there is only one thread.
 //
-// Each purpose has its own stream of random numbers. So a program takes the same course when it also prints
-// something: that allocates, and may start a garbage collection, but does not change who runs next.
+// Each use of randomness has a separate random stream. This keeps a run unchanged when the program
+// prints more output: printing allocates memory and may trigger a garbage collection, but does not
+// affect which goroutine runs next.
 var seeded struct {
-	pick  uint64 // which goroutine runs next, and how long it takes
-	order uint64 // the order in which select looks at its cases
+	pick  uint64 // which goroutine runs next, and how far the clock advances
+	order uint64 // the order in which select polls its cases
 	user  uint64 // math/rand, crypto/rand, hash/maphash
-	cheap uint64 // everything else in package runtime: samples of profiles, caches
+	cheap uint64 // all other uses in the runtime, such as profile sampling and caches
 
-	// maps is the hash seed of new maps, and decides where iterations begin. It changes only with
-	// the choice of a goroutine, so that it does not matter how many maps a goroutine uses, or
-	// which of them the compiler puts on the stack.
+	// maps is the hash seed for new maps, and determines where map iterations start. It changes
+	// only when a goroutine is scheduled, so the run does not depend on how many maps a goroutine
+	// uses or on which of them the compiler allocates on the stack.
 	maps uint64
 
 	seed     uint64
-	variable string // SEED=n
+	variable string // the environment entry "SEED=n"
 
-	reads  int    // readings of the clock since the last choice
-	timers uint32 // how many were created
+	reads  int    // number of clock reads since the last goroutine switch
+	timers uint32 // number of timers created so far
 
-	// A garbage collection interrupts a goroutine. Before that continues, the goroutines run that
-	// the collection woke.
+	// interrupted is the goroutine that the current garbage collection suspended. The goroutines
+	// that the collection wakes up run before it resumes.
 	interrupted guintptr
-	ready       uint32 // how many goroutines could run before
-	woken       uint32 // how many of the woken ran
+	ready       uint32 // number of goroutines that were runnable before the collection
+	woken       uint32 // number of woken goroutines that have run so far
 }
 
 // seededInit reads the seed from the environment variable SEED. It runs before the first random
@@ -48,7 +49,7 @@ func seededInit() {
 	faketime = 1767225600e9 // 2026-01-01
 }
 
-// seededStreams sets all streams of random numbers to their beginning.
+// seededStreams resets all random streams to the initial state for the given seed.
 func seededStreams(seed uint64) {
 	for _, stream := range []*uint64{&seeded.pick, &seeded.order, &seeded.maps, &seeded.user, &seeded.cheap} {
 		*stream = seededNext(&seed)
@@ -57,7 +58,7 @@ func seededStreams(seed uint64) {
 
 //go:linkname seededRestart
 func seededRestart(seed uint64) {
-	timeSleep(1e6) // the runtime's own goroutines come to rest
+	timeSleep(1e6) // let the runtime's background goroutines go idle
 	faketime += 1e9 - faketime%1e9
 	seededStreams(seed)
 }
@@ -65,7 +66,8 @@ func seededRestart(seed uint64) {
 //go:linkname seededRand
 func seededRand() uint64 { return seededNext(&seeded.user) }
 
-// seededHashes chooses the hash function that all processors have.
+// seededHashes initializes the keys of the portable hash function, which gives the same results on
+// all CPUs.
 func seededHashes() {
 	var stream uint64
 	for i := range hashkey {
@@ -78,7 +80,7 @@ func seededEnvironment() []string {
 	return []string{seeded.variable, "TZ=UTC", "GOTRACEBACK=all"}
 }
 
-// seededNext returns the next number of a stream (SplitMix64).
+// seededNext advances a random stream and returns its next value, using the SplitMix64 algorithm.
 //
 //go:nosplit
 func seededNext(stream *uint64) uint64 {
@@ -89,7 +91,7 @@ func seededNext(stream *uint64) uint64 {
 	return z ^ z>>31
 }
 
-// seededFill is the source of crypto/rand.
+// seededFill fills b with pseudorandom bytes. It replaces the entropy source of crypto/rand.
 //
 //go:linkname seededFill
 func seededFill(b []byte) int {
@@ -99,7 +101,9 @@ func seededFill(b []byte) int {
 	return len(b)
 }
 
-// seededPick moves the goroutine that runs next to the head of pp's queue: a random one of all that can run.
+// seededPick chooses a random runnable goroutine and moves it to the head of pp's run queue, so
+// that it runs next. If the chosen goroutine belongs to a stopped machine, it is parked and another
+// one is chosen.
 func seededPick(pp *p) {
 	for {
 		seededGather(pp)
@@ -119,18 +123,23 @@ func seededPick(pp *p) {
 	}
 }
 
-// seededCollect notes who can run when a garbage collection begins.
+// seededCollect records how many goroutines are runnable at the start of a garbage collection.
 func seededCollect() {
 	pp := getg().m.p.ptr()
 	seeded.ready = pp.runqtail - pp.runqhead + uint32(sched.runq.size)
 	seeded.woken = 0
 }
 
-// seededContinue picks the next goroutine after a garbage collection, so that all go on as if there
-// had been none. Those that the collection woke are behind those that could run before. They run
-// finalizers and the like. It reports false if the interrupted goroutine is not there.
+// seededContinue chooses the next goroutine after a garbage collection, in such a way that the
+// program continues as if the collection had not happened. It first schedules the goroutines that
+// the collection woke up, which run finalizers and similar tasks, and then resumes the interrupted
+// goroutine. In the run queue, the woken goroutines follow the ones that were already runnable.
+//
+// It returns false if the interrupted goroutine is not in the queue.
 func seededContinue(pp *p, n uint32) bool {
-	const most = 1000 // a woken goroutine may wait for another one by runtime.Gosched
+	// Limit the number of switches, because a woken goroutine may spin on runtime.Gosched while it
+	// waits for another goroutine.
+	const most = 1000
 	at := n
 	for i := seeded.ready; i < n; i++ {
 		if *seededQueue(pp, i) == seeded.interrupted {
@@ -149,12 +158,13 @@ func seededContinue(pp *p, n uint32) bool {
 	return true
 }
 
-// seededQueue returns place i of pp's queue.
+// seededQueue returns a pointer to element i of pp's run queue.
 func seededQueue(pp *p, i uint32) *guintptr {
 	return &pp.runq[(pp.runqhead+i)%uint32(len(pp.runq))]
 }
 
-// seededToHead moves the goroutine at place i to the head of pp's queue. The others keep their order.
+// seededToHead moves the goroutine at position i to the head of pp's run queue, preserving the
+// order of the others.
 func seededToHead(pp *p, i uint32) {
 	gp := *seededQueue(pp, i)
 	for ; i > 0; i-- {
@@ -163,7 +173,7 @@ func seededToHead(pp *p, i uint32) {
 	*seededQueue(pp, 0) = gp
 }
 
-// seededGather moves goroutines from the global queue to pp's as long as that has room.
+// seededGather moves as many goroutines as will fit from the global run queue to pp's run queue.
 func seededGather(pp *p) {
 	if sched.runq.empty() {
 		return
@@ -176,15 +186,17 @@ func seededGather(pp *p) {
 	unlock(&sched.lock)
 }
 
-// seededIdle lets time jump to the next timer. It reports false if there is none.
+// seededIdle advances the clock to the deadline of the next timer. It returns false if no timer is
+// pending.
 func seededIdle() bool {
 	when := getg().m.p.ptr().timers.wakeTime()
 	faketime = max(faketime, when)
 	return when != 0
 }
 
-// seededClock is called when the program reads the clock. Time advances with each choice of a goroutine. A loop
-// that waits for a moment without letting others run would never end, so that many readings take time too.
+// seededClock is called whenever the program reads the clock. Time normally advances only on
+// goroutine switches, so a loop that polls the clock without yielding would never finish. To
+// prevent that, each read after the first 1,000 advances the clock by a microsecond.
 func seededClock() {
 	seeded.reads++
 	if seeded.reads > 1000 {
@@ -192,14 +204,14 @@ func seededClock() {
 	}
 }
 
-// seededMachine owns goroutines. It lies where Go keeps a goroutine's profiler labels, which new
-// goroutines inherit.
+// seededMachine is the runtime state of a Machine. A goroutine's machine is stored in its profiler
+// labels field, because new goroutines inherit that field from their parent.
 type seededMachine struct {
 	stopped bool
-	held    gQueue // goroutines that could run if the machine did
+	held    gQueue // goroutines that become runnable when the machine resumes
 }
 
-// seededHold sets gp aside if its machine is stopped.
+// seededHold parks gp if its machine is stopped, and reports whether it did so.
 func seededHold(gp *g) bool {
 	m := (*seededMachine)(gp.labels)
 	if m == nil || !m.stopped {
@@ -224,7 +236,7 @@ func seededEnter(m unsafe.Pointer) {
 //go:linkname seededStop
 func seededStop(m unsafe.Pointer) {
 	(*seededMachine)(m).stopped = true
-	seededEnter(getg().labels) // returns after Resume if the machine stops itself
+	seededEnter(getg().labels) // blocks until Resume if the caller stopped its own machine
 }
 
 //go:linkname seededResume
@@ -242,14 +254,15 @@ func seededResume(p unsafe.Pointer) {
 	})
 }
 
-// seededTimer is the argument of a timer whose function time.AfterFunc runs.
+// seededTimer pairs a time.AfterFunc callback with the machine that it must run on.
 type seededTimer struct {
 	machine unsafe.Pointer
 	f       func()
 }
 
-// seededOwned returns how a new timer calls f with arg. A function of time.AfterFunc will run on
-// the machine that called time.AfterFunc.
+// seededOwned returns the function and argument to use for a new timer in place of f and arg. If
+// the timer is being created by time.AfterFunc on a machine, it wraps the callback so that the
+// callback runs on that machine.
 func seededOwned(f func(any, uintptr, int64), arg any) (func(any, uintptr, int64), any) {
 	function, ok := arg.(func())
 	if !ok || getg().labels == nil {

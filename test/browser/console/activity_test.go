@@ -23,7 +23,8 @@ func TestConsole_HeadlineSaysThatWritesAreRefused(t *testing.T) {
 	p.Wait(`document.querySelector('#state.good')`)
 }
 
-// cutOff is a JavaScript expression: the texts of the tables, headings and numbers that are too wide for their place.
+// clipped is a JavaScript expression that returns the text of the tables, headings and numbers that
+// are too wide for their containers.
 const cutOff = `[...document.querySelectorAll('main:not([hidden]) :is(.wide, th, td.number)')]
 	.filter(e => e.scrollWidth > e.clientWidth + 1 || e.getBoundingClientRect().right > innerWidth)
 	.map(e => e.textContent.slice(0, 80)).join(' | ')`

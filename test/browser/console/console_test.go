@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// node runs a node whose console may write.
+// node starts a node whose console allows writes.
 func node(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	return vegadbtest.Start(t, append([]func(*vegadb.Config){func(c *vegadb.Config) {
@@ -29,7 +29,8 @@ func node(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
 	}}, options...)...)
 }
 
-// cluster runs nodes until the test's pages are closed.
+// cluster starts a development cluster. It is shut down after the pages that the test opens have
+// been closed.
 func cluster(t *testing.T, nodes int, cfg vegadb.Config) *vegadb.DevCluster {
 	t.Helper()
 	c, err := vegadb.StartDevCluster(t.Context(), nodes, vegadb.DevConfig{Node: cfg})
@@ -51,7 +52,7 @@ func connect(t *testing.T, addr string, o client.Options) *client.Client {
 	return db
 }
 
-// put stores some keys.
+// put stores the value "value of KEY" under each key.
 func put(t *testing.T, db *client.Client, keys ...string) {
 	t.Helper()
 	for _, key := range keys {
@@ -63,7 +64,7 @@ func put(t *testing.T, db *client.Client, keys ...string) {
 
 func page(n *vegadb.Node, name string) string { return "http://" + n.AdminAddr() + "/#/" + name }
 
-// texts is a JavaScript expression: the texts of all buttons that can be seen.
+// buttonTexts is a JavaScript expression that returns the labels of all visible buttons.
 const texts = `[...document.querySelectorAll('main:not([hidden]) button')].map(b => b.textContent).join('|')`
 
 func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
@@ -108,7 +109,7 @@ func TestConsole_DrainThatItsButtonStartsEnds(t *testing.T) {
 	p.Click("dialog .main")
 	p.Wait(last + `.textContent.includes('draining')`)
 	p.Wait(last + `.children[4].textContent === '0' && ` + last + `.children[3].textContent === '0'`)
-	p.Click("#cluster tbody tr:last-child button") // Cancel drain
+	p.Click("#cluster tbody tr:last-child button") // the button is now "Cancel drain"
 	p.Wait(`document.querySelector('dialog[open]')`)
 	p.Click("dialog .main")
 	p.Wait(last + `.textContent.includes('active')`)
@@ -120,7 +121,7 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	put(t, db, "cart:1", "shop:1", "shop:2")
 	p := browser.Open(t, page(n, "keys"))
 	p.Wait(`document.querySelectorAll('.list tbody tr').length === 3`)
-	p.Press("c*:1") // the field has the focus
+	p.Press("c*:1") // the search field has the focus
 	p.Press("\r")
 	p.Wait(`document.querySelectorAll('.list tbody tr').length === 1`)
 	p.Click(".list .link")
@@ -131,7 +132,8 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	if v, err := db.Get(t.Context(), "cart:1"); err != nil || string(v) != "new" {
 		t.Errorf("Get after the edit = %q, %v; want new", v, err)
 	}
-	p.Wait(`document.querySelector('.value').textContent.includes('· 3 B')`) // the buttons are redrawn, too
+	// Wait for the new size, because the buttons are redrawn along with it.
+	p.Wait(`document.querySelector('.value').textContent.includes('· 3 B')`)
 	p.Click(".value .danger")
 	p.Wait(`document.querySelector('dialog[open]')`)
 	p.Click("dialog .main")
@@ -195,7 +197,7 @@ func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
 		if seen := browser.Value[string](p, texts); strings.Contains(seen, "Drain") != writes || strings.Contains(seen, "Back up") != writes {
 			t.Errorf("%s sees the buttons %s", user, seen)
 		}
-		p.Press("3") // the page Keys
+		p.Press("3") // shortcut for the Keys page
 		p.Wait(`document.querySelector('.list .link')`)
 		p.Click(".list .link")
 		p.Wait(`document.querySelector('.value textarea')?.value === 'value of k'`)
@@ -225,7 +227,7 @@ func TestConsole_FirstPageFailsWhileTheArchiveCannotBeUsed(t *testing.T) {
 	p := browser.Open(t, page(n, ""))
 	const first = `document.querySelector('main:not([hidden])')`
 	p.Wait(first + `?.querySelector('h1 .good')`)
-	// A file in the place of the folder keeps the node from making the archive again.
+	// Replace the directory with a file, so that the node cannot recreate the archive.
 	suite.EventuallySucceeds(t, func() error { return errors.Join(os.RemoveAll(mount), os.WriteFile(mount, nil, 0o600)) })
 	put(t, db, "a")
 	p.Wait(first + `.querySelector('h1 .bad') && ` + first + `.textContent.includes('the archive cannot be used')`)

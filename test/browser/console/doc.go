@@ -1,4 +1,5 @@
-// Package console tests the operators' console (internal/server/console) in a real browser, with real nodes:
+// Package console tests the web console for operators (internal/server/console) in a real browser
+// against real nodes. Run it with:
 //
 //	make test-browser
 package console

@@ -8,11 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
-// elements is a JavaScript expression: the rows of the value that is shown, without their buttons.
+// elements is a JavaScript expression that returns the rows of the displayed value, without their
+// buttons.
 const elements = `[...document.querySelectorAll('.elements tbody tr')].map(
 	r => [...r.cells].filter(c => !c.querySelector('button')).map(c => c.textContent).join(' '))`
 
-// press clicks the first button with a text inside an element.
+// press clicks the first button with the given text within the element that the selector inside
+// matches.
 func press(p *browser.Page, inside, text string) {
 	button := fmt.Sprintf(`[...document.querySelectorAll('%s button')].find(b => b.textContent === %q)`, inside, text)
 	p.Wait(fmt.Sprintf(`(b => b && (b.click(), true))(%s)`, button))
@@ -65,7 +67,8 @@ func TestConsole_ValuesHavePagesOrdersGroupsAndEditors(t *testing.T) {
 	press(p, ".list", "queue")
 	press(p, ".value", "tail first")
 	shows("3 -1 a to -3 a")
-	press(p, ".elements", "Remove") // the last element, although the first is equal
+	// This must remove the last element, even though the first has the same value.
+	press(p, ".elements", "Remove")
 	press(p, "dialog[open]", "Remove")
 	shows("2 -1 b to -2 a")
 	press(p, ".elements", "Edit")
@@ -149,7 +152,7 @@ func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 	p.Wait(elements + `.join() === 'name Ann'`)
 }
 
-// run executes a script, at the node's client port, as a client would.
+// run executes a Lua script through the node's client port.
 func run(t *testing.T, n *vegadb.Node, script string) {
 	t.Helper()
 	if reply := send(t, n.Addr(), "EVAL", script, "0"); reply[0] == '-' {

@@ -24,7 +24,7 @@ func send(t *testing.T, addr string, args ...string) string {
 	return c.Next()
 }
 
-// member returns the settings of a node that keeps its data in a new folder below dir.
+// member returns the configuration of a node that stores its data in a new subdirectory of dir.
 func member(dir, name, join string) vegadb.Config {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
@@ -38,8 +38,9 @@ func member(dir, name, join string) vegadb.Config {
 	return cfg
 }
 
-// TestMain runs a node in place of the tests if a test has started the program for that. Only a
-// process of its own can be killed.
+// TestMain runs a node instead of the tests if CONSOLE_TEST_NODE is set. A test that needs to kill
+// a node runs the test binary again with this variable, because only a separate process can be
+// killed.
 func TestMain(m *testing.M) {
 	dir, join, isNode := strings.Cut(os.Getenv("CONSOLE_TEST_NODE"), "\n")
 	if !isNode {
@@ -50,7 +51,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	fmt.Println(n.Addr())
-	_, _ = os.Stdin.Read(make([]byte, 1)) // ends with the test's process
+	_, _ = os.Stdin.Read(make([]byte, 1)) // blocks until the parent process exits
 }
 
 func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t *testing.T) {
@@ -107,7 +108,7 @@ func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t
 	says(".missing", "No figures from killed")
 	says(".events", "node killed is down")
 	says(".events", "at node killed")
-	says("#errors", "3 errors") // the page keeps the past of the dead node
+	says("#errors", "3 errors") // the dead node's history is still shown
 }
 
 func TestConsole_OverviewShowsTheTextOfErrors(t *testing.T) {

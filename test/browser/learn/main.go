@@ -1,5 +1,6 @@
-// Command learn writes lab/lessons: a page for each experiment of the laboratory, with the picture
-// that the laboratory draws. It also records these runs for package experiments.
+// Command learn generates lab/lessons, which contains a Markdown page for each of the laboratory's
+// experiments, with the diagram that the laboratory draws for it. It also records the runs behind
+// these diagrams for package experiments.
 //
 //	go -C test/browser run ./learn
 package main
@@ -26,7 +27,8 @@ import (
 	"github.com/prakashpandey/vegadb/lab/site"
 )
 
-// The module's directory, seen from the module of the browser tests, and what is written in it.
+// source is the root of the main module, relative to the browser test module. The other paths name
+// the generated files, relative to source.
 const (
 	source   = "../.."
 	pages    = "lab/lessons"
@@ -49,7 +51,8 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	// Without recordings, the page simulates the first runs.
+	// Build the site without recordings, so that the page simulates the first run of each
+	// experiment.
 	if err := errors.Join(site.WritePage(dir, nil), site.WriteSimulator(ctx, dir, os.Stderr)); err != nil {
 		return err
 	}
@@ -67,7 +70,7 @@ func run(ctx context.Context) error {
 	style = append(slices.Clone(theme.CSS), style...)
 	tab, end := chromedp.NewContext(ctx)
 	defer end()
-	var lines []string // of the recordings
+	var lines []string // one line per recording
 	for _, e := range experiments.All() {
 		url := fmt.Sprintf("http://%s/?%d#/%d", l.Addr(), e.Number, e.Number)
 		picture, err := play(tab, url, 768, chromedp.Evaluate[string]("window.lab.picture()"))
@@ -91,7 +94,7 @@ func run(ctx context.Context) error {
 	if err := os.WriteFile(recorded, []byte("{\n"+strings.Join(lines, ",\n")+"\n}\n"), 0o644); err != nil {
 		return err
 	}
-	// The picture of the laboratory for the README.
+	// Take the screenshot of the laboratory that appears in the README.
 	png, err := play(tab, fmt.Sprintf("http://%s/?photo#/5", l.Addr()), 700, chromedp.CaptureScreenshot())
 	if err != nil {
 		return err
@@ -99,8 +102,8 @@ func run(ctx context.Context) error {
 	return os.WriteFile(filepath.Join(pages, "laboratory.png"), png, 0o644)
 }
 
-// play opens an experiment with reduced motion, so that its first run jumps to the end. It then returns the
-// result of capture.
+// play opens an experiment with reduced motion, which makes its first run jump to the end, and then
+// returns the result of capture.
 func play[T any](ctx context.Context, url string, height int64, capture chromedp.Action[T]) (none T, err error) {
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1180, height)); err != nil {
 		return none, err
@@ -121,12 +124,12 @@ func play[T any](ctx context.Context, url string, height int64, capture chromedp
 	return chromedp.Run(ctx, capture)
 }
 
-// hidden are the parts of a diagram that only the page needs.
+// hidden matches the parts of a diagram that only the interactive page needs.
 var hidden = regexp.MustCompile(
 	`<rect [^>]*class="band[^>]*></rect>|<path [^>]*class="near"></path>| data-says="[^"]*"`)
 
-// standalone makes a diagram a file of its own: with a name space, a ground, and the part of the
-// page's style that is for diagrams.
+// standalone turns a diagram into a self-contained SVG file by adding a namespace, a background,
+// and the diagram rules from the page's style sheet.
 func standalone(svg, style string) []byte {
 	colours, _, _ := strings.Cut(style[strings.Index(style, ":root"):], "}")
 	_, rules, _ := strings.Cut(style, "/* The diagram. */")

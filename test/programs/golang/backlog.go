@@ -10,7 +10,8 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// Backlog is Run for the bulk operations of asynq on a number of tasks. Each operation is one script.
+// Backlog is like Run, but exercises asynq's bulk operations on the given number of tasks. Each
+// operation runs as a single Lua script.
 func Backlog(tasks, addr string) { report(func() { asynqBacklog(must(strconv.Atoi(tasks)), addr) }) }
 
 func asynqBacklog(tasks int, addr string) {

@@ -6,7 +6,8 @@ import (
 	"github.com/centrifugal/centrifuge"
 )
 
-// centrifugeNodes publishes at one node of a chat server, and reads the history and the presence at another.
+// centrifugeNodes publishes on one Centrifuge node and reads the channel's history and presence on
+// another.
 func centrifugeNodes(addr string) {
 	open := func() (*centrifuge.Node, *centrifuge.RedisPresenceManager) {
 		node := must(centrifuge.New(centrifuge.Config{}))

@@ -34,7 +34,7 @@ func goRedis(addr string) {
 	}
 	check(scan.Err())
 	slices.Sort(keys)
-	equal("scan", slices.Compact(keys), // SCAN may repeat keys
+	equal("scan", slices.Compact(keys), // SCAN may return a key more than once
 		[]string{"a", "b", "c"})
 
 	sub := c.Subscribe(ctx, "news")
@@ -84,8 +84,8 @@ func redigoClient(addr string) {
 	equal("script", must(redigo.Int(script.Do(c, "a", 5))), 7)
 }
 
-// checkCache reads the key a through a client's own cache, which the server invalidates when another client
-// writes. It accepts a server that invalidates too much, as a cluster does.
+// checkCache reads the key "a" through a client-side cache, which the server must invalidate when
+// another client writes the key. Extra invalidations, which a cluster may send, are allowed.
 func checkCache(set func(value string) error, get func() (string, error)) {
 	check(set("1"))
 	equal("get", must(get()), "1")

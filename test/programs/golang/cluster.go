@@ -8,8 +8,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// repeat retries a command until it succeeds, for up to 40 seconds. An application has to do the same,
-// because a cluster client gives up before a new leader is elected.
+// retry runs a command until it succeeds, for up to 40 seconds. A real application has to do the
+// same, because cluster clients give up before a new leader is elected.
 func repeat(command func() error) {
 	for end := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		if err := command(); err == nil || time.Now().After(end) {
@@ -19,7 +19,7 @@ func repeat(command func() error) {
 	}
 }
 
-// fiftyKeys writes the keys 0 to 49, each with its name as the value, and reads them back.
+// fiftyKeys writes the keys 0 to 49, each with its own name as the value, and reads them back.
 func fiftyKeys(set func(key string) error, get func(key string) (string, error)) {
 	var got, want [50]string
 	for i := range want {
@@ -36,8 +36,8 @@ func fiftyKeys(set func(key string) error, get func(key string) (string, error))
 }
 
 func goRedisCluster(addr string) {
-	// As docs/redis-compatibility.md recommends: by default, the client may keep the address of a failed leader
-	// for a minute.
+	// Reload the cluster state every second, as docs/redis-compatibility.md recommends. By default,
+	// the client may keep using a failed leader's address for a minute.
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}, ClusterStateReloadInterval: time.Second})
 	fiftyKeys(
 		func(key string) error { return c.Set(ctx, key, key, 0).Err() },
@@ -59,8 +59,9 @@ func goRedisCluster(addr string) {
 	})
 }
 
-// rueidisCluster and valkeyCluster let the library detect the kind of server. If it took a cluster's
-// Redis Cluster port for a single server, MOVED would end the program.
+// rueidisCluster and valkeyCluster let the library detect whether the server is a cluster. If the
+// library mistook the Redis Cluster port for a single server, the program would fail on a MOVED
+// reply.
 func rueidisCluster(addr string) {
 	c := newRueidis(addr)
 	fiftyKeys(

@@ -11,15 +11,17 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// Queue enqueues jobs with asynq until there is a file stop, and writes each accepted one into the
-// file accepted. With the role "work" it runs jobs, and writes them into the file ran.
+// Queue runs the asynq producer or worker for the failover test. The worker, whose role is "work",
+// runs jobs and appends their IDs to the file "ran". The producer enqueues jobs until the file
+// "stop" exists, and appends the ID of each accepted job to the file "accepted".
 func Queue(role, addr string) {
 	server := asynq.RedisClientOpt{Addr: addr}
 	if role == "work" {
 		ran := lines("ran")
 		worker := asynq.NewServer(server, asynq.Config{
 			Concurrency: 16, DelayedTaskCheckInterval: time.Second, LogLevel: asynq.FatalLevel,
-			TaskCheckInterval: 20 * time.Millisecond, // by default, a worker sleeps a second when its queue is empty
+			// By default, a worker sleeps for a second when its queue is empty.
+			TaskCheckInterval: 20 * time.Millisecond,
 			RetryDelayFunc:    func(int, error, *asynq.Task) time.Duration { return time.Second },
 		})
 		check(worker.Run(asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error {
@@ -30,14 +32,16 @@ func Queue(role, addr string) {
 	accepted := lines("accepted")
 	queue := asynq.NewClient(server)
 	var producers sync.WaitGroup
-	for p := range 2 { // a worker takes one job after the other
+	// Two producers are enough, because a worker fetches its jobs one at a time.
+	for p := range 2 {
 		producers.Go(func() {
 			for i := 0; !exists("stop"); i++ {
 				id := fmt.Sprintf("%d-%d", p, i)
 				for {
 					_, err := queue.Enqueue(asynq.NewTask("job", []byte(id)),
 						asynq.TaskID(id), asynq.MaxRetry(1000), asynq.Retention(time.Hour))
-					if err == nil || errors.Is(err, asynq.ErrTaskIDConflict) { // conflict: an earlier try has succeeded
+					// A conflict means that an earlier attempt succeeded.
+					if err == nil || errors.Is(err, asynq.ErrTaskIDConflict) {
 						break
 					}
 					time.Sleep(50 * time.Millisecond)

@@ -1,5 +1,6 @@
-// Package golang has the Go programs: each does the main job of a library as that library's
-// documentation shows it.
+// Package golang contains the programs that test Go libraries against VegaDB. Each program uses a
+// library's main features in the way that its documentation shows. See test/programs for how they
+// are run.
 package golang
 
 import (
@@ -10,14 +11,15 @@ import (
 	"strings"
 )
 
-// Program is one program. It connects to addr and panics at the first result that is wrong.
+// A Program tests one library. Run connects to addr and panics at the first wrong result. Checks is
+// the description shown in the results table.
 type Program struct {
 	Module string // the library's module path
 	Checks string
 	Run    func(addr string)
 }
 
-// Programs are the programs by name.
+// Programs holds all programs, keyed by name.
 var Programs = map[string]Program{
 	"asynq":             {"github.com/hibiken/asynq", "jobs: at once, later, unique; statistics", asynqJobs},
 	"centrifuge":        {"github.com/centrifugal/centrifuge", "two nodes share a channel's history and presence", centrifugeNodes},
@@ -40,7 +42,7 @@ var Programs = map[string]Program{
 	"watermill":         {"github.com/ThreeDotsLabs/watermill-redisstream", "messages over a stream with a consumer group", watermillStream},
 }
 
-// Run runs a program, prints its steps, and exits with 1 if it fails.
+// Run runs the named program and prints each step. It exits with code 1 if the program fails.
 func Run(name, addr string) { report(func() { Programs[name].Run(addr) }) }
 
 func report(program func()) {
@@ -54,19 +56,21 @@ func report(program func()) {
 	fmt.Println("PASS")
 }
 
-// Version is the version of a module in this program.
+// Version returns the version of a module that is linked into this binary.
 func Version(module string) string {
 	info, _ := debug.ReadBuildInfo()
 	for _, m := range info.Deps {
 		if m.Path == module {
 			version := strings.TrimPrefix(m.Version, "v")
-			return version[:min(len(version), len("0.0.0-20060102"))] // of a commit: its date
+			// Truncate a pseudo-version after its date.
+			return version[:min(len(version), len("0.0.0-20060102"))]
 		}
 	}
 	return "unknown"
 }
 
-// lastStep is the name of the last comparison that has passed. A process runs only one program.
+// lastStep is the name of the last comparison that passed. It can be global because each process
+// runs only one program.
 var lastStep = "start"
 
 func equal(name string, got, want any) {

@@ -13,8 +13,8 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// SentinelWriter pushes numbers to a list with go-redis or rueidis, until its process is killed. It uses the
-// options that the docs recommend.
+// SentinelWriter pushes numbers to a list with go-redis or rueidis until the process is killed. It
+// uses the client options that the docs recommend.
 func SentinelWriter(library, list string, sentinels []string) {
 	ctx := context.Background()
 	var push func(number string) error
@@ -47,7 +47,8 @@ func SentinelWriter(library, list string, sentinels []string) {
 			}
 		}
 	}
-	for range 3 { // so that some write is usually in flight
+	// Use several writers, so that a write is usually in flight.
+	for range 3 {
 		go write()
 	}
 	write()

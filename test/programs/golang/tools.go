@@ -126,7 +126,7 @@ func ginSessions(addr string) {
 	equal("counts", counts, "123")
 }
 
-// redisExporter compares metrics with what it has done on the server.
+// redisExporter writes some keys and checks that the exported metrics reflect them.
 func redisExporter(addr string) {
 	c := newGoRedis(addr)
 	check(c.MSet(ctx, "a", "12345", "b", 1).Err())
@@ -135,7 +135,8 @@ func redisExporter(addr string) {
 		CheckSingleKeys: "db0=a",
 	}))
 	server := httptest.NewServer(e)
-	// INFO counts the keys of this node's replica, and a follower applies a write a moment after the leader.
+	// Retry, because INFO counts the keys in this node's replica, and a follower applies a write
+	// slightly later than the leader.
 	var metrics string
 	repeat(func() error {
 		metrics = page(http.DefaultClient, server.URL+"/metrics")

@@ -16,35 +16,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// backupFile is a snapshot file that is open for a backup.
+// backupFile is an open snapshot file that clients read as part of a backup.
 type backupFile interface {
 	io.ReaderAt
 	io.Closer
 }
 
-// backupPart is one partition of a backup.
+// A backupPart is one partition's share of a backup. It starts as a copy-on-write view of the
+// partition, which is then written to a snapshot file and released.
 type backupPart struct {
 	view   *partition.BackupView
-	ctx    context.Context // ends with close
+	ctx    context.Context // canceled by close
 	cancel context.CancelFunc
 
-	start   sync.Once     // writes the file, or closes the view unread
-	written chan struct{} // closed when the following fields are set
+	start   sync.Once     // writes the file, or closes the unread view
+	written chan struct{} // closed once info and err are set
 	info    nodeapi.BackupInfo
 	err     error
 
-	reported atomic.Bool // a client has got err
+	reported atomic.Bool // whether err has been returned to a client
 
 	mu   longlock.Mutex // held during a read
 	file backupFile     // guarded by mu; nil after an error or close
 }
 
-// addPart adds a part to a backup, and takes over its view. On a node with a disk, the part's file is written in
-// the background, after those of earlier calls.
+// addPart adds a part for view to backup and takes ownership of the view. On a node with a disk,
+// the part's file is written in the background, after the files of earlier calls.
 func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	part := &backupPart{view: view, written: make(chan struct{})}
 	part.ctx, part.cancel = context.WithCancel(m.ctx)
-	view.AllowCancel() // also while it waits for its turn
+	// The view may be canceled even while it is waiting to be written.
+	view.AllowCancel()
 	if m.Disk != nil {
 		view.SpillTo(m.Disk.NewSpill(view.Meta))
 	}
@@ -52,16 +54,18 @@ func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	if m.Disk == nil {
 		return
 	}
-	// The writes that the barrier has stopped get the processor and the disk first.
+	// Delay the write briefly, so that the client writes that the barrier blocked can use the CPU
+	// and the disk first.
 	const delay = 10 * time.Millisecond
-	time.AfterFunc(delay, func() { // part.close waits for the write, or prevents it
+	// No other cleanup is needed, because part.close either waits for this write or prevents it.
+	time.AfterFunc(delay, func() {
 		m.writing.Lock()
 		defer m.writing.Unlock()
 		m.writeOnce(part)
 	})
 }
 
-// awaitFile writes the file of a part, unless that has already started, and waits for it.
+// awaitFile waits until the part's file is written, and starts writing it if necessary.
 func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	select {
 	case <-part.written:
@@ -69,7 +73,8 @@ func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	default:
 	}
 	if m.Disk == nil && !m.inMemory.claim(part) {
-		m.open.closeIdle(m.Clock(), backupIdle) // for the next attempt
+		// Close idle backups, so that the client's retry can succeed.
+		m.open.closeIdle(m.Clock(), backupIdle)
 		return wire.Errorf(wire.Busy, "a node without a disk keeps only %d files of backups; "+
 			"try again when one has been read", maxBackupsInMemory)
 	}
@@ -82,8 +87,9 @@ func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	}
 }
 
-// result returns the error of a written part. The view is gone after a failed write, so the client gets its cause
-// only once. A resumed backup then starts over at a new moment.
+// result returns the outcome of writing the part. A failed write cannot be retried, because the
+// view has been released. The cause is therefore returned only once, and later calls return
+// nodeapi.ErrBackupGone, which makes a client that resumes the backup start a new one.
 func (part *backupPart) result() error {
 	if part.err != nil && part.reported.Swap(true) {
 		return nodeapi.ErrBackupGone
@@ -91,6 +97,8 @@ func (part *backupPart) result() error {
 	return part.err
 }
 
+// writeOnce writes the part's file and releases its view, unless the part has already been written
+// or closed.
 func (m *Manager) writeOnce(part *backupPart) {
 	part.start.Do(func() {
 		defer close(part.written)
@@ -131,7 +139,7 @@ func (m *Manager) write(part *backupPart) error {
 	return nil
 }
 
-// readAt reads from the written file.
+// readAt fills buf from offset off of the part's file, which must have been written.
 func (part *backupPart) readAt(buf []byte, off int64) (int, error) {
 	part.mu.Lock()
 	defer part.mu.Unlock()
@@ -142,10 +150,12 @@ func (part *backupPart) readAt(buf []byte, off int64) (int, error) {
 	if read < len(buf) {
 		return 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", part.view.Partition, off, err)
 	}
-	return read, nil // also at the end of the file
+	// A full read can return io.EOF at the end of the file, which is not an error here.
+	return read, nil
 }
 
-// close frees the view and the file. It interrupts the writing, and waits for that.
+// close releases the view and the file. If the file is being written, close interrupts the write
+// and waits for it to stop.
 func (part *backupPart) close() {
 	part.cancel()
 	part.start.Do(func() {
@@ -156,18 +166,21 @@ func (part *backupPart) close() {
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	if part.file != nil {
-		_ = part.file.Close() // no write can be lost, and the next start removes a temporary file
+		// The error can be ignored: no client write is at stake, and the next startup removes
+		// leftover temporary files.
+		_ = part.file.Close()
 		part.file = nil
 	}
 }
 
-// filesInMemory limits the files that a node without a disk has at one time.
+// filesInMemory limits how many backup files a node without a disk holds at a time.
 type filesInMemory struct {
 	mu    sync.Mutex
 	parts [maxBackupsInMemory]*backupPart // guarded by mu
 }
 
-// claim reports whether the part may have a file. It keeps its place until the part is closed.
+// claim reserves a slot for the part's file and reports whether one was available. The part keeps
+// the slot until it is closed.
 func (f *filesInMemory) claim(part *backupPart) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

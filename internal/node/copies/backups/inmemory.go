@@ -10,22 +10,24 @@ import (
 )
 
 const (
-	// backupMemory limits the size of a partition's file on a node without a disk.
+	// backupMemory is the maximum size of one partition's backup file on a node without a disk.
 	backupMemory = 128 << 20
 	chunkBytes   = 64 << 10
 )
 
-// ErrTooLargeForMemory is the error of a partition above that limit, or of one for which the container has no room.
-// It is shared, so never change it.
+// ErrTooLargeForMemory is returned by a node without a disk if a partition's file would exceed
+// backupMemory or would not fit in the container's free memory. The error value is shared and must
+// not be modified.
 var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
 	"this in-memory node cannot copy such a large partition: use vega-client dump")
 
-// writeInMemory is Disk.OpenForBackup for a node without a disk.
+// writeInMemory is the equivalent of Disk.OpenForBackup for a node without a disk.
 func (m *Manager) writeInMemory(
 	ctx context.Context, meta snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
 	budget := m.Partitions.Memory.Budget()
-	// Until the next garbage collection, Room still counts the files that were closed.
+	// Room still counts closed files as used until the next garbage collection, so use Headroom as
+	// a lower bound.
 	share := max(budget.Room(), budget.Headroom()) / (maxBackupsInMemory + 1)
 	file := &memoryFile{budget: budget, limit: min(backupMemory, share)}
 	info, err := snapshot.Encode(ctx, file, meta, entries)
@@ -35,7 +37,8 @@ func (m *Manager) writeInMemory(
 	return memoryReader{io.NewSectionReader(file, 0, file.size)}, info, nil
 }
 
-// memoryFile grows in chunks, so it never needs more memory than its size.
+// memoryFile is an append-only file in memory. It grows in fixed-size chunks, which avoids the
+// extra memory that reallocating a single slice would need.
 type memoryFile struct {
 	budget      *footprint.Budget
 	chunks      []*[chunkBytes]byte
@@ -61,7 +64,7 @@ func (f *memoryFile) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// ReadAt reads a range that lies within the file.
+// ReadAt implements io.ReaderAt. The requested range must be within the file.
 func (f *memoryFile) ReadAt(p []byte, off int64) (n int, err error) {
 	for n < len(p) {
 		n += copy(p[n:], f.chunkFrom(off+int64(n)))
@@ -71,8 +74,8 @@ func (f *memoryFile) ReadAt(p []byte, off int64) (n int, err error) {
 
 func (f *memoryFile) chunkFrom(off int64) []byte { return f.chunks[off/chunkBytes][off%chunkBytes:] }
 
-// memoryReader is the backupFile of a memoryFile.
+// memoryReader adapts a memoryFile to the backupFile interface.
 type memoryReader struct{ *io.SectionReader }
 
-// Close leaves the memory to the garbage collector.
+// Close does nothing, because the garbage collector frees the memory.
 func (memoryReader) Close() error { return nil }

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// fullCache returns a Manager without a disk and without room in its budget. overwrite replaces its 4 MB of values.
+// fullCache returns a Manager for a node that has no disk and no free memory in its budget. The
+// returned function overwrites all 4 MB of the node's values.
 func fullCache(t *testing.T) (m *Manager, overwrite func()) {
 	budget := footprint.NewBudget(80<<20, footprint.HostProcess{})
 	m, _ = newManager(t)

@@ -18,43 +18,50 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Disk writes the files of a node with a data directory. *snapshots.Store implements it.
+// Disk writes backup files on a node that has a data directory. *snapshots.Store implements it.
 type Disk interface {
-	// OpenForBackup returns a snapshot file with these entries. The file also implements io.ReaderAt.
+	// OpenForBackup returns an open snapshot file that contains the given entries. The file must
+	// also implement io.ReaderAt.
 	OpenForBackup(ctx context.Context, m snapshot.Meta, entries snapshot.Source) (io.ReadCloser, snapshot.Info, error)
-	// NewSpill returns the temporary file for a view.
+	// NewSpill returns a temporary file to which a view can spill the old values that it retains.
 	NewSpill(m snapshot.Meta) store.Spill
 }
 
 // ManagerOptions configure a Manager.
 type ManagerOptions struct {
 	Partitions *partition.Set
-	// Barrier commits a barrier in a cluster, and returns the number of its partitions.
+	// Barrier commits a barrier transaction in a cluster, and returns its ID and the number of
+	// partitions that it covers.
 	Barrier func(context.Context) (id txn.ID, partitions int, err error)
 
-	Disk  Disk            // nil: files are kept in memory
-	Pacer *snapshot.Pacer // limits the speed of reads; nil: no limit
+	Disk  Disk            // if nil, files are kept in memory
+	Pacer *snapshot.Pacer // limits the read rate; nil means no limit
 
-	// Each file names its cluster, and the cluster's initial number of partitions.
+	// Cluster and Founding are the cluster's ID and its initial number of partitions. They are
+	// stored in the header of each file.
 	Cluster  ring.NodeID
 	Founding int
 
-	Rand  io.Reader // for tokens
+	Rand  io.Reader // source of backup tokens
 	Clock func() time.Time
 }
 
-// Manager has the open backups of a node. It implements nodeapi.Backups. Its methods are safe for concurrent use.
+// Manager tracks the open backups of a node. It implements nodeapi.Backups. Its methods are safe
+// for concurrent use.
 type Manager struct {
 	ManagerOptions
 	open     openBackups
-	ctx      context.Context // ends with Close
+	ctx      context.Context // canceled by Close
 	cancel   context.CancelFunc
-	writing  longlock.Mutex // held while a file is written before a client has asked for it
+	writing  longlock.Mutex // serializes background file writes
 	inMemory filesInMemory
-	adding   sync.Mutex // held while a barrier's view is added, so that End does not close that backup meanwhile
+	// adding is held while AtBarrier adds a view, so that End cannot close the same backup
+	// concurrently.
+	adding sync.Mutex
 }
 
-// NewManager returns a Manager without backups. The partitions must call its AtBarrier.
+// NewManager returns a Manager with no open backups. The caller must arrange for the partitions to
+// call its AtBarrier method.
 func NewManager(o ManagerOptions) *Manager {
 	m := &Manager{ManagerOptions: o}
 	m.open.byToken = map[uint64]*openBackup{}
@@ -62,14 +69,15 @@ func NewManager(o ManagerOptions) *Manager {
 	return m
 }
 
-// Close closes all backups, and refuses new ones.
+// Close closes all backups and rejects new ones.
 func (m *Manager) Close() {
 	m.cancel()
 	m.open.Close()
 }
 
-// Expire closes the backups that have not been read for a minute. Without a disk, views stay open until
-// the client asks for them, so a backup is also closed if it makes writes wait for memory.
+// Expire closes the backups that have not been read for a minute. On a node without a disk, views
+// stay open until the client reads them, so Expire closes idle backups immediately if their views
+// are making writes wait for memory.
 func (m *Manager) Expire(now time.Time) {
 	timeout := backupTimeout
 	if m.Disk == nil && m.Partitions.Memory.ViewLevel() >= footprint.Short {
@@ -78,11 +86,13 @@ func (m *Manager) Expire(now time.Time) {
 	m.open.closeIdle(now, timeout)
 }
 
-// BeginAll fixes the moment of a backup of all partitions, and returns its token and their number. The backup
-// includes every write that was acknowledged before the call. Read each partition at its leader, then call End
-// there. replaced is the token of a backup that the client has given up, or 0.
+// BeginAll starts a backup of all partitions, and returns its token and the number of partitions.
+// The backup includes every write that was acknowledged before the call. The client should Read
+// each partition on its leader and then call End on the same node. replaced is the token of a
+// backup that the client has abandoned, which BeginAll closes, or 0.
 //
-// In a cluster, this node must be the coordinator. Errors: those of the coordinator, nodeapi.ErrBackupBusy.
+// In a cluster, this node must be the transaction coordinator, and BeginAll returns any error from
+// the coordinator. It returns nodeapi.ErrBackupBusy if too many backups are open.
 func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
 	if !m.Partitions.Ready() {
 		return 0, 0, nodeapi.ErrClosed
@@ -95,7 +105,9 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 	if err := binary.Read(m.Rand, binary.LittleEndian, &token); err != nil {
 		return 0, 0, fmt.Errorf("create the token of a backup: %w", err)
 	}
-	token |= 1 << 63 // unlike the token of a barrier
+	// The top bit is never set in a token that barrierToken returns, so the two kinds cannot
+	// collide.
+	token |= 1 << 63
 	err = m.open.Fill(token, m.Clock(), func(backup *openBackup) {
 		for _, view := range m.Partitions.BackupViews() {
 			m.addPart(backup, view)
@@ -105,15 +117,16 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 	return token, partitions, err
 }
 
-// barrierToken returns the token of the backup that a barrier starts. All leaders compute the same one.
+// barrierToken derives a backup's token from the ID of its barrier, so that all leaders compute the
+// same token.
 func barrierToken(id txn.ID) uint64 {
 	const counterBits = 40
 	return (id.Epoch<<counterBits ^ id.Counter) &^ (1 << 63)
 }
 
-// AtBarrier takes the view of a partition whose leader has just applied the Finish of a barrier. It is called with
-// the partition's lock held. If too many backups are open, it drops the view: the client then gets
-// nodeapi.ErrBackupGone, and starts over.
+// AtBarrier adds a partition's view to the backup that barrier id started. It is called, with the
+// partition's lock held, when the leader has just applied the barrier's Finish. If too many backups
+// are open, it discards the view. The client then receives nodeapi.ErrBackupGone and starts over.
 func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	m.adding.Lock()
 	defer m.adding.Unlock()
@@ -122,10 +135,12 @@ func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	}
 }
 
-// Read reads bytes from offset off of a partition's file into buf. It waits until the file is written, and limits
-// the speed like snapshots do. It returns fewer bytes than requested only at the end of the file.
+// Read reads from a partition's file into buf, starting at offset off. It waits until the file has
+// been written, and is subject to the same rate limit as snapshots. It returns fewer bytes than
+// requested only at the end of the file.
 //
-// Errors: those of Keep and of the disk, nodeapi.ErrBackupBusy, ErrTooLargeForMemory.
+// In addition to the errors that Keep returns, Read can return a disk error, nodeapi.ErrBackupBusy
+// or ErrTooLargeForMemory.
 func (m *Manager) Read(
 	ctx context.Context, token uint64, number int, off int64, buf []byte,
 ) (info nodeapi.BackupInfo, read int, err error) {
@@ -145,13 +160,14 @@ func (m *Manager) Read(
 	return info, read, err
 }
 
-// Keep keeps a backup open for another minute. The error is nodeapi.ErrBackupGone if this node leads the partition
-// and does not have its view, or that of a linearizable read.
+// Keep keeps a backup open for another minute. If this node does not have the partition's view,
+// Keep performs a linearizable read and returns its error, for example because another node is the
+// leader. If that read succeeds and the view is still missing, Keep returns nodeapi.ErrBackupGone.
 func (m *Manager) Keep(ctx context.Context, token uint64, number int) error {
 	return m.use(ctx, token, number, func(*backupPart) error { return nil })
 }
 
-// use calls f with one partition of a backup, which stays open meanwhile.
+// use calls f with one partition of a backup, and keeps the backup open during the call.
 func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*backupPart) error) error {
 	try := func() (found bool, err error) {
 		backup := m.open.Acquire(token)
@@ -168,7 +184,8 @@ func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*bac
 	if found, err := try(); found {
 		return err
 	}
-	// A barrier is acknowledged before its Finish is applied, so the client may be here before the view.
+	// A barrier is acknowledged before its Finish is applied, so the client's request can arrive
+	// before the view exists. Wait for the partition to catch up and try again.
 	if err := m.Partitions.Reader.AwaitAcknowledged(ctx, m.Partitions.Partitions()[number]); err != nil {
 		return partition.WithStatus(err)
 	}
@@ -178,7 +195,8 @@ func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*bac
 	return nodeapi.ErrBackupGone
 }
 
-// End closes the file of a partition, and the backup with its last file. An unknown token is no error.
+// End closes a partition's file, and closes the backup if that was its last file. It ignores an
+// unknown token.
 func (m *Manager) End(token uint64, number int) {
 	backup := m.open.Acquire(token)
 	if backup == nil {

@@ -24,7 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// newSet returns two ready standalone partitions.
+// newSet returns a set of two standalone partitions that are ready for use.
 func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
@@ -39,7 +39,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	return set
 }
 
-// put sets a key in partition 0, whatever its slot is.
+// put sets a key in partition 0, regardless of the key's slot.
 func put(t *testing.T, set *partition.Set, key, value string) {
 	t.Helper()
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
@@ -53,7 +53,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// diskFunc is a Disk.
+// diskFunc adapts a function to the Disk interface.
 type diskFunc func(context.Context, snapshot.Meta, snapshot.Source) (io.ReadCloser, snapshot.Info, error)
 
 func (diskFunc) NewSpill(m snapshot.Meta) store.Spill { return snapshot.NewSpill(vfs.NewMem(), "/", m) }
@@ -62,7 +62,8 @@ func (f diskFunc) OpenForBackup(ctx context.Context, m snapshot.Meta, s snapshot
 	return f(ctx, m, s)
 }
 
-// newManager returns a Manager whose disk is in memory. Its clock is ahead by the second result.
+// newManager returns a Manager with a fake in-memory disk, and an offset in nanoseconds that the
+// test can set to move the Manager's clock forward.
 func newManager(t *testing.T) (*Manager, *atomic.Int64) {
 	ahead := new(atomic.Int64)
 	m := NewManager(ManagerOptions{
@@ -86,7 +87,8 @@ func read(t *testing.T, m *Manager, token uint64) (nodeapi.BackupInfo, error) {
 
 func TestManager_BackupHasNoWriteFromAfterBegin(t *testing.T) {
 	m, _ := newManager(t)
-	m.Disk = nil // so the file is written only when it is read
+	// Without a disk, the file is not written until it is read.
+	m.Disk = nil
 	put(t, m.Partitions, "before", "1")
 	token, err := begin(t, m)
 	check(t, err)
@@ -107,7 +109,7 @@ func TestManager_OpenBackupsAreBounded(t *testing.T) {
 	if _, err := begin(t, m); !errors.Is(err, nodeapi.ErrBackupBusy) {
 		t.Fatalf("one too many: %v", err)
 	}
-	for _, number := range []int{0, 1, 1} { // a second End does no harm
+	for _, number := range []int{0, 1, 1} { // a repeated End is harmless
 		m.End(tokens[0], number)
 	}
 	if _, err := read(t, m, tokens[0]); !errors.Is(err, nodeapi.ErrBackupGone) {
@@ -116,7 +118,7 @@ func TestManager_OpenBackupsAreBounded(t *testing.T) {
 	_, err := begin(t, m)
 	check(t, err)
 
-	// Idle backups are closed for new ones, but the one that is being read is not.
+	// Idle backups are closed to make way for new ones, but a recently read backup is not.
 	ahead.Store(int64(backupIdle + time.Second))
 	_, err = read(t, m, tokens[1])
 	check(t, err)
@@ -138,7 +140,7 @@ func TestManager_ClosesAnIdleBackup(t *testing.T) {
 	token, err := begin(t, m)
 	check(t, err)
 	m.Expire(now.Add(backupTimeout / 2))
-	b := m.open.Acquire(token) // being read
+	b := m.open.Acquire(token) // simulate a read in progress
 	m.Expire(now.Add(10 * backupTimeout))
 	if b == nil || len(m.open.byToken) != 1 {
 		t.Fatal("closed too early")

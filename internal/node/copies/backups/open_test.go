@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// countedFile counts how often it is closed.
+// countedFile is a backupFile that counts its Close calls.
 type countedFile struct {
 	*strings.Reader
 	closed int
@@ -21,12 +21,12 @@ func (f *countedFile) Close() error { f.closed++; return nil }
 
 var firstRead = time.Unix(1_000_000, 0)
 
-// addBackup opens a backup, and returns the file of its only part.
+// addBackup opens a backup with a single part and returns that part's file.
 func addBackup(t *testing.T, d *openBackups, token uint64, at time.Time) *countedFile {
 	t.Helper()
 	f := &countedFile{Reader: strings.NewReader("file")}
 	part := &backupPart{view: new(partition.BackupView), cancel: func() {}, file: f}
-	part.start.Do(func() {}) // the file is written
+	part.start.Do(func() {}) // mark the file as written
 	if err := d.Fill(token, at, func(b *openBackup) { b.add(part) }); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestOpenBackups_LongestIdleOneIsClosedForANewOneUnlessItIsRead(t *testing.T
 	if err := d.Fill(10, firstRead.Add(time.Minute), func(*openBackup) {}); err != nil || second.closed != 0 {
 		t.Errorf("Fill() of an open backup = %v and closed %d files, want nil and 0", err, second.closed)
 	}
-	b := d.Acquire(1) // being read
+	b := d.Acquire(1) // simulate a read in progress
 	third := addBackup(t, &d, 3, firstRead.Add(time.Minute))
 	if first.closed != 0 || second.closed != 1 || d.Acquire(2) != nil || len(d.byToken) != maxBackups {
 		t.Errorf("backups 1 and 2 were closed %d and %d times, and %d are open; want 0, 1 and %d",

@@ -13,21 +13,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// ArchiveSource gives the archiver what it uploads from this node. It has the methods of archive.Node that concern
-// the change log. Use it only on a node with a disk.
+// ArchiveSource supplies the snapshots and change records that the archiver uploads from this node.
+// It implements the methods of archive.Node that concern the change log. It may be used only on a
+// node with a disk.
 type ArchiveSource struct{ *Log }
 
-// ArchiveSettings returns the cluster's settings archive and archive-keep.
+// ArchiveSettings returns the values of the cluster settings archive and archive-keep. place is
+// empty if no archive is configured.
 func (a *ArchiveSource) ArchiveSettings() (place string, keep time.Duration) {
 	view := a.Meta.View()
 	if view == nil || view.Setting(metagroup.SettingArchive) == "" {
 		return "", 0
 	}
-	keep, _ = time.ParseDuration(metagroup.Setting(view, metagroup.SettingArchiveKeep)) // checked when it was set
+	// The value was validated when it was set.
+	keep, _ = time.ParseDuration(metagroup.Setting(view, metagroup.SettingArchiveKeep))
 	return view.Setting(metagroup.SettingArchive), keep
 }
 
-// Led returns the partitions that this node leads.
+// Led returns the numbers of the partitions that this node leads.
 func (a *ArchiveSource) Led() (numbers []int) {
 	for _, p := range a.Partitions.Present() {
 		if p.Leads() {
@@ -37,30 +40,33 @@ func (a *ArchiveSource) Led() (numbers []int) {
 	return numbers
 }
 
-// PartitionCount returns the number of the cluster's partitions.
+// PartitionCount returns the number of partitions in the cluster.
 func (a *ArchiveSource) PartitionCount() int { return len(a.Partitions.Present()) }
 
 func (a *ArchiveSource) at(number int) *partition.Partition {
 	return a.Partitions.Partitions()[number]
 }
 
-// End returns the position that this node's replica has reached. confirmed is true if that includes each write that
-// was acknowledged before the call. It is false if the replica could not find that out before ctx ended.
+// End returns the position that this node's replica of a partition has reached. confirmed reports
+// whether the position includes every write that was acknowledged before the call. It is false if
+// the replica could not establish that before ctx was done.
 func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End, confirmed bool, err error) {
 	p := a.at(number)
-	// A transaction across partitions is acknowledged before it is applied, so wait for a pending one.
+	// A cross-partition transaction is acknowledged before it is applied, so also wait for any
+	// prepared transaction.
 	confirmed = a.Partitions.Reader.AwaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
 	_, end, err = p.ChangeLog()
 	return end, confirmed, err
 }
 
-// ReadPage returns a partition's next records after an index. Call AwaitDurable before they leave the node.
+// ReadPage returns the next page of a partition's records after the given index. The caller must
+// call AwaitDurable before it sends the records anywhere.
 func (a *ArchiveSource) ReadPage(number int, after uint64) (page changelog.Page, atEnd bool, err error) {
 	return a.at(number).ReadChangeLog(after, nil)
 }
 
-// AwaitDurable waits until a power cut cannot undo the records of a standalone partition. With Raft it returns
-// immediately, because only committed entries have records.
+// AwaitDurable waits until the records of a standalone partition would survive a power failure.
+// With Raft it returns immediately, because only committed entries are recorded.
 func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
 	if a.at(number).Latest() <= a.wal.DurablePos() {
 		return nil
@@ -68,8 +74,9 @@ func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
 	return a.wal.Sync(ctx)
 }
 
-// OpenNewest opens the newest snapshot of a partition. It first writes one if that has an index below atLeast. It
-// reads the whole file to verify it, because the archive will delete older snapshots in favour of this one.
+// OpenNewest opens the newest snapshot of a partition, first writing a new one if its index is
+// below atLeast. It verifies the whole file, because the archive will delete older snapshots in
+// favor of this one.
 func (a *ArchiveSource) OpenNewest(
 	ctx context.Context, number int, atLeast uint64,
 ) (b changelog.ArchivedSnapshot, f snapshot.File, err error) {
@@ -88,9 +95,10 @@ func (a *ArchiveSource) OpenNewest(
 	}, f, err
 }
 
-// needsOf returns a position after all transactions of which a snapshot has a part. In a cluster, the group knows its
-// last transaction with each other partition. A standalone node applies all parts together, so they are before the
-// current indexes of its partitions.
+// needsOf returns a position that follows every cross-partition transaction in which the snapshot
+// took part. In a cluster, each group tracks its last transaction with every other partition. A
+// standalone node applies all parts of a transaction together, so the current indexes of its
+// partitions are sufficient.
 func (a *ArchiveSource) needsOf(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {
 	for _, other := range slices.Sorted(maps.Keys(g.Shared())) {
 		needs = append(needs, changelog.Cursor{Partition: other, Passed: changelog.BatchID(g.Shared()[other])})
@@ -106,7 +114,8 @@ func (a *ArchiveSource) needsOf(m snapshot.Meta, g *statemachine.Group) (needs c
 	return needs
 }
 
-// FlushRequests returns the last flushes and swaps that clients have asked this node for.
+// FlushRequests returns the most recent database flushes and swaps that clients have requested on
+// this node.
 func (a *ArchiveSource) FlushRequests() []changelog.Request {
 	return a.Recorder().Requests()
 }

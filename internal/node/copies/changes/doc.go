@@ -1,16 +1,19 @@
-// Package changes serves the change log of a node: to the change feed and to undo (Log), and to the archiver
-// (ArchiveSource). Package recorder writes its files, and each partition feeds its own part while it applies
-// entries. This package opens the recorder, describes the node's snapshots to it as base snapshots, and adds what
-// only the node knows, such as its id.
+// Package changes gives readers access to a node's change log, the history of the changes made to
+// each partition. Log serves the change feed and undo, and ArchiveSource serves the archiver.
 //
-//	l := changes.NewLog(options)
-//	err := l.Open() // before the log is replayed, because the replay records entries again
+// The change log's files are written by package recorder, to which each partition appends records
+// as it applies entries. This package opens the recorder and describes the node's snapshots to it
+// as base snapshots, the starting points to which records can be applied. It also adds node-level
+// information, such as the node's ID.
+//
+//	l := &changes.Log{FS: fs, Dir: dir, …}
+//	err := l.Open() // before the log is replayed, because replay records the entries again
 //	err = l.EndRecovery(log, isRaft)
 //	go l.Recorder().Run(ctx)
 //
-// A node without a disk, or with the setting history at 0, has no recorder. A Log then answers with
-// partition.ErrNoChangeLog or with empty results.
+// A node that has no disk, or whose history setting is 0, has no recorder. The methods of Log then
+// return partition.ErrNoChangeLog or empty results.
 //
-// The package has no goroutines and no locks. The recorder is in an atomic pointer, because requests for the
-// status can arrive while the node is loading.
+// The package starts no goroutines and uses no locks. The recorder is stored in an atomic pointer,
+// because status requests can arrive while the node is still loading.
 package changes

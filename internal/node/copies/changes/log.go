@@ -23,16 +23,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Log is the change log of a node. Set its exported fields before use. It records nothing before Open. Its
-// methods are safe for concurrent use.
+// Log is a node's change log. Set its exported fields before use. It records nothing until Open is
+// called. Its methods are safe for concurrent use.
 type Log struct {
 	FS         vfs.FS
-	Dir        *datadir.Dir // nil: the node has no disk
+	Dir        *datadir.Dir // nil if the node has no disk
 	Partitions *partition.Set
-	Meta       *metagroup.Replica // has the settings of the archive
+	Meta       *metagroup.Replica // source of the archive settings
 	Snapshots  *snapshots.Store
 
-	// See recorder.Options. With a Keep of 0, nothing is recorded.
+	// These fields are passed to recorder.Options. If Keep is 0, nothing is recorded.
 	Keep        time.Duration
 	DiskPercent int
 	FileBytes   int64
@@ -45,8 +45,8 @@ type Log struct {
 	recorder atomic.Pointer[recorder.Recorder]
 }
 
-// Open makes the partitions record their entries. If nothing is to be recorded, it deletes the files of an earlier
-// run.
+// Open opens the recorder and attaches it to the partitions, which then record the entries that
+// they apply. If Keep is 0, it instead deletes any change log files from an earlier run.
 func (l *Log) Open() error {
 	if l.Keep == 0 {
 		return recorder.Discard(l.FS, l.Dir.ChangeLogDir())
@@ -83,9 +83,12 @@ func (l *Log) Open() error {
 	return nil
 }
 
-// EndRecovery passes the recovered log. It drops the records of entries that the log of a standalone partition no
-// longer has, for example after a repair. The records of a Raft replica may stay ahead of its log, because they are
-// of committed entries. isRaft reports whether recovery has found a Raft replica of a group.
+// EndRecovery must be called with the write-ahead log once it has been replayed. isRaft reports
+// whether recovery found a Raft replica of a group.
+//
+// For a standalone partition, EndRecovery discards the records of entries that are no longer in the
+// log, for example after a repair. The records of a Raft replica may stay ahead of its log, because
+// they describe committed entries.
 func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err error) {
 	l.wal = log
 	r := l.Recorder()
@@ -93,7 +96,8 @@ func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err err
 		return nil
 	}
 	for _, p := range l.Partitions.Present() {
-		// An empty partition has a change log too. But a node that has joined starts without replicas.
+		// Track starts a partition's change log, which even an empty partition needs. Skip this on
+		// a node that joined a cluster, because such a node starts without replicas.
 		if l.Dir.Joined.IsZero() {
 			p.Track()
 		}
@@ -105,10 +109,11 @@ func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err err
 	return err
 }
 
-// Recorder returns nil before Open, and if the node records nothing.
+// Recorder returns the recorder. It returns nil before Open, or if the change log is disabled.
 func (l *Log) Recorder() *recorder.Recorder { return l.recorder.Load() }
 
-// describe returns a snapshot as a base snapshot, and the replicated state in it.
+// describe converts a snapshot's header to a base snapshot description. It also returns the
+// replicated state that it decoded from the header.
 func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statemachine.Group, err error) {
 	if m.Cluster != l.Dir.Cluster {
 		return base, nil, snapshot.ErrForeign
@@ -116,7 +121,8 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 	if g, err = partition.RestoreGroup(l.Partitions.Commands, m); err != nil {
 		return base, nil, err
 	}
-	// m.Timestamp would be wrong: it stops while a transaction is pending, but writes to other keys continue.
+	// Do not use m.Timestamp. It stops advancing while a transaction is prepared, although writes
+	// to other keys continue.
 	base.Time = g.Timestamp()
 	base.Holder = l.Holder()
 	base.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
@@ -127,10 +133,11 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 	return base, g, nil
 }
 
-// Holder identifies this node in a base snapshot. The files of two nodes differ, even at the same index.
+// Holder returns the number that identifies this node in a base snapshot description. It is needed
+// because the snapshot files of two nodes differ even at the same index.
 func (l *Log) Holder() uint32 { return binary.BigEndian.Uint32(l.Dir.Node[:]) }
 
-// Inventory returns the base snapshots and the ranges of records that this node has for a restore.
+// Inventory returns the base snapshots and record ranges that this node can supply for a restore.
 func (l *Log) Inventory() (changelog.Inventory, error) {
 	r := l.Recorder()
 	if r == nil {
@@ -143,8 +150,8 @@ func (l *Log) Inventory() (changelog.Inventory, error) {
 	return all, nil
 }
 
-// ReadBaseSnapshot reads a base snapshot from an offset into buffer, and returns the bytes and its size. The error is
-// os.ErrNotExist if this node does not have the file.
+// ReadBaseSnapshot reads part of a base snapshot into buffer, starting at offset. It returns the
+// bytes read and the total size of the file, or os.ErrNotExist if this node does not have the file.
 func (l *Log) ReadBaseSnapshot(
 	b changelog.BaseSnapshot, offset int64, buffer []byte,
 ) (data []byte, size int64, err error) {
@@ -156,15 +163,17 @@ func (l *Log) ReadBaseSnapshot(
 	return buffer[:read], size, err
 }
 
-// TooOld reports whether clients must no longer get a change with this log time: see the setting history. Watches
-// also work without a change log, so they always get the last minute.
+// TooOld reports whether a change with the given log time is older than the history setting allows,
+// and must therefore not be sent to clients. The last minute is always allowed, because watches
+// must also work without a change log.
 func (l *Log) TooOld(logTime int64) bool {
 	return logTime < l.Partitions.Now()-max(l.Keep, time.Minute).Milliseconds()
 }
 
-// Watched returns the changes of a watched key or prefix after a position in p, up to about most bytes. It returns
-// false if this replica does not have all changes since then, or if they are too old. They may not be safe in the log
-// yet: see Partition.Latest. An entry with command.AppendWatch starts a watch.
+// Watched returns the changes to a watched key or prefix in p after the position from, up to about
+// maxBytes. It returns false if this replica does not have all changes since that position, or if
+// they are too old. The changes may not be safe in the log yet (see Partition.Latest). A watch is
+// started by a log entry built with command.AppendWatch.
 func (l *Log) Watched(
 	p *partition.Partition, key string, prefix bool, from wire.WatchPosition, most int,
 ) (c statemachine.Changes, ok bool) {
@@ -175,13 +184,13 @@ func (l *Log) Watched(
 	return c, ok
 }
 
-// NoteFlush records the user and the client address of a flush or a swap, so that undo can show who asked for it.
-// It does not block.
+// RecordFlush records the user and client address that requested a database flush or swap, so that
+// undo can show who issued it. It does not block.
 func (l *Log) NoteFlush(name, user, client string) {
 	l.Recorder().NoteRequest(changelog.Request{Time: l.Partitions.Now(), Command: name, User: user, Client: client})
 }
 
-// Stats returns nil if the node records nothing.
+// Stats returns the change log's statistics, or nil if the change log is disabled.
 func (l *Log) Stats() *stats.ChangeLog {
 	r := l.Recorder()
 	if r == nil {

@@ -26,7 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// newSet returns two ready standalone partitions.
+// newSet returns a set of two standalone partitions that are ready for use.
 func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: memory, Standby: new(standby.State),
@@ -41,7 +41,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	return set
 }
 
-// put sets a key in partition 0, whatever its slot is.
+// put sets a key in partition 0, regardless of the key's slot.
 func put(t *testing.T, set *partition.Set, key, value string) {
 	t.Helper()
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte(value), command.PutOp{})
@@ -55,7 +55,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// newStore returns a Store for new partitions and a log on a disk in memory.
+// newStore returns a snapshot store for new partitions, its options, and a log, all on an in-memory
+// disk.
 func newStore(t *testing.T) (*snapshots.Store, snapshots.StoreOptions, *wal.Log) {
 	o := snapshots.StoreOptions{
 		FS: vfs.NewMem(), Memory: store.NewMemory(0), Sideloaded: sideload.New(), Keep: 2, Clock: time.Now,

@@ -12,22 +12,25 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Source is the first data of a new node: a snapshot file of Redis or Valkey, or else a backup.
+// Source is the initial data for a new node. If File is set, it is a Redis or Valkey RDB file.
+// Otherwise the remaining fields describe a backup.
 type Source struct {
-	File snapshot.File // the import closes it
+	File snapshot.File // closed by the import
 
 	Load      func(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error
-	Entries   uint64 // an estimate
+	Entries   uint64 // estimated number of entries
 	Bytes     int64
-	Libraries [][]byte // source code
-	// VersionOffset puts the versions of the new cluster above those of the old one.
+	Libraries [][]byte // source code of the function libraries
+	// VersionOffset places the new cluster's key versions above the old cluster's.
 	VersionOffset wire.VersionOffset
 }
 
-// readBackup stores the entries of a backup in the tables, whatever partitions the backup has.
+// readBackup loads the entries of a backup into the tables and returns the number of keys. The
+// backup may be partitioned differently from the tables.
 func (i *job) readBackup(ctx context.Context, from *Source) (keys int, err error) {
 	i.Progress(0, from.Bytes)
-	i.presize(min(from.Entries, uint64(from.Bytes))) // the manifest is not verified yet
+	// The manifest has not been verified yet, so cap its entry count at the size in bytes.
+	i.presize(min(from.Entries, uint64(from.Bytes)))
 	var done atomic.Int64
 	err = from.Load(ctx, i.Workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), from.Bytes) })
 	for _, t := range i.tables {
@@ -36,7 +39,8 @@ func (i *job) readBackup(ctx context.Context, from *Source) (keys int, err error
 	return keys, err
 }
 
-// backupSink returns the sink for one file.
+// backupSink returns the callback that receives the entries of one backup file. It groups each
+// block of entries by destination partition and loads them into the tables.
 func (i *job) backupSink() snapshot.Sink {
 	sorted := make([][]store.Entry, len(i.tables))
 	var used []int
@@ -61,13 +65,15 @@ func (i *job) backupSink() snapshot.Sink {
 	}
 }
 
+// checkMemory returns an error if the imported data exceeds the memory limit or the capacity of a
+// partition.
 func (i *job) checkMemory() error {
 	if i.Memory.Over() {
 		return fmt.Errorf("the data needs more than memory-limit (%d bytes); raise it, or if the source used "+
 			"compression, use the same compression settings", i.Memory.Limit())
 	}
 	for p, t := range i.tables {
-		// Occupancy locks every stripe, so only ask when the table could be nearly full.
+		// Occupancy locks every stripe, so call it only when the table could be nearly full.
 		if i.Memory.Used() > t.Capacity()/4 && t.Occupancy() >= store.FullOccupancy {
 			return fmt.Errorf("the data exceeds the capacity of partition %d (%d GiB); import it with more --partitions",
 				p, t.Capacity()>>30)

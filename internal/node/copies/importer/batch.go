@@ -15,35 +15,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// batch contains keys of one partition with their values, one after the other in bytes. So
-// the workers mostly write to different tables, and the locks and allocators of a table stay in the
-// cache of one CPU.
+// A valueBatch is a batch of keys and their encoded RDB values, which the reader passes to a
+// worker. All keys in a batch belong to one partition. As a result, workers mostly write to
+// different tables, and each table's locks and allocators stay in the cache of a single CPU.
 type batch struct {
 	table *store.Table
 	bytes []byte
 	keys  []batchKey
 }
 
+// A batchKey locates one key and its value in valueBatch.bytes, where keys and values are stored
+// back to back.
 type batchKey struct {
-	value, end int   // the key ends where the value begins
-	expireAt   int64 // unix ms; 0: never
-	offset     int64 // in the file
+	value, end int   // offsets of the value; the key ends where the value begins
+	expireAt   int64 // in Unix milliseconds; 0 means no expiration
+	offset     int64 // position in the RDB file, for error messages
 	part       int   // see rdb.Reader.Part
 }
 
-// A batch is full at batchBytes, or earlier if the batches of all partitions together would
-// exceed openBytes.
+// A valueBatch is full when it reaches batchBytes, or earlier if the open batches of all partitions
+// would together exceed openBytes.
 const (
 	batchBytes = 256 << 10
 	openBytes  = 32 << 20
 )
 
-// storeAll returns the number of keys in the file.
+// storeAll stores all keys of an RDB file in the tables and returns their number. It starts the
+// workers and feeds them from the calling goroutine. Batches circulate between the two through the
+// full and free channels, which bounds the memory in use.
 func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The batches of all partitions become full at about the same time. The queue can take all of
-	// them, so that no worker waits for the reader.
+	// The batches of all partitions fill up at about the same time. The queue is large enough to
+	// hold them all, so that the reader can continue and no worker has to wait for it.
 	queued := len(i.tables) + 2*i.Workers
 	full := make(chan *batch, queued)
 	free := make(chan *batch, len(i.tables)+queued)
@@ -72,7 +76,9 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 	return keys, err
 }
 
-// divide puts the keys of the file into batches.
+// fillBatches reads the file, adds each value to its partition's open batch, and sends each
+// completed batch to full. It stores values that are too large for a batch directly. It returns the
+// number of keys.
 func (i *job) divide(
 	ctx context.Context,
 	r *rdb.Reader,
@@ -91,7 +97,7 @@ func (i *job) divide(
 	var key []byte
 	for ctx.Err() == nil && r.Next() {
 		if keys == 0 {
-			i.presize(min(r.Keys, uint64(size)/4)) // a key takes at least 4 bytes
+			i.presize(min(r.Keys, uint64(size)/4)) // each key occupies at least 4 bytes
 		}
 		if r.Part <= 1 {
 			keys++
@@ -131,8 +137,9 @@ func (i *job) divide(
 	return keys, direct.storeIndexes(r, keys == 0)
 }
 
-// storeIndexes stores the index definitions of a file that has been read to its end, as the hidden
-// keys of their databases. needsTables is true if the file had no keys.
+// storeIndexes stores the search index definitions of a fully read file, each under the hidden
+// index key of its database. needsTables must be true if the file had no keys, in which case the
+// tables have not been created yet.
 func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 	for db, definitions := range r.Indexes {
 		if definitions == nil {
@@ -152,7 +159,8 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 	return nil
 }
 
-// admitValue returns an error if the memory budget cannot hold a value in a buffer and in its table.
+// admitValue returns an error if the memory budget cannot hold a value of the given size twice,
+// once in the read buffer and once in its table.
 func (i *job) admitValue(bytes int64) error {
 	budget := i.Memory.Budget()
 	if i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
@@ -162,7 +170,8 @@ func (i *job) admitValue(bytes int64) error {
 	return nil
 }
 
-// memoryPerBatch divides 1/64 of the memory limit among the batches.
+// memoryPerBatch returns the size limit for each batch, such that all batches together use 1/64 of
+// the memory limit.
 func (i *job) memoryPerBatch(batches int) (bytes int) {
 	const share, minBytes = 64, 8 << 10
 	limit := i.Memory.Limit()
@@ -172,14 +181,15 @@ func (i *job) memoryPerBatch(batches int) (bytes int) {
 	return max(int(limit/share)/batches, minBytes)
 }
 
-// presize gets tables that are large enough for a number of keys, so that they need not grow.
+// presize creates the tables, sized for the given total number of keys so that they do not have to
+// grow during the import.
 func (i *job) presize(keys uint64) {
 	for p := range i.tables {
 		i.tables[p] = i.NewTable(p, int(keys)/len(i.tables))
 	}
 }
 
-// add adds the current value of r.
+// add appends key and the current value of r to the batch.
 func (b *batch) add(key []byte, r *rdb.Reader) {
 	b.bytes = append(b.bytes, key...)
 	k := batchKey{value: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
@@ -188,7 +198,7 @@ func (b *batch) add(key []byte, r *rdb.Reader) {
 	b.keys = append(b.keys, k)
 }
 
-// reset empties the batch. It does not keep the memory of a large value.
+// reset empties the batch for reuse. It releases the buffer if a large value has made it grow.
 func (b *batch) reset() {
 	b.bytes = b.bytes[:0]
 	b.keys = b.keys[:0]
@@ -197,6 +207,7 @@ func (b *batch) reset() {
 	}
 }
 
+// A worker decodes values and stores them in the tables. Each goroutine has its own worker.
 type worker struct {
 	*job
 	values rdb.Restorer
@@ -206,7 +217,8 @@ type worker struct {
 }
 
 func (i *job) newWorker() *worker {
-	// Other replicas load the snapshots of this import, so they get the same form at any version.
+	// It is safe to use the newest encodings regardless of the cluster version. Other replicas load
+	// the snapshots of this import, so they end up with the same representation.
 	return &worker{job: i, types: command.NewImporter(i.Commands, clusterversion.Newest)}
 }
 
@@ -216,10 +228,12 @@ type hashedKey struct {
 	hash uint64
 }
 
+// store decodes and stores all values in b.
 func (w *worker) store(b *batch) error {
 	start := 0
 	for some := range slices.Chunk(b.keys, len(w.hashed)) {
-		for i, k := range some { // so that the cache misses overlap
+		// Prefetch a chunk of keys before storing them, so that their cache misses overlap.
+		for i, k := range some {
 			p := &w.hashed[i]
 			p.key = b.bytes[start:k.value:k.value]
 			p.hash = b.table.Hash(p.key)
@@ -236,7 +250,7 @@ func (w *worker) store(b *batch) error {
 	return w.checkMemory()
 }
 
-// storeCurrent stores the current value of r, without a copy in a batch.
+// storeCurrent stores the current value of r directly, without copying it into a batch.
 func (w *worker) storeCurrent(t *store.Table, key []byte, r *rdb.Reader) error {
 	k := batchKey{expireAt: r.ExpireAt, offset: r.Offset, part: r.Part}
 	if r.Expansion() > 0 {
@@ -245,7 +259,8 @@ func (w *worker) storeCurrent(t *store.Table, key []byte, r *rdb.Reader) error {
 		}
 	}
 	err := w.storeValue(t, hashedKey{key, t.Hash(key)}, k, r.Raw)
-	w.Memory.Maintain(w.tables) // growing trees leave free blocks behind
+	// Reclaim the free blocks that growing trees leave behind.
+	w.Memory.Maintain(w.tables)
 	return cmp.Or(err, w.checkMemory())
 }
 
@@ -255,7 +270,8 @@ func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte)
 		decode = w.values.Part
 	}
 	v, err := decode(raw)
-	if err == nil { // a backup could not be restored otherwise
+	// Enforce the size limits, or a later backup of this data could not be restored.
+	if err == nil {
 		err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.MaxValueBytes))
 	}
 	put := w.types.Store

@@ -1,17 +1,19 @@
-// Package importer fills the empty tables of a new node from a backup, or from a snapshot file (RDB) of Redis or
-// Valkey. The entries do not pass through the log: they all get the version Index, and the caller makes them durable
-// by writing a snapshot of each table.
+// Package importer fills the empty tables of a new node from a backup or from a Redis or Valkey
+// snapshot (an RDB file). The imported entries bypass the log. They are all given the version
+// Index, and the caller makes them durable by writing a snapshot of each table.
 //
-// For an RDB file, the calling goroutine divides the file into values and sorts them by partition. The workers
-// decode the values and store them:
+// For an RDB file, the calling goroutine splits the file into encoded values and collects them in
+// one batch per partition. Worker goroutines decode the values in each batch and store them:
 //
-//	file ─▶ divide ─▶ one batch for each partition ─▶ workers ─▶ tables
+//	file ─▶ split into values ─▶ one value batch per partition ─▶ workers ─▶ tables
 //
-// With a memory limit, the batches are a small share of it. The calling goroutine stores larger values itself, so
-// only one of them is in memory twice. It reads a list, set, sorted set, hash or stream in parts.
+// If the node has a memory limit, the batches use only a small share of it. The calling goroutine
+// stores larger values itself, so at most one large value is in memory twice, in encoded and
+// decoded form. It reads a large list, set, sorted set, hash or stream incrementally.
 //
-// A backup has a file for each of its partitions, and these are read in parallel. It may have another number of
-// partitions than the new node.
+// A backup consists of one file per partition, and these files are read in parallel. The backup's
+// partition count may differ from the new node's.
 //
-// Run waits for all its goroutines. The package has no locks; the tables lock their own stripes.
+// Run waits for all goroutines that it starts. The package uses no locks of its own, because the
+// tables lock their own stripes.
 package importer

@@ -16,33 +16,38 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Index is the log index of all imported entries.
+// Index is the log index, and therefore the version, of all imported entries.
 const Index = 1
 
-// Options describe the node that gets the data.
+// Options describe the node into which the data is imported.
 type Options struct {
-	Name     string // of the source, for messages
+	Name     string // name of the source, for messages
 	Commands *command.Table
 	Slots    *ring.Table
-	Memory   *store.Memory // the import fails when the data exceeds its limit
-	// NewTable gives a partition an empty table for about the given number of keys, and returns it. It is not called
-	// if the source has no keys.
-	NewTable      func(partition, keys int) *store.Table
-	Workers       int                     // goroutines that store keys; at least 1
-	Now           int64                   // unix ms; keys that have expired by then are left out
-	MaxValueBytes int64                   // of a string or an element; 0: command.MaxValueBytes
-	Progress      func(done, total int64) // gets bytes of the source, possibly from several goroutines
-	Logger        *slog.Logger
+	Memory   *store.Memory // the import fails if the data exceeds its limit
+	// NewTable installs an empty table for a partition, sized for about the given number of keys,
+	// and returns it. It is not called if the source has no keys.
+	NewTable func(partition, keys int) *store.Table
+	Workers  int // number of goroutines that store keys; at least 1
+	// Now is the current time in Unix milliseconds. Keys that have expired by then are skipped.
+	Now int64
+	// MaxValueBytes is the maximum size of a string or a collection element. Zero means
+	// command.MaxValueBytes.
+	MaxValueBytes int64
+	// Progress is called with the number of source bytes processed so far, possibly from several
+	// goroutines.
+	Progress func(done, total int64)
+	Logger   *slog.Logger
 }
 
-// job is the state of one import.
+// job holds the state of one import.
 type job struct {
 	Options
-	tables []*store.Table // index: partition; set by presize
+	tables []*store.Table // indexed by partition; set by presize
 }
 
-// Run stores the keys of a source in the tables, and closes the source. It returns the source code of the
-// function libraries. After an error, the tables have a part of the keys.
+// Run stores the keys from a source in the tables and closes the source. It returns the source code
+// of the function libraries. After an error, the tables may contain some of the keys.
 func Run(ctx context.Context, from *Source, o Options) (libraries [][]byte, err error) {
 	began := time.Now()
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)
@@ -61,7 +66,7 @@ func Run(ctx context.Context, from *Source, o Options) (libraries [][]byte, err 
 	return libraries, nil
 }
 
-// readRDB stores the keys of a snapshot file of Redis or Valkey, and closes it.
+// readRDB stores the keys of a Redis or Valkey RDB file and closes the file.
 func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries [][]byte, err error) {
 	defer f.Close()
 	size, err := f.Size()
@@ -69,7 +74,7 @@ func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries
 		return 0, nil, err
 	}
 	i.Progress(0, size)
-	in, sequential := f.(io.Reader) // a pipe has no offsets
+	in, sequential := f.(io.Reader) // a pipe does not support ReadAt
 	if !sequential {
 		in = io.NewSectionReader(f, 0, size)
 	}

@@ -21,7 +21,8 @@ import (
 
 const testKeys = 200
 
-// target returns options for three partitions, and the slice that gets their tables.
+// target returns import options for three partitions, and the slice in which NewTable stores their
+// tables.
 func target(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
 	tables := make([]*store.Table, 3)
 	memory := store.NewMemory(memoryLimit)
@@ -107,7 +108,7 @@ func TestRun_FailsAboveTheMemoryLimit(t *testing.T) {
 func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
 	const keys, valueBytes = 16, 512 << 10
 	value := make([]byte, valueBytes)
-	rand.Read(value) // so that it is not compressed
+	rand.Read(value) // make it incompressible
 	source := rdbSourceOf(t, keys, &rdb.Value{Text: value})
 	o, _ := target(t, 2*keys*valueBytes)
 	var before, after runtime.MemStats
@@ -133,7 +134,7 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 		}}}
 		for i := range 3000 {
 			text := fmt.Appendf(nil, "%0200d", i)
-			// The first third of a hash has expired.
+			// The first third of the hash's fields have expired by the time of the import.
 			element := rdb.Element{Key: text, Value: text, Score: float64(i % 7), ExpireAt: int64(1 + i)}
 			value.Elements = append(value.Elements, element)
 			fields := [][]byte{fmt.Append(nil, "field", i/500), text}

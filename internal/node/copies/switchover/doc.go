@@ -1,13 +1,17 @@
-// Package switchover changes the role of a cluster between standby and primary, and passes the reports of a
-// standby's follower to all nodes. Package standby has each node's view of that role.
+// Package switchover switches a cluster between the primary and standby roles. A standby is a
+// read-only cluster into which a follower process replays the changes of a primary. This package
+// also distributes that follower's progress reports to all nodes. Each node's view of the role is
+// in package standby.
 //
-// The role is a setting in the meta group, which the nodes apply at different times. A planned switchover must not
-// lose a write, so making a cluster a standby has three steps:
+// The role is a setting in the meta group, which different nodes apply at different times. A
+// planned switchover must not lose any write, so turning a cluster into a standby takes three
+// steps:
 //
-//  1. The node that has the administrator's request commits the setting.
-//  2. It calls all members. Each waits until it has applied the setting, and so refuses the writes of clients.
-//  3. Each then waits for the writes that it had admitted before. The reply lists the members that have not
-//     confirmed this.
+//  1. The node that received the administrator's request commits the setting.
+//  2. That node calls every member. Each member waits until it has applied the setting, after which
+//     it rejects client writes.
+//  3. Each member then waits for the writes that it had already admitted. The reply to the
+//     administrator lists any members that did not confirm this.
 //
-// Execute starts a goroutine for each member, and waits for them. The package has no locks.
+// Execute starts one goroutine per member and waits for them. The package uses no locks.
 package switchover

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Switch executes requests about the role of the cluster. All fields are required.
+// Switch executes requests that query or change the cluster's role. All fields are required.
 type Switch struct {
 	State      *standby.State
 	Meta       *metagroup.Replica
@@ -25,18 +25,19 @@ type Switch struct {
 	Network    *peers.Network
 }
 
-// standbyCall is the body of peers.CallStandby. The reply is a wire.StandbyStatus, or null.
+// standbyCall is the request body of peers.CallStandby. The reply is a wire.StandbyStatus or null.
 type standbyCall struct {
-	Await    string `json:"await,omitempty"` // a value of the setting
+	Await    string `json:"await,omitempty"` // the value of the setting to wait for
 	Complete int64  `json:"complete,omitempty"`
 	Problem  string `json:"problem,omitempty"`
 }
 
-// standbyTimeout is how long a node waits for the others, unless they have to finish their writes.
+// standbyTimeout is how long a node waits for the other members. The timeout is extended when they
+// have to finish their writes.
 const standbyTimeout = time.Second
 
-// Execute executes wire.AdminStandby. It sets the role if the request has a value, and passes a follower's
-// report to all members.
+// Execute executes a wire.AdminStandby request. If the request contains a value, Execute sets the
+// cluster's role to it. It forwards any follower report in the request to all members.
 func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	timeout := standbyTimeout
 	set := &meta.SetSetting{Key: meta.SettingStandby, Value: r.Value}
@@ -83,8 +84,8 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	return json.Marshal(reply)
 }
 
-// Handle answers peers.CallStandby. With Await "on", it returns when this node has applied the last write of a
-// client that it has accepted as a leader.
+// Handle serves peers.CallStandby. If call.Await is "on", it returns only after this node has
+// applied every client write that it accepted as a leader.
 func (s *Switch) Handle(ctx context.Context, call *standbyCall) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+partition.MaxLockWait)
 	defer cancel()

@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// newSet returns two ready standalone partitions.
+// newSet returns a set of two standalone partitions that are ready for use.
 func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: memory, Standby: new(standby.State),

@@ -12,25 +12,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Fork is a new partition from the entry of its split until its replica starts. One goroutine owns it at a time.
+// A Fork represents a new partition (the child) from the moment its split entry is applied until
+// its replica starts. It is owned by one goroutine at a time.
 type Fork struct {
 	command.Split
-	First statemachine.State  // the position of the split's entry, at which the child's log begins
+	First statemachine.State  // position of the split entry, where the child's log begins
 	Group *statemachine.Group // the child's replicated state
-	View  *store.TableView    // of the parent's table at the split; the owner of the fork closes it
+	View  *store.TableView    // the parent's table at the split; closed by the Fork's owner
 
-	Filled   bool // a mirror has put all keys into the child's table, so Fill is not needed
-	Restored bool // recovery has found the child's replica, or made it from this fork, and has closed View
+	Filled bool // a mirror has copied all keys, so Fill is not needed
+	// Restored reports that recovery has found the child's replica, or created it from this fork,
+	// and has closed View.
+	Restored bool
 
 	parent         *Parent
-	table          *store.Table                     // of the parent
-	generations    [database.Count]store.Generation // of the parent's table at the split
+	table          *store.Table                     // the parent's table
+	generations    [database.Count]store.Generation // the table's generations at the split
 	usage          *store.Memory
 	duplicateBytes int64
 }
 
-// NewFork returns the fork that takes the slots of a split from the parent's table, as it is now. usage is the memory
-// of the node.
+// NewFork returns a Fork that takes over the split's slots from the current contents of the
+// parent's table. usage is the node's memory accounting.
 func (p *Parent) NewFork(
 	split command.Split, child *statemachine.Group, table *store.Table, usage *store.Memory,
 ) *Fork {
@@ -40,28 +43,31 @@ func (p *Parent) NewFork(
 	}
 }
 
-// MovingKeys returns a function that reports whether a split at a slot moves a key of a group. Keys that an
-// earlier split has moved may still be in the table, but do not move again.
+// MovingKeys returns a function that reports whether splitting g at the given slot moves a key. It
+// returns false for keys that an earlier split has already moved, which may still be in the table.
 func MovingKeys(at uint16, g *statemachine.Group) func(key []byte) bool {
 	moved := g.Moved()
 	return func(key []byte) bool { return ring.Slot(key) >= at && !moved(key) }
 }
 
-// IsHuge reports whether an entry is a collection with a substantial part of its table's bytes. Both tables of a split
-// normally share a large collection. A huge one does not count against the memory limit, because it cannot be divided,
-// and could otherwise prevent every split.
+// IsHuge reports whether e is a large collection that accounts for at least 1/64 of its table's
+// size. The parent and child tables normally share large collections. A split's copy of a huge
+// collection does not count against the memory limit, because the collection cannot be divided and
+// could otherwise block every split.
 func IsHuge(e *store.Entry, tableBytes int64) bool {
 	return e.Large() && e.StoredBytes() >= tableBytes/64
 }
 
-// errViewLost means that the old values of a view could not be read back from its temporary file.
+// errViewLost means that a view could not read its old values back from its temporary file.
 var errViewLost = errors.New("cannot read the temporary file with the keys of the split; check the disk")
 
-// Fill moves the child's keys to its table, which is empty. It reads them from View, and deletes each batch from the
-// parent's table, so it needs little memory beyond a second copy of the largest value. It calls pause regularly, and
-// ends with its error.
+// Fill moves the child's keys to t, the child's table, which must be empty. It reads the keys from
+// View in batches and deletes each batch from the parent's table, so it needs little memory beyond
+// a second copy of the largest value. Fill calls pause after each batch, and stops if pause returns
+// an error.
 //
-// A SWAPDB since the split can leave some of the keys in the parent's table, for Parent.DropMoved.
+// If SWAPDB has run since the split, some of the keys may remain in the parent's table.
+// Parent.DropMoved deletes them.
 func (f *Fork) Fill(t *store.Table, pause func() error) error {
 	t.SetTime(f.First.Timestamp)
 	moves := MovingKeys(f.At, f.Group)
@@ -92,26 +98,29 @@ func (f *Fork) Fill(t *store.Table, pause func() error) error {
 	return nil
 }
 
-// compactionsPerHeadroom limits how far the child's table grows before the parent's table shrinks.
+// compactionsPerHeadroom controls how often Fill compacts the parent's table. It does so whenever
+// memory use has grown by the budget's headroom divided by this value.
 const compactionsPerHeadroom = 16
 
-// CompactParent returns the memory of the deleted keys to the system, if the budget needs it. The child's table cannot
-// reuse that memory.
+// CompactParent returns the deleted keys' memory to the operating system if the memory budget is
+// running low. This is necessary because the child's table cannot reuse memory that belongs to the
+// parent's table.
 func (f *Fork) CompactParent() {
 	if f.usage.Budget().Level() >= footprint.Low {
 		f.table.Compact()
 	}
 }
 
-// IsMoved reports whether a key is beyond the slots that the parent keeps.
+// IsMoved reports whether key is outside the slots that the parent retains.
 func (f *Fork) IsMoved(key []byte) bool { return ring.Slot(key) >= f.At }
 
-// SetDuplicateBytes sets the size of the entries that both tables have. They count only once for the memory
-// limit: otherwise a split of a full cache would evict as many keys as it moves. The last call must pass 0.
+// SetDuplicateBytes sets the size of the entries that are in both tables, so that they count only
+// once against the memory limit. Otherwise, splitting a full cache would evict as many keys as it
+// moves. The last call must pass 0.
 func (f *Fork) SetDuplicateBytes(bytes int64) {
 	f.usage.Discount(bytes - f.duplicateBytes)
 	f.duplicateBytes = bytes
 }
 
-// DuplicateBytes returns the last value of SetDuplicateBytes.
+// DuplicateBytes returns the value most recently passed to SetDuplicateBytes.
 func (f *Fork) DuplicateBytes() int64 { return f.duplicateBytes }

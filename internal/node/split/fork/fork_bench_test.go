@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// BenchmarkForkFill moves the upper half of a partition with 500,000 entries of 100 bytes.
+// BenchmarkForkFill measures moving the upper half of the slots of a partition that holds 500,000
+// values of 100 bytes each.
 func BenchmarkForkFill(b *testing.B) {
 	parent := store.New(store.Options{Stripes: 16})
 	defer parent.Close()

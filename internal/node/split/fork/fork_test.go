@@ -14,7 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Every key is in one of the two tables afterwards, with its version, whatever happens to the parent meanwhile.
+// After the split, the test tries to delete every key through the parent, which must accept the
+// deletion only for the keys it still owns. Fill must then deliver exactly the moved keys to the
+// child, with their original versions.
 func TestFork_DividesTheEntries(t *testing.T) {
 	const at = ring.Slots / 2
 	parent := store.New(store.Options{})
@@ -46,7 +48,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 		t.Fatalf("applying the split = %v, %v; want a fork of the parent's state", f, err)
 	}
 	defer f.View.Close()
-	for i := range keys { // the parent keeps taking writes
+	for i := range keys { // the parent continues to accept writes
 		if _, err := apply(command.AppendDelete(command.Begin(nil), key(i), command.DeleteOp{})); err != nil != (ring.Slot(key(i)) >= at) {
 			t.Fatalf("key %d: %v", i, err)
 		}
@@ -92,7 +94,8 @@ func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	}
 }
 
-// noMovedKeys is an observer that must not get events for moved keys, because the child reports their expiry.
+// noMovedKeys is an observer that fails the test if the parent emits an event for a moved key.
+// Reporting the expiry of those keys is the child's job.
 type noMovedKeys struct {
 	store.Observer
 	t *testing.T
@@ -106,6 +109,8 @@ func (o noMovedKeys) KeyChanged(c *store.Change) {
 	}
 }
 
+// The parent's key counts must exclude the moved keys at every step of their deletion, even when
+// keys expire and SWAPDB and FLUSHDB run in between.
 func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	var p Parent
 	var observation store.Observation
@@ -147,7 +152,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	}
 	p.begin()
 	f := &Fork{generations: table.Generations()}
-	change := func(a, b int) { // SWAPDB, or FLUSHDB if both are equal
+	change := func(a, b int) { // SWAPDB a b, or FLUSHDB if a == b
 		table.LockAll()
 		defer table.UnlockAll()
 		if a == b {
@@ -159,7 +164,7 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 		table.SwapLocked(a, b, version)
 		want[a], want[b] = want[b], want[a]
 	}
-	change(0, 5) // before a late copy has ended
+	change(0, 5) // swap before a late copy has finished
 	if p.CountIsExact() {
 		t.Error("the count is exact before the moved keys are known")
 	}
@@ -184,7 +189,8 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	}
 }
 
-// The child gets the last value of each moving key, whether it was written before, during or after the scan.
+// The child must end up with the latest value of each moving key, including values written after
+// the mirror's scan.
 func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
 	usage := store.NewMemory(0)
 	table := store.New(store.Options{Memory: usage})

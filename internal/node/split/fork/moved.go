@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Databases is t.Databases without the moved keys, if CountIsExact.
+// Databases is like t.Databases, but excludes the keys that have moved to a child. The result is
+// accurate only if CountIsExact reports true.
 func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
 	if !p.HasMovedKeys() {
 		return t.Databases()
@@ -29,16 +30,17 @@ func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
 	}
 }
 
-// CountIsExact is false between the entry of a split and CountMoved. That takes long only if the replica repeats
-// the split after a restart, or catches up with it.
+// CountIsExact reports whether Databases excludes all moved keys. It is false from the split entry
+// until CountMoved is called. That interval is long only if the replica replays the split after a
+// restart or while catching up.
 func (p *Parent) CountIsExact() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.HasMovedKeys() || p.uncounted == 0
 }
 
-// CountMoved records the number of keys that a split has moved. The child's table has all of them, and has not
-// been written to yet.
+// CountMoved records how many keys a split has moved. The child's table must contain all of them
+// and must not have been written to since.
 func (p *Parent) CountMoved(f *Fork, child *store.Table) {
 	counts := child.Databases()
 	p.mu.Lock()
@@ -49,7 +51,7 @@ func (p *Parent) CountMoved(f *Fork, child *store.Table) {
 	p.uncounted--
 }
 
-// changeCount needs mu.
+// changeCount adds by to the count of moved keys in generation g. The caller must hold p.mu.
 func (p *Parent) changeCount(g store.Generation, by store.Count) {
 	if p.moved == nil {
 		p.moved = map[store.Generation]store.Count{}
@@ -58,7 +60,8 @@ func (p *Parent) changeCount(g store.Generation, by store.Count) {
 	p.moved[g] = store.Count{Entries: was.Entries + by.Entries, Expiring: was.Expiring + by.Expiring}
 }
 
-// Sweep is t.SweepUntil for a table with moved keys. It subtracts those that have expired from the counts.
+// Sweep is like t.SweepUntil, for a table that contains moved keys. When it removes an expired
+// moved key, it also subtracts the key from the moved counts.
 func (p *Parent) Sweep(
 	t *store.Table, moved func(key []byte) bool, limit store.SweepLimit, now int64, batch int,
 ) store.SweepResult {
@@ -74,11 +77,11 @@ func (p *Parent) Sweep(
 	return t.SweepUntil(limit, now, batch)
 }
 
-// ScanBatch is the number of entries that a scan for a split examines between two pauses.
+// ScanBatch is the number of table entries that a split scans between pauses.
 const ScanBatch = 256
 
-// DropMoved deletes the keys of t for which moved returns true. It calls pause regularly, and ends with
-// its error.
+// DropMoved deletes the keys in t for which moved returns true. It calls pause after each batch of
+// keys, and stops if pause returns an error.
 func (p *Parent) DropMoved(t *store.Table, moved func(key []byte) bool, pause func() error) error {
 	var keys [][]byte
 	for cursor, more := uint64(0), true; more; {
@@ -90,7 +93,9 @@ func (p *Parent) DropMoved(t *store.Table, moved func(key []byte) bool, pause fu
 			}
 		})
 		p.delete(t, keys)
-		if t.LastSwap() == lastSwap { // otherwise SWAPDB has renamed the keys, and the step is repeated
+		// Advance only if there was no SWAPDB in between. A swap renames the keys, so the step must
+		// be repeated.
+		if t.LastSwap() == lastSwap {
 			cursor = next
 			more = next != 0
 		}
@@ -101,7 +106,8 @@ func (p *Parent) DropMoved(t *store.Table, moved func(key []byte) bool, pause fu
 	return nil
 }
 
-// delete deletes moved keys. Databases sees the deletion of all or of none of them.
+// delete deletes moved keys from t and updates the counts. The deletion is atomic with respect to
+// Databases.
 func (p *Parent) delete(t *store.Table, keys [][]byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

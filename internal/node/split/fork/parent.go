@@ -9,35 +9,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Parent is the state of the splits of one partition on one node. The zero value has no split. Its methods
-// get the table and the group as arguments, because recovery and snapshots replace them.
+// Parent tracks the splits of one partition on one node. The zero value has no splits in progress.
+// The methods take the table and the group as arguments because recovery and snapshot installation
+// replace them.
 type Parent struct {
-	splitting atomic.Int32 // the number of applied splits before their EndSplit
-	unsaved   atomic.Int32 // the number of children that have no snapshot yet
-	mirror    *Mirror      // guarded by the partition's lock; nil: no keys are being copied
+	splitting atomic.Int32 // number of applied splits for which EndSplit has not been called
+	unsaved   atomic.Int32 // number of children that have no snapshot yet
+	mirror    *Mirror      // guarded by the partition's lock; nil if no keys are being copied
 
 	mu sync.Mutex
-	// moved counts the moved keys in the table by the generation of their database, so that FLUSHDB and
-	// SWAPDB need not know of a split. Guarded by mu.
+	// moved counts the moved keys that are still in the table. It is keyed by database generation
+	// rather than by database number, so that FLUSHDB and SWAPDB do not need to know about splits.
+	// Guarded by mu.
 	moved map[store.Generation]store.Count
-	// uncounted is the number of splits whose keys are not in moved, because this node has not copied
-	// them yet. Guarded by mu.
+	// uncounted is the number of splits whose keys are not yet included in moved, because this node
+	// has not copied them yet. Guarded by mu.
 	uncounted int
 }
 
-// Mirror is a copy of the moving keys in the child's table, which follows the changes of the parent's table.
-// Its methods need the lock of the partition.
+// A Mirror maintains a copy of the moving keys in the child's table, tracking changes to the
+// parent's table. Callers of its methods must hold the partition's lock.
 type Mirror struct {
 	command.Split
 	*store.Mirror
 }
 
-// maxPending limits the changed keys that wait for their copy, and so the time that the entry of the split
-// takes. Beyond it, the goroutine that applies entries copies them.
+// maxPending limits the number of changed keys waiting to be copied, and thus the time it takes to
+// apply the split entry. Above this limit, the goroutine that applies entries copies the keys
+// itself.
 const maxPending = 4096
 
-// BeginMirror starts copying the keys of a future split from the partition's table to the child's. It returns nil if
-// the mirror of an earlier split still exists, which happens on a replica that lags.
+// BeginMirror starts copying the keys of an upcoming split from the partition's table to the
+// child's. It returns nil if the mirror for an earlier split still exists, which can happen on a
+// lagging replica.
 func (p *Parent) BeginMirror(split command.Split, g *statemachine.Group, table, child *store.Table) *Mirror {
 	if p.mirror != nil {
 		return nil
@@ -46,10 +50,12 @@ func (p *Parent) BeginMirror(split command.Split, g *statemachine.Group, table, 
 	return p.mirror
 }
 
-// Mirrors reports whether m still follows the table. It does not after a split, FLUSHDB or SWAPDB.
+// Mirrors reports whether m is still tracking the table. A split, FLUSHDB or SWAPDB invalidates the
+// mirror.
 func (p *Parent) Mirrors(m *Mirror) bool { return p.mirror == m && !m.Broken() }
 
-// AbortMirror deletes the copies of m, unless the entry of the split has taken them.
+// AbortMirror deletes the copies that m has made. It does nothing if the split entry has already
+// consumed m.
 func (p *Parent) AbortMirror(m *Mirror) {
 	if p.mirror == m {
 		m.Abort()
@@ -57,8 +63,8 @@ func (p *Parent) AbortMirror(m *Mirror) {
 	}
 }
 
-// AfterApply must be called after g has applied an entry to the table. If the entry has split the partition, it
-// returns the child; otherwise nil. usage is the memory of the node.
+// AfterApply must be called after g has applied an entry to the table. It returns the child if the
+// entry split the partition, and nil otherwise. usage is the node's memory accounting.
 func (p *Parent) AfterApply(g *statemachine.Group, table *store.Table, usage *store.Memory, entry []byte) *Fork {
 	m := p.mirror
 	child := g.Fork()
@@ -76,14 +82,16 @@ func (p *Parent) AfterApply(g *statemachine.Group, table *store.Table, usage *st
 	case m.Split == split && m.Scanned() && !m.Broken():
 		m.Complete(f.SetDuplicateBytes)
 		f.Filled = true
-	default: // the mirror is too late, or belongs to a later split, whose keys this one changes
+	default:
+		// Either the mirror did not finish in time, or it belongs to a later split whose key set
+		// this split has just changed.
 		m.Abort()
 	}
 	p.mirror = nil
 	return f
 }
 
-// begin records that the table has the moved keys of one more split.
+// begin records that the table now contains the moved keys of one more split.
 func (p *Parent) begin() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,18 +102,20 @@ func (p *Parent) begin() {
 	p.uncounted++
 }
 
-// HasMovedKeys reports whether the table may still have keys that a split has moved to a child.
+// HasMovedKeys reports whether the table may still contain keys that a split has moved to a child.
 func (p *Parent) HasMovedKeys() bool { return p.splitting.Load() > 0 }
 
-// EndSplit records that the moved keys of one split are deleted, and that snapshots may leave them out.
+// EndSplit records that one split's moved keys have been deleted, and that snapshots may now omit
+// them.
 func (p *Parent) EndSplit() { p.splitting.Add(-1) }
 
-// Reset ends all splits, because the table is emptied or their keys are dropped together.
+// Reset marks all splits as finished. It is called when the table is emptied, or when the moved
+// keys of all splits are deleted together.
 func (p *Parent) Reset() { p.splitting.Store(0) }
 
-// AddUnsaved changes the number of children that run without a snapshot: see LogNeeded.
+// AddUnsaved adjusts the number of children that are running without a snapshot. See LogNeeded.
 func (p *Parent) AddUnsaved(children int32) { p.unsaved.Add(children) }
 
-// LogNeeded reports whether a restart would make a child from this partition's snapshot and log. Then neither
-// may be replaced or removed.
+// LogNeeded reports whether a restart would have to rebuild a child from this partition's snapshot
+// and log. While it is true, neither may be replaced or removed.
 func (p *Parent) LogNeeded() bool { return p.unsaved.Load() > 0 }

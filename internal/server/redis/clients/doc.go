@@ -1,8 +1,9 @@
-// Package clients describes connections as CLIENT LIST and CLIENT INFO do, and parses the conditions of CLIENT
-// LIST and CLIENT KILL.  It has no state.
+// Package clients formats connections for CLIENT LIST and CLIENT INFO, and parses the filters that
+// CLIENT LIST and CLIENT KILL accept. The package is stateless: the caller supplies an Entry for
+// each connection.
 //
 //	filter, err := clients.ParseKill(args[2:], scope) // NAME worker NOT-DB 0
 //	if filter.Matches(&entry) { … }
 //
-// The fields and conditions are those of Valkey 9, which include those of Redis.
+// It supports the fields and filters of Valkey 9, which are a superset of Redis's.
 package clients

@@ -9,20 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// condition is one condition of CLIENT LIST or CLIENT KILL.
+// condition is a single test in a Filter, such as USER ann.
 type condition func(c *Entry) bool
 
-// Filter chooses connections. Every condition must hold.
+// Filter selects connections for CLIENT LIST or CLIENT KILL. A connection must satisfy all of the
+// filter's conditions.
 type Filter struct {
 	conditions []condition
-	skipMe     string // yes, no or "" if it is not said
+	skipMe     string // "yes", "no", or "" if SKIPME was not given
 }
 
 func (f *Filter) add(holds condition) {
 	f.conditions = append(f.conditions, holds)
 }
 
-// Matches reports whether a client meets all conditions.
+// Matches reports whether c satisfies all conditions.
 func (f *Filter) Matches(c *Entry) bool {
 	for _, holds := range f.conditions {
 		if !holds(c) {
@@ -32,10 +33,10 @@ func (f *Filter) Matches(c *Entry) bool {
 	return true
 }
 
-// Scope is what the conditions of CLIENT LIST and CLIENT KILL refer to.
+// Scope is the context in which a filter is parsed and evaluated.
 type Scope struct {
-	Now     int64  // unix ms
-	Self    uint64 // ID of the client that has sent the command
+	Now     int64  // in Unix milliseconds
+	Self    uint64 // ID of the client that sent the command
 	HasUser func(name string) bool
 	badID   *resp.Error
 }
@@ -45,8 +46,9 @@ var (
 	errKilledID = resp.Err("client-id should be greater than 0")
 )
 
-// ParseKill parses the arguments after CLIENT KILL. A single one is an address, and may be the client's own.
-// Conditions exclude the client itself, unless they have SKIPME no.
+// ParseKill parses the arguments that follow CLIENT KILL. A single argument is an address, which
+// may be the caller's own. Otherwise the arguments are conditions, and the filter excludes the
+// calling client unless they include SKIPME no.
 func ParseKill(args [][]byte, x Scope) (f Filter, err *resp.Error) {
 	if len(args) == 1 {
 		f.add(func(c *Entry) bool { return session.FormatAddr(c.Remote) == string(args[0]) })
@@ -60,7 +62,7 @@ func ParseKill(args [][]byte, x Scope) (f Filter, err *resp.Error) {
 	return f, err
 }
 
-// parse parses conditions, which are the same for CLIENT LIST and CLIENT KILL.
+// parse parses a list of conditions. CLIENT LIST and CLIENT KILL share the same syntax.
 func (x *Scope) parse(args [][]byte) (f Filter, err *resp.Error) {
 	for len(args) > 0 {
 		if len(args) == 1 {
@@ -99,7 +101,7 @@ func (x *Scope) parse(args [][]byte) (f Filter, err *resp.Error) {
 	return f, nil
 }
 
-// parseText parses a condition that compares one field of a client with a text.
+// parseText parses a condition that compares one of a client's fields with a string.
 func (x *Scope) parseText(name, value string) (condition, *resp.Error) {
 	var field func(c *Entry) string
 	switch name {
@@ -130,11 +132,12 @@ func (x *Scope) parseText(name, value string) (condition, *resp.Error) {
 	default:
 		return nil, request.ErrSyntax
 	}
-	// An empty text matches nobody. Otherwise an unset variable in a script would kill all clients without a name.
+	// An empty string matches no client. Otherwise, an unset variable in a script would kill every
+	// unnamed client.
 	return func(c *Entry) bool { return value != "" && field(c) == value }, nil
 }
 
-// parseAge parses the seconds after MAXAGE or IDLE.
+// parseAge parses the number of seconds that follows MAXAGE or IDLE.
 func (x *Scope) parseAge(name string, arg []byte) (condition, *resp.Error) {
 	seconds, ok := resp.ParseInt(arg)
 	switch {
@@ -148,7 +151,8 @@ func (x *Scope) parseAge(name string, arg []byte) (condition, *resp.Error) {
 	return func(c *Entry) bool { return (x.Now-c.OpenedAt)/1000 >= seconds }, nil
 }
 
-// parseIDs parses ID and the numbers after it.
+// parseIDs parses the keyword ID and the client IDs that follow it. It also returns the number of
+// arguments consumed.
 func (x *Scope) parseIDs(args [][]byte) (holds condition, took int, err *resp.Error) {
 	wanted := map[uint64]bool{}
 	for took = 1; took < len(args); took++ {
@@ -175,7 +179,8 @@ func parseDatabaseCondition(name string, arg []byte) (condition, *resp.Error) {
 	return func(c *Entry) bool { return c.Database == int(db) }, nil
 }
 
-// parseLetters parses the letters after FLAGS or CAPA. A client must have all of them.
+// parseLetters parses the letters that follow FLAGS or CAPA. A client matches only if it has every
+// one of them.
 func parseLetters(name string, negated bool, letters string) (condition, *resp.Error) {
 	known := "OSMPxbtRBdcuAUreTIiEN"
 	field := (*Entry).flags

@@ -14,20 +14,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Entry is a connection in CLIENT LIST and CLIENT INFO. Times are in unix ms.
+// Entry describes one connection for CLIENT LIST and CLIENT INFO. Times are in Unix milliseconds.
 type Entry struct {
 	Table                *command.Table
 	ID                   uint64
 	Remote, Local        netip.AddrPort
 	OpenedAt, LastActive int64
 	Protocol             metrics.Protocol
-	Listening            bool // to channels
+	Listening            bool // subscribed to channels
 	Blocked, Monitor     bool
 	*session.ClientInfo
 	*session.ClientActivity
 }
 
-// clientTypes are the types of clients in CLIENT LIST and CLIENT KILL. No client is a master or a replica.
+// clientTypes maps the type names that CLIENT LIST and CLIENT KILL accept to their canonical form.
+// The master and replica types are accepted but never match a client.
 var clientTypes = map[string]string{
 	"normal":  "normal",
 	"master":  "master",
@@ -45,7 +46,7 @@ func (c *Entry) kind() string {
 	return "normal"
 }
 
-// flags returns the client's flags as in Redis.
+// flags returns the client's flags, using the same letters as Redis.
 func (c *Entry) flags() string {
 	flags := ""
 	for _, f := range []struct {
@@ -62,7 +63,7 @@ func (c *Entry) flags() string {
 	return cmp.Or(flags, "N")
 }
 
-// capabilities returns the letters of the client's capabilities, as in Valkey.
+// capabilities returns the client's capabilities, using the same letters as Valkey.
 func (c *Entry) capabilities() string {
 	if c.FollowsRedirects {
 		return "r"
@@ -70,9 +71,9 @@ func (c *Entry) capabilities() string {
 	return ""
 }
 
-// Line returns the client's line, including the line end. It has the fields of Redis and Valkey in
-// their order. Buffers for reading and writing belong to the server and not to a client, so those
-// fields are 0.
+// Line returns the client's line in CLIENT LIST, including the trailing newline. The fields and
+// their order match Redis and Valkey. The fields that describe read and write buffers are always 0,
+// because those buffers belong to the server rather than to a client.
 func (c *Entry) Line(now int64) string {
 	name := "NULL"
 	if id := c.Command.Load(); id > 0 {
@@ -99,13 +100,13 @@ func (c *Entry) Line(now int64) string {
 		c.LibName, c.LibVersion, c.In.Load(), c.Out.Load(), c.Calls.Load(), c.Protocol)
 }
 
-// ParseList parses the arguments after CLIENT LIST.
+// ParseList parses the arguments that follow CLIENT LIST.
 func ParseList(args [][]byte, x Scope) (Filter, *resp.Error) {
 	x.badID = errListedID
 	return x.parse(args)
 }
 
-// WriteList answers CLIENT LIST. It sorts clients.
+// WriteList writes the reply to CLIENT LIST. It sorts the clients slice in place by ID.
 func WriteList(w *resp.Writer, args [][]byte, x Scope, clients []Entry) {
 	filter, err := ParseList(args[2:], x)
 	if err != nil {

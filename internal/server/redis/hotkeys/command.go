@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// ParseStart parses the arguments after HOTKEYS START. SLOTS needs asCluster.
+// ParseStart parses the arguments that follow HOTKEYS START. The SLOTS option is accepted only if
+// asCluster is true.
 func ParseStart(args [][]byte, asCluster bool) (Options, *resp.Error) {
 	o := Options{Count: 10, Sample: 1}
 	rest, err := parseMetrics(&o, args)
@@ -23,7 +24,7 @@ func ParseStart(args [][]byte, asCluster bool) (Options, *resp.Error) {
 	return o, err
 }
 
-// parseMetrics parses METRICS count [CPU] [NET], and returns the arguments after them.
+// parseMetrics parses METRICS count [CPU] [NET] and returns the remaining arguments.
 func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 	if len(args) < 2 || !resp.EqualFold(args[0], "metrics") {
 		return nil, resp.Err("METRICS parameter is required")
@@ -52,7 +53,7 @@ func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 	return args[2+count:], nil
 }
 
-// parseOption parses the first option in args, and returns the arguments after it.
+// parseOption parses the first option in args and returns the remaining arguments.
 func parseOption(o *Options, args [][]byte, asCluster bool) (rest [][]byte, err *resp.Error) {
 	const mostKeys, mostSeconds = 64, 1_000_000
 	if len(args) < 2 {
@@ -92,7 +93,7 @@ func parseOption(o *Options, args [][]byte, asCluster bool) (rest [][]byte, err 
 	return rest, err
 }
 
-// parseSlots returns different slots in ascending order.
+// parseSlots parses slot numbers and returns them in ascending order. Duplicates are an error.
 func parseSlots(args [][]byte) (slots []uint16, err *resp.Error) {
 	for _, arg := range args {
 		slot, err := request.ParseSlot(arg)
@@ -108,8 +109,8 @@ func parseSlots(args [][]byte) (slots []uint16, err *resp.Error) {
 	return slots, nil
 }
 
-// WriteProfile answers HOTKEYS GET. Redis has a field only if it differs from a more general one, or if its
-// metric was chosen.
+// WriteProfile writes the reply to HOTKEYS GET. Like Redis, it omits the fields of metrics that
+// were not requested, and fields that would only duplicate a more general one.
 func WriteProfile(w *resp.Writer, p *Profile) {
 	var fields []any
 	field := func(present bool, name string, value any) {
@@ -149,7 +150,8 @@ func writeKeys(w *resp.Writer, keys []metrics.HotKey) {
 	}
 }
 
-// writeSlotRanges writes sorted slots as ranges: 7, 8, 9 and 12 are [[7, 9], [12]]. nil stands for all slots.
+// writeSlotRanges writes sorted slots as ranges. For example, the slots 7, 8, 9 and 12 become [[7,
+// 9], [12]]. A nil slice means all slots.
 func writeSlotRanges(w *resp.Writer, slots []uint16) {
 	var ranges [][]any
 	if slots == nil {

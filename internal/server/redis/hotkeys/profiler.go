@@ -11,39 +11,40 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// Profiler adds up the time and the bytes of commands by key, from HOTKEYS START to HOTKEYS STOP. It is
-// safe for concurrent use, and its zero value is ready.
+// Profiler accumulates the execution time and network bytes of commands, per key, between HOTKEYS
+// START and HOTKEYS STOP. It is safe for concurrent use, and the zero value is ready to use.
 type Profiler struct {
 	active atomic.Bool
 
 	mu                 sync.Mutex
-	profile            *Profile          // guarded by mu; nil: none since the last Reset
+	profile            *Profile          // guarded by mu; nil before Start and after Reset
 	byTime, byBytes    metrics.KeyCounts // guarded by mu
-	userCPU, systemCPU float64           // guarded by mu; seconds of the process at the start
+	userCPU, systemCPU float64           // guarded by mu; process CPU seconds at Start
 }
 
 // Options are the arguments of HOTKEYS START.
 type Options struct {
 	CPU, Net bool
-	Count    int           // keys in each result
-	Duration time.Duration // 0: until Stop
-	Sample   int64         // one of this many commands is counted; at least 1
-	Slots    []uint16      // sorted; nil: all
+	Count    int           // number of keys to report per metric
+	Duration time.Duration // zero means until Stop is called
+	Sample   int64         // count one in Sample commands; at least 1
+	Slots    []uint16      // sorted; nil means all slots
 }
 
-// Profile is the result of a Profiler.
+// Profile holds the measurements that a Profiler has collected.
 type Profile struct {
 	Options
 	Active  bool
 	Began   time.Time
 	Elapsed time.Duration
-	// All is the cost of all commands, Selected of those in Slots, and Sampled of those that were counted by key.
+	// All is the total cost of all commands. Selected covers the commands with a key in Slots, and
+	// Sampled covers the selected commands that were sampled and attributed to keys.
 	All, Selected, Sampled Cost
-	UserCPU, SystemCPU     time.Duration    // of the whole process
-	ByTime, ByBytes        []metrics.HotKey // in microseconds and in bytes
+	UserCPU, SystemCPU     time.Duration    // for the whole process
+	ByTime, ByBytes        []metrics.HotKey // in microseconds and bytes, respectively
 }
 
-// Cost is the time that commands were executed for, and the size of their requests and replies.
+// Cost is the execution time of some commands and the combined size of their requests and replies.
 type Cost struct {
 	Time  time.Duration
 	Bytes int64
@@ -54,17 +55,19 @@ func (c *Cost) add(other Cost) {
 	c.Bytes += other.Bytes
 }
 
-// Use is one command for a Profiler. Its keys share the cost equally.
+// Use describes one executed command. The Profiler divides its cost equally among its keys.
 type Use struct {
 	Cost
-	Keys  [][]byte // stored keys
+	Keys  [][]byte // in stored form
 	Write bool
 }
 
-// Active reports whether the profiler wants commands.
+// Active reports whether a profile is being collected, in which case the caller should pass each
+// command to Record.
 func (p *Profiler) Active() bool { return p.active.Load() }
 
-// Start replaces the last profile with a new one. It returns false if one is active.
+// Start begins a new profile and discards the previous one. It returns false if a profile is
+// already active.
 func (p *Profiler) Start(o Options, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +82,7 @@ func (p *Profiler) Start(o Options, now time.Time) bool {
 	return true
 }
 
-// Stop ends the active profile. It returns false if there is none.
+// Stop stops the active profile. It returns false if no profile is active.
 func (p *Profiler) Stop(now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +93,7 @@ func (p *Profiler) Stop(now time.Time) bool {
 	return true
 }
 
-// Reset frees the last profile. It returns false if that is active.
+// Reset discards the last profile. It returns false if that profile is still active.
 func (p *Profiler) Reset(now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,7 +106,8 @@ func (p *Profiler) Reset(now time.Time) bool {
 	return true
 }
 
-// advance ends the profile if its duration is over, and reports whether it is active. mu is held.
+// advance updates the elapsed time, stops the profile if its duration has passed, and reports
+// whether it is still active. p.mu must be held.
 func (p *Profiler) advance(now time.Time) bool {
 	r := p.profile
 	if r == nil || !r.Active {
@@ -117,7 +121,7 @@ func (p *Profiler) advance(now time.Time) bool {
 	return r.Active
 }
 
-// stop ends the active profile. mu is held.
+// stop stops the active profile. p.mu must be held.
 func (p *Profiler) stop() {
 	p.updateCPU()
 	p.profile.Active = false
@@ -130,7 +134,7 @@ func (p *Profiler) updateCPU() {
 	p.profile.SystemCPU = time.Duration((system - p.systemCPU) * float64(time.Second))
 }
 
-// Record counts a command. It returns false if no profile is active.
+// Record adds a command to the active profile. It returns false if no profile is active.
 func (p *Profiler) Record(use *Use, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -170,7 +174,8 @@ func (o *Options) selects(key []byte) bool {
 	return found
 }
 
-// Profile returns the current or last profile; ok is false if there is none.
+// Profile returns the active profile, or else the most recent one. If there is neither, ok is
+// false.
 func (p *Profiler) Profile(now time.Time) (r Profile, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,19 +15,21 @@ import (
 
 var clientAddr = netip.MustParseAddrPort("127.0.0.1:4000")
 
-// Conn is a session that the test drives: it runs only inside the methods of Conn. The methods of the embedded
-// client run it until its requests are complete.
+// A Conn is a client session that the test drives in place of an event loop. The session makes
+// progress only during calls to Conn's methods. The methods of the embedded Client run it until
+// their requests have completed.
 type Conn struct {
 	*resptest.Client
 	Harness *Harness
 	Session *session.Session
-	// Delivered has the deferred replies that are complete, and that the session has not seen yet.
+	// Delivered holds deferred replies that are complete but have not been passed to the session
+	// yet.
 	Delivered chan *session.PendingReply
 	// LargestReply is the size of the largest frame that RoundTrip has received.
 	LargestReply int
 
-	out    []byte // taken from the session, but not yet by the test
-	lastID uint32 // of the last native request
+	out    []byte // output collected from the session but not yet read by the test
+	lastID uint32 // ID of the most recent native request
 }
 
 // Connect opens a session whose client has the address 127.0.0.1:4000.
@@ -45,8 +47,8 @@ func (h *Harness) Connect() *Conn {
 	return c
 }
 
-// Dial opens a session that runs on goroutines of its own, behind a pipe in memory. Use it for a client that must
-// make progress while the test talks to another one.
+// Dial opens a session that runs on its own goroutines, behind an in-memory pipe. Use it for a
+// client that must make progress while the test is working with another client.
 func (h *Harness) Dial() *resptest.Client {
 	options := h.Server.DriverOptions(session.ClientPort)
 	driver := netloop.NewStreams(options)
@@ -57,7 +59,7 @@ func (h *Harness) Dial() *resptest.Client {
 	})
 	h.T.Cleanup(func() {
 		ours.Close()
-		h.Engine.Cancel() // ends the scripts that still run
+		h.Engine.Cancel() // abort any scripts that are still running
 		ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 		defer cancel()
 		if err := driver.Stop(ctx); err != nil {
@@ -67,42 +69,45 @@ func (h *Harness) Dial() *resptest.Client {
 	return resptest.New(h.T, ours)
 }
 
-// The session calls these methods of its driver.
+// The following methods implement the callbacks that a session expects from its driver.
 
 func (c *Conn) Deliver(w *session.PendingReply) { c.Delivered <- w }
 func (c *Conn) Disconnect()                     {}
 func (c *Conn) Trim()                           { c.Session.Trim() }
 
-// Exchange gives the session raw bytes, and returns all its output once no request is in flight.
+// Exchange feeds raw bytes to the session, waits until no request is in flight, and returns all
+// output.
 func (c *Conn) Exchange(input string) string {
 	c.Session.Input([]byte(input))
 	c.Settle()
 	return c.Take()
 }
 
-// Try sends inline commands, and returns the replies that are ready without waiting.
+// Try sends inline commands and returns the replies that are ready, without waiting for the others.
 func (c *Conn) Try(lines ...string) string { return c.TryRaw(resptest.Inline(lines...)) }
 
-// TryRaw is Try for raw bytes.
+// TryRaw is like Try, but sends raw bytes.
 func (c *Conn) TryRaw(input string) string {
 	c.Session.Input([]byte(input))
 	return c.Ready()
 }
 
-// Ready returns the replies that are ready without waiting.
+// Ready returns the replies that are ready, without waiting for the others.
 func (c *Conn) Ready() string {
 	c.Poll()
 	return c.Take()
 }
 
-// Pushed returns the messages that have arrived so far, and the replies to all requests in flight.
+// Pushed waits for all requests in flight, and returns their replies along with the push messages
+// that have arrived so far.
 func (c *Conn) Pushed() string {
 	c.Poll()
 	c.Settle()
 	return c.Take()
 }
 
-// BeforeSync is Exchange for a hanging disk: it returns the output that does not wait for the log.
+// BeforeSync is like Exchange, but for tests with a stalled disk. It returns only the output that
+// does not have to wait for the log to be synced.
 func (c *Conn) BeforeSync(input string) string {
 	c.Session.Input([]byte(input))
 	for c.Session.Queue.Open > 0 {
@@ -113,7 +118,7 @@ func (c *Conn) BeforeSync(input string) string {
 	return c.Take()
 }
 
-// Poll runs the session until it has to wait.
+// Poll runs the session until it can make no more progress without blocking.
 func (c *Conn) Poll() {
 	for {
 		for len(c.Delivered) > 0 {
@@ -126,20 +131,21 @@ func (c *Conn) Poll() {
 	}
 }
 
-// SetLarge sets a key to a string of this size.
+// SetLarge sets key to a string of the given size.
 func (c *Conn) SetLarge(key string, size int) {
 	c.T.Helper()
 	c.Want("+OK", "SET", key, strings.Repeat("x", size))
 }
 
-// CopiedBytes returns the size of the copies of the connection's waiting reads. It reads a private field, because
-// a counter that leaks shows in no reply until much later.
+// CopiedBytes returns the total size of the copies held for the connection's pending reads. It
+// reads an unexported field through reflection, because a leak in this counter would not affect any
+// reply until much later.
 func (c *Conn) CopiedBytes() int {
 	reader := reflect.ValueOf(c.Session.Engine).Elem().FieldByName("reader")
 	return int(reader.FieldByName("copiedBytes").Int())
 }
 
-// Settle runs the session until no request is in flight, and no reply waits for the log.
+// Settle runs the session until no request is in flight and no reply is waiting for the log.
 func (c *Conn) Settle() {
 	c.T.Helper()
 	expired := time.After(Timeout)
@@ -169,7 +175,8 @@ func (c *Conn) Settle() {
 	}
 }
 
-// FlushLog writes the log as far as the replies need it, as a driver does at the end of a turn.
+// FlushLog writes the log up to the position that the pending replies depend on, as a driver does
+// at the end of each iteration.
 func (c *Conn) FlushLog() {
 	if !c.Harness.Server.HasNode() {
 		return
@@ -179,7 +186,7 @@ func (c *Conn) FlushLog() {
 	}
 }
 
-// awaitLog waits until the oldest held replies may be sent.
+// awaitLog waits until the log is durable up to the position that the oldest delayed replies need.
 func (c *Conn) awaitLog() {
 	safe := make(chan struct{})
 	c.Harness.Server.Local.Log.NotifyDurable(c.Session.Gate.Delayed[0].Pos, func() { close(safe) })
@@ -190,7 +197,8 @@ func (c *Conn) awaitLog() {
 	}
 }
 
-// Collect takes the session's output, as a driver does when it sends it.
+// Collect moves the session's output into the Conn's buffer, in the way that a driver would send it
+// to the socket.
 func (c *Conn) Collect() {
 	for out := c.Session.NextOutput(); out != nil; out = c.Session.NextOutput() {
 		c.out = append(c.out, out...)
@@ -198,7 +206,7 @@ func (c *Conn) Collect() {
 	}
 }
 
-// Discard drops the output so far, and returns its size.
+// Discard throws away the session's pending output and returns its size.
 func (c *Conn) Discard() (size int) {
 	for out := c.Session.NextOutput(); out != nil; out = c.Session.NextOutput() {
 		size += len(out)
@@ -207,14 +215,14 @@ func (c *Conn) Discard() (size int) {
 	return size
 }
 
-// reuse gives the session a buffer again, as a loop does.
+// reuse returns an output buffer to the session, as an event loop does after sending it.
 func (c *Conn) reuse(buf []byte) {
 	if c.Session.Out.Buf == nil {
 		c.Session.Out.Buf = buf[:0]
 	}
 }
 
-// Take returns the output so far, without running the session.
+// Take returns and clears the output produced so far, without running the session.
 func (c *Conn) Take() string {
 	c.Collect()
 	out := string(c.out)

@@ -11,14 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// BusyLog refuses writes, as a node with a full queue does.
+// BusyLog is a dataset.Submitter that rejects writes with wal.ErrBusy, as a node does when its log
+// queue is full.
 type BusyLog struct {
 	dataset.Submitter
-	After    atomic.Int32 // the number of writes that it accepts first
-	Refusals atomic.Int32 // the number of writes that it then refuses
+	After    atomic.Int32 // number of writes to accept first
+	Refusals atomic.Int32 // number of writes to reject after that
 }
 
-// InjectBusyLog puts a BusyLog between the engine and the node. Call it before the first connection.
+// InjectBusyLog inserts a BusyLog between the engine and the node. It must be called before the
+// first connection is opened.
 func (h *Harness) InjectBusyLog() *BusyLog {
 	log := &BusyLog{Submitter: h.Engine.Submitter}
 	h.Engine.Submitter = log
@@ -33,7 +35,7 @@ func (l *BusyLog) Submit(p *partition.Partition, now int64, entry []byte, sink p
 	return l.Submitter.Submit(p, now, entry, sink)
 }
 
-// Clock is a clock that tests move by hand.
+// Clock is a fake clock that moves only when the test advances it.
 type Clock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -42,7 +44,7 @@ type Clock struct {
 // StartUnix is the Unix time at which a Clock starts.
 const StartUnix = 1_700_000_000
 
-// NewClock returns a Clock at StartUnix.
+// NewClock returns a Clock set to StartUnix.
 func NewClock() *Clock { return &Clock{now: time.Unix(StartUnix, 0)} }
 
 // Now returns the current time.
@@ -59,17 +61,17 @@ func (c *Clock) Advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-// StallingDisk is a disk whose syncs wait for release, once stalled.
+// StallingDisk is an in-memory disk whose syncs can be blocked; see Stall.
 type StallingDisk struct {
 	mem     *vfs.Mem
 	mu      sync.Mutex
-	stalled chan struct{} // nil: running
+	stalled chan struct{} // nil unless stalled; closed on release
 }
 
-// NewStallingDisk returns an empty disk in memory.
+// NewStallingDisk returns an empty StallingDisk.
 func NewStallingDisk() *StallingDisk { return &StallingDisk{mem: vfs.NewMem()} }
 
-// FS returns the file system on the disk.
+// FS returns the disk's file system.
 func (d *StallingDisk) FS() vfs.FS {
 	return vfs.Inject(d.mem, func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync {
@@ -84,7 +86,7 @@ func (d *StallingDisk) FS() vfs.FS {
 	})
 }
 
-// Stall holds every sync until release is called.
+// Stall blocks every sync until release is called.
 func (d *StallingDisk) Stall() (release func()) {
 	stalled := make(chan struct{})
 	d.mu.Lock()

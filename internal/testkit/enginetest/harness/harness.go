@@ -24,18 +24,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Timeout limits each wait for something that should happen immediately.
+// Timeout limits waits for events that should happen almost immediately.
 const Timeout = time.Minute
 
-// PrefetchBytes is the amount of data above which the engine prefetches the keys of a pipeline.
+// PrefetchBytes is the data size above which the engine prefetches the keys of pipelined commands.
 const PrefetchBytes = 4 << 20
 
-// Harness is a node with its engine and its front ends.
+// A Harness bundles a node with its engine and front ends.
 type Harness struct {
 	T      testing.TB
 	Node   *node.Node
 	Engine *engine.Engine
-	// Server has the front ends and the state of their sessions. The harness never starts it.
+	// Server holds the front ends and their session state. The harness never starts it.
 	Server *server.Server
 	// Clock is the node's wall clock. It is nil in a [Cluster], which uses time.Now.
 	Clock *Clock
@@ -47,16 +47,17 @@ type Harness struct {
 
 // Options configure a Harness. The zero value is a standalone in-memory node with 8 partitions.
 type Options struct {
-	Dir          string // "": in memory
+	Dir          string // data directory; empty for an in-memory node
 	FS           vfs.FS
 	Policy       wal.SyncPolicy
-	SegmentBytes int64 // of the log; 0: 4 MiB
+	SegmentBytes int64 // log segment size; default 4 MiB
 	Settings     func(*config.Server)
 	Server       func(*server.Options)
-	Peer         *Peer // if set, it stands in for Raft
+	Peer         *Peer // if non-nil, replaces Raft
 }
 
-// Policies returns options for each way in which a node keeps data. Each has its own path for replies.
+// Policies returns the options for an in-memory node and for the fsync policies always and
+// everysec, keyed by name. Replies follow a different code path in each of these modes.
 func Policies() map[string]Options {
 	return map[string]Options{
 		"in-memory": {},
@@ -67,7 +68,7 @@ func Policies() map[string]Options {
 
 func (o Options) settings() config.Server {
 	settings := config.Default()
-	settings.ACLPasswordHash = config.HashSHA256 // PBKDF2 would take most of a second for each login
+	settings.ACLPasswordHash = config.HashSHA256 // PBKDF2 would take almost a second per login
 	settings.Partitions = 8
 	if o.Settings != nil {
 		o.Settings(&settings)
@@ -91,7 +92,7 @@ func (o Options) nodeOptions(t testing.TB) node.Options {
 	}
 }
 
-// New opens a node, and closes it when the test ends.
+// New opens a node and closes it when the test finishes.
 func New(t testing.TB, o Options) *Harness {
 	t.Helper()
 	h := &Harness{T: t, Clock: NewClock(), RedisCluster: o.Peer != nil}
@@ -103,9 +104,12 @@ func New(t testing.TB, o Options) *Harness {
 	return h
 }
 
-// Cluster opens three nodes that run Raft on the test's network, with disks in memory, and waits until they
-// have settled. The leaders are spread, so that requests across partitions involve several nodes.
-// If listen is not nil, it starts each server and returns its two client addresses.
+// Cluster opens three nodes that have in-memory disks and run Raft over the test's network, and
+// waits until they have converged. Partition leaders are spread across the nodes, so that
+// cross-partition requests involve several nodes.
+//
+// If listen is non-nil, it is called for each node. It must start the server and return its client
+// and Redis Cluster addresses.
 func Cluster(t testing.TB, o Options, listen func(*Harness) (client, redisCluster string)) (nodes [3]*Harness) {
 	t.Helper()
 	o.Dir = "data"
@@ -121,7 +125,7 @@ func Cluster(t testing.TB, o Options, listen func(*Harness) (client, redisCluste
 		h := &Harness{T: t}
 		h.open(options)
 		h.assemble(o, time.Now)
-		client := fmt.Sprint("127.0.0.1:", 10+i) // nothing listens there
+		client := fmt.Sprint("127.0.0.1:", 10+i) // placeholder; nothing listens on these ports
 		redisCluster := fmt.Sprint("127.0.0.1:", 20+i)
 		if listen != nil {
 			client, redisCluster = listen(h)
@@ -203,7 +207,8 @@ func (h *Harness) assemble(o Options, clock func() time.Time) {
 	})
 }
 
-// Preload puts a string of zeros into the table, bypassing the engine and the log.
+// Preload stores a zero-filled string of the given size directly in the table, bypassing the engine
+// and the log.
 func (h *Harness) Preload(key string, size int) {
 	table := h.Engine.Partition([]byte(key)).Table
 	hash := table.Hash([]byte(key))
@@ -213,7 +218,7 @@ func (h *Harness) Preload(key string, size int) {
 	stripe.Put(hash, []byte(key), make([]byte, size), store.Meta{Version: 1})
 }
 
-// KeyIn returns a key of a partition.
+// KeyIn returns a key that belongs to the given partition.
 func (h *Harness) KeyIn(partition int) string {
 	for i := range 1 << 16 {
 		if key := fmt.Sprint("k", i); h.Engine.Partition([]byte(key)).Number == partition {

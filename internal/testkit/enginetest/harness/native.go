@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ConnectNative opens a session that has shaken hands.
+// ConnectNative opens a session and completes the native protocol's handshake.
 func (h *Harness) ConnectNative() *Conn {
 	c := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
@@ -15,13 +15,13 @@ func (h *Harness) ConnectNative() *Conn {
 	return c
 }
 
-// Frame returns the frame of a request.
+// Frame encodes a native request as a frame.
 func Frame(id uint32, op wire.Op, opFlags uint8, body []byte) []byte {
 	req := wire.Request{Op: op, OpFlags: opFlags, ID: id, Body: body}
 	return req.Append(nil)
 }
 
-// Command is the request of a COMMAND.
+// Command returns a native COMMAND request that runs the Redis command args.
 func Command(flags uint8, version uint8, args ...string) wire.Request {
 	body := wire.BeginCommand(nil, version)
 	for _, arg := range args {
@@ -31,7 +31,7 @@ func Command(flags uint8, version uint8, args ...string) wire.Request {
 	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: body}
 }
 
-// KeysBody returns the body of a GETBATCH.
+// KeysBody returns the body of a GETBATCH request.
 func KeysBody(keys ...string) []byte {
 	body := wire.BeginBatch(nil)
 	for _, k := range keys {
@@ -41,14 +41,14 @@ func KeysBody(keys ...string) []byte {
 	return body
 }
 
-// WriteItem is one write of a batch.
+// A WriteItem is one write in a WRITEBATCH request.
 type WriteItem struct {
 	Op    wire.Op
 	Flags uint8
 	Body  []byte
 }
 
-// WriteBatchBody returns the body of a WRITEBATCH.
+// WriteBatchBody returns the body of a WRITEBATCH request.
 func WriteBatchBody(items ...WriteItem) []byte {
 	body := wire.BeginBatch(nil)
 	for _, item := range items {
@@ -60,8 +60,9 @@ func WriteBatchBody(items ...WriteItem) []byte {
 	return body
 }
 
-// Numbered returns a COMMAND with a sequence number of a session. Equal numbers are repetitions. The clock
-// must not move between them.
+// Numbered returns a COMMAND request that carries a session ID and sequence number. A request with
+// the same sequence number as an earlier one counts as a retry. The session ID is derived from the
+// clock, so the test must not advance the clock between a request and its retry.
 func (c *Conn) Numbered(sequence uint64, args ...string) wire.Request {
 	req := Command(0, 2, args...)
 	req.Flags = wire.FlagSession
@@ -70,7 +71,8 @@ func (c *Conn) Numbered(sequence uint64, args ...string) wire.Request {
 	return req
 }
 
-// RoundTrip sends one request and returns its reply, whose body is a copy.
+// RoundTrip sends one request and returns the reply. The reply's body is a copy that the caller may
+// keep.
 func (c *Conn) RoundTrip(req wire.Request) (reply wire.Response) {
 	c.T.Helper()
 	c.lastID++
@@ -87,19 +89,20 @@ func (c *Conn) RoundTrip(req wire.Request) (reply wire.Response) {
 	return reply
 }
 
-// Call sends one request without header fields.
+// Call is like RoundTrip, for a request without optional header fields.
 func (c *Conn) Call(op wire.Op, flags uint8, body []byte) wire.Response {
 	c.T.Helper()
 	return c.RoundTrip(wire.Request{Op: op, OpFlags: flags, Body: body})
 }
 
-// Put sets a key.
+// Put sends a PUT request and returns the reply.
 func (c *Conn) Put(key, value string) wire.Response {
 	c.T.Helper()
 	return c.Call(wire.OpPut, 0, wire.AppendPut(nil, 0, key, value, 0, 0))
 }
 
-// TryRequest sends a native request, and returns the replies that are ready without waiting.
+// TryRequest sends a native request and returns the replies that are ready, without waiting for the
+// others.
 func (c *Conn) TryRequest(req wire.Request) []wire.Response {
 	c.T.Helper()
 	c.lastID++
@@ -109,7 +112,7 @@ func (c *Conn) TryRequest(req wire.Request) []wire.Response {
 	return c.Frames()
 }
 
-// Frames parses the output of a native session.
+// Frames takes the output of a native session and decodes it into replies.
 func (c *Conn) Frames() (replies []wire.Response) {
 	c.T.Helper()
 	out := []byte(c.Take())
@@ -128,7 +131,7 @@ func (c *Conn) Frames() (replies []wire.Response) {
 	return replies
 }
 
-// One expects exactly one reply.
+// One returns the only element of replies. It fails the test unless there is exactly one.
 func (c *Conn) One(replies []wire.Response) wire.Response {
 	c.T.Helper()
 	if len(replies) != 1 {
@@ -137,7 +140,7 @@ func (c *Conn) One(replies []wire.Response) wire.Response {
 	return replies[0]
 }
 
-// ScanAll walks a whole scan and says how often each key came.
+// ScanAll runs a scan to completion and returns how many times each key was seen.
 func (c *Conn) ScanAll(flags uint8, prefix string, limit uint32) map[string]int {
 	c.T.Helper()
 	seen := map[string]int{}
@@ -164,7 +167,7 @@ func (c *Conn) ScanAll(flags uint8, prefix string, limit uint32) map[string]int 
 	}
 }
 
-// WantReply checks status and body of a reply.
+// WantReply checks a reply's status and, unless that is an error status, its body.
 func WantReply(t *testing.T, what string, r wire.Response, status wire.Status, body string) {
 	t.Helper()
 	if r.Status != status || (status < 16 && string(r.Body) != body) {
@@ -172,7 +175,7 @@ func WantReply(t *testing.T, what string, r wire.Response, status wire.Status, b
 	}
 }
 
-// ItemResults decodes the reply to a batch.
+// ItemResults decodes the per-item results in the reply to a batch request.
 func ItemResults(t *testing.T, r wire.Response) (all []wire.ItemResult) {
 	t.Helper()
 	var results wire.ItemResults
@@ -192,7 +195,7 @@ func ItemResults(t *testing.T, r wire.Response) (all []wire.ItemResult) {
 	}
 }
 
-// ParseServerHello decodes the start of a native session's output.
+// ParseServerHello decodes the server hello at the start of a native session's output.
 func ParseServerHello(t *testing.T, out string) (reply wire.ServerHello) {
 	t.Helper()
 	payload, n, err := wire.ParseHello([]byte(out))
@@ -205,7 +208,8 @@ func ParseServerHello(t *testing.T, out string) (reply wire.ServerHello) {
 	return reply
 }
 
-// OnNativePolicies runs a test with a native connection under each durability.
+// OnNativePolicies runs test as a subtest for each entry of Policies, with a native connection to a
+// new node.
 func OnNativePolicies(t *testing.T, test func(t *testing.T, c *Conn)) {
 	for name, o := range Policies() {
 		t.Run(name, func(t *testing.T) { test(t, New(t, o).ConnectNative()) })

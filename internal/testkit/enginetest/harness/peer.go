@@ -17,37 +17,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Peer stands in for Raft. The data is that of a standalone node, but the test decides which node leads a partition,
-// when a write is committed, and when a read passes its barrier.
+// Peer is a fake Raft layer. It stores its data in a standalone node, but lets the test decide
+// which node leads each partition, when a write commits, and when a read passes its read barrier
+// (the check that the replica is up to date).
 type Peer struct {
 	*node.Node
 
-	Transferring atomic.Bool  // the node has given up its leaderships, and still takes writes
-	Samples      atomic.Int64 // requests that were reported for automatic splits
+	Transferring atomic.Bool  // simulates a leadership transfer; writes are still accepted
+	Samples      atomic.Int64 // number of requests reported for automatic splits
 
-	// The test may use these fields while no request is running. The search service reads LeaderErrors, NoReplica
-	// and EndReadError at any time, so set those inside Change.
-	NodeID       string        // "": that of the inner node
-	LeaderErrors map[int]error // the result of Leader by partition; missing: this node leads
-	NoReplica    map[int]bool  // by partition
-	HasLease     bool          // reads at the level wire.Lease need no wait
+	// The test may access the following fields whenever no request is running. However, the search
+	// service can read LeaderErrors, NoReplica and EndReadError at any time, so set those inside
+	// Change.
+	NodeID       string        // if non-empty, overrides the node's ID
+	LeaderErrors map[int]error // result of Leader by partition; nil if this node leads
+	NoReplica    map[int]bool  // partitions without a replica on this node
+	HasLease     bool          // whether wire.Lease reads skip the barrier
 	EndReadError error         // the result of EndRead
-	Quiet        bool          // read barriers are not recorded
-	AutoGrant    bool          // read barriers complete before BeginRead returns
-	Entries      [][]byte      // of all proposed writes
+	Quiet        bool          // whether to stop recording read barriers
+	AutoGrant    bool          // whether barriers complete before BeginRead returns
+	Entries      [][]byte      // the entries of all proposed writes
 	OnAdmin      func(request []byte) ([]byte, error)
 
 	mu        sync.Mutex
 	asked     []ReadBarrier
-	reads     []partition.ReadWaiter // that wait for their barrier
-	writes    []pendingWrite         // that wait to be committed
+	reads     []partition.ReadWaiter // reads waiting for their barrier
+	writes    []pendingWrite         // writes waiting to be committed
 	topology  wire.Topology
 	version   uint64
 	onChange  func()
-	something chan struct{} // capacity 1: reads or writes have arrived
+	something chan struct{} // signals new reads or writes; capacity 1
 }
 
-// ReadBarrier records a call of BeginRead.
+// A ReadBarrier records the arguments of a call to BeginRead.
 type ReadBarrier struct {
 	Partition int
 	Level     wire.Consistency
@@ -59,13 +61,14 @@ func NewPeer() *Peer {
 	return &Peer{LeaderErrors: map[int]error{}, NoReplica: map[int]bool{}, something: make(chan struct{}, 1)}
 }
 
-// NewWithPeer is New for a node whose cluster the test plays.
+// NewWithPeer is like New, but replaces Raft with a new Peer that the test controls.
 func NewWithPeer(t testing.TB, o Options) (*Harness, *Peer) {
 	o.Peer = NewPeer()
 	return New(t, o), o.Peer
 }
 
-// Append gives the last waiting write its log index, as Raft does before the commit.
+// Append assigns a log index to the most recent pending write, as Raft does when it appends an
+// entry that is not committed yet.
 func (p *Peer) Append() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -75,7 +78,7 @@ func (p *Peer) Append() {
 	}
 }
 
-// Proposed returns the number of Entries. Requests may be running.
+// Proposed returns len(p.Entries). It is safe to call while requests are running.
 func (p *Peer) Proposed() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,14 +90,14 @@ type pendingWrite struct {
 	now   int64
 }
 
-// Change runs a function that sets fields of the Peer, with its lock held.
+// Change calls set with the Peer's lock held, so that set can safely modify the Peer's fields.
 func (p *Peer) Change(set func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	set()
 }
 
-// SetLeader makes another node the leader of partitions. Its address may be empty.
+// SetLeader makes the node at addr the leader of the given partitions. addr may be empty.
 func (p *Peer) SetLeader(addr string, partitions ...int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,12 +140,15 @@ func (p *Peer) HasReplica(q *partition.Partition) bool {
 	return !p.NoReplica[q.Number]
 }
 
+// BeginRead starts a read at the given consistency level. If the read needs a barrier, it waits
+// until the test calls Grant, unless AutoGrant is set.
 func (p *Peer) BeginRead(
 	q *partition.Partition, level wire.Consistency, arg uint64, w partition.ReadWaiter,
 ) (partition.ReadGrant, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// The search service reads without a waiter at any time, also while a test sets Quiet.
+	// The search service can call BeginRead with a nil waiter at any time, even while a test is
+	// setting Quiet. Check w first to avoid a data race.
 	if w != nil && !p.Quiet {
 		p.asked = append(p.asked, ReadBarrier{Partition: q.Number, Level: level, Arg: arg})
 	}
@@ -183,6 +189,7 @@ func (p *Peer) Submit(q *partition.Partition, now int64, entry []byte, sink part
 	return p.SubmitAll(now, []partition.Part{{Partition: q, Entry: entry, Sink: sink}})
 }
 
+// SubmitAll queues a write, which stays pending until the test calls Commit or Fail.
 func (p *Peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -206,7 +213,7 @@ func (p *Peer) SubmitAtomic(_ context.Context, parts []partition.Part, _ []*part
 	return p.SubmitAll(p.Now(), parts)
 }
 
-// Commit commits the first n writes that wait.
+// Commit commits the n oldest pending writes.
 func (p *Peer) Commit(n int) {
 	for range n {
 		p.mu.Lock()
@@ -223,7 +230,8 @@ func (p *Peer) Commit(n int) {
 	}
 }
 
-// Fail fails the first waiting write in these partitions, or in all if there are none. It commits the other parts.
+// Fail completes the oldest pending write. Its parts in the given partitions fail with err, and its
+// other parts are committed. If no partitions are given, all parts fail.
 func (p *Peer) Fail(err error, partitions ...int) {
 	p.mu.Lock()
 	w := p.writes[0]
@@ -245,7 +253,7 @@ func (p *Peer) Fail(err error, partitions ...int) {
 	}
 }
 
-// Grant completes the i-th waiting read barrier, or fails it if err is not nil.
+// Grant completes the i-th pending read barrier, or fails it if err is non-nil.
 func (p *Peer) Grant(i int, err error) {
 	p.mu.Lock()
 	w := p.reads[i]
@@ -258,15 +266,15 @@ func (p *Peer) Grant(i int, err error) {
 	w.Done()
 }
 
-// Waiting is how many reads and writes wait.
+// Waiting returns the number of pending reads and writes.
 func (p *Peer) Waiting() (reads, writes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.reads), len(p.writes)
 }
 
-// AutoComplete commits writes in order and grants reads in any order as they come, until the
-// test ends.
+// AutoComplete starts a goroutine that completes requests as they arrive, until the test finishes.
+// It commits writes in order and grants reads in random order.
 func (p *Peer) AutoComplete(t testing.TB, rng *rand.Rand) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
@@ -304,8 +312,8 @@ func (p *Peer) KeyspaceEvents() string { return p.TopologyCache().KeyspaceEvents
 
 func (p *Peer) OnTopology(f func()) { p.onChange = f }
 
-// SetTopology replaces the topology with a copy of t. The server reads it on goroutines of its
-// own, while the test may go on changing t.
+// SetTopology replaces the topology with a copy of t. The copy is needed because the server reads
+// the topology from its own goroutines, while the test may keep modifying t.
 func (p *Peer) SetTopology(t wire.Topology) {
 	t.Nodes = slices.Clone(t.Nodes)
 	t.Partitions = slices.Clone(t.Partitions)
@@ -329,7 +337,7 @@ func (p *Peer) Admin(_ context.Context, request []byte) ([]byte, error) {
 	return p.OnAdmin(request)
 }
 
-// TakeBarriers returns the read barriers that were requested since its last call.
+// TakeBarriers returns the read barriers requested since the previous call.
 func (p *Peer) TakeBarriers() (asked []ReadBarrier) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -338,7 +346,8 @@ func (p *Peer) TakeBarriers() (asked []ReadBarrier) {
 	return asked
 }
 
-// SplitMeter returns nil, so the engine reports every request.
+// SplitMeter counts the call in Samples. It returns nil, which makes the engine report every
+// request.
 func (p *Peer) SplitMeter() *traffic.SplitMeter {
 	p.Samples.Add(1)
 	return nil

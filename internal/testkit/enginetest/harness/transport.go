@@ -10,11 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// transport connects the client of a Conn to its session.
+// transport is the net.Conn that connects a Conn's embedded client directly to its session.
 type transport struct {
-	net.Conn // nil: a session has no socket
+	net.Conn // always nil, because the session has no socket
 	conn     *Conn
-	reply    []byte // what is left of the reply that the client is reading
+	reply    []byte // unread part of the current reply
 }
 
 func (t *transport) Write(p []byte) (int, error) {
@@ -25,7 +25,8 @@ func (t *transport) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Read never goes beyond the end of a reply, so that Conn.Take finds all that the client has not received.
+// Read never reads past the end of the current reply. This keeps the client from buffering later
+// output, which Conn.Take must still be able to return.
 func (t *transport) Read(p []byte) (int, error) {
 	if len(t.reply) == 0 {
 		if err := t.nextReply(); err != nil {
@@ -37,6 +38,8 @@ func (t *transport) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// nextReply runs the session until it has produced output, and moves the first complete reply into
+// t.reply.
 func (t *transport) nextReply() error {
 	c := t.conn
 	for c.Settle(); len(c.out) == 0; c.Settle() {

@@ -1,26 +1,31 @@
-// Package s3 keeps backups and archives in Amazon S3, or in another store with its API. It implements backup.Folder with
-// the library minio-go.
+// Package s3 stores backups and archives in Amazon S3 or a compatible object store. It implements
+// backup.Folder using the minio-go library.
 //
 //	dir, err := s3.Open(ctx, "s3://my-bucket/vegadb/monday")
 //	manifest, err := backup.Take(ctx, client, dir, backup.Options{})
 //
-// # Settings
+// # Configuration
 //
-//	AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL    the store, if it is not Amazon's
-//	AWS_REGION, AWS_DEFAULT_REGION           default: the store is asked
-//	AWS_CA_BUNDLE                            the authorities to trust instead of the system's
+// The package is configured through the standard AWS environment variables:
 //
-// Credentials come from the first of these that has any: AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY and
-// AWS_SESSION_TOKEN; the profile AWS_PROFILE of ~/.aws/credentials; the role of the pod, task or machine.
+//	AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL  the endpoint, for stores other than Amazon S3
+//	AWS_REGION, AWS_DEFAULT_REGION         the region; by default, it is queried from the store
+//	AWS_CA_BUNDLE                          CA certificates to trust instead of the system's
 //
-// # Requirements for the store
+// Credentials are taken from the first of these sources that provides them:
 //
-// A read or a listing shows every completed write, and an upload in parts appears only at its completion. It
-// does not rely on the order of a listing, on conditional writes or on the store's checksums, in which
-// stores differ (docs/decisions/0073).
+//   - AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
+//   - The profile named by AWS_PROFILE in ~/.aws/credentials.
+//   - The IAM role of the pod, task or machine.
+//
+// # Requirements
+//
+// Reads and listings must reflect every completed write, and a multipart upload must not become
+// visible until it is complete. The package does not depend on listing order, conditional writes or
+// the store's checksums, because stores differ in those areas (see docs/decisions/0073).
 //
 // # Limits
 //
-// An upload takes up to 24 MiB of memory, and a download 8 MiB. A file has at most 156 GiB. A request fails after
-// a minute without progress, and after ten attempts.
+// An upload uses up to 24 MiB of memory, and a download up to 8 MiB. The maximum file size is 156
+// GiB. A request times out after one minute without progress, and is attempted at most ten times.
 package s3

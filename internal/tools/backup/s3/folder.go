@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	// partBytes is the size of the parts of an upload, of which S3 allows 10,000.
+	// partBytes is the size of each part of a multipart upload. S3 allows up to 10,000 parts.
 	partBytes  = 16 << 20
 	smallBytes = 5 << 20
 )
 
-// folder implements backup.Folder. It exists as long as an object has its prefix.
+// folder implements backup.Folder for a key prefix in a bucket. Object stores have no real
+// directories, so a folder exists exactly when some object has its prefix.
 type folder struct {
 	ctx    context.Context
 	client *minio.Client
 	bucket string
-	prefix string // empty, or with a slash at its end
+	prefix string // empty, or ends with a slash
 }
 
 func (f folder) String() string { return strings.TrimSuffix(f.Path(""), "/") }
@@ -42,7 +43,7 @@ func (f folder) Sub(name string) backup.Folder {
 func (f folder) Make() (made bool, err error) { return false, nil }
 func (f folder) Delete() error                { return nil }
 
-// Lock is not supported: nothing would end the lock of a process that was killed.
+// Lock is not supported, because nothing would release the lock if its holder were killed.
 func (f folder) Lock() (io.Closer, error) { return nil, errors.ErrUnsupported }
 
 func (f folder) List() (names []string, err error) {
@@ -51,22 +52,25 @@ func (f folder) List() (names []string, err error) {
 			return nil, f.explain(object.Err)
 		}
 		name := strings.TrimSuffix(strings.TrimPrefix(object.Key, f.prefix), "/")
-		if name != "" { // consoles create an empty object for a folder
+		// Skip the empty placeholder object that web consoles create for a folder.
+		if name != "" {
 			names = append(names, name)
 		}
 	}
-	if err := f.ctx.Err(); err != nil { // the listing may have ended early
+	if err := f.ctx.Err(); err != nil { // the listing may be incomplete
 		return nil, err
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
 }
 
-// errAbandoned ends an upload. The library would take io.EOF and io.ErrUnexpectedEOF, which a failed write
-// may return, for the end of the file.
+// errAbandoned aborts an upload after the writer has failed. The writer's own error cannot be used,
+// because it might be io.EOF or io.ErrUnexpectedEOF, which minio-go would treat as the end of the
+// file.
 var errAbandoned = errors.New("the upload was abandoned")
 
-// upload stores an object. One of up to smallBytes takes one request, and only as much memory as it has bytes.
+// upload stores the contents of in as an object. An object smaller than smallBytes is sent in a
+// single request and uses no more memory than its size. Larger objects use a multipart upload.
 func (f folder) upload(name string, in io.Reader) error {
 	var head bytes.Buffer
 	size, err := io.CopyN(&head, in, smallBytes)
@@ -79,7 +83,8 @@ func (f folder) upload(name string, in io.Reader) error {
 	default:
 		return err
 	}
-	// The store checks the MD5. A signed SHA-256 of each chunk, the default without TLS, would only cost time.
+	// The store already verifies the MD5 sum. Signing each chunk with SHA-256, which is the default
+	// without TLS, would only slow the upload down.
 	options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true, DisableContentSha256: true}
 	_, err = f.client.PutObject(f.ctx, f.bucket, f.prefix+name, in, size, options)
 	return f.explain(err)
@@ -90,7 +95,7 @@ func (f folder) Put(name string, write func(io.Writer) error) error {
 	uploaded := make(chan error, 1)
 	go func() {
 		err := f.upload(name, in)
-		in.CloseWithError(err) // write gets it
+		in.CloseWithError(err) // unblocks write with the error
 		uploaded <- err
 	}()
 	if err := write(out); err != nil {
@@ -120,7 +125,8 @@ func (f folder) Remove(name string) error {
 	return err
 }
 
-// explain adds what a user can do about an error of the library. It returns nil for nil.
+// explain translates an error from minio-go into one that tells the user what to do. It returns nil
+// if err is nil.
 func (f folder) explain(err error) error {
 	if err == nil {
 		return nil
@@ -137,7 +143,9 @@ func (f folder) explain(err error) error {
 		return fmt.Errorf("%s: %w (%s)", store, backup.ErrUploadLost, code)
 	case minio.PreconditionFailed:
 		return errors.New("the object was replaced while it was read")
-	case "": // not an answer of the store. No %w: an io.EOF of a connection is not the end of a file
+	case "":
+		// The error did not come from the store. Avoid %w, so that callers do not mistake a
+		// connection's io.EOF for the end of a file.
 		return fmt.Errorf("%s: %v", store, err)
 	default:
 		return fmt.Errorf("%s: %s: %v", store, code, err)

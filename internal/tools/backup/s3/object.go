@@ -12,22 +12,26 @@ import (
 )
 
 const (
-	// windowBytes is the size of one download. Each request has a price and a delay.
+	// windowBytes is the size of each ranged download. It is large because every request adds a fee
+	// and latency.
 	windowBytes = 8 << 20
-	// headBytes is the size of the first one, because a snapshot is first read at both of its ends.
+	// headBytes is the size of the first download. It is small because a snapshot reader starts by
+	// looking at both ends of the file.
 	headBytes = 64 << 10
-	// downloadAttempts is for bodies that are cut off. The library repeats only requests without an answer.
+	// downloadAttempts is the number of tries for a download whose body is interrupted. The library
+	// itself retries only requests that received no response.
 	downloadAttempts = 3
 )
 
-// object implements snapshot.File. It is not safe for concurrent use.
+// object downloads an S3 object in windows, to back a snapshot.File. It is not safe for concurrent
+// use.
 type object struct {
 	folder folder
 	name   string
 	size   int64
 	etag   string
 
-	window []byte // the last download
+	window []byte // the most recent download
 }
 
 func (f folder) Open(name string) (snapshot.File, error) {
@@ -54,7 +58,8 @@ func (o *object) fetch(offset int64) (window []byte, total int64, err error) {
 	return o.window, o.size, o.folder.explain(err)
 }
 
-// download fills p. again reports whether the store has begun to answer, and was then interrupted.
+// download fills p with the bytes at offset. It returns again if the response was interrupted
+// partway, in which case the caller should retry.
 func (o *object) download(p []byte, offset int64) (again bool, err error) {
 	var options minio.GetObjectOptions
 	if err := options.SetRange(offset, offset+int64(len(p))-1); err != nil {

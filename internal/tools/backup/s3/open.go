@@ -22,20 +22,23 @@ import (
 )
 
 const (
-	// stallTime is how long a connection may make no progress.
+	// stallTime is how long a connection may go without progress before it fails.
 	stallTime = time.Minute
-	// cleanUpTime is how long requests continue after the end of Open's context.
+	// cleanUpTime is the grace period during which requests still work after Open's context is
+	// canceled.
 	cleanUpTime = 3 * time.Second
-	// roleTime limits a request for the credentials of a role. Outside of a cloud, it gets no answer.
+	// roleTime limits the request for IAM role credentials, which never receives a response outside
+	// a cloud environment.
 	roleTime = 5 * time.Second
 )
 
-// ErrInvalid means that a URL or a setting is wrong or missing. The error has no part of a URL that may be
-// a password.
+// ErrInvalid is returned if the URL or an environment setting is invalid or missing. The error
+// message never includes parts of the URL that might be a password.
 var ErrInvalid = errors.New("cannot use object storage")
 
-// Open returns the folder s3://BUCKET/PREFIX. It does not contact the store yet. Requests continue for three
-// seconds after the end of ctx, so that an interrupted backup can still write its partial manifest.
+// Open returns the folder for a URL of the form s3://BUCKET/PREFIX, without contacting the store.
+// Requests keep working for three seconds after ctx is canceled, so that an interrupted backup can
+// still write its partial manifest.
 func Open(ctx context.Context, place string) (backup.Folder, error) {
 	bucket, prefix, err := parseURL(place)
 	if err != nil {
@@ -50,7 +53,8 @@ func Open(ctx context.Context, place string) (backup.Folder, error) {
 	return folder{ctx: requests, client: client, bucket: bucket, prefix: prefix}, nil
 }
 
-// parseURL returns a prefix that is empty or ends with a slash. As in Amazon's tools, nothing is unescaped.
+// parseURL splits an s3:// URL into a bucket and a prefix, which is either empty or ends with a
+// slash. Like Amazon's tools, it does not decode percent escapes.
 func parseURL(place string) (bucket, prefix string, err error) {
 	bucket, prefix, _ = strings.Cut(strings.TrimPrefix(place, backup.ObjectScheme), "/")
 	if s3utils.CheckValidBucketName(bucket) != nil || strings.Contains(bucket, ":") {
@@ -61,7 +65,8 @@ func parseURL(place string) (bucket, prefix string, err error) {
 	if prefix == "" {
 		return bucket, "", nil
 	}
-	// Stores that keep objects as files list such keys under other names.
+	// Stores that are backed by a file system would normalize such keys and list them under
+	// different names.
 	unsafe := func(part string) bool { return part == "" || part == "." || part == ".." }
 	if slices.ContainsFunc(strings.Split(prefix, "/"), unsafe) {
 		return "", "", errors.New(`the prefix must not have "//", "." or ".."`)
@@ -96,7 +101,8 @@ func newClient() (*minio.Client, error) {
 	})
 }
 
-// isEndpoint reports whether a URL has only the scheme of HTTP or HTTPS, a host and perhaps a port.
+// isEndpoint reports whether u consists of only an http or https scheme, a host and an optional
+// port.
 func isEndpoint(u *url.URL) bool {
 	isHTTP := u.Scheme == "http" || u.Scheme == "https"
 	return isHTTP && u.Host != "" && u.User == nil && strings.Trim(u.Path, "/") == ""
@@ -124,11 +130,12 @@ func newTransport(secure bool) (*http.Transport, error) {
 	return transport, nil
 }
 
-// stallTimeoutConn fails after stallTime without progress. net/http has no such limit for bodies.
+// stallTimeoutConn is a connection that fails after stallTime without progress. Package net/http
+// has no such timeout for request and response bodies.
 type stallTimeoutConn struct{ net.Conn }
 
 func (c stallTimeoutConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(stallTime)) // a closed connection fails in the next line
+	_ = c.SetDeadline(time.Now().Add(stallTime)) // if the connection is closed, Read fails too
 	return c.Conn.Read(p)
 }
 

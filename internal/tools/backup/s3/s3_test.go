@@ -78,7 +78,8 @@ func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 	}
 }
 
-// Garage 2.2.0 ends an upload when another client writes its key, and a cancelled attempt at a part spoils that part.
+// Some stores lose multipart uploads. Garage 2.2.0, for example, aborts an upload when another
+// client writes the same key, and a canceled attempt to upload a part corrupts that part.
 func TestPut_ReportsAnUploadThatMustBeginAgain(t *testing.T) {
 	for code, status := range map[string]int{"NoSuchUpload": http.StatusNotFound, "InvalidPart": http.StatusBadRequest} {
 		store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -40,7 +40,7 @@ func (w *world) setArchive(t *testing.T) error {
 	return err
 }
 
-// write adds keys with random values of this size.
+// write adds the given number of keys, each with a random value of the given size.
 func (w *world) write(t *testing.T, keys, bytes int) {
 	for range keys {
 		key := fmt.Sprint("key-", len(w.data))
@@ -53,7 +53,8 @@ func (w *world) write(t *testing.T, keys, bytes int) {
 	}
 }
 
-// awaitArchive waits for a status. waited is the time from the call to the request for it.
+// awaitArchive polls the archive status until wanted returns true. The waited argument is the time
+// between the call to awaitArchive and the status request.
 func (w *world) awaitArchive(t *testing.T, wanted func(s *wire.ArchiveStatus, waited time.Duration) bool) {
 	t.Helper()
 	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
@@ -94,11 +95,14 @@ func importError() error {
 	return err
 }
 
+// The test archives a cluster to SeaweedFS through a series of storage and node failures. It then
+// shuts the cluster down and checks that a new node can import all the data, and that corrupt or
+// missing objects are reported.
 func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	w := newWorld(t)
 	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions, c.ObjectStore = 2, Open })
 	w.connect(t, cluster.Addrs()...)
-	w.write(t, 160, 256<<10) // each base gets two parts
+	w.write(t, 160, 256<<10) // each base snapshot needs a two-part upload
 
 	t.Log("wrong credentials")
 	useStore(t, w.proxy, "wrong")
@@ -115,7 +119,8 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	t.Log("cut uploads")
 	var count atomic.Int64
 	w.breakRequests(t, func(r *http.Request) bool { return r.Method == http.MethodPut && count.Add(1)%2 == 1 })
-	for attempt := 1; ; attempt++ { // SeaweedFS is slow until it has made its volumes
+	// SeaweedFS is slow until it has created its volumes.
+	for attempt := 1; ; attempt++ {
 		if err := w.setArchive(t); err == nil {
 			break
 		} else if attempt == 20 {
@@ -152,7 +157,7 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	w.awaitArchive(t, upToDate)
 
 	t.Log("all nodes are gone")
-	w.write(t, 20, 100) // nodes that stop in order upload these
+	w.write(t, 20, 100) // uploaded during graceful shutdown
 	if err := errors.Join(cluster.Close(t.Context()), w.archiveProblems(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +192,8 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	expectError(t, importError(), "partition 0 has a gap")
 }
 
-// largestRecords returns an object of partition 0 from the time in which the store was down.
+// largestRecords returns the largest record object of partition 0, which holds the writes made
+// while the store was down.
 func (w *world) largestRecords(t *testing.T) (dir backup.Folder, name string) {
 	partition := w.folder(t, "archive/p00000")
 	chapters, _ := partition.List()

@@ -33,12 +33,13 @@ import (
 const identities = `{"identities": [{"name": "tester", "actions": ["Admin", "Read", "List", "Write"],
 	"credentials": [{"accessKey": "tester", "secretKey": "secret"}]}]}`
 
-// world is a node with data, and SeaweedFS behind a proxy that can break requests.
+// world is a test fixture that consists of a node with data and a SeaweedFS server, which is
+// reached through a proxy that can interrupt requests.
 type world struct {
 	db    *client.Client
 	data  map[string]string
 	proxy string
-	// breaks reports whether the proxy cuts the connection in the middle of a request; nil: never.
+	// breaks, if not nil, selects the requests whose connections the proxy closes midway.
 	breaks atomic.Pointer[func(*http.Request) bool]
 }
 
@@ -65,7 +66,8 @@ func startSeaweed(t *testing.T) *url.URL {
 	return &url.URL{Scheme: "http", Host: fmt.Sprintf("127.0.0.1:%d", port)}
 }
 
-// cutReply breaks a connection after the first bytes of a body.
+// cutReply is a ResponseWriter that aborts the connection halfway through the first write of the
+// body.
 type cutReply struct{ http.ResponseWriter }
 
 func (c cutReply) Write(p []byte) (int, error) {
@@ -124,7 +126,7 @@ func (w *world) take(t *testing.T, dir backup.Folder, o backup.Options) {
 	}
 }
 
-// verify returns the backup in dir, and its problems.
+// verify opens and verifies the backup in dir, and returns it along with any problems.
 func verify(t *testing.T, dir backup.Folder) (*backup.Backup, []error) {
 	t.Helper()
 	b, err := backup.Open(dir)
@@ -162,7 +164,7 @@ func expectError(t *testing.T, err error, text string) {
 func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	w := newWorld(t)
 	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr())
-	w.write(t, 160, 256<<10) // each file gets two parts
+	w.write(t, 160, 256<<10) // each file needs a two-part upload
 
 	t.Run("a backup has all data, and is not overwritten", func(t *testing.T) {
 		dir := w.folder(t, "whole")

@@ -13,12 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Indexes collects the definitions of search indexes from the entries of a backup. All definitions of a database are
-// one key, but they are restored one by one: an application may have created indexes since the backup, or created
-// some of them again after a flush.
+// Indexes collects the backup entries that hold search index definitions.
+//
+// All index definitions of a database are stored under a single key, but that key cannot simply be
+// overwritten. An application may have created new indexes since the backup, or recreated some of
+// the old ones after a flush, so the definitions are merged index by index.
 type Indexes []backup.Entry
 
-// Take keeps an entry and returns true if it has definitions.
+// Take reports whether e holds index definitions, and if so adds a copy of it to x.
 func (x *Indexes) Take(e backup.Entry) bool {
 	isDefinitions := !e.Typed && database.IsDefinitions(e.Key, e.Value)
 	if isDefinitions {
@@ -27,7 +29,7 @@ func (x *Indexes) Take(e backup.Entry) bool {
 	return isDefinitions
 }
 
-// Put restores the indexes. The Mode applies to each index as if it were a key.
+// Put restores the collected indexes. The mode applies to each index in the same way as to a key.
 func (x Indexes) Put(ctx context.Context, db *client.Client, mode Mode) error {
 	for _, e := range x {
 		if err := putIndexes(ctx, db, e, mode); err != nil {
@@ -37,7 +39,9 @@ func (x Indexes) Put(ctx context.Context, db *client.Client, mode Mode) error {
 	return nil
 }
 
-// putIndexes restores the search indexes of one database.
+// putIndexes restores the search indexes of one database. It merges the old definitions with the
+// current ones and stores the result with a conditional write, retrying if another client has
+// changed the definitions in between.
 func putIndexes(ctx context.Context, db *client.Client, old backup.Entry, mode Mode) error {
 	for {
 		now, err := db.GetEntry(ctx, string(old.Key))

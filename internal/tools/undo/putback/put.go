@@ -17,17 +17,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// Mode selects what Put does with the keys that exist now.
+// Mode determines how Put treats keys that already exist in the cluster.
 type Mode int
 
-// The values of Mode.
+// The modes supported by Put.
 const (
-	KeepPresent Mode = iota // only missing keys are written
-	Overwrite               // keys get their old values
-	Exact                   // also, the selected keys that the backup lacks are deleted
+	KeepPresent Mode = iota // write only the missing keys
+	Overwrite               // also restore existing keys to their old values
+	Exact                   // like Overwrite, but also delete selected keys that are not in the backup
 )
 
-// command describes a run for the audit log.
+// command returns the command line that represents the mode in the audit log.
 func (m Mode) command() string {
 	return [...]string{KeepPresent: "undo", Overwrite: "undo --overwrite", Exact: "undo --exact"}[m]
 }
@@ -36,30 +36,32 @@ func (m Mode) command() string {
 type Options struct {
 	Only     undo.Selection
 	Mode     Mode
-	DryRun   bool // only count
+	DryRun   bool // count the keys without changing them
 	Now      func() time.Time
 	Progress *loader.Progress
 }
 
-// Counts are numbers of selected keys.
+// Counts classifies the selected keys by where they exist.
 type Counts struct {
-	Missing int `json:"missing"` // the backup has them, and the cluster has not
-	Present int `json:"present"` // both have them
-	Newer   int `json:"newer"`   // only the cluster has them
-	Expired int `json:"expired"` // the backup has them, but their time is over
-	// Gone is how many keys fewer than expected exist at the end. They were evicted, have expired, or were deleted
-	// by clients. Keys that clients create meanwhile hide as many.
+	Missing int `json:"missing"` // in the backup but not in the cluster
+	Present int `json:"present"` // in both the backup and the cluster
+	Newer   int `json:"newer"`   // only in the cluster
+	Expired int `json:"expired"` // in the backup, but already expired
+	// Gone is the difference between the number of keys expected at the end and the number actually
+	// found. Such keys were evicted, expired, or were deleted by clients. It can be too low,
+	// because each key that a client creates during the run offsets one that has disappeared.
 	Gone int `json:"gone"`
 }
 
-// Result describes a run of Put.
+// Result summarizes what Put found and did.
 type Result struct {
 	Databases [database.Count]Counts
-	// Kept has up to MaxKept of the existing keys, if they have kept their values. They are sorted, as stored.
+	// Kept lists up to MaxKept keys that were not restored because they already existed. The keys
+	// are in their stored form and are sorted.
 	Kept []string
 }
 
-// Total returns the sum of all databases.
+// Total returns the counts summed over all databases.
 func (r *Result) Total() (sum Counts) {
 	for _, c := range r.Databases {
 		sum.Missing += c.Missing
@@ -71,16 +73,16 @@ func (r *Result) Total() (sum Counts) {
 	return sum
 }
 
-// of returns the counts for the database of a selected key.
+// of returns the counts of the database that the stored key belongs to.
 func (r *Result) of(stored []byte) *Counts {
 	db, _ := database.Split(stored)
 	return &r.Databases[db]
 }
 
-// MaxKept limits Result.Kept.
+// MaxKept is the maximum length of Result.Kept.
 const MaxKept = 1000
 
-// keep names a key that the backup has, and that is not written.
+// keep records that a key in the backup was skipped because it already exists.
 func (r *Result) keep(key []byte) {
 	if len(r.Kept) < MaxKept {
 		r.Kept = append(r.Kept, string(key))
@@ -92,21 +94,24 @@ const (
 	deletesAtOnce  = 1000
 )
 
-// Memory estimates how many bytes Put needs for a backup.
+// Memory estimates the number of bytes that Put needs to restore a backup of the given size.
 func Memory(backup undo.Size) int64 {
 	const (
 		nameOverhead = 32
 		batches      = putConcurrency + 2
-		batchBytes   = 1 << 20 // a batch may exceed this by its last value
-		// A batch is copied into a request, and leaves garbage. A large value is also decoded and encoded again.
+		// The last value in a batch of writes may push the batch over this size.
+		batchBytes = 1 << 20
+		// Each batch of writes is copied into a request and leaves garbage behind. A large value is
+		// additionally decoded and re-encoded.
 		batchCopies, valueCopies = 3, 8
 	)
 	inFlight := min(backup.Bytes, batches*(batchBytes+backup.Largest))
 	return backup.NameBytes + nameOverhead*backup.Keys + batchCopies*inFlight + valueCopies*backup.Largest
 }
 
-// Put writes the selected keys of a backup into a running cluster, like a client and not at one moment. It keeps the
-// names of the backup's keys in memory, but not those of the cluster. After an error, it can be called again.
+// Put writes the selected keys of a backup into a running cluster. It uses ordinary client
+// requests, so the restore is not atomic. The backup's key names are held in memory, whereas the
+// cluster's keys are streamed. It is safe to call Put again after an error.
 func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*Result, error) {
 	p := &putter{Options: o, db: db, names: store.New(store.Options{Stripes: 1})}
 	defer p.names.Close()
@@ -126,14 +131,15 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (*
 	return &p.result, err
 }
 
-// putter is the state of one call of Put.
+// putter holds the state of one call to Put.
 type putter struct {
 	Options
 	db *client.Client
-	// names has the selected keys of the backup that have not expired. A key has the version 1 if the cluster has it.
+	// names is the set of selected, unexpired keys in the backup. An entry's version serves as a
+	// flag, and is 1 if the key also exists in the cluster.
 	names   *store.Table
 	result  Result
-	indexes Indexes // they do not count as keys
+	indexes Indexes // not counted as keys
 }
 
 func (p *putter) setName(key []byte, version uint64) {
@@ -165,8 +171,9 @@ func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
 	return nil
 }
 
-// compare finds out which keys the cluster has. With Exact, it deletes the newer ones, so that the old keys fit into
-// the cluster's memory.
+// compare scans the cluster to determine which of the backup's keys exist there. In Exact mode it
+// also deletes the keys that are not in the backup. Doing so before the load frees memory for the
+// old keys.
 func (p *putter) compare(ctx context.Context) error {
 	var newer []string
 	err := p.eachKey(ctx, func(key []byte) (err error) {
@@ -190,7 +197,7 @@ func (p *putter) compare(ctx context.Context) error {
 	return deleteAll(ctx, p.db, newer)
 }
 
-// eachKey visits the selected keys of the cluster.
+// eachKey calls visit for each selected key in the cluster.
 func (p *putter) eachKey(ctx context.Context, visit func(stored []byte) error) error {
 	if key := p.Only.Key; key != nil {
 		count, err := p.db.Do(ctx, "EXISTS", string(key.Stored()))
@@ -210,11 +217,11 @@ func (p *putter) eachKey(ctx context.Context, visit func(stored []byte) error) e
 	return nil
 }
 
-// load counts and writes the entries of a backup.
+// load counts the backup's entries and writes them to the cluster, followed by the search indexes.
 func (p *putter) load(ctx context.Context, b *backup.Backup) error {
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
-	var late Result // of keys that were missing, but exist when they are written
+	var late Result // keys that were created between compare and the write
 	err := loader.Load(ctx, &oldEntries{p, next}, loader.LoadOptions{
 		Name: "the old state", Store: loader.StoreIn(p.db, p.Mode == KeepPresent),
 		Concurrency: putConcurrency, Now: p.Now,
@@ -237,6 +244,7 @@ func (p *putter) load(ctx context.Context, b *backup.Backup) error {
 	return err
 }
 
+// countGone scans the cluster once more after the load and sets Counts.Gone for each database.
 func (p *putter) countGone(ctx context.Context) error {
 	var found Result
 	err := p.eachKey(ctx, func(key []byte) error {
@@ -268,7 +276,8 @@ func deleteAll(ctx context.Context, db *client.Client, keys []string) error {
 	return err
 }
 
-// oldEntries counts the entries of a backup, and returns those that are to be written.
+// oldEntries is the loader's input. It counts the backup's entries as it reads them, and yields
+// only the entries that need to be written.
 type oldEntries struct {
 	*putter
 	next func() (backup.Entry, error, bool)
@@ -287,7 +296,8 @@ func (r *oldEntries) Read(out *loader.Record) error {
 	}
 }
 
-// count reports whether a key of the backup is to be written.
+// count adds a key from the backup to the result's counts, and reports whether the key should be
+// written.
 func (p *putter) count(key []byte) bool {
 	inBackup, inCluster := p.findName(key)
 	if !inBackup {

@@ -1,3 +1,4 @@
-// Package collection has what the commands on hashes, sets, sorted sets, lists and streams share:
-// ranges, scans, random elements, waiting for elements, and the conversion for DUMP.
+// Package collection provides helpers shared by the commands for hashes, sets, sorted sets, lists
+// and streams. It covers index ranges, scans, random sampling, blocking until elements arrive, and
+// conversion to and from the DUMP format.
 package collection

@@ -11,23 +11,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Redis's default limits for its compact encodings.
+// Redis's default size limits for its compact encodings. VegaDB uses them to mimic behavior that
+// depends on the encoding, such as the reply to OBJECT ENCODING.
 const (
-	ListpackElements = 128 // of a set or sorted set
-	ListpackFields   = 512 // of a hash
-	listpackBytes    = 64  // of an element
+	ListpackElements = 128 // members in a set or sorted set
+	ListpackFields   = 512 // fields in a hash
+	listpackBytes    = 64  // bytes in an element's key or value
 	intSetElements   = 512
 )
 
-// View returns the collection of an entry, for reading.
+// View returns a read-only view of the collection stored in e.
 func View(e *store.Entry) *store.Collection {
 	all := new(store.Collection)
 	all.View(e)
 	return all
 }
 
-// Encoding returns the reply of OBJECT ENCODING: "listpack" for at most most short elements,
-// otherwise large.
+// Encoding returns the reply to OBJECT ENCODING. It is "listpack" if all elements are short and
+// there are no more than maxElements of them, and large otherwise.
 func Encoding(e *store.Entry, most int, large string) string {
 	if isListpack(View(e), most) {
 		return "listpack"
@@ -47,8 +48,8 @@ func isListpack(all *store.Collection, most int) bool {
 	return true
 }
 
-// IsIntSet reports whether Redis would give a set the encoding intset, which keeps its members in
-// ascending order.
+// IsIntSet reports whether Redis would store the set as an intset, an encoding that keeps members
+// in ascending order.
 func IsIntSet(members *store.Collection) bool {
 	if members.Len() > intSetElements {
 		return false
@@ -61,7 +62,8 @@ func IsIntSet(members *store.Collection) bool {
 	return true
 }
 
-// isCompact reports whether Redis would give a hash, set or sorted set the encoding listpack or intset.
+// isCompact reports whether Redis would store the hash, set or sorted set as a listpack or an
+// intset.
 func isCompact(all *store.Collection) bool {
 	if all.Kind() == store.KindHash {
 		return isListpack(all, ListpackFields)
@@ -69,8 +71,9 @@ func isCompact(all *store.Collection) bool {
 	return isListpack(all, ListpackElements) || (all.Kind() == store.KindSet && IsIntSet(all))
 }
 
-// SortIntegers sorts the members of a set that the command has written to its reply from c.W.Buf[start]
-// on, if Redis would keep them in an intset. Redis does not promise this order, but programs rely on it.
+// SortIntegers sorts the set members that the command has written to c.W.Buf[start:], provided that
+// Redis would store them as an intset. Redis returns such members in ascending order, and although
+// it does not guarantee that order, applications rely on it.
 func SortIntegers(c *command.Call, start int) {
 	const longest = len("$20\r\n-9223372036854775808\r\n")
 	rest := c.W.Buf[start:]
@@ -99,7 +102,8 @@ func SortIntegers(c *command.Call, start int) {
 	}
 }
 
-// Dump returns Type.Dump for a collection whose elements are those of the format.
+// Dump returns the Type.Dump function for a collection whose elements map directly to elements of
+// the given RDB format.
 func Dump(format rdb.Type) func(e *store.Entry) rdb.Value {
 	return func(e *store.Entry) rdb.Value {
 		all := View(e)
@@ -111,7 +115,7 @@ func Dump(format rdb.Type) func(e *store.Entry) rdb.Value {
 	}
 }
 
-// DumpParts returns Type.DumpParts for such a collection.
+// DumpParts returns the Type.DumpParts function for the collections that Dump supports.
 func DumpParts(format rdb.Type) func(store.Elements) (rdb.Value, func()) {
 	return func(elements store.Elements) (rdb.Value, func()) {
 		source := func(yield func(rdb.Element) bool) {
@@ -121,7 +125,8 @@ func DumpParts(format rdb.Type) func(store.Elements) (rdb.Value, func()) {
 	}
 }
 
-// Restore is Type.RestoreCollection for such a collection.
+// Restore implements Type.RestoreCollection for the collections that Dump supports. It skips
+// expired elements.
 func Restore(to *store.Collection, v *rdb.Value, now int64, _ *store.StreamElements) {
 	v.Elements = slices.DeleteFunc(v.Elements, func(e rdb.Element) bool {
 		return command.Expired(e.ExpireAt, now)

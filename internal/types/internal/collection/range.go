@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// Places converts the first and the last place of a range, which count from the end if they are
-// negative, to the places from … to-1 of n elements. Example: 0 and -1 are all elements.
+// Bounds converts a Redis-style inclusive index range into the half-open range [from, to) over n
+// elements. Negative indexes count from the end, so 0 and -1 select all elements. Out-of-range
+// indexes are clamped.
 func Places[N int | int64](first, last int64, n N) (from, to N) {
 	size := int64(n)
 	if first < 0 {
@@ -26,7 +27,8 @@ func Places[N int | int64](first, last int64, n N) (from, to N) {
 	return N(first), N(last) + 1
 }
 
-// Range returns the elements at the places from … to-1, the last one first if backwards is set.
+// Range iterates over the elements with indexes in [from, to), in reverse order if backwards is
+// set.
 func Range(l *store.Collection, from, to int, backwards bool) iter.Seq[store.Element] {
 	return func(yield func(store.Element) bool) {
 		if from >= to {
@@ -48,9 +50,9 @@ func Range(l *store.Collection, from, to int, backwards bool) iter.Seq[store.Ele
 	}
 }
 
-// FirstNonEmpty opens the collections at keys in their order, and returns the first one that has
-// elements. If there is none, it replies with null; if another type comes before it, with that
-// error. Then found is nil.
+// FirstNonEmpty opens the collections at keys in order and returns the first one that is not empty.
+// If all of them are empty, it replies with null, and if it encounters a key of another type first,
+// it replies with an error. In both cases found is nil.
 func FirstNonEmpty(c *command.Call, keys [][]byte, kind uint8) (key []byte, found *store.Collection) {
 	for _, key := range keys {
 		if found := c.Open(key, kind); found == nil || found.Len() > 0 {
@@ -61,8 +63,9 @@ func FirstNonEmpty(c *command.Call, keys [][]byte, kind uint8) (key []byte, foun
 	return nil, nil
 }
 
-// MultiPop executes LMPOP and ZMPOP. parseEnd reads the word for an end of the collection. pop
-// removes n elements of the collection at key, and writes an array with them.
+// MultiPop implements LMPOP and ZMPOP. parseEnd parses the keyword that selects the end to pop
+// from, such as LEFT or MIN. pop must remove n elements from the collection at key and write them
+// as an array.
 func MultiPop[End any](
 	c *command.Call, kind uint8, parseEnd func(word []byte) (End, *resp.Error),
 	pop func(key []byte, from *store.Collection, end End, n int),
@@ -83,7 +86,7 @@ func MultiPop[End any](
 	}
 }
 
-// MayReplyRange is MayReply for the elements at the places from … to-1.
+// MayReplyRange reports whether the elements with indexes in [from, to) fit within the reply limit.
 func MayReplyRange(c *command.Call, all *store.Collection, from, to int) bool {
 	if c.Limits.Reply == 0 {
 		return true

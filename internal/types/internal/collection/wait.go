@@ -5,7 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// WaitNumbered is for commands with a time-out and a number of keys, such as BLMPOP.
+// WaitNumbered returns the Wait for a blocking command whose arguments start with a timeout and a
+// key count, such as BLMPOP.
 func WaitNumbered(kind uint8) *command.Wait {
 	ready := func(c *command.Call, again bool) command.Found {
 		keys, options, err := parse.NumberedKeys(c.Args, 2)
@@ -21,7 +22,8 @@ func WaitNumbered(kind uint8) *command.Wait {
 	return &command.Wait{Kind: kind, Numbered: true, Limit: parse.TimeoutAt(1), Ready: ready}
 }
 
-// SkipTimeout returns a function that executes BLMPOP or BZMPOP by do, which knows no time-out.
+// SkipTimeout adapts do, which implements LMPOP or ZMPOP, to the blocking variant of the command by
+// hiding the timeout argument from it.
 func SkipTimeout(do func(c *command.Call)) func(c *command.Call) {
 	return func(c *command.Call) {
 		own := c.Args
@@ -31,7 +33,10 @@ func SkipTimeout(do func(c *command.Call)) func(c *command.Call) {
 	}
 }
 
-// FirstReady finds the first key that holds a collection of a kind, and its length. It returns zero if none does.
+// FirstReady returns the first key that holds a collection of the given kind, along with the
+// collection's length. It returns the zero value if there is no such key. A key of another type
+// also stops the search, unless again is true, which means that the request has already been
+// waiting.
 func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) command.Found {
 	for _, key := range keys {
 		switch e := c.Peek(key); {
@@ -45,7 +50,8 @@ func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) command.
 	return command.Found{}
 }
 
-// WaitBeforeTimeout is for commands whose keys are followed by a time-out, such as BLPOP.
+// WaitBeforeTimeout returns the Wait for a blocking command whose keys are followed by a timeout,
+// such as BLPOP.
 func WaitBeforeTimeout(kind uint8) *command.Wait {
 	ready := func(c *command.Call, again bool) command.Found {
 		last := len(c.Args) - 1

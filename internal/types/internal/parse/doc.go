@@ -1,3 +1,3 @@
-// Package parse reads the arguments that commands of several types have: numbers, expiry options,
-// time-outs and lists of keys. Its errors have the texts of Redis.
+// Package parse parses the kinds of arguments that are common to the commands of several data
+// types: numbers, keywords, expiry options, timeouts and key lists. Its error messages match Redis.
 package parse

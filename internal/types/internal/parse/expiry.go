@@ -12,24 +12,24 @@ var errExpireNX = resp.Err("NX and XX, GT or LT options at the same time are not
 
 var errExpireGTLT = resp.Err("GT and LT options at the same time are not compatible")
 
-// ErrExpireTime returns the error for a time that is out of range for the named command.
+// ErrExpireTime returns the named command's error for an out-of-range expiry time.
 func ErrExpireTime(name []byte) *resp.Error {
 	return resp.Errf("invalid expire time in '%s' command", bytes.ToLower(name))
 }
 
-// ExpiryUnit is the meaning of a number in an expiry option.
+// ExpiryUnit specifies how the number in an expiry option is interpreted.
 type ExpiryUnit uint8
 
 const (
 	NoExpiry  ExpiryUnit = iota
-	InSeconds            // from now
+	InSeconds            // relative to now
 	InMillis
-	AtSeconds // since 1970
+	AtSeconds // since the Unix epoch
 	AtMillis
 )
 
-// Absolute converts v to unix ms. It accepts negative and past times. ok is false if the result would
-// overflow.
+// Absolute converts v to a Unix time in milliseconds. Negative values and times in the past are
+// allowed. ok is false if the result would overflow.
 func (u ExpiryUnit) Absolute(v, now int64) (at int64, ok bool) {
 	if u == InSeconds || u == AtSeconds {
 		if v > math.MaxInt64/1000 || v < math.MinInt64/1000 {
@@ -46,12 +46,13 @@ func (u ExpiryUnit) Absolute(v, now int64) (at int64, ok bool) {
 	return v, true
 }
 
-// ExpiryOption returns the unit of EX, PX, EXAT or PXAT, and NoExpiry for any other word.
+// ExpiryOption returns the unit for the keyword EX, PX, EXAT or PXAT, and NoExpiry for any other
+// word.
 func ExpiryOption(word []byte) ExpiryUnit {
-	return ExpiryUnit(Choice(word, "ex", "px", "exat", "pxat")) // in the order of the constants
+	return ExpiryUnit(Choice(word, "ex", "px", "exat", "pxat")) // same order as the constants
 }
 
-// ExpireConditions reads the options NX, XX, GT and LT. The error is an *resp.Error.
+// ExpireConditions parses the options NX, XX, GT and LT. A non-nil error has type *resp.Error.
 func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
 	for _, word := range args {
 		switch Keyword(word) {
@@ -76,8 +77,8 @@ func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
 	return flags, nil
 }
 
-// ConditionSyntax is the part of Spec.Syntax for ExpireConditions.
+// ConditionSyntax is the Spec.Syntax fragment for the options that ExpireConditions parses.
 const ConditionSyntax = " condition:[NX | XX | GT | LT]"
 
-// ExpirySyntax is shared by the commands that accept an expiry in four forms.
+// ExpirySyntax is the Spec.Syntax fragment for the four ways of specifying an expiry time.
 const ExpirySyntax = "EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds"

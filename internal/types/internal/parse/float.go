@@ -8,14 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Redis calculates INCRBYFLOAT and HINCRBYFLOAT with the x86 type of 80 bits: a mantissa of 64 bits
-// and an exponent of 15. A big.Float with that precision gives the same digits on every processor.
+// Redis computes INCRBYFLOAT and HINCRBYFLOAT with C's long double, which on x86 is an 80-bit type
+// with a 64-bit mantissa and a 15-bit exponent. We emulate it with a big.Float of the same
+// precision, which produces the same digits on every processor.
 const (
 	longMantissa    = 64
 	longMaxExponent = 16384
 	longMinExponent = -16445
-	maxFloatDigits  = 5 << 10 // bytes of a number's text
-	floatDecimals   = 17      // digits after the point in a result
+	maxFloatDigits  = 5 << 10 // maximum length of a number's text, in bytes
+	floatDecimals   = 17      // digits after the decimal point in a result
 )
 
 var (
@@ -23,8 +24,8 @@ var (
 	errNaNOrInf = resp.Err("increment would produce NaN or Infinity")
 )
 
-// AddFloats returns the sum of two numbers in Redis's form: without exponent, and with as few
-// digits as possible. Example: "3.0" and "1e-1" give "3.1".
+// AddFloats adds two numbers and formats the sum as Redis does, without an exponent or trailing
+// zeros. For example, the sum of "3.0" and "1e-1" is "3.1".
 func AddFloats(a, b []byte) ([]byte, *resp.Error) {
 	x, ok1 := LongFloat(a)
 	y, ok2 := LongFloat(b)
@@ -41,18 +42,19 @@ func AddFloats(a, b []byte) ([]byte, *resp.Error) {
 	return FloatText(x), nil
 }
 
-// Overflows reports whether a number is infinite in Redis's type.
+// Overflows reports whether x would be infinite as a long double.
 func Overflows(x *big.Float) bool { return x.IsInf() || x.MantExp(nil) > longMaxExponent }
 
-// LargestFloat returns the largest finite number of Redis's type.
+// LargestFloat returns the largest finite long double.
 func LargestFloat() *big.Float {
 	f := new(big.Float).SetPrec(longMantissa).SetUint64(math.MaxUint64)
 	return f.SetMantExp(f, longMaxExponent-longMantissa)
 }
 
-// FloatText returns a finite number in the form of AddFloats.
+// FloatText formats a finite number in the same way as AddFloats.
 func FloatText(x *big.Float) []byte {
-	if x.MantExp(nil) < -longMantissa { // Append would compute thousands of digits, and round all away
+	// For such a tiny number, Append would compute thousands of digits only to round them all away.
+	if x.MantExp(nil) < -longMantissa {
 		return []byte("0")
 	}
 	text := x.Append(nil, 'f', floatDecimals)
@@ -63,7 +65,8 @@ func FloatText(x *big.Float) []byte {
 	return text
 }
 
-// LongFloat accepts what C's strtold accepts, but for spaces and NaN.
+// LongFloat parses a long double. It accepts the same syntax as C's strtold, except for spaces and
+// NaN.
 func LongFloat(b []byte) (*big.Float, bool) {
 	if len(b) == 0 || len(b) > maxFloatDigits {
 		return nil, false
@@ -81,7 +84,7 @@ func LongFloat(b []byte) (*big.Float, bool) {
 	case len(bytes.Trim(b, "0123456789+-.eE")) > 0:
 		return nil, false
 	}
-	// A long exponent would take long to calculate.
+	// Reject exponents with many digits up front, because evaluating them would be slow.
 	if at := bytes.LastIndexAny(b, "eEpP"); at >= 0 && len(bytes.TrimLeft(b[at+1:], "+-0")) > len("99999") {
 		return nil, false
 	}
@@ -92,8 +95,8 @@ func LongFloat(b []byte) (*big.Float, bool) {
 	return f, exponent <= longMaxExponent && exponent >= longMinExponent
 }
 
-// FloatSteps returns the extra work of parsing a number. With many digits or a large exponent, that needs
-// arithmetic on long numbers.
+// FloatSteps returns the extra work needed to parse a number. It is zero unless the number has many
+// digits or a large exponent, in which case parsing requires arbitrary-precision arithmetic.
 func FloatSteps(text []byte) int {
 	const usualBytes, longSteps = 24, 256
 	if len(text) > usualBytes {
@@ -107,7 +110,8 @@ func FloatSteps(text []byte) int {
 	return 0
 }
 
-// Double accepts what C's strtod accepts, but for NaN. Nothing is 0.
+// Double parses a float64. It accepts the same syntax as C's strtod, except for NaN. An empty
+// argument is parsed as 0.
 func Double(b []byte) (float64, bool) {
 	if v, ok := resp.ParseInt(b); ok || len(b) == 0 {
 		return float64(v), true

@@ -6,11 +6,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// maxKeyword is more than the length of any option.
+// maxKeyword is larger than the length of any option name.
 const maxKeyword = 16
 
-// Keyword returns an argument in lower case, to compare it with the names of options. It returns "" if the argument
-// is longer than any of them. Keyword is inlined, so it allocates nothing unless the caller keeps the result.
+// Keyword converts an argument to lower case for comparison with option names. It returns "" if the
+// argument is too long to be an option. Because Keyword is inlined, it does not allocate unless the
+// result escapes.
 func Keyword(arg []byte) string {
 	return string(lower(new([maxKeyword]byte), arg))
 }
@@ -28,7 +29,8 @@ func lower(buffer *[maxKeyword]byte, arg []byte) []byte {
 	return buffer[:len(arg)]
 }
 
-// Choice returns which of the lower-case names an argument is, counted from 1, or 0 if it is none of them.
+// Choice returns the 1-based index of the name that arg matches, ignoring case, or 0 if it matches
+// none. The names must be in lower case.
 func Choice(arg []byte, names ...string) int {
 	for i, name := range names {
 		if resp.EqualFold(arg, name) {
@@ -38,10 +40,11 @@ func Choice(arg []byte, names ...string) int {
 	return 0
 }
 
-// Contains reports whether one of the arguments is a lower-case name.
+// Contains reports whether any argument matches name, ignoring case. name must be in lower case.
 func Contains(args [][]byte, name string) bool { return Index(args, name) >= 0 }
 
-// Index returns the place of the first argument that is a lower-case name, or -1.
+// Index returns the index of the first argument that matches name, ignoring case, or -1 if there is
+// none. name must be in lower case.
 func Index(args [][]byte, name string) int {
 	return slices.IndexFunc(args, func(arg []byte) bool { return resp.EqualFold(arg, name) })
 }

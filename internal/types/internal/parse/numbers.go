@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Numbers in arguments: integers, numbers of keys, and time-outs.
+// This file parses numeric arguments: integers, key counts and timeouts.
 
 var (
 	errNotPositive = resp.Err("value is out of range, must be positive")
@@ -21,15 +21,17 @@ var (
 		"value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 )
 
-// ErrArity returns the error for a wrong number of arguments that Spec.Arity cannot express.
+// ErrArity returns the "wrong number of arguments" error, for commands whose argument rules
+// Spec.Arity cannot express.
 func ErrArity[Name string | []byte](name Name) *resp.Error {
 	return resp.Errf("wrong number of arguments for '%s' command", bytes.ToLower([]byte(name)))
 }
 
-// RefuseArity replies with ErrArity.
+// RejectArity replies with ErrArity.
 func RefuseArity(c *command.Call) { c.W.Error(ErrArity(c.Args[0])) }
 
-// Integer reads an integer argument. If it is none, Integer returns 0 and command.ErrNotInteger.
+// Integer parses an integer argument. If arg is not an integer, it returns 0 and
+// command.ErrNotInteger.
 func Integer(arg []byte) (int64, *resp.Error) {
 	v, ok := resp.ParseInt(arg)
 	if !ok {
@@ -38,15 +40,15 @@ func Integer(arg []byte) (int64, *resp.Error) {
 	return v, nil
 }
 
-// Integers reads two integer arguments, as Integer does.
+// Integers is like Integer, but parses two arguments.
 func Integers(first, second []byte) (a, b int64, err *resp.Error) {
 	a, errA := Integer(first)
 	b, errB := Integer(second)
 	return a, b, cmp.Or(errA, errB)
 }
 
-// OptionalCount reads the arguments key [count] of SPOP and its relatives. The default is 1. After
-// an error, to which it has replied, ok is false.
+// OptionalCount parses the count in key [count], as used by SPOP and similar commands. The count
+// defaults to 1. If the arguments are invalid, it replies with an error and returns false.
 func OptionalCount(c *command.Call) (count int64, ok bool) {
 	switch len(c.Args) {
 	case 2:
@@ -58,13 +60,14 @@ func OptionalCount(c *command.Call) (count int64, ok bool) {
 	return 0, false
 }
 
-// Int reads an integer argument. If it is not one, it replies with that error, and ok is false.
+// Int parses an integer argument. If arg is not an integer, it replies with an error and returns
+// false.
 func Int(c *command.Call, arg []byte) (v int64, ok bool) {
 	return IntAtLeast(c, math.MinInt64, arg, command.ErrNotInteger)
 }
 
-// IntAtLeast reads an integer argument that must not be below least. Otherwise it replies with err,
-// and ok is false.
+// IntAtLeast parses an integer argument. If arg is not an integer or is less than least, it replies
+// with err and returns false.
 func IntAtLeast(c *command.Call, least int64, arg []byte, err *resp.Error) (v int64, ok bool) {
 	if v, ok = resp.ParseInt(arg); !ok || v < least {
 		c.W.Error(err)
@@ -73,8 +76,7 @@ func IntAtLeast(c *command.Call, least int64, arg []byte, err *resp.Error) (v in
 	return v, true
 }
 
-// NegatableInt reads an integer argument that can be negated. Otherwise it replies with an error,
-// and ok is false.
+// NegatableInt is like Int, but also rejects math.MinInt64, which cannot be negated.
 func NegatableInt(c *command.Call, arg []byte) (v int64, ok bool) {
 	if v, ok = Int(c, arg); ok && v == math.MinInt64 {
 		c.W.Error(errNotNegated)
@@ -83,11 +85,11 @@ func NegatableInt(c *command.Call, arg []byte) (v int64, ok bool) {
 	return v, ok
 }
 
-// ErrLimit is for a negative number after LIMIT.
+// ErrLimit is the error for a negative LIMIT argument.
 var ErrLimit = resp.Err("LIMIT can't be negative")
 
-// NumberedKeys returns the keys that follow their number, which is args[at], and the arguments
-// after them. Example: LMPOP 2 a b LEFT. At least one argument must follow.
+// NumberedKeys parses a key count at args[at] and the keys that follow it, as in LMPOP 2 a b LEFT.
+// It returns the keys and the remaining arguments, of which there must be at least one.
 func NumberedKeys(args [][]byte, at int) (keys, rest [][]byte, err *resp.Error) {
 	n, ok := resp.ParseInt(args[at])
 	if args = args[at+1:]; !ok || n < 1 {
@@ -99,7 +101,7 @@ func NumberedKeys(args [][]byte, at int) (keys, rest [][]byte, err *resp.Error) 
 	return args[:n], args[n:], nil
 }
 
-// PopCount reads the COUNT of LMPOP and ZMPOP, which is 1 if it is not there.
+// PopCount parses the COUNT option of LMPOP and ZMPOP, which defaults to 1.
 func PopCount(options [][]byte) (count int64, err *resp.Error) {
 	if len(options) == 0 {
 		return 1, nil
@@ -114,7 +116,7 @@ func PopCount(options [][]byte) (count int64, err *resp.Error) {
 	return count, err
 }
 
-// PositiveCount reads a number of elements that is at least 1.
+// PositiveCount parses an element count, which must be at least 1.
 func PositiveCount(arg []byte) (int64, *resp.Error) {
 	count, ok := resp.ParseInt(arg)
 	if !ok || count < 1 {
@@ -129,7 +131,7 @@ var (
 	errTimeoutNegative = resp.Err("timeout is negative")
 )
 
-// timeout reads a time-out in seconds, with fractions. 0 means none.
+// timeout parses a timeout in seconds, which may be fractional. Zero means no timeout.
 func timeout(arg []byte) (time.Duration, *resp.Error) {
 	seconds, ok := resp.ParseDouble(arg)
 	switch {
@@ -143,7 +145,8 @@ func timeout(arg []byte) (time.Duration, *resp.Error) {
 	return Milliseconds(math.Ceil(seconds * 1000)), nil
 }
 
-// Milliseconds converts a time-out. More than a few hundred years means no time-out.
+// Milliseconds converts a timeout in milliseconds to a Duration. A timeout too long to represent (a
+// few hundred years) is converted to zero, which means no timeout.
 func Milliseconds(ms float64) time.Duration {
 	if ms > float64(math.MaxInt64/time.Millisecond) {
 		return 0
@@ -151,7 +154,8 @@ func Milliseconds(ms float64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// TimeoutAt is Wait.Limit for a time-out at a place among the arguments; negative places count from the end.
+// TimeoutAt returns the Wait.Limit function for a command whose timeout is the argument at the
+// given index. A negative index counts from the end.
 func TimeoutAt(place int) func(args [][]byte) (time.Duration, bool, *resp.Error) {
 	return func(args [][]byte) (time.Duration, bool, *resp.Error) {
 		limit, err := timeout(args[(len(args)+place)%len(args)])

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A record is the hash of all events of a run.
+// A record accumulates a hash of all the events in a run.
 type record struct {
 	mu  sync.Mutex
 	sum hash.Hash64
@@ -25,10 +25,12 @@ func (r *record) add(event ...any) {
 	fmt.Fprintln(r.sum, event...)
 }
 
-// everything lets many goroutines exchange messages, wait for timers and allocate memory, and prints a hash over all that happened.
+// everything runs many goroutines that exchange messages, wait for timers and allocate memory, and
+// then prints a hash of all events.
 func everything() { run(func() {}) }
 
-// noise does the same, but each step also leaves garbage, as in a program that logs more.
+// noise is like everything, but generates extra garbage in each step, as a program with verbose
+// logging would.
 func noise() {
 	run(func() {
 		_ = fmt.Sprint(make([]byte, 3000))
@@ -50,7 +52,7 @@ func run(step func()) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	garbage() // starts the runtime's goroutines for it
+	garbage() // start the runtime's finalizer and cleanup goroutines
 	start := time.Now()
 	var all sync.WaitGroup
 	for i := range n {

@@ -11,8 +11,9 @@ import (
 
 func init() { tasks["machines"] = machines }
 
-// machines prints how often a machine's goroutine and its timer ran after ten seconds, after ten seconds in which the
-// machine was stopped, and after ten more.
+// machines prints how many times a machine's goroutine and timer have run at three points: after
+// ten seconds, after another ten seconds with the machine stopped, and ten seconds after it is
+// resumed. It then makes the machine stop itself.
 func machines() {
 	m := seeded.NewMachine()
 	steps, ticks := 0, 0

@@ -1,4 +1,5 @@
-// Command program has tasks whose output would differ from run to run without the seeded runtime.
+// Command program runs the task named by its first argument. Without the seeded runtime, the output
+// of these tasks would differ from run to run.
 package main
 
 import (

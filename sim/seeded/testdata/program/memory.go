@@ -10,7 +10,7 @@ import (
 	"unsafe"
 )
 
-// memory prints what depends on addresses and on the moments of garbage collections.
+// memory prints values that depend on memory addresses and on the timing of garbage collections.
 func memory() {
 	keys := map[unsafe.Pointer]int{}
 	for i := range 20 {

@@ -11,7 +11,7 @@ import (
 
 func init() { tasks["restart"] = restart }
 
-// restart makes a run with seed 7, after a past that depends on the program's own seed.
+// restart does some work that depends on the program's own seed, and then runs everything with seed 7.
 func restart() {
 	time.Sleep(rand.N(time.Millisecond))
 	seeded.Restart(7)

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// surroundings prints all that a program learns from its machine.
+// surroundings prints the information that a program can obtain from its host, such as the
+// environment, the time and random numbers.
 func surroundings() {
 	signal.Notify(make(chan os.Signal, 1))
 	host, _ := os.Hostname()
@@ -21,12 +22,13 @@ func surroundings() {
 	fmt.Println(crypto.Text(), rand.Uint64(), maphash.String(maphash.MakeSeed(), "text"))
 }
 
-// clock prints how long waiting takes: as long as it should in the program's time, and no real time.
+// clock prints the simulated duration of a long sleep, which finishes instantly in real time. It
+// also checks that loops that poll the clock or yield eventually finish.
 func clock() {
 	start := time.Now()
 	time.Sleep(1000 * time.Hour)
 	fmt.Println(time.Since(start).Round(time.Second))
-	for time.Since(start) < 1000*time.Hour+time.Millisecond { // without letting others run
+	for time.Since(start) < 1000*time.Hour+time.Millisecond { // spin without yielding
 	}
 	var done atomic.Bool
 	time.AfterFunc(time.Millisecond, func() { done.Store(true) })

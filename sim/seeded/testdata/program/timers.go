@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// timers prints the order in which timers of the same moment run. With an argument, other timers lie
-// between them in the runtime's heap. These never fire.
+// timers prints the order in which timers with the same deadline fire. If an extra argument is
+// given, it interleaves them in the runtime's heap with other timers that never fire.
 func timers() {
 	for i := range 20 {
 		time.AfterFunc(time.Second, func() { fmt.Print(i, " ") })
